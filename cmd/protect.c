@@ -173,7 +173,8 @@ static int run_start(int argc, char **argv)
     struct client c = {
         {"ringstack protect start",
          "Keep backups of servers, volumes, images and buckets at a target, also of those that are created "
-         "later. Servers and volumes are backed up daily and 7 days are kept, unless options say otherwise.",
+         "later. Servers and volumes are backed up daily and 7 days are kept, unless options say otherwise. "
+         "Options that are left out stay as they are.",
          "TARGET", 1, 1, options},
         .has_json = true};
     int status = client_parse(&c, argc, argv);

@@ -26,6 +26,7 @@ struct restore {
     json_t *places;               /* Keys: directories that may have a copy of the layout, and backups. */
     struct keyset records;        /* What the store is to hold. */
     struct dump_summary restored; /* Of the backup. */
+    bool newer_damaged;           /* It stands in for a newer one. */
     char moved[ENV_PATH_MAX];     /* Where the store is that was there before; "": there was none. */
     struct error err;
     int rc;

@@ -135,7 +135,7 @@ WAITS static int open_at_target(struct source *s, const char *name)
     arena_init(&arena, SIZE_MAX);
     int rc = target_get(s->client, key, SEALED_DUMP_BYTES_MAX, &arena, &file, &s->r->err);
     if (rc == 0 && (rc = open_backup(s, file, name)) == -E_CORRUPT)
-        printf("%s: skipped: %s\n", name, s->r->err.text);
+        fprintf(s->r->recover ? stderr : stdout, "%s: skipped: %s\n", name, s->r->err.text);
     arena_done(&arena);
     return rc;
 }
@@ -250,6 +250,7 @@ WAITS static int open_newest(struct source *s)
                 "the backup %s needs the recovery key with the ID %s; this one has %s (see --list)", d->name,
                 d->key_id, key_id);
         int rc = s->client ? open_at_target(s, d->name) : open_on_drives(s, d->name);
+        s->r->newer_damaged = damaged;
         if (rc != -E_CORRUPT)
             return rc;
         damaged = true;

@@ -13,7 +13,7 @@
 #include "proto/protection.pb-c.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/server.pb-c.h"
-#include "proto/target.pb-c.h"
+#include "proxy/target/state.h"
 
 struct wanting {
     struct restore *r;
@@ -34,13 +34,17 @@ static void want(struct wanting *w, const char *kind, const char *id)
     w->wanted++;
 }
 
-static void report(struct wanting *w, const char *kind, const char *id, const char *name, const char *why)
+static void add_finding(struct wanting *w, const struct finding *finding, const char *why)
 {
-    struct control_entry entry =
-        finding_entry_why(&w->arena, &(struct finding){kind, id, name, NOT_RETURNED}, why);
+    struct control_entry entry = finding_entry_why(&w->arena, finding, why);
 
     w->added.failed |= entry.value.size == 0;
     keyset_set(&w->added, entry.key, entry.value);
+}
+
+static void report(struct wanting *w, const char *kind, const char *id, const char *name, const char *why)
+{
+    add_finding(w, &(struct finding){kind, id, name, NOT_RETURNED}, why);
 }
 
 /* --- Each kind. --- */
@@ -230,36 +234,74 @@ static int likeness(const Rs__Target *t, const struct target_options *given)
            (strncmp(t->endpoint, given->endpoint, strlen(t->endpoint)) == 0);
 }
 
-/* Which of the lost cloud's targets the operator has given. */
+/* The plan that names the target, or NULL. */
+static const struct control_entry *plan_with(struct wanting *w, const char *target)
+{
+    const struct control_entry *found = NULL;
+    struct arena arena;
+
+    arena_init(&arena, DUMP_ARENA);
+    KEYSET_EACH(e, &w->r->records, "protect/plan/") {
+        const Rs__ProtectionPlan *plan = RECORD_UNPACK(&arena, rs__protection_plan, e->value);
+
+        if (plan && strcmp(plan->target, target) == 0)
+            found = e;
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    return found;
+}
+
+/* Which of the lost cloud's targets the operator has given. Of several names for one place, protection's counts. */
 static int find_target(struct wanting *w, const char **ret_name)
 {
-    int best = -1;
+    const Rs__Target *best = NULL;
     bool tie = false;
 
     KEYSET_EACH(e, &w->r->records, "target/record/") {
         const Rs__Target *t = RECORD_UNPACK(&w->arena, rs__target, e->value);
-        int score = t && t->bucket[0] ? likeness(t, &w->r->target) : -1;
 
-        tie = score > best ? false : tie || score == best;
-        if (score > best) {
-            best = score;
-            *ret_name = t->name;
-        }
+        if (t == NULL || t->bucket[0] == '\0')
+            continue;
+        int lead = best ? likeness(t, &w->r->target) - likeness(best, &w->r->target) : 1;
+        bool same = target_is_same_place(best, t);
+        if (lead > 0 || (same && plan_with(w, t->name)))
+            best = t;
+        if (lead >= 0 && !same)
+            tie = lead == 0;
     }
-    if (best < 0 || tie)
+    if (best == NULL || tie)
         return error_set(&w->r->err, -E_CONFLICT,
                          "no single target of the lost cloud matches --endpoint, --bucket and --prefix");
+    *ret_name = best->name;
     return 0;
+}
+
+/* The command imports the backups at the given target. The others of the plans may have newer ones than the records too. */
+static void want_other_targets(struct wanting *w, const char *given)
+{
+    KEYSET_EACH(e, &w->r->records, "target/record/") {
+        const Rs__Target *t = RECORD_UNPACK(&w->arena, rs__target, e->value);
+
+        w->entry = t && strcmp(t->name, given) != 0 ? plan_with(w, t->name) : NULL;
+        if (w->entry)
+            want(w, "target", t->name);
+    }
 }
 
 static int add_state(struct wanting *w)
 {
     struct restore *r = w->r;
     const char *target = "";
+    char time[32];
     int rc = find_target(w, &target);
 
     if (rc)
         return rc;
+    want_other_targets(w, target);
+    if (r->newer_damaged)
+        add_finding(w, &(struct finding){"records", backup_time_text(r->restored.time_us, time), "", "older"},
+                    "newer backups of the records are damaged, so users, keys and buckets are of this time");
     json_t *state = json_pack("{s:s, s:s, s:b, s:I, s:I}", "phase", "backups", "target", target, "rehearsal",
                               r->rehearsal, "backup_time", (json_int_t)(r->restored.time_us / 1000000),
                               "total", (json_int_t)w->wanted);
@@ -285,10 +327,10 @@ int restore_want_data(struct restore *r)
     keyset_delete_prefix(&r->records, SLICE("cinder/group-snapshot/"));
     KEYSET_EACH(e, &w.deleted, "")
         keyset_delete(&r->records, e->key);
+    int rc = add_state(&w);
     KEYSET_EACH(e, &w.added, "")
         keyset_set(&r->records, e->key, e->value);
     r->records.failed |= w.added.failed || w.deleted.failed;
-    int rc = add_state(&w);
     keyset_done(&w.added);
     keyset_done(&w.deleted);
     arena_done(&w.arena);

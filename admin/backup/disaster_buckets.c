@@ -15,15 +15,23 @@ static const char *project_name(struct returning *r, const char *id)
                : id;
 }
 
+WAITS static int recreate_account(struct returning *r, const Rs__ProtectedAccount *a, bool service)
+{
+    struct slice config = pb_slice(service ? a->service_config : a->config);
+
+    if (config.size == 0)
+        return 0;
+    return account_recreate(r->cloud->services->objects, protection_account(&r->arena, a->id, service),
+                            config, protection_deadline(r->cloud->services->protection), &r->err);
+}
+
 int disaster_account(struct returning *r)
 {
-    struct protection *pr = r->cloud->services->protection;
     const Rs__ProtectedAccount *a = RECORD_UNPACK(&r->arena, rs__protected_account, r->saved);
-    int rc = a ? 0 : -ENOMEM;
+    int rc = a ? recreate_account(r, a, false) : -ENOMEM;
 
-    if (rc == 0 && a->config.len)
-        rc = account_recreate(r->cloud->services->objects, slice_str(protection_account(&r->arena, a->id)),
-                              pb_slice(a->config), protection_deadline(pr), &r->err);
+    if (rc == 0)
+        rc = recreate_account(r, a, true);
     if (rc || !(a->unprotected || a->failure[0]))
         return rc;
     return disaster_report(
@@ -75,7 +83,7 @@ WAITS static int read_fates(struct returning *r, json_t *ids, struct fates *ret)
 /* The IDs of the series of this name that have a snapshot from after 'after_us'. An empty 'container' stands for any.
  * After a change of the target or the recovery key, a bucket has two series for a while. It also has two if an earlier
  * recovery could not bring it, or another bucket of its name, back. NULL: no memory. */
-static json_t *series_after(struct protection *pr, const char *project, struct slice name,
+static json_t *series_after(struct protection *pr, const char *project, bool service, struct slice name,
                             struct slice container, int64_t after_us)
 {
     json_t *ids = json_array();
@@ -83,7 +91,8 @@ static json_t *series_after(struct protection *pr, const char *project, struct s
     MIRROR_EACH_BY(record, &pr->mirror, PROTECTED_BUCKET, "project_id", project) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(record);
 
-        if (b->gone_at || b->current_at <= after_us || !slice_equal(pb_slice(b->name), name) ||
+        if (b->gone_at || b->current_at <= after_us || b->service != service ||
+            !slice_equal(pb_slice(b->name), name) ||
             (container.size && !slice_equal(pb_slice(b->container), container)))
             continue;
         if (json_array_append_new(ids, json_string(b->id)) != 0) {
@@ -100,17 +109,17 @@ WAITS static int read_newer(struct returning *r, const Rs__ProtectedBucket *b, s
     struct slice container = b->n_snapshots ? SLICE_NONE : pb_slice(b->container);
 
     return read_fates(r,
-                      series_after(r->cloud->services->protection, b->project_id, pb_slice(b->name),
-                                   container, b->current_at),
+                      series_after(r->cloud->services->protection, b->project_id, b->service,
+                                   pb_slice(b->name), container, b->current_at),
                       ret);
 }
 
 static int open_return(struct returning *r, struct bucket_return *ret)
 {
     const Rs__ProtectedBucket *b = RECORD_UNPACK(&r->arena, rs__protected_bucket, r->saved);
-    const char *name =
-        b ? arena_printf(&r->arena, "%s/%.*s", project_name(r, b->project_id), SLICE_ARG(pb_slice(b->name)))
-          : NULL;
+    const char *name = b ? arena_printf(&r->arena, "%s/%s", project_name(r, b->project_id),
+                                        protection_bucket_name(&r->arena, b))
+                         : NULL;
 
     if (name == NULL)
         return -ENOMEM;
@@ -183,7 +192,7 @@ WAITS static int fill(struct bucket_return *br)
     struct returning *r = br->r;
     struct container *c = NULL;
     int rc =
-        container_open(r->cloud->services->objects, slice_str(protection_account(&r->arena, b->project_id)),
+        container_open(r->cloud->services->objects, protection_account(&r->arena, b->project_id, b->service),
                        pb_slice(b->name), true, protection_deadline(pr), &c, &r->err);
 
     if (rc == 0 && !slice_equal(slice_of(c->shard.id, SHARD_ID_BYTES), pb_slice(b->container)))
@@ -253,9 +262,10 @@ int disaster_local_backup(struct returning *r)
 
     if (saved == NULL)
         return -ENOMEM;
-    int rc = read_fates(
-        r, series_after(pr, saved->project_id, slice_str(saved->container), SLICE_NONE, saved->created_at),
-        &bucket);
+    int rc = read_fates(r,
+                        series_after(pr, saved->project_id, false, slice_str(saved->container), SLICE_NONE,
+                                     saved->created_at),
+                        &bucket);
     if (rc || (bucket.wanted && !bucket.returned))
         return rc ? rc : -EAGAIN;
     rc = disaster_read(r, "cinder/backup/", r->id, &rs__cinder_backup__descriptor, &b, &stored);

@@ -18,11 +18,39 @@
 
 enum { NOTE_MS = 3000 /* Between notes of a disk's progress. */ };
 
+WAITS static int await_other(struct returning *r, const char *kind, const char *id)
+{
+    bool wanted = false;
+    int rc = disaster_is_wanted(r, kind, id, &wanted);
+
+    return rc == 0 && wanted ? -EAGAIN : rc;
+}
+
+/* --- Other targets than the one that the command was given. --- */
+
+int disaster_target(struct returning *r)
+{
+    int rc = cinder_backup_find_all(r->cloud->services->cinder, r->id, &r->err);
+
+    for (int s = 0; rc == 0 && s < DISASTER_ADOPTING_S && recovery_is_adopting(r->cloud->services->recovery);
+         s++)
+        rc = task_sleep(NS_PER_S);
+    return rc == -ENODEV || disaster_is_final(r, rc) ? 0 : rc;
+}
+
+/* Until then the records may know only backups that retention has deleted since. */
+WAITS static int await_target(struct returning *r, const char *project)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(r->cloud->services->protection, project);
+
+    return plan ? await_other(r, "target", plan->target) : 0;
+}
+
 /* --- Disks. --- */
 
 struct disk_return {
     struct returning *r;
-    const char *id;
+    const char *project, *id;
     const char *field, *value; /* Of the records of its backups. */
     struct disk_shape shape;
 
@@ -154,8 +182,10 @@ WAITS static int return_disk(struct disk_return *d)
 {
     struct returning *r = d->r;
     const Rs__CinderBackup *backup;
-    int rc = read_note(r, d->id, &d->note);
+    int rc = await_target(r, d->project);
 
+    if (rc == 0)
+        rc = read_note(r, d->id, &d->note);
     while (rc == 0 && (backup = choose_backup(d)) != NULL && !d->note->done) {
         rc = fill_from(d, backup);
         d->note->done = rc == 0;
@@ -196,7 +226,11 @@ WAITS static int return_copy(struct returning *r, Rs__GlanceImage *saved, Rs__Gl
     const struct policy *policy = policy_named(r, copy->store);
     struct disk_id id = disk_id_of(copy->disk);
     char group[IMAGE_GROUP_MAX];
-    struct disk_return d = {r, copy->disk, "group_id", protection_image_group(r->id, group),
+    struct disk_return d = {r,
+                            saved->owner,
+                            copy->disk,
+                            "group_id",
+                            protection_image_group(r->id, group),
                             .shape.policy = policy->index};
 
     for (size_t i = 0; i < *io_count; i++)
@@ -292,8 +326,9 @@ int disaster_volume(struct returning *r)
     bool encrypted = slice_starts(slice_str(saved->policy), SLICE(ENCRYPTED));
     const struct policy *policy = policy_named(r, saved->policy + (encrypted ? strlen(ENCRYPTED) : 0));
     struct disk_return d = {
-        r, r->id, "volume_id", r->id,
-        .shape = {(uint64_t)saved->size * GIB, policy->index, saved->compress, encrypted, NULL, NULL}};
+        r,     saved->project_id,
+        r->id, "volume_id",
+        r->id, .shape = {(uint64_t)saved->size * GIB, policy->index, saved->compress, encrypted, NULL, NULL}};
     int rc = return_disk(&d);
     bool lost = rc == -ENODATA;
     if (lost)
@@ -325,14 +360,6 @@ static void note_point(struct server_return *s, const char *point)
     s->point = s->point ? s->point : point;
 }
 
-WAITS static int await_other(struct returning *r, const char *kind, const char *id)
-{
-    bool wanted = false;
-    int rc = disaster_is_wanted(r, kind, id, &wanted);
-
-    return rc == 0 && wanted ? -EAGAIN : rc;
-}
-
 WAITS static int check_image(struct returning *r, const char *id)
 {
     Rs__GlanceImage *image = NULL;
@@ -362,7 +389,11 @@ WAITS static int return_server_disk(struct server_return *s, const Rs__NovaDisk 
 {
     struct returning *r = s->r;
     struct disk_return d = {
-        r, disk->disk_id, "volume_id", disk->disk_id,
+        r,
+        s->saved->project_id,
+        disk->disk_id,
+        "volume_id",
+        disk->disk_id,
         .shape = {.size = (uint64_t)disk->size * GIB, .policy = policy_named(r, "")->index}};
 
     if (disk->volume_id[0])

@@ -275,14 +275,15 @@ WAITS static int require_no_buckets(struct cloud *cloud, struct arena *arena, st
     int rc = 0;
 
     identity_each_project(cloud->services->identity, add_project, projects);
-    for (size_t i = 0; rc == 0 && i < json_array_size(projects); i++) {
-        const char *account = protection_account(arena, json_string_value(json_array_get(projects, i)));
+    for (size_t i = 0; rc == 0 && i < 2 * json_array_size(projects); i++) {
+        struct slice account =
+            protection_account(arena, json_string_value(json_array_get(projects, i / 2)), i % 2);
         struct container_item *items;
         uint32_t count = 0;
         bool more;
 
-        rc = account_list(cloud->services->objects, slice_str(account), &range, protection_deadline(pr),
-                          arena, &items, &count, &more, err);
+        rc = account_list(cloud->services->objects, account, &range, protection_deadline(pr), arena, &items,
+                          &count, &more, err);
         if (rc == 0 && count)
             rc = error_set(err, -E_CONFLICT, "this cloud has buckets; a recovery needs a new, empty cluster");
     }

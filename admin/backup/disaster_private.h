@@ -5,6 +5,8 @@
 #include "admin/backup/disaster.h"
 #include "admin/backup/protection_private.h"
 
+enum { DISASTER_ADOPTING_S = 90 /* A backup whose point cannot be made holds the recovery up no longer. */ };
+
 /* One attempt at one thing that is wanted. */
 struct returning {
     struct cloud *cloud;
@@ -22,6 +24,7 @@ WAITS int disaster_account(struct returning *r);
 WAITS int disaster_bucket_settings(struct returning *r);
 WAITS int disaster_bucket(struct returning *r);
 WAITS int disaster_local_backup(struct returning *r);
+WAITS int disaster_target(struct returning *r);
 WAITS int disaster_image(struct returning *r);
 WAITS int disaster_volume(struct returning *r);
 WAITS int disaster_server(struct returning *r);

@@ -14,8 +14,7 @@ enum {
     TICK_MS = 1000,
     PAGE = 200,
     AT_ONCE = 3,
-    ADOPTING_TICKS = 90, /* A backup whose point cannot be made holds the recovery up no longer. */
-    RETRY_TICKS = 5      /* After a pass with a failure. */
+    RETRY_TICKS = 5 /* After a pass with a failure. */
 };
 
 /* In the order of a pass. Guests start last, when what they use is there. */
@@ -25,8 +24,8 @@ static const struct step {
     bool prepares; /* The thing is still wanted afterwards. */
 } steps[] = {{"account", disaster_account, false}, {"bucket", disaster_bucket_settings, true},
              {"bucket", disaster_bucket, false},   {"volume-backup", disaster_local_backup, false},
-             {"image", disaster_image, false},     {"volume", disaster_volume, false},
-             {"server", disaster_server, false}};
+             {"target", disaster_target, false},   {"image", disaster_image, false},
+             {"volume", disaster_volume, false},   {"server", disaster_server, false}};
 
 /* --- Records. --- */
 
@@ -308,7 +307,7 @@ WAITS static void bring_back(void *arg)
         if (is_mine(cloud) && read_json(cloud, DISASTER_STATE, &state) == 0 &&
             strcmp(json_text_of(state, "phase"), "data") == 0 &&
             (pr->progress.working || !recovery_is_adopting(cloud->services->recovery) ||
-             adopting++ > ADOPTING_TICKS) &&
+             adopting++ > DISASTER_ADOPTING_S) &&
             run_pass(cloud, state) != 0)
             ticks = RETRY_TICKS;
         json_decref(state);

@@ -1,5 +1,6 @@
 /* admin/backup/protection.c - see protection.h: the records, and the tasks that follow the plans. */
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/log.h"
 #include "admin/backup/protection_private.h"
@@ -7,6 +8,7 @@
 enum {
     TICK_MS = 1000,
     FOLLOW_S = 5,   /* Between looks at servers, volumes and images, which are in memory. */
+    RECHECK_S = 20, /* After a failed check of an image's backup, at least. */
     SCAN_S = 60,    /* Between looks at the buckets, at least. */
     SCAN_SHARE = 5, /* The pause after a look is also this many times as long as the look. */
     AHEAD_S = 300,  /* A request that is further in the future is from before the clock was set back. */
@@ -39,6 +41,17 @@ static const Rs__ProtectionPlan *plan_of(void *protection, const char *project)
 struct protection_plans protection_plans(struct protection *pr)
 {
     return (struct protection_plans){plan_of, pr};
+}
+
+uint64_t protection_place(struct protection *pr, const char *target)
+{
+    const Rs__Target *t = target_find(pr->cloud->services->targets, target);
+
+    if (t == NULL)
+        return 1;
+    uint64_t hash = XXH3_64bits(t->endpoint, strlen(t->endpoint));
+    hash = XXH3_64bits_withSeed(t->bucket, strlen(t->bucket), hash);
+    return XXH3_64bits_withSeed(t->prefix, strlen(t->prefix), hash) | 2;
 }
 
 bool protection_is_paused(struct protection *pr)
@@ -110,11 +123,17 @@ json_t *protection_ids(const struct mirror *mirror, const char *prefix)
     return ids;
 }
 
-const char *protection_account(struct arena *arena, const char *project)
+struct slice protection_account(struct arena *arena, const char *project, bool service)
 {
-    const char *account = arena_printf(arena, "AUTH_%s", project);
+    return slice_str(arena_printf(arena, "%s%s", service ? "SERVICE_" : "AUTH_", project));
+}
 
-    return account ? account : "";
+const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucket *b)
+{
+    const char *name =
+        arena_printf(arena, "%s%.*s", b->service ? "SERVICE/" : "", SLICE_ARG(pb_slice(b->name)));
+
+    return protection_text(arena, slice_str(name));
 }
 
 char *protection_text(struct arena *arena, struct slice text)
@@ -151,6 +170,35 @@ static void note_failure(const char *what, int rc)
         log_warn("protection.failed", "at=%s error=%s", what, error_name(rc));
 }
 
+static bool set_place(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectionPlan *plan = record;
+    uint64_t place = protection_place(pr, plan->target);
+
+    (void)arg, (void)arena;
+    if (plan->target[0] && plan->place && plan->place != place)
+        plan->requested_at = plan->moved_at = protection_now_us(pr);
+    plan->place = place;
+    return plan->id[0];
+}
+
+/* A target that was removed, or leads to another place now, may have none of the backups that the records know. */
+WAITS static int follow_targets(struct protection *pr)
+{
+    json_t *plans = protection_ids(&pr->mirror, "plan/");
+    int rc = plans ? 0 : -ENOMEM;
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(plans); i++) {
+        const char *id = json_string_value(json_array_get(plans, i));
+        const Rs__ProtectionPlan *plan = protection_plan(pr, id);
+
+        if (plan && plan->place != protection_place(pr, plan->target))
+            rc = protection_edit(pr, PLAN, id, set_place, NULL);
+    }
+    json_decref(plans);
+    return rc;
+}
+
 WAITS static void follow_plans(void *arg)
 {
     struct protection *pr = arg;
@@ -159,9 +207,29 @@ WAITS static void follow_plans(void *arg)
     for (uint32_t ticks = 0; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
         if (!has_work(pr) || (ticks % FOLLOW_S && request == last_request(pr)))
             continue;
+        note_failure("targets", follow_targets(pr));
         request = last_request(pr);
         note_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
-        note_failure("images", protection_follow_images(pr));
+    }
+}
+
+/* Apart from the plans, which a target that does not answer must not hold up. */
+WAITS static void follow_images(void *arg)
+{
+    struct protection *pr = arg;
+    struct env *env = pr->cloud->env;
+    int64_t request = 0, checks_at = 0;
+
+    for (uint32_t ticks = 0; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
+        bool requested = request != last_request(pr), failed = false;
+        int64_t began = env_now(env);
+
+        if (!has_work(pr) || (ticks % FOLLOW_S && !requested))
+            continue;
+        request = last_request(pr);
+        note_failure("images", protection_follow_images(pr, requested || began >= checks_at, &failed));
+        if (failed)
+            checks_at = env_now(env) + RECHECK_S * NS_PER_S;
     }
 }
 
@@ -175,6 +243,8 @@ static bool set_scanned(struct protection *pr, void *record, const void *arg, st
         plan->scanned_at = plan->requested_at;
     if (plan->requested_at > now_us + AHEAD_S * PROTECTION_SECOND_US)
         plan->requested_at = plan->scanned_at = now_us;
+    if (plan->moved_at > plan->requested_at)
+        plan->moved_at = plan->requested_at;
     return plan->id[0];
 }
 
@@ -250,6 +320,8 @@ int protection_start(struct cloud *cloud, struct error *err)
         rc = agent_start(&options, &pr->agent);
     if (rc == 0)
         rc = task_spawn(sched, &pr->tasks, "protection.plans", follow_plans, pr);
+    if (rc == 0)
+        rc = task_spawn(sched, &pr->tasks, "protection.images", follow_images, pr);
     if (rc == 0)
         rc = task_spawn(sched, &pr->tasks, "protection.buckets", scan_buckets, pr);
     return rc ? error_set(err, rc, "the protection of projects cannot start: %s", error_text(rc)) : 0;

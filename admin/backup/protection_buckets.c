@@ -33,6 +33,7 @@ static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
 struct scan {
     struct recovery_sealer sealer;
     json_t *seen; /* Keys: the series of the buckets that plans cover. */
+    bool service; /* The account that is being scanned is the project's SERVICE_ID. */
     struct arena arena;
     struct error err;
 };
@@ -40,6 +41,7 @@ struct scan {
 struct sighting {
     const char *project, *series, *target;
     const struct container *container;
+    bool service;
     uint8_t key[BUCKET_KEY_BYTES];
     uint64_t mark;
     int64_t requested_at, scanned_at;
@@ -76,6 +78,8 @@ static bool note_sighting(struct protection *pr, void *record, const void *arg, 
     b->name = pb_data(s->container->name);
     b->container = pb_data(slice_of(s->container->shard.id, SHARD_ID_BYTES));
     b->key = pb_data(slice_of(s->key, sizeof s->key));
+    b->service = s->service;
+    b->superseded = false;
     b->gone_at = 0;
     if (b->wanted_at == 0 && (requested || changed || is_older(pr, b->current_at, 1)))
         b->wanted_at = protection_now_us(pr);
@@ -102,7 +106,7 @@ WAITS static int scan_container(struct protection *pr, struct scan *scan, const 
                                 struct slice account, struct slice name)
 {
     char series[BUCKET_SERIES_TEXT_MAX];
-    struct sighting s = {.project = project, .series = series};
+    struct sighting s = {.project = project, .series = series, .service = scan->service};
     struct container *c = NULL;
     int rc = container_open(pr->cloud->services->objects, account, name, true, protection_deadline(pr), &c,
                             &scan->err);
@@ -163,48 +167,70 @@ static bool set_account(struct protection *pr, void *record, const void *arg, st
     a->failure = found->failure;
     if (found->config.data)
         a->config = found->config;
+    if (found->service_config.data)
+        a->service_config = found->service_config;
     if (found->failure[0] == '\0')
         a->unprotected = found->unprotected;
-    return a->config.len || a->unprotected || a->failure[0];
+    return a->config.len || a->service_config.len || a->unprotected || a->failure[0];
+}
+
+WAITS static int scan_account(struct protection *pr, struct scan *scan, bool service,
+                              Rs__ProtectedAccount *io_found)
+{
+    struct slice account = protection_account(&scan->arena, io_found->id, service);
+    Rs__AccountConfig *config = NULL;
+    bool any = false;
+    int rc = 0;
+
+    scan->service = service;
+    scan->err = (struct error){0};
+    if (protection_plan(pr, io_found->id))
+        rc = account_settings(pr->cloud->services->objects, account, protection_deadline(pr), &scan->arena,
+                              &config, &scan->err);
+    if (rc == 0 && config && config->created_us)
+        *(service ? &io_found->service_config : &io_found->config) =
+            pb_data(record_pack(&scan->arena, &config->base));
+    if (rc == 0)
+        rc = scan_containers(pr, scan, io_found->id, account, &any);
+    io_found->unprotected |= any && protection_plan(pr, io_found->id) == NULL;
+    if (rc && io_found->failure[0] == '\0')
+        io_found->failure =
+            protection_text(&scan->arena, slice_str(scan->err.text[0] ? scan->err.text : error_text(rc)));
+    return rc;
 }
 
 WAITS static int scan_project(struct protection *pr, struct scan *scan, const char *project)
 {
     Rs__ProtectedAccount found = RS__PROTECTED_ACCOUNT__INIT;
-    struct slice account = slice_str(protection_account(&scan->arena, project));
-    Rs__AccountConfig *config = NULL;
-    bool any = false;
-    int rc = 0;
 
-    scan->err = (struct error){0};
-    if (protection_plan(pr, project))
-        rc = account_settings(pr->cloud->services->objects, account, protection_deadline(pr), &scan->arena,
-                              &config, &scan->err);
-    if (rc == 0 && config && config->created_us)
-        found.config = pb_data(record_pack(&scan->arena, &config->base));
-    if (rc == 0)
-        rc = scan_containers(pr, scan, project, account, &any);
-    if (rc == -ECANCELED)
-        return rc;
     found.id = (char *)project;
-    found.unprotected = any && protection_plan(pr, project) == NULL;
-    if (rc)
-        found.failure =
-            protection_text(&scan->arena, slice_str(scan->err.text[0] ? scan->err.text : error_text(rc)));
+    if (scan_account(pr, scan, false, &found) == -ECANCELED ||
+        scan_account(pr, scan, true, &found) == -ECANCELED)
+        return -ECANCELED;
     return protection_edit(pr, PROTECTED_ACCOUNT, project, set_account, &found);
 }
 
-/* After a change of the target or the recovery key. */
-static bool has_successor(struct protection *pr, const struct scan *scan, const Rs__ProtectedBucket *old)
+/* After a change of the target or the recovery key. NULL: it has none. Borrowed until the next wait. */
+static const Rs__ProtectedBucket *successor_of(struct protection *pr, const struct scan *scan,
+                                               const Rs__ProtectedBucket *old)
 {
     MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", old->project_id) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
 
-        if (b->n_snapshots && json_object_get(scan->seen, b->id) &&
+        if (json_object_get(scan->seen, b->id) &&
             slice_equal(pb_slice(b->container), pb_slice(old->container)))
-            return true;
+            return b;
     }
-    return false;
+    return NULL;
+}
+
+static bool set_superseded(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)pr, (void)arg, (void)arena;
+    b->superseded = true;
+    return b->id[0];
 }
 
 static bool set_gone(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -226,8 +252,9 @@ WAITS static int open_container(struct protection *pr, const Rs__ProtectedBucket
                                 struct container **ret_container, struct error *err)
 {
     struct container *c = NULL;
-    int rc = container_open(pr->cloud->services->objects, slice_str(protection_account(arena, b->project_id)),
-                            pb_slice(b->name), true, protection_deadline(pr), &c, err);
+    int rc =
+        container_open(pr->cloud->services->objects, protection_account(arena, b->project_id, b->service),
+                       pb_slice(b->name), true, protection_deadline(pr), &c, err);
 
     if (rc == 0 && !slice_equal(slice_of(c->shard.id, SHARD_ID_BYTES), pb_slice(b->container)))
         c = container_unref(c);
@@ -245,18 +272,25 @@ WAITS static int scan_unseen(struct protection *pr, struct scan *scan, const cha
         return 0;
     if (b->gone_at == 0 && open_container(pr, b, &scan->arena, &c, &scan->err) != 0)
         return 0;
-    bool gone = c == NULL || has_successor(pr, scan, b);
+    const Rs__ProtectedBucket *successor = successor_of(pr, scan, b);
+    bool gone = c == NULL || (successor && successor->n_snapshots);
     container_unref(c);
-    return gone ? protection_edit(pr, PROTECTED_BUCKET, series, set_gone, NULL) : 0;
+    if (!gone && !successor)
+        return 0;
+    return protection_edit(pr, PROTECTED_BUCKET, series, gone ? set_gone : set_superseded, NULL);
+}
+
+static bool is_deleted(struct protection *pr, const char *project)
+{
+    struct identity_project found;
+
+    return identity_project(pr->cloud->services->identity, slice_str(project), &found) == -ENOENT;
 }
 
 WAITS static int forget_deleted_project(struct protection *pr, struct scan *scan, const char *project)
 {
-    struct identity_project found;
-
     (void)scan;
-    if (strcmp(project, CLOUD_PLAN) == 0 ||
-        identity_project(pr->cloud->services->identity, slice_str(project), &found) != -ENOENT)
+    if (strcmp(project, CLOUD_PLAN) == 0 || !is_deleted(pr, project))
         return 0;
     int rc = protection_delete(pr, PROTECTED_ACCOUNT, project);
     return rc ? rc : protection_delete(pr, PLAN, project);
@@ -306,11 +340,13 @@ int protection_scan_buckets(struct protection *pr)
 
 /* --- One bucket. --- */
 
+/* Only a series that scans still visit gets new backups. The buckets of a deleted project keep those that they have. */
 static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
 
-    return !b->gone_at && plan && strcmp(plan->target, b->target) == 0;
+    return !b->gone_at && !b->superseded && plan && strcmp(plan->target, b->target) == 0 &&
+           !is_deleted(pr, b->project_id);
 }
 
 bool protection_bucket_wants(void *ctx, const struct mirror_record *record)
@@ -433,11 +469,13 @@ static bool set_backed_up(struct protection *pr, void *record, const void *arg, 
 {
     Rs__ProtectedBucket *b = record;
     int64_t gone_at = b->gone_at;
+    bool superseded = b->superseded;
 
     (void)arena;
     *b = *(const Rs__ProtectedBucket *)arg;
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
     b->gone_at = gone_at;
+    b->superseded = superseded;
     b->failure = "";
     b->wanted_at = !gone_at && plan && plan->requested_at > b->current_at ? protection_now_us(pr) : 0;
     return true;
@@ -506,7 +544,7 @@ static void visit_bucket(struct protection *pr, const Rs__ProtectedBucket *b, st
 {
     struct protected_item item = {.kind = "bucket",
                                   .id = "",
-                                  .name = protection_text(arena, pb_slice(b->name)),
+                                  .name = protection_bucket_name(arena, b),
                                   .project = b->project_id,
                                   .saved_at = b->current_at,
                                   .working = b->wanted_at != 0,

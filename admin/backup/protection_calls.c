@@ -40,18 +40,22 @@ static void add_item(void *ctx, const struct protected_item *item)
             json_object_set_new(s->outside, item->project, json_string(project_name(pr, item->project)));
         return;
     }
-    bool current = item->saved_at && item->saved_at >= plan->requested_at && !item->failure[0];
+    bool moving =
+        !protection_is_paused(pr) && plan->place && plan->place != protection_place(pr, plan->target);
+    int64_t saved_at = moving || item->saved_at < plan->moved_at ? 0 : item->saved_at;
+    bool current = saved_at && saved_at >= plan->requested_at && !item->failure[0];
+    bool working = item->working || moving;
     s->current += current;
-    s->waiting += !current && item->working;
+    s->waiting += !current && working;
     s->failed += !current && item->failure[0];
     if (current || json_array_size(s->gaps) >= GAPS_SHOWN)
         return;
-    json_array_append_new(
-        s->gaps, json_pack("{s:s, s:s, s:o?, s:s, s:s, s:o?, s:b, s:o?}", "kind", item->kind, "id", item->id,
-                           "name", json_string(item->name), "project_id", item->project, "project_name",
-                           project_name(pr, item->project), "saved_at",
-                           item->saved_at ? json_integer(item->saved_at / PROTECTION_SECOND_US) : NULL,
-                           "working", item->working, "error", json_text_or_null(item->failure)));
+    json_array_append_new(s->gaps,
+                          json_pack("{s:s, s:s, s:o?, s:s, s:s, s:o?, s:b, s:o?}", "kind", item->kind, "id",
+                                    item->id, "name", json_string(item->name), "project_id", item->project,
+                                    "project_name", project_name(pr, item->project), "saved_at",
+                                    saved_at ? json_integer(saved_at / PROTECTION_SECOND_US) : NULL,
+                                    "working", working, "error", json_text_or_null(item->failure)));
 }
 
 static struct coverage coverage(struct protection *pr)
@@ -193,13 +197,27 @@ static int read_scope(struct protection *pr, const json_t *request, char ret_id[
     return rc;
 }
 
+/* What a request leaves out stays as it is for the project, or retention would delete points that nobody has given up. */
+static void inherit_settings(struct protection *pr, Rs__ProtectionPlan *plan, int64_t ret_keep[KEEP_RULES])
+{
+    const struct mirror_record *own = mirror_get(&pr->mirror, PLAN, plan->id);
+    const Rs__ProtectionPlan *old =
+        own && PLAN_OF(own)->n_keep ? PLAN_OF(own) : protection_plan(pr, CLOUD_PLAN);
+
+    plan->interval_s = old ? old->interval_s : CALENDAR_DAY_S;
+    plan->offset_s = old ? old->offset_s : 0;
+    plan->keep = ret_keep;
+    plan->n_keep = KEEP_RULES;
+    for (size_t i = 0; i < KEEP_RULES; i++)
+        ret_keep[i] = old && i < old->n_keep ? old->keep[i] : 0;
+}
+
 static int read_calendar(const json_t *request, Rs__ProtectionPlan *plan, struct error *err)
 {
     const char *every = json_string_value(json_object_get(request, "every"));
     const char *at = json_string_value(json_object_get(request, "at"));
     bool has_day = false;
 
-    plan->interval_s = CALENDAR_DAY_S;
     if (every && !calendar_parse_every(every, &plan->interval_s))
         return error_set(err, -E_SYNTAX,
                          "'every' must be whole minutes from 5m to 52w, such as 30m, 6h, 1d or 1w");
@@ -208,6 +226,8 @@ static int read_calendar(const json_t *request, Rs__ProtectionPlan *plan, struct
                          "'at' must be a time in UTC such as 02:30, or 'sun 02:30' for weeks");
     if (has_day && plan->interval_s % CALENDAR_WEEK_S)
         return error_set(err, -E_SYNTAX, "'at' can name a day only if 'every' is whole weeks");
+    if (plan->interval_s % CALENDAR_WEEK_S)
+        plan->offset_s %= CALENDAR_DAY_S;
     return 0;
 }
 
@@ -217,13 +237,15 @@ static int read_keep(const json_t *request, int64_t keep[KEEP_RULES], struct err
     int64_t sum = 0;
 
     for (int i = 0; i < KEEP_RULES; i++) {
-        keep[i] = json_number_of(request, keep_names[i]);
-        given |= json_object_get(request, keep_names[i]) != NULL;
+        if (json_object_get(request, keep_names[i])) {
+            keep[i] = json_number_of(request, keep_names[i]);
+            given = true;
+        }
         if (keep[i] > RETENTION_KEEP_MAX)
             return error_set(err, -E_SYNTAX, "'%s' is at most %d", keep_names[i], RETENTION_KEEP_MAX);
         sum += keep[i];
     }
-    if (!given)
+    if (!given && sum == 0)
         keep[KEEP_DAILY] = DEFAULT_DAILY;
     return given && sum == 0 ? error_set(err, -E_SYNTAX, "at least one rule of what to keep must be above 0")
                              : 0;
@@ -303,13 +325,14 @@ int protection_call_start(struct cloud *cloud, const json_t *request, json_t **r
     char id[IDENTITY_ID_MAX];
     int rc = begin_change(cloud, err);
 
-    if (rc || (rc = read_scope(pr, request, id, err)) != 0 ||
-        (rc = read_calendar(request, &plan, err)) != 0 || (rc = read_keep(request, keep, err)) != 0)
+    if (rc || (rc = read_scope(pr, request, id, err)) != 0)
         return rc;
     plan.id = id;
+    inherit_settings(pr, &plan, keep);
+    if ((rc = read_calendar(request, &plan, err)) != 0 || (rc = read_keep(request, keep, err)) != 0)
+        return rc;
     plan.target = (char *)json_text_of(request, "target");
-    plan.keep = keep;
-    plan.n_keep = KEEP_RULES;
+    plan.place = protection_place(pr, plan.target);
     rc = check_target(cloud, &plan, err);
     return rc ? rc
               : commit_change(pr, strcmp(id, CLOUD_PLAN) == 0 ? CHANGE_REQUEST : CHANGE_STORE, &plan,
@@ -320,6 +343,7 @@ int protection_call_stop(struct cloud *cloud, const json_t *request, json_t **re
 {
     struct protection *pr = cloud->services->protection;
     Rs__ProtectionPlan plan = RS__PROTECTION_PLAN__INIT;
+    int64_t keep[KEEP_RULES];
     char id[IDENTITY_ID_MAX];
     int rc = begin_change(cloud, err);
 
@@ -330,6 +354,7 @@ int protection_call_stop(struct cloud *cloud, const json_t *request, json_t **re
     if (pr->mirror.first[PLAN] == NULL)
         return error_set(err, -E_CONFLICT, "nothing is protected; see 'ringstack protect start'");
     plan.id = id;
+    inherit_settings(pr, &plan, keep);
     return commit_change(pr, CHANGE_STORE, &plan, ret_answer, err);
 }
 

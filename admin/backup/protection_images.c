@@ -1,9 +1,11 @@
 /* admin/backup/protection_images.c - gives each image one backup at its plan's target.
  *
- * An image's bytes are a virtual disk that never changes, so an ordinary volume backup holds them. */
+ * An image's bytes are a virtual disk that never changes, so an ordinary volume backup holds them. No later backup
+ * would notice its loss or extend its Object Lock, so a check does both: daily, and when a backup is asked for. */
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "admin/backup/protection_private.h"
 #include "proxy/block/api/backups.h"
 
@@ -66,7 +68,30 @@ static bool owes_backup(struct protection *pr, const struct image_backups *b, co
            llabs(protection_now_us(pr) - b->failed->created_at) > RETRY_US;
 }
 
+static const Rs__ProtectedImage *record_of(struct protection *pr, const char *id)
+{
+    static const Rs__ProtectedImage none = RS__PROTECTED_IMAGE__INIT;
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_IMAGE, id);
+
+    return record ? PROTECTED_IMAGE_OF(record) : &none;
+}
+
+static bool owes_check(struct protection *pr, const Rs__ProtectedImage *record,
+                       const Rs__ProtectionPlan *plan)
+{
+    return record->checked_at < plan->requested_at ||
+           llabs(protection_now_us(pr) - record->checked_at) >= PROTECTION_DAY_US;
+}
+
 /* --- Following the plans. --- */
+
+struct round {
+    uint32_t making;
+    bool checks, failed;
+    json_t *
+        silent; /* The failure of each target that has not answered, which is not asked again in this round. */
+    struct arena arena;
+};
 
 static bool set_image(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
@@ -111,24 +136,68 @@ WAITS static int drop_backup(struct protection *pr, const Rs__CinderBackup *b)
     return rc == -EAGAIN ? 0 : rc;
 }
 
-WAITS static int follow_image(struct protection *pr, const char *id, uint32_t *io_making, struct arena *arena)
+WAITS static int check_backup(struct protection *pr, const Rs__CinderBackup *whole, struct round *round,
+                              Rs__ProtectedImage *record)
+{
+    const Rs__CinderBackup *b = record_copy(&round->arena, &whole->base);
+    uint64_t until_us = (uint64_t)record->locked_until;
+    int64_t began = protection_now_us(pr);
+    struct error err = {0};
+
+    if (b == NULL)
+        return -ENOMEM;
+    const char *silence = json_text_of(round->silent, b->target);
+    int rc = silence[0] ? error_set(&err, -E_UNAVAILABLE, "%s", silence)
+                        : cinder_backup_keep(pr->cloud->services->cinder, b->id, &until_us, &err);
+    if (rc == -ECANCELED)
+        return rc;
+    record->locked_until = (int64_t)until_us;
+    if (rc == 0) {
+        record->checked_at = began;
+        record->failure = "";
+        return 0;
+    }
+    round->failed = true;
+    record->failure = protection_text(&round->arena, slice_str(err.text[0] ? err.text : error_text(rc)));
+    if (rc == -E_UNAVAILABLE)
+        json_object_set_new(round->silent, b->target, json_string(record->failure));
+    return 0;
+}
+
+WAITS static int follow_whole(struct protection *pr, const char *id, const Rs__CinderBackup *whole,
+                              const Rs__ProtectionPlan *plan, struct round *round)
+{
+    Rs__ProtectedImage record = *record_of(pr, id);
+
+    if (!round->checks || !owes_check(pr, &record, plan))
+        return 0;
+    int rc = check_backup(pr, whole, round, &record);
+    record.id = (char *)id;
+    record.gone_at = 0;
+    return rc ? rc : protection_edit(pr, PROTECTED_IMAGE, id, set_image, &record);
+}
+
+WAITS static int follow_image(struct protection *pr, const char *id, struct round *round)
 {
     const Rs__GlanceImage *image = find_image(pr, id);
     const Rs__ProtectionPlan *plan = image && image->n_copies ? protection_plan(pr, image->owner) : NULL;
     Rs__ProtectedImage record = RS__PROTECTED_IMAGE__INIT;
+    struct arena *arena = &round->arena;
     struct error err = {0};
 
     if (plan == NULL)
         return 0;
     struct image_backups b = backups_of(pr, id, plan->target);
-    *io_making += b.making != NULL;
+    round->making += b.making != NULL;
     if (b.spare && (b.whole || (b.making && !b.spare->damaged && b.spare->stored_bytes == 0)))
         return drop_backup(pr, b.spare);
-    if (owes_backup(pr, &b, plan) && *io_making < MAKING_MAX) {
+    if (b.whole)
+        return follow_whole(pr, id, b.whole, plan, round);
+    if (owes_backup(pr, &b, plan) && round->making < MAKING_MAX) {
         image = record_copy(arena, &image->base);
         int rc = image ? begin_backup(pr, image, protection_text(arena, slice_str(plan->target)), arena, &err)
                        : -ENOMEM;
-        *io_making += rc == 0;
+        round->making += rc == 0;
         if (rc)
             record.failure = protection_text(arena, slice_str(err.text[0] ? err.text : error_text(rc)));
     }
@@ -155,24 +224,26 @@ WAITS static int follow_deleted(struct protection *pr, const char *id)
     return b.spare ? drop_backup(pr, b.spare) : protection_delete(pr, PROTECTED_IMAGE, id);
 }
 
-int protection_follow_images(struct protection *pr)
+int protection_follow_images(struct protection *pr, bool checks, bool *ret_failed)
 {
+    *ret_failed = false;
     if (pr->mirror.count == 0)
         return 0;
     json_t *images = protection_ids(&glance_rest(pr->cloud->services->glance)->mirror, "image/");
     json_t *known = protection_ids(&pr->mirror, "image/");
-    uint32_t making = 0;
-    struct arena arena;
-    int rc = images && known ? 0 : -ENOMEM;
+    struct round round = {.checks = checks, .silent = json_object()};
+    int rc = images && known && round.silent ? 0 : -ENOMEM;
 
-    arena_init(&arena, PROTECTION_ARENA);
+    arena_init(&round.arena, PROTECTION_ARENA);
     for (size_t i = 0; rc == 0 && i < json_array_size(images); i++) {
-        rc = follow_image(pr, json_string_value(json_array_get(images, i)), &making, &arena);
-        arena_reset(&arena);
+        rc = follow_image(pr, json_string_value(json_array_get(images, i)), &round);
+        arena_reset(&round.arena);
     }
     for (size_t i = 0; rc == 0 && i < json_array_size(known); i++)
         rc = follow_deleted(pr, json_string_value(json_array_get(known, i)));
-    arena_done(&arena);
+    *ret_failed = round.failed;
+    arena_done(&round.arena);
+    json_decref(round.silent);
     json_decref(images);
     json_decref(known);
     return rc;
@@ -184,15 +255,17 @@ static void visit_image(struct protection *pr, const Rs__GlanceImage *image, pro
                         void *ctx)
 {
     const Rs__ProtectionPlan *plan = protection_plan(pr, image->owner);
-    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_IMAGE, image->id);
+    const Rs__ProtectedImage *record = record_of(pr, image->id);
     struct protected_item item = {"image", image->id, image->name, image->owner, 0, false, ""};
     struct image_backups b = plan ? backups_of(pr, image->id, plan->target) : (struct image_backups){0};
 
     if (b.whole) {
-        item.saved_at = INT64_MAX; /* It is as current as the image. */
+        item.saved_at = record->checked_at > b.whole->created_at ? record->checked_at : b.whole->created_at;
+        item.working = owes_check(pr, record, plan);
+        item.failure = record->failure;
     } else if (plan) {
         item.working = b.making || owes_backup(pr, &b, plan);
-        item.failure = record ? PROTECTED_IMAGE_OF(record)->failure : "";
+        item.failure = record->failure;
         if (b.making)
             item.failure = b.making->fail_reason;
         else if (!item.working)

@@ -52,6 +52,7 @@ static inline int64_t protection_deadline(struct protection *pr)
 /* NULL: no plan covers the project. Borrowed until the next wait. */
 const Rs__ProtectionPlan *protection_plan(struct protection *pr, const char *project);
 struct protection_plans protection_plans(struct protection *pr);
+uint64_t protection_place(struct protection *pr, const char *target); /* For ProtectionPlan. Never 0. */
 bool protection_is_paused(struct protection *pr); /* During a recovery, and in a rehearsal. */
 /* Stores what 'edit' makes of a copy of the record, or of an empty one, while this proxy has the lock. 'edit' may be
  * called several times, and returns false to delete the record. Nothing is written if nothing changes. */
@@ -62,7 +63,10 @@ WAITS int protection_edit(struct protection *pr, enum protection_kind kind, cons
 WAITS int protection_delete(struct protection *pr, enum protection_kind kind, const char *id);
 /* The IDs of the records with this prefix, as a list that outlives waits. NULL: no memory. */
 json_t *protection_ids(const struct mirror *mirror, const char *prefix);
-const char *protection_account(struct arena *arena, const char *project); /* "" without memory. */
+/* The project's Swift account AUTH_ID, or with 'service' SERVICE_ID. Empty without memory. */
+struct slice protection_account(struct arena *arena, const char *project, bool service);
+/* For people. Never NULL. */
+const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucket *b);
 /* For JSON and for records: the same if it is UTF-8, else without its other bytes. Never NULL. */
 char *protection_text(struct arena *arena, struct slice text);
 
@@ -74,7 +78,8 @@ WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, str
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
 
 /* protection_images.c */
-WAITS int protection_follow_images(struct protection *pr);
+/* With 'checks', it also makes the checks of their backups that are due. '*ret_failed': one of those has failed. */
+WAITS int protection_follow_images(struct protection *pr, bool checks, bool *ret_failed);
 void protection_each_image(struct protection *pr, protection_visit visit, void *ctx);
 /* The group of an image's backups. */
 #define IMAGE_GROUP_MAX (sizeof "image " + UUID_TEXT_MAX)

@@ -113,41 +113,19 @@ WAITS static void lock_needed(void *arg, uint32_t at)
     arena_done(&arena);
 }
 
-/* Storing the snapshot's own object again shows what the bucket's default retention is today. */
-WAITS static int fresh_retention(struct locking *l, const Rs__BucketSnapshotRef *ref, struct error *err)
-{
-    struct slice plain = SLICE_NONE;
-    struct arena arena;
-    char key[SERIES_KEY_MAX];
-
-    series_key(&l->series, ref->id.data, key);
-    arena_init(&arena, SERIES_ARENA);
-    int rc = backup_retention_of(&l->tools, slice_str(key), &arena, &l->wanted, err);
-    if (rc == 0 && l->wanted.until_us)
-        rc = series_get(&l->series, ref->id.data, &arena, &plain, err);
-    if (rc == 0 && l->wanted.until_us)
-        rc = series_put(&l->series, ref->id.data, plain, err);
-    if (rc == 0 && l->wanted.until_us)
-        rc = backup_retention_of(&l->tools, slice_str(key), &arena, &l->wanted, err);
-    arena_done(&arena);
-    return rc;
-}
-
 /* The lock has to last until the next day's call. While the slack of an earlier call covers that, only the objects
  * that were written since then need a look. */
 WAITS static int lock_series(struct locking *l, uint64_t *io_until_us, struct error *err)
 {
     const Rs__ProtectedBucket *record = l->series.of->record;
-    uint64_t now_us = (uint64_t)(env_wall(l->series.env) / NS_PER_US);
-    int rc = fresh_retention(l, record->snapshots[0], err);
+    int rc = backup_retention_needed(&l->tools, &l->wanted, err);
 
-    if (rc || l->wanted.until_us <= now_us) {
+    if (rc || l->wanted.until_us == 0) {
         *io_until_us = 0;
         return rc;
     }
-    uint64_t needed_us = l->wanted.until_us + DAY_US;
-    bool covered = *io_until_us >= needed_us && (uint64_t)record->locked_at > DAY_US;
-    l->wanted.until_us = covered ? *io_until_us : needed_us + (needed_us - now_us) / LOCK_SLACK_SHARE;
+    bool covered = *io_until_us >= l->wanted.until_us && (uint64_t)record->locked_at > DAY_US;
+    l->wanted.until_us = covered ? *io_until_us : backup_retention_slack(&l->tools, l->wanted.until_us);
     rc = series_list(&l->series, covered ? (uint64_t)record->locked_at - DAY_US : 0, err);
     if (rc == 0)
         rc = mark_snapshot(&l->series, record->snapshots[0], err);

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
+#include "proxy/object/put_private.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/upload.h"
 
@@ -351,6 +352,11 @@ int stored_version_place(struct object_service *s, struct container *c, const st
 }
 
 /* --- Accounts. --- */
+
+void object_put_exempt(struct object_put *put)
+{
+    put->room = UINT64_MAX;
+}
 
 int account_recreate(struct object_service *s, struct slice account, struct slice config, int64_t deadline,
                      struct error *err)

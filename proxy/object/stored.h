@@ -39,6 +39,8 @@ WAITS int stored_version_place(struct object_service *service, struct container 
 WAITS int container_recreate(struct object_service *service, const uint8_t id[SHARD_ID_BYTES],
                              const Rs__ContainerConfig *config, const struct policy *policy, int64_t deadline,
                              struct error *err);
+/* For what the cloud itself keeps in a project's container for a moment: no quota of bytes refuses it. */
+void object_put_exempt(struct object_put *put);
 /* Stores a packed AccountConfig, unless the account has one. */
 WAITS int account_recreate(struct object_service *service, struct slice account, struct slice config,
                            int64_t deadline, struct error *err);

@@ -12,6 +12,9 @@
 /* Once, after targets_open(). */
 void targets_set_cluster(struct targets *targets, uint64_t cluster);
 
+/* Do both lead to the same backups? A state is of one place. 'a' may be NULL. */
+bool target_is_same_place(const Rs__Target *a, const Rs__Target *b);
+
 /* Never NULL. Borrowed until the next wait. */
 const Rs__TargetState *target_state(const struct targets *targets, const char *name);
 const Rs__TargetRestore *target_last_restore(const struct targets *targets);

@@ -231,7 +231,7 @@ static bool is_of_others(const struct targets *targets, const char *endpoint, co
     return false;
 }
 
-static bool is_same_place(const Rs__Target *a, const Rs__Target *b)
+bool target_is_same_place(const Rs__Target *a, const Rs__Target *b)
 {
     return a && strcmp(a->endpoint, b->endpoint) == 0 && strcmp(a->bucket, b->bucket) == 0 &&
            strcmp(a->prefix, b->prefix) == 0;
@@ -260,7 +260,7 @@ int target_store(struct targets *targets, const struct target_settings *settings
         txn_begin(&txn, &targets->mirror, &arena);
         txn_require(&txn, CONTROL_IF_MOD_REVISION, revision, "record/%s", target.name);
         txn_put(&txn, &target.base, "record/%s", target.name);
-        if (!is_same_place(target_find(targets, target.name), &target))
+        if (!target_is_same_place(target_find(targets, target.name), &target))
             txn_drop(&txn, CONTROL_DELETE, "state/%s", target.name);
         rc = txn_commit(&txn);
     }

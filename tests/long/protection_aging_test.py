@@ -199,4 +199,33 @@ def test_lock(site, s3, vault):
         check(len(ends) == min(step, 2) + 2 and 30 < min(ends) and max(ends) < 36, ends)
 
 
-run_cases(test_verify, test_rotation, test_repair, test_failing, test_deleted, test_removal, test_lock)
+def test_lock_unchanged(site, s3, vault):
+    """An image and a bucket that never change stay locked, also if the default retention is set after their backups"""
+    vault.versioning = 'Enabled'
+    site.run('protect', 'start', 'far', '--project', 'admin')
+    before = set(vault.current())
+    put(site, '/unchanged')
+    put(site, '/unchanged/o', payload('o', SIZE))
+    picture = site.nova.ok(201, 'POST', '//v2/images', {'disk_format': 'raw', 'container_format': 'bare'},
+                           service='image')['id']
+    site.nova.ok(204, 'PUT', f'//v2/images/{picture}/file', raw=payload('image', SIZE), service='image',
+                 headers={'Content-Type': 'application/octet-stream'})
+    site.run('protect', 'now')
+    backup, = (one['id'] for one in stored(site.nova, 'backups') if picture in one['name'])
+    needed = set(vault.current(backup)) | chunks(vault).keys() - before
+    check(len(needed) == 3, needed)
+    vault.lock_days = 30
+    for days in 1, 1, 29, 40:
+        site.pass_time(days * DAY_S + 60)
+        until_seen('the days until the locks end',
+                   lambda: [(vault.current()[key].locked_until - site.clock.now()) / DAY_S for key in needed],
+                   lambda ends: 30 < min(ends) and max(ends) < 36, 150)
+    s3.denied = {'retention'}
+    site.pass_time(5 * DAY_S)
+    until('health names the image', lambda: picture in site.warnings().get('unprotected', ''))
+    s3.denied = set()
+    until('it is locked without a command', lambda: picture not in site.warnings().get('unprotected', ''))
+
+
+run_cases(test_verify, test_rotation, test_repair, test_failing, test_deleted, test_removal, test_lock,
+          test_lock_unchanged)

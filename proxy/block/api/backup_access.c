@@ -138,7 +138,7 @@ static int stage_open(struct cinder *cinder, const char *project, const char *id
     ret->access = (struct backup_access){
         .tools = tools_of(cinder),
         .place = {slice_str(arena_printf(&ret->arena, "AUTH_%s", project)), SLICE(BACKUP_CONTAINER),
-                  slice_str(arena_printf(&ret->arena, "staged/%s", id)), ret->access.key},
+                  slice_str(arena_printf(&ret->arena, BACKUP_STAGED "%s", id)), ret->access.key},
     };
     return ret->access.place.account.data && ret->access.place.prefix.data ? 0 : -ENOMEM;
 }

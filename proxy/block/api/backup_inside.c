@@ -1,6 +1,9 @@
 /* proxy/block/api/backup_inside.c - backups for other services of the cloud; see backups.h. */
+#include <assert.h>
+
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/target/state.h"
 
 _Static_assert((int)CINDER_DOCUMENT_MAX == (int)BACKUP_DOCUMENT_MAX,
                "the interface states the format's limit");
@@ -207,6 +210,47 @@ int cinder_backup_verify(struct cinder *cinder, const char *id, struct error *er
         record ? act(cinder, record, verify, err) : error_set(err, -ENOENT, "there is no backup %.40s", id);
 
     return rc == -E_CONFLICT ? -EAGAIN : rc;
+}
+
+WAITS static int keep(struct cinder *cinder, const Rs__CinderBackup *b, const struct backup_access *access,
+                      uint64_t *io_until_us, struct arena *arena, struct error *err)
+{
+    struct backup_info info;
+    int rc = target_own(cinder->targets, b->target, TARGET_TAKE_FREE, err);
+
+    if (rc)
+        return rc == -ECANCELED ? rc : -E_UNAVAILABLE;
+    rc = backup_look(&access->tools, &access->place, arena, &info, err);
+    if (!backup_shows_damage(rc))
+        return rc ? rc : backup_lock_again(&access->tools, &access->place, io_until_us, err);
+    (void)cinder_backup_verify(cinder, b->id, &(struct error){0}); /* If this fails, the next call tries. */
+    return -E_CORRUPT;
+}
+
+int cinder_backup_keep(struct cinder *cinder, const char *id, uint64_t *io_until_us, struct error *err)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+    struct backup_access access = {0};
+    struct arena arena;
+
+    if (record == NULL)
+        return error_set(err, -ENOENT, "there is no backup %.40s", id);
+    assert(BACKUP_OF(record)->target[0]);
+    arena_init(&arena, FILL_ARENA);
+    const Rs__CinderBackup *b = record_copy(&arena, record->message);
+    int rc = b ? backup_access_open(cinder, b, &access, err) : -ENOMEM;
+    if (rc == 0)
+        rc = keep(cinder, b, &access, io_until_us, &arena, err);
+    backup_access_close(&access);
+    arena_done(&arena);
+    return rc;
+}
+
+int cinder_backup_find_all(struct cinder *cinder, const char *target, struct error *err)
+{
+    uint32_t unknown;
+
+    return backup_catalog_reconcile(cinder, target, true, &unknown, err);
 }
 
 WAITS static int restore_once(struct rest_call *call)

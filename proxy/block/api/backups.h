@@ -95,6 +95,13 @@ void cinder_backup_reader_close(struct cinder_backup_reader *reader); /* Accepts
 /* Starts reading and checking all of it. 'verifying' is set until that ends. -EAGAIN: it is busy. */
 WAITS int cinder_backup_verify(struct cinder *cinder, const char *id, struct error *err);
 
+/* For a backup at a target that no later one builds on; daily. Makes sure that the target has its manifest, and keeps it
+ * under Object Lock for as long as a new backup would be. '*io_until_us' is the time until which that is so, or 0.
+ * -E_CORRUPT: it is missing or damaged, and a verification has begun. */
+WAITS int cinder_backup_keep(struct cinder *cinder, const char *id, uint64_t *io_until_us, struct error *err);
+/* Makes the records agree with the backups at the target that this cloud's own keys open. -ENODEV: no such target. */
+WAITS int cinder_backup_find_all(struct cinder *cinder, const char *target, struct error *err);
+
 /* For health: [{"kind", "cause", "fix"}], of the first few of each kind. Accepts NULL. */
 enum backup_trouble {
     BACKUP_DAMAGED,

@@ -23,6 +23,8 @@ enum {
     BACKUP_PREFIX_MAX = 512          /* Bytes. */
 };
 
+#define BACKUP_STAGED "staged/"      /* Begins the prefix of a document that waits for its backup. It needs no room in a quota. */
+
 struct backups {                     /* What does the work; all borrowed. */
     struct env            *env;
     struct disk_service   *disks;
@@ -130,6 +132,9 @@ WAITS int backup_sweep_leftovers(const struct backups *b, const struct backup_re
  * 'parent' needs of earlier backups is locked, or 0; afterwards it is that time of this backup. */
 WAITS int backup_lock(const struct backups *b, const struct backup_place *place, struct slice parent, uint64_t *io_until_us,
                       struct error *err);
+/* Keeps the backup and all that it needs locked for as long as one that is made within a day. '*io_until_us' is the time until which
+ * that is so, or 0. */
+WAITS int backup_lock_again(const struct backups *b, const struct backup_place *place, uint64_t *io_until_us, struct error *err);
 /* The prefixes of all finished backups at the target, in order. 'visit' returns 0 to go on. */
 typedef WAITS int (*backup_visit)(void *ctx, struct slice prefix, struct error *err);
 WAITS int backup_each(const struct backups *b, backup_visit visit, void *ctx, struct error *err);

@@ -4,6 +4,8 @@
  * Extending all of them takes two requests each, so they get some slack, which spares the next backups that work. */
 #include "proxy/block/backup/lock.h"
 
+#include <stdlib.h>
+
 #include "base/task_each.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/xml.h"
@@ -11,7 +13,15 @@
 #include "proxy/target/client.h"
 #include "proxy/target/mutant.h"
 
-enum { LOCKS_AT_ONCE = 8, US_PER_SECOND = 1000000 };
+#define PROBE_KEY "lock-probe"
+
+enum {
+    LOCKS_AT_ONCE = 8,
+    US_PER_SECOND = 1000000,
+    SLACK_SHARE = 8,        /* Of the retention period. */
+    PROBE_AGE_S = 6 * 3600, /* An older probe is written again. */
+    NEXT_CALL_S = 24 * 3600
+};
 
 struct locking {
     const struct backups *b;
@@ -79,6 +89,13 @@ int backup_retention_extend(const struct backups *b, struct slice name, struct r
     return xml ? ask(b, name, slice_str(xml), arena, &answer, err) : -ENOMEM;
 }
 
+uint64_t backup_retention_slack(const struct backups *b, uint64_t until_us)
+{
+    uint64_t now_us = (uint64_t)(env_wall(b->env) / NS_PER_US);
+
+    return until_us + (until_us > now_us ? (until_us - now_us) / SLACK_SHARE : 0);
+}
+
 WAITS static void lock_part(void *arg, uint32_t part)
 {
     struct locking *l = arg;
@@ -112,15 +129,13 @@ WAITS static int lock_chain(const struct backups *b, const struct backup_place *
                             struct retention own, uint64_t *io_until_us, struct arena *arena,
                             struct error *err)
 {
-    uint64_t now_us = (uint64_t)(env_wall(b->env) / NS_PER_US);
     bool covered = *io_until_us >= own.until_us;
     struct retention earlier = {*io_until_us, own.compliance};
     struct manifest m;
     int rc = manifest_read(b, place, arena, &m, err);
 
     if (!covered)
-        earlier.until_us =
-            own.until_us + (own.until_us > now_us ? (own.until_us - now_us) / LOCK_SLACK_SHARE : 0);
+        earlier.until_us = backup_retention_slack(b, own.until_us);
     for (uint32_t i = 0; rc == 0 && i < m.chain_count; i++) {
         if (i == m.self)
             rc = lock_link(b, place, &m, i, own, err);
@@ -151,8 +166,8 @@ WAITS static int look_for_lock(const struct backups *b, struct slice name, struc
     return backup_target_give(b->target, client, rc, err);
 }
 
-int backup_retention_of(const struct backups *b, struct slice name, struct arena *arena,
-                        struct retention *ret, struct error *err)
+WAITS static int retention_of(const struct backups *b, struct slice name, struct arena *arena,
+                              struct retention *ret, struct error *err)
 {
     bool versioned = false, locked = false;
     int rc = look_for_lock(b, name, arena, &versioned, &locked, err);
@@ -174,11 +189,70 @@ int backup_lock(const struct backups *b, const struct backup_place *place, struc
     assert(b->target && place->key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
     struct slice name = manifest_name(place, &arena);
-    int rc = backup_retention_of(b, name, &arena, &own, err);
+    int rc = retention_of(b, name, &arena, &own, err);
     if (rc == 0 && own.until_us && !target_mutant("lock-ends"))
         rc = lock_chain(b, place, parent, own, io_until_us, &arena, err);
     else
         *io_until_us = 0;
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- Backups that stay in use without being written again. --- */
+
+/* A recent object shows the default retention, to a key that may not read the bucket's configuration. */
+WAITS static int renew_probe(const struct backups *b, struct arena *arena, struct error *err)
+{
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    int64_t written_s = 0;
+    uint64_t size;
+    int rc = backup_target_take(b->target, &client, err);
+
+    if (rc)
+        return rc;
+    rc = target_head(client, PROBE_KEY, arena, &answer, &size, err);
+    bool recent = rc == 0 &&
+                  http_date_parse(slice_str(target_answer_header(&answer, "last-modified")), &written_s) &&
+                  llabs(env_wall(b->env) / NS_PER_S - written_s) < PROBE_AGE_S;
+    if (rc == -ENOENT || (rc == 0 && !recent))
+        rc = target_put(client, PROBE_KEY, SLICE("\n"), err);
+    return backup_target_give(b->target, client, rc, err);
+}
+
+int backup_retention_needed(const struct backups *b, struct retention *ret, struct error *err)
+{
+    struct arena arena;
+
+    *ret = (struct retention){0};
+    arena_init(&arena, XML_ARENA_BYTES);
+    int rc = renew_probe(b, &arena, err);
+    if (rc == 0)
+        rc = retention_of(b, SLICE(PROBE_KEY), &arena, ret, err);
+    if (rc == 0 && ret->until_us)
+        ret->until_us += (uint64_t)(PROBE_AGE_S + NEXT_CALL_S) * US_PER_SECOND;
+    arena_done(&arena);
+    return rc == -ENOENT ? -E_UNAVAILABLE : rc;
+}
+
+int backup_lock_again(const struct backups *b, const struct backup_place *place, uint64_t *io_until_us,
+                      struct error *err)
+{
+    struct retention wanted;
+    uint64_t earlier_us = 0;
+    struct arena arena;
+
+    assert(b->target && place->key);
+    int rc = backup_retention_needed(b, &wanted, err);
+    if (rc || wanted.until_us <= *io_until_us)
+        return rc;
+    wanted.until_us = backup_retention_slack(b, wanted.until_us);
+    arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
+    rc = lock_chain(b, place, SLICE_NONE, wanted, &earlier_us, &arena, err);
+    if (rc == 0)
+        rc = backup_retention_extend(b, manifest_name(place, &arena), wanted, &arena, err);
+    if (rc == 0)
+        *io_until_us = wanted.until_us;
     arena_done(&arena);
     return rc;
 }

@@ -4,16 +4,16 @@
 
 #include "proxy/block/backup/backup.h"
 
-enum { LOCK_SLACK_SHARE = 8 /* Of the retention period. */ };
-
 struct retention {
     uint64_t until_us; /* 0: there is none. */
     bool compliance;
 };
 
-/* -E_SYNTAX: the object is locked, and the target does not say until when. */
-WAITS int backup_retention_of(const struct backups *b, struct slice name, struct arena *arena,
-                              struct retention *ret, struct error *err);
+/* What the bucket's default retention gives an object that is written before tomorrow's call.
+ * -E_SYNTAX: the target locks objects, and does not say until when. */
+WAITS int backup_retention_needed(const struct backups *b, struct retention *ret, struct error *err);
+/* That time with some slack, which spares the next calls their work. */
+uint64_t backup_retention_slack(const struct backups *b, uint64_t until_us);
 /* Never shortens or weakens a lock. */
 WAITS int backup_retention_extend(const struct backups *b, struct slice name, struct retention wanted,
                                   struct arena *arena, struct error *err);

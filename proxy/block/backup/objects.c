@@ -1,5 +1,6 @@
 /* proxy/block/backup/objects.c - backups as objects of a container, which others may change or delete at any time. */
 #include "proxy/block/backup/private.h"
+#include "proxy/object/stored.h"
 
 enum { LIST_PAGE = 500, LIST_ARENA = 8 * 1024 * 1024 };
 
@@ -62,6 +63,8 @@ WAITS static int put_begin_object(const struct backups *b, const struct backup_p
     struct call call = { .b = b, .name = name, .arena = arena };
     int         rc = name.data ? run(&call, place, begin, BACKUP_PART_MS, err) : -ENOMEM;
 
+    if (rc == 0 && place->key && slice_starts(place->prefix, SLICE(BACKUP_STAGED)))
+        object_put_exempt(call.put);
     if (rc == 0)
         *ret_put = call.put;
     return rc;

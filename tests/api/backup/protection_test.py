@@ -17,6 +17,10 @@ with tempfile.TemporaryDirectory() as safe:
         shop.add_objects()
         shop.add_volume('from image', imageRef=shop.add_image('image'))
         shop.records_picture()   # The first look makes the default security group.
+        service = 'SERVICE_' + shop.api.project
+        check(old.call('POST', service, headers={'X-Account-Meta-Of': 'a service'})[0] == 204)
+        for path in '/photos', '/photos/of-service':
+            check(old.call('PUT', service + path, b'its data' if 'of' in path else None)[0] == 201)
         recover = old.add_target(far, safe)
         old.run('protect', 'start', 'far', '--all')
         old.run('protect', 'now')   # The first backup of a volume has added a container.
@@ -29,6 +33,9 @@ with tempfile.TemporaryDirectory() as safe:
             far.refuse = lambda method, key, query: method not in ('GET', 'HEAD') and writes.append((method, key))
             check('everything has returned' in stage.run(*recover, '--rehearsal'))
             check(differences(had, shop.at(stage).picture()) == [] and count_fields(had) > 1000)
+        with report.test("the project's service account is back too"):
+            check(stage.call('HEAD', service)[1]['x-account-meta-of'] == 'a service')
+            check(stage.call('GET', service + '/photos/of-service')[2] == b'its data')
         with report.test('a rehearsal writes nothing at the target'):
             stage.run('cluster', 'backups', '--now')
             check('rehearsal' in stage.run('target', 'check', 'far', status=1))

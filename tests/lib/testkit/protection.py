@@ -32,6 +32,11 @@ class Site(Cloud):
         done = subprocess.run(self.command('health', '--json'), capture_output=True, text=True, timeout=60)
         return [found['cause'] for found in json.loads(done.stdout)['checks'] if found['name'] == name]
 
+    def call(self, method, path, body=None, headers=None):
+        """To any Swift account, as the reseller admin."""
+        client = self.client()
+        return client.raw(method, '/v1/' + path, body, {'X-Auth-Token': client.token, **(headers or {})})
+
     def add_target(self, far, safe):
         """Returns the arguments of `cluster recover`, whose files are in the folder 'safe'."""
         add_target(self.data, 'far', far.url, KEYS, '--bucket', 'vault', '--prefix', 'site', '--all-projects')
