@@ -37,34 +37,12 @@ enum { NOBODY = 65534, LOOK_MS = 200, NICENESS = 5, OPEN_DIRECTORIES = 16, PROCE
 
 /* --- Messages. --- */
 
-bool file_reader_receive(int fd, void *data, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t got = TEMP_FAILURE_RETRY(read(fd, (char *)data + done, size - done));
-        if (got <= 0)
-            return false;
-        done += (size_t)got;
-    }
-    return true;
-}
-
-bool file_reader_send(int fd, const void *data, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t sent = TEMP_FAILURE_RETRY(send(fd, (const char *)data + done, size - done, MSG_NOSIGNAL));
-        if (sent <= 0)
-            return false;
-        done += (size_t)sent;
-    }
-    return true;
-}
-
 bool file_reader_reply(int error, const void *body, size_t size)
 {
     const struct file_reply reply = {(uint32_t)error, (uint32_t)size};
 
-    return file_reader_send(FILE_READER_CALLS_FD, &reply, sizeof reply) &&
-           file_reader_send(FILE_READER_CALLS_FD, body, size);
+    return stream_send(FILE_READER_CALLS_FD, &reply, sizeof reply) &&
+           stream_send(FILE_READER_CALLS_FD, body, size);
 }
 
 bool file_reader_refuse(int error, const char *text)

@@ -9,13 +9,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/stream.h"
 #include "compute/backup/file_reader.h"
 
 int file_reader_main(int argc, char **argv);
 
 /* False: the other side has ended. */
-bool file_reader_receive(int fd, void *data, size_t size);
-bool file_reader_send(int fd, const void *data, size_t size);
 bool file_reader_reply(int error, const void *body, size_t size);
 bool file_reader_refuse(int error, const char *text);
 

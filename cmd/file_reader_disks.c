@@ -28,9 +28,9 @@ static bool fetch_piece(struct exported_disk *e, uint64_t offset, uint32_t size)
     struct file_reply reply;
 
     pthread_mutex_lock(&lock);
-    bool ok = file_reader_send(FILE_READER_BLOCKS_FD, &request, sizeof request) &&
-              file_reader_receive(FILE_READER_BLOCKS_FD, &reply, sizeof reply) && reply.size == size &&
-              file_reader_receive(FILE_READER_BLOCKS_FD, e->piece, size);
+    bool ok = stream_send(FILE_READER_BLOCKS_FD, &request, sizeof request) &&
+              stream_receive(FILE_READER_BLOCKS_FD, &reply, sizeof reply) && reply.size == size &&
+              stream_receive(FILE_READER_BLOCKS_FD, e->piece, size);
     pthread_mutex_unlock(&lock);
     return ok;
 }
@@ -43,12 +43,11 @@ static bool shake_hands(struct exported_disk *e, int fd)
     put_u64be(out, NBD_MAGIC);
     put_u64be(out + 8, NBD_OPTION_MAGIC);
     put_u16be(out + 16, NBD_FIXED_NEWSTYLE);
-    if (!file_reader_send(fd, out, NBD_GREETING_BYTES) ||
-        !file_reader_receive(fd, head, NBD_CLIENT_FLAGS_BYTES))
+    if (!stream_send(fd, out, NBD_GREETING_BYTES) || !stream_receive(fd, head, NBD_CLIENT_FLAGS_BYTES))
         return false;
     for (;;) {
-        if (!file_reader_receive(fd, head, sizeof head) || get_u64be(head) != NBD_OPTION_MAGIC ||
-            get_u32be(head + 12) > OPTION_MAX || !file_reader_receive(fd, e->piece, get_u32be(head + 12)))
+        if (!stream_receive(fd, head, sizeof head) || get_u64be(head) != NBD_OPTION_MAGIC ||
+            get_u32be(head + 12) > OPTION_MAX || !stream_receive(fd, e->piece, get_u32be(head + 12)))
             return false;
         memset(out, 0, sizeof out);
         if (get_u32be(head + 8) == NBD_OPT_EXPORT_NAME)
@@ -56,12 +55,12 @@ static bool shake_hands(struct exported_disk *e, int fd)
         put_u64be(out, NBD_OPTION_REPLY_MAGIC);
         put_u32be(out + 8, get_u32be(head + 8));
         put_u32be(out + 12, NBD_REP_ERR_UNSUP);
-        if (!file_reader_send(fd, out, NBD_OPTION_REPLY_BYTES))
+        if (!stream_send(fd, out, NBD_OPTION_REPLY_BYTES))
             return false;
     }
     put_u64be(out, e->size);
     put_u16be(out + 8, NBD_HAS_FLAGS | NBD_READ_ONLY);
-    return file_reader_send(fd, out, sizeof out);
+    return stream_send(fd, out, sizeof out);
 }
 
 static bool send_range(struct exported_disk *e, int fd, uint64_t offset, uint64_t end)
@@ -71,7 +70,7 @@ static bool send_range(struct exported_disk *e, int fd, uint64_t offset, uint64_
         uint32_t size = last - first < FILE_PIECE_BYTES ? (uint32_t)(last - first) : FILE_PIECE_BYTES;
         uint64_t next = first + size < end ? first + size : end;
 
-        if (!fetch_piece(e, first, size) || !file_reader_send(fd, e->piece + (offset - first), next - offset))
+        if (!fetch_piece(e, first, size) || !stream_send(fd, e->piece + (offset - first), next - offset))
             return false;
         offset = next;
     }
@@ -83,7 +82,7 @@ static bool answer_command(struct exported_disk *e, int fd)
 {
     uint8_t request[NBD_REQUEST_BYTES], reply[NBD_SIMPLE_REPLY_BYTES] = {0};
 
-    if (!file_reader_receive(fd, request, sizeof request) || get_u32be(request) != NBD_REQUEST_MAGIC ||
+    if (!stream_receive(fd, request, sizeof request) || get_u32be(request) != NBD_REQUEST_MAGIC ||
         get_u16be(request + 6) != NBD_CMD_READ)
         return false;
     uint64_t offset = get_u64be(request + 16), size = get_u32be(request + 24);
@@ -91,7 +90,7 @@ static bool answer_command(struct exported_disk *e, int fd)
         return false;
     put_u32be(reply, NBD_SIMPLE_REPLY_MAGIC);
     memcpy(reply + 8, request + 8, sizeof(uint64_t));
-    return file_reader_send(fd, reply, sizeof reply) && send_range(e, fd, offset, offset + size);
+    return stream_send(fd, reply, sizeof reply) && send_range(e, fd, offset, offset + size);
 }
 
 /* qemu-img connects first, and then QEMU. The thread ends with the process. */

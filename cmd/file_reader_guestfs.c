@@ -312,6 +312,5 @@ void file_reader_serve(const char *directory, const uint64_t *sizes, uint32_t co
         return;
     }
     for (bool open = reply_filesystems(&m); open;)
-        open = file_reader_receive(FILE_READER_CALLS_FD, &request, sizeof request) &&
-               answer_request(&m, &request);
+        open = stream_receive(FILE_READER_CALLS_FD, &request, sizeof request) && answer_request(&m, &request);
 }

@@ -1,6 +1,7 @@
 /* The node's end of the calls of libvirt. See virt.h. */
 #include "compute/server/hypervisor/virt.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libvirt/virterror.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/stream.h"
 #include "compute/server/hypervisor/virt_helper.h"
 
 enum { SECOND_MS = 1000, MESSAGE_MAX = 256, STALL_S = 30 /* Within one frame. */ };
@@ -39,48 +41,24 @@ int virt_last_error(const char **ret_message)
 
 /* --- Frames. --- */
 
-static bool send_all(int fd, const void *data, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t sent = TEMP_FAILURE_RETRY(send(fd, (const char *)data + done, size - done, MSG_NOSIGNAL));
-
-        if (sent <= 0)
-            return false;
-        done += (size_t)sent;
-    }
-    return true;
-}
-
-static bool receive_all(int fd, void *data, size_t size)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t got = TEMP_FAILURE_RETRY(recv(fd, (char *)data + done, size - done, 0));
-
-        if (got <= 0)
-            return false;
-        done += (size_t)got;
-    }
-    return true;
-}
-
 bool virt_frame_send(int fd, struct virt_frame frame, const char *text, const char *more)
 {
     frame.size[0] = text ? (uint32_t)strlen(text) : 0;
     frame.size[1] = more ? (uint32_t)strlen(more) : 0;
-    return send_all(fd, &frame, sizeof frame) && send_all(fd, text, frame.size[0]) &&
-           send_all(fd, more, frame.size[1]);
+    return stream_send(fd, &frame, sizeof frame) && stream_send(fd, text, frame.size[0]) &&
+           stream_send(fd, more, frame.size[1]);
 }
 
 bool virt_frame_receive(int fd, struct virt_frame *ret_frame, char *ret_texts[2])
 {
     ret_texts[0] = ret_texts[1] = NULL;
-    if (!receive_all(fd, ret_frame, sizeof *ret_frame))
+    if (!stream_receive(fd, ret_frame, sizeof *ret_frame))
         return false;
     for (int i = 0; i < 2; i++) {
         size_t size = ret_frame->size[i];
 
         ret_texts[i] = size <= VIRT_TEXT_MAX ? calloc(1, size + 1) : NULL;
-        if (!ret_texts[i] || !receive_all(fd, ret_texts[i], size))
+        if (!ret_texts[i] || !stream_receive(fd, ret_texts[i], size))
             return false;
     }
     return true;
@@ -92,6 +70,7 @@ static void end_helper(struct virt *virt)
 {
     if (!virt->pid)
         return;
+    assert(virt->pid > 0); /* Else the signal would go to a group. */
     kill(virt->pid, SIGKILL);
     TEMP_FAILURE_RETRY(waitpid(virt->pid, NULL, 0));
     close(virt->control);
@@ -138,6 +117,7 @@ static bool start_helper(struct virt *virt)
     pid_t pid = 0;
     int ends[2];
 
+    assert(!virt->pid);
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
         return false;
     bool spawned = spawn(ends[1], virt->news[1], &pid);
@@ -161,6 +141,7 @@ static bool hand_over(const struct virt *virt, int fd)
     const struct msghdr message = {
         .msg_iov = &byte, .msg_iovlen = 1, .msg_control = &rights, .msg_controllen = sizeof rights};
 
+    assert(virt->pid > 0 && fd >= 0);
     rights.header.cmsg_len = CMSG_LEN(sizeof fd);
     rights.header.cmsg_level = SOL_SOCKET;
     rights.header.cmsg_type = SCM_RIGHTS;
@@ -276,6 +257,7 @@ static int lose(struct virt_link *link)
 
 int virt_call(struct virt_link *link, enum virt_op op, struct virt_args args, struct virt_reply *ret_reply)
 {
+    assert(link->fd >= 0 || !link->alive);
     struct virt_frame frame = {.op = op, .value = {(int64_t)args.number}};
     char *texts[2] = {NULL, NULL};
     bool answered = link->fd >= 0 && virt_frame_send(link->fd, frame, args.text, args.more) &&
@@ -300,6 +282,7 @@ int virt_call(struct virt_link *link, enum virt_op op, struct virt_args args, st
 /* The question needs no connection, so a libvirtd that hangs does not accuse the helper. */
 uint32_t virt_watch(struct virt *virt)
 {
+    assert(virt->misses < VIRT_MISSES_MAX && (virt->probe || virt->misses == 0));
     if (virt->probe && poll(&(struct pollfd){.fd = virt->probe->fd, .events = POLLIN}, 1, 0) == 0) {
         if (++virt->misses < VIRT_MISSES_MAX)
             return virt->misses;

@@ -4,6 +4,7 @@
  * frame when a thread that waits for a reply is woken by another thread or by a timer. */
 #include "compute/server/hypervisor/virt_helper.h"
 
+#include <assert.h>
 #include <libvirt/libvirt-qemu.h>
 #include <libvirt/libvirt.h>
 #include <libvirt/virterror.h>
@@ -94,6 +95,7 @@ static int subscribe(struct session *s, uint64_t number)
     };
     void *mark;
 
+    static_assert(sizeof mark == sizeof number, "a mark travels as a pointer");
     memcpy(&mark, &number, sizeof mark);
     for (; s->subscriptions < SUBSCRIPTIONS; s->subscriptions++) {
         int id = virConnectDomainEventRegisterAny(
@@ -327,7 +329,9 @@ static bool answer_one(struct session *s)
     if (good) {
         struct call call = {.number = (uint64_t)frame.value[0], .text = texts[0], .more = texts[1]};
 
+        assert(call.text && call.more);
         call.reply.result = carry_out(s, frame.op, &call);
+        assert(s->connection || !(s->domain || s->subscriptions || s->told_of_close));
         if (call.reply.result < 0)
             keep_error(&call);
         call.reply.alive = s->connection && virConnectIsAlive(s->connection) == 1;
@@ -346,6 +350,7 @@ static void *serve(void *arg)
 
     while (answer_one(s))
         ;
+    assert(s->subscriptions <= SUBSCRIPTIONS && (!s->told_of_close || s->subscriptions == SUBSCRIPTIONS));
     close(s->fd);
     if (s->told_of_close)
         virConnectUnregisterCloseCallback(s->connection, on_close);
