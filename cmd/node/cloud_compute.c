@@ -175,6 +175,7 @@ void cloud_compute_stop(struct cloud *cloud)
     }
     if (cloud->services->nova)
         nova_host_stop(cloud->services->nova);   /* Guests end before their taps, and before NBD and disks do. */
+    network_agent_leave(cloud->process->network_agent);
     cloud->process->network_agent = network_agent_stop(cloud->process->network_agent);
     cloud->process->compute_stopping = false;
 }

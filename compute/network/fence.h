@@ -7,14 +7,23 @@
 
 struct neutron;
 
-/* A host whose gate is open keeps its routers and load balancers without heartbeats, since its kernel still answers
- * for their addresses. 'neutron' may be NULL, and so may 'is_open', to end this. */
-void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, const char *host), void *ctx);
+enum host_lease_state {
+    HOST_LEASE_NONE,
+    HOST_LEASE_CLOSED, /* Its gate is. */
+    HOST_LEASE_LATE, /* Its gate may be open, but its node has stopped, or has not reached the control store lately. */
+    HOST_LEASE_RENEWED,
+};
+typedef enum host_lease_state (*host_lease_fn)(void *ctx, const char *host);
+
+/* A host with a lease keeps its routers and load balancers without heartbeats, since its kernel still answers
+ * for their addresses. A late one gets more only as a last resort. 'neutron' may be NULL, and so may 'state_of',
+ * to end this. */
+void neutron_watch_leases(struct neutron *neutron, host_lease_fn state_of, void *ctx);
 /* The names of the physical networks to which a host has lost its link. 'neutron' may be NULL. */
 json_t *neutron_links_down(struct neutron *neutron, const char *host);
 /* The names of the hosts that get no echo from this one, and give it none. A dead host says no such thing. */
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *host);
-/* The IDs of the first routers that are placed on a host. */
+/* The IDs of the first routers that are placed on a host, or wait to leave it. */
 json_t *neutron_routers_on(struct neutron *neutron, const char *host, size_t max);
 
 #endif

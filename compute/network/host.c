@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "compute/network/fence.h"
 #include "compute/network/firewall.h"
+#include "compute/network/handover.h"
 #include "compute/network/mutant.h"
 #include "compute/network/starter.h"
 #include "compute/network/vpn.h"
@@ -27,16 +28,59 @@ int host_require_filters(struct rest_call *call, const char *what)
     return 0;
 }
 
-bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host)
+bool host_hands_over(const Rs__NeutronHost *host)
+{
+    return host->links_at == host->seen_at;
+}
+
+bool host_has_stopped(const Rs__NeutronHost *host)
+{
+    return host_hands_over(host) && host->stopped;
+}
+
+static enum host_lease_state lease_of(const struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    return neutron->lease_of ? neutron->lease_of(neutron->lease_ctx, host->name) : HOST_LEASE_NONE;
+}
+
+bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    return lease_of(neutron, host) == HOST_LEASE_LATE && !compute_mutant("router-to-stopped");
+}
+
+bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host)
+{
+    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
+
+    if (host_has_stopped(host) && !compute_mutant("router-to-stopped"))
+        return false;
+    return host_alive(host, env_wall(mirror->env) / NS_PER_US) && !host->disabled && !(agent && agent->disabled) && !host_unreachable(mirror, host);
+}
+
+/* Do half of the hosts accuse it, by their heartbeats from 'since_us' on? Hosts count if they live, or gave a heartbeat after 'counted_us'. */
+static bool is_accused(const struct mirror *mirror, const Rs__NeutronHost *host, int64_t since_us, int64_t counted_us)
 {
     int64_t  now_us = env_wall(mirror->env) / NS_PER_US;
     uint32_t witnesses = 0, hosts = 0;
 
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, "unreachable", host->name)
-        witnesses += host_alive(NETWORK_HOST_OF(r), now_us);
+        witnesses += host_alive(NETWORK_HOST_OF(r), now_us) && NETWORK_HOST_OF(r)->seen_at >= since_us;
     for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r && witnesses; r = r->after)
-        hosts += host_alive(NETWORK_HOST_OF(r), now_us);
+        hosts += host_alive(NETWORK_HOST_OF(r), now_us) || NETWORK_HOST_OF(r)->seen_at > counted_us;
     return host->probes && witnesses && 2 * witnesses >= hosts;
+}
+
+bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host)
+{
+    return is_accused(mirror, host, INT64_MIN, INT64_MAX);
+}
+
+/* A host without the control store goes on counting itself and all that lived at its last heartbeat, and may still have most of those. */
+bool host_is_cut_off(const struct neutron *neutron, const Rs__NeutronHost *host, int64_t since_us)
+{
+    bool closed = lease_of(neutron, host) == HOST_LEASE_CLOSED;
+
+    return is_accused(&neutron->rest.mirror, host, since_us, closed ? INT64_MAX : host->seen_at - NETWORK_DEAD_S * INT64_C(1000000));
 }
 
 /* After a start, or an outage of the control store, nobody is dead before hosts had time for a sign of life: else the first one that comes back
@@ -47,23 +91,23 @@ bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, boo
 
     if (compute_mutant("router-stays"))
         return false;
-    if (ha && host_unreachable(mirror, host))
+    if (ha && host_is_cut_off(neutron, host, INT64_MIN))
         return true;
-    if (neutron->gate_is_open && neutron->gate_is_open(neutron->gate_ctx, host->name))
+    if (lease_of(neutron, host) == HOST_LEASE_RENEWED || lease_of(neutron, host) == HOST_LEASE_LATE)
         return false;
     if (env_wall_stepped(mirror->env, env_now(mirror->env) - NETWORK_DEAD_S * NS_PER_S))
         return false;
     return env_now(mirror->env) - neutron->since >= NETWORK_DEAD_S * NS_PER_S && !host_alive(host, env_wall(mirror->env) / NS_PER_US);
 }
 
-void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, const char *host), void *ctx)
+void neutron_watch_leases(struct neutron *neutron, host_lease_fn state_of, void *ctx)
 {
     if (!neutron)
         return;
-    if (!is_open)   /* This proxy is stopping, and must not judge by heartbeats alone meanwhile. */
+    if (!state_of)   /* This proxy is stopping, and must not judge by heartbeats alone meanwhile. */
         neutron->since = env_now(neutron->rest.mirror.env);
-    neutron->gate_is_open = is_open;
-    neutron->gate_ctx = ctx;
+    neutron->lease_of = state_of;
+    neutron->lease_ctx = ctx;
 }
 
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type)
@@ -99,6 +143,8 @@ bool host_lost_link(const struct mirror *mirror, const Rs__NeutronHost *host, co
 {
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);
 
+    if (compute_mutant("link-ignored"))
+        return false;
     return outside && host->links_at == host->seen_at && llabs(env_wall(mirror->env) / NS_PER_US - host->seen_at) < 3 * HOST_LINK_REPORT_MS * INT64_C(1000) &&
            texts_have(host->links_down, host->n_links_down, NETWORK_OF(outside)->physical_network);
 }
@@ -133,14 +179,15 @@ json_t *neutron_routers_on(struct neutron *neutron, const char *name, size_t max
     MIRROR_EACH_BY(r, &neutron->rest.mirror, ROUTER, "host", name)
         if (json_array_size(ids) < max)
             json_array_append_new(ids, json_string(ROUTER_OF(r)->id));
+    MIRROR_EACH_BY(r, &neutron->rest.mirror, ROUTER, "host", "")
+        if (json_array_size(ids) < max && !ROUTER_OF(r)->parked && strcmp(ROUTER_OF(r)->leaves, name) == 0)
+            json_array_append_new(ids, json_string(ROUTER_OF(r)->id));
     return ids;
 }
 
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__NeutronRouter *router)
 {
-    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
-
-    if (!host_alive(host, env_wall(mirror->env) / NS_PER_US) || host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host))
+    if (!host_takes_more(mirror, host))
         return false;
     if (!host_has_filters(host) && (firewall_on_router(mirror, router->id) || vpn_on_router(mirror, router->id)))
         return false;
@@ -149,19 +196,22 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
     return host_reaches(mirror, host, router->gateway_network_id);
 }
 
-const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter *router)
+const char *host_for_router(const struct neutron *neutron, const Rs__NeutronRouter *router)
 {
-    const char *best = "";
-    uint32_t    least = UINT32_MAX;
+    const struct mirror *mirror = &neutron->rest.mirror;
+    const char          *best = "";
+    uint64_t             least = UINT64_MAX;
 
     for (const struct mirror_record *r = mirror->first[NETWORK_HOST]; r; r = r->after) {
         if (!may_carry(mirror, NETWORK_HOST_OF(r), router))
             continue;
-        uint32_t count = mirror_count_by(mirror, ROUTER, "host", NETWORK_HOST_OF(r)->name);
+        uint64_t count = mirror_count_by(mirror, ROUTER, "host", NETWORK_HOST_OF(r)->name);
         if (!host_has_feature(NETWORK_HOST_OF(r), VPN_FEATURE) && vpn_on_router(mirror, router->id))
             count += UINT32_MAX / 2;   /* The last resort: all but its tunnels would work there. */
         if (!host_has_link(mirror, NETWORK_HOST_OF(r), router->gateway_network_id))
             count = UINT32_MAX - 1;    /* Even later: it would route between its subnets alone. */
+        if (host_is_late(neutron, NETWORK_HOST_OF(r)))
+            count += UINT32_MAX;       /* After all others: it may never learn of the router. */
         if (count < least) {
             least = count;
             best = NETWORK_HOST_OF(r)->name;
@@ -172,9 +222,10 @@ const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter
 
 /* --- The agent. --- */
 
-static bool has_link_elsewhere(const struct mirror *mirror, const Rs__NeutronRouter *router)
+static bool has_link_elsewhere(const struct neutron *neutron, const Rs__NeutronRouter *router)
 {
-    const struct mirror_record *other = mirror_get(mirror, NETWORK_HOST, host_for_router(mirror, router));
+    const struct mirror        *mirror = &neutron->rest.mirror;
+    const struct mirror_record *other = mirror_get(mirror, NETWORK_HOST, host_for_router(neutron, router));
 
     return other && host_has_link(mirror, NETWORK_HOST_OF(other), router->gateway_network_id);
 }
@@ -188,35 +239,49 @@ static bool wants(void *ctx, const struct mirror_record *record)
 
     if (router->parked || host == NULL)
         return !router->parked && !starter_router_idle(mirror, router->id);
-    if (!host_reaches(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && host_for_router(mirror, router)[0])
+    if (!host_reaches(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && host_for_router(neutron, router)[0])
         return true;
-    if (router->ha && host_lost_link(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && has_link_elsewhere(mirror, router))
+    if (router->ha && host_lost_link(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && has_link_elsewhere(neutron, router))
         return true;
     return host_failed(neutron, NETWORK_HOST_OF(host), router->ha);
 }
 
-WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+WAITS static int move_once(struct neutron *neutron, const char *key, struct arena *arena)
 {
-    struct neutron             *neutron = ctx;
     struct mirror              *mirror = &neutron->rest.mirror;
     const struct mirror_record *record = mirror_find(mirror, ROUTER, key);
     struct txn                 *txn = arena_new(arena, struct txn);
 
-    (void)tries, (void)err;
-    if (record == NULL || !wants(ctx, record))
+    if (record == NULL || !wants(neutron, record))
         return 0;
-    const char        *host = host_for_router(mirror, ROUTER_OF(record));
+    const char        *host = host_for_router(neutron, ROUTER_OF(record));
     Rs__NeutronRouter *router = record_copy(arena, record->message);
     if (router == NULL || txn == NULL)
         return -ENOMEM;
     if (host[0] == '\0')
         return -EAGAIN;   /* The first sign of life of a host wakes this up. */
-    log_info("router.host", "router=%s host=%s was=%s", router->id, host, router->host[0] ? router->host : "-");
-    router->host = arena_str(arena, slice_str(host));
+    const char *was = router->host[0] ? router->host : router->leaves;
     txn_begin(txn, mirror, arena);
+    int rc = handover_step(neutron, txn, &(struct handover) { record, &router->host, &router->leaves, router->ha }, host);
+    if (rc)
+        return rc;
     txn_replace(txn, record, &router->base);
-    int rc = router->host ? txn_commit(txn) : -ENOMEM;
-    return rc == -E_CONDITION ? 0 : rc;   /* Another proxy was quicker. */
+    rc = txn_commit(txn);
+    if (rc == 0 && router->host[0])
+        log_info("router.host", "router=%s host=%s was=%s", router->id, router->host, was[0] ? was : "-");
+    return rc;
+}
+
+WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    int rc = -E_CONDITION;   /* A host has changed, or another proxy was quicker. */
+
+    (void)tries, (void)err;
+    for (int i = 0; i < HANDOVER_TRIES_MAX && rc == -E_CONDITION; i++) {
+        arena_reset(arena);
+        rc = move_once(ctx, key, arena);
+    }
+    return rc == -E_CONDITION ? 0 : rc;
 }
 
 static void look_at_host(struct neutron *neutron, const char *host)

@@ -19,7 +19,13 @@ bool host_has_filters(const Rs__NeutronHost *host);   /* Its agent makes firewal
 int host_require_filters(struct rest_call *call, const char *what);
 /* At least half of the live hosts cannot reach it, and it is one that fences itself. */
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
-/* Must what it carries move to another? 'ha': also when it is unreachable. */
+/* It is unreachable by the others' heartbeats from 'since_us' on, and so by its own count too, or its gate is closed. */
+bool host_is_cut_off(const struct neutron *neutron, const Rs__NeutronHost *host, int64_t since_us);
+bool host_hands_over(const Rs__NeutronHost *host);   /* Its agent takes part in handover.h. */
+bool host_has_stopped(const Rs__NeutronHost *host);   /* In order: its kernel goes on, and nothing there follows the records. */
+bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host);   /* See HOST_LEASE_LATE. */
+bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host);   /* Routers and load balancers. */
+/* Must what it carries move to another? 'ha': also when it is cut off. */
 bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha);
 /* Can its agent run this? Never that of release 3adf6de. */
 bool host_has_feature(const Rs__NeutronHost *host, const char *feature);
@@ -30,7 +36,7 @@ enum { HOST_LINK_REPORT_MS = 1000 };   /* Between the heartbeats of a host that 
 bool host_has_link(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id);    /* A steady one, as far as it says. */
 bool host_lost_link(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id);   /* As it has just said. */
 /* Of those that live, take new ones, are in the router's zones and reach its external network, the host with the fewest routers; "" when there is none. */
-const char *host_for_router(const struct mirror *mirror, const Rs__NeutronRouter *router);
+const char *host_for_router(const struct neutron *neutron, const Rs__NeutronRouter *router);
 
 /* Gives routers a host, and another one when theirs has failed. Every proxy does, so that a failover waits for no lock. */
 WAITS int  host_work_start(struct neutron *neutron, struct error *err);

@@ -4,6 +4,7 @@
 #ifndef COMPUTE_NETWORK_PRIVATE_H
 #define COMPUTE_NETWORK_PRIVATE_H
 
+#include "compute/network/fence.h"
 #include "compute/network/neutron.h"
 #include "control/agent.h"
 #include "proto/network.pb-c.h"
@@ -53,8 +54,8 @@ struct neutron {
     struct mirror_listener listener;     /* Of host.c; */
     int64_t                since;        /* so is this: since when heartbeats have come without a gap, by env_now(); */
     int64_t                heartbeat;    /* and the last one. */
-    bool                 (*gate_is_open)(void *ctx, const char *host);   /* fence.h; may be NULL. */
-    void                  *gate_ctx;
+    host_lease_fn          lease_of;     /* May be NULL. */
+    void                  *lease_ctx;
 };
 static inline struct neutron *neutron_of(const struct rest_call *call) { return call->ctx; }
 

@@ -3,6 +3,7 @@
 
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
+#include "proto/balancer.pb-c.h"
 #include "proto/network.pb-c.h"
 #include "tests/lib/fake_world.h"
 
@@ -47,6 +48,22 @@ static void host__with_trouble_and_without_a_link(void **state)
     rs__nova_host__free_unpacked(host, NULL);
     rs__neutron_host__free_unpacked(network, NULL);
     rs__nova_lease_note__free_unpacked(note, NULL);
+}
+
+static void handover__of_a_router_and_a_load_balancer(void **state)
+{
+    static const uint8_t host[] = "\xc0\x01\x09\xc8\x01\x01", router[] = "\x9a\x01\x01h",
+                         lb[] = "\xe2\x01\x01h";
+    Rs__NeutronHost *h = rs__neutron_host__unpack(NULL, sizeof host - 1, host);
+    Rs__NeutronRouter *r = rs__neutron_router__unpack(NULL, sizeof router - 1, router);
+    Rs__LbBalancer *b = rs__lb_balancer__unpack(NULL, sizeof lb - 1, lb);
+
+    (void)state;
+    assert_true(h->released == 9 && h->stopped);
+    assert_true(strcmp(r->leaves, "h") == 0 && strcmp(b->leaves, "h") == 0);
+    rs__neutron_host__free_unpacked(h, NULL);
+    rs__neutron_router__free_unpacked(r, NULL);
+    rs__lb_balancer__free_unpacked(b, NULL);
 }
 
 static void server__with_an_abandoned_part(void **state)
@@ -117,6 +134,7 @@ int main(void)
         cmocka_unit_test(lease__of_a_fenced_host),
         cmocka_unit_test(host__that_knows_leases),
         cmocka_unit_test(host__with_trouble_and_without_a_link),
+        cmocka_unit_test(handover__of_a_router_and_a_load_balancer),
         cmocka_unit_test(server__with_an_abandoned_part),
         cmocka_unit_test(auto_restart__is_on_by_an_empty_record),
         cmocka_unit_test(note__of_a_host_between_two_sets_of_witnesses),

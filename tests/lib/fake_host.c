@@ -162,6 +162,8 @@ void fake_guest_becomes(const char *id, enum guest_state state)
 int guest_start(struct hypervisor *h, const struct guest *guest, struct error *err)
 {
     CALL("guest_start");
+    if (fake.start_s && task_sleep(fake.start_s * NS_PER_S) != 0)
+        return -ECANCELED;
     if (fake.broken && strncmp(fake.broken, h->host, strlen(fake.broken)) == 0)   /* "host": all of them. */
         return error_set(err, -EIO, "no guest starts here");
     struct fake_thing *g = fake_find(FAKE_GUEST, guest->id);
@@ -424,9 +426,9 @@ json_t *neutron_routers_on(struct neutron *neutron, const char *host, size_t max
     return neutron_links_down(neutron, host);
 }
 
-void neutron_watch_gates(struct neutron *neutron, bool (*is_open)(void *ctx, const char *host), void *ctx)
+void neutron_watch_leases(struct neutron *neutron, host_lease_fn state_of, void *ctx)
 {
-    (void)neutron, (void)is_open, (void)ctx;
+    (void)neutron, (void)state_of, (void)ctx;
 }
 
 void network_gate_watch(struct network_agent *agent, gate_state_fn state_of, void *ctx)

@@ -35,6 +35,7 @@ struct fake_cloud {
     int               fails;             /* The next call of 'fails_in' returns this once. */
     const char       *fails_in;
     const char       *broken;            /* No guest starts on this host; NULL. */
+    uint32_t          start_s;           /* Each start of a guest takes so long. */
     int               hypervisor_failure;   /* Of every start. */
     gate_state_fn     gate_of;           /* What the network agents would ask. */
     bool              links_stay;        /* No host can remove those of ports that have left. */

@@ -40,7 +40,7 @@ class Lab(Octavia):
         return [pid for machine in self.machines for pid in processes(machine, kind)]
 
     def host(self):
-        name = self.state()['host']
+        name = until('it is between two hosts', lambda: self.state()['host'], 30)
         return next(machine for machine in self.machines if machine.host == name)
 
     def await_new(self, kind, old):

@@ -21,6 +21,8 @@
 #include "compute/network/agent/space.h"
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/agent/vpn.h"
+#include "compute/network/handover.h"
+#include "compute/network/host.h"
 
 COUNTER(network_rounds, "Times that the network agent compared this host with the records.");
 COUNTER(network_failures, "Rounds of the network agent in which something could not be made.");
@@ -77,7 +79,7 @@ WAITS static int round_once(struct network_agent *a)
     struct want_options options = { .mirror = a->mirror, .host = a->options.host, .netns = a->options.netns, .tunnel_ip = a->options.tunnel_ip,
                                     .physical = a->options.physical, .directory = a->options.directory, .nat = a->options.nat,
                                     .fenced = a->fenced };
-    uint64_t            generation = a->mirror->generation;
+    uint64_t            generation = a->mirror->generation, released = handover_awaited(a->mirror, a->options.host);
     int64_t             from = env_now(a->env);
     struct maker_job    job = { .maker = &a->maker, .want = want_new(&options) };
 
@@ -103,6 +105,7 @@ WAITS static int round_once(struct network_agent *a)
     want_free(a->want);
     a->want = job.want;
     a->generation = generation;
+    a->released = released;
     if (job.rc && strcmp(job.err.text, a->trouble.text) != 0)
         log_warn("network.failed", "host=%s error=%s why=\"%s\"", a->options.host, error_name(job.rc), job.err.text);
     a->trouble = job.err;
@@ -315,6 +318,27 @@ int network_agent_start(const struct network_agent_options *options, struct netw
     mirror_listen(a->mirror, &a->listener);
     *ret_agent = a;
     return 0;
+}
+
+/* The mirror has the last heartbeat, so it also has all that was placed here. */
+static bool has_left(const struct network_agent *a)
+{
+    const struct mirror_record *own = mirror_get(a->mirror, NETWORK_HOST, a->options.host);
+
+    return own && host_has_stopped(NETWORK_HOST_OF(own)) && a->generation >= a->concerned &&
+           NETWORK_HOST_OF(own)->released >= handover_awaited(a->mirror, a->options.host);
+}
+
+void network_agent_leave(struct network_agent *a)
+{
+    enum { PATIENCE_MS = 1500, LOOK_MS = 20 };   /* The control store may have stopped already. */
+
+    if (a == NULL || a->leaving || mirror_count_by(a->mirror, NETWORK_HOST, NULL, NULL) < 2)
+        return;
+    a->leaving = true;
+    for (int64_t until = env_now(a->env) + PATIENCE_MS * NS_PER_MS; !has_left(a) && env_now(a->env) < until;)
+        if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
+            return;
 }
 
 struct network_agent *network_agent_stop(struct network_agent *a)

@@ -29,6 +29,8 @@ struct network_agent_options {
 };
 /* -E_FORBIDDEN: not root; -ENOENT: a program is missing: then this host can have no networks, and 'err' says why. */
 WAITS int  network_agent_start(const struct network_agent_options *options, struct network_agent **ret_agent, struct error *err);
+/* Before an orderly stop: has no further router or load balancer placed here, and makes those that were. Accepts NULL. */
+WAITS void network_agent_leave(struct network_agent *agent);
 /* When nobody waits in one of the calls below any more. Accepts NULL; returns NULL. */
 WAITS struct network_agent *network_agent_stop(struct network_agent *agent);
 

@@ -10,6 +10,7 @@
 #include "compute/network/agent/echo.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/stand_in.h"
+#include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "compute/network/mutant.h"
 
@@ -28,6 +29,8 @@ enum {
     STORE_SILENT_MS = FENCE_PROBES * PROBE_MS
 };
 static_assert(FENCE_PROBES < REPORT_PROBES, "a host must stop before another takes over");
+static_assert(STORE_SILENT_MS + PROBE_MS < HANDOVER_SILENT_MS,
+              "also one that had the control store for longer");
 
 struct peer {
     char name[MIRROR_KEY_MAX];
@@ -221,6 +224,31 @@ static bool are_links_reported(const struct carriers *carriers, const Rs__Neutro
     return true;
 }
 
+static bool is_state_reported(const struct network_agent *a, const Rs__NeutronHost *own)
+{
+    return own->released >= a->released && own->stopped == a->leaving;
+}
+
+/* The others take its silence as proof that it has stopped what fails over. */
+static bool must_show_life(const struct network_agent *a, const Rs__NeutronHost *own)
+{
+    return host_unreachable(a->mirror, own) && (mirror_count_by(a->mirror, ROUTER, "host", own->name) ||
+                                                mirror_count_by(a->mirror, BALANCER, "host", own->name));
+}
+
+/* Does a handover wait for this host to say that a silent one is still unreachable? */
+static bool must_accuse_again(const struct network_agent *a, const Rs__NeutronHost *own)
+{
+    for (size_t i = 0; i < own->n_unreachable; i++) {
+        const struct mirror_record *other = mirror_get(a->mirror, NETWORK_HOST, own->unreachable[i]);
+
+        if (other && own->seen_at - NETWORK_HOST_OF(other)->seen_at < HANDOVER_SILENT_MS * INT64_C(1000) &&
+            handover_awaited(a->mirror, own->unreachable[i]))
+            return true;
+    }
+    return false;
+}
+
 WAITS static void heartbeat(void *arg)
 {
     struct peers *p = arg;
@@ -241,13 +269,15 @@ WAITS static void keep_heartbeat(struct peers *p)
     struct network_agent *a = p->agent;
     const Rs__NeutronHost *own = own_record(p);
     int64_t now = env_now(a->env), age_ms = (now - p->began) / NS_PER_MS;
-    bool news = own && !(is_reported(p, own) && are_links_reported(&a->carriers, own));
+    bool news =
+        own && !(is_reported(p, own) && are_links_reported(&a->carriers, own) && is_state_reported(a, own));
     bool urgent = news || a->fenced || !has_majority(p, SUSPECT_PROBES);
     bool due = !own || !a->alive || a->alive < a->heartbeat_wanted ||
                now - a->alive >= NETWORK_ALIVE_S * NS_PER_S || env_wall_stepped(a->env, a->alive);
 
     /* Routers leave for a lost link only while this node shows that it is there to stop them. */
     urgent |= !p->beating && own && own->n_links_down && age_ms >= HOST_LINK_REPORT_MS;
+    urgent |= own && (must_show_life(a, own) || must_accuse_again(a, own));
     if (p->beating && urgent && age_ms >= HEARTBEAT_PATIENCE_MS) {
         task_group_close(&p->heartbeat);
         task_group_init(&p->heartbeat, a->env->sched);
@@ -280,6 +310,9 @@ WAITS void network_peers_run(void *agent)
             probe(&p);
             judge(&p);
         }
+        /* No round comes by itself for what this host had stopped already. */
+        if (handover_awaited(a->mirror, a->options.host) > a->released)
+            event_set(&a->news);
         keep_heartbeat(&p);
     } while (task_sleep((can_probe(&p) ? PROBE_MS : FAILED_HEARTBEAT_MS) * NS_PER_MS) == 0);
     task_group_close(&p.heartbeat);

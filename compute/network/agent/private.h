@@ -36,6 +36,8 @@ struct network_agent {
     struct event                 round_ended, tunnels_seen;   /* For the tasks of vpn.c, */
     struct charon               *charons;   /* as are the routers with tunnels, */
     bool                         tunnels_busy;   /* and whether a worker has them now. */
+    uint64_t                     released;  /* handover_awaited(), as the last round began. */
+    bool                         leaving;   /* It is about to stop, and takes nothing new. */
     bool                         fenced;    /* This host is cut off. */
     struct carriers              carriers;
     struct waitq                 moved;     /* A round ended. */

@@ -80,6 +80,8 @@ void network_records_alive(struct network_agent *a, bool probes, const char **un
         host->started_at = a->alive ? host->started_at : wall;
         host->created_at = record ? host->created_at : wall;
         host->probes = probes;
+        host->released = a->released;
+        host->stopped = a->leaving;
         host->unreachable = (char **)(uintptr_t)unreachable;
         host->n_unreachable = count;
         put_physical(a, &arena, host);

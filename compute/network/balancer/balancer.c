@@ -203,7 +203,7 @@ static int read_vip(struct lb_draft *draft)
     lb->vip_network_id = port->network_id;
     lb->vip_subnet_id = vip->subnet_id;
     lb->vip_address = vip->ip;
-    lb->host = rest_str(call, lb_choose_host(call->mirror, lb, ""));
+    lb->host = rest_str(call, lb_choose_host(neutron_of(call), lb, ""));
     draft->vip_port = port;
     return 0;
 }

@@ -1,6 +1,7 @@
 /* Gives load balancers a host, and another one when theirs has failed. Every proxy does, as for routers. */
 #include "base/log.h"
 #include "compute/network/balancer/private.h"
+#include "compute/network/handover.h"
 #include "compute/network/host.h"
 
 /* A host of an earlier release would send to members in the clear. */
@@ -33,10 +34,7 @@ static bool lost_a_link(const struct mirror *mirror, const Rs__NeutronHost *host
 
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
 {
-    const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
-
-    if (!host_has_feature(host, "haproxy") || !host_alive(host, env_wall(mirror->env) / NS_PER_US) ||
-        host->disabled || (agent && agent->disabled) || host_unreachable(mirror, host) ||
+    if (!host_has_feature(host, "haproxy") || !host_takes_more(mirror, host) ||
         lacks_member_tls(mirror, host, lb) || !has_links(mirror, host, lb))
         return false;
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
@@ -45,14 +43,17 @@ static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, 
     return host_reaches(mirror, host, lb->vip_network_id);
 }
 
-const char *lb_choose_host(const struct mirror *mirror, const Rs__LbBalancer *lb, const char *except)
+const char *lb_choose_host(const struct neutron *neutron, const Rs__LbBalancer *lb, const char *except)
 {
+    const struct mirror *mirror = &neutron->rest.mirror;
     const char *best = "";
-    uint32_t least = UINT32_MAX;
+    uint64_t least = UINT64_MAX;
 
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL) {
         const Rs__NeutronHost *host = NETWORK_HOST_OF(r);
-        uint32_t count = mirror_count_by(mirror, BALANCER, "host", host->name);
+        uint64_t count = mirror_count_by(mirror, BALANCER, "host", host->name);
+        if (host_is_late(neutron, host))
+            count += UINT32_MAX; /* The last resort: it may never learn of the load balancer. */
         if (count < least && !lb_is(host->name, except) && may_carry(mirror, host, lb)) {
             least = count;
             best = host->name;
@@ -82,25 +83,27 @@ static bool homeless(void *ctx, const struct mirror_record *record)
     return !lb_host_works(octavia->neutron, BALANCER_OF(record));
 }
 
-WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+WAITS static int move_once(struct octavia *octavia, const char *key, struct arena *arena)
 {
-    struct mirror *mirror = neutron_mirror(((struct octavia *)ctx)->neutron);
+    struct mirror *mirror = neutron_mirror(octavia->neutron);
     const struct mirror_record *record = mirror_find(mirror, BALANCER, key);
 
-    (void)tries, (void)err;
-    if (!record || !homeless(ctx, record))
+    if (!record || !homeless(octavia, record))
         return 0;
-    const char *host = lb_choose_host(mirror, BALANCER_OF(record), "");
+    const char *host = lb_choose_host(octavia->neutron, BALANCER_OF(record), "");
     if (!host[0])
         return -EAGAIN; /* The next heartbeat of a host wakes this up. */
     Rs__LbBalancer *lb = record_copy(arena, record->message);
     struct txn *txn = arena_new(arena, struct txn);
     if (!lb || !txn)
         return -ENOMEM;
-    log_info("balancer.host", "balancer=%s host=%s was=%s", lb->id, host, lb->host[0] ? lb->host : "-");
-    lb->host = (char *)host;
-    lb->generation++;
+    const char *was = lb->host[0] ? lb->host : lb->leaves;
     txn_begin(txn, mirror, arena);
+    int rc =
+        handover_step(octavia->neutron, txn, &(struct handover){record, &lb->host, &lb->leaves, true}, host);
+    if (rc)
+        return rc;
+    lb->generation++;
     txn_replace(txn, record, &lb->base);
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id) {
         Rs__NeutronPort port = *PORT_OF(r);
@@ -108,8 +111,22 @@ WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *
         port.status = "DOWN";
         txn_replace(txn, r, &port.base);
     }
-    int rc = txn_commit(txn);
-    return rc == -E_CONDITION ? 0 : rc; /* Another proxy was quicker. */
+    rc = txn_commit(txn);
+    if (rc == 0 && lb->host[0])
+        log_info("balancer.host", "balancer=%s host=%s was=%s", lb->id, lb->host, was[0] ? was : "-");
+    return rc;
+}
+
+WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    int rc = -E_CONDITION; /* A host has changed, or another proxy was quicker. */
+
+    (void)tries, (void)err;
+    for (int i = 0; i < HANDOVER_TRIES_MAX && rc == -E_CONDITION; i++) {
+        arena_reset(arena);
+        rc = move_once(ctx, key, arena);
+    }
+    return rc == -E_CONDITION ? 0 : rc;
 }
 
 static void look_at_host(struct octavia *octavia, const char *host)

@@ -140,7 +140,7 @@ int lb_replace_members(struct lb_draft *draft, const char *pool_id, bool additiv
 
 /* --- placer.c --- */
 /* The host with the fewest load balancers that can carry one on this network, other than 'except'; "": none. */
-const char *lb_choose_host(const struct mirror *mirror, const Rs__LbBalancer *lb, const char *except);
+const char *lb_choose_host(const struct neutron *neutron, const Rs__LbBalancer *lb, const char *except);
 bool lb_host_works(const struct neutron *neutron, const Rs__LbBalancer *lb);
 int lb_placer_start(struct octavia *octavia, struct error *err);
 WAITS void lb_placer_stop(struct octavia *octavia);

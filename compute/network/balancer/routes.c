@@ -277,7 +277,7 @@ static int failover(struct rest_call *call)
 
     if (!draft)
         return call->status;
-    const char *host = lb_choose_host(call->mirror, draft->lb, draft->lb->host);
+    const char *host = lb_choose_host(neutron_of(call), draft->lb, draft->lb->host);
     if (host[0])
         draft->lb->host = rest_str(call, host);
     return lb_draft_commit(draft);

@@ -4,6 +4,8 @@
 /* Why the load balancer does not do what its records say; NULL: it does, or is about to. */
 static const char *failure(const struct rest_call *call, const struct lb_tree *tree)
 {
+    if (!tree->lb->host[0] && tree->lb->leaves[0] && lb_choose_host(neutron_of(call), tree->lb, "")[0])
+        return NULL;
     if (!tree->lb->host[0])
         return "No compute host can carry it: it needs a live host with the package haproxy that reaches its "
                "network.";

@@ -208,13 +208,21 @@ WAITS static void judge_all(void *arg)
 }
 
 /* A host that returns to the control store may renew without witnesses, before its next heartbeat. It has no gate then. */
-static bool gate_is_open(void *nova, const char *host)
+static enum host_lease_state lease_state_of(void *nova, const char *host)
 {
     const struct mirror *mirror = &((struct nova *)nova)->rest.mirror;
+    const struct mirror_record *lease = host_lease(mirror, host);
+    const struct sighting *seen = liveness_of(nova, host);
 
-    if (!host_lease(mirror, host) || host_gate_is_closed(mirror, host))
-        return false;
-    return host_fences_itself(mirror, host) || !liveness_is_overdue(nova, host);
+    if (!lease)
+        return HOST_LEASE_NONE;
+    if (host_gate_is_closed(mirror, host))
+        return HOST_LEASE_CLOSED;
+    if (!host_fences_itself(mirror, host) && liveness_is_overdue(nova, host))
+        return HOST_LEASE_NONE;
+    if (LEASE_OF(lease)->stopped || (seen && env_now(mirror->env) - seen->renewed_at > LATE_S * NS_PER_S))
+        return HOST_LEASE_LATE;
+    return HOST_LEASE_RENEWED;
 }
 
 int liveness_start(struct nova *nova)
@@ -223,13 +231,13 @@ int liveness_start(struct nova *nova)
 
     if (rc || nova->options.proxy_for)
         return rc;
-    neutron_watch_gates(nova->options.neutron, gate_is_open, nova);
+    neutron_watch_leases(nova->options.neutron, lease_state_of, nova);
     return task_spawn(nova->options.env->sched, &nova->life->watchers, "hosts.judge", judge_all, nova);
 }
 
 void liveness_stop(struct nova *nova)
 {
-    neutron_watch_gates(nova->options.neutron, NULL, NULL);
+    neutron_watch_leases(nova->options.neutron, NULL, NULL);
     task_group_close(&nova->life->watchers);
     while (nova->life->sightings) {
         struct sighting *seen = nova->life->sightings;

@@ -1,5 +1,6 @@
 /* Which host carries a router, and which one does when its host is dead. */
 #include "compute/network/fence.h"
+#include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "tests/compute/network/agent/records.h"
 #include "tests/lib/keystone.h"
@@ -49,23 +50,23 @@ static void router__goes_where_there_is_room_and_a_way(struct ks *f)
     Rs__NeutronRouter r = RS__NEUTRON_ROUTER__INIT;
     char             *zones[] = { "east" };
 
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "");
+    assert_string_equal(host_for_router(n, &r), "");
     put_host_as(n, "dead", "nova", "public", 100, false);
     put_host_as(n, "off", "nova", "public", 0, true);
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "");
+    assert_string_equal(host_for_router(n, &r), "");
     put_host_as(n, "a", "nova", "public", 10, false);
     put_host_as(n, "b", "east", "storage", 10, false);
     put_router_as(n, "one", "a", false);
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "b");
+    assert_string_equal(host_for_router(n, &r), "b");
     put_network(&n->rest.mirror, ID(ext), "flat", 0);
     r.gateway_network_id = ID(ext);
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "a");   /* Only it reaches "public". */
+    assert_string_equal(host_for_router(n, &r), "a");   /* Only it reaches "public". */
     r.gateway_network_id = "";
     put_router_as(n, "two", "b", false);
     put_router_as(n, "three", "b", false);
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "a");
+    assert_string_equal(host_for_router(n, &r), "a");
     r.availability_zone_hints = zones, r.n_availability_zone_hints = 1;
-    assert_string_equal(host_for_router(&n->rest.mirror, &r), "b");
+    assert_string_equal(host_for_router(n, &r), "b");
     neutron_stop(n);
 }
 
@@ -132,23 +133,75 @@ static void host__is_not_dead_of_an_outage_of_the_store(struct ks *f)
     neutron_stop(n);
 }
 
-static bool is_open(void *open, const char *host)
+static enum host_lease_state lease_of_a(void *state, const char *host)
 {
-    (void)host;
-    return *(bool *)open;
+    return strcmp(host, "a") == 0 ? *(enum host_lease_state *)state : HOST_LEASE_RENEWED;
 }
 
 static void host__keeps_its_routers_while_its_gate_is_open(struct ks *f)
 {
-    struct neutron *n = start(f);
-    bool            open = true;
+    struct neutron       *n = start(f);
+    enum host_lease_state state = HOST_LEASE_LATE;
 
     put_host_as(n, "a", "nova", "public", 100, false);
     n->since -= 200 * NS_PER_S;
-    neutron_watch_gates(n, is_open, &open);
+    neutron_watch_leases(n, lease_of_a, &state);
     assert_false(has_failed(n, "a", true));
-    open = false;
+    state = HOST_LEASE_NONE;
     assert_true(has_failed(n, "a", true));
+    neutron_stop(n);
+}
+
+/* A heartbeat of this release, 'ago_ms' old. */
+static void put_heartbeat(struct neutron *n, Rs__NeutronHost h, const char *name, int ago_ms)
+{
+    h.name = (char *)name, h.probes = true;
+    h.seen_at = h.links_at = env_wall(n->options.env) / NS_PER_US - ago_ms * 1000LL;
+    record_put(&n->rest.mirror, NETWORK_HOST, name, &h.base);
+}
+
+static void router__avoids_hosts_that_would_not_make_it(struct ks *f)
+{
+    struct neutron       *n = start(f);
+    Rs__NeutronRouter     r = RS__NEUTRON_ROUTER__INIT;
+    Rs__NeutronHost       running = RS__NEUTRON_HOST__INIT, stopped = RS__NEUTRON_HOST__INIT;
+    enum host_lease_state state = HOST_LEASE_LATE;
+
+    stopped.stopped = true;
+    put_heartbeat(n, running, "a", 0);
+    put_heartbeat(n, running, "b", 0);
+    put_router_as(n, "one", "b", false);
+    neutron_watch_leases(n, lease_of_a, &state);
+    assert_string_equal(host_for_router(n, &r), "b");
+    put_heartbeat(n, stopped, "b", 0);
+    assert_string_equal(host_for_router(n, &r), "a");
+    put_heartbeat(n, stopped, "a", 0);
+    assert_string_equal(host_for_router(n, &r), "");
+    neutron_stop(n);
+}
+
+static void router__starts_elsewhere_only_after_its_host_has_let_go(struct ks *f)
+{
+    struct neutron *n = start(f);
+    Rs__NeutronHost sound = RS__NEUTRON_HOST__INIT, witness = sound, released = sound;
+    char           *accused[] = { "a" };
+
+    witness.unreachable = accused, witness.n_unreachable = 1;
+    for (int by_silence = 0; by_silence < 2; by_silence++) {
+        Rs__NeutronRouter r = RS__NEUTRON_ROUTER__INIT;
+        r.id = "r", r.host = "a", r.ha = true;
+        put_heartbeat(n, sound, "a", 5000);
+        put_heartbeat(n, sound, "b", 4000);
+        record_put(&n->rest.mirror, ROUTER, r.id, &r.base);
+        put_heartbeat(n, witness, "b", 4000);
+        assert_true(comes_to(n, "r", ""));
+        task_sleep(100 * NS_PER_MS);
+        assert_string_equal(host_of(n, "r"), "");
+        released.released = handover_awaited(&n->rest.mirror, "a");
+        assert_true(released.released > 0 && handover_awaited(&n->rest.mirror, "b") == 0);
+        put_heartbeat(n, by_silence ? witness : released, by_silence ? "b" : "a", 0);
+        assert_true(comes_to(n, "r", "b"));
+    }
     neutron_stop(n);
 }
 
@@ -156,6 +209,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
                                         KS_TEST(host__fails_by_the_word_of_half), KS_TEST(host__is_not_dead_of_an_outage_of_the_store),
-                                        KS_TEST(host__keeps_its_routers_while_its_gate_is_open) };
+                                        KS_TEST(host__keeps_its_routers_while_its_gate_is_open), KS_TEST(router__avoids_hosts_that_would_not_make_it),
+                                        KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

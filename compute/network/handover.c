@@ -1,0 +1,64 @@
+/* See handover.h. */
+#include "compute/network/handover.h"
+
+#include <assert.h>
+
+#include "compute/network/host.h"
+#include "compute/network/mutant.h"
+#include "proto/balancer.pb-c.h"
+
+/* The witnesses' clocks measure the silence, so that a report from before an outage of the store proves nothing. */
+static bool has_fenced_itself(const struct neutron *neutron, const Rs__NeutronHost *host)
+{
+    if (host_has_stopped(host) || !host_alive(host, env_wall(neutron->rest.mirror.env) / NS_PER_US))
+        return host_is_cut_off(neutron, host, INT64_MIN);
+    return host_is_cut_off(neutron, host, host->seen_at + HANDOVER_SILENT_MS * INT64_C(1000));
+}
+
+static bool has_let_go(const struct neutron *neutron, const Rs__NeutronHost *host,
+                       const struct handover *what)
+{
+    bool was_told = !(*what->host)[0];
+
+    if (!host_hands_over(host) || compute_mutant("router-unreleased"))
+        return true;
+    if (was_told && host->released >= what->record->mod_revision)
+        return true;
+    return host_failed(neutron, host, false) || (what->ha && has_fenced_itself(neutron, host));
+}
+
+int handover_step(const struct neutron *neutron, struct txn *txn, const struct handover *what,
+                  const char *target)
+{
+    char *from = (*what->host)[0] ? *what->host : *what->leaves;
+    const struct mirror_record *taker = mirror_get(txn->mirror, NETWORK_HOST, target);
+    const struct mirror_record *giver = from[0] ? mirror_get(txn->mirror, NETWORK_HOST, from) : NULL;
+
+    assert(taker && txn->mirror == &neutron->rest.mirror);
+    txn_require_same(txn, taker); /* It has not stopped since. */
+    if (giver && giver != taker)
+        txn_require_same(txn, giver);
+    if (!giver || giver == taker || has_let_go(neutron, NETWORK_HOST_OF(giver), what)) {
+        *what->host = arena_str(txn->arena, slice_str(target));
+        *what->leaves = "";
+        return *what->host ? 0 : -ENOMEM;
+    }
+    if (!(*what->host)[0] || host_has_stopped(NETWORK_HOST_OF(giver)))
+        return -EAGAIN;
+    *what->leaves = from;
+    *what->host = "";
+    return 0;
+}
+
+uint64_t handover_awaited(const struct mirror *mirror, const char *host)
+{
+    uint64_t last = 0;
+
+    MIRROR_EACH_BY(r, mirror, ROUTER, "host", "")
+        if (r->mod_revision > last && strcmp(ROUTER_OF(r)->leaves, host) == 0)
+            last = r->mod_revision;
+    MIRROR_EACH_BY(r, mirror, BALANCER, "host", "")
+        if (r->mod_revision > last && strcmp(MIRROR_MESSAGE(r, Rs__LbBalancer)->leaves, host) == 0)
+            last = r->mod_revision;
+    return last;
+}
