@@ -63,8 +63,8 @@ static void check_crashed(const struct recipient *to, const json_t *host)
     for (size_t i = 0; i < json_array_size(servers) && i < SERVERS_SHOWN; i++) {
         const json_t *server = json_array_get(servers, i);
 
-        snprintf(cause, sizeof cause, "server %s has crashed on host %s, and %s", json_text_of(server, "id"),
-                 json_text_of(host, "name"), json_text_of(server, "why"));
+        snprintf(cause, sizeof cause, "server %s on host %s has crashed or lost its last host, and %s",
+                 json_text_of(server, "id"), json_text_of(host, "name"), json_text_of(server, "why"));
         to->found(to->arg, CHECK_SERVERS_CRASHED, HEALTH_WARN,
                   "find the cause in 'openstack console log show ID' and the host's kernel log, then run "
                   "'openstack server reboot --hard ID'",

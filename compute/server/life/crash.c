@@ -5,13 +5,14 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "compute/network/mutant.h"
 #include "compute/server/life/relocate.h"
 
 COUNTER(server_crashes, "Guests that crashed, as counted by the proxy that dealt with them.");
 
 #define CRASH_ACTION "crash"
 
-enum { SHOWN_S = 24 * 3600, UNDECIDED_S = 30, SLOW_START_S = 15 };
+enum { SHOWN_S = 24 * 3600, UNDECIDED_S = 30, SLOW_START_S = 300 /* Without a failed attempt. */ };
 
 static bool is_crashed(const Rs__NovaServer *s)
 {
@@ -69,7 +70,7 @@ static int decide(struct work *w, struct txn *txn, Rs__NovaServer *s, const void
 
 int crash_restart(struct work *w)
 {
-    int rc = life_change(w, decide, NULL);
+    int rc = compute_mutant("crash-only-named") ? -EAGAIN : life_change(w, decide, NULL);
 
     if (rc)
         return rc == -E_STALE ? 0 : rc;
@@ -107,10 +108,42 @@ static bool has_failed_to_start(const struct mirror *mirror, const Rs__NovaServe
     return false;
 }
 
+static bool has_new_fault(const Rs__NovaServer *s)
+{
+    return s->fault && s->fault->created_at >= s->updated_at;
+}
+
+static int note_fault(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *why)
+{
+    (void)txn;
+    s->fault = record_new(w->arena, &rs__nova_fault__descriptor);
+    if (!s->fault)
+        return -ENOMEM;
+    s->fault->code = 500;
+    s->fault->message = (char *)why;
+    s->fault->created_at = s->updated_at;
+    return 0;
+}
+
+void crash_note_failure(struct work *w, int rc)
+{
+    const struct error why = *w->err;
+
+    if (w->tries >= LIFE_TRIES_MAX && is_restarting(&w->nova->rest.mirror, w->s) && !has_new_fault(w->s)) {
+        const char *text = arena_str(w->arena, slice_str(why.text[0] ? why.text : error_text(rc)));
+
+        if (text)
+            life_change(w, note_fault, text); /* Else the next attempt does. */
+    }
+    *w->err = why;
+}
+
 const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
 
+    if (is_restarting(mirror, s) && has_new_fault(s))
+        return arena_printf(arena, "it has not started again yet: %s", s->fault->message);
     if (is_restarting(mirror, s))
         return s->n_tried_hosts || is_older(mirror, s, SLOW_START_S) ? "it has not started again yet" : NULL;
     if (has_failed_to_start(mirror, s))
@@ -121,7 +154,7 @@ const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct ar
         return is_older(mirror, s, UNDECIDED_S) ? "no proxy has restarted it" : NULL;
     if (count_crashes(mirror, s, SHOWN_S) == 0)
         return NULL;
-    if (s->fault && s->fault->created_at >= s->updated_at)
+    if (has_new_fault(s))
         return arena_printf(arena, "it did not start again: %s", s->fault->message);
     return "it is not restarted any more";
 }

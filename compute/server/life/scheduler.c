@@ -93,6 +93,13 @@ static int no_move(struct work *w, struct txn *txn, Rs__NovaServer *s, const voi
     return 0;
 }
 
+static int hand_back(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+{
+    (void)w, (void)txn, (void)arg;
+    s->step = 2;
+    return 0;
+}
+
 WAITS static int schedule(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
     struct nova *nova = ctx;
@@ -101,6 +108,8 @@ WAITS static int schedule(void *ctx, const char *key, uint32_t tries, struct are
     if (!life_open(&w, nova, nova->life->scheduler, key, tries, arena, err) || !life_needs_host(w.s))
         return 0;
     int rc = life_change(&w, life_place, NULL);
+    if (rc == -ENOSPC && w.s->job == RS__NOVA_JOB__NOVA_EVACUATE && has_given_up(w.s))   /* The room is gone, so its host goes on trying. */
+        rc = life_change(&w, hand_back, NULL);
     if (rc == -E_STALE)
         return 0;
     if (rc && life_may_pass(rc))

@@ -2,7 +2,7 @@
  *
  * Every attempt begins with the first step, and each step finds out by itself what is left of it to do. */
 #include "base/log.h"
-#include "compute/server/life/lease.h"
+#include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
 
 /* --- Steps that are calls of the hypervisor. --- */
@@ -133,8 +133,10 @@ WAITS static int do_job(struct work *w)
         return life_give_up_host(w, rc);
     if (lasts && last == life_guest_on && life_is_start(w->s) && passes_start_on(w, rc))
         return 0;
-    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_allowed(w->s))))
+    if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_allowed(w->s)))) {
+        crash_note_failure(w, rc);
         return rc;
+    }
     return !life_still(w) ? 0 : rc ? failed(w, rc) : life_end(w, 0, parts_settled, NULL);
 }
 

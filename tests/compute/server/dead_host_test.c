@@ -229,6 +229,30 @@ static void restart__its_migration_ends_with_a_failure_or_a_deletion(void **stat
     }
 }
 
+static void restart__is_reported_when_it_fails_and_not_when_it_is_slow(void **state)
+{
+    for (int fails = 0; fails < 2; fails++) {
+        open_cloud(3, 1);
+        request(turn_on, (struct request){0});
+        edit_host("host3", toggle_disabled);
+        fake.broken = fails ? "host2" : NULL;
+        fake.start_s = fails ? 0 : 400;
+        isolate(1);
+        pass(fails ? 40 : 300);
+        assert_int_equal(server(SERVER_ID(1))->job, RS__NOVA_JOB__NOVA_EVACUATE);
+        struct arena arena;
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        assert_int_equal(crash_obstacle(nova(), server(SERVER_ID(1)), &arena) != NULL, fails);
+        arena_done(&arena);
+        pass(60);
+        assert_reported(fails ? "not started again yet: no guest starts here" : "not started again yet");
+        fake.broken = NULL;
+        pass(100);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        close_cloud(state);
+    }
+}
+
 static void restart__goes_on_to_a_host_that_can_start_it(void **state)
 {
     for (uint32_t broken = 2; broken <= 3; broken++) {
@@ -774,6 +798,7 @@ int main(void)
         cmocka_unit_test(restart__also_when_the_next_host_fails_as_the_last_returns),
         cmocka_unit_test(restart__also_when_the_new_host_fails_before_the_old_returns),
         cmocka_unit_test(restart__its_migration_ends_with_a_failure_or_a_deletion),
+        cmocka_unit_test(restart__is_reported_when_it_fails_and_not_when_it_is_slow),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
         cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
         cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
