@@ -261,7 +261,7 @@ void site_start(struct site *site, uint32_t id)
     p->cloud.loop[0] = (struct cloud_loop){.cloud = &p->cloud, .env = p->cloud.env};
     p->cloud.loop_count = 1;
     node->process = p;
-    node->machine.off = false;
+    node->machine.off = node->machine.was_stopped = false;
     site_set_clock(site, id, node->wall_ahead, node->drift_ppm);
     sim_trace(&site->sim, "start", id, 0, 0);
     if (env_spawn(p->cloud.env, "boot", boot, p) != 0)

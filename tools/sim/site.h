@@ -50,6 +50,7 @@ struct site {
     bool formed; /* The store has the members' records. */
     uint32_t dying;
     void (*ready)(struct site_process *process); /* In the task that has started it. */
+    void (*kernel_changed)(struct site *site);   /* A machine's routers or its gate. May be NULL. */
 };
 
 static inline struct site_process *site_process_of(struct env *env)

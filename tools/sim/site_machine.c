@@ -60,6 +60,7 @@ WAITS static int take_time(struct env *env, uint64_t ms_max)
 void site_machine_cut_power(struct site_machine *machine)
 {
     machine->off = true;
+    machine->was_stopped = false;
     machine->gate = TASK_FOREVER;
     memset(machine->tap, 0, sizeof machine->tap);
     memset(machine->router, 0, sizeof machine->router);
@@ -68,6 +69,12 @@ void site_machine_cut_power(struct site_machine *machine)
 }
 
 /* --- The kernel. --- */
+
+static void tell_of_change(struct site *site)
+{
+    if (site->kernel_changed)
+        site->kernel_changed(site);
+}
 
 WAITS static int make(struct env *env, const struct want *want)
 {
@@ -87,6 +94,7 @@ WAITS static int make(struct env *env, const struct want *want)
             sim_note(&node->site->sim, "node %u: router %u %s", node->id, i, router[i] ? "starts" : "stops");
     memcpy(node->machine.tap, tap, sizeof node->machine.tap);
     memcpy(node->machine.router, router, sizeof node->machine.router);
+    tell_of_change(node->site);
     return 0;
 }
 
@@ -94,9 +102,11 @@ WAITS static int set_gate(struct env *env, int64_t until)
 {
     int rc = take_time(env, KERNEL_MS_MAX);
 
-    if (rc == 0)
-        node_of(env)->machine.gate = until;
-    return rc;
+    if (rc)
+        return rc;
+    node_of(env)->machine.gate = until;
+    tell_of_change(node_of(env)->site);
+    return 0;
 }
 
 static int64_t gate_deadline(struct env *env)
@@ -231,6 +241,7 @@ void site_crash_guest(struct site_node *node, uint32_t server)
     char id[UUID_TEXT_MAX];
 
     sim_note(&node->site->sim, "node %u: guest %u crashes", node->id, server);
+    node->site->server[server].crashes++;
     node->machine.guest[server] = (struct site_guest){.state = GUEST_CRASHED};
     if (options)
         options->changed(options->ctx, site_id(SITE_SERVER, server, id), GUEST_CRASHED);

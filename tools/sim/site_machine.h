@@ -12,7 +12,7 @@ enum { SITE_SERVERS = 4, SITE_ROUTERS = 2, SITE_GUEST_MIB = 1024, SITE_NAME_MAX 
 
 /* What is true of a server, on whichever host. */
 struct site_server {
-    uint32_t boots;
+    uint32_t boots, crashes;
     uint32_t writer;       /* The latest boot that has had a write acknowledged. */
     uint64_t counter;      /* The last value that a guest began to write. */
     uint64_t acknowledged; /* The highest one that it has been told is on the disk. */
@@ -28,9 +28,10 @@ struct site_guest {
 
 struct site_machine {
     bool off;
-    bool unplugged; /* From the external network. */
-    bool broken;    /* No guest starts. */
-    int64_t gate;   /* Its deadline; TASK_FOREVER: there is none. */
+    bool unplugged;   /* From the external network. */
+    bool broken;      /* No guest starts. */
+    bool was_stopped; /* Its node has stopped in order while it had the control store, and is not back. */
+    int64_t gate;     /* Its deadline; TASK_FOREVER: there is none. */
     bool tap[SITE_SERVERS], router[SITE_ROUTERS];
     struct site_guest guest[SITE_SERVERS];
 };

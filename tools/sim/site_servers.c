@@ -5,13 +5,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "compute/network/agent/agent.h"
 #include "tools/sim/site_compute.h"
 #include "tools/sim/site_watch.h"
 
-enum { START_S = 90, REST_S = 60, FAULTS_IN_A_ROW = 3 };
+enum {
+    START_S = 90,
+    REST_S = 60,
+    RETRY_S = 15,   /* A start that has failed for minutes is repeated only once in REST_S. */
+    LINK_MS = 5000, /* As the manual promises it. */
+    BROKEN_S = 180, /* At most. After five minutes an evacuation ends in ERROR, as the manual says. */
+    FAULTS_IN_A_ROW = 3,
+    CRASHES_MAX = 3 /* Of one server. After more it stays off, as the manual says. */
+};
 
 struct servers_run {
-    struct site site;
+    struct site site; /* First. */
     struct site_watch watch;
     uint64_t kills;
 };
@@ -102,17 +111,27 @@ static void crash_guest(struct servers_run *run, uint32_t id)
     struct site_node *node = &run->site.node[id];
     uint32_t first = (uint32_t)draw(run, SITE_SERVERS);
 
-    for (uint32_t i = 0; i < SITE_SERVERS; i++)
-        if (node->machine.guest[(first + i) % SITE_SERVERS].state == GUEST_RUNNING) {
-            site_crash_guest(node, (first + i) % SITE_SERVERS);
+    for (uint32_t i = 0; i < SITE_SERVERS; i++) {
+        uint32_t server = (first + i) % SITE_SERVERS;
+
+        if (node->machine.guest[server].state == GUEST_RUNNING &&
+            run->site.server[server].crashes < CRASHES_MAX) {
+            site_crash_guest(node, server);
             return;
         }
+    }
+}
+
+static void repair_hypervisor(void *node)
+{
+    ((struct site_node *)node)->machine.broken = false;
 }
 
 static void break_hypervisor(struct servers_run *run, uint32_t id)
 {
     sim_note(&run->site.sim, "node %u: no guest starts any more", id);
     run->site.node[id].machine.broken = true;
+    sim_after(&run->site.sim, BROKEN_S * NS_PER_S, repair_hypervisor, &run->site.node[id]);
     if (draw(run, 2))
         crash_guest(run, id);
 }
@@ -121,7 +140,19 @@ WAITS static int stop_host(struct cloud *cloud, void *unused)
 {
     (void)unused;
     nova_host_stop(cloud->services->nova);
+    network_agent_leave(site_process_of(cloud->env)->host.agent);
     return 0;
+}
+
+static void stop_in_order(struct servers_run *run, uint32_t id)
+{
+    if (!site_serves(&run->site, id))
+        return;
+    int64_t away_at = run->watch.host[id].away_at;
+    sim_note(&run->site.sim, "node %u stops in order", id);
+    site_call(&run->site, id, stop_host, NULL);
+    run->site.node[id].machine.was_stopped = run->site.sim.now - away_at > SITE_LEASE_S * NS_PER_S;
+    kill_node(run, id);
 }
 
 /* As an upgrade does. */
@@ -129,11 +160,44 @@ static void restart_in_order(struct servers_run *run, uint32_t id)
 {
     if (!site_serves(&run->site, id))
         return;
-    sim_note(&run->site.sim, "node %u stops in order", id);
-    site_call(&run->site, id, stop_host, NULL);
-    kill_node(run, id);
+    stop_in_order(run, id);
     pass(run, draw(run, 30000));
     revive(run, id);
+}
+
+/* Another host's routers look for a place at about the same time. */
+static void stop_beside_failover(struct servers_run *run, uint32_t id)
+{
+    uint32_t other = any_host(run);
+    bool stop_first = draw(run, 2);
+
+    if (stop_first)
+        stop_in_order(run, id);
+    pass(run, draw(run, 10000));
+    if (other != id)
+        (draw(run, 2) ? pull_cable : cut_power)(run, other);
+    pass(run, 1000 + draw(run, 2500));
+    stop_in_order(run, id);
+}
+
+/* It is back at about the time that its routers move. */
+static void wiggle_cable(struct servers_run *run, uint32_t id)
+{
+    pull_cable(run, id);
+    pass(run, 1500 + draw(run, 1000));
+    sim_note(&run->site.sim, "node %u: its external cable is back", id);
+    run->site.node[id].machine.unplugged = false;
+}
+
+/* It loses the other hosts, and the control store a moment later. */
+static void isolate_slowly(struct servers_run *run, uint32_t id)
+{
+    sim_note(&run->site.sim, "node %u is cut off from the other hosts", id);
+    for (uint32_t other = SITE_FIRST; other <= run->site.shape.nodes; other++)
+        if (other != id)
+            run->site.net.cut[id][other] = run->site.net.cut[other][id] = true;
+    pass(run, draw(run, 4000));
+    isolate(run, id);
 }
 
 static void mend(struct servers_run *run, uint32_t id)
@@ -184,10 +248,23 @@ static void black_out(struct servers_run *run, uint32_t last)
 
 static void add_fault(struct servers_run *run)
 {
-    static void (*const faults[])(struct servers_run *, uint32_t) = {
-        kill_node,        cut_power,     freeze,        isolate,       isolate,
-        cut_unevenly,     cut_unevenly,  pull_cable,    crash_guest,   break_hypervisor,
-        restart_in_order, reboot_switch, reboot_switch, restart_store, black_out};
+    static void (*const faults[])(struct servers_run *, uint32_t) = {kill_node,
+                                                                     cut_power,
+                                                                     freeze,
+                                                                     isolate,
+                                                                     isolate_slowly,
+                                                                     wiggle_cable,
+                                                                     stop_beside_failover,
+                                                                     cut_unevenly,
+                                                                     cut_unevenly,
+                                                                     pull_cable,
+                                                                     crash_guest,
+                                                                     break_hypervisor,
+                                                                     restart_in_order,
+                                                                     reboot_switch,
+                                                                     reboot_switch,
+                                                                     restart_store,
+                                                                     black_out};
     uint32_t id = any_host(run);
 
     faults[draw(run, sizeof faults / sizeof *faults)](run, id);
@@ -213,7 +290,7 @@ static bool all_serve(const struct site *site)
 static bool all_are_reachable(const struct site *site)
 {
     for (uint32_t i = 0; i < SITE_SERVERS; i++)
-        if (!site->server[i].writes || !site_server_is_reachable(site, i))
+        if (!site->server[i].writes || site_server_obstacle(site, i))
             return false;
     return true;
 }
@@ -227,6 +304,11 @@ static void await(struct servers_run *run, bool (*holds)(const struct site *site
     }
 }
 
+static void kernel_changed(struct site *site)
+{
+    site_watch_routers(&((struct servers_run *)site)->watch);
+}
+
 static void begin(struct servers_run *run)
 {
     for (uint32_t id = 1; id <= run->site.shape.nodes; id++)
@@ -236,6 +318,30 @@ static void begin(struct servers_run *run)
         sim_fail(&run->site.sim, "a new cluster refuses its servers");
     await(run, all_are_reachable, "servers are reachable");
     site_watch_start(&run->watch, &run->site);
+    run->site.kernel_changed = kernel_changed;
+}
+
+/* Nothing is broken any more, so no finding of health excuses a server. */
+static void check_recovery(struct servers_run *run)
+{
+    for (int s = 0; s < RETRY_S && !all_are_reachable(&run->site); s++)
+        pass(run, 1000);
+    for (uint32_t i = 0; i < SITE_SERVERS && !sim_failed(&run->site.sim); i++)
+        if (site_server_obstacle(&run->site, i))
+            sim_fail(&run->site.sim, "%d s after all was mended, server %u is not reachable, since %s",
+                     REST_S + RETRY_S, i, site_server_obstacle(&run->site, i));
+}
+
+/* In a sound cluster, where no other fault can explain a delay. */
+static void check_link_loss(struct servers_run *run)
+{
+    uint32_t id = any_host(run);
+
+    pull_cable(run, id);
+    pass(run, LINK_MS);
+    if (!sim_failed(&run->site.sim) && !all_are_reachable(&run->site))
+        sim_fail(&run->site.sim, "a router is still down %d ms after node %u lost its link", LINK_MS, id);
+    mend(run, id);
 }
 
 static void run_faults(struct servers_run *run, uint32_t steps)
@@ -248,6 +354,7 @@ static void run_faults(struct servers_run *run, uint32_t steps)
         for (uint32_t id = SITE_FIRST; id <= run->site.shape.nodes && !sim_failed(&run->site.sim); id++)
             mend(run, id);
         rest(run);
+        check_recovery(run);
     }
 }
 
@@ -270,6 +377,7 @@ void site_servers_run(uint64_t seed, uint32_t steps, bool verbose, struct sim_re
     struct sim *sim = &run->site.sim;
     site_init(&run->site, seed, &shape, verbose);
     begin(run);
+    check_link_loss(run);
     run_faults(run, steps);
     run->watch.ended = true;
     *ret_result = (struct sim_result){.trace = sim->trace,

@@ -11,12 +11,11 @@
 
 enum {
     LOOK_MS = 50,
-    AWAY_S = 15,       /* A lease period, less the time since the last renewal. */
-    OUTAGE_S = 12,     /* A shorter one may be an election in the control store. */
-    RETURN_S = 8,      /* A host that is back for so long has renewed its lease. */
-    CLEANED_S = 45,    /* And by then it has removed what it has lost. */
-    HANDOVER_MS = 250, /* Two hosts learn of a router's move at about the same time, not at once. */
-    STALLED_S = 10     /* A guest whose disk has taken no write for so long is of no use. */
+    AWAY_S = 15,    /* A lease period, less the time since the last renewal. */
+    OUTAGE_S = 12,  /* A shorter one may be an election in the control store. */
+    RETURN_S = 8,   /* A host that is back for so long has renewed its lease. */
+    CLEANED_S = 45, /* And by then it has removed what it has lost. */
+    STALLED_S = 10  /* A guest whose disk has taken no write for so long is of no use. */
 };
 
 static bool is_cut(const struct site *site, uint32_t a, uint32_t b)
@@ -102,19 +101,25 @@ static bool is_left_to_gate(const struct site_watch *w, uint32_t id)
            w->site->node[id].machine.gate != TASK_FOREVER;
 }
 
-static void check_router_address(struct site_watch *w, uint32_t router)
+static void check_router_address(const struct site_watch *w, uint32_t router)
 {
     struct site *site = w->site;
-    uint32_t owner[SITE_NODES_MAX], count = 0;
+    uint32_t owner = 0;
 
-    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++)
-        if (has_router(&site->node[id], router) && !is_left_to_gate(w, id))
-            owner[count++] = id;
-    if (count < 2)
-        w->sole_at[router] = site->sim.now;
-    else if (site->sim.now - w->sole_at[router] > HANDOVER_MS * NS_PER_MS)
-        sim_fail(&site->sim, "the address of router %u has two owners: nodes %u and %u", router, owner[0],
-                 owner[1]);
+    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+        if (!has_router(&site->node[id], router) || is_left_to_gate(w, id))
+            continue;
+        if (owner)
+            sim_fail(&site->sim, "the address of router %u has two owners: nodes %u and %u", router, owner,
+                     id);
+        owner = id;
+    }
+}
+
+void site_watch_routers(const struct site_watch *watch)
+{
+    for (uint32_t i = 0; i < SITE_ROUTERS && !watch->ended; i++)
+        check_router_address(watch, i);
 }
 
 static void look(void *arg)
@@ -129,8 +134,7 @@ static void look(void *arg)
         mark_guests(w, id);
     for (uint32_t i = 0; i < SITE_SERVERS; i++)
         check_guest_address(w->site, i);
-    for (uint32_t i = 0; i < SITE_ROUTERS; i++)
-        check_router_address(w, i);
+    site_watch_routers(w);
     sim_after(&w->site->sim, LOOK_MS * NS_PER_MS, look, w);
 }
 
@@ -216,6 +220,21 @@ static bool could_take_router(const struct site *site, uint32_t id)
     return !site->node[id].machine.unplugged;
 }
 
+/* The host that has it by the records of a node that serves, or that it waits to leave. "": there is none. */
+static const char *recorded_host(const struct site *site, uint32_t node, uint32_t router)
+{
+    const struct mirror *mirror = neutron_mirror(site->node[node].process->cloud.services->neutron);
+    char id[UUID_TEXT_MAX];
+    const Rs__NeutronRouter *r = ROUTER_OF(mirror_get(mirror, ROUTER, site_id(SITE_ROUTER, router, id)));
+
+    return r->host[0] ? r->host : r->leaves;
+}
+
+static uint32_t node_named(const char *host)
+{
+    return (uint32_t)strtoul(host + strlen("node"), NULL, 10);
+}
+
 /* Or the host that should have it says that it knows nothing. Words do not excuse a failover that was possible. */
 static bool names_router(const struct site *site, uint32_t router)
 {
@@ -226,12 +245,28 @@ static bool names_router(const struct site *site, uint32_t router)
         if (!site_serves(site, node) || is_blind(site, node))
             continue;
         const struct services *services = site->node[node].process->cloud.services;
-        const char *host = ROUTER_OF(mirror_get(neutron_mirror(services->neutron), ROUTER, id))->host;
+        const char *host = recorded_host(site, node, router);
         if (host_is_fenced(&nova_rest(services->nova)->mirror, host) && could_take_router(site, node))
             return false;
-        named |= is_blind(site, (uint32_t)strtoul(host + strlen("node"), NULL, 10));
+        named |= host[0] && is_blind(site, node_named(host));
     }
     return named;
+}
+
+/* Its node told the control store that it stops, so the others knew better. */
+static void check_router_placement(struct site *site, uint32_t router)
+{
+    for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++) {
+        if (!site_serves(site, node) || is_blind(site, node) || !could_take_router(site, node))
+            continue;
+        const struct services *services = site->node[node].process->cloud.services;
+        const char *host = recorded_host(site, node, router);
+        const struct mirror_record *lease = host_lease(&nova_rest(services->nova)->mirror, host);
+        const struct site_node *its = lease ? &site->node[node_named(host)] : NULL;
+
+        if (its && LEASE_OF(lease)->stopped && its->machine.was_stopped && !its->machine.router[router])
+            sim_fail(&site->sim, "router %u was given to node %u, which had stopped", router, its->id);
+    }
 }
 
 /* --- Whether a server is reachable from outside. --- */
@@ -243,7 +278,8 @@ struct obstacle {
 
 static struct obstacle find_router_obstacle(const struct site *site, uint32_t router, uint32_t host)
 {
-    struct obstacle found = {"its router runs nowhere", names_router(site, router)};
+    bool named = names_router(site, router);
+    struct obstacle found = {"its router runs nowhere", named};
 
     for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
         const struct site_node *node = &site->node[id];
@@ -251,9 +287,11 @@ static struct obstacle find_router_obstacle(const struct site *site, uint32_t ro
         if (!node->machine.router[router] || !site_gate_passes(node))
             continue;
         if (node->machine.unplugged)
-            found = (struct obstacle){"its router has no link", names_link(site, id)};
+            found = (struct obstacle){"its router has no link",
+                                      names_link(site, id) || (named && !site_serves(site, id))};
         else if (id != host && is_cut(site, id, host))
-            found = (struct obstacle){"its router does not reach it", names_path(site, id, host)};
+            found = (struct obstacle){"its router does not reach it",
+                                      names_path(site, id, host) || (named && !site_serves(site, id))};
         else
             return (struct obstacle){0};
     }
@@ -284,9 +322,9 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
     return found;
 }
 
-bool site_server_is_reachable(const struct site *site, uint32_t server)
+const char *site_server_obstacle(const struct site *site, uint32_t server)
 {
-    return !find_obstacle(site, server).what;
+    return find_obstacle(site, server).what;
 }
 
 static void note_findings(struct site *site, uint32_t id)
@@ -301,6 +339,8 @@ static void note_findings(struct site *site, uint32_t id)
 
 void site_check_servers(struct site *site)
 {
+    for (uint32_t i = 0; i < SITE_ROUTERS; i++)
+        check_router_placement(site, i);
     for (uint32_t i = 0; i < SITE_SERVERS && !sim_failed(&site->sim); i++) {
         struct obstacle obstacle = find_obstacle(site, i);
         char id[UUID_TEXT_MAX];

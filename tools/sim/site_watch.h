@@ -15,13 +15,15 @@ struct site_watch {
         int64_t outage_at; /* It was last in an absence that is longer than an election. */
         int64_t idle_at;   /* Its node was last unable to stop its routers. */
     } host[SITE_NODES_MAX + 1];
-    int64_t sole_at[SITE_ROUTERS]; /* The router last had at most one owner. */
 };
 
 /* From now until 'ended', fails the run when an address has two owners, and marks the guests that are forfeit. */
 void site_watch_start(struct site_watch *watch, struct site *site);
-bool site_server_is_reachable(const struct site *site, uint32_t server);
-/* Fails the run unless each server is reachable, or health says why not. */
+/* The same check of routers at once, for a moment at which one may have gained an owner. */
+void site_watch_routers(const struct site_watch *watch);
+const char *site_server_obstacle(const struct site *site, uint32_t server); /* NULL: it is reachable. */
+/* Fails the run unless each server is reachable, or health says why not. Also if a router waits for a node
+ * that was stopped in order. */
 void site_check_servers(struct site *site);
 
 #endif
