@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "control/etcd.h"
+#include "control/etcd_compact.h"
 
 enum { DEFRAGMENT_MS = 5 * 60 * 1000 /* It rewrites a database of up to 8 GiB. */ };
 
@@ -36,6 +37,26 @@ int control_etcd_space(struct control *control, const char *url, struct control_
     }
     json_decref(answer);
     return 0;
+}
+
+int control_etcd_compact(struct control *control, const char *url, uint64_t *revision)
+{
+    uint64_t before = *revision;
+    json_t *answer = NULL;
+    char body[64];
+    int rc = call_member(control, url, "/v3/maintenance/status", "{}", ETCD_TRY_MS, &answer);
+
+    if (rc)
+        return rc;
+    *revision = etcd_number(json_object_get(answer, "header"), "revision");
+    json_decref(answer);
+    if (before == 0)
+        return 0;
+    answer = NULL;
+    snprintf(body, sizeof body, "{\"revision\":\"%llu\"}", (unsigned long long)before);
+    rc = call_member(control, url, "/v3/kv/compaction", body, CONTROL_CALL_MS, &answer);
+    json_decref(answer);
+    return rc == -E_COMPACTED ? 0 : rc; /* Another node was quicker. */
 }
 
 int control_etcd_defragment(struct control *control, const char *url)

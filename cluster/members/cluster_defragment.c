@@ -2,11 +2,14 @@
  *
  * Compaction frees pages but never shrinks the file, and etcd's quota counts the file. A member serves nothing
  * while it is defragmented, so they take turns, and only while all the others answer. */
+#include <stdlib.h>
+
 #include "base/counter.h"
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_etcd_watch.h"
+#include "control/etcd_compact.h"
 #include "control/lock.h"
 #include "proto/cluster.pb-c.h"
 
@@ -17,22 +20,38 @@ enum {
     LOOK_MS = 10000,
     FAILED_PAUSE_MS = 10 * 60 * 1000, /* As when its file system has no room for the copy. */
     LOCK_S = 360,                     /* Longer than a defragmentation may take. */
-    FREE_BYTES_MIN = 32 << 20
+    QUOTA_MIB = 8192,
+    FREE_PART_MIN = 256 /* Of the quota. Less is not worth a defragmentation. */
 };
 
 struct upkeep {
     struct cloud *cloud;
     struct etcd_watch watch;
     int64_t look_at;
+    uint64_t revision; /* Of the last look, if that was near the quota. */
 };
+
+uint64_t cluster_etcd_quota_bytes(void)
+{
+    const char *text = getenv("RINGSTACK_ETCD_QUOTA_MIB");
+    uint64_t mib = 0;
+
+    if (!text || !slice_u64(slice_str(text), &mib) || mib == 0 || mib > QUOTA_MIB)
+        mib = QUOTA_MIB;
+    return mib << 20;
+}
+
+static bool is_near_quota(const struct control_etcd_space *space)
+{
+    return space->file_bytes > cluster_etcd_quota_bytes() / 4 * 3;
+}
 
 static bool is_due(const struct control_etcd_space *space)
 {
     uint64_t free_bytes = space->file_bytes > space->used_bytes ? space->file_bytes - space->used_bytes : 0;
-    bool near_quota = space->file_bytes > ETCD_QUOTA_BYTES / 4 * 3;
 
-    return space->used_bytes && free_bytes >= FREE_BYTES_MIN &&
-           free_bytes >= space->file_bytes / (near_quota ? 10 : 2);
+    return space->used_bytes && free_bytes >= cluster_etcd_quota_bytes() / FREE_PART_MIN &&
+           free_bytes >= space->file_bytes / (is_near_quota(space) ? 10 : 2);
 }
 
 WAITS static bool all_members_answer(struct cloud *cloud)
@@ -78,16 +97,22 @@ WAITS static int defragment_in_turn(struct cloud *cloud, const char *url,
     return rc;
 }
 
-WAITS static int look(struct cloud *cloud, const char *url)
+WAITS static int look(struct upkeep *upkeep, const char *url)
 {
+    struct cloud *cloud = upkeep->cloud;
     struct control_etcd_space space;
 
     if (control_etcd_space(cloud->control, url, &space) != 0)
         return 0;
+    /* etcd keeps what was deleted for CONTROL_HISTORY_MAX further changes, which a full one does not take. */
+    if (is_near_quota(&space))
+        control_etcd_compact(cloud->control, url, &upkeep->revision); /* The next look repeats it. */
+    else
+        upkeep->revision = 0;
     /* Over the quota nothing can be written, not even the lock, until the alarm is cleared. */
     if (is_due(&space))
         return space.alarm ? defragment(cloud, url, &space) : defragment_in_turn(cloud, url, &space);
-    if (space.alarm && space.file_bytes < ETCD_QUOTA_BYTES / 20 * 19)
+    if (space.alarm && space.file_bytes < cluster_etcd_quota_bytes() / 20 * 19)
         control_etcd_disarm(cloud->control, url, space.member);
     return 0;
 }
@@ -103,7 +128,7 @@ WAITS static int keep_up(void *arg)
     if (upkeep->watch.silence.misses || env_now(cloud->env) < upkeep->look_at)
         return 0;
     cluster_etcd_url(cloud_node_address(cloud->plan, cloud->plan->node_id), ETCD_CLIENT_PORT, url);
-    int64_t pause_ms = look(cloud, url) == 0 ? LOOK_MS - ETCD_WATCH_MS : FAILED_PAUSE_MS;
+    int64_t pause_ms = look(upkeep, url) == 0 ? LOOK_MS - ETCD_WATCH_MS : FAILED_PAUSE_MS;
     upkeep->look_at = env_now(cloud->env) + pause_ms * NS_PER_MS;
     return 0;
 }

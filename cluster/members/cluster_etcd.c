@@ -217,7 +217,7 @@ static void add_arguments(struct launch *l, const char *directory)
     add(l, "--auto-compaction-mode=revision");
     add(l, "--auto-compaction-retention=%d", CONTROL_HISTORY_MAX);
     add(l, "--max-txn-ops=1024");
-    add(l, "--quota-backend-bytes=%llu", (unsigned long long)ETCD_QUOTA_BYTES);
+    add(l, "--quota-backend-bytes=%llu", (unsigned long long)cluster_etcd_quota_bytes());
     add(l, "--logger=zap");
     add(l, "--log-level=error");
 }

@@ -11,7 +11,7 @@
 
 struct cloud;
 enum { ETCD_CLIENT_PORT = 2, ETCD_PEER_PORT = 3 };
-#define ETCD_QUOTA_BYTES (UINT64_C(8) << 30)
+uint64_t cluster_etcd_quota_bytes(void);   /* 8 GiB, unless a test sets $RINGSTACK_ETCD_QUOTA_MIB. */
 
 /* "https://HOST:PORT" that many ports behind a node's address. */
 void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX]);

@@ -189,7 +189,7 @@ static void volume_backups_in_trouble(struct cloud_model *m)
 
 static void etcd_quota(struct cloud_model *m)
 {
-    uint64_t warn = ETCD_QUOTA_BYTES * 80 / 100, error = ETCD_QUOTA_BYTES * 95 / 100;
+    uint64_t warn = cluster_etcd_quota_bytes() * 80 / 100, error = cluster_etcd_quota_bytes() * 95 / 100;
 
     quiet_with(m, FACTS(.etcd_bytes = warn - 1));
     judge(m, FACTS(.etcd_bytes = warn + 1), "etcd_quota WARN", "80%");
@@ -320,7 +320,7 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
     judge(m, HOSTS("false", "{'name': 'a', 'stranded': [{'id': '7', 'why': 'no room'}]}"),
           "servers_stranded ERROR", "server 7 is stranded on host a: no room");
     judge(m, HOSTS("false", "{'name': 'a', 'crashed': [{'id': '7', 'why': 'it stays off'}]}"),
-          "servers_crashed WARN", "server 7 has crashed on host a");
+          "servers_crashed WARN", "server 7 on host a has crashed");
     judge(m, HOSTS("false", "{'name': 'a', 'trouble': 'libvirtd hangs'}"), "hypervisor_down ERROR",
           "libvirtd hangs");
     judge(m, HOSTS("false", "{'name': 'a', 'links_down': ['public']}"), "link_down WARN",

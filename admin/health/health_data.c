@@ -1,0 +1,325 @@
+/* admin/health/health_data.c - the checks of stored data: its redundancy, its upkeep, and requests for it. */
+#include <stdio.h>
+
+#include "admin/health/health_judging.h"
+#include "admin/services.h"
+#include "base/failures.h"
+#include "base/json.h"
+#include "cluster/cluster_survey.h"
+#include "cluster/ring_report.h"
+
+enum {
+    SCRUB_OVERDUE_DAYS = SCRUB_PERIOD_S / DAY_S + 7,
+    VOLUME_JOURNALS = 3,
+    SAFE_HOSTS = 3, /* The fewest of which one can fail. */
+};
+
+static void check_policy(const struct judging *j, const struct policy *policy)
+{
+    const struct ring *objects = j->cloud->rings->object[policy->index];
+    const struct ring *index = cloud_index_ring(j->cloud, policy_row_replicas(policy));
+    struct ring_drives drives = cloud_ring_drives(j->cloud);
+    char cause[SURVEY_CAUSE_MAX];
+
+    if (!objects || !index || policy->removed)
+        return;
+    struct ring_tolerance t = policy_tolerance(j->cloud, policy, &drives);
+    if (t.unavailable)
+        found(
+            j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
+            "bring back the nodes and drives that are down; if they are lost for good, replace them and run "
+            "'ringstack repair recover'",
+            "policy %s: %u partitions have too few drives in service to be read", policy->name,
+            t.unavailable);
+    else if (t.endangered)
+        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN,
+              "bring back or replace what is down, and stop no other node",
+              "policy %s: %u partitions become unreadable if one more drive fails", policy->name,
+              t.endangered);
+    if (t.degraded)
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
+              "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
+              "policy %s: %u partitions have a replica on a drive that is down", policy->name, t.degraded);
+    else if (cluster_survey_warns(j->cloud, policy, cause))
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
+              "wait for repair, and run 'ringstack cluster ok-to-stop' before you stop a node", "%s", cause);
+    uint32_t undispersed = policy_undispersed(j->cloud, policy);
+    if (undispersed)
+        found(j, CHECK_DISPERSION, HEALTH_WARN, "ringstack ring disperse",
+              "policy %s: %u partitions have more replicas on one machine, zone or region than necessary",
+              policy->name, undispersed);
+}
+
+/* Up to as many as a policy can use. */
+static unsigned count_hosts(const struct ring *ring)
+{
+    const struct ring_device *first[POLICY_FRAGMENTS_MAX]; /* Of each host. */
+    unsigned hosts = 0;
+
+    for (uint32_t id = 0; id < ring_device_end(ring) && hosts < POLICY_FRAGMENTS_MAX; id++) {
+        const struct ring_device *drive = ring_device(ring, (uint16_t)id);
+        unsigned i = 0;
+
+        if (!drive || drive->weight == 0)
+            continue;
+        while (i < hosts && !ring_same_domain(first[i], drive, RING_HOST))
+            i++;
+        if (i == hosts)
+            first[hosts++] = drive;
+    }
+    return hosts;
+}
+
+/* Machines that have joined count before their drives are in a ring. */
+static bool has_safe_machines(const struct cloud_plan *plan)
+{
+    const char *seen[SAFE_HOSTS];
+    unsigned hosts = 0;
+
+    for (uint32_t place = 0; place < plan->device_count && hosts < SAFE_HOSTS; place++) {
+        const struct cloud_device *drive = &plan->devices[place];
+        unsigned i = 0;
+
+        if (drive->left)
+            continue;
+        while (i < hosts && strcmp(seen[i], drive->host) != 0)
+            i++;
+        if (i == hosts)
+            seen[hosts++] = drive->host;
+    }
+    return hosts == SAFE_HOSTS;
+}
+
+static bool needs_every_host(const struct judging *j, const struct policy *policy)
+{
+    const struct ring *ring = j->cloud->rings->object[policy->index];
+    unsigned hosts = ring ? count_hosts(ring) : 0;
+
+    return policy_losses(policy) == 0 ||
+           (hosts >= SAFE_HOSTS && policy_losses(policy) * hosts < policy_fragments(policy));
+}
+
+/* Only its removal shows that the policy with which a cluster began holds nothing any more. */
+static void check_outgrown(const struct judging *j, const struct policy *standard)
+{
+    char fix[CAUSE_MAX];
+
+    if (!j->plan->stored || needs_every_host(j, standard))
+        return;
+    for (uint32_t i = 0; i < j->plan->policy_count; i++) {
+        const struct policy *old = &j->plan->policies[i];
+
+        if ((i > 0 && !old->successor) || old->removed || !needs_every_host(j, old))
+            continue;
+        snprintf(fix, sizeof fix, "ringstack cluster remove-policy %s --move-to %s", old->name,
+                 standard->name);
+        found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+              old->successor ? "wait for its removal; 'ringstack cluster migrations' shows the progress"
+                             : fix,
+              "what is still stored in policy %s tolerates no failure%s", old->name,
+              policy_losses(old) ? " of a machine" : "");
+    }
+}
+
+/* A code with little parity suits one machine, and has too many fragments on each of a few. */
+static void check_too_wide(const struct judging *j, const struct policy *standard, unsigned hosts)
+{
+    const char *safer = NULL;
+    char fix[CAUSE_MAX];
+
+    if (!needs_every_host(j, standard))
+        return;
+    for (const struct policy *p = j->plan->policies; p < j->plan->policies + j->plan->policy_count; p++)
+        if (!p->successor && policy_losses(p) * hosts >= policy_fragments(p))
+            safer = p->name;
+    if (safer)
+        snprintf(fix, sizeof fix,
+                 "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s", safer,
+                 standard->name, safer);
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, safer ? fix : "ringstack cluster add-policy replicated-3",
+          "the default policy %s does not survive the loss of one of the %u machines, and another one would",
+          standard->name, hosts);
+}
+
+/* What a cluster that began with one drive has yet to do. */
+static void check_single_copy(const struct judging *j)
+{
+    const struct ring *root = cloud_index_ring(j->cloud, cloud_root_replicas(j->plan));
+    const struct policy *safest = policy_current(&j->plan->policies[0]), *standard = safest;
+    char fix[CAUSE_MAX];
+
+    for (uint32_t i = 0; i < j->plan->policy_count; i++) {
+        if (!j->plan->policies[i].successor && policy_losses(&j->plan->policies[i]) > policy_losses(safest))
+            safest = &j->plan->policies[i];
+        if (j->plan->policies[i].is_default)
+            standard = &j->plan->policies[i];
+    }
+    if (root && ring_held_width(root) == 1 && policy_losses(safest) > 0) {
+        snprintf(fix, sizeof fix, "ringstack cluster raise-metadata %s%s", safest->name,
+                 ring_moving(root) ? " # once; it takes effect after the current rebalance" : "");
+        found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+              ring_width(root) > 1 ? "wait for the new replicas; 'ringstack ring status' shows the progress"
+                                   : fix,
+              "accounts and the metadata of volumes have one replica, so policy %s tolerates no failure",
+              safest->name);
+    }
+    check_outgrown(j, standard);
+    const struct ring *objects = j->cloud->rings->object[standard->index];
+    if (!j->plan->stored || !objects)
+        return;
+    if (policy_losses(standard) > 0) {
+        check_too_wide(j, standard, count_hosts(objects));
+        return;
+    }
+    if (count_hosts(objects) < SAFE_HOSTS) {
+        if (has_safe_machines(j->plan))
+            found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+                  "ringstack ring add DRIVE... && ringstack ring apply # 'cluster status' lists the drives",
+                  "the default policy %s tolerates no failure, and its ring lacks the drives of machines "
+                  "that would allow a safer one",
+                  standard->name);
+        return;
+    }
+    snprintf(fix, sizeof fix,
+             "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s",
+             safest->name, standard->name, safest->name);
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN,
+          policy_losses(safest) > 0 ? fix : "ringstack cluster add-policy replicated-3",
+          "the default policy %s tolerates no failure, and there are machines enough for one that does",
+          standard->name);
+}
+
+static void check_repair(const struct judging *j)
+{
+    const json_t *status = j->facts->repair, *node;
+    int64_t degraded = 0, endangered = 0, unreadable = 0;
+    size_t i;
+
+    json_array_foreach(json_object_get(status, "nodes"), i, node)
+    {
+        degraded += json_number_of(node, "blobs_degraded");
+        endangered += json_number_of(node, "blobs_endangered");
+        unreadable += json_number_of(node, "blobs_lost");
+    }
+    if (unreadable)
+        found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
+              "bring back what is down; 'ringstack repair lost' lists what is affected",
+              "%lld blobs have too few fragments in service to be read", (long long)unreadable);
+    if (endangered)
+        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN,
+              "stop no node; 'ringstack repair limit none' speeds repair up",
+              "%lld blobs have no redundancy left", (long long)endangered);
+    if (degraded)
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
+              "bring back what is down; 'ringstack repair status' shows the progress",
+              "%lld blobs have a fragment missing or out of place", (long long)degraded);
+    if (json_is_true(json_object_get(json_object_get(status, "repair"), "paused")))
+        found(j, CHECK_REPAIR_PAUSED, HEALTH_WARN, "ringstack repair resume",
+              "repair is paused, so missing replicas and fragments are not rebuilt");
+}
+
+static void check_rebuild(const struct judging *j)
+{
+    const json_t *ring;
+    size_t i;
+
+    json_array_foreach(json_object_get(j->facts->rebuild, "rings"), i, ring)
+    {
+        if (json_array_size(json_object_get(ring, "held_back")))
+            found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN, "bring back or replace what is down",
+                  "ring %s is not being rebuilt: %s", json_string_value(json_object_get(ring, "name")),
+                  json_string_value(json_object_get(ring, "why")));
+    }
+    if (json_array_size(json_object_get(j->facts->rebuild, "maintenance")))
+        found(j, CHECK_MAINTENANCE, HEALTH_WARN, "ringstack cluster maintenance off",
+              "maintenance mode is on, so drives that stay down may not be rebuilt");
+}
+
+/* An index ring whose class cannot hold a majority uses all drives, as in a cluster without SSDs. One
+ * that has a majority and the journals there loses little: that is the layout with one SSD in each machine. */
+static void check_classes(const struct judging *j)
+{
+    const json_t *ring;
+    size_t i;
+
+    json_array_foreach(json_object_get(j->facts->classes, "rings"), i, ring)
+    {
+        long long replicas = json_number_of(ring, "replicas"),
+                  lacking = json_number_of(ring, "replicas_lacking");
+
+        if (lacking == 0)
+            continue;
+        if (json_is_true(json_object_get(ring, "metadata")) &&
+            (lacking > replicas / 2 || replicas - lacking >= VOLUME_JOURNALS))
+            continue;
+        found(j, CHECK_CLASS_TOO_SMALL, HEALTH_WARN,
+              "add or replace drives of that class, or choose another with 'ringstack cluster bind'",
+              "ring %s borrows other drives: class %s has drives and failure domains for only %lld of %lld "
+              "replicas",
+              json_string_value(json_object_get(ring, "name")),
+              json_string_value(json_object_get(ring, "class")), replicas - lacking, replicas);
+    }
+}
+
+void health_check_scrub(const struct judging *j)
+{
+    const json_t *status = j->facts->repair, *node, *drive;
+    bool paused = json_is_true(json_object_get(json_object_get(status, "scrub"), "paused"));
+    size_t i, k;
+
+    json_array_foreach(json_object_get(status, "nodes"), i, node)
+    {
+        json_array_foreach(json_object_get(node, "scrub"), k, drive)
+        {
+            int64_t began_s = json_number_of(drive, "round_began"), days = (j->now_s - began_s) / DAY_S;
+            if (began_s && days >= SCRUB_OVERDUE_DAYS)
+                found(j, CHECK_SCRUB_OVERDUE, HEALTH_WARN,
+                      paused ? "ringstack scrub resume" : "ringstack scrub limit default",
+                      "the last scrub of drive %lld began %lld days ago",
+                      (long long)json_number_of(drive, "device"), (long long)days);
+        }
+    }
+}
+
+/* A burst, as when a machine dies under load, is a warning. Failures that go on are an error. */
+static void check_failures(const struct judging *j)
+{
+    const char *fix =
+        "fix what the other checks name; if there is nothing, read 'journalctl -u ringstack' on "
+        "that node";
+    const json_t *failure;
+    size_t i;
+
+    json_array_foreach(j->facts->failures, i, failure)
+    {
+        const char *subject = json_string_value(json_object_get(failure, "subject"));
+        const char *cause = json_string_value(json_object_get(failure, "cause"));
+        long long node = json_number_of(failure, "node"), seconds = json_number_of(failure, "seconds");
+        long long requests = json_number_of(failure, "requests");
+
+        if (requests == 0)
+            found(j, CHECK_PROBE_FAILING, HEALTH_ERROR, fix,
+                  "the probe of %s through node %lld has failed for %lld s, at %s", subject, node, seconds,
+                  cause);
+        else
+            found(j, CHECK_REQUESTS_FAILING, 2 * seconds >= FAILURES_WINDOW_S ? HEALTH_ERROR : HEALTH_WARN,
+                  fix,
+                  "the %s service on node %lld failed %lld request%s in the last %d s, most recently: %s",
+                  subject, node, requests, requests == 1 ? "" : "s", FAILURES_WINDOW_S, cause);
+    }
+}
+
+void health_check_policies(const struct judging *j)
+{
+    for (uint32_t i = 0; i < j->plan->policy_count; i++)
+        check_policy(j, &j->plan->policies[i]);
+    check_single_copy(j);
+}
+
+void health_check_upkeep(const struct judging *j)
+{
+    check_failures(j);
+    check_repair(j);
+    check_rebuild(j);
+    check_classes(j);
+}
