@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """The package on an ordinary Debian server, by the manual's commands: upgrade, restart, reboot and power cut.
 
-STOCK=bookworm or STOCK=trixie picks one release. Arguments pick drills: compute, member."""
+STOCK=bookworm or STOCK=trixie picks one release. Arguments pick drills: compute, member, bond."""
 import os
 import re
 import sys
@@ -10,13 +10,15 @@ from collections.abc import Callable
 from pathlib import Path
 
 from testkit import pages
-from testkit.cloud import TOP, Report, check, until_seen
+from testkit.cloud import TOP, Report, check, until, until_seen
+from testkit.failover_lab import reachable
 from testkit.hosts import enclose
 from testkit.network_lab import Machine, Site, sh
 from testkit.stock_host import ADDRESS, DRIVES, EXTERNAL_INTERFACE, PATIENCE_S, StockHost
-from testkit.stock_workload import NOVA, VLAN, Workload, vlan_of_answer
+from testkit.stock_workload import VLAN, Workload, vlan_of_answer
 
 RELEASE_0_2 = '016bfd92'
+BOND_S = 20   # The machine's clock runs at a quarter of the speed. Switches forget a port only after 300 seconds.
 DATA = '/var/lib/ringstack'
 DAEMON_LOGS = {'etcd': 'etcd/log', 'libvirtd': 'servers/log/output', 'dnsmasq': 'network/*-dhcp-*/log',
                'haproxy': 'network/balancer-*/log', 'charon-systemd': 'network/vpn-*/log'}
@@ -200,12 +202,11 @@ class Compute(Drill):
         self.await_health()
 
     def out_of_memory(self) -> None:
-        """the OOM killer takes the guest and spares the node, which can start the server again"""
-        pid, qemu = self.host.service('MainPID'), self.qemu()
+        """the OOM killer takes the guest and spares the node, which starts the server again"""
+        before, pid, qemu = self.work.history(), self.host.service('MainPID'), self.qemu()
         self.host.run('echo f >/proc/sysrq-trigger')
         self.host.wait(f'[ ! -e {qemu} ]')
-        self.work.await_status('SHUTOFF')
-        self.work.call(NOVA, f'/v2.1/servers/{self.work.server}/action', 'POST', {'os-start': None})
+        check(self.work.history() == before + ['up'])
         self.work.await_status('ACTIVE')
         self.cgroups()
         check(self.host.service('MainPID') == pid, 'the node has ended')
@@ -250,10 +251,57 @@ class Member(Drill):
         self.host.run('umount /srv/drive?; ! pgrep -ax "etcd|ringstack"')
 
 
+class Bond(Drill):
+    """One machine with every role, and two links to two switches on each of its networks."""
+
+    def steps(self) -> tuple[list[Callable[[], None]], list[Callable[[], None]]]:
+        return [self.form], [self.one_link, self.both_links]
+
+    def form(self) -> None:
+        """a cloud is formed on the bonds of the manual"""
+        self.host.add_second_switch(self.site)
+        self.install(self.package)
+        bonds = printed('compute-hosts', 'Form a cloud', language='text').replace('10.0.0.11', ADDRESS)
+        bonds = bonds.replace('eth0 eth1', 'ens3 ens5').replace('eth2 eth3', 'ens4 ens6')
+        self.host.run('apt-get install -y ifenslave; cat >/etc/network/interfaces',
+                      f'auto lo\niface lo inet loopback\n\n{bonds}'.encode())
+        self.host.reboot()
+        commands = printed('compute-hosts', 'Form a cloud').replace('eth1', 'bond1').replace('--machines 3', '')
+        self.host.run(commands.replace('--mtu 9000', '--drive /srv/drive1 --drive /srv/drive2'))
+        self.host.await_log('ringstack: ready')
+        self.work = Workload(self.site, self.host.run(f'. {DATA}/openrc; echo "$OS_PASSWORD"'))
+        public = self.work.neutron('networks?name=public')['networks'][0]['id']
+        router = self.work.create('routers', 'router', external_gateway_info={'network_id': public})
+        self.gateway = router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
+        until('the router does not answer', lambda: reachable(self.gateway), PATIENCE_S)
+
+    def check_serving(self) -> None:
+        until('the router does not answer', lambda: reachable(self.gateway), BOND_S)
+        self.work.add_object()
+
+    def one_link(self) -> None:
+        """the cable in use of each bond is pulled, there and back, and the APIs and the router go on"""
+        for bond in ['bond0', 'bond1'] * 2:
+            active = self.host.run(f'cat /sys/class/net/{bond}/bonding/active_slave')
+            self.host.set_cable(active, False)
+            self.check_serving()
+            self.host.set_cable(active, True)
+        check('network.carrier' not in self.host.run('journalctl -b -u ringstack -o cat'))
+
+    def both_links(self) -> None:
+        """health names a bond that has lost both links"""
+        for plugged in False, True:
+            for interface in 'ens4', 'ens6':
+                self.host.set_cable(interface, plugged)
+            until_seen('health', lambda: self.host.run('ringstack health || true'),
+                       lambda text: ('link_down' in text) != plugged, PATIENCE_S, pause=3)
+        self.check_serving()
+
+
 def main() -> None:
     enclose()
     report = Report()
-    drills: dict[str, type[Compute] | type[Member]] = {'compute': Compute, 'member': Member}
+    drills: dict[str, type[Compute] | type[Member] | type[Bond]] = {'compute': Compute, 'member': Member, 'bond': Bond}
     for codename in (os.environ.get('STOCK') or 'bookworm trixie').split():
         for name in sys.argv[1:] or drills:
             with Site() as site:

@@ -27,7 +27,7 @@ class StockHost:
         self.built, self.logs = Path(TOP, 'build/stock', codename), logs
         check((self.built / 'recipe').exists(), f'{self.built} is missing: run `make stock-hosts`')
         self.dir = Path(tempfile.mkdtemp(dir=site.dir))
-        self.address, self.clock = ADDRESS, SLOW_CLOCK
+        self.address, self.clock, self.nets = ADDRESS, SLOW_CLOCK, ['inner', 'outer']
         self.processes: list[subprocess.Popen[bytes]] = []   # QEMU, then the SSH connection that commands share.
         logs.mkdir(parents=True, exist_ok=True)
         (logs / 'console').write_text('')
@@ -39,6 +39,16 @@ class StockHost:
         site.callback(self.cut_power)
         site.callback(self.save_journal)
 
+    def add_second_switch(self, site: Site) -> None:
+        """From the next boot on, ens5 and ens6 lead to the same networks as ens3 and ens4, by another switch."""
+        sh(site.switch, '''for net in inner outer; do
+            ip link add ${net}2 up type bridge
+            ip link add $net-trunk master $net up type veth peer ${net}2-trunk
+            ip link set ${net}2-trunk master ${net}2 up
+            ip tuntap add tap-${net}2 mode tap; ip link set tap-${net}2 master ${net}2 up
+            done''')
+        self.nets += ['inner2', 'outer2']
+
     def boot(self, kernel_options: str = '', drives: int = DRIVES, address: str = ADDRESS) -> None:
         """Returns when root can log in. The drives beyond `drives` are left for plug_drive()."""
         command = f'''qemu-system-x86_64 -nodefaults -display none -accel tcg,tb-size=1024 -cpu {CPU}
@@ -46,7 +56,7 @@ class StockHost:
         command += ['-kernel', f'{self.built}/vmlinuz', '-initrd', f'{self.built}/initrd',
                     '-chardev', f'file,id=console,append=on,path={self.logs}/console',
                     '-append', f'root=LABEL=root ro console=ttyS0 panic=-1 {FAST_KERNEL} {kernel_options}']
-        for slot, net in enumerate(('inner', 'outer'), 3):
+        for slot, net in enumerate(self.nets, 3):
             command += ['-netdev', f'tap,id={net},ifname=tap-{net},script=no,downscript=no',
                         '-device', f'virtio-net-pci,netdev={net},addr={slot}']
         for index, disk in enumerate(['root'] + [f'drive{n}' for n in range(DRIVES)]):
@@ -89,11 +99,20 @@ class StockHost:
     def service(self, name: str) -> str:
         return self.run(f'systemctl show --value -p {name} ringstack')
 
-    def plug_drive(self, number: int) -> None:
+    def tell_qemu(self, command: str, outcome: str) -> None:
         with socket.socket(socket.AF_UNIX) as monitor:
             monitor.connect(f'{self.dir}/monitor')
-            monitor.sendall(f'device_add virtio-blk-pci,drive=drive{number},serial=drive{number}\n'.encode())
-            self.wait(f'[ -e /dev/disk/by-id/virtio-drive{number} ]')
+            monitor.sendall(command.encode() + b'\n')
+            self.wait(outcome)
+
+    def plug_drive(self, number: int) -> None:
+        self.tell_qemu(f'device_add virtio-blk-pci,drive=drive{number},serial=drive{number}',
+                       f'[ -e /dev/disk/by-id/virtio-drive{number} ]')
+
+    def set_cable(self, interface: str, plugged: bool) -> None:
+        net = self.nets[int(interface.removeprefix('ens')) - 3]
+        self.tell_qemu(f'set_link {net} {"on" if plugged else "off"}',
+                       f'grep -qx {int(plugged)} /sys/class/net/{interface}/carrier')
 
     def reboot(self) -> None:
         subprocess.run(self.ssh() + ['reboot'], stdin=subprocess.DEVNULL, timeout=PATIENCE_S)   # It may be cut off.
