@@ -10,6 +10,7 @@ import ssl
 from pathlib import Path
 
 from testkit.acme import Authority
+from testkit.advice import following
 from testkit.cloud import PASSWORD, Report, check, until
 from testkit.hosts import BASE, ROOM, enclose, run
 from testkit.keystone import password_auth
@@ -73,8 +74,9 @@ def first_certificate(a, b):
         check(NAME in order(b, NAME, status=1))
         until('all warn', lambda: all('has no certificate' in complaint(m) for m in rack.machines), 30)
     with report.test('the certificate is served when the command returns, and then by all', essential=True):
-        authority.addresses[NAME] = PUBLIC
-        shown = b.command('acme', 'renew', '--json').stdout
+        with following(a, acme_failing=['remove the cause', 'ringstack acme renew']):
+            authority.addresses[NAME] = PUBLIC
+            shown = b.command('acme', 'renew', '--json').stdout
         check(serial(PUBLIC) and 'PRIVATE' not in shown)
         until('all serve it', lambda: shared(rack.machines), 30)
         until('none warns', lambda: not any(map(complaint, rack.machines)), 30)

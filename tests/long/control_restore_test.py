@@ -8,6 +8,7 @@ import tempfile
 from pathlib import Path
 
 from testkit import members
+from testkit.advice import following
 from testkit.cloud import PROGRAM, Report, check, until, until_seen
 from testkit.hosts import DRIVE_MIB, ROOM, enclose
 from testkit.rack import Rack, mount_drive
@@ -167,10 +168,6 @@ def test_storage_node(top):
     one.drives = []
     two.drives.append(top + '/two-drive3')    # replicated-2 keeps its metadata on three.
     restore = 'restore', top + '/backup', '--config', one.config, '--replace'
-
-    def checks():
-        said = subprocess.run([PROGRAM, 'health', '--json', '--data', one.data], capture_output=True, text=True).stdout
-        return [c['name'] for c in json.loads(said)['checks']]
     try:
         token = one.init('--etcd', 'none', '--roles', 'control proxy', '--policies', 'replicated-1')
         started = members.start(one)
@@ -190,14 +187,13 @@ def test_storage_node(top):
         for drive in two.drives:
             Path(drive + '.away').rename(drive)
         members.wait(members.start(one, two))
-        until_seen('health tells', checks, lambda seen: 'rings_behind' in seen, 60)
-        check(b'ring/object-replicated-2' in copy.read_bytes())
-        one.process.kill()
-        two.process.kill()
-        members.run(*restore, '--drive', two.drives[0])
-        members.wait(members.start(one, two))
+        with following(one, rings_behind="repeat 'ringstack cluster restore' with --drive DIR"):
+            check(b'ring/object-replicated-2' in copy.read_bytes())
+            one.process.kill()
+            two.process.kill()
+            members.run(*restore, '--drive', two.drives[0])
+            members.wait(members.start(one, two))
         check('replicated-2' in [policy['name'] for policy in one.status()['policies']])
-        check('rings_behind' not in checks())
     finally:
         one.process.stop()
         two.process.stop()

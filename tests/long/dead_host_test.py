@@ -17,9 +17,10 @@ import threading
 import time
 from pathlib import Path
 
+from testkit.advice import following
 from testkit.cloud import PASSWORD, TOP, Report, check, until
 from testkit.compute_hosts import attached
-from testkit.failover_lab import EXTERNAL
+from testkit.failover_lab import EXTERNAL, reachable, set_links
 from testkit.firmware import NV_DEFINE, NV_READ, NV_WRITE, bare_disk, tpm_request
 from testkit.full_hosts import enclose
 from testkit.guest_net import run
@@ -32,6 +33,8 @@ PUBLIC = '10.9.0.100'
 LEASE_S = 20
 ROUTERS_MOVE_S = 95   # Those of a host that does not fence itself have moved by then.
 ACCUSED_S = 10   # A silent host has lost its routers by then.
+LINK_S = 5   # Of a failover. The simulator demands that, and a busy machine gets twice as long here.
+BLACKOUT_S = 90   # After the other hosts are ready.
 RESTARTS_MAX = 3   # Of one server in an hour.
 ETH_P_ALL = 3
 # Port 7000 counts its calls on the volume, and 7001 leads to the TPM. The guest writes nothing else, since a write
@@ -48,7 +51,7 @@ cat >/tpm <<'END'
 END
 cat >/dhcp <<'END'
 #!/bin/busybox sh
-[ "$1" != bound ] || ip addr add $ip/$mask dev eth0
+[ "$1" != bound ] || { ip addr add $ip/$mask dev eth0; ip route add default via $router; }
 END
 chmod +x /count /tpm /dhcp
 ip link set eth0 up
@@ -253,6 +256,20 @@ class Drill:
             self.tpm(NV_DEFINE)
         self.volume = attached(self.lab, self.server)
 
+    @contextlib.contextmanager
+    def routed_guest(self, machine):
+        """A second guest, behind the router. Yields its floating IP."""
+        interface = f'routers/{self.router["id"]}/%s_router_interface', {'subnet_id': self.lab.subnet}
+        self.neutron(200, 'PUT', interface[0] % 'add', interface[1])
+        port = self.create('port', network_id=self.lab.network, security_groups=[self.group])['id']
+        floating = self.create('floatingip', floating_network_id=self.public, port_id=port)
+        server = self.lab.create('2.74', host=machine.host, networks=[{'port': port}])
+        until('it has booted', lambda: reachable(floating['floating_ip_address']), SLOW_S)
+        yield floating['floating_ip_address']
+        self.lab.delete(server)
+        self.neutron(204, 'DELETE', 'floatingips/' + floating['id'])
+        self.neutron(200, 'PUT', interface[0] % 'remove', interface[1])
+
     def host(self, server=None):
         return self.lab.show(server or self.server)['OS-EXT-SRV-ATTR:host']
 
@@ -437,6 +454,59 @@ def target_fails(drill, machine):
     drill.await_whole()
 
 
+def seconds_until(what, condition):
+    began = time.monotonic()
+    until(what, condition, SLOW_S, pause=0.05)
+    print(f'# {what} after {time.monotonic() - began:.1f} s', flush=True)
+    return time.monotonic() - began
+
+
+def cable(drill, machine):
+    """The external cable of a router's host is pulled, and the floating IP of a guest on that host comes back"""
+    drill.migrate(drill.proxy)   # This guest is on the external network itself.
+    with drill.routed_guest(machine) as floating, drill.wire().watch() as owners:
+        set_links(machine, 'down', 'o')
+        check(not reachable(floating), 'the fault stopped nothing')
+        took = seconds_until('the floating IP answers', lambda: reachable(floating))
+        with following(drill.command, link_down='check the cable'):
+            set_links(machine, 'up', 'o')
+        until('the floating IP answers', lambda: reachable(floating), LINK_S)
+    check(len(owners[drill.gateway]) == 2 and took < 2 * LINK_S, (owners, took))
+
+
+def inner_cable(drill, machine):
+    """The public address leaves a host whose link is down"""
+    holder = drill.holder()
+    drill.proxy = drill.machines[drill.machines.index(holder) - 1]
+    if drill.host() == holder.host:
+        drill.migrate(drill.proxy)
+    set_links(holder, 'down', 'i')
+    took = seconds_until('the public address answers', lambda: reachable(PUBLIC))
+    set_links(holder, 'up', 'i')
+    drill.await_whole()
+    check(took < 2 * LINK_S, took)
+
+
+def blackout(drill, machine):
+    """All machines lose power, and the one with the guests and the router does not return"""
+    others = [m for m in drill.machines if m is not machine]
+    drill.boot(machine)   # With none of its restarts used up.
+    drill.count()
+    with drill.routed_guest(machine) as floating, power_off(machine):
+        for each in others:
+            each.power_off()
+        for each in others:
+            each.boot()
+            each.launch()
+        until('the others are ready', lambda: all(m.is_ready() for m in others))
+        check(seconds_until('the router answers', lambda: reachable(drill.gateway)) < BLACKOUT_S)
+        seconds_until('the floating IP answers', lambda: reachable(floating))
+        drill.await_move(machine)
+        until('health names a server or a router', lambda: 'servers_' not in drill.command('health').stdout)
+    drill.await_whole()
+    until('an old guest is left', lambda: len(drill.lab.guests()) == 1)
+
+
 def last_stop(drill, machine):
     """All nodes stop promptly under a guest that has written, which goes on when they are back"""
     drill.count()
@@ -477,7 +547,7 @@ def by_hand(drill, machine):
         check(drill.command('cluster', 'auto-restart', word).returncode == 0)
         shown = drill.command('cluster', 'auto-restart').stdout
         check(re.search(rf'restart\b.* {word}\b', shown) and machine.host in shown, shown)
-    with isolate(machine):
+    with isolate(machine), following(drill.command, servers_stranded='openstack server evacuate ID'):
         until('health lists it', lambda: f'{doomed} is stranded' in drill.command('health').stdout)
         lab.api.ok(202, 'DELETE', f'/servers/{doomed}/os-volume_attachments/{volume}')
         lab.volume(volume, 'available')
@@ -518,8 +588,8 @@ def run_cases(report, drill):
                 drill.boot(machine, uefi=number == 0)   # It takes far longer to boot.
             drill.survive(fault, machine)
     last = drill.machines[-1]
-    for number, case in enumerate(chosen(outages, slow_start, stopped, stopped_and_cut, last_stop, drain, next_fails,
-                                         target_fails, by_hand)):
+    for number, case in enumerate(chosen(outages, slow_start, stopped, stopped_and_cut, cable, inner_cable, last_stop,
+                                         drain, next_fails, target_fails, blackout, by_hand)):
         with report.test(case.__doc__):
             if number == 0:
                 drill.boot(last)

@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
-"""Three hosts with real guests: a reboot, the spread afterwards, a hung relay, a switch that reboots, a shutdown of the
-cluster, and data directories that fill up. A stand-in takes the place of systemctl."""
+"""Three hosts with real guests: a reboot, the spread afterwards, migrations that lose libvirt's client, a hung relay,
+a switch that reboots, a shutdown of the cluster, and data directories that fill up. systemctl is a stand-in."""
 import concurrent.futures
 import glob
 import json
@@ -10,16 +10,18 @@ import subprocess
 import time
 from pathlib import Path
 
+from testkit.advice import following
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
 from testkit.failover_lab import set_links
 from testkit.full_hosts import enclose, form, settle
+from testkit.hypervisors import PHASE_TRIES_MAX, client_of, freeze_in_phase, libvirt_states
 from testkit.network_lab import Site
 from testkit.server_lab import SLOW_S, missing
 from testkit.server_shell import Shell
 
 MACHINE_STOPS = Path('/run/ringstack/machine-stops')
-SWITCH_REBOOT_S, LATE_PORT_S = 35, 5
+SWITCH_REBOOT_S, LATE_PORT_S = 60, 5
 report = Report()
 
 
@@ -56,6 +58,29 @@ def stop_machines(*stopping):
             check(host.process.process.wait(2 * SLOW_S) == 0)
     finally:
         MACHINE_STOPS.unlink()
+
+
+def host_of(server):
+    name = lab.reach(server, 'ACTIVE')['OS-EXT-SRV-ATTR:host']
+    return next(host for host in hosts if host.name == name)
+
+
+def kill_client_in_phase(server, role, phase):
+    """The server moves between the first two hosts. It may go or stay."""
+    for _ in range(PHASE_TRIES_MAX):
+        source = host_of(server)
+        target = two if source is one else one
+        client, = client_of({'source': source, 'target': target}[role].process.process.pid)
+        if freeze_in_phase(lab, server, client, phase, target.name):
+            os.kill(client, signal.SIGKILL)
+            print('# it', 'stayed' if host_of(server) is source else 'moved', flush=True)
+            return
+    check(False, 'no migration was caught in that phase')
+
+
+def migrate(server, host):
+    lab.act(server, 'os-migrateLive', 'ACTIVE', {'host': host.name, 'block_migration': 'auto'}, version='2.30')
+    check(host_of(server) is host)
 
 
 def all_hosts_are_up():
@@ -98,6 +123,16 @@ with Site() as site:
         check(ringstack(one, 'cluster', 'spread').count('migrates') == 1)
         check(places() == [one.name, two.name] and boots() == first_boots)
         ringstack(one, 'cluster', 'drain', three.name, '--undo')
+    mover = next(server for server in servers if host_of(server) is two)
+    for role, phase in ('source', 'perform3'), ('source', 'finish3'), ('source', 'confirm3'), ('target', 'perform3'):
+        with report.test(f"libvirt's client on the {role} is killed in phase {phase}, and the guest lives on"):
+            kill_client_in_phase(mover, role, phase)
+            until(lab.guests, lambda: len(lab.guests()) == 2 and len(libvirt_states(mover)) == 1, SLOW_S)
+            check(boots() == first_boots and all(host.process.running() for host in hosts))
+    with report.test('it migrates again afterwards', essential=True):
+        if host_of(mover) is two:
+            migrate(mover, one)
+        migrate(mover, two)
     with report.test("a relay that hangs is replaced, and its guest's disk goes on"):
         relays = [int(path.rsplit('.', 1)[1]) for path in glob.glob(two.data + '/nbd.back.*')]
         check(relays)
@@ -134,9 +169,16 @@ with Site() as site:
             subprocess.run(['dd', 'if=/dev/zero', f'of={filler}', 'bs=1M'], stderr=subprocess.DEVNULL)
         until('health is silent', lambda: [f['status'] for f in findings('data_directory_full')] == ['ERROR'] * 3)
         check('cluster restore' not in ringstack(one, 'health', status=2))
-        for filler in fillers:
-            filler.unlink()
-        until('health still warns', lambda: not findings('data_directory_full') + findings('control_store_down'))
+        with following(one, data_directory_full='free space on that file system'):
+            for filler in fillers:
+                filler.unlink()
+        until('the store stays down', lambda: not findings('control_store_down'))
+    with report.test('health says that no other host has room, and shelving ends that'):
+        for service in lab.api.ok(200, 'GET', '/os-services?binary=nova-compute', version='2.53')['services']:
+            lab.api.ok(200, 'PUT', '/os-services/' + service['id'], {'status': 'disabled'}, version='2.53')
+        with following(one, failover_capacity='shelve servers'):
+            for server in servers:
+                lab.act(server, 'shelve', 'SHELVED_OFFLOADED')
         for server in servers:
             lab.delete(server)
 report.exit()

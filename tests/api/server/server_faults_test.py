@@ -11,7 +11,9 @@ import sys
 import threading
 
 from testkit import images
+from testkit.advice import following
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
+from testkit.hypervisors import client_of
 from testkit.keystone import request
 from testkit.server_lab import SLOW_S, Lab, missing
 from testkit.server_shell import Shell
@@ -45,31 +47,19 @@ def daemon_of(lab):
     return None
 
 
-def client_of(node):
-    """The node's children in which libvirt's client library runs."""
-    found = []
-    for path in glob.glob('/proc/[0-9]*/stat'):
-        with contextlib.suppress(OSError), open(path) as stat:   # It may have just ended.
-            pid, name, _, parent, *_ = stat.read().split()
-            if name == '(libvirt-client)' and parent == str(node):
-                found.append(int(pid))
-    return found
-
-
 def test_libvirtd(lab, server):
     """libvirtd hangs with a request pending: health says so, it is replaced, and the request is carried out"""
     guests, daemon = lab.guests(), daemon_of(lab)
     os.kill(daemon, signal.SIGSTOP)
     try:
         lab.api.ok(202, 'POST', f'/servers/{server}/action', {'pause': None})
-        until('health is silent', lambda: 'hypervisor_down' in warnings(lab), 60)
-        lab.reach(server, 'PAUSED')
+        with following(lab.cloud, hypervisor_down='the node restarts libvirtd by itself'):
+            lab.reach(server, 'PAUSED')
     finally:
         if daemon_of(lab) == daemon:
             os.kill(daemon, signal.SIGCONT)
     check(daemon_of(lab) != daemon and lab.guests() == guests)
     lab.act(server, 'unpause', 'ACTIVE')
-    until('health still warns', lambda: 'hypervisor_down' not in warnings(lab), 60)
 
 
 def test_short_stalls(lab, server):
@@ -132,11 +122,10 @@ def test_crashes(lab, server):
         await_new_guest(lab, server, guest)
     check(len(crashes(lab, server)) == 3 and 'servers_crashed' not in warnings(lab))
     os.kill(int(lab.guests()[0]), signal.SIGKILL)
-    finding = until('health is silent', lambda: warnings(lab).get('servers_crashed'), 60)
-    check(server in finding['cause'] and 'server reboot --hard' in finding['fix'], finding)
-    check(lab.show(server)['status'] == 'SHUTOFF' and 'stays off' in crashes(lab, server)[0]['message'])
-    lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
-    until('health still warns', lambda: 'servers_crashed' not in warnings(lab), 60)
+    with following(lab.cloud, servers_crashed='openstack server reboot --hard ID') as advice:
+        check(server in advice.found['servers_crashed']['cause'], advice.found)
+        check(lab.show(server)['status'] == 'SHUTOFF' and 'stays off' in crashes(lab, server)[0]['message'])
+        lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
     own = f'http://127.0.0.1:{lab.cloud.base + 11}/api/project'
     entries = json.load(request(f'{own}/activity?find={server}', token=lab.api.token))['entries']
     actions = [entry['action'] for entry in entries]

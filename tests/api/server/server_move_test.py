@@ -1,27 +1,22 @@
 #!/usr/bin/env tests/python
 """Servers that move between two hosts: alive, cold, and away from a host that is gone. Needs what server_life_test.py needs; both hosts are processes here."""
 import base64
-import contextlib
-import glob
 import os
 import re
-import signal
 import socket
 import subprocess
-import time
 import urllib.parse
 
 from testkit import guest_vm, images
 from testkit.cloud import Report, check, until
 from testkit.guest_work import CHECK, LOAD
+from testkit.hypervisors import PHASE_TRIES_MAX, PHASES, freeze_in_phase, libvirt_states
 from testkit.machines import Machines
 from testkit.server_lab import SLOW_S, Lab, missing
 
 report = Report()
 STOP_PORT = 7000
 ANYWHERE = {'host': None, 'block_migration': 'auto'}
-PHASES = ['prepare', 'perform3', 'perform3_done', 'finish3', 'confirm3']   # Of libvirt's migration protocol, version 3.
-PHASE_TRIES_MAX = 10
 SILENT_S_MAX = 20   # No answer to a ping; a guest that moves stands still for a second or two, but this machine may have much else to do.
 
 # The guest's user data. Who connects to STOP_PORT ends the writers, and then all that they wrote is read again.
@@ -116,36 +111,6 @@ def boot_of(lab, server):
     return re.search(said, first_words(lab, server, 'serial', 'serial', said))[0]
 
 
-def libvirt_states(server):
-    """What the daemons have noted of the guest, by file."""
-    found = {}
-    for path in glob.glob('/run/rs-*/qemu/*.xml'):
-        with contextlib.suppress(OSError), open(path) as f:
-            found[path] = f.read()
-    return {path: text for path, text in found.items() if server in text}
-
-
-def phase_of(states):
-    """The furthest that a daemon is in."""
-    return next((p for p in reversed(PHASES) if any("phase='%s'" % p in text for text in states.values())), None)
-
-
-def kill_in_phase(lab, server, node, phase):
-    """Starts a migration. Some phases last for milliseconds, so the node is frozen first, and killed only if the phase still holds. False: it was missed."""
-    (source,), end = libvirt_states(server), time.monotonic() + SLOW_S
-    lab.api.ok(202, 'POST', '/servers/%s/action' % server, {'os-migrateLive': ANYWHERE}, version='2.30')
-    while source in (states := libvirt_states(server)):
-        if phase_of(states) == phase:
-            node.process.send_signal(signal.SIGSTOP)
-            if phase_of(libvirt_states(server)) == phase:
-                node.kill()
-                return True
-            node.process.send_signal(signal.SIGCONT)
-        check(time.monotonic() < end, 'it does not move')
-        time.sleep(0.001)
-    return False
-
-
 def test_kills(hosts, lab):
     """Of the source and of the target, around the switch (PHASES=all: in each phase). The guest may go or stay, but it never runs twice, and runs on."""
     server = lab.create(host='host1', version='2.74', user_data=base64.b64encode(TELL_BOOT).decode())
@@ -159,7 +124,8 @@ def test_kills(hosts, lab):
                     if host_of(lab, server) != source:
                         lab.act(server, 'os-migrateLive', 'ACTIVE', ANYWHERE, version='2.30')
                     check(host_of(lab, server) == source and boot_of(lab, server) == boot, 'it does not move any more')
-                    if kill_in_phase(lab, server, hosts.nodes[2], phase):
+                    if freeze_in_phase(lab, server, hosts.nodes[2].process.pid, phase):
+                        hosts.nodes[2].kill()
                         break
                     print('# missed the phase')
                     lab.reach(server, 'ACTIVE')
