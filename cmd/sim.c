@@ -129,7 +129,7 @@ static const struct {
 /* Those of compute/network/mutant.h. */
 static const char *const compute_mutants[] = {
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
-    "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored",
+    "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
 };
 
 struct options {

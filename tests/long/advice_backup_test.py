@@ -107,8 +107,9 @@ def test_other_cloud(site, s3, vault):
         other.cloud.process.stop()
         del vault.keys['site/owner']   # As release 0.3 leaves a prefix.
         site.pass_time(3600)
-        with following(site.cloud, backups_unknown=take_over) as advice:
-            advice.run(NAME='far', FILE=other.key)
+        with following(site.cloud, backups_unknown=take_over):
+            _, errors = site.command('import', 'far', '--recovery-key', other.key, '--take-over', status=1)
+            check(errors.count('needs the recovery key') == 1, errors)   # This cloud's own backup.
     check(site.contents(backup, SIZE) == contents)
 
 

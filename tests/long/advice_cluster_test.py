@@ -7,7 +7,7 @@ import subprocess
 import threading
 from pathlib import Path
 
-from testkit.advice import carry_out, following, names, picked
+from testkit.advice import following, names, picked
 from testkit.clocks import HOUR_S, shift_all
 from testkit.cloud import PROGRAM, Report, check, payload, until
 from testkit.hosts import ROOM, enclose
@@ -128,20 +128,19 @@ def test_starting(rack, a, b, c):
 
 def test_versions(rack, a, b, c):
     """mixed_versions"""
-    later = OWN_VERSION[:-1] + str(int(OWN_VERSION[-1]) + 1)
-    Path(ROOM, 'later').write_bytes(Path(PROGRAM).read_bytes().replace(OWN_VERSION.encode(), later.encode()))
-    os.chmod(ROOM + '/later', 0o755)
+    earlier = Path(ROOM, 'earlier')   # This program under another number.
+    earlier.write_bytes(Path(PROGRAM).read_bytes().replace(OWN_VERSION.encode(), b'0.3.9'))
+    earlier.chmod(0o755)
 
-    def upgrade(machine):
-        machine.install(ROOM + '/later')
-        machine.renew()
+    def install(program):
+        c.install(program)
+        c.renew()
         rack.in_service()
-    upgrade(c)
+    install(earlier)
     shift_all(rack.machines, 2 * HOUR_S)
-    with following(a, mixed_versions=['finish the upgrade', 'ringstack cluster status']):
-        check(later in carry_out(a, 'ringstack cluster status'))
-        upgrade(a)
-        upgrade(b)
+    with following(a, mixed_versions=['finish the upgrade', 'ringstack cluster status']) as advice:
+        check('0.3.9' in advice.run())
+        install(PROGRAM)
         shift_all(rack.machines, 4 * HOUR_S)   # Any start silences the check for an hour.
 
 

@@ -332,16 +332,19 @@ static void check_recovery(struct servers_run *run)
                      REST_S + RETRY_S, i, site_server_obstacle(&run->site, i));
 }
 
-/* In a sound cluster, where no other fault can explain a delay. */
+/* In a sound cluster, where no other fault can explain a delay. An upgrade may have stopped another node. */
 static void check_link_loss(struct servers_run *run)
 {
-    uint32_t id = any_host(run);
+    uint32_t id = any_host(run), other = any_host(run);
 
+    if (other != id)
+        stop_in_order(run, other);
     pull_cable(run, id);
     pass(run, LINK_MS);
     if (!sim_failed(&run->site.sim) && !all_are_reachable(&run->site))
         sim_fail(&run->site.sim, "a router is still down %d ms after node %u lost its link", LINK_MS, id);
     mend(run, id);
+    revive(run, other);
 }
 
 static void run_faults(struct servers_run *run, uint32_t steps)
