@@ -204,11 +204,22 @@ static bool names_link(const struct site *site, uint32_t id)
     return any_says(site, "link_down", words) || is_blind(site, id);
 }
 
+/* 'asked' 0: any node. */
+static bool names_node(const struct site *site, uint32_t asked, uint32_t id)
+{
+    char words[32];
+
+    snprintf(words, sizeof words, "node %u (", id);
+    return asked ? says(site, asked, "node_down", words) : any_says(site, "node_down", words);
+}
+
 static bool names_path(const struct site *site, uint32_t a, uint32_t b)
 {
     char words[48];
 
     snprintf(words, sizeof words, "host node%u and host node%u", a < b ? a : b, a < b ? b : a);
+    if (names_node(site, a, b) && names_node(site, b, a))
+        return true;
     return any_says(site, "link_down", words) || is_blind(site, a) || is_blind(site, b);
 }
 
@@ -315,6 +326,8 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
         }
         if (site->sim.now - guest->wrote_at <= STALLED_S * NS_PER_S)
             return find_router_obstacle(site, server % SITE_ROUTERS, id);
+        if (!site->node[id].process) /* It was stopped in order, or its gate would have closed. */
+            return (struct obstacle){"its node is stopped", names_node(site, 0, id)};
         return (struct obstacle){"its disk stalls", is_blind(site, id) ||
                                                         says(site, id, "data_unavailable", "") ||
                                                         says(site, id, "probe_failing", "")};
