@@ -465,6 +465,8 @@ int lease_start(struct nova *nova, struct error *err)
     l->open_until = network_gate_deadline(l->options.env, l->options.netns);
     network_gate_watch(nova->host.network, gate_of, nova);
     adopt_terms(l);
+    if (!l->found && !lease_own(l)) /* A new host has been nobody's witness. */
+        l->long_promises_until = 0;
     if (!lease_own(l)) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
     l->booted |= l->stored.count && l->open_until == TASK_FOREVER;

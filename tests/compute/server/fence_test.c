@@ -93,7 +93,6 @@ static void fence__not_a_host_that_returns_within_a_lease_of_the_others(void **s
 static void fence__a_host_that_stays_off_after_a_power_cut(void **state)
 {
     open_cloud(3, 1);
-    pass(LEASE_STOPPED_S);
     isolate(1);
     for (uint32_t n = 1; n <= 3; n++)
         crash_node(n);
