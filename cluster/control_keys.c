@@ -27,6 +27,7 @@ const struct control_key control_keys[] = {
     {"cluster/credentials", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/large-changes", 0, MEMBERS_READ, OWNED(NODE_MEMBER, FLAG)},
     {"cluster/settings", 0, MEMBERS_READ, .writers = NODE_PROXY},
+    {"upgraded/", .traits = KEY_OF_MACHINES},
     {"cluster/node/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, NODE_LEAVES)},
     {"cluster/device/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, DRIVE)},
     {"device/", KEY_ON_DRIVES | KEY_OF_MACHINES, MEMBERS_READ, OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
@@ -62,6 +63,7 @@ const struct control_key control_keys[] = {
     /* Health. The heartbeat of a rehearsal would hide an outage of the real cloud. */
     {"probe/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
     {"alerts/", .traits = KEY_OF_MACHINES},
+    {"alerts/sent", .traits = KEY_VOLATILE},
 
     /* Compute hosts: their own servers, and all networks. */
     {"nova/", 0, OF_PROXIES, HOSTS_SEE},

@@ -24,6 +24,7 @@ struct member_table {
     uint32_t departures;                  /* Of members in the plan. */
     uint32_t machines;                    /* The first rings wait for so many. */
     _Atomic bool all_upgraded;            /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
+    _Atomic uint32_t features_seen;       /* On every node, by any proxy: upgraded.h. */
     char host[HOST_NAME_MAX + 1];         /* This machine's name. */
 };
 

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
+#include "cluster/upgraded.h"
 #include "identity/logins.h"
 
 static int describe(struct cloud *cloud, int rc, json_t **ret_answer, struct error *err)
@@ -19,12 +20,12 @@ WAITS static int begin_setup(struct cloud *cloud, const json_t *request, struct 
 {
     int rc = proxy_call_begin(cloud, err);
 
-    if (rc == 0 && !cluster_all_have(cloud, NODE_EXPIRES_USERS))
+    if (rc == 0 && !upgraded_all_have(cloud, NODE_EXPIRES_USERS))
         return error_set(
             err, -E_CONFLICT,
             "a node has not answered yet, or runs a release without company logins; start or upgrade it");
     /* A proxy of 0.3 refuses such keys, and its readings drop the primary groups, with their Denys. */
-    if (rc == 0 && json_text_of(request, "s3_project")[0] && !cluster_all_have(cloud, NODE_READS_BUNDLES))
+    if (rc == 0 && json_text_of(request, "s3_project")[0] && !upgraded_all_have(cloud, NODE_READS_BUNDLES))
         return error_set(err, -E_CONFLICT,
                          "--s3-project needs release 0.4 on every node; finish the upgrade first");
     return rc;

@@ -44,6 +44,7 @@
 #include "admin/projects/orphans.h"
 #include "cluster/readiness.h"
 #include "cluster/ring_file.h"
+#include "cluster/upgraded.h"
 #include "admin/health/traffic.h"
 #include "cluster/members/access.h"
 #include "compute/backup/recovery.h"
@@ -295,8 +296,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
 
     if (!plan->proxy)
         return 0;
-    int rc = 0;
-    if (plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
+    int rc = upgraded_start(cloud);
+    if (rc == 0 && plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
         rc = cloud_devices_wait(cloud);
     if (rc == 0)
         rc = cloud_gate_start(cloud, err);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/typed.h"
+#include "cluster/upgraded.h"
 #include "cmd/node/assembly.h"
 #include "proxy/replication/replicator.h"
 #include "proxy/s3/notifier.h"
@@ -139,12 +140,12 @@ int cloud_events_open(struct cloud *cloud, struct error *err)
 
 static bool all_raise_events(void *ctx)
 {
-    return cluster_all_have(ctx, NODE_RAISES_EVENTS);
+    return upgraded_all_have(ctx, NODE_RAISES_EVENTS);
 }
 
 static bool all_replicate(void *ctx)
 {
-    return cluster_all_have(ctx, NODE_REPLICATES);
+    return upgraded_all_have(ctx, NODE_REPLICATES);
 }
 
 int cloud_events_deliver(struct cloud *cloud, struct error *err)

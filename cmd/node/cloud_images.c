@@ -2,13 +2,14 @@
 #include <stdio.h>
 #include <sys/un.h>
 
+#include "cluster/upgraded.h"
 #include "cmd/node/assembly.h"
 #include "compute/image/upgrade.h"
 
 /* Lists of checksums came in the same release as bundles. */
 static bool all_verify_checksums(void *cloud)
 {
-    return cluster_all_have(cloud, NODE_READS_BUNDLES);
+    return upgraded_all_have(cloud, NODE_READS_BUNDLES);
 }
 
 int cloud_images_start(struct cloud *cloud, struct error *err)

@@ -6,6 +6,7 @@
 #include "admin/projects/buckets.h"
 #include "admin/activity/activity.h"
 #include "admin/policies/growth.h"
+#include "cluster/upgraded.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
@@ -122,13 +123,13 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
 /* They came in the same release as users that expire. */
 static bool all_know_account_numbers(void *cloud)
 {
-    return cluster_all_have(cloud, NODE_EXPIRES_USERS);
+    return upgraded_all_have(cloud, NODE_EXPIRES_USERS);
 }
 
 /* They came in the same release as bundles. */
 static bool all_know_claims(void *cloud)
 {
-    return cluster_all_have(cloud, NODE_READS_BUNDLES);
+    return upgraded_all_have(cloud, NODE_READS_BUNDLES);
 }
 
 static int make_dialects(struct cloud_loop *loop)
