@@ -2,11 +2,10 @@
  *
  * The cursor is saved after the lines. A crash in between copies them twice, and a search shows each entry once. */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "admin/activity/private.h"
+#include "admin/json_file.h"
 #include "admin/node_ask.h"
-#include "base/daemon.h"
 
 #define CURSORS_FILE "cursors.json"
 
@@ -68,28 +67,11 @@ struct copying {
     int rc;
 };
 
-static void load_cursors(void *arg)
+static void append_copy(void *arg)
 {
     struct copying *c = arg;
-    char path[ENV_PATH_MAX + sizeof CURSORS_FILE];
-
-    snprintf(path, sizeof path, "%s/" CURSORS_FILE, c->directory);
-    c->cursors = json_load_file(path, 0, NULL);
-    if (!json_is_object(c->cursors)) {
-        json_decref(c->cursors);
-        c->cursors = json_object();
-    }
-}
-
-static void save_copy(void *arg)
-{
-    struct copying *c = arg;
-    char *text = json_dumps(c->cursors, JSON_COMPACT);
 
     c->rc = c->lines.size ? activity_append_copy(c->directory, c->node, c->lines) : 0;
-    if (c->rc == 0)
-        c->rc = text ? daemon_write(c->directory, CURSORS_FILE, slice_str(text)) : -ENOMEM;
-    free(text);
 }
 
 /* Returns as a periodic job does. */
@@ -111,8 +93,10 @@ WAITS static int copy_from(struct cloud *cloud, struct copying *c)
         rc = -E_SYNTAX;
     if (rc == 0 && next && !json_equal(next, request)) {
         json_object_set(c->cursors, name, next);
-        rc = env_work(cloud->env, WORK_IO, save_copy, c);
+        rc = env_work(cloud->env, WORK_IO, append_copy, c);
         rc = rc ? rc : c->rc;
+        if (rc == 0)
+            rc = json_file_save(cloud->env, c->directory, CURSORS_FILE, c->cursors);
     }
     if (rc == 0 && c->lines.size > ACTIVITY_BATCH_BYTES / 2)
         rc = MORE_MS;
@@ -129,7 +113,7 @@ WAITS static int copy_job(void *arg)
 
     if (!c.node)
         return 0;
-    int rc = env_work(cloud->env, WORK_IO, load_cursors, &c);
+    int rc = json_file_load(cloud->env, c.directory, CURSORS_FILE, &c.cursors);
     if (rc == 0)
         rc = copy_from(cloud, &c);
     json_decref(c.cursors);

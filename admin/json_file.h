@@ -1,0 +1,13 @@
+/* admin/json_file.h - a small JSON object in a file that only its owner can read, and that is replaced whole and durably. */
+#ifndef ADMIN_JSON_FILE_H
+#define ADMIN_JSON_FILE_H
+
+#include <jansson.h>
+
+#include "base/env.h"
+
+/* '*ret_object' is the caller's. A file that is missing or damaged gives an empty object. */
+WAITS int json_file_load(struct env *env, const char *directory, const char *name, json_t **ret_object);
+WAITS int json_file_save(struct env *env, const char *directory, const char *name, const json_t *object);
+
+#endif
