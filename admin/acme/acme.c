@@ -11,21 +11,26 @@
 
 #include "admin/acme/lego.h"
 #include "admin/acme/rules.h"
+#include "admin/json_file.h"
 #include "admin/services.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "cluster/public_holder.h"
 #include "cluster/ring_file.h"
+#include "cluster/upgraded.h"
 #include "identity/public_name.h"
 
 #define STATE_KEY "acme/state"
+#define KEPT_FILE "acme.json"
 
 enum { LOOK_MS = 3000, ORDER_LOOK_MS = 250, STATE_MAX = 512 * 1024, CHANGE_TRIES = 5 };
 
 struct acme {
     struct cloud *cloud;
     struct periodic look;
-    json_t *state;     /* As last read. */
+    json_t *state; /* As last read. */
+    json_t *kept;  /* The newest record that this proxy has read; NULL: KEPT_FILE is not loaded yet. */
+    bool kept_in_file;
     json_t *installed; /* The text in ACME_FILE; JSON's null: no file; NULL: not known. */
     int logged;
 
@@ -74,6 +79,37 @@ WAITS static int save(struct cloud *cloud, const json_t *state, const struct con
     return rc;
 }
 
+/* The record never goes back: an older one may have an expired certificate, revoked DNS credentials or another name.
+ * So each proxy keeps the newest one, and puts it back into a store that was restored from a backup. */
+WAITS static int load_newest(struct acme *a, json_t **ret_state, struct control_compare *ret_same)
+{
+    struct cloud *cloud = a->cloud;
+    json_t *state = NULL;
+    int rc = 0;
+
+    if (!a->kept) {
+        rc = json_file_load(cloud->env, cloud->plan->data, KEPT_FILE, &a->kept);
+        a->kept_in_file = true;
+    }
+    if (rc || (rc = load(cloud, &state, ret_same, NULL)) != 0)
+        return rc;
+    if (acme_is_older(state, a->kept)) {
+        json_decref(state);
+        if (save(cloud, a->kept, ret_same) == 0)
+            log_warn("acme.put_back", "means=\"the control store had an older record than this proxy\"");
+        return -E_CONDITION;
+    }
+    if (!json_equal(state, a->kept)) {
+        json_decref(a->kept);
+        a->kept = json_deep_copy(state);
+        a->kept_in_file = false;
+    }
+    if (a->kept && !a->kept_in_file)
+        a->kept_in_file = json_file_save(cloud->env, cloud->plan->data, KEPT_FILE, a->kept) == 0;
+    *ret_state = state;
+    return 0;
+}
+
 /* --- Serving the certificate. --- */
 
 struct copy {
@@ -90,7 +126,7 @@ static void write_copy(void *arg)
     if (copy->pem.data)
         copy->rc = ring_file_write_secret(copy->path, copy->pem, &copy->err);
     else if (unlink(copy->path) == 0)
-        log_warn("acme.removed", "means=\"ACME was turned off, or a backup without it was restored\"");
+        log_warn("acme.removed", "means=\"ACME was turned off\"");
     else if (errno != ENOENT)
         copy->rc = error_set(&copy->err, -errno, "cannot remove %s", copy->path);
 }
@@ -194,7 +230,7 @@ WAITS static int look_job(void *arg)
     struct control_compare same;
     struct error err = {0};
     json_t *state = NULL;
-    int rc = load(a->cloud, &state, &same, NULL);
+    int rc = load_newest(a, &state, &same);
 
     assert(cloud_on_control_loop(a->cloud));
     if (rc == 0) {
@@ -234,6 +270,7 @@ void acme_stop(struct cloud *cloud)
     periodic_stop(&a->look);
     end_order(a);
     json_decref(a->state);
+    json_decref(a->kept);
     json_decref(a->installed);
     json_decref(cloud->services->acme_problem);
     cloud->services->acme_problem = NULL;
@@ -269,6 +306,7 @@ int acme_call_show(struct cloud *cloud, const json_t *request, json_t **ret_answ
     (void)request;
     if (rc || (rc = load(cloud, &state, &same, err)) != 0)
         return rc;
+    json_object_del(state, "serial");
     json_object_del(json_object_get(state, "settings"), "dns_settings");
     json_object_del(json_object_get(state, "settings"), "ca");
     json_object_del(json_object_get(state, "pending"), "dns_settings");
@@ -294,7 +332,7 @@ WAITS static int try_to_ask(struct cloud *cloud, const json_t *settings, struct 
     acme_note_ask(state, settings, (int64_t)(env_random64(cloud->env) >> 12) + 1, wall_s(cloud));
     if (!was_on && !settings)
         rc = error_set(err, -E_CONFLICT, "ACME is off; see 'ringstack acme set --help'");
-    else if (!was_on && !cluster_all_have(cloud, NODE_READS_BUNDLES))
+    else if (!was_on && !upgraded_all_have(cloud, NODE_READS_BUNDLES))
         rc = error_set(err, -E_CONFLICT,
                        "a node has not answered yet, or runs release 0.3; start or upgrade it");
     else
@@ -330,13 +368,31 @@ int acme_call_renew(struct cloud *cloud, const json_t *request, json_t **ret_ans
     return ask(cloud, NULL, err);
 }
 
+/* The record stays, with only its serial, or a proxy would take its absence for a restore. */
+WAITS static int try_to_turn_off(struct cloud *cloud, struct error *err)
+{
+    struct control_compare same;
+    json_t *state = NULL;
+    int rc = load(cloud, &state, &same, err);
+
+    if (rc)
+        return rc;
+    acme_note_off(state, wall_s(cloud));
+    rc = save(cloud, state, &same);
+    json_decref(state);
+    return rc;
+}
+
 int acme_call_off(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     int rc = require_acme(cloud, err);
 
     (void)request;
     (void)ret_answer;
-    if (rc == 0)
-        rc = control_delete(cloud->control, SLICE(STATE_KEY), NULL);
-    return rc == -ENOENT ? 0 : rc;
+    if (rc)
+        return rc;
+    rc = -E_CONDITION;
+    for (int tries = 0; rc == -E_CONDITION && tries < CHANGE_TRIES; tries++)
+        rc = try_to_turn_off(cloud, err);
+    return rc;
 }

@@ -1,6 +1,7 @@
 /* admin/acme/rules.c - see rules.h. */
 #include "admin/acme/rules.h"
 
+#include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS "0123456789"
 
-enum { LABEL_MAX = 63, SECRET_MIN = 4, LATE_S = 3600, DAY_S = 24 * 3600 };
+enum { LABEL_MAX = 63, SECRET_MIN = 4, LATE_S = 3600, DAY_S = 24 * 3600, SERIALS_PER_S = 1000 };
 
 static bool consists_of(const char *text, const char *letters)
 {
@@ -158,6 +159,7 @@ void acme_hide_secrets(const json_t *settings, const char *message, char *ret_te
     char *lines = strdup(json_text_of(settings, "dns_settings"));
     size_t used = 0;
 
+    assert(capacity > 0);
     if (!lines || acme_split_variables(lines, variables, NULL) != 0) {
         message = "lego failed";
         variables[0] = NULL;
@@ -202,6 +204,7 @@ static int64_t pause_after(json_int_t count)
 
     for (json_int_t i = 1; i < count && pause_s < ACME_RETRY_S_MAX; i++)
         pause_s *= 2;
+    assert(pause_s <= ACME_RETRY_S_MAX);
     return pause_s;
 }
 
@@ -235,9 +238,33 @@ json_t *acme_order_settings(const json_t *state)
     return pending ? pending : json_object_get(state, "settings");
 }
 
+bool acme_is_older(const json_t *state, const json_t *other)
+{
+    return json_number_of(state, "serial") < json_number_of(other, "serial");
+}
+
+/* A command's serial follows from its time, so it outranks all that a proxy may have kept from before a restore.
+ * The work of a proxy passes 0: on a restored record, that work must not outrank what the operator set since. */
+static json_t *next_serial(const json_t *state, int64_t commanded_s)
+{
+    json_int_t next = json_number_of(state, "serial") + 1, by_time = commanded_s * SERIALS_PER_S;
+
+    return json_integer(next > by_time ? next : by_time);
+}
+
+void acme_note_off(json_t *state, int64_t now_s)
+{
+    json_t *serial = next_serial(state, now_s);
+
+    json_object_clear(state);
+    json_object_set_new(state, "serial", serial);
+}
+
 /* Settings that have got a certificate stay until others have got one too. */
 void acme_note_ask(json_t *state, const json_t *settings, int64_t order, int64_t now_s)
 {
+    assert(order > 0); /* 0 is the order of a missing certificate. */
+    json_object_set_new(state, "serial", next_serial(state, now_s));
     if (settings)
         json_object_set_new(state, json_object_get(state, "certificate") ? "pending" : "settings",
                             json_deep_copy(settings));
@@ -253,6 +280,8 @@ void acme_note_begin(json_t *state, int64_t now_s)
 {
     json_int_t count = json_number_of(json_object_get(state, "begun"), "count");
 
+    assert(acme_order_settings(state));
+    json_object_set_new(state, "serial", next_serial(state, 0));
     json_object_set_new(state, "begun", json_pack("{s:I, s:I}", "at", (json_int_t)now_s, "count", count + 1));
 }
 
@@ -261,6 +290,8 @@ const char *acme_note_outcome(json_t *state, json_t *certificate, const char *wh
 {
     json_int_t count = json_number_of(json_object_get(state, "failure"), "count");
 
+    assert(certificate || why);
+    json_object_set_new(state, "serial", next_serial(state, 0));
     json_object_del(state, "begun");
     if (!certificate && json_object_del(state, "pending") == 0) {
         json_object_set_new(state, "rejected", json_string(why));
@@ -295,8 +326,10 @@ json_t *acme_problem(const json_t *state, int64_t now_s)
 
     if (!name[0] || (!why[0] && now_s - due_s < LATE_S && !(has_one && left_s <= 0)))
         return NULL;
-    if (!why[0] && json_object_get(state, "begun"))
+    if (!why[0] && json_number_of(json_object_get(state, "begun"), "count") > 1)
         why = "its orders are interrupted, by restarts or by moves of the public address";
+    if (!why[0] && json_object_get(state, "begun"))
+        why = "its order has not finished";
     if (!why[0])
         why = "no proxy with the public address has ordered it";
     if (!has_one)

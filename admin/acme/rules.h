@@ -31,8 +31,12 @@ int64_t acme_next_order(const json_t *state);
 /* The settings of the next order. NULL: ACME is off. */
 json_t *acme_order_settings(const json_t *state);
 
-/* These change 'state'. A command asks for an order; with 'settings' NULL they stay. */
+/* Was 'state' followed by 'other'? Then a store that has 'state' was restored from a backup. */
+bool acme_is_older(const json_t *state, const json_t *other);
+
+/* These change 'state', and make it newer. A command asks for an order; with 'settings' NULL they stay. */
 void acme_note_ask(json_t *state, const json_t *settings, int64_t order, int64_t now_s);
+void acme_note_off(json_t *state, int64_t now_s);
 void acme_note_begin(json_t *state, int64_t now_s);
 /* With 'certificate' NULL the order has failed for 'why'. Returns the reason of a failure, or NULL. */
 const char *acme_note_outcome(json_t *state, json_t *certificate, const char *why, int64_t now_s);

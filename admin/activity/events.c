@@ -10,6 +10,8 @@ static const struct kept_event {
     const char *subject; /* The key that names it. */
     bool of_project;     /* The line has "project=" before any text from outside. */
 } events[] = {
+    {"acme.failed", "failed", "name", false},
+    {"acme.issued", "ok", "name", false},
     {"alerts.project_failed", "failed", "channel", true},
     {"backup.damaged", "failed", "backup", false},
     {"backup.done", "ok", "backup", true},

@@ -5,6 +5,7 @@ Needs `tools/install-deps acme`."""
 import http.client
 import json
 import os
+import shutil
 import socket
 import ssl
 from pathlib import Path
@@ -70,6 +71,7 @@ def first_certificate(a, b):
         check('DNS name' in order(a, PUBLIC, status=1))
         check('off' in a.command('acme', 'show').stdout)
     a.command('cluster', 'set-address', PUBLIC)
+    a.command('cluster', 'backup', ROOM + '/none.dump')
     with report.test('a name that leads nowhere fails, and health warns on every proxy'):
         check(NAME in order(b, NAME, status=1))
         until('all warn', lambda: all('has no certificate' in complaint(m) for m in rack.machines), 30)
@@ -80,7 +82,9 @@ def first_certificate(a, b):
         check(serial(PUBLIC) and 'PRIVATE' not in shown)
         until('all serve it', lambda: shared(rack.machines), 30)
         until('none warns', lambda: not any(map(complaint, rack.machines)), 30)
-        check(os.stat(a.data + '/acme.pem').st_mode & 0o777 == 0o600)
+        check({os.stat(f'{a.data}/acme.{kind}').st_mode & 0o777 for kind in ('pem', 'json')} == {0o600})
+        check(NAME in a.command('activity', 'acme.issued').stdout)
+        a.command('cluster', 'backup', ROOM + '/first.dump')
     with report.test('clients of the name and of the address each get a catalog that they can use'):
         check(catalog_hosts(NAME, authority.root) == {NAME})
         check(catalog_hosts(PUBLIC, Path(a.data, 'tls/ca.pem').read_text()) == {PUBLIC})
@@ -134,6 +138,25 @@ def renewals():
         until('the old holder has it too', lambda: shared(rack.machines), 60)
 
 
+def restore(a, name):
+    for machine in rack.machines:
+        machine.kill()
+        shutil.rmtree(machine.data + '/etcd')
+    before = sum(machine.log().count('acme.put_back') for machine in rack.machines)
+    a.command('cluster', 'restore', '--config', a.dir + '/conf', f'{ROOM}/{name}')
+    for machine, start in [(machine, machine.launch()) for machine in rack.machines]:
+        machine.await_ready(start)
+    until('the record is put back', lambda: sum(m.log().count('acme.put_back') for m in rack.machines) > before, 30)
+
+
+def restores(a):
+    for name in 'none.dump', 'first.dump':
+        with report.test(f'the restore of {name} takes neither the settings nor the certificate back'):
+            old, shown = shared(rack.machines, OTHER), a.command('acme', 'show').stdout
+            restore(a, name)
+            check(old and shared(rack.machines, OTHER) == old and a.command('acme', 'show').stdout == shown)
+
+
 def by_dns(a):
     with report.test('a name that the authority cannot reach is proved by DNS'):
         authority.start()
@@ -143,11 +166,23 @@ def by_dns(a):
                       '--json')
         until('all serve it', lambda: shared(rack.machines, OTHER), 30)
         check(not serial(PUBLIC) and SECRET not in shown + ''.join(machine.log() for machine in rack.machines))
+
+
+def off(a):
     with report.test('off removes the certificate everywhere'):
         a.command('acme', 'off')
         until('none serves it', lambda: not any(serial(m.address, OTHER) for m in rack.machines), 30)
         check(not any(Path(m.data, 'acme.pem').exists() for m in rack.machines))
         check('off' in a.command('acme', 'renew', status=1).stderr)
+    with report.test('it stays off after a restore'):
+        restore(a, 'first.dump')
+        check('off' in a.command('acme', 'show').stdout and not any(serial(m.address) for m in rack.machines))
+    with report.test('it can be turned on while a node is down that the others have never heard'):
+        _, b, c = rack.machines
+        c.kill()
+        b.kill()
+        b.start()
+        order(b, NAME)
 
 
 enclose()
@@ -160,6 +195,8 @@ with Rack(drives=1, policies='replicated-3', init=['--https'], logs='acme') as r
     mistakes(rack.machines[0])
     renewals()
     by_dns(rack.machines[0])
+    restores(rack.machines[0])
+    off(rack.machines[0])
     if report.failed:
         rack.keep_logs()
 report.exit()

@@ -177,7 +177,55 @@ static void interrupted_orders__are_repeated_later_each_time(void **unused)
     expect_problem(state, DUE + 3600, "interrupted", false);
     acme_note_ask(state, NULL, 2, DUE + 3600);
     assert_int_equal(acme_next_order(state), 0);
+    acme_note_begin(state, DUE + 3600);
+    expect_problem(state, DUE + 31 * DAY, "has not finished", true);
     json_decref(state);
+}
+
+static void pending_settings__of_the_sample_are_ordered(void **unused)
+{
+    json_t *state = json_load_file("tests/compat/acme-pending.json", 0, NULL), *earlier = sample();
+
+    (void)unused;
+    assert_true(acme_is_awaited(state) && acme_is_older(earlier, state));
+    assert_int_equal(acme_check_settings(acme_order_settings(state), NULL), 0);
+    assert_string_equal(json_text_of(acme_order_settings(state), "name"), "other.example.com");
+    json_decref(earlier);
+    json_decref(state);
+}
+
+static void change(json_t *state, int kind, int64_t now_s)
+{
+    json_t *before = json_deep_copy(state);
+
+    if (kind == 0)
+        acme_note_begin(state, now_s);
+    else if (kind == 1)
+        acme_note_outcome(state, NULL, "refused", now_s);
+    else if (kind == 2)
+        acme_note_ask(state, NULL, 1, now_s);
+    else
+        acme_note_off(state, now_s);
+    assert_true(acme_is_older(before, state) && !acme_is_older(state, before));
+    json_decref(before);
+}
+
+static void a_restored_record__is_older_until_a_command_changes_it(void **unused)
+{
+    (void)unused;
+    for (int command = 2; command < 4; command++) {
+        json_t *kept = sample(), *restored = sample();
+
+        change(kept, command, DUE);
+        for (int i = 0; i < 100; i++)
+            change(restored, i % 2, DUE + DAY + i);
+        assert_true(acme_is_older(restored, kept));
+        change(restored, command, DUE + 2 * DAY);
+        assert_true(acme_is_older(kept, restored));
+        change(restored, command, 0); /* A clock that was set back. */
+        json_decref(restored);
+        json_decref(kept);
+    }
 }
 
 int main(void)
@@ -190,6 +238,8 @@ int main(void)
         cmocka_unit_test(messages__have_no_secrets),
         cmocka_unit_test(new_settings__count_only_with_a_certificate),
         cmocka_unit_test(interrupted_orders__are_repeated_later_each_time),
+        cmocka_unit_test(pending_settings__of_the_sample_are_ordered),
+        cmocka_unit_test(a_restored_record__is_older_until_a_command_changes_it),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
