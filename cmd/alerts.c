@@ -56,7 +56,7 @@ static int run_set(int argc, char **argv)
         {"heartbeat", CLI_STRING, "URL", "is fetched every minute while the cluster runs", &heartbeat, 0, 0},
         {"project-webhooks", CLI_STRING, "HOST:PORT,...",
          "private servers that the webhooks of projects may name", &origins, 0, 0},
-        {"ca-file", CLI_STRING, "FILE", "certificate authorities of all three (default: the system's)", &ca,
+        {"ca-file", CLI_STRING, "FILE", "private certificate authorities, trusted besides the system's", &ca,
          0, 0},
         {"delay", CLI_SECONDS, "TIME", "how long a problem must last, or be gone (initially: 1m)", &delay_s,
          0, DELAY_S_MAX},

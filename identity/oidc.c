@@ -106,8 +106,8 @@ WAITS static int get_document(struct talk *t, const char *url, const char *autho
 WAITS static int begin(struct talk *t, const struct oidc_client *client, struct error *err)
 {
     const Rs__IdentityProvider *provider = client->provider;
-    const struct http_session_options options = {http_operator_guard, NULL,
-                                                 provider->ca[0] ? provider->ca : NULL};
+    const struct http_session_options options = {.allowed = http_operator_guard,
+                                                 .ca = provider->ca[0] ? provider->ca : NULL};
     int size = (int)strlen(provider->issuer);
     const char *url = arena_printf(client->arena, "%.*s/.well-known/openid-configuration",
                                    size - (size && provider->issuer[size - 1] == '/'), provider->issuer);

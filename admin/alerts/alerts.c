@@ -5,7 +5,6 @@
 #include "admin/alerts/alerts.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -13,8 +12,9 @@
 #include "admin/alerts/news.h"
 #include "admin/alerts/records.h"
 #include "admin/health/health.h"
+#include "admin/json_file.h"
+#include "admin/node_ask.h"
 #include "admin/services.h"
-#include "base/daemon.h"
 #include "base/json.h"
 #include "base/log.h"
 
@@ -30,6 +30,7 @@ struct alerts {
     json_t *settings;
     json_t *sent;    /* By channel; docs/formats/alerts.md has the members. */
     json_t *unsaved; /* The channels of which 'sent' is newer than the store. */
+    json_t *leading; /* By channel: true if this proxy was the sender when it last read the store. */
     json_t *copied;  /* The settings as they are in COPY_FILE. */
     struct alert_watch watch;
     int64_t retry_s[ALERT_CHANNELS], heartbeat_s;
@@ -46,16 +47,11 @@ static void replace(json_t **old, json_t *next)
     *old = next;
 }
 
-/* The first ready proxy from the channel's turn on, in the order of IDs. A failure passes the turn on, since it may be that
- * proxy's own. Release 0.3 sends nothing, and lacks that feature. */
-static bool is_sender(const struct alerts *a, const char *channel)
+/* Is this the first ready proxy from 'turn' on, in the order of IDs? Release 0.3 sends nothing, and lacks that feature. */
+static bool is_first(const struct cloud *cloud, uint32_t turn)
 {
-    const struct cloud *cloud = a->cloud;
-    uint32_t turn = (uint32_t)json_number_of(json_object_get(a->sent, channel), "turn"),
-             own = cloud->plan->node_id;
+    uint32_t own = cloud->plan->node_id;
 
-    if (json_object_get(a->unsaved, channel) && turn == own + 1)
-        return true; /* The others do not know that yet. */
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const struct node_view *view = &cloud->detector->view[i];
         uint32_t id = cloud->plan->nodes[i].id;
@@ -68,40 +64,35 @@ static bool is_sender(const struct alerts *a, const char *channel)
     return true;
 }
 
+/* A failure passes the channel's turn on, since it may be that proxy's own. */
+static bool is_sender(const struct alerts *a, const char *channel)
+{
+    uint32_t turn = (uint32_t)json_number_of(json_object_get(a->sent, channel), "turn");
+
+    if (json_object_get(a->unsaved, channel) && turn == a->cloud->plan->node_id + 1)
+        return true; /* The others do not know that yet. */
+    return is_first(a->cloud, turn);
+}
+
 /* --- The store, and the copy. --- */
-
-struct copy {
-    const char *directory;
-    json_t *settings;
-    int rc;
-};
-
-static void load_copy(void *arg)
-{
-    struct copy *copy = arg;
-    char path[ENV_PATH_MAX];
-
-    snprintf(path, sizeof path, "%s/" COPY_FILE, copy->directory);
-    copy->settings = json_load_file(path, 0, NULL);
-}
-
-static void save_copy(void *arg)
-{
-    struct copy *copy = arg;
-    char *text = json_dumps(copy->settings, JSON_COMPACT);
-
-    copy->rc = text ? daemon_write(copy->directory, COPY_FILE, slice_str(text)) : -ENOMEM;
-    free(text);
-}
 
 WAITS static void keep_copy(struct alerts *a)
 {
-    if (json_equal(a->settings, a->copied))
-        return;
-    struct copy copy = {a->cloud->plan->data, json_deep_copy(a->settings), 0};
-    if (env_work(a->cloud->env, WORK_IO, save_copy, &copy) == 0 && copy.rc == 0)
-        replace(&a->copied, json_incref(copy.settings));
-    json_decref(copy.settings);
+    json_t *settings = json_incref(a->settings);
+
+    if (!json_equal(settings, a->copied) &&
+        json_file_save(a->cloud->env, a->cloud->plan->data, COPY_FILE, settings) == 0)
+        replace(&a->copied, json_incref(settings));
+    json_decref(settings);
+}
+
+/* Two proxies that reach the store but not each other both send, and see different problems. If each went by what the
+ * other has told, they would tell and clear those problems in turn without end. */
+static bool is_of_rival(const struct alerts *a, const char *channel, const json_t *stored)
+{
+    return json_is_true(json_object_get(a->leading, channel)) && stored &&
+           !node_answers(a->cloud, (uint32_t)json_number_of(stored, "by")) &&
+           is_first(a->cloud, (uint32_t)json_number_of(stored, "turn"));
 }
 
 /* Another proxy may have sent meanwhile, as on the other side of a partition. Its problems must still be cleared. */
@@ -131,19 +122,23 @@ WAITS static int sync_sent(struct alerts *a)
     if (rc)
         return rc;
     json_t *mine = json_incref(a->sent);
-    for (void *at = json_object_iter(a->unsaved); at; at = json_object_iter_next(a->unsaved, at)) {
+    for (void *at = json_object_iter(mine); at; at = json_object_iter_next(mine, at)) {
         const char *channel = json_object_iter_key(at);
+        json_t *own = json_object_iter_value(at), *theirs = json_object_get(stored, channel);
 
-        assert(json_object_get(mine, channel));
-        json_object_set_new(stored, channel,
-                            merged(json_object_get(mine, channel), json_object_get(stored, channel),
-                                   a->cloud->plan->node_id));
+        if (is_of_rival(a, channel, theirs))
+            json_object_set(stored, channel, own);
+        else if (json_object_get(a->unsaved, channel))
+            json_object_set_new(stored, channel, merged(own, theirs, a->cloud->plan->node_id));
     }
     if (json_object_size(a->unsaved))
         rc = alert_record_write(a->cloud, SENT_KEY, stored, revision);
     if (rc == 0 && mine == a->sent) {
         json_object_clear(a->unsaved);
         replace(&a->sent, json_incref(stored));
+        for (void *at = json_object_iter(stored); at; at = json_object_iter_next(stored, at))
+            json_object_set_new(a->leading, json_object_iter_key(at),
+                                json_boolean(is_sender(a, json_object_iter_key(at))));
     }
     json_decref(stored);
     json_decref(mine);
@@ -169,13 +164,9 @@ WAITS static int sync_job(void *arg)
 
 static json_t *alert_of(struct cloud *cloud, const json_t *report, json_t *news, bool test)
 {
-    char cluster[24];
+    json_t *alert = alert_new(cloud->env, cloud->cluster_id, json_text_of(report, "status"), test);
 
-    snprintf(cluster, sizeof cluster, "%016" PRIx64, cloud->cluster_id);
-    json_t *alert =
-        json_pack("{s:s, s:I, s:s, s:I, s:b, s:[], s:[]}", "cluster", cluster, "node",
-                  (json_int_t)cloud->plan->node_id, "status", json_text_of(report, "status"), "time",
-                  (json_int_t)(env_wall(cloud->env) / NS_PER_S), "test", test, "problems", "cleared");
+    json_object_set_new(alert, "node", json_integer(cloud->plan->node_id));
     json_object_update(alert, news);
     return alert;
 }
@@ -200,25 +191,27 @@ static json_t *state_of(const struct alerts *a, const json_t *settings, const ch
     return same ? state : NULL;
 }
 
+/* 'rc' and 'error' are the outcome of the attempt. */
 static void note_sent(struct alerts *a, const json_t *settings, const char *channel, const json_t *checks,
-                      const char *error)
+                      int rc, const char *error)
 {
-    json_t *why = json_string(error), *next = json_copy(a->sent);
+    json_t *why = json_string(rc < 0 && !error[0] ? error_text(rc) : error), *next = json_copy(a->sent);
     json_int_t node = a->cloud->plan->node_id;
 
     json_object_set_new(
         next, channel,
-        json_pack("{s:o, s:o, s:o, s:I, s:I}", "checks", checks ? json_deep_copy(checks) : json_object(),
-                  "error", why ? why : json_string("it failed"), "to", destination_of(settings, channel),
-                  "by", node, "turn", node + (error[0] != '\0')));
+        json_pack("{s:o, s:o, s:b, s:o, s:I, s:I}", "checks", checks ? json_deep_copy(checks) : json_object(),
+                  "error", why ? why : json_string("it failed"), "partly", rc == ALERT_PARTLY_SENT, "to",
+                  destination_of(settings, channel), "by", node, "turn", node + (rc < 0)));
     /* Nothing is sent, and nothing fails, on a channel that is off. */
     assert(json_object_get(settings, channel));
     if (!next || json_equal(next, a->sent)) {
         json_decref(next);
         return;
     }
-    if (error[0])
-        log_warn("alerts.failed", "channel=%s why=\"%s\"", channel, error);
+    if (rc)
+        log_warn("alerts.failed", "channel=%s why=\"%s\"", channel,
+                 json_text_of(json_object_get(next, channel), "error"));
     replace(&a->sent, next);
     json_object_set_new(a->unsaved, channel, json_true());
 }
@@ -228,18 +221,24 @@ WAITS static void tell(struct alerts *a, uint32_t index, const json_t *settings,
 {
     assert(index < ALERT_CHANNELS && report);
     const struct alert_channel *channel = &alert_channels[index];
-    json_t *told = json_incref(json_object_get(state_of(a, settings, channel->name), "checks")), *news;
+    const json_t *state = state_of(a, settings, channel->name);
+    json_t *told = json_incref(json_object_get(state, "checks")), *news;
     json_t *next = alert_news(&a->watch, told, env_wall(a->cloud->env) / NS_PER_S, delay_s, &news);
     json_t *alert = news ? alert_of(a->cloud, report, news, false) : NULL;
     struct error err = {0};
     int rc = news ? -ENOMEM : 0;
 
+    /* Only the next message shows whether a refused recipient is back. */
+    if (!news && json_is_true(json_object_get(state, "partly"))) {
+        rc = ALERT_PARTLY_SENT;
+        error_set(&err, -E_UNAVAILABLE, "%s", json_text_of(state, "error"));
+    }
     if (alert)
         rc = channel->send(a->cloud->env, settings, alert, &err);
-    if (rc == 0) {
-        note_sent(a, settings, channel->name, next, "");
+    if (rc >= 0) {
+        note_sent(a, settings, channel->name, next, rc, rc ? err.text : "");
     } else if (rc != -ECANCELED) {
-        note_sent(a, settings, channel->name, told, err.text[0] ? err.text : error_text(rc));
+        note_sent(a, settings, channel->name, told, rc, err.text);
         a->retry_s[index] = now_s(a) + RETRY_S;
     }
     json_decref(alert);
@@ -255,7 +254,7 @@ WAITS static void beat(struct alerts *a, const json_t *settings)
     a->heartbeat_s = now_s(a) + HEARTBEAT_S;
     int rc = alert_heartbeat(a->cloud->env, settings, &err);
     if (rc != -ECANCELED)
-        note_sent(a, settings, "heartbeat", NULL, rc && !err.text[0] ? error_text(rc) : err.text);
+        note_sent(a, settings, "heartbeat", NULL, rc, err.text);
 }
 
 static int64_t delay_of(const json_t *settings)
@@ -303,18 +302,18 @@ WAITS static int look_job(void *arg)
 
 int alerts_start(struct cloud *cloud)
 {
-    struct copy copy = {.directory = cloud->plan->data};
+    json_t *copy = NULL;
 
     assert(!cloud->services->alerts);
     if (!cloud->plan->proxy)
         return 0;
     struct alerts *a = cloud_alloc(cloud, sizeof *a);
-    int rc = a ? env_work(cloud->env, WORK_IO, load_copy, &copy) : -ENOMEM;
+    int rc = a ? json_file_load(cloud->env, cloud->plan->data, COPY_FILE, &copy) : -ENOMEM;
     if (rc)
         return rc;
-    *a = (struct alerts){
-        .cloud = cloud, .settings = copy.settings ? copy.settings : json_object(), .sent = json_object()};
+    *a = (struct alerts){.cloud = cloud, .settings = copy, .sent = json_object()};
     a->unsaved = json_object();
+    a->leading = json_object();
     a->copied = json_deep_copy(a->settings);
     cloud->services->alerts = a;
     rc = periodic_start(
@@ -342,6 +341,7 @@ void alerts_stop(struct cloud *cloud)
     json_decref(a->settings);
     json_decref(a->sent);
     json_decref(a->unsaved);
+    json_decref(a->leading);
     json_decref(a->copied);
     json_decref(a->watch.checks);
 }
@@ -426,6 +426,15 @@ int alerts_call_set(struct cloud *cloud, const json_t *request, json_t **ret_ans
     return rc ? rc : alerts_call_show(cloud, NULL, ret_answer, err);
 }
 
+/* A test that has reached everybody ends the warning of health. */
+static void forget_error(struct alerts *a, const json_t *settings, const char *channel)
+{
+    const json_t *state = a ? state_of(a, settings, channel) : NULL;
+
+    if (state && json_text_of(state, "error")[0])
+        note_sent(a, settings, channel, json_object_get(state, "checks"), 0, "");
+}
+
 int alerts_call_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     int rc = require_alerts(cloud, err);
@@ -444,6 +453,8 @@ int alerts_call_test(struct cloud *cloud, const json_t *request, json_t **ret_an
             continue;
         rc = i < ALERT_CHANNELS ? alert_channels[i].send(cloud->env, settings, alert, &why)
                                 : alert_heartbeat(cloud->env, settings, &why);
+        if (rc == 0)
+            forget_error(cloud->services->alerts, settings, name);
         json_t *text = json_string(why.text);
         json_object_set_new(results, name, json_pack("{s:b, s:o*}", "sent", rc == 0, "error", text));
     }

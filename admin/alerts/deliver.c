@@ -1,7 +1,9 @@
 /* admin/alerts/deliver.c - see deliver.h. A URL may hold a token, so no error repeats one. */
 #include "admin/alerts/deliver.h"
 
+#include <assert.h>
 #include <curl/curl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -20,6 +22,13 @@ enum {
     HEADER_MAX = 512,
     SUBJECT_CHECKS = 3
 };
+
+json_t *alert_new(struct env *env, uint64_t cluster_id, const char *status, bool test)
+{
+    return json_pack("{s:o, s:s, s:I, s:b, s:[], s:[]}", "cluster", json_sprintf("%016" PRIx64, cluster_id),
+                     "status", status, "time", (json_int_t)(env_wall(env) / NS_PER_S), "test", test,
+                     "problems", "cleared");
+}
 
 /* --- Words. --- */
 
@@ -50,12 +59,15 @@ static void write_subject(const json_t *alert, struct text *text)
     }
     if (json_array_size(cleared) && !named)
         add(text, ": a problem has cleared");
+    assert(!text->size || !memchr(text->data, '\n', text->size));
 }
 
 static void write_body(const json_t *alert, const char *newline, struct text *text)
 {
     const json_t *problems = json_object_get(alert, "problems"), *cleared = json_object_get(alert, "cleared");
 
+    assert(!json_object_get(alert, "project") ||
+           !json_object_get(alert, "node")); /* Tenants learn of no node. */
     for (size_t i = 0; i < json_array_size(problems); i++) {
         const json_t *p = json_array_get(problems, i);
         const char *const parts[] = {json_text_of(p, "status"),
@@ -117,7 +129,8 @@ WAITS static int call(struct env *env, const json_t *settings, const char *url, 
     const char *origins = json_string_value(json_object_get(settings, "tenant_origins"));
     struct http_session_options options = {.allowed = origins ? http_tenant_guard : http_operator_guard,
                                            .ctx = (void *)origins,
-                                           .ca = ca[0] ? ca : NULL};
+                                           .ca = ca[0] ? ca : NULL,
+                                           .system_too = true};
     struct http_session *session = http_session_new(env, &options);
     struct http_exchange exchange = {.method = body ? "POST" : "GET",
                                      .url = url,
@@ -129,12 +142,16 @@ WAITS static int call(struct env *env, const json_t *settings, const char *url, 
                                      .ctx = body,
                                      .stall = SEND_S * NS_PER_S,
                                      .deadline = env_now(env) + SEND_S * NS_PER_S};
-    int rc = session ? http_exchange(session, &exchange, err) : -ENOMEM;
+    struct error why = {0};
+    int rc = session ? http_exchange(session, &exchange, &why) : error_set(&why, -ENOMEM, "no memory");
 
     http_session_free(session);
-    if (rc == 0 && exchange.status / 100 != 2)
-        return error_set(err, -E_UNAVAILABLE, "the server answered with status %d", exchange.status);
-    return rc;
+    /* The status is the receipt. To try again because the rest of the answer broke off would repeat the message. */
+    if (exchange.status / 100 == 2)
+        return 0;
+    if (rc)
+        return error_set(err, rc, "%s", why.text);
+    return error_set(err, -E_UNAVAILABLE, "the server answered with status %d", exchange.status);
 }
 
 /* Chat services show the member 'text'. */
@@ -157,6 +174,7 @@ WAITS static int send_webhook(struct env *env, const json_t *settings, const jso
 
 int alert_heartbeat(struct env *env, const json_t *settings, struct error *err)
 {
+    assert(!json_object_get(settings, "tenant_origins"));
     return call(env, settings, json_text_of(settings, "heartbeat"), NULL, err);
 }
 
@@ -166,6 +184,8 @@ struct mail {
     const json_t *settings;
     struct curl_slist *recipients, *headers;
     struct text body;
+    char offered[HEADER_MAX]; /* The recipient whose answer comes next; "": none. */
+    bool refused;             /* A recipient was; 'err' names the last one. */
     struct error *err;
     int rc;
 };
@@ -180,18 +200,22 @@ static bool append(struct curl_slist **list, const char *name, struct slice valu
     return longer != NULL;
 }
 
-static bool address_mail(struct mail *m, const json_t *alert)
+/* Large providers refuse a mail without a Message-ID, and relays need not add one. */
+static bool address_mail(struct mail *m, const json_t *alert, uint64_t random)
 {
     const json_t *to = json_object_get(m->settings, "mail");
     struct text subject = {.limit = HEADER_MAX};
     time_t now = (time_t)json_number_of(alert, "time");
-    char date[64];
+    const char *domain = strchr(json_text_of(m->settings, "from"), '@');
+    char date[64], id[HEADER_MAX];
     struct tm tm;
 
     strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S +0000", gmtime_r(&now, &tm));
+    snprintf(id, sizeof id, "<%lld.%016" PRIx64 "%s>", (long long)now, random, domain ? domain : "@invalid");
     write_subject(alert, &subject);
     bool ok = append(&m->headers, "Subject: ", text_slice(&subject)) &&
               append(&m->headers, "Date: ", slice_str(date)) &&
+              append(&m->headers, "Message-ID: ", slice_str(id)) &&
               append(&m->headers, "From: ", slice_str(json_text_of(m->settings, "from"))) &&
               append(&m->headers, "To: ", json_slice(json_array_get(to, 0))) &&
               append(&m->headers, "Auto-Submitted: ", SLICE("auto-generated"));
@@ -208,11 +232,38 @@ static bool set_security(CURL *curl, const json_t *settings)
     const char *ca = json_text_of(settings, "ca"), *user = json_text_of(settings, "user");
     struct curl_blob blob = {(void *)ca, strlen(ca), CURL_BLOB_COPY};
 
-    if (ca[0] && !(SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(CAINFO_BLOB, &blob)))
+    if (ca[0] && !(SET(CAINFO, NULL) && SET(CAINFO_BLOB, &blob)))
         return false;
     if (user[0] && !(SET(USERNAME, user) && SET(PASSWORD, json_text_of(settings, "password"))))
         return false;
     return json_is_true(json_object_get(settings, "plain")) || SET(USE_SSL, (long)CURLUSESSL_ALL);
+}
+
+/* libcurl tells of a refused recipient only in its trace of the dialogue. */
+static int trace_recipients(CURL *curl, curl_infotype kind, char *data, size_t size, void *arg)
+{
+    struct slice line = slice_trim(slice_of(data, size));
+    struct mail *m = arg;
+
+    (void)curl;
+    if (kind == CURLINFO_HEADER_OUT && slice_starts(line, SLICE("RCPT TO:")))
+        snprintf(m->offered, sizeof m->offered, "%.*s", SLICE_ARG(slice_from(line, strlen("RCPT TO:"))));
+    if (kind != CURLINFO_HEADER_IN || !m->offered[0] || line.size < 3)
+        return 0;
+    if (line.data[0] == '4' || line.data[0] == '5') {
+        m->refused = true;
+        error_set(m->err, -E_UNAVAILABLE, "the mail server refused %s with status %.3s", m->offered,
+                  (const char *)line.data);
+    }
+    m->offered[0] = '\0';
+    return 0;
+}
+
+/* One address that has ceased to exist must not silence the others. */
+static bool set_recipients(CURL *curl, struct mail *m)
+{
+    return SET(MAIL_RCPT, m->recipients) && SET(MAIL_RCPT_ALLLOWFAILS, 1L) &&
+           SET(DEBUGFUNCTION, trace_recipients) && SET(DEBUGDATA, m) && SET(VERBOSE, 1L);
 }
 
 /* On a worker. */
@@ -228,13 +279,14 @@ static void post_mail(void *arg)
                  curl_mime_encoder(part, "quoted-printable") == CURLE_OK &&
                  SET(URL, json_text_of(m->settings, "smtp")) && SET(PROTOCOLS_STR, "smtp,smtps") &&
                  SET(PROXY, "") && SET(NOSIGNAL, 1L) && SET(TIMEOUT, (long)SEND_S) && SET(ERRORBUFFER, why) &&
-                 SET(MAIL_FROM, json_text_of(m->settings, "from")) && SET(MAIL_RCPT, m->recipients) &&
+                 SET(MAIL_FROM, json_text_of(m->settings, "from")) && set_recipients(curl, m) &&
                  SET(HTTPHEADER, m->headers) && SET(MIMEPOST, mime) && set_security(curl, m->settings);
     CURLcode code = ready ? curl_easy_perform(curl) : CURLE_OUT_OF_MEMORY;
 
-    m->rc = code == CURLE_OK
-                ? 0
-                : error_set(m->err, -E_UNAVAILABLE, "%.200s", why[0] ? why : curl_easy_strerror(code));
+    if (code == CURLE_OK)
+        m->rc = m->refused ? ALERT_PARTLY_SENT : 0;
+    else
+        m->rc = error_set(m->err, -E_UNAVAILABLE, "%.200s", why[0] ? why : curl_easy_strerror(code));
     curl_easy_cleanup(curl);
     curl_mime_free(mime);
 }
@@ -243,8 +295,9 @@ WAITS static int send_mail(struct env *env, const json_t *settings, const json_t
 {
     struct mail m = {.settings = settings, .body = {.limit = TEXT_MAX}, .err = err};
 
+    assert(err && json_object_get(settings, "mail"));
     write_body(alert, "\r\n", &m.body);
-    int rc = address_mail(&m, alert) ? env_work(env, WORK_IO, post_mail, &m) : -ENOMEM;
+    int rc = address_mail(&m, alert, env_random64(env)) ? env_work(env, WORK_IO, post_mail, &m) : -ENOMEM;
     curl_slist_free_all(m.recipients);
     curl_slist_free_all(m.headers);
     text_done(&m.body);

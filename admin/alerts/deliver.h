@@ -7,11 +7,16 @@
 #include "base/env.h"
 
 enum { ALERT_CHANNELS = 2 };
+enum { ALERT_PARTLY_SENT = 1 }; /* Some recipients have the message, and 'err' names one that has not. */
+
+/* An alert without problems, to which the caller adds 'node' or 'project'. NULL: no memory. */
+json_t *alert_new(struct env *env, uint64_t cluster_id, const char *status, bool test);
 
 struct alert_channel {
     const char *name; /* Also the member of the settings that turns it on. */
     /* 'alert' has cluster, node, status, time, test, problems and cleared; a project's has project in place of node.
-     * Settings with "tenant_origins" are a project's, and get the guard for tenants. */
+     * Settings with "tenant_origins" are a project's, and get the guard for tenants. May return
+     * ALERT_PARTLY_SENT. */
     WAITS int (*send)(struct env *env, const json_t *settings, const json_t *alert, struct error *err);
 };
 extern const struct alert_channel alert_channels[ALERT_CHANNELS];

@@ -1,7 +1,6 @@
 /* admin/alerts/project_alerts.c - see project_alerts.h. */
 #include "admin/alerts/project_alerts.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "admin/alerts/alerts.h"
@@ -92,12 +91,12 @@ void project_alerts_note(struct cloud *cloud, const json_t *entry)
 
 /* --- Sending. --- */
 
-/* Mail goes by the operator's server. A webhook gets the tenants' guard, and none of the operator's settings. */
+/* Mail goes by the operator's server. A webhook gets the tenants' guard, and none of the operator's secrets. */
 static json_t *settings_for(const char *channel, const json_t *own, const json_t *operators)
 {
     if (strcmp(channel, "webhook") == 0)
-        return json_pack("{s:O, s:s}", "webhook", json_object_get(own, "webhook"), "tenant_origins",
-                         json_text_of(operators, "project_webhooks"));
+        return json_pack("{s:O, s:s, s:s}", "webhook", json_object_get(own, "webhook"), "tenant_origins",
+                         json_text_of(operators, "project_webhooks"), "ca", json_text_of(operators, "ca"));
     json_t *settings = json_deep_copy(operators);
     json_object_set(settings, "mail", json_object_get(own, "mail"));
     return settings;
@@ -111,15 +110,14 @@ static bool has_mail_server(const json_t *operators)
 static json_t *alert_of(struct cloud *cloud, const char *project, json_t *problems)
 {
     struct identity_project known = {.name = project};
-    char cluster[24];
+    json_t *alert = alert_new(cloud->env, cloud->cluster_id, problems ? "WARN" : "OK", !problems);
 
     if (!cloud->services->identity || identity_project(cloud->services->identity, slice_str(project), &known))
         known.name = project;
-    snprintf(cluster, sizeof cluster, "%016" PRIx64, cloud->cluster_id);
-    return json_pack("{s:s, s:s, s:s, s:s, s:I, s:b, s:o, s:[]}", "cluster", cluster, "project_id", project,
-                     "project", known.name, "status", problems ? "WARN" : "OK", "time",
-                     (json_int_t)(env_wall(cloud->env) / NS_PER_S), "test", !problems, "problems",
-                     problems ? json_copy(problems) : json_array(), "cleared");
+    json_object_set_new(alert, "project_id", json_string(project));
+    json_object_set_new(alert, "project", json_string(known.name));
+    json_array_extend(json_object_get(alert, "problems"), problems);
+    return alert;
 }
 
 /* 'problems' is NULL for a test. */
@@ -176,9 +174,9 @@ WAITS static bool send_queue(struct project_alerts *p, const char *project, json
                      log_escape(why, sizeof why, err.text, strlen(err.text)));
         }
         assert(json_array_size(problems) >= count);
-        while (rc == 0 && count--)
+        while (rc >= 0 && count--)
             json_array_remove(problems, 0);
-        all = all && rc == 0;
+        all = all && rc >= 0;
     }
     return all;
 }

@@ -207,7 +207,7 @@ static bool set_trust(struct http_session *s)
 
     if (ca) {
         struct curl_blob blob = {(char *)ca, strlen(ca), CURL_BLOB_NOCOPY};
-        return SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(CAINFO_BLOB, &blob);
+        return SET(CAINFO, NULL) && (s->options.system_too || SET(CAPATH, NULL)) && SET(CAINFO_BLOB, &blob);
     }
     return !ca_file || (SET(CAINFO, ca_file) && SET(CAPATH, NULL));
 }

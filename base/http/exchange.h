@@ -24,6 +24,7 @@ struct http_session_options {
     void *ctx;
     const char
         *ca; /* PEM; borrowed. NULL: the system's certificate authorities, or those in SSL_CERT_FILE. */
+    bool system_too; /* With 'ca': the authorities in the system's directory stay trusted. */
 };
 
 /* The guard for servers that the operator names, which may have private addresses. What only this machine or its

@@ -191,6 +191,12 @@ def test_project_alerts(cloud, admin, demo):
         until('nothing is sent', lambda: told(backup) and mailed(backup))
         check([call['project'] for call in calls] == ['admin'] and mailed(backup)[0][0] == ['a@example.com'])
         check('detail' not in found(admin, 'backup.failed', 'project')[0])
+    with report.test('alerts: an answer that breaks off after its status counts as a receipt'):
+        hook = webhook_server()
+        hook.length = 9
+        on(cloud, 'alerts', 'set', '--webhook', f'http://127.0.0.1:{hook.server_address[1]}/')
+        check('webhook: sent' in on(cloud, 'alerts', 'test'))
+        on(cloud, 'alerts', 'set', '--webhook', '')
 
 
 def test_history(cloud, admin, demo):

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from testkit.cloud import PROGRAM, TOP, Report, check, make_ca, make_cert, until
 from testkit.members import Machine, start, wait
-from testkit.receivers import PASSWORD, calls, mail_server, mailed, mails, told, webhook_server
+from testkit.receivers import PASSWORD, calls, mail_server, mailed, mails, told, unknown, webhook_server
 
 ROLES = '--roles', 'control storage proxy'
 report = Report()
@@ -45,6 +45,12 @@ def test_settings(top, a):
         ringstack(a, 'alerts', 'set', '--ca-file', top + '/ca.pem')
         ringstack(a, 'alerts', 'test')
         check(mails[0][0] == ['a@example.com', 'b@example.com'] and mails[0][1].endswith(': test'), mails)
+        check(mails[0][3].endswith('@example.com>'))
+    with report.test('alerts: an address that the server refuses is named, and the others get the mail'):
+        unknown.add('a@example.com')
+        check('refused <a@example.com> with status 550' in ringstack(a, 'alerts', 'test', status=1))
+        check(mails[-1][0] == ['b@example.com'])
+        unknown.clear()
 
 
 def test_faults(a, b, c):

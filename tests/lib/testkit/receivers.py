@@ -1,4 +1,4 @@
-"""A mail server and a webhook on the loopback, which keep what they get in `mails` and `calls`."""
+"""A mail server and a webhook on an address of the test, which keep what they get in `mails` and `calls`."""
 import base64
 import email
 import email.policy
@@ -8,11 +8,11 @@ import socketserver
 import threading
 
 PASSWORD = 'a secret of the mail server'
-mails, calls = [], []
+mails, calls, unknown = [], [], set()
 
 
 class Smtp(socketserver.StreamRequestHandler):
-    """Offers STARTTLS if the server has `tls`, and then wants a login."""
+    """Offers STARTTLS if the server has `tls`, and then wants a login. It refuses the addresses in `unknown`."""
 
     def say(self, line):
         self.connection.sendall(line.encode() + b'\r\n')
@@ -36,20 +36,27 @@ class Smtp(socketserver.StreamRequestHandler):
                 self.say('354 go on')
                 text = b''.join(iter(self.rfile.readline, b'.\r\n'))
                 mail = email.message_from_bytes(text, policy=email.policy.default)
-                mails.append((recipients, mail['Subject'], mail.get_body().get_content()))
+                mails.append((recipients, mail['Subject'], mail.get_body().get_content(), mail['Message-ID']))
                 self.say('250 taken')
+            elif word == 'RCPT' and line.split(':')[1].strip('<>') in unknown:
+                self.say('550 no such user')
             else:
                 recipients += [line.split(':')[1].strip('<>')] if word == 'RCPT' else []
                 self.say('221 bye' if word == 'QUIT' else '250 fine')
 
 
 class Hook(http.server.BaseHTTPRequestHandler):
+    def setup(self):
+        if self.server.tls:
+            self.request = self.server.tls.wrap_socket(self.request, server_side=True)
+        super().setup()
+
     def do_POST(self):
         body = json.loads(self.rfile.read(int(self.headers.get('Content-Length', 0))) or 'null')
         if self.server.status == 200:
             calls.append(body or self.path)
         self.send_response(self.server.status)
-        self.send_header('Content-Length', '0')
+        self.send_header('Content-Length', self.server.length)
         self.end_headers()
 
     do_GET = do_POST
@@ -58,20 +65,20 @@ class Hook(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def serve(kind, handler, **members):
-    server = kind(('127.0.0.1', 0), handler)
+def serve(kind, handler, host, **members):
+    server = kind((host, 0), handler)
     vars(server).update(members, daemon_threads=True, handle_error=lambda *_: None)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     return server
 
 
-def webhook_server():
-    """It answers with its member `status`."""
-    return serve(http.server.ThreadingHTTPServer, Hook, status=200)
+def webhook_server(host='127.0.0.1', tls=None):
+    """It answers with its member `status`, and promises a body of `length` bytes that it never sends."""
+    return serve(http.server.ThreadingHTTPServer, Hook, host, status=200, length=0, tls=tls)
 
 
-def mail_server(tls):
-    return f'smtp://127.0.0.1:{serve(socketserver.ThreadingTCPServer, Smtp, tls=tls).server_address[1]}'
+def mail_server(tls, host='127.0.0.1'):
+    return f'smtp://{host}:{serve(socketserver.ThreadingTCPServer, Smtp, host, tls=tls).server_address[1]}'
 
 
 def told(name, member='problems'):
