@@ -43,6 +43,7 @@ struct history {
 /* 'server' is "" for the node's own file. */
 static void path_of(const struct history *h, const char *server, char path[PATH_BYTES])
 {
+    assert(!strchr(server, '/'));
     snprintf(path, PATH_BYTES, "%s/%s%.40s", h->directory, server[0] ? SERVER_PREFIX : "node", server);
 }
 
@@ -71,6 +72,7 @@ WAITS static void keep(struct history *h, const char *server, const struct readi
 {
     double seconds = (double)(now->at - before->at) / NS_PER_S;
 
+    assert(cloud_on_control_loop(h->cloud) && now->at >= before->at);
     if (!before->at || seconds < 1 || seconds > GAP_MAX_S)
         return;
     struct sample s = {.directory = h->directory,
@@ -212,6 +214,7 @@ int history_start(struct cloud *cloud)
                                .interval_ms = NODE_STEP_S * 1000,
                                .at_once = true};
 
+    assert(!cloud->services->history);
     if (!h)
         return -ENOMEM;
     h->cloud = cloud;
@@ -238,6 +241,7 @@ void history_stop(struct cloud *cloud)
     periodic_stop(&h->node_job);
     periodic_stop(&h->servers_job);
     periodic_stop(&h->prune_job);
+    assert(!periodic_running(&h->node_job) && !periodic_running(&h->servers_job));
     json_decref(h->guests);
     h->guests = NULL;
 }
@@ -262,6 +266,7 @@ static json_t *values_json(const float *values, uint32_t count)
 {
     json_t *list = json_array();
 
+    assert(count <= ARCHIVE_SERIES_MAX);
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(list, json_real(values[i]));
     return list;
@@ -284,9 +289,11 @@ int history_call_here(struct cloud *cloud, const json_t *request, json_t **ret_a
     const struct history *h = cloud->services->history;
     const char *server = json_text_of(request, "server");
 
+    assert(cloud_on_control_loop(cloud));
     if (!h)
         return error_set(err, -E_UNAVAILABLE, "the node is starting");
-    if (json_number_of(request, "span") >= ARCHIVE_SPANS || server[strspn(server, "0123456789abcdef-")])
+    if ((uint64_t)json_number_of(request, "span") >= ARCHIVE_SPANS ||
+        server[strspn(server, "0123456789abcdef-")])
         return error_set(err, -E_SYNTAX, "there is no such span or server");
     struct lookup *l = calloc(1, sizeof *l);
     if (!l)
