@@ -116,19 +116,26 @@ static int try_bind(const char *host, uint16_t port)
     return rc;
 }
 
-static bool node_runs(const char *data)
+static int ask_node(const char *data)
 {
     json_t *status = NULL;
     int rc = client_ask_local(data, "GET", "/cluster/status", NULL, &status, &(struct error){0});
 
     json_decref(status);
-    return rc == 0;
+    return rc;
 }
 
 static void check_ports(struct doctor *doctor)
 {
-    if (node_runs(doctor->data)) {
+    int asked = ask_node(doctor->data);
+
+    if (asked == 0) {
         doctor_report(doctor, DOCTOR_OK, NULL, "the node is running, and has its ports");
+        return;
+    }
+    if (asked == -EACCES) {
+        doctor_report(doctor, DOCTOR_WARNING, "run ringstack doctor with sudo",
+                      "the ports are not checked, since this user cannot ask whether the node is running");
         return;
     }
     for (unsigned rank = 0; rank < RANKS; rank++) {
@@ -259,7 +266,8 @@ int cmd_doctor(int argc, char **argv)
     struct doctor doctor = {.data = "data", .listen = "127.0.0.1", .compute = true};
     bool json = false;
     const struct cli_option options[] = {
-        {"data", CLI_STRING, "DIR", "data directory to check (default: data)", &doctor.data, 0, 0},
+        {"data", CLI_STRING, "DIR", "data directory to check (default: data, or " CLIENT_INSTALLED ")",
+         &doctor.data, 0, 0},
         {"listen", CLI_STRING, "ADDR", "address whose ports to check (default: 127.0.0.1)", &doctor.listen, 0,
          0},
         {"port-base", CLI_U64, "N", "check ports N to N + 12 (default: the standard ports)",
@@ -279,6 +287,9 @@ int cmd_doctor(int argc, char **argv)
 
     if (status >= 0)
         return status;
+    struct client local = {.data = doctor.data};
+    client_pin_node(&local);
+    doctor.data = local.data;
     doctor.findings = json_array();
     run_checks(&doctor);
     if (json) {

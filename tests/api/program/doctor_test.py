@@ -11,12 +11,12 @@ BASE = free_base()
 NOBODY = 'setpriv --reuid=65534 --regid=65534 --clear-groups'
 
 
-def doctor(*options, setup=':', wrapper=''):
+def doctor(*options, setup=':', wrapper='', data=('--data', tempfile.gettempdir())):
     """(exit status, findings that are not ok)"""
     # By descriptor, because another user may not be able to reach the program's path.
     script = '%s && exec %s /proc/self/fd/9 "$@" 9<"$0"' % (setup, wrapper)
     result = subprocess.run(['unshare', '--mount', 'sh', '-c', script, PROGRAM, 'doctor', '--json', '--port-base',
-                             str(BASE), '--data', tempfile.gettempdir(), *options], stdout=subprocess.PIPE, text=True)
+                             str(BASE), *data, *options], stdout=subprocess.PIPE, text=True)
     findings = [f for f in json.loads(result.stdout) if f['status'] != 'ok']
     check(result.returncode == any(f['status'] == 'error' for f in findings), result)
     return result.returncode, findings
@@ -48,4 +48,9 @@ with report.test('doctor: a low limit, a full or read-only data directory'):
     finds('limits', 'warning', 'nofile', setup='ulimit -n 1024')
     finds('data', 'warning', 'free some space', '--data', '/mnt/new', setup='mount -t tmpfs -o size=1m none /mnt')
     finds('data', 'error', '--data', '--data', '/mnt', setup='mount -t tmpfs -o ro none /mnt')
+with report.test('doctor: it checks the data directory of the package, and asks for sudo to check the ports'):
+    installed = 'cd / && mount -t tmpfs -o size=1m none /var/lib && mkdir -m 700 /var/lib/ringstack'
+    check(any('/var/lib/ringstack has 0 GiB' in f['message'] for f in doctor(data=(), setup=installed)[1]))
+    with socket.create_server(('127.0.0.1', BASE + 2)):
+        finds('ports', 'warning', 'sudo', '--no-compute', data=(), setup=installed, wrapper=NOBODY)
 report.exit()
