@@ -146,6 +146,7 @@ class Samples:
             'acl': {'ACL': 'authenticated-read'},
             'policy': {'Policy': policy(Principal='*', Action='s3:GetObject', Resource='arn:aws:s3:::samples/open/*')},
             'cors': {'CORSConfiguration': {'CORSRules': [{'AllowedMethods': ['GET'], 'AllowedOrigins': ['*']}]}},
+            'website': {'WebsiteConfiguration': {'IndexDocument': {'Suffix': 'index.html'}}},
             'lifecycle_configuration': {'LifecycleConfiguration': {'Rules': [
                 {'Status': 'Enabled', 'Filter': {'Prefix': 'tmp/'}, 'Expiration': {'Days': 3}}]}},
         }.items():
