@@ -50,6 +50,7 @@ struct compaction {
     struct move        move[MOVES_MAX];
     uint32_t           count;
     uint64_t           bytes;   /* Of 'move'. */
+    bool               has_copied;
     int64_t            began;
     int64_t            next_look;   /* At the dead space. */
 };
@@ -180,6 +181,15 @@ WAITS static int moves_commit_paced(struct compaction *c)
     return -ECANCELED;
 }
 
+/* Only after a copy, or the next compaction would get no further. -EAGAIN: holes go first. */
+WAITS static int give_way_if_due(struct compaction *c)
+{
+    if (!c->has_copied || !must_give_way(c))
+        return 0;
+    int rc = c->count ? moves_commit(c) : 0;
+    return rc ? rc : -EAGAIN;
+}
+
 WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const struct volume_record *record,
                       const struct buf_part *part)
 {
@@ -194,7 +204,7 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     memcpy(m->id.blob, record->blob, 16);
     rc = index_get(c->store, &m->id, &place);
     if (rc == -ENOENT || (rc == 0 && !place_is(&place, source, position)))
-        return 0;
+        return give_way_if_due(c);
     if (rc)
         return store_check(c->store, rc, "reading the index", NULL, 0);
     m->from = position;
@@ -209,12 +219,11 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     c->count++;
     c->bytes += m->bytes;
     rc = store_check(c->store, volume_write(m->to, m->position, record, part, 1), "write", m->to, m->position);
+    c->has_copied = true;
+    if (rc == 0)
+        rc = give_way_if_due(c);
     if (rc)
         return rc;
-    if (must_give_way(c)) {
-        rc = moves_commit(c);
-        return rc ? rc : -EAGAIN;
-    }
     return c->count == MOVES_MAX || c->bytes >= COMPACT_BATCH_BYTES ? moves_commit_paced(c) : 0;
 }
 
