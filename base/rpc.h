@@ -166,6 +166,7 @@ struct rpc_reply {
     uint32_t            tag;       /* As given to rpc_fan_send(). */
     int                 code;      /* 0, the handler's error, or -ETIMEDOUT, -E_CLOSED, -E_UNAVAILABLE, -E_OVERLOAD. */
     bool                sent;      /* False: the call certainly did not and will not run. */
+    int64_t             done_at;   /* env_now() when it arrived; the caller may take it much later. */
     char                text[ERROR_TEXT_MAX];
     struct rpc_message *message;   /* May be NULL; owned by the fan until rpc_fan_close(). */
 };

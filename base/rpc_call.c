@@ -170,6 +170,7 @@ static void call_done(struct rpc_call *call, int code, bool sent, const char *te
     call->state = CALL_DONE;
     call->reply.code = code;
     call->reply.sent = sent;
+    call->reply.done_at = env_now(fan->rpc->env);
     if (code)
         snprintf(call->reply.text, sizeof call->reply.text, "%s", text);
     else

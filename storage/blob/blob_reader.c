@@ -400,7 +400,7 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->checksum_known = true;
     s->good |= UINT32_C(1) << f;
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
-    pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, now - s->sent_at[f], now);
+    pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
 }
 
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */

@@ -290,11 +290,13 @@ static bool move(struct blob_writer *w, struct run *run, struct rpc_fan *fan, co
     return true;
 }
 
-static void note_space(const struct blob_directory *d, uint16_t device, const struct rpc_message *sync_reply)
+/* Behind a slow upload a reply can lie for minutes, and the regular poll then knows better. */
+static void note_space(const struct blob_client *client, uint16_t device, const struct rpc_reply *sync_reply)
 {
-    const Rs__BlobSyncReply *head = sync_reply ? (const Rs__BlobSyncReply *)sync_reply->head : NULL;
+    const struct blob_directory *d = &client->directory;
+    const Rs__BlobSyncReply     *head = sync_reply->message ? (const Rs__BlobSyncReply *)sync_reply->message->head : NULL;
 
-    if (head && head->free_bytes && d->device_told_space)
+    if (head && head->free_bytes && d->device_told_space && env_now(client->env) < sync_reply->done_at + DEVICE_CHECK_MS * NS_PER_MS)
         d->device_told_space(d->ctx, device, head->free_bytes);
 }
 
@@ -321,10 +323,10 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
             if (reply->code == -ENOSPC)
                 blob_note_full(w->client, run->at.device[i]);
             if (reply->code == 0 && fan == &run->fan)
-                note_space(d, run->at.device[i], reply->message);
+                note_space(w->client, run->at.device[i], reply);
             if (reply->code == 0 && durable_since && run->moved[i] == 0) {
                 int64_t now = env_now(w->client->env);
-                pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, now - durable_since, now);
+                pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, reply->done_at - durable_since, now);
             }
             if (reply->code && move(w, run, fan, s, i, reply->code))
                 continue;
