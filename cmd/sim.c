@@ -121,6 +121,7 @@ static const struct {
     { "probe-sticks", MUTANT_PROBE_STICKS },
     { "rebuild-early", MUTANT_REBUILD_EARLY },
     { "rebuild-in-maintenance", MUTANT_REBUILD_IN_MAINTENANCE },
+    { "rebuild-wide", MUTANT_REBUILD_WIDE },
     { "vote-unbound", MUTANT_VOTE_UNBOUND },
     { "read-unpinned", MUTANT_READ_UNPINNED },
     { "outcome-no-lineage", MUTANT_OUTCOME_NO_LINEAGE },

@@ -134,6 +134,8 @@ WAITS static int check_ring(const struct watcher *w, struct review *r, struct er
 
     if (!drives)
         return error_set(err, -ENOMEM, "no memory");
+    if (mutant(MUTANT_REBUILD_WIDE))
+        outage.max_percent = 100;
     for (uint32_t i = 0; i < r->kept + r->overdue; i++)
         drives[r->out[i]].out = true;
     steward_default_overload(r->builder);

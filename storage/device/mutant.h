@@ -71,6 +71,7 @@ enum mutant {
     MUTANT_PROBE_STICKS,           /* A probe that has failed counts as failing for ever. */
     MUTANT_REBUILD_EARLY,          /* A drive is marked out as soon as it is down. */
     MUTANT_REBUILD_IN_MAINTENANCE, /* Drives of a node in maintenance are marked out. */
+    MUTANT_REBUILD_WIDE,           /* Drives are marked out however many are down. */
     MUTANT_VOTE_UNBOUND,           /* A node votes for a second holder of the public address. */
     MUTANT_DISK_SCAN_HOLDS,        /* The cleaner overlooks snapshots that are being made. */
     MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */

@@ -67,6 +67,8 @@ static void note_troubles(struct site_run *run)
         } else if (!t->until) {
             t->until = now;
         }
+        if (site_serves(&run->site, id))
+            run->node[id].served_at = now;
         /* Others learn of a return a few seconds late. */
         int64_t seen_until = t->until && now > t->until + NOTICE_S * NS_PER_S ? 0 : now;
         if (seen_until - t->since >= run->rebuild_after_s * NS_PER_S)
@@ -83,6 +85,21 @@ static void pass(struct site_run *run, int64_t ms)
 
 /* --- The rebuild's limits. --- */
 
+/* Are the drives of several nodes down, and more of them than the limit allows? */
+static bool is_outage_too_wide(const struct site_run *run)
+{
+    uint32_t drives = 0, drives_down = 0, nodes_down = 0;
+
+    for (uint32_t id = SITE_FIRST; id <= run->site.shape.nodes; id++) {
+        drives += run->site.shape.drives[id];
+        if (run->site.sim.now <= run->node[id].served_at + NOTICE_S * NS_PER_S)
+            continue;
+        drives_down += run->site.shape.drives[id];
+        nodes_down++;
+    }
+    return nodes_down > 1 && drives_down * 100 > drives * run->rebuild_max_percent;
+}
+
 static void check_mark(struct site_run *run, const struct cloud *cloud, const char *ring, uint32_t drive)
 {
     struct sim *sim = &run->site.sim;
@@ -97,6 +114,9 @@ static void check_mark(struct site_run *run, const struct cloud *cloud, const ch
     if (maintenance_since && sim->now > maintenance_since + NOTICE_S * NS_PER_S &&
         sim->now > run->thawed_at + NOTICE_S * NS_PER_S)
         sim_fail(sim, "drive %u is marked out of %s, but node %u is in maintenance", drive, ring, id);
+    if (is_outage_too_wide(run) && sim->now > run->thawed_at + NOTICE_S * NS_PER_S)
+        sim_fail(sim, "drive %u is marked out of %s, but over %u%% of the drives are down", drive, ring,
+                 run->rebuild_max_percent);
 }
 
 WAITS static void check_marks(struct site_run *run, struct cloud *cloud, uint32_t number, const char *ring)
@@ -346,7 +366,8 @@ static void begin(struct site_run *run)
     await_nodes(run);
     if (sim_failed(&site->sim))
         return;
-    json_t *limits = json_pack("{s:i}", "after_seconds", (int)run->rebuild_after_s);
+    json_t *limits = json_pack("{s:i,s:i}", "after_seconds", (int)run->rebuild_after_s, "max_percent",
+                               (int)run->rebuild_max_percent);
     if (tell(run, SITE_STORE, (struct order){rebuild_set, limits, NULL}) ||
         tell(run, SITE_STORE, (struct order){health_note_backup, NULL, NULL}) ||
         site_call(site, SITE_FIRST, site_make_containers, NULL))
@@ -440,6 +461,7 @@ void site_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bo
     assert(run);
     struct sim *sim = &run->site.sim;
     site_init(&run->site, seed, &shape, verbose);
+    run->rebuild_max_percent = seed % 2 ? REBUILD_MAX_PERCENT : REBUILD_MAX_PERCENT / 2;
     run->scenario = scenario;
     sim_note(sim, "%u storage nodes with %s", shape.nodes - 1, shape.policies);
     begin(run);

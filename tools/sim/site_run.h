@@ -26,11 +26,11 @@ struct site_run {
     int64_t changed_at; /* When a fault last began or ended. */
     int64_t thawed_at;  /* Of any node. What it had decided before it froze may be written then. */
 
-    uint32_t rebuild_after_s;
+    uint32_t rebuild_after_s, rebuild_max_percent;
     struct {
         struct trouble trouble;
         int64_t long_trouble_until; /* The end of the last one that lasted for the delay. */
-        int64_t thawed_at;
+        int64_t thawed_at, served_at;
         int64_t maintenance_since; /* 0: it is not in maintenance. */
     } node[SITE_NODES_MAX + 1];
     uint32_t marked_out[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX]; /* By ring: a bit for each drive. */
