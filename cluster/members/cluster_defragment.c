@@ -21,14 +21,16 @@ enum {
     FAILED_PAUSE_MS = 10 * 60 * 1000, /* As when its file system has no room for the copy. */
     LOCK_S = 360,                     /* Longer than a defragmentation may take. */
     QUOTA_MIB = 8192,
-    FREE_PART_MIN = 256 /* Of the quota. Less is not worth a defragmentation. */
+    DUMP_BYTES_PER_MS = 4096, /* A backup of the store is no slower. */
+    FREE_PART_MIN = 256       /* Of the quota. Less is not worth a defragmentation. */
 };
 
 struct upkeep {
     struct cloud *cloud;
     struct etcd_watch watch;
     int64_t look_at;
-    uint64_t revision; /* Of the last look, if that was near the quota. */
+    uint64_t revision; /* The next compaction goes up to it. 0: the store is not near its quota. */
+    int64_t revision_at;
 };
 
 uint64_t cluster_etcd_quota_bytes(void)
@@ -97,6 +99,20 @@ WAITS static int defragment_in_turn(struct cloud *cloud, const char *url,
     return rc;
 }
 
+/* etcd keeps what was deleted for CONTROL_HISTORY_MAX further changes, which a full one does not take. But a backup
+ * reads the history since its start, unless nothing can be written. */
+WAITS static void compact_early(struct upkeep *upkeep, const char *url,
+                                const struct control_etcd_space *space)
+{
+    int64_t now = env_now(upkeep->cloud->env);
+    int64_t backup_ms = space->alarm ? 0 : (int64_t)(space->file_bytes / DUMP_BYTES_PER_MS);
+
+    if (upkeep->revision && now < upkeep->revision_at + backup_ms * NS_PER_MS)
+        return;
+    control_etcd_compact(upkeep->cloud->control, url, &upkeep->revision); /* The next one repeats it. */
+    upkeep->revision_at = now;
+}
+
 WAITS static int look(struct upkeep *upkeep, const char *url)
 {
     struct cloud *cloud = upkeep->cloud;
@@ -104,9 +120,8 @@ WAITS static int look(struct upkeep *upkeep, const char *url)
 
     if (control_etcd_space(cloud->control, url, &space) != 0)
         return 0;
-    /* etcd keeps what was deleted for CONTROL_HISTORY_MAX further changes, which a full one does not take. */
     if (is_near_quota(&space))
-        control_etcd_compact(cloud->control, url, &upkeep->revision); /* The next look repeats it. */
+        compact_early(upkeep, url, &space);
     else
         upkeep->revision = 0;
     /* Over the quota nothing can be written, not even the lock, until the alarm is cleared. */
