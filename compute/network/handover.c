@@ -34,7 +34,9 @@ int handover_step(const struct neutron *neutron, struct txn *txn, const struct h
     const struct mirror_record *taker = mirror_get(txn->mirror, NETWORK_HOST, target);
     const struct mirror_record *giver = from[0] ? mirror_get(txn->mirror, NETWORK_HOST, from) : NULL;
 
-    assert(taker && txn->mirror == &neutron->rest.mirror);
+    assert(txn->mirror == &neutron->rest.mirror);
+    if (!taker) /* A host writes its own record, and may have put another name into it. */
+        return -EAGAIN;
     txn_require_same(txn, taker); /* It has not stopped since. */
     if (giver && giver != taker)
         txn_require_same(txn, giver);

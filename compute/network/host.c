@@ -238,7 +238,7 @@ static bool wants(void *ctx, const struct mirror_record *record)
     const struct mirror_record *host = router->host[0] ? mirror_get(mirror, NETWORK_HOST, router->host) : NULL;
 
     if (router->parked || host == NULL)
-        return !router->parked && !starter_router_idle(mirror, router->id);
+        return !router->parked && (router->leaves[0] || !starter_router_idle(mirror, router->id));
     if (!host_reaches(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && host_for_router(neutron, router)[0])
         return true;
     if (router->ha && host_lost_link(mirror, NETWORK_HOST_OF(host), router->gateway_network_id) && has_link_elsewhere(neutron, router))

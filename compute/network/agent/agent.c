@@ -15,6 +15,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "compute/network/agent/gate.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/server.h"
@@ -105,7 +106,8 @@ WAITS static int round_once(struct network_agent *a)
     want_free(a->want);
     a->want = job.want;
     a->generation = generation;
-    a->released = released;
+    if (job.rc == 0 || released <= a->released || network_gate_check_links(a, NULL) == 0)
+        a->released = released;
     if (job.rc && strcmp(job.err.text, a->trouble.text) != 0)
         log_warn("network.failed", "host=%s error=%s why=\"%s\"", a->options.host, error_name(job.rc), job.err.text);
     a->trouble = job.err;

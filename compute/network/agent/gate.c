@@ -175,8 +175,7 @@ static bool is_leftover(const struct network_agent *agent, const char *name)
     return true;
 }
 
-/* A round ends also when it has failed, so the kernel is asked. */
-WAITS static int check_links(struct network_agent *agent, struct error *err)
+int network_gate_check_links(struct network_agent *agent, struct error *err)
 {
     struct gate_job job = {.env = agent->env, .netns = agent->options.netns, .inside = list_links};
     int rc = run_job(&job);
@@ -201,7 +200,7 @@ int network_gate_catch_up(struct network_agent *agent, int64_t deadline, struct 
     uint64_t concerned = agent->concerned;
     while (rc == 0 && (!agent->want || agent->generation < concerned))
         rc = waitq_wait(&agent->moved, deadline);
-    return rc || network_stand_in ? rc : check_links(agent, err);
+    return rc || network_stand_in ? rc : network_gate_check_links(agent, err);
 }
 
 void network_gate_watch(struct network_agent *agent, gate_state_fn state_of, void *ctx)
