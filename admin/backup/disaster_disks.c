@@ -35,7 +35,10 @@ int disaster_target(struct returning *r)
     for (int s = 0; rc == 0 && s < DISASTER_ADOPTING_S && recovery_is_adopting(r->cloud->services->recovery);
          s++)
         rc = task_sleep(NS_PER_S);
-    return rc == -ENODEV || disaster_is_final(r, rc) ? 0 : rc;
+    if (rc == -ENODEV || !disaster_is_final(r, rc))
+        return rc == -ENODEV ? 0 : rc;
+    return disaster_report(r, &(struct finding){r->kind, r->id, r->id, "older"},
+                           "it could not be read, so newer backups there were not used");
 }
 
 /* Until then the records may know only backups that retention has deleted since. */

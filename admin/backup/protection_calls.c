@@ -317,6 +317,18 @@ WAITS static int commit_change(struct protection *pr, enum change change, Rs__Pr
               : answer_status(pr, ret_answer, err);
 }
 
+/* A change of settings must not hide that the target has moved, and still lacks the backups. */
+static void inherit_place(struct protection *pr, Rs__ProtectionPlan *plan)
+{
+    const Rs__ProtectionPlan *old = protection_plan(pr, plan->id);
+
+    plan->place = protection_place(pr, plan->target);
+    if (!old || !old->place || strcmp(old->target, plan->target) != 0)
+        return;
+    plan->place = old->place;
+    plan->moved_at = old->moved_at;
+}
+
 int protection_call_start(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct protection *pr = cloud->services->protection;
@@ -332,7 +344,7 @@ int protection_call_start(struct cloud *cloud, const json_t *request, json_t **r
     if ((rc = read_calendar(request, &plan, err)) != 0 || (rc = read_keep(request, keep, err)) != 0)
         return rc;
     plan.target = (char *)json_text_of(request, "target");
-    plan.place = protection_place(pr, plan.target);
+    inherit_place(pr, &plan);
     rc = check_target(cloud, &plan, err);
     return rc ? rc
               : commit_change(pr, strcmp(id, CLOUD_PLAN) == 0 ? CHANGE_REQUEST : CHANGE_STORE, &plan,
