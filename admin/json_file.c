@@ -2,6 +2,7 @@
 #include "admin/json_file.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -17,8 +18,16 @@ struct transfer {
 static void load(void *arg)
 {
     struct transfer *file = arg;
+    FILE *in = fopen(file->path, "re");
 
-    file->loaded = json_load_file(file->path, 0, NULL);
+    if (!in) {
+        file->rc = errno == ENOENT ? 0 : -errno;
+        return;
+    }
+    file->loaded = json_loadf(in, 0, NULL);
+    if (ferror(in) && !file->loaded)
+        file->rc = -EIO;
+    fclose(in);
 }
 
 int json_file_load(struct env *env, const char *directory, const char *name, json_t **ret_object)
@@ -27,8 +36,8 @@ int json_file_load(struct env *env, const char *directory, const char *name, jso
 
     snprintf(file.path, sizeof file.path, "%s/%s", directory, name);
     int rc = env_work(env, WORK_IO, load, &file);
-    if (rc)
-        return rc;
+    if (rc || file.rc)
+        return rc ? rc : file.rc;
     *ret_object = json_is_object(file.loaded) ? json_incref(file.loaded) : json_object();
     json_decref(file.loaded);
     return *ret_object ? 0 : -ENOMEM;

@@ -79,6 +79,30 @@ WAITS static int save(struct cloud *cloud, const json_t *state, const struct con
     return rc;
 }
 
+/* A data directory may have served another cluster, whose key and credentials must stay out of this one. */
+WAITS static int load_kept(const struct cloud *cloud, json_t **ret_state)
+{
+    int rc = json_file_load(cloud->env, cloud->plan->data, KEPT_FILE, ret_state);
+
+    if (rc)
+        return rc;
+    if ((uint64_t)json_integer_value(json_object_get(*ret_state, "cluster")) != cloud->cluster_id)
+        json_object_clear(*ret_state);
+    json_object_del(*ret_state, "cluster");
+    return 0;
+}
+
+WAITS static int save_kept(const struct cloud *cloud, json_t *state)
+{
+    json_t *file = json_copy(state);
+    int rc = -ENOMEM;
+
+    if (json_object_set_new(file, "cluster", json_integer((json_int_t)cloud->cluster_id)) == 0)
+        rc = json_file_save(cloud->env, cloud->plan->data, KEPT_FILE, file);
+    json_decref(file);
+    return rc;
+}
+
 /* The record never goes back: an older one may have an expired certificate, revoked DNS credentials or another name.
  * So each proxy keeps the newest one, and puts it back into a store that was restored from a backup. */
 WAITS static int load_newest(struct acme *a, json_t **ret_state, struct control_compare *ret_same)
@@ -88,7 +112,7 @@ WAITS static int load_newest(struct acme *a, json_t **ret_state, struct control_
     int rc = 0;
 
     if (!a->kept) {
-        rc = json_file_load(cloud->env, cloud->plan->data, KEPT_FILE, &a->kept);
+        rc = load_kept(cloud, &a->kept);
         a->kept_in_file = true;
     }
     if (rc || (rc = load(cloud, &state, ret_same, NULL)) != 0)
@@ -105,7 +129,7 @@ WAITS static int load_newest(struct acme *a, json_t **ret_state, struct control_
         a->kept_in_file = false;
     }
     if (a->kept && !a->kept_in_file)
-        a->kept_in_file = json_file_save(cloud->env, cloud->plan->data, KEPT_FILE, a->kept) == 0;
+        a->kept_in_file = save_kept(cloud, a->kept) == 0;
     *ret_state = state;
     return 0;
 }

@@ -308,15 +308,16 @@ int alerts_start(struct cloud *cloud)
     if (!cloud->plan->proxy)
         return 0;
     struct alerts *a = cloud_alloc(cloud, sizeof *a);
-    int rc = a ? json_file_load(cloud->env, cloud->plan->data, COPY_FILE, &copy) : -ENOMEM;
-    if (rc)
-        return rc;
+    if (a && json_file_load(cloud->env, cloud->plan->data, COPY_FILE, &copy) != 0)
+        copy = json_object(); /* The control store has the settings too. */
+    if (!copy)
+        return -ENOMEM;
     *a = (struct alerts){.cloud = cloud, .settings = copy, .sent = json_object()};
     a->unsaved = json_object();
     a->leading = json_object();
     a->copied = json_deep_copy(a->settings);
     cloud->services->alerts = a;
-    rc = periodic_start(
+    int rc = periodic_start(
         &a->sync, cloud->env,
         &(struct periodic_job){
             .name = "alerts.sync", .run = sync_job, .ctx = a, .interval_ms = SYNC_MS, .at_once = true});
