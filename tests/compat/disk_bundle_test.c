@@ -75,6 +75,16 @@ static void head__holds_the_usage(void **state)
     rs__disk_head__free_unpacked(head, NULL);
 }
 
+static void head__holds_the_last_batch_that_was_shown(void **state)
+{
+    struct slice sample = SLICE("\261\1\2\1\0\0\0\0\0\0");
+    Rs__DiskHead *head = rs__disk_head__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_int_equal(head->shown_seq, 0x102);
+    rs__disk_head__free_unpacked(head, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -82,6 +92,7 @@ int main(void)
         cmocka_unit_test(row__that_contradicts_itself_is_refused),
         cmocka_unit_test(name__is_that_of_the_group),
         cmocka_unit_test(head__holds_the_usage),
+        cmocka_unit_test(head__holds_the_last_batch_that_was_shown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

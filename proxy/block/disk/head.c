@@ -174,6 +174,7 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     h.usage = usage_in(m->usage, &h.view);
     h.releases = m->releases;
     h.bundles = m->bundles;
+    h.shown_seq = m->shown_seq;
     h.written_seq = m->written_seq;
     if (h.written_seq == 0)   /* Release 0.3 drops the field, so any batch may have been a client's. */
         h.written_seq = m->n_journals ? UINT64_MAX : h.view.seq;
@@ -234,6 +235,7 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->releases = h->releases;
     m->bundles = h->bundles;
     m->written_seq = h->written_seq;
+    m->shown_seq = h->journals ? h->shown_seq : 0;
     if (h->key.size) {
         m->wrapped_key = (ProtobufCBinaryData) { h->key.size, (uint8_t *)(uintptr_t)h->key.bytes };
         m->encrypted_view = m->view;

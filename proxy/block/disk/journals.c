@@ -332,6 +332,7 @@ static int name_journals(void *ctx, bool exists, struct head *head, struct error
     (void)err;
     memcpy(head->journal, r->device, sizeof head->journal);
     head->journals = r->count;
+    head->shown_seq = 0;
     return 0;
 }
 
@@ -545,7 +546,7 @@ static int payload_next(struct payload *p, uint32_t size, struct slice *ret)
     return 0;
 }
 
-WAITS static int page_read(const struct rpc_message *message, uint64_t *io_after, journal_visit visit, void *ctx)
+WAITS static int page_read(const struct rpc_message *message, uint64_t *io_after, uint64_t last, journal_visit visit, void *ctx)
 {
     const Rs__DiskLogBatches *page = message ? (const Rs__DiskLogBatches *)message->head : NULL;
     struct payload            payload = { .message = message };
@@ -553,7 +554,7 @@ WAITS static int page_read(const struct rpc_message *message, uint64_t *io_after
 
     if (!page || page->n_last == 0 || page->n_last != page->n_bytes || page->previous != *io_after)
         return -E_CORRUPT;
-    for (size_t i = 0; i < page->n_last && rc == 0; i++) {
+    for (size_t i = 0; i < page->n_last && *io_after < last && rc == 0; i++) {
         struct slice bytes;
 
         rc = payload_next(&payload, page->bytes[i], &bytes);
@@ -590,7 +591,7 @@ WAITS int journals_read(struct disk *disk, uint16_t device, uint64_t *io_after, 
                       env_now(disk->service->env) + CALL_MS * NS_PER_MS, &reply, err);
         rpc_message_unref(call.message);
         if (rc == 0) {
-            rc = page_read(reply, io_after, visit, ctx);
+            rc = page_read(reply, io_after, last, visit, ctx);
             if (rc)
                 error_set(err, rc, "the journal of the disk on device %u: %s", device, error_text(rc));
         }

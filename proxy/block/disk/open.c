@@ -261,6 +261,18 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     return rc;
 }
 
+/* Is one of the journals that gave no answer on a drive that may return? */
+static bool may_return(const struct disk *disk, uint32_t good)
+{
+    const struct disk_service *s = disk->service;
+    const struct ring         *ring = s->o.index_ring(s->o.index_ring_ctx, s->replicas);
+
+    for (uint32_t i = 0; i < disk->head.journals; i++)
+        if (!(good >> i & 1) && (!ring || ring_device(ring, disk->head.journal[i])))
+            return true;
+    return false;
+}
+
 /* Old writers are out; what they left is in. '*ret_lost': bits of journals that can't go on as they are. */
 WAITS static int recover(struct disk *disk, uint32_t *ret_lost, struct error *err)
 {
@@ -276,15 +288,19 @@ WAITS static int recover(struct disk *disk, uint32_t *ret_lost, struct error *er
     for (uint32_t i = 0; i < head->journals; i++)
         if ((good >> i & 1) && states[i].last > last)
             last = states[i].last;
+    if (last < head->shown_seq && may_return(disk, good))
+        return error_set(err, -E_UNAVAILABLE, "the drive with the end of the disk's journal does not answer; bring it back or replace it");
+    if (head->shown_seq && last > head->shown_seq)
+        last = head->shown_seq > disk->seq ? head->shown_seq : disk->seq;
     /* Any of them has everything that was acknowledged. */
     for (uint32_t i = 0; i < head->journals && disk->seq < last; i++)
-        if ((good >> i & 1) && states[i].last == last)
+        if ((good >> i & 1) && states[i].last >= last)
             rc = journals_read(disk, head->journal[i], &disk->seq, last, replay, disk, err);
     if (disk->seq < last)
         return rc ? rc : error_set(err, -E_CORRUPT, "the disk's journal ends too early");
     *ret_lost = 0;
     for (uint32_t i = 0; i < head->journals; i++)
-        if (!(good >> i & 1))
+        if (!(good >> i & 1) || states[i].last > last)
             *ret_lost |= UINT32_C(1) << i;
         else if (states[i].last != last)
             disk->journals.anew = true;
@@ -322,9 +338,20 @@ static int take_over(void *ctx, bool exists, struct head *head, struct error *er
     head->next_group += GROUPS_AHEAD_MAX;
     if (!t->recovers) {
         head->view.seq += SEQ_JUMP;
+        head->shown_seq = 0;
         memcpy(head->journal, t->journals.device, sizeof head->journal);
         head->journals = t->journals.count;
     }
+    return 0;
+}
+
+/* A batch that was never acknowledged may be in some journals only. On full drives it can't be stored before reads show
+ * it, so the head tells later writers to show the same. Renewing the journals ends that, and precedes any new batch. */
+static int note_shown(void *disk, bool exists, struct head *head, struct error *err)
+{
+    (void)exists;
+    (void)err;
+    head->shown_seq = ((const struct disk *)disk)->seq;
     return 0;
 }
 
@@ -352,13 +379,15 @@ WAITS static int start_writing(struct disk *disk, bool recovers, struct error *e
         rc = disk_task_keep(disk, "disk-pack", pack_task, disk);
     if (rc)
         return rc;
-    if (lost || (disk->journals.anew && disk->marks > 0)) {
+    if (lost || disk->head.shown_seq || (disk->journals.anew && disk->marks > 0)) {
         rc = journals_renew(disk, lost, -E_UNAVAILABLE);
         disk->journals.must_renew = rc == -ENOSPC;   /* It can be read and cleaned meanwhile. */
         disk->journals.lost = lost;
         if (rc && rc != -ENOSPC)
             return error_set(err, rc, "the disk's journals can't go on: %s", error_text(rc));
     }
+    if (disk->journals.must_renew && disk->head.shown_seq != disk->seq)
+        return own_head_update(disk, note_shown, disk, disk_call_deadline(disk->service), err);
     return 0;
 }
 

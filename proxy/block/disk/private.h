@@ -85,6 +85,7 @@ struct head {
     uint64_t        releases;                     /* One more whenever a snapshot or a clone may need less. */
     bool            bundles;
     uint64_t        written_seq;                  /* See follow.c. */
+    uint64_t        shown_seq;                    /* Not 0: where a recovery from these journals ends. See open.c. */
 };
 
 /* --- The map: where each block is. --- */
