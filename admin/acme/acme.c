@@ -109,13 +109,14 @@ WAITS static int load_newest(struct acme *a, json_t **ret_state, struct control_
 {
     struct cloud *cloud = a->cloud;
     json_t *state = NULL;
-    int rc = 0;
 
     if (!a->kept) {
-        rc = load_kept(cloud, &a->kept);
+        if (load_kept(cloud, &a->kept) != 0) /* The copy stays as it is, and renewals go on. */
+            return load(cloud, ret_state, ret_same, NULL);
         a->kept_in_file = true;
     }
-    if (rc || (rc = load(cloud, &state, ret_same, NULL)) != 0)
+    int rc = load(cloud, &state, ret_same, NULL);
+    if (rc)
         return rc;
     if (acme_is_older(state, a->kept)) {
         json_decref(state);

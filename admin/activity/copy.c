@@ -113,9 +113,9 @@ WAITS static int copy_job(void *arg)
 
     if (!c.node)
         return 0;
-    int rc = json_file_load(cloud->env, c.directory, CURSORS_FILE, &c.cursors);
-    if (rc == 0)
-        rc = copy_from(cloud, &c);
+    if (json_file_load(cloud->env, c.directory, CURSORS_FILE, &c.cursors) != 0)
+        c.cursors = json_object(); /* As with a damaged file. */
+    int rc = c.cursors ? copy_from(cloud, &c) : -ENOMEM;
     json_decref(c.cursors);
     return rc;
 }
