@@ -5,6 +5,7 @@
  * names other devices, and their logs begin anew: nothing has to be copied.
  *
  * They are spread over failure domains as the disk's rows are. Rather than keep them all on one host, a writer waits. */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -179,6 +180,7 @@ WAITS static int append(struct disk *disk, const struct batch *b, uint64_t seq, 
     bool                    full = false;
     int                     rc = batch_parts(b, parts, &count);
 
+    assert(!disk->head.shown_seq);   /* A recovery would cut this batch off. */
     *ret_why = -ETIMEDOUT;
     rpc_fan_open(&fan, disk->service->o.rpc, env_now(disk->service->env) + APPEND_MS * NS_PER_MS);
     for (uint32_t i = 0; i < disk->journals.count && rc == 0; i++)

@@ -261,16 +261,16 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     return rc;
 }
 
-/* Is one of the journals that gave no answer on a drive that may return? */
-static bool may_return(const struct disk *disk, uint32_t good)
+/* The drive of a journal that gave no answer and may return; RING_NONE if there is none. */
+static uint16_t awaited_drive(const struct disk *disk, uint32_t good)
 {
     const struct disk_service *s = disk->service;
     const struct ring         *ring = s->o.index_ring(s->o.index_ring_ctx, s->replicas);
 
     for (uint32_t i = 0; i < disk->head.journals; i++)
         if (!(good >> i & 1) && (!ring || ring_device(ring, disk->head.journal[i])))
-            return true;
-    return false;
+            return disk->head.journal[i];
+    return RING_NONE;
 }
 
 /* Old writers are out; what they left is in. '*ret_lost': bits of journals that can't go on as they are. */
@@ -288,8 +288,9 @@ WAITS static int recover(struct disk *disk, uint32_t *ret_lost, struct error *er
     for (uint32_t i = 0; i < head->journals; i++)
         if ((good >> i & 1) && states[i].last > last)
             last = states[i].last;
-    if (last < head->shown_seq && may_return(disk, good))
-        return error_set(err, -E_UNAVAILABLE, "the drive with the end of the disk's journal does not answer; bring it back or replace it");
+    uint16_t awaited = last < head->shown_seq ? awaited_drive(disk, good) : RING_NONE;
+    if (awaited != RING_NONE)
+        return error_set(err, -E_UNAVAILABLE, "drive %u may have the end of the disk's journal; bring the drive back or replace it", awaited);
     if (head->shown_seq && last > head->shown_seq)
         last = head->shown_seq > disk->seq ? head->shown_seq : disk->seq;
     /* Any of them has everything that was acknowledged. */
