@@ -332,7 +332,8 @@ def run_mutant(name):
 
 def run_mutants(names):
     source = ''.join(path.read_text() for folder in ('proxy', 'compute') for path in Path(TOP, folder).rglob('*.c'))
-    names = names or sorted(set(re.findall(r'target_mutant\("(.*?)"', source)))
+    of_the_simulator = {'replay-skipped'}
+    names = names or sorted(set(re.findall(r'target_mutant\("(.*?)"', source)) - of_the_simulator)
     report = Report()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         for name, findings in zip(names, pool.map(run_mutant, names)):
