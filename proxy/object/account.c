@@ -5,9 +5,11 @@
 
 #include <xxhash.h>
 
+#include "storage/row/row_stats.h"
+
 enum { ACCOUNT_ARENA_MAX = 512 * 1024, STATS_PAGE = 1000 };
 
-WAITS static int account_sum(struct object_service *s, struct slice account, enum account_shard which,
+WAITS static int account_sum(struct object_service *s, struct slice account, enum account_shard which, bool agreed,
                              int64_t deadline, struct shard_stats *ret_stats, struct error *err)
 {
     struct held held;
@@ -15,7 +17,8 @@ WAITS static int account_sum(struct object_service *s, struct slice account, enu
 
     if (rc)
         return rc;
-    rc = shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
+    rc = agreed ? shard_stats_agreed(s->options.rows, &held.shard, deadline, ret_stats, NULL, err)
+                : shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
     held_drop(&held);
     return rc;
 }
@@ -52,11 +55,11 @@ int account_get(struct object_service *s, struct slice account, int64_t deadline
     int                rc = account_settings(s, account, deadline, arena, &a.config, err);
 
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_CONTAINERS, deadline, &containers, err);
+        rc = account_sum(s, account, ACCOUNT_CONTAINERS, true, deadline, &containers, err);
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_BYTES, deadline, &bytes, err);
+        rc = account_sum(s, account, ACCOUNT_BYTES, true, deadline, &bytes, err);
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_OBJECTS, deadline, &objects, err);
+        rc = account_sum(s, account, ACCOUNT_OBJECTS, true, deadline, &objects, err);
     if (rc)
         return rc;
     a.containers = containers.count;
@@ -167,7 +170,7 @@ int account_room(struct object_service *s, struct slice account, int64_t deadlin
     if (!slot->limited)
         return 0;
     quota = slot->bytes;
-    rc = account_sum(s, account, ACCOUNT_BYTES, deadline, &used, err);
+    rc = account_sum(s, account, ACCOUNT_BYTES, false, deadline, &used, err);
     if (rc == 0)
         *ret_room = used.bytes < quota ? quota - used.bytes : 0;
     return rc;

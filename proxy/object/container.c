@@ -5,8 +5,10 @@
 #include "base/counter.h"
 #include "base/text.h"
 #include "proxy/object/guard.h"
+#include "proxy/object/put_private.h"
 #include "proxy/object/service.h"
 #include "proxy/object/stored.h"
+#include "storage/row/row_stats.h"
 
 COUNTER(container_delete_finished, "Deletions of containers that another request had to finish.");
 COUNTER(container_unsealed, "Containers whose deleter died half-way and which were opened again.");
@@ -410,19 +412,32 @@ int container_update(struct object_service *s, struct container *container, cons
 
 /* --- What it holds. --- */
 
-int container_stats(struct object_service *s, struct container *c, int64_t deadline, struct shard_stats *ret_stats,
-                    struct error *err)
+WAITS static int read_stats(struct object_service *s, struct container *c, bool agreed, int64_t deadline,
+                            struct shard_stats *ret_stats, struct error *err)
 {
     struct held held;
     int         rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
     if (rc)
         return rc;
-    rc = shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
+    rc = agreed ? shard_stats_agreed(s->options.rows, &held.shard, deadline, ret_stats, NULL, err)
+                : shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
     held_drop(&held);
     /* A proxy that died may have left the account's statistics behind. */
     if (rc == 0 && (!c->flowed || c->flowed_count != ret_stats->count || c->flowed_bytes != ret_stats->bytes))
         stats_dirty(s, c);
     return rc;
+}
+
+int container_stats(struct object_service *s, struct container *c, int64_t deadline, struct shard_stats *ret_stats,
+                    struct error *err)
+{
+    return read_stats(s, c, true, deadline, ret_stats, err);
+}
+
+int container_stats_quick(struct object_service *s, struct container *c, int64_t deadline, struct shard_stats *ret_stats,
+                          struct error *err)
+{
+    return read_stats(s, c, false, deadline, ret_stats, err);
 }
 
 /* Only names that clients gave; hidden rows lie before them. False: nothing is left. */

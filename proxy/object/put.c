@@ -42,7 +42,7 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
     if (rc)
         return rc;
     if (c->quota_bytes != UINT64_MAX || c->quota_count != UINT64_MAX) {
-        rc = container_stats(s, c, deadline, &stats, err);
+        rc = container_stats_quick(s, c, deadline, &stats, err);
         if (rc)
             return rc;
         if (stats.count >= c->quota_count)

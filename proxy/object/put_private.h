@@ -42,6 +42,9 @@ struct object_put {
     Rs__Encryption         upload_record;   /* Then: by what; its key_md5 is the arena's. */
 };
 
+/* As container_stats(), by shard_stats(): a write's quota waits for no repair. */
+WAITS int container_stats_quick(struct object_service *s, struct container *c, int64_t deadline, struct shard_stats *ret_stats,
+                                struct error *err);
 /* Bytes that quotas leave. -EDQUOT: the announced ones (UINT64_MAX: unknown) are more. */
 WAITS int put_quota(struct object_service *s, struct container *c, uint64_t announced, int64_t deadline,
                     uint64_t *ret_room, struct error *err);

@@ -7,11 +7,16 @@
 
 #include "base/counter.h"
 #include "proxy/object/service.h"
+#include "storage/row/row_stats.h"
 
 COUNTER(stats_flowed, "Statistics of containers written to their accounts.");
 COUNTER(stats_dropped, "Changes of containers that did not flow since too many were waiting.");
 
-enum { STATS_TIMEOUT_MS = 5000, STATS_ARENA_MAX = 512 * 1024 };
+enum {
+    STATS_TIMEOUT_MS = 5000,
+    STATS_ARENA_MAX = 512 * 1024,
+    STATS_DOUBT_MS = 10 * 60 * 1000   /* For so long after its last write, a container whose replicas differ flows again. */
+};
 
 struct stats_edit {
     const Rs__ContainerStats *stats;
@@ -102,12 +107,12 @@ WAITS static int stats_flow(struct object_service *s, struct container *c)
     Rs__ContainerStats stats = RS__CONTAINER_STATS__INIT;
     struct shard_stats now;
     struct held        held;
-    bool               dead = false;
+    bool               dead = false, agreed;
     int                rc = held_container(s, c->shard.id, c->policy, (struct ballot) { 0, 0 }, &held, NULL);
 
     if (rc)
         return rc;
-    rc = shard_stats(s->options.rows, &held.shard, deadline, &now, NULL);
+    rc = shard_stats_agreed(s->options.rows, &held.shard, deadline, &now, &agreed, NULL);
     held_drop(&held);
     if (rc)
         return rc;
@@ -131,6 +136,9 @@ WAITS static int stats_flow(struct object_service *s, struct container *c)
         c->flowed_bytes = now.bytes;
         counter_inc(stats_flowed);
     }
+    /* Nothing else would correct the account if these sums lack a write. */
+    if (rc == 0 && !agreed && !dead && llabs(env_wall(s->options.env) / NS_PER_MS - (int64_t)hlc_ms(now.newest.time)) < STATS_DOUBT_MS)
+        stats_dirty(s, c);
     return rc;
 }
 

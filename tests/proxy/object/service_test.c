@@ -395,6 +395,38 @@ static void stats__flow_to_the_account(void **state)
     run(flows);
 }
 
+/* Each device misses a write and has the last one, and nobody looks at the container. */
+static void flows_after_outages(struct fixture *f)
+{
+    static const char *const names[] = { "a", "b", "c", "d" };
+    struct account           a = { 0 };
+    struct container        *c;
+    bool                     created;
+
+    create(f, "box", NULL, &created);
+    c = open_container(f, "box");
+    for (uint32_t i = 0; i < 4; i++) {
+        f->soon = row_cluster_soon(f->cluster);
+        row_cluster_down(f->cluster->device[i]);
+        assert_int_equal(put(f, c, names[i], "12345"), 0);
+        row_cluster_quiet(f->cluster);
+        row_cluster_up(f->cluster->device[i]);
+    }
+    assert_int_equal(put(f, c, "last", "12345"), 0);
+    while (f->service->flushing)
+        task_sleep(10 * NS_PER_MS);
+    assert_int_equal(account_get(f->service, account, row_cluster_soon(f->cluster), &f->arena, &a, NULL), 0);
+    assert_int_equal(a.objects, 5);
+    assert_int_equal(a.bytes, 25);
+    container_unref(c);
+}
+
+static void stats__have_the_writes_that_replicas_missed(void **state)
+{
+    (void)state;
+    run(flows_after_outages);
+}
+
 static void account_quota(struct fixture *f)
 {
     uint64_t              quota = 4;
@@ -431,6 +463,7 @@ int main(void)
         cmocka_unit_test(put__conditions_are_judged_with_the_write),
         cmocka_unit_test(list__shows_what_was_put_and_counts_it),
         cmocka_unit_test(stats__flow_to_the_account),
+        cmocka_unit_test(stats__have_the_writes_that_replicas_missed),
         cmocka_unit_test(quota__of_the_account_refuses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

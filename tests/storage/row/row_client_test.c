@@ -7,6 +7,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_rings.h"
+#include "storage/row/row_stats.h"
 #include "storage/row/row_store_private.h"
 #include "tests/lib/row_cluster.h"
 
@@ -417,6 +418,54 @@ static void row_store__keeps_everything_over_a_restart(void **state)
     row_cluster_run(3, 3, reopen, NULL);
 }
 
+/* --- Sums. --- */
+
+static void put_without(struct row_cluster *c, uint32_t slot, const char *name, size_t size)
+{
+    row_cluster_down(row_cluster_holder(c, slot));
+    assert_int_equal(put(c, name, "", size), 0);
+    row_cluster_quiet(c);
+    row_cluster_up(row_cluster_holder(c, slot));
+}
+
+static void expect_sums(struct row_cluster *c, uint64_t count, uint64_t bytes)
+{
+    struct shard_stats stats;
+    bool               agreed = false;
+
+    /* One call repairs for a limited time. Nothing else repairs in this test. */
+    for (int calls = 0; !agreed && calls < 5; calls++)
+        assert_int_equal(shard_stats_agreed(c->client, &c->shard, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    assert_true(agreed);
+    assert_int_equal(stats.count, count);
+    assert_int_equal(stats.bytes, bytes);
+}
+
+/* Every replica has the newest write, and lacks another. 'arg' points to one that stays away, or is NULL. */
+static void missed_writes(struct row_cluster *c, void *arg)
+{
+    put_without(c, 0, "a", 1);
+    put_without(c, 1, "b", 20);
+    put_without(c, 2, "c", 300);
+    put_without(c, 0, "b", 40);
+    assert_int_equal(put(c, "newest", "", 4000), 0);
+    row_cluster_quiet(c);
+    if (arg)
+        row_cluster_down(row_cluster_holder(c, *(uint32_t *)arg));
+    task_sleep((ROW_STATS_QUIET_MS + 50) * NS_PER_MS);
+    expect_sums(c, 4, 4341);
+    if (arg)
+        row_cluster_up(row_cluster_holder(c, *(uint32_t *)arg));
+    expect_sums(c, 4, 4341);
+}
+
+static void shard_stats_agreed__has_the_writes_that_replicas_missed(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, missed_writes, NULL);
+    row_cluster_run(3, 3, missed_writes, &(uint32_t) { 1 });
+}
+
 /* --- Configurations. --- */
 
 static int set_config(struct row_cluster *c, bool sealed, struct ballot *ret_ballot)
@@ -536,6 +585,7 @@ int main(void)
         cmocka_unit_test(row_replace__leaves_the_data_on_a_quorum),
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
         cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
+        cmocka_unit_test(shard_stats_agreed__has_the_writes_that_replicas_missed),
         cmocka_unit_test(row_store__keeps_everything_over_a_restart),
         cmocka_unit_test(row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted),
         cmocka_unit_test(row_client__requests_are_bound_by_the_configuration),

@@ -8,6 +8,7 @@
 #include "base/rpc_private.h"
 #include "storage/gc/gc_private.h"
 #include "storage/row/row_pieces.h"
+#include "storage/row/row_stats.h"
 #include "tests/lib/row_cluster.h"
 
 /* --- The map. --- */
@@ -299,6 +300,41 @@ static void pieces__shard_grows_and_shrinks(void **state)
 {
     (void)state;
     row_cluster_run(6, 3, grow_and_shrink, NULL);
+}
+
+/* Each device misses some writes of each piece. */
+static void missed_in_pieces(struct row_cluster *c, void *arg)
+{
+    struct shard_stats stats;
+    struct fixture     f;
+    char               name[16];
+    bool               agreed = false;
+
+    (void)arg;
+    setup(&f, c, 12);
+    for (int i = 0; i < 24; i++)
+        assert_int_equal(put(c, name_of(name, i), "1", false), 0);
+    settle(&f, 24);
+    assert_true(pieces_of(c) >= 2);
+    for (int i = 0; i < 24; i++) {
+        row_cluster_down(c->device[i % 3]);
+        assert_int_equal(put(c, name_of(name, i), "22", false), 0);
+        row_cluster_quiet(c);
+        row_cluster_up(c->device[i % 3]);
+    }
+    task_sleep((ROW_STATS_QUIET_MS + 50) * NS_PER_MS);
+    for (int calls = 0; !agreed && calls < 24; calls++)   /* One call repairs for a limited time. */
+        assert_int_equal(shard_stats_agreed(c->client, &c->shard, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    assert_true(agreed);
+    assert_int_equal(stats.count, 24);
+    assert_int_equal(stats.bytes, 48);
+    gc_free(f.gc);
+}
+
+static void pieces__sums_have_the_writes_that_replicas_missed(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, missed_in_pieces, NULL);
 }
 
 struct writer {
@@ -703,6 +739,7 @@ int main(void)
         cmocka_unit_test(pieces__at_their_limits_they_can_still_be_joined),
         cmocka_unit_test(pieces__shard_grows_and_shrinks),
         cmocka_unit_test(pieces__move_under_load),
+        cmocka_unit_test(pieces__sums_have_the_writes_that_replicas_missed),
         cmocka_unit_test(pieces__who_needs_a_range_finishes_a_move_that_was_abandoned),
         cmocka_unit_test(pieces__a_range_whose_target_is_silent_opens_where_it_was),
         cmocka_unit_test(pieces__are_asked_for_their_sums_at_once),
