@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "compute/backup/private.h"
+#include "proxy/target/mutant.h"
 
 #define MADE_FROM "Restored from network "
 
@@ -177,7 +178,7 @@ WAITS static int find_network(struct rest_call *call, const char *project, const
         /* A member's list has only what the project may use, but an admin's has everybody's. */
         bool usable = !call->admin || json_is_true(json_object_get(network, "shared"));
         if (!text_is(field, "id") && !text_is(json_text_of(network, "project_id"), project) &&
-            !(named && usable))
+            !((named || target_mutant("shared-network-joined")) && usable))
             continue;
         *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
     }

@@ -7,6 +7,8 @@ Each step is drawn from a shuffled deck, so a year has every fault. After each s
 - what a new point needs is locked for as long as the point;
 - every version is at the replica, and the right one is current.
 
+Then another cloud takes over, and a server is restored whose network is gone.
+
 SEED repeats the choices of a run. With --mutants, each mutant of proxy/target/mutant.h must fail it."""
 import concurrent.futures
 import datetime
@@ -21,12 +23,14 @@ from pathlib import Path
 
 import botocore.auth
 
-from testkit import s3_client
-from testkit.cloud import TOP, Report, check, until, until_seen
+from testkit import guest_vm, s3_client
+from testkit.cloud import TOP, Cloud, Report, check, until, until_seen
 from testkit.fake_s3 import DAY_S, Bucket, FakeS3
 from testkit.faulty_site import SIZE, Clock, faulty_site, flip
 from testkit.recovery import answer, command, reaches
 from testkit.replication import ON, gauge, replicate, rule, status, versioned
+from testkit.server_lab import Lab
+from testkit.server_points import check_foreign_network
 
 KEEP_LAST, KEEP_MONTHLY, PERIOD_S = 3, 2, 22 * DAY_S
 SEED = int(os.environ.get('SEED', random.randrange(1 << 32)))
@@ -320,6 +324,9 @@ def run_year():
                 backups.take_over(new)
             with report.test('nothing is left when no backup is kept'):
                 backups.leave_nothing(new)
+    with Cloud() as cloud, report.test("a restored server does not join another project's shared network"):
+        Path(cloud.dir, 'small.raw').write_bytes(guest_vm.small_image())
+        check_foreign_network(Lab(cloud, cloud.dir + '/small.raw'))
     report.exit()
 
 

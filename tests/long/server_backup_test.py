@@ -10,9 +10,9 @@ from testkit import guest_vm, s3_client
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.firmware import NV_DEFINE, NV_READ, NV_WRITE, tpm, uefi_disk
 from testkit.nbd_client import Disk
-from testkit.nova import demo_of
 from testkit.recovery import answer, command, points, stored
 from testkit.server_lab import SLOW_S, Lab
+from testkit.server_points import check_foreign_network, forget, port_of, restored
 from testkit.server_shell import Shell
 from testkit.targets import add_target, endpoint_of
 
@@ -27,46 +27,6 @@ def own_images(api):
 
 def limit_volumes(api, count):
     api.ok(200, 'PUT', '//v3/os-quota-sets/' + api.project, {'quota_set': {'volumes': count}}, service='volume')
-
-
-def port_of(api, server):
-    port, = api.ok(200, 'GET', '//v2.0/ports?device_id=' + server, service='network')['ports']
-    return port
-
-
-def restored(lab, point, *options):
-    restore = answer(lab.api, 'backup', 'restore', point['id'], *options)
-    check(restore['status'] == 'completed', restore)
-    lab.made.append(restore['server_id'])
-    lab.reach(restore['server_id'], 'ACTIVE')
-    return restore
-
-
-def forget(lab, point):
-    command(lab.api, 'backup', 'delete', point['id'])
-    until('the point is gone', lambda: lab.api.call('GET', '/recovery-points/' + point['id'])[0] == 404)
-
-
-def test_foreign_network(lab):
-    def network(**fields):
-        made = lab.api.ok(201, 'POST', '//v2.0/networks', {'network': {'name': 'backend', **fields}},
-                          service='network')['network']
-        subnet = {'network_id': made['id'], 'project_id': made['project_id'], 'cidr': '10.8.0.0/24', 'ip_version': 4}
-        lab.api.ok(201, 'POST', '//v2.0/subnets', {'subnet': subnet}, service='network')
-        return made['id']
-
-    own = network()
-    server = lab.create(networks=[{'uuid': own}])
-    lab.reach(server, 'ACTIVE')
-    point = answer(lab.api, 'backup', 'create', '--server', server, '--snapshot')
-    lab.delete(server)
-    lab.api.ok(204, 'DELETE', '//v2.0/networks/' + own, service='network')
-    theirs = network(project_id=demo_of(lab.cloud).project, shared=True, description='Restored from network ' + own)
-    for options, joins in ((), False), (('--network', 'backend=' + theirs), True):
-        server = restored(lab, point, *options)['server_id']
-        check((port_of(lab.api, server)['network_id'] == theirs) == joins, options)
-        lab.delete(server)
-    forget(lab, point)
 
 
 def test_in_place(lab, method):
@@ -125,7 +85,7 @@ def test_small_guests(lab):
         forget(lab, point)
         check(own_images(api) == [] and stored(api, 'snapshots') == [])
     with report.test("a server whose network is gone does not join another project's of that name"):
-        test_foreign_network(lab)
+        check_foreign_network(lab)
     with report.test('a stopped, volume-booted server is backed up, and restored beside itself'):
         server = restore['server_id']
         lab.act(server, 'os-stop', 'SHUTOFF', {})
