@@ -35,6 +35,11 @@ def rehearse(*more, status=0):
     return findings(said[:said.rindex('}') + 1])
 
 
+def gap_of_bucket():
+    gaps = json.loads(old.run('protect', 'status', '--json'))['unprotected']
+    return next(gap for gap in gaps if gap['name'] == 'bucket')
+
+
 def newest_records():
     return max(vault.current('control-store/'))
 
@@ -81,6 +86,9 @@ with tempfile.TemporaryDirectory() as safe, Site() as old:
         far.refuse = lambda method, key, query: 'bucket-backups/' in key and (503, 'SlowDown')
         old.run('target', 'set', 'far', '--prefix', 'moved')
         check(any("bucket 'bucket'" in cause for cause in old.health('unprotected')))
+        until('the move is noted, and a backup has failed', lambda: gap_of_bucket()['error'])
+        old.run('protect', 'start', 'far', '--project', 'demo', '--keep-daily', '1', '--detach')
+        check(gap_of_bucket()['saved_at'] is None, 'a change of the options has hidden the move')
         far.refuse = None
         until_seen('health', lambda: old.health('unprotected'), [].__eq__)
         old.run('cluster', 'backups', '--now')
@@ -108,6 +116,13 @@ with tempfile.TemporaryDirectory() as safe, Site() as old:
         with Site() as stage:
             stage.run(*recover, name, '--rehearsal')
             check(shop.at(stage).picture()['volumes'][volume]['md5'] == shop.picture()['volumes'][volume]['md5'])
+    with report.test('a recovery that gives up on the other target says so'):
+        old.run('cluster', 'backups', '--now')
+        second = far.buckets.pop('second')
+        try:
+            check(('older', 'target', 'other') in rehearse('--give-up', status=3))
+        finally:
+            far.buckets['second'] = second
     with report.test('health names what a removed target has left without protection'):
         old.run('target', 'remove', 'other')
         until_seen('health', lambda: sorted({cause.split()[0] for cause in old.health('unprotected')
