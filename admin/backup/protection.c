@@ -7,11 +7,12 @@
 
 enum {
     TICK_MS = 1000,
-    FOLLOW_S = 5,   /* Between looks at servers, volumes and images, which are in memory. */
-    RECHECK_S = 20, /* After a failed check of an image's backup, at least. */
-    SCAN_S = 60,    /* Between looks at the buckets, at least. */
-    SCAN_SHARE = 5, /* The pause after a look is also this many times as long as the look. */
-    AHEAD_S = 300,  /* A request that is further in the future is from before the clock was set back. */
+    FOLLOW_S = 5,      /* Between looks at servers, volumes and images, which are in memory. */
+    RECHECK_S = 20,    /* After a failed check of an image's backup, at least. */
+    SCAN_S = 60,       /* Between looks at the buckets, at least. */
+    SCAN_SHARE = 5,    /* The pause after a look is also this many times as long as the look. */
+    AHEAD_S = 300,     /* A request that is further in the future is from before the clock was set back. */
+    VERIFY_LOOK_S = 2, /* Between looks for a verification that is due. */
     BUCKETS_AT_ONCE = 2
 };
 
@@ -286,6 +287,18 @@ WAITS static void scan_buckets(void *arg)
     }
 }
 
+/* Apart from the backups, which a verification of days must not hold up. */
+WAITS static void verify_buckets(void *arg)
+{
+    struct protection *pr = arg;
+    int rc = -ENOENT;
+
+    while (task_sleep(rc ? VERIFY_LOOK_S * NS_PER_S : NS_PER_MS) == 0) {
+        rc = has_work(pr) ? protection_verify_next(pr) : -ENOENT;
+        note_failure("verification", rc == -ENOENT ? 0 : rc);
+    }
+}
+
 WAITS static void follow_records(void *arg)
 {
     mirror_follow(arg);
@@ -324,6 +337,8 @@ int protection_start(struct cloud *cloud, struct error *err)
         rc = task_spawn(sched, &pr->tasks, "protection.images", follow_images, pr);
     if (rc == 0)
         rc = task_spawn(sched, &pr->tasks, "protection.buckets", scan_buckets, pr);
+    if (rc == 0)
+        rc = task_spawn(sched, &pr->tasks, "protection.verify", verify_buckets, pr);
     return rc ? error_set(err, rc, "the protection of projects cannot start: %s", error_text(rc)) : 0;
 }
 

@@ -13,6 +13,8 @@ WAITS void protection_stop(struct cloud *cloud); /* Accepts a missing start. */
 
 /* For health: [{"cause", "fix"}], of the first few. NULL on a node that is no proxy. */
 json_t *protection_troubles(struct cloud *cloud);
+/* Adds the buckets whose backups are damaged or unverified to a list of cinder_backup_troubles(). */
+void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles);
 
 /* Admin calls: the status; storing a plan; removing or emptying one; asking for a backup of everything. */
 WAITS int protection_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer,

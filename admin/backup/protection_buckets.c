@@ -18,9 +18,8 @@ enum {
     APART_S = 120,       /* Between backups of a bucket that keeps changing, at least. */
     APART_SHARE = 5,     /* The pause is also this many times as long as the backup. */
     BEHIND_S = 6 * 3600, /* Changes that wait so long count as a failure. */
-    VERIFY_DAYS = 21,
-    SWEEP_AGE_DAYS = 2, /* Before the last good backup. It covers a target whose clock is behind. */
-    KEEP_DAYS = 30      /* As the backups of the control store, which lead to them. */
+    SWEEP_AGE_DAYS = 2,  /* Before the last good backup. It covers a target whose clock is behind. */
+    KEEP_DAYS = 30       /* As the backups of the control store, which lead to them. */
 };
 
 static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
@@ -431,8 +430,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
                          struct arena *arena, struct error *err)
 {
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
-    bool daily = is_older(pr, b->locked_at, 1) || b->warning[0],
-         verify = is_older(pr, b->verified_at, VERIFY_DAYS);
+    bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
     int64_t began = protection_now_us(pr);
     struct bucket_saved saved;
     struct error why = {0};
@@ -445,7 +443,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
     if (rc == 0)
         rc = bucket_backup_save(&series, c,
                                 slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX) : SLICE_NONE,
-                                verify, &saved, err);
+                                &saved, err);
     if (rc || (rc = add_snapshot(b, &saved, began, arena)) != 0)
         return rc;
     if (saved.repaired)
@@ -458,7 +456,6 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         b->locked_until = (int64_t)until_us;
         b->locked_at = began;
     }
-    b->verified_at = verify ? began : b->verified_at;
     b->current_at = began;
     b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
@@ -468,16 +465,16 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
 static bool set_backed_up(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
-    int64_t gone_at = b->gone_at;
-    bool superseded = b->superseded;
+    const Rs__ProtectedBucket stored = *b;
 
     (void)arena;
     *b = *(const Rs__ProtectedBucket *)arg;
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
-    b->gone_at = gone_at;
-    b->superseded = superseded;
+    bool owes = !protection_keep_findings(pr, b, &stored) || (plan && plan->requested_at > b->current_at);
+    b->gone_at = stored.gone_at;
+    b->superseded = stored.superseded;
     b->failure = "";
-    b->wanted_at = !gone_at && plan && plan->requested_at > b->current_at ? protection_now_us(pr) : 0;
+    b->wanted_at = !b->gone_at && owes ? protection_now_us(pr) : 0;
     return true;
 }
 
@@ -550,6 +547,8 @@ static void visit_bucket(struct protection *pr, const Rs__ProtectedBucket *b, st
                                   .working = b->wanted_at != 0,
                                   .failure = b->failure[0] ? b->failure : b->warning};
 
+    if (!item.failure[0] && b->n_snapshots && b->snapshots[0]->damaged_at)
+        item.failure = "its newest backup is damaged";
     if (!b->failure[0] && b->wanted_at &&
         protection_now_us(pr) - b->wanted_at > BEHIND_S * PROTECTION_SECOND_US)
         item.failure = "its changes have waited for a backup for over 6 hours";

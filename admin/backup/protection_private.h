@@ -77,6 +77,14 @@ WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, str
                                  struct error *err);
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
 
+/* protection_verify.c */
+/* Does one step of the verification that is most due. -ENOENT: none is due. */
+WAITS int protection_verify_next(struct protection *pr);
+/* Gives 'b', the record as a backup has left its copy, what verifications have stored meanwhile. False: they found
+ * damage of which that backup did not know. */
+bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
+                              const Rs__ProtectedBucket *stored);
+
 /* protection_images.c */
 /* With 'checks', it also makes the checks of their backups that are due. '*ret_failed': one of those has failed. */
 WAITS int protection_follow_images(struct protection *pr, bool checks, bool *ret_failed);

@@ -129,6 +129,7 @@ WAITS static void gather(struct cloud *cloud)
         facts.schedules = recovery_troubles(cloud->services->recovery);
         facts.protection = protection_troubles(cloud);
         facts.volume_backups = cinder_backup_troubles(cloud->services->cinder);
+        protection_add_backup_troubles(cloud, facts.volume_backups);
         facts.uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
         host_call_status(cloud, NULL, &facts.hosts, &err);
         facts.orphans = orphans_found(cloud);

@@ -13,6 +13,7 @@ enum {
     BUCKET_ID_BYTES = 16,
     BUCKET_KEY_BYTES = 32,
     BUCKET_SERIES_TEXT_MAX = 2 * BUCKET_ID_BYTES + 1,
+    BUCKET_SUSPECTS_MAX = 256,            /* Damaged chunks that a record names. */
     BUCKET_OBJECTS_MAX = 16 * 1024 * 1024 /* Of one series at the target. Each takes 24 bytes of memory. */
 };
 
@@ -37,10 +38,10 @@ struct bucket_saved {
     uint64_t versions, bytes;
     uint64_t repaired; /* Objects that were damaged at the target, and were sent again. */
 };
-/* Names that begin with 'left_out' are not saved, unless that is empty. With 'verify', it also reads back all that the
- * snapshot shares with earlier ones. */
+/* Names that begin with 'left_out' are not saved, unless that is empty. What the record has marked as damaged
+ * or suspect is read back before the snapshot shares it. */
 WAITS int bucket_backup_save(const struct bucket_series *series, struct container *container,
-                             struct slice left_out, bool verify, struct bucket_saved *ret, struct error *err);
+                             struct slice left_out, struct bucket_saved *ret, struct error *err);
 
 struct bucket_loader {
     void (*moved)(void *ctx, uint64_t bytes);
@@ -55,6 +56,19 @@ WAITS int bucket_backup_recreate(const struct bucket_series *series, const Rs__B
 WAITS int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
                              struct container *container, const struct bucket_loader *loader,
                              struct error *err);
+
+struct bucket_verified {
+    bool *damaged; /* For each of the record's snapshots. */
+    bool more;     /* The chunks from 'next' on are left. */
+    uint8_t next[BUCKET_ID_BYTES];
+    uint8_t suspects[BUCKET_SUSPECTS_MAX][BUCKET_ID_BYTES]; /* The damaged chunks of the newest snapshot. */
+    uint32_t suspect_count;
+    bool all_suspect; /* It has more of those. */
+};
+/* One step of a verification, at a limited rate: reads all snapshots and pages, and for some minutes the chunks from the
+ * record's 'check_from' on. Damage is a result, and no error. */
+WAITS int bucket_backup_verify(const struct bucket_series *series, struct arena *arena,
+                               struct bucket_verified *ret, struct error *err);
 
 /* Deletes the objects from before 'before_us' that none of the record's snapshots needs. */
 WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, struct error *err);

@@ -22,7 +22,7 @@ struct saving {
     struct container
         container; /* Without its configuration's ballot, so that no change of settings ends the walk. */
     struct slice left_out;
-    bool verify;
+    bool any_damaged; /* Of the record's snapshots. */
     struct bucket_saved *saved;
     struct version_page batch;
     Rs__BucketVersion *entry[BATCH]; /* NULL: it was deleted meanwhile. */
@@ -33,6 +33,19 @@ struct saving {
 };
 
 /* --- Objects at the target. --- */
+
+/* A page can come back that only an older snapshot has, so any damage makes all pages suspect. */
+static bool is_suspect(const struct saving *s, const uint8_t *id, bool is_chunk)
+{
+    const Rs__ProtectedBucket *record = s->series.of->record;
+
+    if (!is_chunk)
+        return s->any_damaged;
+    for (size_t at = 0; at + BUCKET_ID_BYTES <= record->suspects.len; at += BUCKET_ID_BYTES)
+        if (memcmp(record->suspects.data + at, id, BUCKET_ID_BYTES) == 0)
+            return true;
+    return record->all_suspect;
+}
 
 /* '*ret_has' is false if the object has to be sent. A listing may still show what was deleted, so the target is asked for
  * the object itself. Only a chunk from before the end of the last good backup is spared that: its version still exists,
@@ -48,7 +61,7 @@ WAITS static int target_has(struct saving *s, const uint8_t *id, uint64_t size, 
 
     *ret_has = listed && listed->size == series_sealed_size(size);
     s->saved->repaired += listed && !*ret_has;
-    if (*ret_has && s->verify) {
+    if (*ret_has && is_suspect(s, id, is_chunk)) {
         arena_init(&arena, SERIES_ARENA);
         int rc = series_get(&s->series, id, &arena, &plain, err);
         arena_done(&arena);
@@ -297,16 +310,17 @@ WAITS static int save_snapshot(struct saving *s, struct error *err)
 }
 
 int bucket_backup_save(const struct bucket_series *series, struct container *container, struct slice left_out,
-                       bool verify, struct bucket_saved *ret, struct error *err)
+                       struct bucket_saved *ret, struct error *err)
 {
     struct saving s = {.container = *container,
                        .left_out = left_out,
-                       .verify = verify,
                        .saved = ret,
                        .page.limit = SERIES_PLAIN_MAX,
                        .page_ids.limit = SERIES_PLAIN_MAX};
 
     *ret = (struct bucket_saved){0};
+    for (size_t i = 0; i < series->record->n_snapshots; i++)
+        s.any_damaged |= series->record->snapshots[i]->damaged_at != 0;
     s.container.shard.config = (struct ballot){0, 0};
     arena_init(&s.arena, SERIES_ARENA);
     int rc = series_open(&s.series, series, err);

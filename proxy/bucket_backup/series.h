@@ -22,6 +22,7 @@ struct listed {
     uint8_t id[BUCKET_ID_BYTES];
     uint32_t size;
     bool old, needed;
+    bool walked, damaged; /* In a verification. */
 };
 
 /* Any number of tasks may share it. */

@@ -8,13 +8,13 @@
 #include "proxy/block/api/backups.h"
 #include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
+#include "proxy/target/verification.h"
 
 enum {
     TICK_MS = 1000,
     AUDIT_S = 300,
     TROUBLE_S = 15, /* After an audit that has left something to warn of. */
     LEFTOVER_DAYS = 7,
-    OVERDUE_DAYS = 30,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };
 
@@ -245,7 +245,7 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
         return NULL;
     const struct mirror *mirror = &cinder->rest.mirror;
     struct troubles t = {.list = json_array()};
-    int64_t overdue = backup_now_us(cinder) - OVERDUE_DAYS * BACKUP_DAY_US;
+    int64_t overdue = backup_now_us(cinder) - VERIFY_PERIOD_DAYS * BACKUP_DAY_US;
 
     for (const Rs__Target *target = target_next(cinder->targets, NULL); target;
          target = target_next(cinder->targets, target->name))

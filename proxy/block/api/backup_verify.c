@@ -13,6 +13,7 @@
 #include "proxy/block/api/message.h"
 #include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
+#include "proxy/target/verification.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
@@ -20,11 +21,7 @@ COUNTER(backups_damaged, "Volume backups in which damage was found.");
 #define MINUTE_US INT64_C(60000000)
 
 enum {
-    BYTES_PER_S = 32 * 1024 * 1024,
-    DUE_DAYS = 21,  /* Leaves nine days to finish within 30. */
     FRESH_DAYS = 3, /* A check spares others their work for so long. */
-    RETRY_MINUTES = 10,
-    RECHECK_DAYS_MAX = 7, /* Between looks at a damaged backup. */
     TICK_MS = 1000,
     NOTE_S = 60, /* Between notes of the progress. */
     RECORDS_ARENA = 32 * 1024 * 1024
@@ -207,9 +204,9 @@ static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64
     /* A target that had lost its data may get it back. The pauses double. */
     if (b->damaged && backup_is_damaged(b))
         return since_try > MINUTE_US && (since_try > llabs(b->check_tried_at - b->damaged_at) ||
-                                         since_try > RECHECK_DAYS_MAX * BACKUP_DAY_US);
-    return backup_is_whole(b) && since_try > RETRY_MINUTES * MINUTE_US &&
-           llabs(now - backup_checked_at(b)) > DUE_DAYS * BACKUP_DAY_US;
+                                         since_try > VERIFY_RECHECK_DAYS_MAX * BACKUP_DAY_US);
+    return backup_is_whole(b) && since_try > VERIFY_RETRY_MINUTES * MINUTE_US &&
+           llabs(now - backup_checked_at(b)) > VERIFY_DUE_DAYS * BACKUP_DAY_US;
 }
 
 /* Damaged ones go last, and one that keeps failing holds up no other. */
@@ -290,7 +287,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     const struct mirror_record *record = find_checked(cinder, b);
     const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
     struct verification v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
-    struct backup_check check = {.watch = {note_progress, &v, 0}, .bytes_per_s = BYTES_PER_S};
+    struct backup_check check = {.watch = {note_progress, &v, 0}, .bytes_per_s = VERIFY_BYTES_PER_S};
     struct backup_access access;
     struct error err = {0};
     uint32_t part = 0;
@@ -299,7 +296,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     assert(backup_is_whole(b) || backup_is_damaged(b));
     /* What is skipped was checked by a backup that is whole, and a damaged one is read in full. */
     assert(checked == NULL || (backup_is_whole(checked) && checked->verified_at && !b->damaged));
-    if (b->checked_parts && llabs(v.began_at - b->check_began_at) < DUE_DAYS * BACKUP_DAY_US) {
+    if (b->checked_parts && llabs(v.began_at - b->check_began_at) < VERIFY_DUE_DAYS * BACKUP_DAY_US) {
         v.began_at = b->check_began_at;
         check.watch.settled = b->checked_parts;
     }

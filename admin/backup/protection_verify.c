@@ -1,0 +1,311 @@
+/* admin/backup/protection_verify.c - verifies the kept snapshots of buckets without being asked, and marks damage.
+ *
+ * One series is verified at a time, in steps whose results the record keeps. Backups of the bucket go on meanwhile,
+ * so each of the two takes over what the other has stored. Distances in time are absolute, so that a clock that was set
+ * back holds nothing up. */
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "admin/backup/protection_private.h"
+#include "proxy/block/api/backups.h"
+#include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/target/verification.h"
+
+#define MINUTE_US (60 * PROTECTION_SECOND_US)
+
+enum {
+    WARN_DAYS =
+        30, /* After damage was found. No backup of the control store leads to an older snapshot for longer. */
+    TROUBLES_SHOWN = 10 /* Of each kind. */
+};
+
+static bool has_passed(struct protection *pr, int64_t time_us, int64_t distance_us)
+{
+    return llabs(protection_now_us(pr) - time_us) > distance_us;
+}
+
+/* NULL: the record has no such snapshot. */
+static const Rs__BucketSnapshotRef *find_snapshot(const Rs__ProtectedBucket *b, ProtobufCBinaryData id,
+                                                  size_t *ret_at)
+{
+    for (*ret_at = 0; *ret_at < b->n_snapshots; ++*ret_at)
+        if (slice_equal(pb_slice(b->snapshots[*ret_at]->id), pb_slice(id)))
+            return b->snapshots[*ret_at];
+    return NULL;
+}
+
+static void mark_damaged(Rs__BucketSnapshotRef *ref, int64_t now)
+{
+    if (ref->damaged_at == 0)
+        ref->damaged_at = now;
+    ref->damage_seen = true;
+}
+
+/* --- What is due. --- */
+
+/* The objects at a target that was removed, or that another cloud owns, are no longer this cloud's. */
+static bool is_kept(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const struct targets *targets = pr->cloud->services->targets;
+
+    return b->n_snapshots && !(b->gone_at && b->wanted_at) && target_find(targets, b->target) &&
+           !target_state(targets, b->target)->other_owner[0];
+}
+
+struct damage {
+    uint32_t snapshots;
+    int64_t found_at; /* The latest. 0: there is nothing to warn of. */
+};
+
+static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    struct damage damage = {0};
+
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        damage.snapshots += b->snapshots[i]->damaged_at != 0;
+        if (b->snapshots[i]->damaged_at > damage.found_at)
+            damage.found_at = b->snapshots[i]->damaged_at;
+    }
+    if (damage.found_at && has_passed(pr, damage.found_at, WARN_DAYS * PROTECTION_DAY_US))
+        damage.found_at = 0;
+    return damage;
+}
+
+static bool is_requested(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+
+    return plan && plan->requested_at > b->check_tried_at && plan->requested_at <= protection_now_us(pr);
+}
+
+/* A backup may have sent the objects again, or the target may have got them back. The pauses double. */
+static bool owes_recheck(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    int64_t found_at = damage_of(pr, b).found_at;
+
+    /* The chunks of a damaged page were not read, so a repair does not end the matter. */
+    if (!b->snapshots[0]->damaged_at && b->suspected_at >= b->verified_at)
+        found_at = b->suspected_at;
+    if (found_at == 0)
+        return false;
+    int64_t pause = llabs(b->check_tried_at - found_at);
+    return is_requested(pr, b) || has_passed(pr, b->check_tried_at, MINUTE_US + pause) ||
+           has_passed(pr, b->check_tried_at, VERIFY_RECHECK_DAYS_MAX * PROTECTION_DAY_US);
+}
+
+static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    if (!is_kept(pr, b))
+        return false;
+    if (b->check_failure[0]) /* A backup since then shows that the target answers again. */
+        return has_passed(pr, b->check_tried_at, VERIFY_RETRY_MINUTES * MINUTE_US) || is_requested(pr, b) ||
+               (b->saved_at > b->check_tried_at && b->saved_at <= protection_now_us(pr));
+    return b->check_began_at || has_passed(pr, b->verified_at, VERIFY_DUE_DAYS * PROTECTION_DAY_US) ||
+           owes_recheck(pr, b);
+}
+
+static const Rs__ProtectedBucket *next_due(struct protection *pr)
+{
+    const Rs__ProtectedBucket *next = NULL;
+
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if ((next == NULL || b->verified_at < next->verified_at) && is_due(pr, b))
+            next = b;
+    }
+    return next;
+}
+
+/* --- One step. --- */
+
+struct step {
+    const Rs__ProtectedBucket *read; /* The record as the step began. */
+    int64_t began_at;
+    const char *failure; /* NULL: 'found' is valid. */
+    struct bucket_verified found;
+};
+
+/* The next backup reads the suspects back, and sends those again that are still damaged. */
+static void add_suspects(Rs__ProtectedBucket *b, const struct bucket_verified *found, struct arena *arena)
+{
+    struct slice more = slice_of(found->suspects, (size_t)found->suspect_count * BUCKET_ID_BYTES);
+    size_t size = b->suspects.len + more.size;
+    uint8_t *all = size <= sizeof found->suspects ? arena_alloc(arena, size + 1) : NULL;
+
+    b->all_suspect |= found->all_suspect || all == NULL;
+    if (b->all_suspect) {
+        b->suspects = pb_data(SLICE_NONE);
+        return;
+    }
+    slice_put(slice_put(all, pb_slice(b->suspects)), more);
+    b->suspects = pb_data(slice_of(all, size));
+}
+
+/* A snapshot that was made during the step may share the damage of the one that was the newest. */
+static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step,
+                        struct arena *arena)
+{
+    int64_t now = protection_now_us(pr);
+
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        size_t at = 0;
+        bool known = find_snapshot(step->read, b->snapshots[i]->id, &at) != NULL;
+
+        if (step->found.damaged[known ? at : 0])
+            mark_damaged(b->snapshots[i], now);
+    }
+    if (!step->found.damaged[0])
+        return;
+    add_suspects(b, &step->found, arena);
+    b->suspected_at = now;
+    if (!b->gone_at && !b->wanted_at) /* A deleted bucket's 'wanted_at' would have its backups deleted. */
+        b->wanted_at = now;
+}
+
+static void end_verification(Rs__ProtectedBucket *b)
+{
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        if (!b->snapshots[i]->damage_seen)
+            b->snapshots[i]->damaged_at = 0;
+        b->snapshots[i]->damage_seen = false;
+    }
+    b->verified_at = b->check_began_at;
+    b->check_began_at = 0;
+    b->check_from = pb_data(SLICE_NONE);
+}
+
+static bool note_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const struct step *step = arg;
+
+    if (b->id[0] == '\0' || b->check_tried_at != step->read->check_tried_at) /* Another proxy was quicker. */
+        return b->id[0];
+    b->check_tried_at = step->began_at;
+    b->check_failure = step->failure ? (char *)step->failure : "";
+    if (step->failure)
+        return true;
+    if (b->check_began_at == 0)
+        b->check_began_at = step->began_at;
+    note_damage(pr, b, step, arena);
+    b->check_from = pb_data(slice_of(step->found.next, BUCKET_ID_BYTES));
+    if (!step->found.more)
+        end_verification(b);
+    return true;
+}
+
+WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena)
+{
+    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    struct step *step = arena_new(arena, struct step);
+    struct error err = {0};
+    size_t damaged = 0;
+
+    if (step == NULL)
+        return -ENOMEM;
+    *step = (struct step){.read = b, .began_at = protection_now_us(pr)};
+    int rc = bucket_backup_verify(&series, arena, &step->found, &err);
+    if (task_cancelled())
+        return -ECANCELED;
+    if (rc) {
+        step->failure = protection_text(arena, slice_str(err.text[0] ? err.text : error_text(rc)));
+        log_warn("protection.not_verified", "series=%s error=%s", b->id, error_name(rc));
+    }
+    for (size_t i = 0; rc == 0 && i < b->n_snapshots; i++)
+        damaged += step->found.damaged[i];
+    if (damaged)
+        log_warn("protection.damaged", "series=%s snapshots=%zu", b->id, damaged);
+    return protection_edit(pr, PROTECTED_BUCKET, b->id, note_step, step);
+}
+
+int protection_verify_next(struct protection *pr)
+{
+    const Rs__ProtectedBucket *due = next_due(pr);
+    struct arena arena;
+
+    assert(task_loop() == 0);
+    if (due == NULL)
+        return -ENOENT;
+    arena_init(&arena, PROTECTION_ARENA);
+    const Rs__ProtectedBucket *b = record_copy(&arena, &due->base);
+    int rc = b ? verify(pr, b, &arena) : -ENOMEM;
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- After a backup. --- */
+
+bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
+                              const Rs__ProtectedBucket *stored)
+{
+    bool repaired = b->suspected_at == stored->suspected_at;
+
+    assert(b->n_snapshots > 0);
+    b->verified_at = stored->verified_at ? stored->verified_at : b->current_at;
+    b->check_began_at = stored->check_began_at;
+    b->check_from = stored->check_from;
+    b->check_tried_at = stored->check_tried_at;
+    b->check_failure = stored->check_failure;
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        size_t at = 0;
+        const Rs__BucketSnapshotRef *old = find_snapshot(stored, b->snapshots[i]->id, &at);
+        bool whole = old == NULL || (i == 0 && repaired);
+
+        b->snapshots[i]->damaged_at = whole ? 0 : old->damaged_at;
+        b->snapshots[i]->damage_seen = !whole && old->damage_seen;
+    }
+    b->suspected_at = stored->suspected_at;
+    b->suspects = repaired ? pb_data(SLICE_NONE) : stored->suspects;
+    b->all_suspect = !repaired && stored->all_suspect;
+    if (!repaired)
+        mark_damaged(b->snapshots[0], protection_now_us(pr));
+    return repaired;
+}
+
+/* --- Health. --- */
+
+/* Takes 'what'. */
+static void add_trouble(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
+                        json_t *what)
+{
+    const char *fix =
+        kind == BACKUP_DAMAGED
+            ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
+            : "see 'ringstack target check NAME', then run 'ringstack protect now'";
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    json_t *cause = json_sprintf("bucket '%s' of project %s has %s", protection_bucket_name(&arena, b),
+                                 b->project_id, what ? json_string_value(what) : "trouble with its backups");
+    json_array_append_new(troubles, json_pack("{s:i, s:o, s:s}", "kind", kind, "cause", cause, "fix", fix));
+    arena_done(&arena);
+    json_decref(what);
+}
+
+void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
+{
+    struct protection *pr = cloud->services->protection;
+    uint32_t damaged = 0, overdue = 0;
+
+    if (pr == NULL || !cloud->ready || protection_is_paused(pr))
+        return;
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+        struct damage damage = damage_of(pr, b);
+
+        if (!is_kept(pr, b))
+            continue;
+        if (damage.found_at && damaged++ < TROUBLES_SHOWN)
+            add_trouble(
+                troubles, BACKUP_DAMAGED, b,
+                json_sprintf("damage in %u of its %zu backups at target %s, %s", damage.snapshots,
+                             b->n_snapshots, b->target,
+                             b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest"));
+        if (has_passed(pr, b->verified_at, VERIFY_PERIOD_DAYS * PROTECTION_DAY_US) &&
+            overdue++ < TROUBLES_SHOWN)
+            add_trouble(troubles, BACKUP_UNVERIFIED, b,
+                        json_sprintf("backups at target %s that were not verified for %d days%s%s", b->target,
+                                     VERIFY_PERIOD_DAYS, b->check_failure[0] ? ": " : "", b->check_failure));
+    }
+}
