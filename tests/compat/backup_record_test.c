@@ -1,4 +1,5 @@
-/* Fixed samples of docs/formats/backup.md and protection.md: a record's times of verification, and the keys of series. */
+/* Fixed samples of docs/formats/backup.md and protection.md: the records of backups and of protection, and the keys of
+ * series. */
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
@@ -24,6 +25,70 @@ static void record__keeps_its_checks_and_lock(void **state)
     assert_int_equal(b->locked_until, 6);
     assert_string_equal(b->lock_failure, "no");
     assert_string_equal(b->undo_snapshot_id, "u");
+    arena_done(&arena);
+}
+
+static void plan__keeps_its_place(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ProtectionPlan *plan =
+        RECORD_UNPACK(&arena, rs__protection_plan, SLICE("\x0a\5cloud\x41\1\2\3\4\5\6\7\x08\x48\x09"));
+    assert_non_null(plan);
+    assert_string_equal(plan->id, "cloud");
+    assert_int_equal(plan->place, UINT64_C(0x0807060504030201));
+    assert_int_equal(plan->moved_at, 9);
+    arena_done(&arena);
+}
+
+static void account_and_image__keep_their_fields(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ProtectedAccount *a = RECORD_UNPACK(&arena, rs__protected_account, SLICE("\x12\1a\x2a\1s"));
+    assert_non_null(a);
+    assert_true(slice_is(pb_slice(a->config), "a") && slice_is(pb_slice(a->service_config), "s"));
+    const Rs__ProtectedImage *image = RECORD_UNPACK(&arena, rs__protected_image, SLICE("\x20\4\x28\5"));
+    assert_non_null(image);
+    assert_int_equal(image->checked_at, 4);
+    assert_int_equal(image->locked_until, 5);
+    arena_done(&arena);
+}
+
+static void bucket__keeps_its_account_and_its_successor(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ProtectedBucket *b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xa8\1\1"));
+    assert_true(b && b->service && !b->superseded);
+    b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xb0\1\1"));
+    assert_true(b && !b->service && b->superseded);
+    arena_done(&arena);
+}
+
+static void bucket__keeps_its_verification(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ProtectedBucket *b = RECORD_UNPACK(
+        &arena, rs__protected_bucket,
+        SLICE("\x3a\4\x28\5\x30\1\x60\1\xb8\1\2\xc2\1\1f\xc8\1\3\xd2\1\2no\xd8\1\4\xe2\1\1s\xe8\1\1"));
+    assert_true(b && b->n_snapshots == 1 && b->snapshots[0]->damage_seen && b->all_suspect);
+    assert_int_equal(b->snapshots[0]->damaged_at, 5);
+    assert_int_equal(b->verified_at, 1);
+    assert_int_equal(b->check_began_at, 2);
+    assert_int_equal(b->check_tried_at, 3);
+    assert_int_equal(b->suspected_at, 4);
+    assert_string_equal(b->check_failure, "no");
+    assert_true(slice_is(pb_slice(b->check_from), "f") && slice_is(pb_slice(b->suspects), "s"));
     arena_done(&arena);
 }
 
@@ -58,6 +123,10 @@ static void bucket_series__keep_their_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(record__keeps_its_checks_and_lock),
+                                       cmocka_unit_test(plan__keeps_its_place),
+                                       cmocka_unit_test(account_and_image__keep_their_fields),
+                                       cmocka_unit_test(bucket__keeps_its_account_and_its_successor),
+                                       cmocka_unit_test(bucket__keeps_its_verification),
                                        cmocka_unit_test(series__keeps_its_key),
                                        cmocka_unit_test(bucket_series__keep_their_names)};
 

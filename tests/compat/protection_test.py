@@ -14,6 +14,7 @@ with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, 
     with tarfile.open(Path(__file__).with_name('protected-cloud.tar.gz')) as sample:
         for member in sample:
             far.store(vault, member.name, sample.extractfile(member).read())
+    far.store(vault, 'site/lock-probe', Path(__file__).with_name('lock-probe').read_bytes())
     Path(safe, 'key').write_bytes(vault.bodies('recovery-key')[0])
     Path(safe, 'secret').write_text(KEYS['secret'])
     name = max(vault.current('control-store/')).split('/')[-1]   # Named, so that this machine's date does not matter.

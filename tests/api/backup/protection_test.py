@@ -1,9 +1,10 @@
 #!/usr/bin/env tests/python
 """A protected cloud comes back whole in a rehearsal. tests/long has servers, faults, and the months in between."""
 import tempfile
+from pathlib import Path
 
 from testkit import s3_client
-from testkit.cloud import Report, check
+from testkit.cloud import TOP, Report, check
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password
 from testkit.protection import Shop, Site
@@ -27,6 +28,7 @@ with tempfile.TemporaryDirectory() as safe:
         had = shop.picture()
         everything = b''.join(key.encode() + version.body for key, version in vault.current().items())
         check([word for word in (b'secret', b'photos', b'the right one') if word in everything] == [])
+        check(vault.bodies('site/lock-probe') == [Path(TOP, 'tests/compat/lock-probe').read_bytes()])
     with Site() as stage:
         with report.test('one command brings back every field that the APIs show'):
             del vault.keys['site/owner']   # As release 0.3 left the prefix.
