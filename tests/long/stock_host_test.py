@@ -274,6 +274,9 @@ class Bond(Drill):
         router = self.work.create('routers', 'router', external_gateway_info={'network_id': public})
         self.gateway = router['external_gateway_info']['external_fixed_ips'][0]['ip_address']
         until('the router does not answer', lambda: reachable(self.gateway), PATIENCE_S)
+        # Real gateways keep an ARP entry for hours. A new request would teach the switches the router's port.
+        port, = self.work.neutron('ports?device_id=' + router['id'])['ports']
+        sh(self.site.switch, f'ip neigh replace {self.gateway} lladdr {port["mac_address"]} dev outer nud permanent')
 
     def check_serving(self) -> None:
         until('the router does not answer', lambda: reachable(self.gateway), BOND_S)

@@ -156,7 +156,7 @@ WAITS static void watch_carriers(void *arg)
 {
     struct network_agent *a = arg;
 
-    carriers_run(a->env, &a->carriers);
+    carriers_run(a->env, &a->carriers, network_announce_ports, a);
 }
 
 static void on_change(void *ctx, const char *key)

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "base/log.h"
 #include "compute/network/agent/netlink.h"
@@ -14,6 +15,7 @@ enum {
     LOST_LOOKS = 3,
     STEADY_LOOKS = 20, /* A switch's ports return one by one, and the first must not attract every router. */
     NEGOTIATION_LOOKS = 20, /* An interface that was just brought up needs seconds for its first link. */
+    ANNOUNCEMENTS = 5,      /* A frame may be lost, or the new port may not forward yet. */
 };
 
 void carriers_init(struct carriers *carriers, const char *physical)
@@ -100,6 +102,19 @@ static void judge(struct carrier *c, const struct links *links)
                   was_down ? "yes" : "no");
 }
 
+/* Any bond counts, since an interface may be a bridge or a VLAN on top of one. */
+static void follow_bonds(struct carriers *carriers, const struct links *links)
+{
+    uint64_t bonds = 0;
+
+    for (const struct netlink_link *link = links->link; link < links->link + links->count; link++)
+        if (link->active)
+            bonds += XXH3_64bits(&link->active, sizeof link->active);
+    if (bonds != carriers->bonds)
+        carriers->announcements = ANNOUNCEMENTS;
+    carriers->bonds = bonds;
+}
+
 WAITS static void look(struct env *env, struct carriers *carriers)
 {
     struct links links = {0};
@@ -111,16 +126,22 @@ WAITS static void look(struct env *env, struct carriers *carriers)
         judge(&carriers->carrier[0], &(struct links){.link = &link, .count = 1});
         return;
     }
-    if (env_work(env, WORK_IO, read_links, &links) == 0 && links.rc == 0)
+    if (env_work(env, WORK_IO, read_links, &links) == 0 && links.rc == 0) {
         for (uint32_t i = 0; i < carriers->count; i++)
             judge(&carriers->carrier[i], &links);
+        follow_bonds(carriers, &links);
+    }
     free(links.link);
 }
 
-void carriers_run(struct env *env, struct carriers *carriers)
+void carriers_run(struct env *env, struct carriers *carriers, carriers_announce_fn announce, void *ctx)
 {
     while (carriers->count) {
         look(env, carriers);
+        if (carriers->announcements) {
+            carriers->announcements--;
+            announce(ctx);
+        }
         if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
             return;
     }

@@ -17,12 +17,16 @@ struct carrier {
 struct carriers {
     struct carrier carrier[CARRIERS_MAX];
     uint32_t count;
+    uint64_t bonds;         /* A hash of the links that the machine's bonds use. */
+    uint32_t announcements; /* Looks that still have to tell the switches of a change of those. */
 };
 
 void carriers_init(struct carriers *carriers,
                    const char *physical); /* "public=eth1 storage=eth2", or NULL. */
-WAITS void carriers_run(struct env *env, struct carriers *carriers); /* Until it is cancelled. */
-bool carrier_is_down(const struct carrier *carrier);                 /* What depends on it should leave. */
-bool carrier_is_unsteady(const struct carrier *carrier);             /* Nothing should come. */
+/* Until it is cancelled. It calls 'announce' a few times after a bond has changed to another link. */
+typedef WAITS void (*carriers_announce_fn)(void *ctx);
+WAITS void carriers_run(struct env *env, struct carriers *carriers, carriers_announce_fn announce, void *ctx);
+bool carrier_is_down(const struct carrier *carrier);     /* What depends on it should leave. */
+bool carrier_is_unsteady(const struct carrier *carrier); /* Nothing should come. */
 
 #endif

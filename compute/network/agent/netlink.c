@@ -187,6 +187,10 @@ static void read_kind(const struct nlattr *info, struct netlink_link *link)
         if (mnl_attr_get_type(a) == IFLA_INFO_DATA && strcmp(kind, "tun") == 0)
             mnl_attr_for_each_nested(detail, a)
                 link->multi_queue |= mnl_attr_get_type(detail) == IFLA_TUN_MULTI_QUEUE && mnl_attr_get_u8(detail);
+        if (mnl_attr_get_type(a) == IFLA_INFO_DATA && strcmp(kind, "bond") == 0)
+            mnl_attr_for_each_nested(detail, a)
+                if (mnl_attr_get_type(detail) == IFLA_BOND_ACTIVE_SLAVE)
+                    link->active = mnl_attr_get_u32(detail);
         if (mnl_attr_get_type(a) != IFLA_INFO_DATA || strcmp(kind, "vxlan") != 0)
             continue;
         mnl_attr_for_each_nested(detail, a) {

@@ -19,6 +19,7 @@ struct netlink_link {
     uint8_t  mac[6];
     bool     up, carrier, multi_queue;
     bool     bridge, shaped;          /* shaped: it has the queue of netlink_limit(). */
+    uint32_t active;                  /* Of a bond: the index of the one link that it uses; 0: none, or several. */
     uint32_t vni;                     /* Of a VXLAN, */
     struct ip local;                  /* and its tunnel address. */
     char     note[NETLINK_NOTE_MAX];  /* What somebody wrote to it ("alias"). */

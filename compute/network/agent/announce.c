@@ -1,0 +1,104 @@
+/* A bond that changes its link announces only its own address. Switches would send the frames of routers, load
+ * balancers and guests to the old link until those speak, so each gets a RARP frame, as after a live migration. */
+#include <linux/if_packet.h>
+#include <net/if.h>
+#include <netinet/if_ether.h>
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "compute/network/agent/private.h"
+#include "compute/network/agent/space.h"
+
+struct sender {
+    char uplink[NETWORK_NIC_MAX];
+    uint8_t mac[ETH_ALEN];
+};
+
+struct announce_job {
+    const char *netns;
+    struct sender *sender;
+    uint32_t count;
+    int rc; /* Of the last failure. */
+};
+
+static int send_rarp(int fd, const struct sender *sender)
+{
+    struct {
+        struct ether_header ether;
+        struct ether_arp arp;
+        uint8_t padding[ETH_ZLEN - sizeof(struct ether_header) - sizeof(struct ether_arp)];
+    } __attribute__((packed)) frame = {0};
+    const struct sockaddr_ll to = {.sll_family = AF_PACKET,
+                                   .sll_protocol = htons(ETH_P_RARP),
+                                   .sll_ifindex = (int)if_nametoindex(sender->uplink)};
+
+    memset(frame.ether.ether_dhost, 0xff, ETH_ALEN);
+    memcpy(frame.ether.ether_shost, sender->mac, ETH_ALEN);
+    frame.ether.ether_type = htons(ETH_P_RARP);
+    frame.arp.ea_hdr = (struct arphdr){.ar_hrd = htons(ARPHRD_ETHER),
+                                       .ar_pro = htons(ETH_P_IP),
+                                       .ar_hln = ETH_ALEN,
+                                       .ar_pln = sizeof(struct in_addr),
+                                       .ar_op = htons(ARPOP_RREQUEST)};
+    memcpy(frame.arp.arp_sha, sender->mac, ETH_ALEN);
+    memcpy(frame.arp.arp_tha, sender->mac, ETH_ALEN);
+    if (sendto(fd, &frame, sizeof frame, MSG_DONTWAIT, (const struct sockaddr *)&to, sizeof to) < 0)
+        return -errno;
+    return 0;
+}
+
+static void send_all(struct announce_job *job)
+{
+    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_CLOEXEC, 0);
+
+    if (fd < 0) {
+        job->rc = -errno;
+        return;
+    }
+    for (uint32_t i = 0; i < job->count; i++) {
+        int rc = send_rarp(fd, &job->sender[i]);
+
+        if (rc)
+            job->rc = rc;
+    }
+    close(fd);
+}
+
+static void run_inside(void *arg)
+{
+    struct announce_job *job = arg;
+    int back;
+
+    job->rc = space_enter(job->netns ? job->netns : "", &back);
+    if (job->rc)
+        return;
+    send_all(job);
+    space_leave(back);
+}
+
+static bool is_announced(const struct want_port *port)
+{
+    return port->up && !port->shared && !port->coming && port->uplink && port->uplink->kind != WANT_VXLAN;
+}
+
+void network_announce_ports(void *agent)
+{
+    struct network_agent *a = agent;
+    struct announce_job job = {.netns = a->options.netns};
+    /* These frames do not pass the gate, and the ports of a fenced host may be elsewhere by now. */
+    int64_t open_until = network_gate_deadline(a->env, a->options.netns);
+
+    if (open_until <= env_now(a->env) || a->fenced || !a->want || !a->want->port_count)
+        return;
+    job.sender = calloc(a->want->port_count, sizeof *job.sender);
+    if (!job.sender)
+        return;
+    for (const struct want_port *port = a->want->ports; port; port = port->next)
+        if (is_announced(port) && want_mac(port->tap.mac, job.sender[job.count].mac))
+            memcpy(job.sender[job.count++].uplink, port->uplink->name, NETWORK_NIC_MAX);
+    if (job.count && env_work(a->env, WORK_IO, run_inside, &job) == 0 && job.rc)
+        log_debug("network.announce", "ports=%u error=%s", job.count, error_name(job.rc));
+    free(job.sender);
+}
