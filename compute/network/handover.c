@@ -52,6 +52,26 @@ int handover_step(const struct neutron *neutron, struct txn *txn, const struct h
     return 0;
 }
 
+const char *handover_hold(struct txn *txn, const char *target)
+{
+    const struct mirror_record *taker = target[0] ? mirror_get(txn->mirror, NETWORK_HOST, target) : NULL;
+
+    if (taker)
+        txn_require_same(txn, taker);
+    return target;
+}
+
+int handover_run(handover_move_fn move, void *ctx, const char *key, struct arena *arena)
+{
+    int rc = -E_CONDITION; /* A host has changed, or another proxy was quicker. */
+
+    for (int i = 0; i < HANDOVER_TRIES_MAX && rc == -E_CONDITION; i++) {
+        arena_reset(arena);
+        rc = move(ctx, key, arena);
+    }
+    return rc == -E_CONDITION ? 0 : rc;
+}
+
 uint64_t handover_awaited(const struct mirror *mirror, const char *host)
 {
     uint64_t last = 0;

@@ -23,6 +23,11 @@ struct handover {
  * -EAGAIN: the old host may still have it. A heartbeat changes that. */
 int handover_step(const struct neutron *neutron, struct txn *txn, const struct handover *what,
                   const char *target);
+/* For a request that chooses a host: makes 'txn' fail if that host stops first. Returns 'target', which may be "". */
+const char *handover_hold(struct txn *txn, const char *target);
+/* Runs a transaction of handover_step() for an agent, and again at once when a heartbeat has crossed it. */
+typedef WAITS int (*handover_move_fn)(void *ctx, const char *key, struct arena *arena);
+WAITS int handover_run(handover_move_fn move, void *ctx, const char *key, struct arena *arena);
 /* The last revision of the records that wait for this host to stop them; 0: none does. */
 uint64_t handover_awaited(const struct mirror *mirror, const char *host);
 

@@ -246,8 +246,9 @@ static bool wants(void *ctx, const struct mirror_record *record)
     return host_failed(neutron, NETWORK_HOST_OF(host), router->ha);
 }
 
-WAITS static int move_once(struct neutron *neutron, const char *key, struct arena *arena)
+WAITS static int move_once(void *ctx, const char *key, struct arena *arena)
 {
+    struct neutron             *neutron = ctx;
     struct mirror              *mirror = &neutron->rest.mirror;
     const struct mirror_record *record = mirror_find(mirror, ROUTER, key);
     struct txn                 *txn = arena_new(arena, struct txn);
@@ -274,14 +275,8 @@ WAITS static int move_once(struct neutron *neutron, const char *key, struct aren
 
 WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
-    int rc = -E_CONDITION;   /* A host has changed, or another proxy was quicker. */
-
     (void)tries, (void)err;
-    for (int i = 0; i < HANDOVER_TRIES_MAX && rc == -E_CONDITION; i++) {
-        arena_reset(arena);
-        rc = move_once(ctx, key, arena);
-    }
-    return rc == -E_CONDITION ? 0 : rc;
+    return handover_run(move_once, ctx, key, arena);
 }
 
 static void look_at_host(struct neutron *neutron, const char *host)

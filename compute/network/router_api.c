@@ -1,5 +1,6 @@
 /* compute/network/router_api.c - /routers: their gateway, their interfaces, which are ports, and extra routes. */
 #include "compute/network/gbp.h"
+#include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "compute/network/router.h"
 #include "compute/network/vpn.h"
@@ -77,7 +78,7 @@ static int create(struct rest_call *call)
     if (check_kind(call) || neutron_new(call, &router.base, "router") ||
         router_set_gateway(call, &router, json_object_get(call->body, "external_gateway_info"), &gateway))
         return call->status;
-    router.host = rest_str(call, host_for_router(neutron_of(call), &router));
+    router.host = rest_str(call, handover_hold(call->txn, host_for_router(neutron_of(call), &router)));
     txn_put(call->txn, &router.base, "router/%s", router.id);
     return rest_answer_one(call, "router", show(call, &router, gateway));
 }

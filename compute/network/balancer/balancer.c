@@ -1,5 +1,6 @@
 /* The load balancer resource and its ports: one for the VIP, and one in each other subnet that has members. */
 #include "compute/network/balancer/private.h"
+#include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "compute/network/ipam.h"
 
@@ -203,7 +204,7 @@ static int read_vip(struct lb_draft *draft)
     lb->vip_network_id = port->network_id;
     lb->vip_subnet_id = vip->subnet_id;
     lb->vip_address = vip->ip;
-    lb->host = rest_str(call, lb_choose_host(neutron_of(call), lb, ""));
+    lb->host = rest_str(call, handover_hold(call->txn, lb_choose_host(neutron_of(call), lb, "")));
     draft->vip_port = port;
     return 0;
 }

@@ -83,8 +83,9 @@ static bool homeless(void *ctx, const struct mirror_record *record)
     return !lb_host_works(octavia->neutron, BALANCER_OF(record));
 }
 
-WAITS static int move_once(struct octavia *octavia, const char *key, struct arena *arena)
+WAITS static int move_once(void *ctx, const char *key, struct arena *arena)
 {
+    struct octavia *octavia = ctx;
     struct mirror *mirror = neutron_mirror(octavia->neutron);
     const struct mirror_record *record = mirror_find(mirror, BALANCER, key);
 
@@ -119,14 +120,8 @@ WAITS static int move_once(struct octavia *octavia, const char *key, struct aren
 
 WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
-    int rc = -E_CONDITION; /* A host has changed, or another proxy was quicker. */
-
     (void)tries, (void)err;
-    for (int i = 0; i < HANDOVER_TRIES_MAX && rc == -E_CONDITION; i++) {
-        arena_reset(arena);
-        rc = move_once(ctx, key, arena);
-    }
-    return rc == -E_CONDITION ? 0 : rc;
+    return handover_run(move_once, ctx, key, arena);
 }
 
 static void look_at_host(struct octavia *octavia, const char *host)

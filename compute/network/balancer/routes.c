@@ -1,5 +1,6 @@
 /* The handlers that all resources of a load balancer share, and their routes. */
 #include "compute/network/balancer/private.h"
+#include "compute/network/handover.h"
 #include "proxy/rest/scan.h"
 
 /* The resource that the route is about: the last collection in its path. */
@@ -279,7 +280,7 @@ static int failover(struct rest_call *call)
         return call->status;
     const char *host = lb_choose_host(neutron_of(call), draft->lb, draft->lb->host);
     if (host[0])
-        draft->lb->host = rest_str(call, host);
+        draft->lb->host = rest_str(call, handover_hold(call->txn, host));
     return lb_draft_commit(draft);
 }
 
