@@ -7,7 +7,7 @@
 #include "base/daemon.h"
 #include "cmd/client.h"
 
-enum { GUESTS_S = 300, GUESTS_S_MAX = 3600 };
+enum { GUESTS_S = 300, GUESTS_S_MAX = 3600, FORCE_S = 20 };
 
 static bool is_any_busy(const json_t *answer)
 {
@@ -37,15 +37,15 @@ static bool all_done(const struct client *c, const json_t *answer, const char *f
 }
 
 /* Returns the last answer, or NULL. Once a host has begun, a proxy that restarts must not end the command. */
-static json_t *stop_guests(struct client *c, uint64_t timeout_s)
+static json_t *stop_guests(struct client *c, uint64_t timeout_s, bool force)
 {
     int64_t end_ms = daemon_now_ms() + (int64_t)timeout_s * 1000;
     json_t *last = NULL;
 
     for (;;) {
-        json_t *answer = NULL;
+        json_t *request = json_pack("{s:b}", "force", force), *answer = NULL;
 
-        if (client_call(c, "POST", "/cluster/stop-guests", NULL, &answer) == 0) {
+        if (client_call(c, "POST", "/cluster/stop-guests", request, &answer) == 0) {
             json_decref(last);
             last = answer;
         }
@@ -55,6 +55,16 @@ static json_t *stop_guests(struct client *c, uint64_t timeout_s)
     }
 }
 
+/* While the drives still serve, so that no guest outlives its disks. */
+static void power_guests_off(struct client *c)
+{
+    puts("powering the remaining guests off");
+    fflush(stdout);
+    json_t *answer = stop_guests(c, FORCE_S, true);
+    all_done(c, answer, "may still have guests");
+    json_decref(answer);
+}
+
 int cluster_run_shutdown(int argc, char **argv)
 {
     uint64_t timeout_s = GUESTS_S;
@@ -62,8 +72,8 @@ int cluster_run_shutdown(int argc, char **argv)
     const struct cli_option options[] = {
         {"yes", CLI_BOOL, NULL, "confirm that every machine of the cluster is to be switched off", &yes, 0,
          0},
-        {"timeout", CLI_SECONDS, "TIME", "longest wait for the guests (default: 5m)", &timeout_s, 1,
-         GUESTS_S_MAX},
+        {"timeout", CLI_SECONDS, "TIME", "power off the guests that have not shut down by then (default: 5m)",
+         &timeout_s, 1, GUESTS_S_MAX},
         CLI_END};
     struct client c = {{"ringstack cluster shutdown",
                         "Shut all guests down, then power every machine off. Everything returns at power-on.",
@@ -78,10 +88,12 @@ int cluster_run_shutdown(int argc, char **argv)
         return cli_usage(&c.command, "this switches every machine off; confirm with --yes");
     puts("shutting the guests down");
     fflush(stdout);
-    answer = stop_guests(&c, timeout_s);
+    answer = stop_guests(&c, timeout_s, false);
     if (!answer)
         return client_failed(&c);
-    bool done = all_done(&c, answer, "may still have guests");
+    bool done = all_done(&c, answer, "has not shut all guests down");
+    if (is_any_busy(answer))
+        power_guests_off(&c);
     json_decref(answer);
     puts("powering the machines off");
     fflush(stdout);

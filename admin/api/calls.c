@@ -166,9 +166,9 @@ const struct admin_call admin_calls[] = {
     {POST("/hosts/auto-restart", "/hosts/auto-restart", host_call_auto_restart), .members = {M("on", FLAG, ADMIN_REQUIRED)}},
     {POST("/hosts/drain", "/hosts/drain", host_call_drain), .members = {M("host", TEXT, ADMIN_REQUIRED), M("on", FLAG, ADMIN_REQUIRED)}},
     {POST("/hosts/spread", NULL, host_call_spread)},
-    {POST("/cluster/stop-guests", NULL, shutdown_stop_guests), .early = true},
+    {POST("/cluster/stop-guests", NULL, shutdown_stop_guests), .early = true, .members = {M("force", FLAG, 0)}},
     {POST("/cluster/power-off", NULL, shutdown_power_off), .early = true},
-    {POST(NULL, NULL, shutdown_stop_guests_here), AT(NODE, "stop-guests")},
+    {POST(NULL, NULL, shutdown_stop_guests_here), AT(NODE, "stop-guests"), .members = {M("force", FLAG, 0)}},
     {POST(NULL, NULL, shutdown_power_off_here), AT(NODE, "power-off"), .early = true},
 
     {GET("/logins", NULL, login_call_list)},

@@ -17,9 +17,8 @@ enum { ASK_MS = 10000 };
 int shutdown_stop_guests_here(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                               struct error *err)
 {
-    int rc = nova_host_halt(cloud->services->nova);
+    int rc = nova_host_halt(cloud->services->nova, json_is_true(json_object_get(request, "force")));
 
-    (void)request;
     if (rc && rc != -EINPROGRESS)
         return error_set(err, rc, "the guests cannot be shut down: %s", error_text(rc));
     *ret_answer = json_pack("{s:b}", "busy", rc != 0);
@@ -54,9 +53,11 @@ int shutdown_power_off_here(struct cloud *cloud, const json_t *request, json_t *
 
 /* --- At the proxy --- */
 
-WAITS static void ask(struct cloud *cloud, uint32_t node, const char *name, json_t *nodes)
+WAITS static void ask(struct cloud *cloud, uint32_t node, const char *name, const json_t *members,
+                      json_t *nodes)
 {
-    json_t *request = json_object(), *answer = NULL, *entry = json_pack("{s:I}", "id", (json_int_t)node);
+    json_t *request = members ? json_deep_copy(members) : json_object(), *answer = NULL;
+    json_t *entry = json_pack("{s:I}", "id", (json_int_t)node);
     struct error err = {0};
     int rc = request ? node_ask(cloud, node, name, ASK_MS, request, &answer, &err) : -ENOMEM;
 
@@ -70,7 +71,8 @@ WAITS static void ask(struct cloud *cloud, uint32_t node, const char *name, json
 }
 
 /* Nodes need the control store while they stop, so control nodes come late. This one comes last. */
-WAITS static int ask_all(struct cloud *cloud, const char *name, json_t **ret_answer, struct error *err)
+WAITS static int ask_all(struct cloud *cloud, const char *name, const json_t *members, json_t **ret_answer,
+                         struct error *err)
 {
     if (!cloud->plan->proxy)
         return error_set(err, -EINVAL, "run this command on a node with the proxy role");
@@ -81,22 +83,21 @@ WAITS static int ask_all(struct cloud *cloud, const char *name, json_t **ret_ans
 
             if (id != cloud->plan->node_id && cluster_is_member(cloud->plan, id) &&
                 (cloud->detector->view[i].roles & NODE_CONTROL) == control)
-                ask(cloud, id, name, nodes);
+                ask(cloud, id, name, members, nodes);
         }
     }
-    ask(cloud, cloud->plan->node_id, name, nodes);
+    ask(cloud, cloud->plan->node_id, name, members, nodes);
     *ret_answer = json_pack("{s:o}", "nodes", nodes);
     return *ret_answer ? 0 : -ENOMEM;
 }
 
 int shutdown_stop_guests(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    (void)request;
-    return ask_all(cloud, "stop-guests", ret_answer, err);
+    return ask_all(cloud, "stop-guests", request, ret_answer, err);
 }
 
 int shutdown_power_off(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     (void)request;
-    return ask_all(cloud, "power-off", ret_answer, err);
+    return ask_all(cloud, "power-off", NULL, ret_answer, err);
 }

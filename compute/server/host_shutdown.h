@@ -11,7 +11,8 @@ void nova_host_expect_shutdown(struct nova *nova);
 /* Has the running servers migrated to other hosts. To be called again and again, until it returns false: none is left, or
  * none moves any more. */
 bool nova_host_leave(struct nova *nova);
-/* Begins to shut the guests down and to stop the host, while the node serves on. -EINPROGRESS until that is done. */
-int nova_host_halt(struct nova *nova);
+/* Begins to shut the guests down and to stop the host, while the node serves on. -EINPROGRESS until that is done.
+ * 'force' powers off the guests that are left. */
+int nova_host_halt(struct nova *nova, bool force);
 
 #endif
