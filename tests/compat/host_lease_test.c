@@ -34,7 +34,8 @@ static void host__that_knows_leases(void **state)
 static void host__with_trouble_and_without_a_link(void **state)
 {
     static const uint8_t trouble[] = "\xda\x01\x01t\xe0\x01\x07\xe8\x01\x08\xf0\x01\x09",
-                         link[] = "\xaa\x01\x01p\xb2\x01\x01q\xb8\x01\x07", brief[] = "\x30\x01";
+                         link[] = "\xaa\x01\x01p\xb2\x01\x01q\xb8\x01\x07",
+                         brief[] = "\x22\x05\x82\x80\x80\x80\x08\x30\x01";
     Rs__NovaHost *host = rs__nova_host__unpack(NULL, sizeof trouble - 1, trouble);
     Rs__NeutronHost *network = rs__neutron_host__unpack(NULL, sizeof link - 1, link);
     Rs__NovaLeaseNote *note = rs__nova_lease_note__unpack(NULL, sizeof brief - 1, brief);
@@ -44,7 +45,7 @@ static void host__with_trouble_and_without_a_link(void **state)
     assert_true(host->leaves_at == 8 && host->leave_revision == 9);
     assert_true(network->n_links_down == 1 && strcmp(network->links_down[0], "p") == 0);
     assert_true(strcmp(network->links_unsteady[0], "q") == 0 && network->links_at == 7);
-    assert_true(note->brief);
+    assert_true(note->brief && note->n_wards == 1 && note->wards[0] == (2 | LEASE_WARD_BRIEF));
     rs__nova_host__free_unpacked(host, NULL);
     rs__neutron_host__free_unpacked(network, NULL);
     rs__nova_lease_note__free_unpacked(note, NULL);

@@ -360,6 +360,12 @@ WAITS static void keep(void *arg)
 
 /* --- With the process. --- */
 
+static void inherit_long_promises(struct lease *l)
+{
+    l->inherits_long = true;
+    l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
+}
+
 int lease_open(const struct lease_options *options, struct lease **ret_lease)
 {
     struct lease *l = calloc(1, sizeof *l);
@@ -373,7 +379,7 @@ int lease_open(const struct lease_options *options, struct lease **ret_lease)
     credit_init(&l->noting, 1, LEASE_EXPIRED_MAX + 1);
     lease_note_load(l);
     if (!l->found || !l->found->brief)
-        l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
+        inherit_long_promises(l);
     if (l->found)
         l->open_until = network_gate_deadline(options->env, options->netns);
     if (is_in_crash_loop(l))
@@ -467,6 +473,9 @@ int lease_start(struct nova *nova, struct error *err)
     adopt_terms(l);
     if (!l->found && !lease_own(l)) /* A new host has been nobody's witness. */
         l->long_promises_until = 0;
+    /* Release 0.2 has run since the note was saved, and counted as vouching for everybody. */
+    if (lease_own(l) && !host_lease(&nova->rest.mirror, nova->host.name))
+        inherit_long_promises(l);
     if (!lease_own(l)) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
     l->booted |= l->stored.count && l->open_until == TASK_FOREVER;
@@ -535,8 +544,8 @@ void lease_stop(struct nova *nova)
         forget_crashes(l);
         if ((l->written || l->stored.count) && !was_fenced(l) && !is_forced_down(l))
             extend_for_stop(l);
-        /* The next process may be of an older release, which makes long promises without noting them. */
-        l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
+        if (compute_mutant("stop-promises-long"))
+            l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
         lease_note_save(l);
     }
     l->nova = NULL;

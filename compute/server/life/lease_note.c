@@ -45,7 +45,7 @@ void lease_note_load(struct lease *l)
     lease_terms_of(&l->stored, l->found->stored, l->found->n_stored);
     lease_terms_of(&l->proposed, l->found->proposed, l->found->n_proposed);
     for (size_t i = 0; i < l->found->n_wards && i < LEASE_EXPIRED_MAX; i++)
-        l->ward[l->ward_count++] = l->found->wards[i];
+        l->ward[l->ward_count++] = l->found->wards[i] & ~LEASE_WARD_BRIEF;
     l->crashes = l->found->crashes;
 }
 
@@ -74,15 +74,18 @@ static struct slice pack(struct lease *l, struct arena *arena)
 {
     Rs__NovaLeaseNote note = RS__NOVA_LEASE_NOTE__INIT;
     char *addresses[PEERS_MAX];
+    uint32_t wards[LEASE_EXPIRED_MAX];
 
     note.stored = l->stored.witness;
     note.n_stored = l->stored.count;
     note.proposed = l->proposed.witness;
     note.n_proposed = l->proposed.count;
-    note.wards = l->ward;
-    note.n_wards = l->ward_count;
     note.crashes = l->crashes;
     note.brief = env_now(l->options.env) >= l->long_promises_until;
+    note.wards = wards;
+    note.n_wards = l->ward_count;
+    for (size_t i = 0; i < l->ward_count; i++)
+        wards[i] = l->ward[i] | (note.brief ? LEASE_WARD_BRIEF : 0);
     note.addresses = addresses;
     for (size_t i = 0; i < note.n_stored + note.n_proposed; i++) {
         uint32_t node = i < note.n_stored ? note.stored[i] : note.proposed[i - note.n_stored];

@@ -5,6 +5,10 @@
 #include "compute/server/life/lease.h"
 #include "compute/server/life/lease_keeper.h"
 
+/* Set in the wards of a note that says its promises are brief. Release 0.3 makes long promises without noting them,
+ * and so must find no ward until it has replaced that note. */
+#define LEASE_WARD_BRIEF (UINT32_C(1) << 31)
+
 struct terms {
     uint32_t witness[LEASE_WITNESSES_MAX];
     size_t count; /* 0: this host does not fence itself. */
@@ -42,6 +46,7 @@ struct lease {
     bool written;            /* By this process, so no write of an earlier one can still land. */
     bool counted;            /* This process is among the crashes, or has proved to be none. */
     bool booted;             /* It found no gate, and has opened none yet. */
+    bool inherits_long;      /* An earlier process may have made a promise to a stopped host. */
     bool failing;
     uint64_t expired[LEASE_EXPIRED_MAX]; /* The testimony of the write in progress. */
     size_t expired_count;

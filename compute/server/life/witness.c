@@ -104,7 +104,7 @@ int64_t lease_excuses_until(const struct lease *l)
 
 int64_t lease_inherited_s(const struct lease *l)
 {
-    return l && l->found && l->found->brief ? LEASE_S : LEASE_STOPPED_S;
+    return l && !l->inherits_long ? LEASE_S : LEASE_STOPPED_S;
 }
 
 size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX])

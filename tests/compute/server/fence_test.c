@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "tests/lib/fake_cluster.h"
 #include "tests/lib/test.h"
@@ -103,6 +104,29 @@ static void fence__a_host_that_stays_off_after_a_power_cut(void **state)
     pass(10);
     assert_true(is_fenced(1));
     close_cloud(state);
+}
+
+static void fence__a_power_cut_after_an_orderly_restart(void **state)
+{
+    for (int through_0_2 = 0; through_0_2 < 2; through_0_2++) {
+        open_cloud(3, 1);
+        stop_node(2);
+        if (through_0_2)
+            edit_host("host2", started_by_0_2);
+        start_node(2);
+        const Rs__NovaLeaseNote *note = nodes[2].lease->found;
+        assert_true(note->brief && note->n_wards == 2);
+        assert_true(note->wards[0] & note->wards[1] & LEASE_WARD_BRIEF);
+        pass(10);
+        isolate(1);
+        for (uint32_t n = 1; n <= 3; n++)
+            crash_node(n);
+        start_node(2);
+        start_node(3);
+        pass(LEASE_BOOT_S + 5);
+        assert_int_equal(is_fenced(1), !through_0_2);
+        close_cloud(state);
+    }
 }
 
 /* pass() fails if the host counts as fenced while its gate is open. */
@@ -349,6 +373,7 @@ int main(void)
         cmocka_unit_test(fence__holds_when_nodes_restart_in_partitions),
         cmocka_unit_test(fence__not_a_host_that_returns_within_a_lease_of_the_others),
         cmocka_unit_test(fence__a_host_that_stays_off_after_a_power_cut),
+        cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
         cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
         cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
