@@ -232,6 +232,10 @@ int life_look(struct work *w)
         note(w->nova, w->s->id, true);
         return error_set(w->err, -E_UNAVAILABLE, "too few drives are in service to start it again");
     }
+    if (since_start && w->s->wants_power && host_is_fenced(&w->nova->rest.mirror, w->nova->host.name)) {
+        note(w->nova, w->s->id, true);
+        return -EAGAIN;   /* Proxies may yet evacuate the server, which would end the new guest. */
+    }
     if (since_start && w->s->wants_power)
         return start_again(w, failed_starts);
     if (strcmp(w->s->vm_state, "resized") == 0)   /* It keeps that state until the resize is confirmed or reverted. */

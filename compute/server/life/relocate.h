@@ -32,6 +32,13 @@ bool restart_is_wanted(const Rs__NovaServer *s);
 const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);
 WAITS int restart_server(struct work *w); /* Of a fenced host. -EAGAIN: not now. */
 
+/* retry.c: a task. A server that is down is tried again so often, however long its agent would wait by now. */
+enum { RETRY_DOWN_S = 20 };
+WAITS void retry_down_servers(void *nova);
+
+/* report.c: is the host dead, or late for so long that its servers count as stranded? */
+bool report_host_is_lost(const struct nova *nova, const Rs__NovaHost *host);
+
 /* crash.c */
 bool crash_is_reported(const Rs__NovaServer *s); /* By its host, and no proxy has dealt with that yet. */
 WAITS int crash_restart(struct work *w);

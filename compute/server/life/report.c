@@ -93,7 +93,7 @@ static json_t *list_cut_off(struct nova *nova, const Rs__NovaHost *host)
     return names;
 }
 
-static bool is_lost(const struct nova *nova, const Rs__NovaHost *host)
+bool report_host_is_lost(const struct nova *nova, const Rs__NovaHost *host)
 {
     const struct mirror *mirror = &nova->rest.mirror;
 
@@ -111,7 +111,7 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
     const struct mirror *mirror = &nova->rest.mirror;
     bool up = is_up(mirror, host), fences = host_fences_itself(mirror, host->name);
     const char *state = up ? "up" : host_is_fenced(mirror, host->name) ? "fenced" : "down";
-    bool lost = is_lost(nova, host) && !compute_mutant("stranded-unnamed");
+    bool lost = report_host_is_lost(nova, host) && !compute_mutant("stranded-unnamed");
     json_t *json =
         json_pack("{s:s, s:I, s:s, s:b, s:b, s:I}", "name", host->name, "node", (json_int_t)host->node,
                   "state", state, "disabled", host->disabled, "fencing", fences, "servers",

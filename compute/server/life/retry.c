@@ -1,4 +1,4 @@
-/* Moves a server whose guest does not start on its host, during a start or a reboot.
+/* Moves a server whose guest does not start on its host, during a start or a reboot, and keeps restarts going.
  *
  * The host removes the guest and sets the job's step to 1. No fence is needed, since the host itself says that the
  * guest is gone. Any proxy then places the server, and the job begins anew on that host. */
@@ -68,6 +68,29 @@ WAITS static int move(void *ctx, const char *key, uint32_t tries, struct arena *
     if (rc == 0 || rc == -E_STALE)
         return 0;
     return life_may_pass(rc) ? rc : life_end(&w, rc, require_refused, NULL);
+}
+
+/* Without a job, an agent has it only if its guest has crashed or is off after a power cut. */
+static bool may_be_down(const Rs__NovaServer *s)
+{
+    if (s->job == RS__NOVA_JOB__NOVA_NOTHING)
+        return s->wants_power && !life_parts_due(s);
+    return s->job == RS__NOVA_JOB__NOVA_EVACUATE || server_is_restarted(s);
+}
+
+void retry_down_servers(void *arg)
+{
+    struct nova *nova = arg;
+    const struct life *life = nova->life;
+
+    while (task_sleep(RETRY_DOWN_S * NS_PER_S) == 0) {
+        struct agent *const agents[] = {life->work, life->scheduler, life->strays, life->refused};
+
+        for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
+            for (size_t i = 0; i < REST_COUNT(agents) && may_be_down(SERVER_OF(r)); i++)
+                if (agents[i])
+                    agent_look_at(agents[i], r->key);
+    }
 }
 
 int life_retry_start(struct nova *nova)

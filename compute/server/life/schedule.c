@@ -44,7 +44,14 @@ uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *
 
 /* --- Filters. --- */
 
-static bool alive(const struct schedule *s, const struct option *o) { return schedule_alive(s->mirror, o->host, s->now_us) && !host_is_leaving(o->host); }
+/* A build may wait for a node that restarts. A server that is down must not, since the node may stay stopped. */
+static bool alive(const struct schedule *s, const struct option *o)
+{
+    bool                        is_down = s->server->job == RS__NOVA_JOB__NOVA_EVACUATE || life_is_start(s->server);
+    const struct mirror_record *lease = is_down ? host_lease(s->mirror, o->host->name) : NULL;
+
+    return schedule_alive(s->mirror, o->host, s->now_us) && !host_is_leaving(o->host) && !(lease && LEASE_OF(lease)->stopped);
+}
 
 static bool enabled(const struct schedule *s, const struct option *o)
 {

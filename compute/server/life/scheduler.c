@@ -180,15 +180,16 @@ int life_start(struct nova *nova, struct error *err)
     task_group_init(&nova->life->tasks, nova->options.env->sched);
     nova->life->started_at = env_now(nova->options.env);
     task_group_init(&nova->life->watchers, nova->options.env->sched);
-    if (nova->options.proxy_for)
-        return liveness_start(nova);
+    int rc = task_spawn(nova->options.env->sched, &nova->life->watchers, "servers.retry", retry_down_servers, nova);
+    if (rc || nova->options.proxy_for)
+        return rc ? rc : liveness_start(nova);
     nova->life->abandoned = (struct mirror_listener) { .changed = cut_abandoned, .ctx = nova };
     mirror_listen(&nova->rest.mirror, &nova->life->abandoned);
     strays.name = "strays";
     strays.at_once = 0;
     strays.wants = is_stray;
     strays.make = clean;
-    int rc = agent_start(&scheduler, &nova->life->scheduler);
+    rc = agent_start(&scheduler, &nova->life->scheduler);
     if (rc == 0)
         rc = agent_start(&strays, &nova->life->strays);
     if (rc == 0)

@@ -30,7 +30,8 @@ WAITS static int seize(struct work *w) { return w->s->wants_power || life_delega
 
 typedef WAITS int (*step)(struct work *w);
 enum { STEPS_MAX = 8 };
-enum { EVACUATE_TRIES_MAX = 12 };   /* Five minutes: the failure of its host may have upset the storage too. */
+/* Five minutes, after the first quick ones: the failure of its host may have upset the storage too. */
+enum { EVACUATE_TRIES_MAX = 7 + 300 / RETRY_DOWN_S };
 #define ON life_disks, life_nics, life_guest_on, life_disks_came
 #define AS_WANTED life_disks, life_nics, life_guest_as_wanted, life_disks_came
 #define ROW(job) [RS__NOVA_JOB__NOVA_##job]
@@ -117,6 +118,9 @@ WAITS static int do_job(struct work *w)
     int  rc = known ? 0 : error_set(w->err, -ENOSYS, "This host cannot do that.");
     step last = NULL;
 
+    /* Proxies may yet evacuate the server, which would end the new guest. */
+    if ((life_is_start(w->s) || w->s->job == RS__NOVA_JOB__NOVA_EVACUATE) && host_is_fenced(&w->nova->rest.mirror, w->nova->host.name))
+        return -EAGAIN;
     for (int i = 0; i < STEPS_MAX && rc == 0 && jobs[w->s->job][i]; i++) {
         if (!life_still(w))
             return 0;   /* Somebody wants something else by now, or the server is gone. */

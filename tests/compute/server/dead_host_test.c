@@ -268,6 +268,21 @@ static void restart__goes_on_to_a_host_that_can_start_it(void **state)
     }
 }
 
+static void restart__passes_over_a_host_whose_node_has_stopped(void **state)
+{
+    for (uint32_t stopped = 2; stopped <= 3; stopped++) {
+        open_cloud(4, 1);
+        request(turn_on, (struct request){0});
+        edit_host("host4", toggle_disabled);
+        stop_node(stopped);
+        isolate(1);
+        pass(30);
+        assert_int_equal(node_of(SERVER_ID(1)), 5 - stopped);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        close_cloud(state);
+    }
+}
+
 static void restart__a_second_try_keeps_the_group_and_fails_visibly(void **state)
 {
     Rs__NovaFault fault = RS__NOVA_FAULT__INIT;
@@ -501,7 +516,7 @@ static void start__on_the_only_host_is_reported_and_repeated(void **state)
     pass(900);
     assert_reported("it did not start again: no guest starts here");
     fake.broken = NULL;
-    pass(AGENT_RETRY_LAST_MS / 1000 + 5);
+    pass(RETRY_DOWN_S + 2);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_reported("\"crashed\": []");
     close_cloud(state);
@@ -520,9 +535,42 @@ static void start__outlasts_a_fault_of_all_hosts(void **state)
     assert_reported("it has not started again yet");
     assert_true(server_lets(server(SERVER_ID(1)), ACT_HARD_REBOOT, false, why));
     fake.broken = NULL;
-    pass(AGENT_RETRY_LAST_MS / 1000 + 5);
+    pass(RETRY_DOWN_S + 2);
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     assert_reported("\"crashed\": []");
+    close_cloud(state);
+}
+
+static void start__is_repeated_in_time_however_long_it_has_failed(void **state)
+{
+    for (int failing_s = 300; failing_s < 300 + AGENT_RETRY_LAST_MS / 1000; failing_s += RETRY_DOWN_S) {
+        open_cloud(3, 1);
+        fake.broken = "host";
+        fake_guest_becomes(SERVER_ID(1), GUEST_CRASHED);
+        pass(failing_s);
+        fake.broken = NULL;
+        pass(RETRY_DOWN_S + 2);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        close_cloud(state);
+    }
+}
+
+static void start__waits_until_its_host_is_no_longer_fenced(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    pass(30);
+    crash_node(1);
+    fake.links_stay = true;
+    net_sim_heal(&net);
+    start_node(1);
+    pass(10);
+    assert_true(is_fenced(1));
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    fake.links_stay = false;
+    pass(RETRY_DOWN_S + 2);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     close_cloud(state);
 }
 
@@ -800,6 +848,7 @@ int main(void)
         cmocka_unit_test(restart__its_migration_ends_with_a_failure_or_a_deletion),
         cmocka_unit_test(restart__is_reported_when_it_fails_and_not_when_it_is_slow),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
+        cmocka_unit_test(restart__passes_over_a_host_whose_node_has_stopped),
         cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
         cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
         cmocka_unit_test(restart__keeps_groups_and_wishes),
@@ -812,6 +861,8 @@ int main(void)
         cmocka_unit_test(start__of_a_server_that_opted_out_fails_where_it_is),
         cmocka_unit_test(start__on_the_only_host_is_reported_and_repeated),
         cmocka_unit_test(start__outlasts_a_fault_of_all_hosts),
+        cmocka_unit_test(start__is_repeated_in_time_however_long_it_has_failed),
+        cmocka_unit_test(start__waits_until_its_host_is_no_longer_fenced),
         cmocka_unit_test(start__with_a_fault_of_the_server_fails_once_where_it_is),
         cmocka_unit_test(start__stays_while_no_proxy_would_move_it),
         cmocka_unit_test(crash__restarts_three_times_within_an_hour),
