@@ -11,6 +11,7 @@
 #include "cluster/drives/healing.h"
 #include "admin/backup/control_backups.h"
 #include "admin/health/health_checks.h"
+#include "admin/health/health_reach.h"
 #include "admin/health/health_requests.h"
 #include "admin/health/host_calls.h"
 #include "admin/projects/orphans.h"
@@ -104,6 +105,7 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     json_decref(health->facts.protection);
     json_decref(health->facts.uncompared);
     json_decref(health->facts.hosts);
+    json_decref(health->facts.unreachable);
     json_decref(health->facts.orphans);
     json_decref(health->facts.policy_keys);
     free(health->facts.webhooks);
@@ -131,7 +133,6 @@ WAITS static void gather(struct cloud *cloud)
         facts.volume_backups = cinder_backup_troubles(cloud->services->cinder);
         protection_add_backup_troubles(cloud, facts.volume_backups);
         facts.uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
-        host_call_status(cloud, NULL, &facts.hosts, &err);
         facts.orphans = orphans_found(cloud);
         facts.policy_keys = policy_keys_found(cloud);
         healing_status(cloud, NULL, &facts.repair, &err);
@@ -156,6 +157,9 @@ WAITS static void gather(struct cloud *cloud)
         space_sample(cloud->services->health->space, cloud);
     if (facts.control_code != -ECANCELED) {
         facts.space = cloud->operable ? health_space(cloud) : NULL;
+        /* At one moment, or a server whose host is just being given up would be in neither list. */
+        if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
+            facts.unreachable = health_reach_gather(cloud, facts.failures);
         replace_facts(cloud->services->health, &facts);
         return;
     }

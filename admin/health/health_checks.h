@@ -21,6 +21,7 @@ struct health_facts {
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
+    json_t *unreachable;      /* Of health_reach_gather(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     json_t *policy_keys;      /* Of policy_keys_found(); NULL: unknown. */
     json_t *space;            /* Of space_report(); NULL: unknown. */
@@ -93,6 +94,7 @@ enum health_check {
     CHECK_REPLICAS_UNCOMPARED,
     CHECK_SERVERS_STRANDED,
     CHECK_SERVERS_CRASHED,
+    CHECK_SERVERS_UNREACHABLE,
     CHECK_HYPERVISOR_DOWN,
     CHECK_LINK_DOWN,
     CHECK_FAILOVER_CAPACITY,

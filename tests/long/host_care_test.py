@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Three hosts with real guests: a reboot, the spread afterwards, migrations that lose libvirt's client, a hung relay,
-a switch that reboots, a shutdown of the cluster, and data directories that fill up. systemctl is a stand-in."""
+a stopped node, a switch that reboots, a shutdown of the cluster, and data directories that fill up.
+systemctl is a stand-in."""
 import concurrent.futures
 import glob
 import json
@@ -143,6 +144,13 @@ with Site() as site:
                 shell('echo kept >/root/note; sync; echo 3 >/proc/sys/vm/drop_caches')
                 check(shell('cat /root/note') == ['kept'])
         check(two.logged('watchdog.killed') and boots() == first_boots)
+    with report.test('health names the server of a stopped node, and starting the node ends that'):
+        check(two.process.stop() == 0)
+        with following(one, servers_unreachable="run 'systemctl start ringstack'"):
+            named = [finding['cause'].split()[1] for finding in findings('servers_unreachable')]
+            two.process.start()
+        settle(hosts)
+        check(named == [mover] and boots() == first_boots)
     with report.test('the switch reboots, one port returns late, and no guest is lost'):
         for host in hosts:
             set_links(host, 'down', 'i')
@@ -154,14 +162,19 @@ with Site() as site:
         settle(hosts)
         until('a host stays down', all_hosts_are_up)
         check(boots() == first_boots and not any(host.logged('host.fenced') for host in hosts))
-    with report.test('cluster shutdown ends all guests first, and they return at power-on', essential=True):
-        ringstack(two, 'cluster', 'shutdown', '--yes')
+    with report.test('cluster shutdown ends all guests first, one at --timeout, and they return at power-on',
+                     essential=True):
+        Path(site.dir, 'deaf').write_bytes(b'\xfa\xf4'.ljust(510, b'\0') + b'\x55\xaa')   # It ignores the button.
+        deaf = lab.create(imageRef=lab.new_image('deaf', site.dir + '/deaf', os_shutdown_timeout='3600'))
+        lab.reach(deaf, 'ACTIVE')
+        check('remaining guests' in ringstack(two, 'cluster', 'shutdown', '--yes', '--timeout', '20s', status=1))
         check(asked.read_text().split() == ['poweroff'] * 3)
         stop_machines(*hosts)
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(lambda host: host.process.start(), hosts))
         lab.login()
-        until('the guests stay off', lambda: len(lab.guests()) == 2, SLOW_S)
+        until('the guests stay off', lambda: len(lab.guests()) == 3, SLOW_S)
+        lab.delete(deaf)
         check(places() == [one.name, two.name])
     with report.test('health names full data directories, advises no restore, and freeing space is enough'):
         fillers = [Path(host.data, 'filler') for host in hosts]

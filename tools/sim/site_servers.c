@@ -12,11 +12,11 @@
 enum {
     START_S = 90,
     REST_S = 60,
-    RETRY_S = 15,   /* A start that has failed for minutes is repeated only once in REST_S. */
     LINK_MS = 5000, /* As the manual promises it. */
     BROKEN_S = 180, /* At most. After five minutes an evacuation ends in ERROR, as the manual says. */
     FAULTS_IN_A_ROW = 3,
-    CRASHES_MAX = 3 /* Of one server. After more it stays off, as the manual says. */
+    POWER_CUT_EVERY = 8, /* Seeds. */
+    CRASHES_MAX = 3      /* Of one server. After more it stays off, as the manual says. */
 };
 
 struct servers_run {
@@ -322,14 +322,40 @@ static void begin(struct servers_run *run)
 }
 
 /* Nothing is broken any more, so no finding of health excuses a server. */
-static void check_recovery(struct servers_run *run)
+static void check_recovery(struct servers_run *run, const char *since)
 {
-    for (int s = 0; s < RETRY_S && !all_are_reachable(&run->site); s++)
-        pass(run, 1000);
     for (uint32_t i = 0; i < SITE_SERVERS && !sim_failed(&run->site.sim); i++)
         if (site_server_obstacle(&run->site, i))
-            sim_fail(&run->site.sim, "%d s after all was mended, server %u is not reachable, since %s",
-                     REST_S + RETRY_S, i, site_server_obstacle(&run->site, i));
+            sim_fail(&run->site.sim, "%d s after %s, server %u is not reachable, since %s", REST_S, since, i,
+                     site_server_obstacle(&run->site, i));
+}
+
+static void mend_all(struct servers_run *run)
+{
+    for (uint32_t id = SITE_FIRST; id <= run->site.shape.nodes && !sim_failed(&run->site.sim); id++)
+        mend(run, id);
+    rest(run);
+    check_recovery(run, "all was mended");
+    if (!sim_failed(&run->site.sim) && site_health_names_a_server(&run->site))
+        sim_fail(&run->site.sim, "%d s after all was mended, health names a server that is reachable",
+                 REST_S);
+}
+
+/* In a sound cluster, shortly after an upgrade has restarted a node. */
+static void check_power_cut(struct servers_run *run)
+{
+    uint32_t lost = any_host(run);
+
+    restart_in_order(run, any_host(run));
+    pass(run, REST_S * UINT64_C(1000) / 2);
+    for (uint32_t id = 1; id <= run->site.shape.nodes; id++)
+        cut_power(run, id);
+    for (uint32_t id = 1; id <= run->site.shape.nodes; id++)
+        if (id != lost)
+            revive(run, id);
+    rest(run);
+    check_recovery(run, "a power cut that left one machine off");
+    mend_all(run);
 }
 
 /* In a sound cluster, where no other fault can explain a delay. An upgrade may have stopped another node. */
@@ -354,10 +380,7 @@ static void run_faults(struct servers_run *run, uint32_t steps)
         if (step % FAULTS_IN_A_ROW != 0 && step != steps)
             continue;
         rest(run);
-        for (uint32_t id = SITE_FIRST; id <= run->site.shape.nodes && !sim_failed(&run->site.sim); id++)
-            mend(run, id);
-        rest(run);
-        check_recovery(run);
+        mend_all(run);
     }
 }
 
@@ -381,6 +404,8 @@ void site_servers_run(uint64_t seed, uint32_t steps, bool verbose, struct sim_re
     site_init(&run->site, seed, &shape, verbose);
     begin(run);
     check_link_loss(run);
+    if (seed % POWER_CUT_EVERY == 2 && !sim_failed(sim))
+        check_power_cut(run);
     run_faults(run, steps);
     run->watch.ended = true;
     *ret_result = (struct sim_result){.trace = sim->trace,

@@ -92,13 +92,14 @@ static void check_guest_address(struct site *site, uint32_t server)
     }
 }
 
-/* The limit in docs/design/fencing.md: only the gate stops the routers of a host whose node is dead or hangs. */
+/* The limit in docs/design/fencing.md: only the gate stops the routers of a host whose node is dead or hangs.
+ * A node that stops in order has told the others so. */
 static bool is_left_to_gate(const struct site_watch *w, uint32_t id)
 {
     int64_t now = w->site->sim.now;
 
     return now - w->host[id].idle_at < SITE_LEASE_S * NS_PER_S &&
-           w->site->node[id].machine.gate != TASK_FOREVER;
+           w->site->node[id].machine.gate != TASK_FOREVER && !w->site->node[id].machine.was_stopped;
 }
 
 static void check_router_address(const struct site_watch *w, uint32_t router)
@@ -158,7 +159,6 @@ static json_t *findings_of(const struct site *site, uint32_t id)
     return checks;
 }
 
-/* 'check' NULL: any. */
 static bool says(const struct site *site, uint32_t id, const char *check, const char *words)
 {
     json_t *checks = findings_of(site, id);
@@ -167,7 +167,7 @@ static bool says(const struct site *site, uint32_t id, const char *check, const 
     for (size_t i = 0; i < json_array_size(checks); i++) {
         const json_t *finding = json_array_get(checks, i);
 
-        found |= (!check || strcmp(json_text_of(finding, "name"), check) == 0) &&
+        found |= strcmp(json_text_of(finding, "name"), check) == 0 &&
                  strstr(json_text_of(finding, "cause"), words);
     }
     json_decref(checks);
@@ -284,7 +284,7 @@ static void check_router_placement(struct site *site, uint32_t router)
 
 struct obstacle {
     const char *what; /* NULL: there is none. */
-    bool named;       /* Health names its cause, if not the server. */
+    bool named;       /* Health names its cause. */
 };
 
 static struct obstacle find_router_obstacle(const struct site *site, uint32_t router, uint32_t host)
@@ -350,17 +350,31 @@ static void note_findings(struct site *site, uint32_t id)
     json_decref(checks);
 }
 
+/* A finding that a server may be unreachable counts only together with one of the true cause. */
+static bool names_server(const struct site *site, uint32_t server, const struct obstacle *obstacle)
+{
+    char id[UUID_TEXT_MAX];
+
+    site_id(SITE_SERVER, server, id);
+    return any_says(site, "servers_stranded", id) || any_says(site, "servers_crashed", id) ||
+           (obstacle->named && any_says(site, "servers_unreachable", id));
+}
+
+bool site_health_names_a_server(const struct site *site)
+{
+    return any_says(site, "servers_stranded", "") || any_says(site, "servers_crashed", "") ||
+           any_says(site, "servers_unreachable", "");
+}
+
 void site_check_servers(struct site *site)
 {
     for (uint32_t i = 0; i < SITE_ROUTERS; i++)
         check_router_placement(site, i);
     for (uint32_t i = 0; i < SITE_SERVERS && !sim_failed(&site->sim); i++) {
         struct obstacle obstacle = find_obstacle(site, i);
-        char id[UUID_TEXT_MAX];
 
         sim_note(&site->sim, "server %u: %s", i, obstacle.what ? obstacle.what : "it is reachable");
-        if (!obstacle.what || obstacle.named || any_says(site, NULL, site_id(SITE_SERVER, i, id)) ||
-            all_are_blind(site))
+        if (!obstacle.what || names_server(site, i, &obstacle) || all_are_blind(site))
             continue;
         for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++)
             note_findings(site, node);

@@ -22,8 +22,9 @@ void site_watch_start(struct site_watch *watch, struct site *site);
 /* The same check of routers at once, for a moment at which one may have gained an owner. */
 void site_watch_routers(const struct site_watch *watch);
 const char *site_server_obstacle(const struct site *site, uint32_t server); /* NULL: it is reachable. */
-/* Fails the run unless each server is reachable, or health says why not. Also if a router waits for a node
- * that was stopped in order. */
+/* Fails the run unless each server is reachable, or health names it and says why not. Also if a router waits
+ * for a node that was stopped in order. */
 void site_check_servers(struct site *site);
+bool site_health_names_a_server(const struct site *site);
 
 #endif

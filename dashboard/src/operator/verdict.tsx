@@ -74,6 +74,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     webhook_full: ['ops.check.webhookFull'],
     servers_stranded: ['ops.check.serversStranded', MACHINES],
     servers_crashed: ['ops.check.serversCrashed', MACHINES],
+    servers_unreachable: ['ops.check.serversUnreachable', MACHINES],
     hypervisor_down: ['ops.check.hypervisorDown', MACHINES],
     link_down: ['ops.check.linkDown', MACHINES],
     data_directory_full: ['ops.check.dataDirectoryFull', MACHINES],

@@ -65,6 +65,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->volume_backups);
     json_decref(facts->failures);
     json_decref(facts->hosts);
+    json_decref(facts->unreachable);
     json_decref(facts->orphans);
     json_decref(facts->policy_keys);
     json_decref(facts->uncompared);
@@ -329,6 +330,8 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
           "link_down WARN", "host a and host b do not reach each other");
     judge(m, HOSTS("false", "{'name': 'a', 'stranded_routers': ['8']}"), "servers_stranded ERROR",
           "router 8 is stranded on host a");
+    judge(m, FACTS(.unreachable = model_json("[{'id': '7', 'host': 'a', 'why': 'no link', 'fault': 2}]")),
+          "servers_unreachable WARN", "server 7 on host a may be unreachable: no link");
 }
 
 /* --- Data. --- */

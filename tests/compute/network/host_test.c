@@ -2,6 +2,7 @@
 #include "compute/network/fence.h"
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
+#include "compute/network/way_out.h"
 #include "tests/compute/network/agent/records.h"
 #include "tests/lib/keystone.h"
 
@@ -205,11 +206,87 @@ static void router__starts_elsewhere_only_after_its_host_has_let_go(struct ks *f
     neutron_stop(n);
 }
 
+static void router__is_not_created_on_a_host_that_stops_meanwhile(struct ks *f)
+{
+    struct neutron *n = start(f);
+    Rs__NeutronHost running = RS__NEUTRON_HOST__INIT, stopped = running;
+    struct arena    arena;
+
+    stopped.stopped = true;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    put_heartbeat(n, running, "a", 0);
+    for (int stops = 0; stops < 2; stops++) {
+        Rs__NeutronRouter r = RS__NEUTRON_ROUTER__INIT;
+        struct txn       *txn = arena_new(&arena, struct txn);
+        txn_begin(txn, &n->rest.mirror, &arena);
+        r.id = stops ? "late" : "early";
+        r.host = arena_str(&arena, slice_str(handover_hold(txn, host_for_router(n, &r))));
+        assert_string_equal(r.host, "a");
+        txn_put(txn, &r.base, "router/%s", r.id);
+        if (stops)
+            put_heartbeat(n, stopped, "a", 0);
+        assert_int_equal(txn_commit(txn), stops ? -E_CONDITION : 0);
+    }
+    arena_done(&arena);
+    neutron_stop(n);
+}
+
+static void router__that_is_idle_finishes_its_move(struct ks *f)
+{
+    struct neutron   *n = start(f);
+    Rs__NeutronClaim  claim = RS__NEUTRON_CLAIM__INIT;
+    Rs__NeutronRouter r = RS__NEUTRON_ROUTER__INIT;
+    Rs__NeutronHost   released = RS__NEUTRON_HOST__INIT;
+
+    claim.owner = r.id = "starter", r.leaves = "a";
+    record_put(&n->rest.mirror, CLAIM, "starter", &claim.base);
+    record_put(&n->rest.mirror, ROUTER, r.id, &r.base);
+    released.released = handover_awaited(&n->rest.mirror, "a");
+    put_heartbeat(n, released, "a", 0);
+    assert_true(comes_to(n, r.id, "a"));
+    neutron_stop(n);
+}
+
+static void handover__waits_when_a_host_has_written_another_name(struct ks *f)
+{
+    struct neutron *n = start(f);
+    char           *host = "", *leaves = "";
+    struct arena    arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct txn *txn = arena_new(&arena, struct txn);
+    txn_begin(txn, &n->rest.mirror, &arena);
+    assert_int_equal(handover_step(n, txn, &(struct handover) { .host = &host, .leaves = &leaves }, "other"), -EAGAIN);
+    assert_string_equal(host, "");
+    arena_done(&arena);
+    neutron_stop(n);
+}
+
+static void way_out__of_a_guest_on_a_physical_network(struct ks *f)
+{
+    struct neutron *n = start(f);
+    Rs__NeutronHost sound = RS__NEUTRON_HOST__INIT, unplugged = sound;
+    char           *down[] = { "public" };
+    struct way_out  ways[WAYS_OUT_MAX];
+
+    unplugged.links_down = down, unplugged.n_links_down = 1;
+    put_heartbeat(n, sound, "a", 0);
+    put_heartbeat(n, unplugged, "b", 0);
+    put_network(&n->rest.mirror, ID(ext), "flat", 0);
+    assert_int_equal(neutron_ways_out(n, ID(ext), "a", ways), 1);
+    assert_true(!ways[0].router && !ways[0].lost_link);
+    assert_int_equal(neutron_ways_out(n, ID(ext), "b", ways), 1);
+    assert_string_equal(ways[0].lost_link, "public");
+    neutron_stop(n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
                                         KS_TEST(host__fails_by_the_word_of_half), KS_TEST(host__is_not_dead_of_an_outage_of_the_store),
                                         KS_TEST(host__keeps_its_routers_while_its_gate_is_open), KS_TEST(router__avoids_hosts_that_would_not_make_it),
-                                        KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go) };
+                                        KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go),
+                                        KS_TEST(router__is_not_created_on_a_host_that_stops_meanwhile), KS_TEST(router__that_is_idle_finishes_its_move),
+                                        KS_TEST(handover__waits_when_a_host_has_written_another_name), KS_TEST(way_out__of_a_guest_on_a_physical_network) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,101 @@
+/* admin/health/health_reach.c - see health_reach.h. */
+#include "admin/health/health_reach.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include "admin/services.h"
+#include "base/json.h"
+#include "cluster/ring_report.h"
+#include "compute/network/mutant.h"
+#include "compute/server/reach.h"
+
+enum { CAUSE_MAX = 1024 };
+
+struct sight {
+    struct cloud *cloud;
+    const json_t *failures;
+    bool unavailable; /* Some partitions, as this node sees the drives. */
+};
+
+static const struct node_view *view_of(const struct cloud *cloud, uint32_t node)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->plan->nodes[i].id == node)
+            return &cloud->detector->view[i];
+    return NULL;
+}
+
+static bool answers(const void *ctx, uint32_t node)
+{
+    const struct sight *sight = ctx;
+    const struct node_view *view = view_of(sight->cloud, node);
+
+    return !view || view->up;
+}
+
+/* A host that is no proxy reaches its disks through one such as this. */
+static bool lacks_storage(const void *ctx, uint32_t node)
+{
+    const struct sight *sight = ctx;
+    const struct node_view *view = view_of(sight->cloud, node);
+    bool through_here =
+        node == sight->cloud->plan->node_id || (view && view->roles && !(view->roles & NODE_PROXY));
+
+    for (size_t i = 0; i < json_array_size(sight->failures); i++) {
+        const json_t *failure = json_array_get(sight->failures, i);
+        bool is_probe = json_number_of(failure, "requests") == 0;
+
+        if (is_probe &&
+            json_number_of(failure, "node") == (through_here ? sight->cloud->plan->node_id : node))
+            return true;
+    }
+    return through_here && sight->unavailable;
+}
+
+static bool is_any_partition_unavailable(struct cloud *cloud)
+{
+    struct ring_drives drives = cloud_ring_drives(cloud);
+
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++) {
+        const struct policy *policy = &cloud->plan->policies[i];
+
+        if (!policy->removed && cloud->rings->object[policy->index] &&
+            cloud_index_ring(cloud, policy_row_replicas(policy)) &&
+            policy_tolerance(cloud, policy, &drives).unavailable)
+            return true;
+    }
+    return false;
+}
+
+json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
+{
+    struct sight sight = {cloud, failures, false};
+
+    assert(cloud->plan->proxy && cloud->services->nova);
+    if (compute_mutant("unreachable-unnamed"))
+        return NULL;
+    sight.unavailable = is_any_partition_unavailable(cloud);
+    return nova_unreachable_servers(cloud->services->nova,
+                                    &(struct reach_sight){answers, lacks_storage, &sight});
+}
+
+void health_reach(const json_t *servers, health_finding_fn found, const void *arg)
+{
+    static const char *const fixes[REACH_FAULTS] = {
+        [REACH_NODE] = "run 'systemctl start ringstack' on the host that is missing, or repair its network",
+        [REACH_STORAGE] = "bring back the nodes and drives that are down",
+        [REACH_NETWORK] = "check the cables, the switch ports and the firewalls of those hosts",
+    };
+    char cause[CAUSE_MAX];
+
+    for (size_t i = 0; i < json_array_size(servers); i++) {
+        const json_t *server = json_array_get(servers, i);
+        json_int_t fault = json_number_of(server, "fault");
+
+        assert(fault >= 0 && fault < REACH_FAULTS);
+        snprintf(cause, sizeof cause, "server %s on host %s may be unreachable: %s",
+                 json_text_of(server, "id"), json_text_of(server, "host"), json_text_of(server, "why"));
+        found(arg, CHECK_SERVERS_UNREACHABLE, HEALTH_WARN, fixes[fault], cause);
+    }
+}
