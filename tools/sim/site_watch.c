@@ -309,6 +309,22 @@ static struct obstacle find_router_obstacle(const struct site *site, uint32_t ro
     return found;
 }
 
+/* It was given to a host that has lost the control store, and so may know nothing of it. */
+static bool awaits_blind_host(const struct site *site, uint32_t server)
+{
+    char id[UUID_TEXT_MAX];
+
+    for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++) {
+        if (!site_serves(site, node) || is_blind(site, node))
+            continue;
+        const struct mirror *mirror = &nova_rest(site->node[node].process->cloud.services->nova)->mirror;
+        const char *host = SERVER_OF(mirror_get(mirror, SERVER, site_id(SITE_SERVER, server, id)))->host;
+        if (host[0] && is_blind(site, node_named(host)))
+            return true;
+    }
+    return false;
+}
+
 static struct obstacle find_obstacle(const struct site *site, uint32_t server)
 {
     struct obstacle found = {"it does not run", false};
@@ -357,7 +373,8 @@ static bool names_server(const struct site *site, uint32_t server, const struct 
 
     site_id(SITE_SERVER, server, id);
     return any_says(site, "servers_stranded", id) || any_says(site, "servers_crashed", id) ||
-           (obstacle->named && any_says(site, "servers_unreachable", id));
+           (any_says(site, "servers_unreachable", id) &&
+            (obstacle->named || awaits_blind_host(site, server)));
 }
 
 bool site_health_names_a_server(const struct site *site)
