@@ -94,6 +94,7 @@ static void take(void *a, const char *name, const char *pairs)
 static void note_health(struct activity *a, const json_t *news)
 {
     const json_t *problems = json_object_get(news, "problems"), *cleared = json_object_get(news, "cleared");
+    const json_t *recovered = json_object_get(news, "recovered");
 
     for (size_t i = 0; i < json_array_size(problems) && i < FINDINGS_MAX; i++) {
         const json_t *problem = json_array_get(problems, i);
@@ -107,6 +108,13 @@ static void note_health(struct activity *a, const json_t *news)
     for (size_t i = 0; i < json_array_size(cleared); i++)
         activity_add(a,
                      activity_entry(a, "health", json_string_value(json_array_get(cleared, i)), "cleared"));
+    for (size_t i = 0; i < json_array_size(recovered) && i < FINDINGS_MAX; i++) {
+        const json_t *one = json_array_get(recovered, i);
+        json_t *entry = activity_entry(a, "health", json_text_of(one, "name"), "cleared");
+
+        activity_set(entry, "detail", json_slice(json_object_get(one, "subject")));
+        activity_add(a, entry);
+    }
 }
 
 /* Every proxy watches, so that the next one goes on where the first has failed. */

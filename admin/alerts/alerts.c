@@ -10,6 +10,7 @@
 
 #include "admin/alerts/deliver.h"
 #include "admin/alerts/news.h"
+#include "admin/alerts/outbox.h"
 #include "admin/alerts/records.h"
 #include "admin/health/health.h"
 #include "admin/json_file.h"
@@ -33,6 +34,7 @@ struct alerts {
     json_t *leading; /* By channel: true if this proxy was the sender when it last read the store. */
     json_t *copied;  /* The settings as they are in COPY_FILE. */
     struct alert_watch watch;
+    struct outbox outbox;
     int64_t retry_s[ALERT_CHANNELS], heartbeat_s;
 };
 
@@ -234,7 +236,7 @@ WAITS static void tell(struct alerts *a, uint32_t index, const json_t *settings,
         error_set(&err, -E_UNAVAILABLE, "%s", json_text_of(state, "error"));
     }
     if (alert)
-        rc = channel->send(a->cloud->env, settings, alert, &err);
+        rc = outbox_send(&a->outbox, channel, a->cloud->env, settings, alert, &err);
     if (rc >= 0) {
         note_sent(a, settings, channel->name, next, rc, rc ? err.text : "");
     } else if (rc != -ECANCELED) {
@@ -245,6 +247,16 @@ WAITS static void tell(struct alerts *a, uint32_t index, const json_t *settings,
     json_decref(news);
     json_decref(next);
     json_decref(told);
+}
+
+WAITS static void send_deferred(struct alerts *a, const json_t *settings)
+{
+    struct error err = {0};
+
+    if (json_object_get(settings, "mail") &&
+        outbox_retry(&a->outbox, &alert_channels[ALERT_MAIL], a->cloud->env, settings, &err) != 0)
+        note_sent(a, settings, "mail", json_object_get(state_of(a, settings, "mail"), "checks"),
+                  ALERT_PARTLY_SENT, err.text);
 }
 
 WAITS static void beat(struct alerts *a, const json_t *settings)
@@ -284,6 +296,8 @@ WAITS static int look_job(void *arg)
 
     assert(cloud_on_control_loop(a->cloud));
     replace(&a->cloud->services->alert_errors, errors_of(a));
+    if (!json_object_get(a->settings, "mail"))
+        outbox_done(&a->outbox);
     if (json_object_size(a->settings) == 0)
         return 0;
     json_t *settings = json_incref(a->settings), *report = health_report(a->cloud);
@@ -295,6 +309,7 @@ WAITS static int look_job(void *arg)
             tell(a, i, settings, report, delay_of(settings));
     if (json_object_get(settings, "heartbeat") && now_s(a) >= a->heartbeat_s && is_sender(a, "heartbeat"))
         beat(a, settings);
+    send_deferred(a, settings);
     json_decref(report);
     json_decref(settings);
     return 0;
@@ -345,6 +360,7 @@ void alerts_stop(struct cloud *cloud)
     json_decref(a->leading);
     json_decref(a->copied);
     json_decref(a->watch.checks);
+    outbox_done(&a->outbox);
 }
 
 /* --- Admin calls. --- */
@@ -452,7 +468,7 @@ int alerts_call_test(struct cloud *cloud, const json_t *request, json_t **ret_an
 
         if (!json_object_get(settings, name))
             continue;
-        rc = i < ALERT_CHANNELS ? alert_channels[i].send(cloud->env, settings, alert, &why)
+        rc = i < ALERT_CHANNELS ? alert_send_test(&alert_channels[i], cloud->env, settings, alert, &why)
                                 : alert_heartbeat(cloud->env, settings, &why);
         if (rc == 0)
             forget_error(cloud->services->alerts, settings, name);

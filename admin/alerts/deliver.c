@@ -25,9 +25,10 @@ enum {
 
 json_t *alert_new(struct env *env, uint64_t cluster_id, const char *status, bool test)
 {
-    return json_pack("{s:o, s:s, s:I, s:b, s:[], s:[]}", "cluster", json_sprintf("%016" PRIx64, cluster_id),
-                     "status", status, "time", (json_int_t)(env_wall(env) / NS_PER_S), "test", test,
-                     "problems", "cleared");
+    return json_pack("{s:o, s:s, s:I, s:b, s:[], s:[], s:[]}", "cluster",
+                     json_sprintf("%016" PRIx64, cluster_id), "status", status, "time",
+                     (json_int_t)(env_wall(env) / NS_PER_S), "test", test, "problems", "cleared",
+                     "recovered");
 }
 
 /* --- Words. --- */
@@ -57,7 +58,7 @@ static void write_subject(const json_t *alert, struct text *text)
         add(text, name);
         last = name;
     }
-    if (json_array_size(cleared) && !named)
+    if (!named && (json_array_size(cleared) || json_array_size(json_object_get(alert, "recovered"))))
         add(text, ": a problem has cleared");
     assert(!text->size || !memchr(text->data, '\n', text->size));
 }
@@ -65,6 +66,7 @@ static void write_subject(const json_t *alert, struct text *text)
 static void write_body(const json_t *alert, const char *newline, struct text *text)
 {
     const json_t *problems = json_object_get(alert, "problems"), *cleared = json_object_get(alert, "cleared");
+    const json_t *recovered = json_object_get(alert, "recovered");
 
     assert(!json_object_get(alert, "project") ||
            !json_object_get(alert, "node")); /* Tenants learn of no node. */
@@ -86,6 +88,13 @@ static void write_body(const json_t *alert, const char *newline, struct text *te
     for (size_t i = 0; i < json_array_size(cleared); i++) {
         add(text, "cleared: ");
         text_add(text, json_slice(json_array_get(cleared, i)));
+        add(text, newline);
+    }
+    for (size_t i = 0; i < json_array_size(recovered); i++) {
+        add(text, "cleared for ");
+        add(text, json_text_of(json_array_get(recovered, i), "subject"));
+        add(text, " only: ");
+        add(text, json_text_of(json_array_get(recovered, i), "name"));
         add(text, newline);
     }
     if (json_object_get(alert, "project")) {
@@ -155,11 +164,13 @@ WAITS static int call(struct env *env, const json_t *settings, const char *url, 
 }
 
 /* Chat services show the member 'text'. */
-WAITS static int send_webhook(struct env *env, const json_t *settings, const json_t *alert, struct error *err)
+WAITS static int send_webhook(struct env *env, const json_t *settings, const json_t *alert, json_t *deferred,
+                              struct error *err)
 {
     struct text text = {.limit = TEXT_MAX};
     json_t *message = json_deep_copy(alert);
 
+    (void)deferred;
     write_subject(alert, &text);
     add(&text, "\n");
     write_body(alert, "\n", &text);
@@ -185,7 +196,9 @@ struct mail {
     struct curl_slist *recipients, *headers;
     struct text body;
     char offered[HEADER_MAX]; /* The recipient whose answer comes next; "": none. */
-    bool refused;             /* A recipient was; 'err' names the last one. */
+    uint32_t answers;         /* For recipients, so far. */
+    uint32_t deferred;        /* A bit for each recipient that the server will take later. */
+    bool refused;             /* A recipient was, for good; 'err' names the last one. */
     struct error *err;
     int rc;
 };
@@ -250,7 +263,12 @@ static int trace_recipients(CURL *curl, curl_infotype kind, char *data, size_t s
         snprintf(m->offered, sizeof m->offered, "%.*s", SLICE_ARG(slice_from(line, strlen("RCPT TO:"))));
     if (kind != CURLINFO_HEADER_IN || !m->offered[0] || line.size < 3)
         return 0;
-    if (line.data[0] == '4' || line.data[0] == '5') {
+    if (line.size > 3 && line.data[3] == '-') /* The answer has more lines. */
+        return 0;
+    if (line.data[0] == '4' && m->answers < RECIPIENTS_MAX)
+        m->deferred |= UINT32_C(1) << m->answers;
+    m->answers++;
+    if (line.data[0] == '5') {
         m->refused = true;
         error_set(m->err, -E_UNAVAILABLE, "the mail server refused %s with status %.3s", m->offered,
                   (const char *)line.data);
@@ -291,20 +309,40 @@ static void post_mail(void *arg)
     curl_mime_free(mime);
 }
 
-WAITS static int send_mail(struct env *env, const json_t *settings, const json_t *alert, struct error *err)
+WAITS static int send_mail(struct env *env, const json_t *settings, const json_t *alert, json_t *deferred,
+                           struct error *err)
 {
     struct mail m = {.settings = settings, .body = {.limit = TEXT_MAX}, .err = err};
 
     assert(err && json_object_get(settings, "mail"));
     write_body(alert, "\r\n", &m.body);
     int rc = address_mail(&m, alert, env_random64(env)) ? env_work(env, WORK_IO, post_mail, &m) : -ENOMEM;
+    for (uint32_t i = 0; rc == 0 && m.rc >= 0 && i < RECIPIENTS_MAX; i++)
+        if (m.deferred >> i & 1)
+            json_array_append(deferred, json_array_get(json_object_get(settings, "mail"), i));
     curl_slist_free_all(m.recipients);
     curl_slist_free_all(m.headers);
     text_done(&m.body);
     return rc ? rc : m.rc;
 }
 
-const struct alert_channel alert_channels[ALERT_CHANNELS] = {{"mail", send_mail}, {"webhook", send_webhook}};
+const struct alert_channel alert_channels[ALERT_CHANNELS] = {
+    [ALERT_MAIL] = {"mail", send_mail}, [ALERT_WEBHOOK] = {"webhook", send_webhook}};
+
+int alert_send_test(const struct alert_channel *channel, struct env *env, const json_t *settings,
+                    const json_t *alert, struct error *err)
+{
+    json_t *deferred = json_array();
+    int rc = deferred ? channel->send(env, settings, alert, deferred, err) : -ENOMEM;
+
+    if (rc == 0 && json_array_size(deferred)) {
+        error_set(err, -E_UNAVAILABLE, "the mail server defers %s; try again later",
+                  json_string_value(json_array_get(deferred, 0)));
+        rc = ALERT_PARTLY_SENT;
+    }
+    json_decref(deferred);
+    return rc;
+}
 
 /* --- Settings. --- */
 

@@ -6,7 +6,7 @@
 
 #include "base/env.h"
 
-enum { ALERT_CHANNELS = 2 };
+enum { ALERT_MAIL, ALERT_WEBHOOK, ALERT_CHANNELS };
 enum { ALERT_PARTLY_SENT = 1 }; /* Some recipients have the message, and 'err' names one that has not. */
 
 /* An alert without problems, to which the caller adds 'node' or 'project'. NULL: no memory. */
@@ -14,13 +14,17 @@ json_t *alert_new(struct env *env, uint64_t cluster_id, const char *status, bool
 
 struct alert_channel {
     const char *name; /* Also the member of the settings that turns it on. */
-    /* 'alert' has cluster, node, status, time, test, problems and cleared; a project's has project in place of node.
+    /* 'alert' has cluster, node, status, time, test, problems, cleared and recovered; a project's has project in place of node.
      * Settings with "tenant_origins" are a project's, and get the guard for tenants. May return
-     * ALERT_PARTLY_SENT. */
-    WAITS int (*send)(struct env *env, const json_t *settings, const json_t *alert, struct error *err);
+     * ALERT_PARTLY_SENT. Unless it fails, it adds to 'deferred' the recipients that the server will only take later. */
+    WAITS int (*send)(struct env *env, const json_t *settings, const json_t *alert, json_t *deferred,
+                      struct error *err);
 };
 extern const struct alert_channel alert_channels[ALERT_CHANNELS];
 
+/* A test, which is never repeated: a deferred recipient counts as a refused one. */
+WAITS int alert_send_test(const struct alert_channel *channel, struct env *env, const json_t *settings,
+                          const json_t *alert, struct error *err);
 WAITS int alert_heartbeat(struct env *env, const json_t *settings, struct error *err);
 /* -EINVAL: the settings cannot work, or would be unsafe. */
 int alert_check_settings(const json_t *settings, struct error *err);

@@ -122,22 +122,38 @@ static bool is_settled(const struct alert_watch *watch, const json_t *check, int
            (!check || watch->now_s - json_number_of(check, "changed") >= delay_s);
 }
 
+/* A check lists only so many findings, so a missing subject has recovered only if the list has become shorter. */
+static void note_recovered(const char *name, const json_t *check, const json_t *told, json_t *recovered)
+{
+    json_t *now = json_object_get(check, "subjects"), *before = json_object_get(told, "subjects");
+
+    if (json_number_of(check, "count") >= json_number_of(told, "count") || json_object_size(now) == 0)
+        return;
+    for (void *at = json_object_iter(before); at; at = json_object_iter_next(before, at))
+        if (!json_object_get(now, json_object_iter_key(at)))
+            json_array_append_new(recovered,
+                                  json_pack("{s:s, s:s}", "name", name, "subject", json_object_iter_key(at)));
+}
+
 json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t wall_s, int64_t delay_s,
                    json_t **ret_news)
 {
     json_t *next = json_object(), *problems = json_array(), *cleared = json_array(), *value;
+    json_t *recovered = json_array();
     const char *name;
 
     json_object_foreach((json_t *)sent, name, value)
     {
         const json_t *check = json_object_get(watch->checks, name);
 
-        if (!is_settled(watch, check, delay_s))
+        if (!is_settled(watch, check, delay_s)) {
             json_object_set(next, name, value);
-        else if (json_number_of(check, "count"))
+        } else if (json_number_of(check, "count")) {
+            note_recovered(name, check, value, recovered);
             json_object_set_new(next, name, record_of(check, json_number_of(value, "at")));
-        else
+        } else {
             json_array_append_new(cleared, json_string(name));
+        }
     }
     json_object_foreach(watch->checks, name, value)
     {
@@ -146,10 +162,12 @@ json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t 
         json_array_extend(problems, json_object_get(value, "findings"));
         json_object_set_new(next, name, record_of(value, wall_s));
     }
-    *ret_news = json_array_size(problems) || json_array_size(cleared)
-                    ? json_pack("{s:O, s:O}", "problems", problems, "cleared", cleared)
-                    : NULL;
+    *ret_news =
+        json_array_size(problems) || json_array_size(cleared) || json_array_size(recovered)
+            ? json_pack("{s:O, s:O, s:O}", "problems", problems, "cleared", cleared, "recovered", recovered)
+            : NULL;
     json_decref(problems);
     json_decref(cleared);
+    json_decref(recovered);
     return next;
 }

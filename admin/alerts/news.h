@@ -19,7 +19,8 @@ struct alert_watch {
 void alert_watch_note(struct alert_watch *watch, const json_t *report, int64_t now_s, int64_t delay_s);
 
 /* 'sent' has a member for each check that a recipient was told of. Returns the next 'sent', and in '*ret_news'
- * {"problems": [finding], "cleared": [name]}, or NULL if there is nothing to tell. Both are the caller's. */
+ * {"problems": [finding], "cleared": [name], "recovered": [{name, subject}]}, or NULL if there is nothing to tell.
+ * Both are the caller's. A subject has recovered when its check goes on for others. */
 json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t wall_s, int64_t delay_s,
                    json_t **ret_news);
 

@@ -5,6 +5,7 @@
 
 #include "admin/alerts/alerts.h"
 #include "admin/alerts/deliver.h"
+#include "admin/alerts/outbox.h"
 #include "admin/alerts/records.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
@@ -32,8 +33,9 @@ struct project_alerts {
     struct cloud *cloud;
     struct periodic job;
     struct credit mailing; /* A mail holds a worker, so the job sends one at a time. */
-    json_t *waiting;       /* By project: a list of problems for each channel, "due" and "tries". */
-    json_t *tested; /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
+    struct outbox outbox;
+    json_t *waiting; /* By project: a list of problems for each channel, "due" and "tries". */
+    json_t *tested;  /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
 };
 
 static const struct {
@@ -120,9 +122,9 @@ static json_t *alert_of(struct cloud *cloud, const char *project, json_t *proble
     return alert;
 }
 
-/* 'problems' is NULL for a test. */
-WAITS static int send_one(struct cloud *cloud, const struct alert_channel *channel, const char *project,
-                          const json_t *own, json_t *problems, struct error *err)
+/* 'outbox' and 'problems' are NULL for a test. */
+WAITS static int send_one(struct cloud *cloud, struct outbox *outbox, const struct alert_channel *channel,
+                          const char *project, const json_t *own, json_t *problems, struct error *err)
 {
     json_t *alert = alert_of(cloud, project, problems), *operators = alerts_settings(cloud);
     json_t *settings = settings_for(channel->name, own, operators);
@@ -131,8 +133,10 @@ WAITS static int send_one(struct cloud *cloud, const struct alert_channel *chann
 
     if (mail && !has_mail_server(operators))
         rc = error_set(err, -E_CONFLICT, "the operator has set no mail server");
+    else if (alert && settings && !problems)
+        rc = alert_send_test(channel, cloud->env, settings, alert, err);
     else if (alert && settings)
-        rc = channel->send(cloud->env, settings, alert, err);
+        rc = outbox_send(outbox, channel, cloud->env, settings, alert, err);
     json_decref(settings);
     json_decref(operators);
     json_decref(alert);
@@ -147,7 +151,7 @@ WAITS static int send_in_turn(struct project_alerts *p, const struct alert_chann
 
     if (rc)
         return rc;
-    rc = send_one(p->cloud, channel, project, own, problems, err);
+    rc = send_one(p->cloud, &p->outbox, channel, project, own, problems, err);
     if (mail)
         credit_give(&p->mailing, 1);
     return rc;
@@ -227,6 +231,17 @@ WAITS static void serve_next(void *arg, uint32_t index)
     serve(r->p, json_object_iter_key(at), json_object_iter_value(at));
 }
 
+WAITS static void send_deferred(struct project_alerts *p)
+{
+    if (!outbox_due(&p->outbox, p->cloud->env))
+        return;
+    json_t *operators = alerts_settings(p->cloud);
+    struct error err = {0};
+    if (outbox_retry(&p->outbox, &alert_channels[ALERT_MAIL], p->cloud->env, operators, &err) != 0)
+        log_warn("alerts.failed", "channel=project-mail why=\"%s\"", err.text);
+    json_decref(operators);
+}
+
 WAITS static int send_job(void *arg)
 {
     struct project_alerts *p = arg;
@@ -236,6 +251,7 @@ WAITS static int send_job(void *arg)
     task_each(p->cloud->env->sched, "alerts.project", (uint32_t)json_object_size(r.queues), PROJECTS_AT_ONCE,
               serve_next, &r);
     json_decref(r.queues);
+    send_deferred(p);
     return 0;
 }
 
@@ -264,6 +280,7 @@ void project_alerts_stop(struct cloud *cloud)
     periodic_stop(&p->job);
     json_decref(p->waiting);
     json_decref(p->tested);
+    outbox_done(&p->outbox);
 }
 
 /* --- Calls. --- */
@@ -399,7 +416,7 @@ int project_alerts_test(struct cloud *cloud, const json_t *request, json_t **ret
 
         if (!json_object_get(own, channel->name))
             continue;
-        int failure = send_one(cloud, channel, project, own, NULL, &why);
+        int failure = send_one(cloud, NULL, channel, project, own, NULL, &why);
         /* The words of a mail error name the operator's server. */
         if (failure == -E_UNAVAILABLE && strcmp(channel->name, "mail") == 0)
             error_set(&why, failure, "the operator's mail server did not take the message");

@@ -9,7 +9,7 @@ from testkit.clocks import HOUR_S, findings, shift_all
 from testkit.cloud import Report, check, make_ca, openssl, until
 from testkit.hosts import ROOM, enclose, run
 from testkit.rack import Rack
-from testkit.receivers import PASSWORD, calls, mail_server, mailed, told, unknown, webhook_server
+from testkit.receivers import PASSWORD, calls, greylisted, mail_server, mailed, told, unknown, webhook_server
 
 HERE = '10.77.0.254'
 QUIET_S = 30   # Six times the interval at which a proxy reads what the others have sent.
@@ -68,6 +68,21 @@ def a_day_passes():
         check(len(told('repair_paused')) == 2)
 
 
+def deferred_address(a):
+    with report.test('an address that the server defers gets its mail later, and the other gets it once'):
+        def reached():
+            return [mail[0] for mail in mailed('WARN repair_paused')[before:]]
+        before = len(mailed('WARN repair_paused'))
+        greylisted.add('ops@example.com')
+        a.command('repair', 'pause')
+        until('the other address has no mail', reached, 60)
+        greylisted.clear()
+        until('the deferred address has no mail', lambda: len(reached()) > 1, 90)
+        check(reached() == [['left@example.com'], ['ops@example.com']], reached())
+        a.command('repair', 'resume')
+        until('it does not clear', lambda: len(told('repair_paused', 'cleared')) == 2, 60)
+
+
 def two_senders(a):
     with report.test('proxies that reach the store but not each other do not tell a problem in turn'):
         nft = 'ip', 'netns', 'exec', a.link, 'nft'
@@ -106,6 +121,7 @@ with Rack(drives=1, policies='replicated-3', logs='alerts') as rack:
     set_up(first)
     refused_address(first, second)
     a_day_passes()
+    deferred_address(first)
     two_senders(first)
     hung_mail_server(first, third)
     if report.failed:

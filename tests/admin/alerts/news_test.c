@@ -15,7 +15,7 @@ struct story {
     int64_t now_s;
 };
 
-/* Health has these checks for so long; one that begins with '!' is an error, and "a=2" is about node 2. Each message is "+check" or "-check" and a ';'. */
+/* Health has these checks for so long; one that begins with '!' is an error, and "a=2" is about node 2. Each message is "+check", "-check" or "-check/subject", and a ';'. */
 static void expect(struct story *s, const char *checks, int64_t seconds, const char *messages)
 {
     json_t *findings = json_array(), *report = json_pack("{s:o}", "checks", findings), *news;
@@ -41,6 +41,12 @@ static void expect(struct story *s, const char *checks, int64_t seconds, const c
         for (size_t i = 0; i < json_array_size(cleared); i++)
             snprintf(told + strlen(told), sizeof told - strlen(told), "-%s",
                      json_string_value(json_array_get(cleared, i)));
+        for (size_t i = 0; i < json_array_size(json_object_get(news, "recovered")); i++) {
+            const json_t *one = json_array_get(json_object_get(news, "recovered"), i);
+
+            snprintf(told + strlen(told), sizeof told - strlen(told), "-%s/%s", json_text_of(one, "name"),
+                     json_text_of(one, "subject"));
+        }
         snprintf(told + strlen(told), sizeof told - strlen(told), "%s", news ? ";" : "");
         json_decref(news);
         json_decref(s->sent);
@@ -104,6 +110,19 @@ static void problem__is_told_again_when_it_gets_worse(void **state)
     end(&s);
 }
 
+static void problem__clears_for_each_subject(void **state)
+{
+    struct story s = {0};
+
+    (void)state;
+    expect(&s, "a=2 a=3", 100, "+a+a;");
+    expect(&s, "a=3", 30, "");
+    expect(&s, "a=2 a=3", 100, "");
+    expect(&s, "a=3", 1000, "-a/node 2;");
+    expect(&s, "", 100, "-a;");
+    end(&s);
+}
+
 static void problem__clears_only_in_plain_sight(void **state)
 {
     struct story s = {0};
@@ -127,6 +146,7 @@ int main(void)
         cmocka_unit_test(problem__is_told_once_then_daily_then_as_cleared),
         cmocka_unit_test(problem__that_flaps_is_one_and_a_blip_is_none),
         cmocka_unit_test(problem__is_told_again_when_it_gets_worse),
+        cmocka_unit_test(problem__clears_for_each_subject),
         cmocka_unit_test(problem__clears_only_in_plain_sight),
     };
 

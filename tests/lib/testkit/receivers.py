@@ -8,11 +8,12 @@ import socketserver
 import threading
 
 PASSWORD = 'a secret of the mail server'
-mails, calls, unknown = [], [], set()
+mails, calls, unknown, greylisted = [], [], set(), set()
 
 
 class Smtp(socketserver.StreamRequestHandler):
-    """Offers STARTTLS if the server has `tls`, and then wants a login. It refuses the addresses in `unknown`."""
+    """Offers STARTTLS if the server has `tls`, and then wants a login. It refuses the addresses in `unknown`, and
+    defers those in `greylisted`."""
 
     def say(self, line):
         self.connection.sendall(line.encode() + b'\r\n')
@@ -40,6 +41,8 @@ class Smtp(socketserver.StreamRequestHandler):
                 self.say('250 taken')
             elif word == 'RCPT' and line.split(':')[1].strip('<>') in unknown:
                 self.say('550 no such user')
+            elif word == 'RCPT' and line.split(':')[1].strip('<>') in greylisted:
+                self.say('451-greylisted\r\n451 try again later')
             else:
                 recipients += [line.split(':')[1].strip('<>')] if word == 'RCPT' else []
                 self.say('221 bye' if word == 'QUIT' else '250 fine')
