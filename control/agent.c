@@ -292,7 +292,7 @@ static void hand_out(struct agent *a)
 
 /* --- The lock. --- */
 
-enum { LOCK_PAUSE_MS = 10 };
+enum { LOCK_PAUSE_MS = 10, LOCK_WATCHED_MS = 60 * 1000 };
 
 static struct slice lock_key(const struct agent *a, char out[CONTROL_KEY_MAX])
 {
@@ -318,17 +318,19 @@ static void end_lock_watch(struct agent *a)
     a->lock_watch = NULL;
 }
 
-/* Until somebody else's lock goes, or it is time to ask again. The watch is kept: with etcd, a new one may need a connection. */
-WAITS static int wait_for_lock(struct agent *a)
+/* Until somebody else's lock goes, or it is time to ask again. The watch is kept: with etcd, a new one may need a connection.
+ * 'held': the last attempt found the lock taken. A watch that is older than that attempt cannot miss the lock's end. */
+WAITS static int wait_for_lock(struct agent *a, bool held)
 {
     struct control_change change;
     char                  text[CONTROL_KEY_MAX];
+    int64_t               ms = held && a->lock_watch ? LOCK_WATCHED_MS : AGENT_KEEP_MS;
     int                   rc = 0;
 
     if (!a->lock_watch)
         rc = control_watch(a->options.mirror->control, lock_key(a, text), a->options.mirror->revision, &a->lock_watch);
     if (rc == 0)
-        rc = control_watch_next(a->lock_watch, env_now(a->env) + AGENT_KEEP_MS * NS_PER_MS, &change);
+        rc = control_watch_next(a->lock_watch, env_now(a->env) + ms * NS_PER_MS, &change);
     if (rc != -ETIMEDOUT)
         end_lock_watch(a);
     /* While the mirror lags, the same change comes at once each time. An embedded store never suspends either, so without
@@ -374,7 +376,7 @@ WAITS static void run(void *arg)
             end_lock_watch(a);
             rc = serve(a);
         } else if (rc != -ECANCELED && rc != -E_CLOSED) {
-            rc = wait_for_lock(a);
+            rc = wait_for_lock(a, rc == -E_CONDITION);
         }
         if (a->lock.fence && rc == -E_FENCED) {
             log_warn("agent.stops", "agent=%s why=\"its lock is lost\"", a->options.name);

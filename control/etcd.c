@@ -1,6 +1,6 @@
 /* control/etcd.c - a control store whose truth is in an etcd cluster.
  *
- * Reads are linearizable. A change whose answer did not come is looked up by its marker (marker.h). Keys are below a root,
+ * Reads are linearizable, except in control_poll(). A change whose answer did not come is looked up by its marker (marker.h). Keys are below a root,
  * so that an etcd may serve others, too. */
 #include "control/etcd.h"
 
@@ -17,8 +17,12 @@ static uint64_t     revision_of(const json_t *answer) { return etcd_number(json_
 /* 'revision' 0: the newest. 'limit' 0: keys are counted, and not read. */
 WAITS static int read_page(struct etcd *e, struct slice from, struct slice to, bool single, uint32_t limit, uint64_t revision, json_t **ret_answer)
 {
-    struct text text = { .limit = ETCD_TEXT_MAX };
+    struct text      text = { .limit = ETCD_TEXT_MAX };
+    struct etcd_poll read = { .from = from, .to = to, .single = single, .limit = limit };
+    bool             repeatable = revision == 0 && limit > 0;   /* A count is asked for the sake of its revision. */
 
+    if (repeatable && (*ret_answer = etcd_poll_find(e, &read)) != NULL)
+        return 0;
     text_lit(&text, "{\"key\":");
     etcd_add_key(&text, e, from);
     if (!single) {
@@ -34,6 +38,8 @@ WAITS static int read_page(struct etcd *e, struct slice from, struct slice to, b
     else
         text_lit(&text, "\"}");
     int rc = etcd_call(e, "/v3/kv/range", &text, ret_answer, NULL);
+    if (rc == 0 && repeatable)
+        etcd_poll_keep(e, &read, *ret_answer);
     text_done(&text);
     return rc;
 }
@@ -292,6 +298,7 @@ static void etcd_free(struct etcd *e)
 {
     while (e->idles)
         conn_free(e->idle[--e->idles].conn);
+    etcd_poll_forget_all(e);
     tls_free(e->tls);
     free((void *)(uintptr_t)e->root.data);
     free(e);

@@ -66,6 +66,17 @@ struct etcd_feed {
     size_t              bytes;
 };
 
+/* An answer that control_poll() may use again. */
+enum { ETCD_POLLS_MAX = 64 };
+struct etcd_poll {
+    json_t  *answer;     /* NULL: the slot is free. */
+    uint8_t *keys;       /* Owned: 'from', then 'to'. */
+    struct slice from, to;
+    bool     single;
+    uint32_t limit;
+    uint64_t valid_at;   /* The answer holds up to this revision. */
+};
+
 struct etcd {
     struct control        base;
     struct tls           *tls;
@@ -80,6 +91,10 @@ struct etcd {
     struct etcd_stream   *streams;
     struct etcd_feed      feed;
     uint64_t              term;                 /* Of Raft, in the last answer that took a majority. */
+    uint64_t              newest;               /* The highest revision in such an answer, */
+    int64_t               newest_at;            /* and when the latest call that got one began. */
+    struct etcd_poll      poll[ETCD_POLLS_MAX];
+    uint32_t              next_poll;            /* The slot that is used next. */
     bool                  monitored;
     struct event          closed;
     struct slice          root;                 /* Owned: before every key. */
@@ -90,6 +105,11 @@ struct etcd {
 
 /* --- etcd_monitor.c --- */
 void etcd_monitor_start(struct etcd *e);   /* Unless it runs, or there is only one member. It ends with the store. */
+
+/* --- etcd_poll.c. 'read' has the members from 'from' to 'limit'. Outside control_poll() nothing is found or kept. --- */
+json_t *etcd_poll_find(struct etcd *e, const struct etcd_poll *read);   /* With a reference; NULL: etcd has to be asked. */
+void    etcd_poll_keep(struct etcd *e, const struct etcd_poll *read, json_t *answer);
+void    etcd_poll_forget_all(struct etcd *e);
 
 /* --- etcd_http.c --- */
 /* A POST of 'body' (-E_LIMIT when that 'failed'), repeated until CONTROL_CALL_MS are over. '*ret_answer' is the caller's. Codes of store.h.
@@ -130,6 +150,8 @@ int      etcd_read_settle(const json_t *answer, struct marker *marker, bool *ret
 /* --- etcd_feed.c --- */
 int       etcd_watch(struct control *control, struct slice prefix, uint64_t after, struct control_watch **ret_watch);
 WAITS int etcd_watch_next(struct control_watch *watch, int64_t deadline, struct control_change *ret_change);
+/* Does the feed show that no key in the read's range has changed after 'read->valid_at'? */
+bool      etcd_feed_leaves(struct etcd_feed *feed, const struct etcd_poll *read);
 void      etcd_watch_free(struct control_watch *watch);
 void      etcd_watch_close_all(struct etcd *e, bool last);   /* First wakes those who wait, at last lets go of the store. */
 struct etcd_commit *etcd_commit_new(const struct control_change *changes, size_t count);   /* Copies. NULL: no memory. */

@@ -120,6 +120,30 @@ static struct etcd_commit *commit_after(struct etcd_feed *feed, uint64_t positio
     return *slot(feed, low);
 }
 
+static bool touches(const struct etcd_commit *commit, const struct etcd_poll *read)
+{
+    for (size_t i = 0; i < commit->count; i++) {
+        const struct control_entry *entry = &commit->changes[i].entry;
+        int order = slice_compare(entry->key, read->from);
+
+        if (!entry->mod_revision || order == 0)
+            return true;
+        if (!read->single && order > 0 && (read->to.size == 0 || slice_compare(entry->key, read->to) < 0))
+            return true;
+    }
+    return false;
+}
+
+bool etcd_feed_leaves(struct etcd_feed *feed, const struct etcd_poll *read)
+{
+    if (!covers(feed, read->valid_at))
+        return false;
+    for (uint32_t i = feed->count; i > 0 && revision_of(*slot(feed, i - 1)) > read->valid_at; i--)
+        if (touches(*slot(feed, i - 1), read))
+            return false;
+    return true;
+}
+
 static void publish(struct etcd *e, struct etcd_commit *commit)
 {
     struct etcd_feed *feed = &e->feed;
@@ -162,6 +186,8 @@ WAITS static void feed_task(void *arg)
         drop_oldest(feed);
     feed->running = false;
     feed->start = 0;
+    e->newest = 0; /* The next history may have lower revisions. */
+    etcd_poll_forget_all(e);
     for (struct control_watch *w = e->base.watches; w; w = w->next) {
         ((struct etcd_watch *)w)->checked = false;
         waitq_wake_all(&w->q);

@@ -223,9 +223,15 @@ WAITS static int exchange(struct etcd *e, uint32_t member, bool pinned, const ch
     } else if (rc == 0) {
         *ret_answer = json;
         if (slice_starts(slice_str(path), SLICE("/v3/kv/"))) {
+            uint64_t revision = etcd_number(json_object_get(json, "header"), "revision");
+
             e->term = etcd_number(json_object_get(json, "header"), "raft_term");
             if (!e->feed.start)
-                e->feed.start = etcd_number(json_object_get(json, "header"), "revision");
+                e->feed.start = revision;
+            if (e->newest < revision)
+                e->newest = revision;
+            if (e->newest_at < busy.began)
+                e->newest_at = busy.began;
         }
     }
     arena_done(&arena);

@@ -53,6 +53,11 @@ struct control_follower {
     bool                     damaged;      /* It stands still at a record that it cannot read. */
 };
 
+struct control_poller {
+    struct control_poller *next;
+    struct task           *task;
+};
+
 struct control {
     const struct control_ops *ops;
     struct env               *env;
@@ -60,6 +65,7 @@ struct control {
     uint32_t                  users;    /* Calls in flight; close() waits for them. */
     struct task              *closer;
     struct task              *patient;  /* control_set_patient() */
+    struct control_poller    *pollers;  /* control_poll() */
     bool                    (*allows_large)(void *ctx);   /* control_gate_large() */
     void                     *allows_large_ctx;
     struct control_service   *service;  /* NULL: it is not served to other nodes. */

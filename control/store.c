@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "control/internal.h"
+#include "control/poll.h"
 
 enum { PREFIX_TRIES = 16 };   /* Restarts of a paged read that changes kept overtaking. */
 enum { PATIENT_REST_MS = 1000 };
@@ -34,6 +35,18 @@ void control_drain(struct control *control)
 void control_set_patient(struct control *control, bool patient)
 {
     control->patient = patient ? task_self() : NULL;
+}
+
+int control_poll(struct control *control, int (*job)(void *ctx), void *ctx)
+{
+    struct control_poller own = { .next = control->pollers, .task = task_self() }, **at = &control->pollers;
+
+    control->pollers = &own;
+    int rc = job(ctx);
+    while (*at != &own)
+        at = &(*at)->next;
+    *at = own.next;
+    return rc;
 }
 
 /* Whether a call that ended with 'rc' is made again. Nothing happened in the store, so that is safe for writes too. */

@@ -18,6 +18,7 @@
 #include "cluster/public_holder.h"
 #include "cluster/ring_file.h"
 #include "cluster/upgraded.h"
+#include "control/poll.h"
 #include "identity/public_name.h"
 
 #define STATE_KEY "acme/state"
@@ -248,7 +249,7 @@ WAITS static void follow(struct acme *a, const struct control_compare *same)
         begin_order(a, same);
 }
 
-WAITS static int look_job(void *arg)
+WAITS static int look(void *arg)
 {
     struct acme *a = arg;
     struct services *services = a->cloud->services;
@@ -268,6 +269,13 @@ WAITS static int look_job(void *arg)
     services->acme_problem =
         stale ? json_pack("{s:s}", "cause", err.text) : acme_problem(a->state, wall_s(a->cloud));
     return rc == 0 && a->order ? ORDER_LOOK_MS : rc;
+}
+
+WAITS static int look_job(void *arg)
+{
+    struct acme *a = arg;
+
+    return control_poll(a->cloud->control, look, a);
 }
 
 int acme_start(struct cloud *cloud)

@@ -18,6 +18,7 @@
 #include "admin/services.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "control/poll.h"
 
 #define SENT_KEY "alerts/sent"
 #define COPY_FILE "alerts.json"
@@ -147,7 +148,7 @@ WAITS static int sync_sent(struct alerts *a)
     return rc;
 }
 
-WAITS static int sync_job(void *arg)
+WAITS static int sync_records(void *arg)
 {
     struct alerts *a = arg;
     json_t *settings = NULL;
@@ -160,6 +161,13 @@ WAITS static int sync_job(void *arg)
     replace(&a->settings, settings);
     keep_copy(a);
     return json_object_size(a->settings) ? sync_sent(a) : 0;
+}
+
+WAITS static int sync_job(void *arg)
+{
+    struct alerts *a = arg;
+
+    return control_poll(a->cloud->control, sync_records, a);
 }
 
 /* --- Sending. --- */

@@ -25,6 +25,7 @@
 #include "admin/services.h"
 #include "admin/health/space.h"
 #include "cluster/drives/rebuild.h"
+#include "control/poll.h"
 #include "proto/cluster.pb-c.h"
 #include "proxy/replication/compare.h"
 #include "storage/device/mutant.h"
@@ -168,10 +169,17 @@ WAITS static void gather(struct cloud *cloud)
     free(facts.replication);
 }
 
-WAITS static int gather_job(void *cloud)
+WAITS static int gather_polling(void *cloud)
 {
     gather(cloud);
     return 0;
+}
+
+WAITS static int gather_job(void *arg)
+{
+    struct cloud *cloud = arg;
+
+    return cloud->control ? control_poll(cloud->control, gather_polling, cloud) : gather_polling(cloud);
 }
 
 int health_start(struct cloud *cloud)

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "control/etcd.h"
+#include "control/poll.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
 
@@ -275,6 +276,75 @@ static void watches__share_one_connection_unless_they_are_behind(struct fixture 
         control_watch_free(watch[i]);
 }
 
+struct polled {
+    struct fixture *f;
+    uint64_t        version;   /* Of "n". */
+    uint32_t        count;     /* Of the keys below "p/". */
+};
+
+WAITS static int poll_keys(void *arg)
+{
+    struct polled       *p = arg;
+    struct control_entry entry = { 0 }, *entries;
+    uint64_t             revision;
+    int                  rc = control_get(p->f->control, SLICE("n"), &p->f->arena, &entry);
+
+    p->version = entry.version;
+    return rc ? rc : control_prefix(p->f->control, SLICE("p/"), &p->f->arena, &entries, &p->count, &revision);
+}
+
+/* Returns how many of the two reads were answered from memory. */
+WAITS static int64_t expect_polled(struct fixture *f, uint64_t version, uint32_t count)
+{
+    struct polled p = { .f = f };
+    int64_t       saved = counter_value("control_polls_saved");
+
+    assert_int_equal(control_poll(f->control, poll_keys, &p), 0);
+    assert_int_equal(p.version, version);
+    assert_int_equal(p.count, count);
+    return counter_value("control_polls_saved") - saved;
+}
+
+/* Until the feed has a change that this process has just made. */
+WAITS static void catch_up(struct fixture *f, struct control_watch *watch)
+{
+    struct control_change change;
+
+    assert_int_equal(control_put(f->control, SLICE("p0"), SLICE(""), NULL), 0);   /* The first key behind "p/". */
+    assert_int_equal(control_watch_next(watch, in_ms(f, 30000), &change), 0);
+}
+
+static void poll__is_answered_from_memory_while_nothing_changes(struct fixture *f)
+{
+    struct control_watch *watch;
+    struct control       *other;
+    struct error          err;
+    uint64_t              revision;
+
+    count_up(f, 0, 1);
+    assert_int_equal(open_store(f, f->etcd.urls, "ca.pem", &other, &err), 0);
+    assert_int_equal(control_put(other, SLICE("p/a"), SLICE(""), &revision), 0);
+    assert_int_equal(control_watch(f->control, SLICE("p0"), revision, &watch), 0);
+    catch_up(f, watch);
+    assert_int_equal(expect_polled(f, 1, 1), 0);
+    int64_t began = env_now(f->env);
+    catch_up(f, watch);
+    int64_t saved = expect_polled(f, 1, 1);
+    assert_true(saved == 2 || env_now(f->env) - began > CONTROL_POLL_LAG_MS * NS_PER_MS);
+
+    count_up(f, 1, 2);   /* An own change shows at once, whether the feed has it or not. */
+    expect_polled(f, 2, 1);
+    assert_int_equal(control_delete(other, SLICE("p/a"), NULL), 0);
+    catch_up(f, watch);
+    expect_polled(f, 2, 0);
+
+    /* Without a recent answer, nothing is known of the store. */
+    assert_int_equal(task_sleep(CONTROL_POLL_LAG_MS * NS_PER_MS + 1), 0);
+    assert_in_range(expect_polled(f, 2, 0), 0, 1);
+    control_watch_free(watch);
+    control_close(other);
+}
+
 /* --- Who may come in, and what is understood. --- */
 
 static void tls__a_member_of_another_ca_is_not_believed(struct fixture *f)
@@ -377,6 +447,7 @@ int main(void)
         TEST(majority__without_one_nothing_is_acknowledged),
         TEST(compaction__is_reported_to_who_is_behind),
         TEST(watches__share_one_connection_unless_they_are_behind),
+        TEST(poll__is_answered_from_memory_while_nothing_changes),
         TEST(tls__a_member_of_another_ca_is_not_believed),
         TEST(txn__random_ones_end_as_in_the_embedded_store),
     };
