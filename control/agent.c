@@ -304,7 +304,7 @@ WAITS static int take_lock(struct agent *a)
 {
     char text[CONTROL_KEY_MAX];
 
-    a->lock = (struct control_lock) { .env = a->env, .control = a->options.mirror->control, .seconds = AGENT_LEASE_S };
+    a->lock = (struct control_lock) { .env = a->env, .control = a->options.mirror->control, .seconds = AGENT_LEASE_S, .shared = true };
     int rc = control_lock_take(&a->lock, lock_key(a, text));
     if (rc == 0)
         log_info("agent.works", "agent=%s node=%u", a->options.name, a->env->node_id);
@@ -417,12 +417,14 @@ int agent_start(const struct agent_options *options, struct agent **ret_agent)
 
 struct agent *agent_stop(struct agent *a)
 {
+    char text[CONTROL_KEY_MAX];
+
     if (a == NULL)
         return NULL;
     mirror_unlisten(a->options.mirror, &a->listener);
     task_group_close(&a->own);
     task_group_close(&a->workers);
-    control_lock_release(&a->lock);
+    control_lock_release(&a->lock, lock_key(a, text));
     forget_all(a);
     free(a);
     return NULL;

@@ -58,6 +58,14 @@ struct control_poller {
     struct task           *task;
 };
 
+/* The lease of this process's shared locks; see lock.c. */
+struct control_session {
+    uint64_t lease;      /* 0: none. */
+    uint32_t seconds;
+    int64_t  alive;      /* By env_now(), when it was last asked for or kept. */
+    bool     renewing;
+};
+
 struct control {
     const struct control_ops *ops;
     struct env               *env;
@@ -74,7 +82,8 @@ struct control {
     uint32_t                  watch_count;
     struct control_follower  *followers;
     struct waitq              progress; /* One of them, or the barrier's watch, got further. */
-    int64_t                   no_release_until;   /* control_lease_release() */
+    int64_t                   no_release_until;   /* control_release() */
+    struct control_session    session;
 };
 
 struct control_watch {
@@ -97,8 +106,8 @@ void control_leave(struct control *control);
 /* Waits until no call is in flight, even when the task is cancelled. */
 WAITS void control_drain(struct control *control);
 
-/* For a lease that would expire anyway: revokes it if the store answers promptly, so that a stop waits once at most. */
-WAITS void control_lease_release(struct control *control, uint64_t lease);
+/* For what would expire anyway: 'release' is cancelled unless the store answers promptly, so that a stop waits once at most. */
+WAITS void control_release(struct control *control, task_fn release, void *arg);
 
 /* Checks what came from a caller or a peer: -E_LIMIT, -EINVAL. */
 int control_check_txn(const struct control_compare *compares, uint32_t compare_count, const struct control_op *ops,

@@ -719,7 +719,7 @@ WAITS struct steward *steward_stop(struct steward *s)
         task_cancel(s->task);
     while (s->running)
         task_park_shielded();
-    control_lock_release(&s->lock);
+    control_lock_release(&s->lock, SLICE(LEADER));
     for (int i = 0; i < STEWARD_RINGS_MAX; i++)
         ring_unref(s->known[i].ring);
     free(s);

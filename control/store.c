@@ -330,29 +330,16 @@ int control_lease_revoke(struct control *control, uint64_t lease)
     return rc;
 }
 
-struct release {
-    struct control *control;
-    uint64_t        lease;
-};
-
-WAITS static void release_task(void *arg)
-{
-    const struct release *release = arg;
-
-    control_lease_revoke(release->control, release->lease);
-}
-
-void control_lease_release(struct control *control, uint64_t lease)
+void control_release(struct control *control, task_fn release, void *arg)
 {
     enum { RELEASE_MS = 3000 /* An election may take so long. */, NO_RELEASE_S = 30 };
-    struct release    release = { control, lease };
     struct env       *env = control->env;
     struct task_group group;
 
     if (env_now(env) < control->no_release_until)
         return;
     task_group_init(&group, env->sched);
-    if (task_spawn(env->sched, &group, "control.release", release_task, &release) == 0 &&
+    if (task_spawn(env->sched, &group, "control.release", release, arg) == 0 &&
         task_group_wait(&group, env_now(env) + RELEASE_MS * NS_PER_MS) == -ETIMEDOUT)
         control->no_release_until = env_now(env) + NO_RELEASE_S * NS_PER_S;
     task_group_close(&group);

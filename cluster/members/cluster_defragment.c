@@ -95,7 +95,7 @@ WAITS static int defragment_in_turn(struct cloud *cloud, const char *url,
     if (!all_members_answer(cloud) || control_lock_take(&lock, SLICE(LOCK_KEY)) != 0)
         return 0;
     int rc = defragment(cloud, url, space);
-    control_lock_release(&lock);
+    control_lock_release(&lock, SLICE(LOCK_KEY));
     return rc;
 }
 

@@ -339,7 +339,7 @@ static void poll__is_answered_from_memory_while_nothing_changes(struct fixture *
     expect_polled(f, 2, 0);
 
     /* Without a recent answer, nothing is known of the store. */
-    assert_int_equal(task_sleep(CONTROL_POLL_LAG_MS * NS_PER_MS + 1), 0);
+    ((struct etcd *)f->control)->newest_at -= CONTROL_POLL_LAG_MS * NS_PER_MS;
     assert_in_range(expect_polled(f, 2, 0), 0, 1);
     control_watch_free(watch);
     control_close(other);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "control/agent.h"
 #include "control/internal.h"
+#include "control/lock.h"
 #include "proto/identity.pb-c.h"
 #include "tests/lib/test.h"
 
@@ -393,6 +394,33 @@ static void agent__waits_for_the_lock_on_one_watch(struct fixture *f)
     agent_stop(w.agent);
 }
 
+static void lock__shared_ones_have_one_lease_and_go_one_by_one(struct fixture *f)
+{
+    struct control_lock  a = { .env = f->env, .control = f->control, .seconds = 600, .shared = true }, b = a;
+    struct control_entry entry;
+
+    assert_int_equal(control_lock_take(&a, SLICE("a")), 0);
+    assert_int_equal(control_lock_take(&b, SLICE("b")), 0);
+    assert_int_equal(a.lease, b.lease);
+    control_lock_release(&a, SLICE("a"));
+    assert_int_equal(control_get(f->control, SLICE("a"), &f->arena, &entry), -ENOENT);
+    assert_int_equal(control_get(f->control, SLICE("b"), &f->arena, &entry), 0);
+    assert_true(control_lock_keep(&b, 0));
+
+    /* The end of the lease ends every lock that has it, also after another lock has begun a new lease. */
+    assert_int_equal(control_lock_take(&a, SLICE("a")), 0);
+    assert_int_equal(control_lease_revoke(f->control, a.lease), 0);
+    assert_false(control_lock_keep(&a, 0));
+    assert_int_equal(control_lock_take(&a, SLICE("a")), 0);
+    assert_true(control_lock_keep(&a, 0));
+    assert_false(control_lock_keep(&b, 0));
+
+    /* A late release leaves the next holder's key. */
+    assert_int_equal(control_put(f->control, SLICE("b"), SLICE("2"), NULL), 0);
+    control_lock_release(&b, SLICE("b"));
+    assert_int_equal(control_get(f->control, SLICE("b"), &f->arena, &entry), 0);
+}
+
 static void txn__that_deletes_nothing_is_no_unknown_outcome(struct fixture *f)
 {
     create(f, "a", "x", false);
@@ -423,6 +451,7 @@ int main(void)
         TEST(agent__of_an_earlier_life_is_followed_at_once),
         TEST(agent__leaves_the_work_to_who_has_the_lock),
         TEST(agent__waits_for_the_lock_on_one_watch),
+        TEST(lock__shared_ones_have_one_lease_and_go_one_by_one),
     };
 
     log_set_debug("");
