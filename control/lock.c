@@ -31,7 +31,7 @@ static bool is_fresh(const struct control_lock *lock)
     const struct control_session *session = &lock->control->session;
 
     assert(!session->lease || session->seconds == lock->seconds);
-    return session->lease && env_now(lock->env) - session->alive < lock->seconds * NS_PER_S / 3;
+    return session->lease && env_now(lock->env) - session->alive < lock->seconds * NS_PER_S * 2 / 3;
 }
 
 /* Sets the lock's lease. Locks that start together each get a lease granted; all but the first expire unused. */

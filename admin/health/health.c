@@ -114,6 +114,33 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     health->facts = *facts;
 }
 
+struct gathering {
+    struct cloud *cloud;
+    struct health_facts *facts;
+};
+
+WAITS static int gather_stored(void *arg)
+{
+    struct cloud *cloud = ((struct gathering *)arg)->cloud;
+    struct health_facts *facts = ((struct gathering *)arg)->facts;
+    struct error err;
+
+    ask_members(cloud, facts);
+    facts->control_backups = control_backups_status(cloud);
+    facts->restore = restore_status(cloud);
+    facts->schedules = recovery_troubles(cloud->services->recovery);
+    facts->protection = protection_troubles(cloud);
+    facts->volume_backups = cinder_backup_troubles(cloud->services->cinder);
+    protection_add_backup_troubles(cloud, facts->volume_backups);
+    facts->uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
+    facts->orphans = orphans_found(cloud);
+    facts->policy_keys = policy_keys_found(cloud);
+    healing_status(cloud, NULL, &facts->repair, &err);
+    if (rebuild_status(cloud, NULL, &facts->rebuild, &err) == 0)
+        class_call_status(cloud, NULL, &facts->classes, &err);
+    return 0;
+}
+
 WAITS static void gather(struct cloud *cloud)
 {
     struct health_facts facts = {0};
@@ -125,21 +152,8 @@ WAITS static void gather(struct cloud *cloud)
     facts.control_code = read_backup_time(cloud, &facts.backup_s);
     facts.backup_known = facts.control_code == 0;
     /* These need the control store too, and would each wait for it. What fails stays unknown. */
-    if (facts.control_code == 0 && cloud->operable) {
-        ask_members(cloud, &facts);
-        facts.control_backups = control_backups_status(cloud);
-        facts.restore = restore_status(cloud);
-        facts.schedules = recovery_troubles(cloud->services->recovery);
-        facts.protection = protection_troubles(cloud);
-        facts.volume_backups = cinder_backup_troubles(cloud->services->cinder);
-        protection_add_backup_troubles(cloud, facts.volume_backups);
-        facts.uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
-        facts.orphans = orphans_found(cloud);
-        facts.policy_keys = policy_keys_found(cloud);
-        healing_status(cloud, NULL, &facts.repair, &err);
-        if (rebuild_status(cloud, NULL, &facts.rebuild, &err) == 0)
-            class_call_status(cloud, NULL, &facts.classes, &err);
-    }
+    if (facts.control_code == 0 && cloud->operable)
+        control_poll(cloud->control, gather_stored, &(struct gathering){cloud, &facts});
     if (cloud->services->events && cloud->ready) {
         facts.webhooks = calloc(EVENT_QUEUES_MAX, sizeof *facts.webhooks);
         facts.replication = calloc(EVENT_QUEUES_MAX, sizeof *facts.replication);
@@ -169,17 +183,10 @@ WAITS static void gather(struct cloud *cloud)
     free(facts.replication);
 }
 
-WAITS static int gather_polling(void *cloud)
+WAITS static int gather_job(void *cloud)
 {
     gather(cloud);
     return 0;
-}
-
-WAITS static int gather_job(void *arg)
-{
-    struct cloud *cloud = arg;
-
-    return cloud->control ? control_poll(cloud->control, gather_polling, cloud) : gather_polling(cloud);
 }
 
 int health_start(struct cloud *cloud)
