@@ -35,8 +35,8 @@ struct alerts {
     json_t *leading; /* By channel: true if this proxy was the sender when it last read the store. */
     json_t *copied;  /* The settings as they are in COPY_FILE. */
     struct alert_watch watch;
-    struct outbox outbox;
-    int64_t retry_s[ALERT_CHANNELS], heartbeat_s;
+    json_t *outbox;
+    int64_t retry_s[ALERT_CHANNELS], heartbeat_s, outbox_s;
 };
 
 static int64_t now_s(const struct alerts *a)
@@ -244,7 +244,7 @@ WAITS static void tell(struct alerts *a, uint32_t index, const json_t *settings,
         error_set(&err, -E_UNAVAILABLE, "%s", json_text_of(state, "error"));
     }
     if (alert)
-        rc = outbox_send(&a->outbox, channel, a->cloud->env, settings, alert, &err);
+        rc = outbox_send(a->outbox, channel, a->cloud->env, settings, alert, &err);
     if (rc >= 0) {
         note_sent(a, settings, channel->name, next, rc, rc ? err.text : "");
     } else if (rc != -ECANCELED) {
@@ -261,10 +261,14 @@ WAITS static void send_deferred(struct alerts *a, const json_t *settings)
 {
     struct error err = {0};
 
-    if (json_object_get(settings, "mail") &&
-        outbox_retry(&a->outbox, &alert_channels[ALERT_MAIL], a->cloud->env, settings, &err) != 0)
+    a->outbox_s = now_s(a) + OUTBOX_RETRY_S;
+    if (outbox_retry(a->outbox, a->cloud->env, settings, &err) == 0)
+        return;
+    if (is_sender(a, "mail"))
         note_sent(a, settings, "mail", json_object_get(state_of(a, settings, "mail"), "checks"),
                   ALERT_PARTLY_SENT, err.text);
+    else
+        log_warn("alerts.failed", "channel=mail why=\"%s\"", err.text);
 }
 
 WAITS static void beat(struct alerts *a, const json_t *settings)
@@ -305,7 +309,7 @@ WAITS static int look_job(void *arg)
     assert(cloud_on_control_loop(a->cloud));
     replace(&a->cloud->services->alert_errors, errors_of(a));
     if (!json_object_get(a->settings, "mail"))
-        outbox_done(&a->outbox);
+        json_object_clear(a->outbox);
     if (json_object_size(a->settings) == 0)
         return 0;
     json_t *settings = json_incref(a->settings), *report = health_report(a->cloud);
@@ -317,7 +321,8 @@ WAITS static int look_job(void *arg)
             tell(a, i, settings, report, delay_of(settings));
     if (json_object_get(settings, "heartbeat") && now_s(a) >= a->heartbeat_s && is_sender(a, "heartbeat"))
         beat(a, settings);
-    send_deferred(a, settings);
+    if (now_s(a) >= a->outbox_s)
+        send_deferred(a, settings);
     json_decref(report);
     json_decref(settings);
     return 0;
@@ -336,6 +341,7 @@ int alerts_start(struct cloud *cloud)
     if (!copy)
         return -ENOMEM;
     *a = (struct alerts){.cloud = cloud, .settings = copy, .sent = json_object()};
+    a->outbox = json_object();
     a->unsaved = json_object();
     a->leading = json_object();
     a->copied = json_deep_copy(a->settings);
@@ -368,7 +374,9 @@ void alerts_stop(struct cloud *cloud)
     json_decref(a->leading);
     json_decref(a->copied);
     json_decref(a->watch.checks);
-    outbox_done(&a->outbox);
+    if (json_object_size(a->outbox))
+        log_warn("alerts.failed", "channel=mail why=\"deferred mail is dropped, since the node stops\"");
+    json_decref(a->outbox);
 }
 
 /* --- Admin calls. --- */

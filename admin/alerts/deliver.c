@@ -304,7 +304,8 @@ static void post_mail(void *arg)
     if (code == CURLE_OK)
         m->rc = m->refused ? ALERT_PARTLY_SENT : 0;
     else
-        m->rc = error_set(m->err, -E_UNAVAILABLE, "%.200s", why[0] ? why : curl_easy_strerror(code));
+        m->rc = error_set(m->err, m->refused && m->answers == 1 ? -E_FORBIDDEN : -E_UNAVAILABLE, "%.200s",
+                          why[0] ? why : curl_easy_strerror(code));
     curl_easy_cleanup(curl);
     curl_mime_free(mime);
 }
@@ -317,7 +318,7 @@ WAITS static int send_mail(struct env *env, const json_t *settings, const json_t
     assert(err && json_object_get(settings, "mail"));
     write_body(alert, "\r\n", &m.body);
     int rc = address_mail(&m, alert, env_random64(env)) ? env_work(env, WORK_IO, post_mail, &m) : -ENOMEM;
-    for (uint32_t i = 0; rc == 0 && m.rc >= 0 && i < RECIPIENTS_MAX; i++)
+    for (uint32_t i = 0; rc == 0 && i < RECIPIENTS_MAX; i++)
         if (m.deferred >> i & 1)
             json_array_append(deferred, json_array_get(json_object_get(settings, "mail"), i));
     curl_slist_free_all(m.recipients);

@@ -16,7 +16,8 @@ struct alert_channel {
     const char *name; /* Also the member of the settings that turns it on. */
     /* 'alert' has cluster, node, status, time, test, problems, cleared and recovered; a project's has project in place of node.
      * Settings with "tenant_origins" are a project's, and get the guard for tenants. May return
-     * ALERT_PARTLY_SENT. Unless it fails, it adds to 'deferred' the recipients that the server will only take later. */
+     * ALERT_PARTLY_SENT. Mail adds to 'deferred' the recipients that the server will only take later.
+     * -E_FORBIDDEN: the only recipient is refused for good. */
     WAITS int (*send)(struct env *env, const json_t *settings, const json_t *alert, json_t *deferred,
                       struct error *err);
 };

@@ -7,6 +7,8 @@
 
 #include "base/json.h"
 
+enum { SUBJECTS_MAX = 256, LISTED_MAX = 10 /* Some checks name no more findings. */ };
+
 static void set_number(json_t *object, const char *name, int64_t number)
 {
     json_object_set_new(object, name, json_integer(number));
@@ -108,11 +110,15 @@ static bool is_due(const struct alert_watch *watch, const json_t *check, const j
            llabs(wall_s - json_number_of(told, "at")) >= ALERT_REPEAT_S;
 }
 
-static json_t *record_of(const json_t *check, int64_t at)
+/* The record keeps the subjects that were 'told' before, until their recovery is told too. */
+static json_t *record_of(const json_t *check, const json_t *told, int64_t at)
 {
-    return json_pack("{s:I, s:I, s:O*, s:I}", "count", json_number_of(check, "count"), "errors",
-                     json_number_of(check, "errors"), "subjects", json_object_get(check, "subjects"), "at",
-                     (json_int_t)at);
+    json_t *subjects = json_copy(json_object_get(check, "subjects"));
+
+    if (json_object_size(json_object_get(told, "subjects")) < SUBJECTS_MAX)
+        json_object_update(subjects, json_object_get(told, "subjects"));
+    return json_pack("{s:I, s:I, s:o*, s:I}", "count", json_number_of(check, "count"), "errors",
+                     json_number_of(check, "errors"), "subjects", subjects, "at", (json_int_t)at);
 }
 
 /* Has the check, which may be NULL, been as it is for the delay, and in plain sight? */
@@ -122,17 +128,35 @@ static bool is_settled(const struct alert_watch *watch, const json_t *check, int
            (!check || watch->now_s - json_number_of(check, "changed") >= delay_s);
 }
 
-/* A check lists only so many findings, so a missing subject has recovered only if the list has become shorter. */
-static void note_recovered(const char *name, const json_t *check, const json_t *told, json_t *recovered)
+/* Another check may have taken the subject over, and a node that is down hides its drives and servers. */
+static bool has_recovered(const struct alert_watch *watch, const char *subject)
 {
-    json_t *now = json_object_get(check, "subjects"), *before = json_object_get(told, "subjects");
+    for (void *at = json_object_iter(watch->checks); at; at = json_object_iter_next(watch->checks, at))
+        if (json_object_get(json_object_get(json_object_iter_value(at), "subjects"), subject))
+            return false;
+    return slice_starts(slice_str(subject), SLICE("node ")) ||
+           json_number_of(json_object_get(watch->checks, "node_down"), "count") == 0;
+}
 
-    if (json_number_of(check, "count") >= json_number_of(told, "count") || json_object_size(now) == 0)
+/* Moves the subjects that have recovered from the record to the list. */
+static void take_recovered(const struct alert_watch *watch, const char *name, json_t *record,
+                           json_t *recovered)
+{
+    const json_t *check = json_object_get(watch->checks, name);
+    json_t *subjects = json_object_get(record, "subjects");
+
+    if (json_number_of(check, "count") >= LISTED_MAX ||
+        json_object_size(json_object_get(check, "subjects")) == 0)
         return;
-    for (void *at = json_object_iter(before); at; at = json_object_iter_next(before, at))
-        if (!json_object_get(now, json_object_iter_key(at)))
-            json_array_append_new(recovered,
-                                  json_pack("{s:s, s:s}", "name", name, "subject", json_object_iter_key(at)));
+    for (void *at = json_object_iter(subjects), *next; at; at = next) {
+        const char *subject = json_object_iter_key(at);
+
+        next = json_object_iter_next(subjects, at);
+        if (!has_recovered(watch, subject))
+            continue;
+        json_array_append_new(recovered, json_pack("{s:s, s:s}", "name", name, "subject", subject));
+        json_object_del(subjects, subject);
+    }
 }
 
 json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t wall_s, int64_t delay_s,
@@ -149,8 +173,8 @@ json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t 
         if (!is_settled(watch, check, delay_s)) {
             json_object_set(next, name, value);
         } else if (json_number_of(check, "count")) {
-            note_recovered(name, check, value, recovered);
-            json_object_set_new(next, name, record_of(check, json_number_of(value, "at")));
+            json_object_set_new(next, name, record_of(check, value, json_number_of(value, "at")));
+            take_recovered(watch, name, json_object_get(next, name), recovered);
         } else {
             json_array_append_new(cleared, json_string(name));
         }
@@ -160,7 +184,7 @@ json_t *alert_news(const struct alert_watch *watch, const json_t *sent, int64_t 
         if (!is_due(watch, value, json_object_get(sent, name), wall_s, delay_s))
             continue;
         json_array_extend(problems, json_object_get(value, "findings"));
-        json_object_set_new(next, name, record_of(value, wall_s));
+        json_object_set_new(next, name, record_of(value, json_object_get(next, name), wall_s));
     }
     *ret_news =
         json_array_size(problems) || json_array_size(cleared) || json_array_size(recovered)

@@ -5,94 +5,107 @@
 
 #include "base/json.h"
 
-static const char *first_of(const json_t *recipients)
+static bool keep(json_t *outbox, const char *address, const json_t *alert, int64_t now_s)
 {
-    assert(json_array_size(recipients) > 0);
-    return json_string_value(json_array_get(recipients, 0));
+    if (!json_object_get(outbox, address))
+        json_object_set_new(outbox, address, json_array());
+    json_t *letters = json_object_get(outbox, address);
+    return json_array_size(letters) < OUTBOX_LETTERS_MAX &&
+           json_array_append_new(letters, json_pack("{s:O, s:I}", "alert", alert, "until",
+                                                    (json_int_t)now_s + OUTBOX_KEEP_S)) == 0;
 }
 
-static bool keep(struct outbox *outbox, const json_t *alert, json_t *recipients, int64_t now_s)
+/* Takes 'recipients' over. */
+WAITS static int send_to(json_t *recipients, struct env *env, const json_t *settings, const json_t *alert,
+                         json_t *deferred, struct error *err)
 {
-    if (json_array_size(outbox->letters) >= OUTBOX_MAX)
-        return false;
-    if (json_array_size(outbox->letters) == 0)
-        outbox->retry_s = now_s + OUTBOX_RETRY_S;
-    if (!outbox->letters)
-        outbox->letters = json_array();
-    json_t *letter = json_pack("{s:O, s:O, s:I}", "alert", alert, "mail", recipients, "until",
-                               (json_int_t)now_s + OUTBOX_KEEP_S);
-    return json_array_append_new(outbox->letters, letter) == 0;
+    json_t *own = json_deep_copy(settings);
+    int rc = json_object_set_new(own, "mail", recipients) == 0 && deferred ? 0 : -ENOMEM;
+
+    if (rc == 0 && json_array_size(recipients))
+        rc = alert_channels[ALERT_MAIL].send(env, own, alert, deferred, err);
+    json_decref(own);
+    return rc;
 }
 
-int outbox_send(struct outbox *outbox, const struct alert_channel *channel, struct env *env,
-                const json_t *settings, const json_t *alert, struct error *err)
+int outbox_send(json_t *outbox, const struct alert_channel *channel, struct env *env, const json_t *settings,
+                const json_t *alert, struct error *err)
 {
-    json_t *deferred = json_array();
-    int rc = deferred ? channel->send(env, settings, alert, deferred, err) : -ENOMEM;
+    assert(channel >= alert_channels && channel < alert_channels + ALERT_CHANNELS);
+    if (channel != &alert_channels[ALERT_MAIL])
+        return channel->send(env, settings, alert, NULL, err);
+    json_t *all = json_object_get(settings, "mail"), *direct = json_array(), *later = json_array();
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        json_t *address = json_array_get(all, i);
 
-    if (json_array_size(deferred) && !keep(outbox, alert, deferred, env_now(env) / NS_PER_S)) {
-        error_set(err, -E_UNAVAILABLE, "the mail server defers %s, and too much mail waits",
-                  first_of(deferred));
+        json_array_append(json_object_get(outbox, json_string_value(address)) ? later : direct, address);
+    }
+    int rc = send_to(direct, env, settings, alert, later, err);
+    for (size_t i = 0; rc >= 0 && i < json_array_size(later); i++) {
+        const char *address = json_string_value(json_array_get(later, i));
+
+        if (keep(outbox, address, alert, env_now(env) / NS_PER_S))
+            continue;
+        error_set(err, -E_UNAVAILABLE, "the mail server defers %s, and too much mail waits", address);
         rc = ALERT_PARTLY_SENT;
     }
-    json_decref(deferred);
+    json_decref(later);
     return rc;
 }
 
-/* Returns 0 while the letter is delivered or may still be. Its "mail" is who has yet to get it. */
-WAITS static int retry(json_t *letter, const struct alert_channel *channel, struct env *env,
-                       const json_t *settings, struct error *err)
+enum outcome { ALL_SENT, DEFERRED, SERVER_FAILED, GIVEN_UP };
+
+WAITS static enum outcome retry_address(json_t *letters, const char *address, struct env *env,
+                                        const json_t *settings, struct error *err)
 {
-    json_t *own = json_deep_copy(settings), *deferred = json_array();
-    int rc = -ENOMEM;
+    while (json_array_size(letters)) {
+        const json_t *letter = json_array_get(letters, 0);
+        json_t *deferred = json_array();
+        struct error why = {0};
+        int rc = send_to(json_pack("[s]", address), env, settings, json_object_get(letter, "alert"), deferred,
+                         &why);
+        bool was_deferred = json_array_size(deferred) > 0;
 
-    if (deferred && json_object_set(own, "mail", json_object_get(letter, "mail")) == 0)
-        rc = channel->send(env, own, json_object_get(letter, "alert"), deferred, err);
-    if (rc >= 0)
-        json_object_set(letter, "mail", deferred);
-    json_decref(deferred);
-    json_decref(own);
-
-    json_t *left = json_object_get(letter, "mail");
-    if (json_array_size(left) && env_now(env) / NS_PER_S >= json_number_of(letter, "until")) {
-        rc = error_set(err, -E_UNAVAILABLE, "the mail server has deferred %s for %d hours", first_of(left),
-                       OUTBOX_KEEP_S / 3600);
-        json_array_clear(left);
-        return rc;
+        json_decref(deferred);
+        if (rc == 0) {
+            json_array_remove(letters, 0);
+            continue;
+        }
+        if (rc != -E_FORBIDDEN && env_now(env) / NS_PER_S < json_number_of(letter, "until"))
+            return was_deferred ? DEFERRED : SERVER_FAILED;
+        error_set(err, rc, "deferred mail for %s is given up: %s", address, why.text);
+        return GIVEN_UP;
     }
-    return rc == ALERT_PARTLY_SENT ? -E_UNAVAILABLE : 0;
+    return ALL_SENT;
 }
 
-bool outbox_due(const struct outbox *outbox, struct env *env)
+static bool is_recipient(const json_t *settings, const char *address)
 {
-    return json_array_size(outbox->letters) > 0 && env_now(env) / NS_PER_S >= outbox->retry_s;
+    const json_t *all = json_object_get(settings, "mail");
+
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (slice_is(json_slice(json_array_get(all, i)), address))
+            return true;
+    return false;
 }
 
-int outbox_retry(struct outbox *outbox, const struct alert_channel *channel, struct env *env,
-                 const json_t *settings, struct error *err)
+/* A failure of the server ends the round, since each attempt can last until its time-out. */
+int outbox_retry(json_t *outbox, struct env *env, const json_t *settings, struct error *err)
 {
+    enum outcome outcome = ALL_SENT;
     int rc = 0;
 
-    if (!outbox_due(outbox, env))
-        return 0;
-    /* One attempt fails in a round at most, since each can last until its time-out. That letter goes to the end. */
-    while (rc == 0 && json_array_size(outbox->letters)) {
-        json_t *letter = json_incref(json_array_get(outbox->letters, 0));
+    for (void *at = json_object_iter(outbox), *next; at && outcome != SERVER_FAILED; at = next) {
+        const char *address = json_object_iter_key(at);
 
-        rc = retry(letter, channel, env, settings, err);
-        json_array_remove(outbox->letters, 0);
-        if (json_array_size(json_object_get(letter, "mail"))) {
-            json_array_append_new(outbox->letters, letter);
-            break;
-        }
-        json_decref(letter);
+        next = json_object_iter_next(outbox, at);
+        outcome = ALL_SENT;
+        if (is_recipient(settings, address))
+            outcome = retry_address(json_object_iter_value(at), address, env, settings, err);
+        if (outcome == GIVEN_UP)
+            rc = -E_UNAVAILABLE;
+        if (outcome == ALL_SENT || outcome == GIVEN_UP)
+            json_object_del(outbox, address);
     }
-    outbox->retry_s = env_now(env) / NS_PER_S + OUTBOX_RETRY_S;
     return rc;
-}
-
-void outbox_done(struct outbox *outbox)
-{
-    json_decref(outbox->letters);
-    *outbox = (struct outbox){0};
 }

@@ -1,28 +1,19 @@
 /* admin/alerts/outbox.h - mail for recipients that the server has deferred while it took others, as greylisting does.
- * To repeat the whole message would send it to the others twice. The outbox is in memory. */
+ *
+ * To repeat the whole message would send it to the others twice. An outbox is a JSON object in memory: by address,
+ * the letters that wait, oldest first. One task at a time uses an outbox. */
 #ifndef ADMIN_ALERTS_OUTBOX_H
 #define ADMIN_ALERTS_OUTBOX_H
 
 #include "admin/alerts/deliver.h"
 
-enum { OUTBOX_MAX = 64, OUTBOX_RETRY_S = 60, OUTBOX_KEEP_S = 6 * 3600 };
+enum { OUTBOX_LETTERS_MAX = 16 /* For one address. */, OUTBOX_RETRY_S = 60, OUTBOX_KEEP_S = 6 * 3600 };
 
-struct outbox {
-    json_t *letters; /* In the order of their next attempts; NULL at first. */
-    int64_t retry_s;
-};
-
-/* As channel->send(). Deferred recipients get the alert by outbox_retry(). */
-WAITS int outbox_send(struct outbox *outbox, const struct alert_channel *channel, struct env *env,
+/* As channel->send(). A recipient that is deferred, now or with an earlier letter, gets the alert by outbox_retry(). */
+WAITS int outbox_send(json_t *outbox, const struct alert_channel *channel, struct env *env,
                       const json_t *settings, const json_t *alert, struct error *err);
 
-bool outbox_due(const struct outbox *outbox, struct env *env);
-
-/* Tries the letters again if that is due, by the mail server of 'settings'. An error: a recipient was given up.
- * Only one task at a time may retry. */
-WAITS int outbox_retry(struct outbox *outbox, const struct alert_channel *channel, struct env *env,
-                       const json_t *settings, struct error *err);
-
-void outbox_done(struct outbox *outbox);
+/* Drops the letters for addresses that 'settings' no longer has, and tries the others. An error: letters were given up. */
+WAITS int outbox_retry(json_t *outbox, struct env *env, const json_t *settings, struct error *err);
 
 #endif

@@ -33,9 +33,8 @@ struct project_alerts {
     struct cloud *cloud;
     struct periodic job;
     struct credit mailing; /* A mail holds a worker, so the job sends one at a time. */
-    struct outbox outbox;
-    json_t *waiting; /* By project: a list of problems for each channel, "due" and "tries". */
-    json_t *tested;  /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
+    json_t *waiting;       /* By project: a list of problems for each channel, "outbox", "due" and "tries". */
+    json_t *tested; /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
 };
 
 static const struct {
@@ -81,7 +80,7 @@ void project_alerts_note(struct cloud *cloud, const json_t *entry)
         if (strcmp(json_text_of(entry, "action"), worth[i].action) != 0)
             continue;
         if (!json_object_get(p->waiting, project) && json_object_size(p->waiting) < PROJECTS_MAX)
-            json_object_set_new(p->waiting, project, json_object());
+            json_object_set_new(p->waiting, project, json_pack("{s:{}}", "outbox"));
         json_t *problem =
             json_pack("{s:s, s:s, s:s, s:o, s:o}", "name", worth[i].name, "status", "WARN", "subject",
                       subject, "cause", json_sprintf("%s %s %s", worth[i].noun, subject, worth[i].verb),
@@ -123,7 +122,7 @@ static json_t *alert_of(struct cloud *cloud, const char *project, json_t *proble
 }
 
 /* 'outbox' and 'problems' are NULL for a test. */
-WAITS static int send_one(struct cloud *cloud, struct outbox *outbox, const struct alert_channel *channel,
+WAITS static int send_one(struct cloud *cloud, json_t *outbox, const struct alert_channel *channel,
                           const char *project, const json_t *own, json_t *problems, struct error *err)
 {
     json_t *alert = alert_of(cloud, project, problems), *operators = alerts_settings(cloud);
@@ -143,7 +142,7 @@ WAITS static int send_one(struct cloud *cloud, struct outbox *outbox, const stru
     return rc;
 }
 
-WAITS static int send_in_turn(struct project_alerts *p, const struct alert_channel *channel,
+WAITS static int send_in_turn(struct project_alerts *p, json_t *outbox, const struct alert_channel *channel,
                               const char *project, const json_t *own, json_t *problems, struct error *err)
 {
     bool mail = strcmp(channel->name, "mail") == 0;
@@ -151,7 +150,7 @@ WAITS static int send_in_turn(struct project_alerts *p, const struct alert_chann
 
     if (rc)
         return rc;
-    rc = send_one(p->cloud, &p->outbox, channel, project, own, problems, err);
+    rc = send_one(p->cloud, outbox, channel, project, own, problems, err);
     if (mail)
         credit_give(&p->mailing, 1);
     return rc;
@@ -170,7 +169,7 @@ WAITS static bool send_queue(struct project_alerts *p, const char *project, json
         int rc = 0;
 
         if (count && json_object_get(own, channel->name))
-            rc = send_in_turn(p, channel, project, own, problems, &err);
+            rc = send_in_turn(p, json_object_get(queue, "outbox"), channel, project, own, problems, &err);
         if (rc && rc != -ECANCELED && json_number_of(queue, "tries") == 0) {
             char why[ERROR_TEXT_MAX];
 
@@ -190,7 +189,24 @@ static bool is_empty(const json_t *queue)
     for (uint32_t i = 0; i < ALERT_CHANNELS; i++)
         if (json_array_size(json_object_get(queue, alert_channels[i].name)))
             return false;
-    return true;
+    return json_object_size(json_object_get(queue, "outbox")) == 0;
+}
+
+WAITS static void send_deferred(struct project_alerts *p, const char *project, json_t *outbox,
+                                const json_t *own)
+{
+    if (json_object_size(outbox) == 0 || credit_take(&p->mailing, 1, TASK_FOREVER) != 0)
+        return;
+    json_t *operators = alerts_settings(p->cloud), *settings = json_deep_copy(operators);
+    struct error err = {0};
+    json_object_del(settings, "mail");
+    json_object_set(settings, "mail", json_object_get(own, "mail"));
+    if (settings && outbox_retry(outbox, p->cloud->env, settings, &err) != 0)
+        log_warn("alerts.project_failed", "project=%s channel=mail why=\"deferred mail is given up\"",
+                 project);
+    credit_give(&p->mailing, 1);
+    json_decref(settings);
+    json_decref(operators);
 }
 
 /* An empty queue stays until it is due, which keeps the pause. */
@@ -207,8 +223,10 @@ WAITS static void serve(struct project_alerts *p, const char *project, json_t *q
         json_object_del(p->waiting, project);
         return;
     }
-    bool sent = alert_record_read(p->cloud, key_of(project, key), &own, &revision, NULL) == 0 &&
-                send_queue(p, project, queue, own);
+    int rc = alert_record_read(p->cloud, key_of(project, key), &own, &revision, NULL);
+    if (rc == 0)
+        send_deferred(p, project, json_object_get(queue, "outbox"), own);
+    bool sent = rc == 0 && send_queue(p, project, queue, own);
     json_object_set_new(queue, "tries", json_integer(sent ? 0 : tries + 1));
     json_object_set_new(queue, "due",
                         json_integer(sent && !json_object_size(own) ? 0 : now_s(p->cloud) + PAUSE_S));
@@ -231,17 +249,6 @@ WAITS static void serve_next(void *arg, uint32_t index)
     serve(r->p, json_object_iter_key(at), json_object_iter_value(at));
 }
 
-WAITS static void send_deferred(struct project_alerts *p)
-{
-    if (!outbox_due(&p->outbox, p->cloud->env))
-        return;
-    json_t *operators = alerts_settings(p->cloud);
-    struct error err = {0};
-    if (outbox_retry(&p->outbox, &alert_channels[ALERT_MAIL], p->cloud->env, operators, &err) != 0)
-        log_warn("alerts.failed", "channel=project-mail why=\"%s\"", err.text);
-    json_decref(operators);
-}
-
 WAITS static int send_job(void *arg)
 {
     struct project_alerts *p = arg;
@@ -251,7 +258,6 @@ WAITS static int send_job(void *arg)
     task_each(p->cloud->env->sched, "alerts.project", (uint32_t)json_object_size(r.queues), PROJECTS_AT_ONCE,
               serve_next, &r);
     json_decref(r.queues);
-    send_deferred(p);
     return 0;
 }
 
@@ -280,7 +286,6 @@ void project_alerts_stop(struct cloud *cloud)
     periodic_stop(&p->job);
     json_decref(p->waiting);
     json_decref(p->tested);
-    outbox_done(&p->outbox);
 }
 
 /* --- Calls. --- */
@@ -418,7 +423,7 @@ int project_alerts_test(struct cloud *cloud, const json_t *request, json_t **ret
             continue;
         int failure = send_one(cloud, NULL, channel, project, own, NULL, &why);
         /* The words of a mail error name the operator's server. */
-        if (failure == -E_UNAVAILABLE && strcmp(channel->name, "mail") == 0)
+        if ((failure == -E_UNAVAILABLE || failure == -E_FORBIDDEN) && strcmp(channel->name, "mail") == 0)
             error_set(&why, failure, "the operator's mail server did not take the message");
         json_object_set_new(*ret_answer, channel->name,
                             json_pack("{s:b, s:o*}", "sent", failure == 0, "error", json_string(why.text)));

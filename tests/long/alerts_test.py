@@ -94,7 +94,7 @@ def two_senders(a):
             time.sleep(QUIET_S)
             calls.clear()
             time.sleep(QUIET_S)
-            check(not told('node_down') and not any(call['cleared'] for call in calls), calls)
+            check(not told('node_down') and not any(call['cleared'] or call['recovered'] for call in calls), calls)
         finally:
             run(*nft, 'delete table ip t')
         until('it does not clear', lambda: told('node_down', 'cleared'), 90)

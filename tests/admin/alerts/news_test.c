@@ -106,7 +106,7 @@ static void problem__is_told_again_when_it_gets_worse(void **state)
     expect(&s, "a a", 100, "+a+a;");
     expect(&s, "!a", 100, "+a;");
     expect(&s, "b=2", 100, "+b-a;");
-    expect(&s, "b=3", 100, "+b;");
+    expect(&s, "b=3", 100, "+b;-b/node 2;");
     end(&s);
 }
 
@@ -118,7 +118,8 @@ static void problem__clears_for_each_subject(void **state)
     expect(&s, "a=2 a=3", 100, "+a+a;");
     expect(&s, "a=3", 30, "");
     expect(&s, "a=2 a=3", 100, "");
-    expect(&s, "a=3", 1000, "-a/node 2;");
+    expect(&s, "a=3 b=2", 1000, "+b;");
+    expect(&s, "a=3", 1000, "-a/node 2;-b;");
     expect(&s, "", 100, "-a;");
     end(&s);
 }
