@@ -21,6 +21,7 @@ enum {
     CALL_MS = 20000,
     DRIVE_DAYS = 7,
     TARGET_DAYS = 30,
+    READ_BACK_BYTES = 4 * 1024 * 1024,
     DRIVE_BYTES_MAX = 1 << 30,
     PATH_BYTES = ENV_PATH_MAX + sizeof SEALED_DUMP_DIRECTORY + ENV_NAME_MAX + 2
 };
@@ -265,6 +266,28 @@ int control_backups_of(struct target_client *client, struct sealed_dumps *list, 
     return target_list(client, SEALED_DUMP_PREFIX, false, take_listed, list, err);
 }
 
+/* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
+WAITS static int read_back(struct target_client *client, const char *key, struct slice file,
+                           struct error *err)
+{
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, 4 * (size_t)READ_BACK_BYTES);
+    for (size_t at = 0; at < file.size && rc == 0; at += READ_BACK_BYTES) {
+        struct slice sent = slice_of(file.data + at,
+                                     file.size - at < READ_BACK_BYTES ? file.size - at : READ_BACK_BYTES),
+                     got;
+
+        arena_reset(&arena);
+        rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
+        if (rc == 0 && !slice_equal(got, sent))
+            rc = error_set(err, -E_CORRUPT, "the target returns other bytes than it was sent for %s", key);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
 /* A target may refuse to list or delete, for example under Object Lock. The backup is good all the same. */
 WAITS static int store_at_target(struct target_client *client, const struct sealed_dump *about,
                                  struct slice file, struct error *err)
@@ -276,6 +299,8 @@ WAITS static int store_at_target(struct target_client *client, const struct seal
     int rc = target_put(client, key, file, err);
     if (rc == 0)
         rc = target_confirm(client, key, file.size, err);
+    if (rc == 0)
+        rc = read_back(client, key, file, err);
     if (rc)
         return rc;
     rc = control_backups_of(client, &list, err);

@@ -28,6 +28,7 @@ def test_outage(site, s3, vault):
     check({point['status'] for point in site.points().values()} == {'incomplete'}, site.points())
     answer(site.nova, 'schedule', 'set', schedule, '--enable')
     check(site.state(schedule)['status'] == 'failed' and newest['id'] in site.warns('backup_damaged'))
+    until('the project is not told', lambda: newest['id'] in site.run('activity', 'backup.unusable', '--json'))
     s3.buckets['vault'] = vault
     site.run_schedule(schedule)
     check(site.state(schedule)['status'] == 'ok')
@@ -200,6 +201,18 @@ def test_late_take_over(site, s3, vault):
     site.command('import', 'far', '--recovery-key', site.key, '--take-over')
 
 
+def test_control_store(site, s3, vault):
+    """A backup of the control store counts only if it reads back as it was sent"""
+    def rot(method, key, query):
+        if method == 'GET' and 'control-store/' in key:
+            version = vault.current(key)[key]
+            version.body = bytes(len(version.body))
+    s3.refuse = rot
+    check('other bytes' in site.run('cluster', 'backups', '--now', status=None))
+    s3.refuse = None
+    check('other bytes' not in site.run('cluster', 'backups', '--now'))
+
+
 def test_second_cloud(site, s3, vault):
     """A cloud whose prefix was taken over is told so, and neither stores nor deletes there"""
     volume, made = series(site, 2)
@@ -222,4 +235,5 @@ def test_second_cloud(site, s3, vault):
 
 
 run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_retention_answers,
-          test_unreadable_manifest, test_clock_set_back, test_rehearsal, test_late_take_over, test_second_cloud)
+          test_unreadable_manifest, test_clock_set_back, test_rehearsal, test_late_take_over, test_control_store,
+          test_second_cloud)
