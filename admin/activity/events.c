@@ -17,6 +17,7 @@ static const struct kept_event {
     {"backup.done", "ok", "backup", true},
     {"backup.failed", "failed", "backup", true},
     {"backup.missing", "failed", "backup", false},
+    {"backup.unusable", "failed", "backup", true},
     {"balancer.host", "ok", "balancer", false},
     {"certificate.renewed", "ok", NULL, false},
     {"cloud.policy_removed", "ok", "policy", false},

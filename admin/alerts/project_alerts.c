@@ -42,6 +42,8 @@ static const struct {
 } worth[] = {
     {"backup.failed", "backup_failed", "a job on volume backup", "has failed",
      "openstack volume backup show"},
+    {"backup.unusable", "backup_failed", "volume backup", "is damaged or missing",
+     "openstack volume backup show"},
     {"recovery_point.failed", "backup_failed", "recovery point", "has failed", "ringstack backup show"},
     {"server.crashed", "server_crashed", "server", "has crashed", "openstack server event list"},
 };

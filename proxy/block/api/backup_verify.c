@@ -31,6 +31,7 @@ enum {
 
 void backup_tell_damage(struct txn *txn, const Rs__CinderBackup *b)
 {
+    log_warn("backup.unusable", "backup=%s project=%s", b->id, b->project_id);
     cinder_message_add(txn, &(struct cinder_message){b->project_id, b->request_id, "VOLUME_BACKUP", b->id,
                                                      MESSAGE_BACKUP_VERIFY, DETAIL_BACKUP_DAMAGED});
 }
