@@ -9,7 +9,8 @@
 
 enum { ACCOUNT_ARENA_MAX = 512 * 1024, STATS_PAGE = 1000 };
 
-WAITS static int account_sum(struct object_service *s, struct slice account, enum account_shard which, bool agreed,
+/* 'repair_until' 0: the sums need no agreement. */
+WAITS static int account_sum(struct object_service *s, struct slice account, enum account_shard which, int64_t repair_until,
                              int64_t deadline, struct shard_stats *ret_stats, struct error *err)
 {
     struct held held;
@@ -17,8 +18,8 @@ WAITS static int account_sum(struct object_service *s, struct slice account, enu
 
     if (rc)
         return rc;
-    rc = agreed ? shard_stats_agreed(s->options.rows, &held.shard, deadline, ret_stats, NULL, err)
-                : shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
+    rc = repair_until ? shard_stats_agreed(s->options.rows, &held.shard, repair_until, deadline, ret_stats, NULL, err)
+                      : shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
     held_drop(&held);
     return rc;
 }
@@ -53,13 +54,14 @@ int account_get(struct object_service *s, struct slice account, int64_t deadline
     struct shard_stats containers, bytes, objects;
     struct account     a = { 0 };
     int                rc = account_settings(s, account, deadline, arena, &a.config, err);
+    int64_t            repair_until = env_now(s->options.env) + ROW_STATS_REPAIR_MS * NS_PER_MS;
 
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_CONTAINERS, true, deadline, &containers, err);
+        rc = account_sum(s, account, ACCOUNT_CONTAINERS, repair_until, deadline, &containers, err);
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_BYTES, true, deadline, &bytes, err);
+        rc = account_sum(s, account, ACCOUNT_BYTES, repair_until, deadline, &bytes, err);
     if (rc == 0)
-        rc = account_sum(s, account, ACCOUNT_OBJECTS, true, deadline, &objects, err);
+        rc = account_sum(s, account, ACCOUNT_OBJECTS, repair_until, deadline, &objects, err);
     if (rc)
         return rc;
     a.containers = containers.count;
@@ -170,7 +172,7 @@ int account_room(struct object_service *s, struct slice account, int64_t deadlin
     if (!slot->limited)
         return 0;
     quota = slot->bytes;
-    rc = account_sum(s, account, ACCOUNT_BYTES, false, deadline, &used, err);
+    rc = account_sum(s, account, ACCOUNT_BYTES, 0, deadline, &used, err);
     if (rc == 0)
         *ret_room = used.bytes < quota ? quota - used.bytes : 0;
     return rc;

@@ -419,7 +419,8 @@ WAITS static int read_stats(struct object_service *s, struct container *c, bool 
     int         rc = held_container(s, c->shard.id, c->policy, c->shard.config, &held, err);
     if (rc)
         return rc;
-    rc = agreed ? shard_stats_agreed(s->options.rows, &held.shard, deadline, ret_stats, NULL, err)
+    int64_t repair_until = env_now(s->options.env) + ROW_STATS_REPAIR_MS * NS_PER_MS;
+    rc = agreed ? shard_stats_agreed(s->options.rows, &held.shard, repair_until, deadline, ret_stats, NULL, err)
                 : shard_stats(s->options.rows, &held.shard, deadline, ret_stats, err);
     held_drop(&held);
     /* A proxy that died may have left the account's statistics behind. */

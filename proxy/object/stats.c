@@ -101,7 +101,8 @@ WAITS static int stats_dead(struct object_service *s, struct container *c, int64
     return rc;
 }
 
-WAITS static int stats_flow(struct object_service *s, struct container *c)
+/* '*io_repair_ns' is the time that the round has left for repairs. */
+WAITS static int stats_flow(struct object_service *s, struct container *c, int64_t *io_repair_ns)
 {
     int64_t            deadline = env_now(s->options.env) + STATS_TIMEOUT_MS * NS_PER_MS;
     Rs__ContainerStats stats = RS__CONTAINER_STATS__INIT;
@@ -112,7 +113,9 @@ WAITS static int stats_flow(struct object_service *s, struct container *c)
 
     if (rc)
         return rc;
-    rc = shard_stats_agreed(s->options.rows, &held.shard, deadline, &now, &agreed, NULL);
+    int64_t repair_until = env_now(s->options.env) + *io_repair_ns;
+    rc = shard_stats_agreed(s->options.rows, &held.shard, repair_until, deadline, &now, &agreed, NULL);
+    *io_repair_ns = repair_until - env_now(s->options.env);
     held_drop(&held);
     if (rc)
         return rc;
@@ -149,6 +152,7 @@ WAITS static void stats_task(void *arg)
     while (s->dirty_first) {
         if (task_sleep(STATS_DELAY_MS * NS_PER_MS))
             break;   /* Cancelled. */
+        int64_t repair_ns = ROW_STATS_REPAIR_MS * NS_PER_MS;
         /* Those noted from here on wait for the next round. */
         for (uint32_t n = s->dirty_count; n > 0 && s->dirty_first; n--) {
             struct dirty     *d = s->dirty_first;
@@ -160,7 +164,7 @@ WAITS static void stats_task(void *arg)
             s->dirty_count--;
             free(d);
             c->dirty = false;
-            int rc = stats_flow(s, c);
+            int rc = stats_flow(s, c, &repair_ns);
             if (rc && rc != -ECANCELED)
                 stats_dirty(s, c);
             container_unref(c);

@@ -129,30 +129,6 @@ static void spare(struct gc_device *d, const struct shard *shard, const struct s
 /* --- Walking. --- */
 
 /* Clears '*io_clean' if the replicas differ by more than a write on its way. */
-static bool needs_repair(const struct gc *gc, const struct row_walk *w, uint32_t members, bool *io_clean)
-{
-    const struct row_range_entry *best = NULL;
-    bool                          alike = true;
-
-    for (uint32_t left = members; left; left &= left - 1) {
-        const struct row_range_entry *e = &w->entry[__builtin_ctz(left)];
-        if (best && (ballot_compare(e->ballot, best->ballot) != 0 || !row_digest_equal(e->digest, best->digest)))
-            alike = false;
-        if (!best || ballot_compare(e->ballot, best->ballot) > 0)
-            best = e;
-    }
-    if ((!alike || members != w->got) && !is_recent(gc, best->ballot.time))
-        *io_clean = false;
-    /* A write on its way: it will be the same everywhere in a moment, or differ the next time. */
-    if (hlc_ms(best->ballot.time) + gc->o.repair_ms > gc_wall_ms(gc) && !hlc_is_ahead(gc->env, best->ballot.time))
-        return false;
-    if (members == w->got)
-        return !alike;
-    /* An old tombstone that is missing somewhere is about to be purged, and purge sees to it. */
-    return !alike || !(best->flags & ROW_FLAG_TOMBSTONE) ||
-           hlc_ms(best->ballot.time) + gc->o.purge_age_ms > gc_wall_ms(gc);
-}
-
 WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean)
 {
     uint32_t     members;
@@ -169,7 +145,9 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
             break;
         if (division && !pieces_own(division->map, w->target->shard->id, name))
             continue;   /* Each replica forgets it when it hears of that. */
-        if (needs_repair(gc, w, members, io_clean)) {
+        if (row_walk_differs(w, gc_wall_ms(gc), gc->o.repair_ms / RECENT_PART, INT64_MAX))
+            *io_clean = false;
+        if (row_walk_differs(w, gc_wall_ms(gc), gc->o.repair_ms, gc->o.purge_age_ms)) {
             struct row_target target = *w->target;
             target.name = name;
             target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */

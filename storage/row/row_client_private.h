@@ -20,6 +20,7 @@ enum {
     ROW_SUSPECT_MS = 2000,      /* So long a quorum without a suspect value is awaited. */
     ROW_OUTCOME_MS = 5000,      /* A writer that wants to learn its outcome waits so long for the slowest replica. */
     ROW_REPAIRS_MAX = 6,        /* Configuration repairs of one round. */
+    ROW_HELD_PLACES = 64,       /* Places whose sums are being repaired, or whose repair pauses. */
     ROW_BAD_SLOTS = 64,         /* Devices remembered as failing... */
     ROW_BAD_MS = 1000           /* ...for so long: asked last. */
 };
@@ -38,6 +39,7 @@ struct row_client {
     bool      (*device_up)(void *ctx, uint16_t device);   /* NULL: not known. */
     void       *device_ctx;
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
+    struct row_held_place { uint8_t id[SHARD_ID_BYTES]; int64_t until; } held[ROW_HELD_PLACES];   /* Of row_stats.c. */
     struct row_turns turns;
 };
 

@@ -10,6 +10,8 @@
 
 struct look {
     bool               wants_agreement;
+    int64_t            repair_until;
+    uint32_t           got;      /* Bits: who has answered. */
     bool               agreed;   /* A quorum holds the same rows. Each acknowledged write is on one of them, and so on all. */
     struct shard_stats stats;
 };
@@ -76,6 +78,7 @@ WAITS static int stats_once(struct row_target *target, int64_t deadline, struct 
     look->stats = best;
     look->stats.requests_s = busiest;
     look->agreed = agreed;
+    look->got = got;
     return 0;
 }
 
@@ -89,60 +92,89 @@ WAITS static int stats_look(struct row_target *target, int64_t deadline, struct 
     return rc;
 }
 
-static bool row_differs(const struct row_walk *w, uint32_t members)
+static int64_t halfway_to(struct env *env, int64_t time)
 {
-    const struct row_range_entry *first = &w->entry[__builtin_ctz(members)];
+    int64_t now = env_now(env);
 
-    for (uint32_t left = members; left; left &= left - 1)
-        if (ballot_compare(w->entry[__builtin_ctz(left)].ballot, first->ballot) != 0)
-            return true;
-    return members != w->got;
+    return now + (time - now) / 2;
 }
 
-/* What fails shows in the next look. 'map' is NULL if the shard is whole. */
-WAITS static void repair_rows(struct row_target *target, const Rs__ShardPieces *map, int64_t until)
+/* Among the replicas in 'got', so that none of the requests waits for a silent one. 'map' is NULL if the shard is whole.
+ * Returns whether it was getting on when the time ran out. What fails shows in the next look. */
+WAITS static bool repair_rows(const struct row_target *target, uint32_t got, const Rs__ShardPieces *map, int64_t until)
 {
-    struct row_walk *w = malloc(sizeof *w);
-    struct env      *env = target->client->env;
+    struct row_walk  *w = malloc(sizeof *w);
+    struct row_target heard = *target;
+    struct env       *env = target->client->env;
+    bool              repaired = false;
 
     if (!w)
-        return;
-    row_walk_init(w, target);
-    w->enough = target->members;
+        return false;
+    for (uint8_t i = 0; i < heard.members.count; i++)
+        if (!(got & (UINT32_C(1) << i)))
+            heard.device[i] = RING_NONE;
+    row_walk_init(w, &heard);
+    w->enough = heard.members;
     for (bool more = true; more;) {
         struct slice name = SLICE_NONE;
         uint32_t     members = 0;
-        bool         goes_on = row_walk_differing_page(w, until) == 0 && row_quorum(&target->members, w->got);
+        /* The digests and the page itself each get the time that is given here. */
+        bool         goes_on = row_walk_differing_page(w, halfway_to(env, until)) == 0 && w->got == got;
 
         while (goes_on && row_walk_next(w, &members, &name) == 0 && members) {
-            struct row_target row = *target;
+            struct row_target row = heard;
+            uint64_t          now_ms = (uint64_t)(env_wall(env) / NS_PER_MS);
 
             row.name = name;
-            if (row_differs(w, members) && (!map || pieces_own(map, target->shard->id, name)))
-                row_repair(&row, 0, until);
+            if (row_walk_differs(w, now_ms, ROW_STATS_QUIET_MS, ROW_STATS_TOMBSTONE_MS) && (!map || pieces_own(map, target->shard->id, name)))
+                repaired |= row_repair(&row, 0, until) == 0;
             goes_on = env_now(env) < until && !task_cancelled();
         }
         more = row_walk_end(w) && goes_on && env_now(env) < until;
     }
     free(w);
+    return repaired && env_now(env) >= until;
 }
 
+/* A write from the future hides the time of all others, so its shard may be busy. */
 static bool is_quiet(struct env *env, struct ballot newest)
 {
-    return llabs(env_wall(env) / NS_PER_MS - (int64_t)hlc_ms(newest.time)) >= ROW_STATS_QUIET_MS;
+    return env_wall(env) / NS_PER_MS - (int64_t)hlc_ms(newest.time) >= ROW_STATS_QUIET_MS;
 }
 
-/* Half of the time stays for the second look. If that fails, the first one counts. */
+/* Keeps other calls from repairing the place, until the caller sets 'until'. NULL: it is held already, or too many are. */
+static struct row_held_place *hold_place(struct row_client *client, const uint8_t *id)
+{
+    struct row_held_place *vacant = NULL;
+    int64_t                now = env_now(client->env);
+
+    for (struct row_held_place *held = client->held; held < client->held + ROW_HELD_PLACES; held++) {
+        if (held->until <= now)
+            vacant = held;
+        else if (memcmp(held->id, id, SHARD_ID_BYTES) == 0)
+            return NULL;
+    }
+    if (vacant) {
+        memcpy(vacant->id, id, SHARD_ID_BYTES);
+        vacant->until = INT64_MAX;
+    }
+    return vacant;
+}
+
+/* If the second look fails, the first one counts, and other pieces still have time for theirs. */
 WAITS static int stats_place(struct row_target *target, const Rs__ShardPieces *map, int64_t deadline, struct look *look)
 {
     struct env *env = target->client->env;
     int         rc = stats_look(target, deadline, look);
 
-    if (rc || look->agreed || !look->wants_agreement || !is_quiet(env, look->stats.newest) || (map && pieces_moving(map)))
+    if (rc || look->agreed || env_now(env) >= look->repair_until || !is_quiet(env, look->stats.newest) || (map && pieces_moving(map)))
         return rc;
-    int64_t half = (deadline - env_now(env)) / 2;
-    repair_rows(target, map, env_now(env) + (half < ROW_STATS_REPAIR_MS * NS_PER_MS ? half : ROW_STATS_REPAIR_MS * NS_PER_MS));
-    rc = stats_look(target, deadline, look);
+    struct row_held_place *held = hold_place(target->client, target->shard->id);
+    if (!held)
+        return 0;
+    bool gets_on = repair_rows(target, look->got, map, look->repair_until);
+    rc = stats_look(target, halfway_to(env, deadline), look);
+    held->until = look->agreed || gets_on ? 0 : env_now(env) + ROW_STATS_PAUSE_MS * NS_PER_MS;
     return rc == -E_UNAVAILABLE ? 0 : rc;
 }
 
@@ -152,7 +184,7 @@ struct summing {
     struct row_client   *client;
     const struct shard  *shard;
     struct row_division *division;
-    int64_t              deadline;
+    int64_t              repair_until, deadline;
     uint32_t             next;
     int                  rc;
     struct shard_stats   sum;
@@ -164,7 +196,7 @@ WAITS static void sum_task(void *arg)
     struct summing *s = arg;
 
     while (s->rc == 0 && s->next < s->division->map->n_pieces) {
-        struct look        look = { .wants_agreement = s->wants_agreement };
+        struct look        look = { .wants_agreement = s->wants_agreement, .repair_until = s->repair_until };
         struct row_target  target;
         struct shard       place;
         int                rc = row_target_piece(&target, s->client, s->shard, s->division, s->next++, &place, NULL);
@@ -182,7 +214,8 @@ WAITS static void sum_task(void *arg)
 /* What a piece has not forgotten yet after rows moved away counts twice for that moment. */
 WAITS static int stats_all(struct row_client *client, const struct shard *shard, int64_t deadline, struct look *look)
 {
-    struct summing    s = { .client = client, .shard = shard, .deadline = deadline, .wants_agreement = look->wants_agreement, .agreed = true };
+    struct summing    s = { .client = client, .shard = shard, .repair_until = look->repair_until, .deadline = deadline,
+                            .wants_agreement = look->wants_agreement, .agreed = true };
     struct row_target target;
     uint32_t          pieces;
     int               rc = row_division_get(client, shard, &s.division);
@@ -223,10 +256,11 @@ WAITS int shard_stats(struct row_client *client, const struct shard *shard, int6
     return stats_of(client, shard, deadline, &(struct look) { .wants_agreement = false }, ret_stats, err);
 }
 
-WAITS int shard_stats_agreed(struct row_client *client, const struct shard *shard, int64_t deadline,
+WAITS int shard_stats_agreed(struct row_client *client, const struct shard *shard, int64_t repair_until, int64_t deadline,
                              struct shard_stats *ret_stats, bool *ret_agreed, struct error *err)
 {
-    struct look look = { .wants_agreement = true };
+    int64_t     latest = halfway_to(client->env, deadline);
+    struct look look = { .wants_agreement = true, .repair_until = repair_until < latest ? repair_until : latest };
     int         rc = stats_of(client, shard, deadline, &look, ret_stats, err);
 
     if (ret_agreed)

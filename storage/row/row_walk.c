@@ -114,6 +114,27 @@ int row_walk_next(struct row_walk *w, uint32_t *ret_members, struct slice *ret_n
     return 0;
 }
 
+bool row_walk_differs(const struct row_walk *w, uint64_t now_ms, uint64_t recent_ms, uint64_t purge_age_ms)
+{
+    const struct row_range_entry *best = &w->entry[__builtin_ctz(w->members)];
+    struct env                   *env = w->target->client->env;
+    bool                          alike = true;
+
+    for (uint32_t left = w->members; left; left &= left - 1) {
+        const struct row_range_entry *e = &w->entry[__builtin_ctz(left)];
+
+        if (ballot_compare(e->ballot, best->ballot) != 0 || !row_digest_equal(e->digest, best->digest))
+            alike = false;
+        if (ballot_compare(e->ballot, best->ballot) > 0)
+            best = e;
+    }
+    if (hlc_ms(best->ballot.time) + recent_ms > now_ms && !hlc_is_ahead(env, best->ballot.time))
+        return false;
+    if (!alike || w->members == w->got)
+        return !alike;
+    return !(best->flags & ROW_FLAG_TOMBSTONE) || hlc_ms(best->ballot.time) + purge_age_ms > now_ms;
+}
+
 bool row_walk_end(struct row_walk *w)
 {
     if (w->more) {

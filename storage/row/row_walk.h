@@ -44,6 +44,9 @@ WAITS int row_walk_page(struct row_walk *walk, int64_t deadline);
 WAITS int row_walk_differing_page(struct row_walk *walk, int64_t deadline);
 /* The next name and who has it; no members: the page is done. -E_CORRUPT. */
 int row_walk_next(struct row_walk *walk, uint32_t *ret_members, struct slice *ret_name);
+/* Do the replicas differ in the present name? Not counted are a write of the last 'recent_ms', which may be on its way,
+ * and a tombstone of 'purge_age_ms' or more that some lack, which purge sees to. */
+bool row_walk_differs(const struct row_walk *walk, uint64_t now_ms, uint64_t recent_ms, uint64_t purge_age_ms);
 /* Ends the page, which is gone then, in the middle as well; is there another? */
 bool row_walk_end(struct row_walk *walk);
 

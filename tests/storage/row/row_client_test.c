@@ -9,6 +9,7 @@
 #include "storage/row/row_rings.h"
 #include "storage/row/row_stats.h"
 #include "storage/row/row_store_private.h"
+#include "storage/row/row_walk.h"
 #include "tests/lib/row_cluster.h"
 
 static Rs__RowValue *make_value(struct arena *arena, const char *meta, size_t data)
@@ -434,8 +435,10 @@ static void expect_sums(struct row_cluster *c, uint64_t count, uint64_t bytes)
     bool               agreed = false;
 
     /* One call repairs for a limited time. Nothing else repairs in this test. */
-    for (int calls = 0; !agreed && calls < 5; calls++)
-        assert_int_equal(shard_stats_agreed(c->client, &c->shard, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    for (int calls = 0; !agreed && calls < 5; calls++) {
+        task_sleep((calls ? ROW_STATS_PAUSE_MS : 0) * NS_PER_MS);
+        assert_int_equal(shard_stats_agreed(c->client, &c->shard, INT64_MAX, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    }
     assert_true(agreed);
     assert_int_equal(stats.count, count);
     assert_int_equal(stats.bytes, bytes);
@@ -464,6 +467,55 @@ static void shard_stats_agreed__has_the_writes_that_replicas_missed(void **state
     (void)state;
     row_cluster_run(3, 3, missed_writes, NULL);
     row_cluster_run(3, 3, missed_writes, &(uint32_t) { 1 });
+}
+
+static void written_in_the_future(struct row_cluster *c, void *arg)
+{
+    struct shard_stats stats;
+    bool               agreed = true;
+
+    (void)arg;
+    put_without(c, 0, "a", 1);
+    put_without(c, 1, "b", 1);
+    assert_int_equal(hlc_observe(&c->hlc, hlc_of_ms((uint64_t)(env_wall(c->env) / NS_PER_MS) + HLC_AHEAD_MAX_MS - 1000)), 0);
+    assert_int_equal(put(c, "newest", "", 1), 0);
+    row_cluster_quiet(c);
+    task_sleep((ROW_STATS_QUIET_MS + 50) * NS_PER_MS);
+    assert_int_equal(shard_stats_agreed(c->client, &c->shard, INT64_MAX, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    assert_false(agreed);
+}
+
+static void shard_stats_agreed__takes_no_write_of_the_future_for_quiet(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, written_in_the_future, NULL);
+}
+
+static void differences(struct row_cluster *c, void *arg)
+{
+    enum { RECENT_MS = 500, PURGE_MS = 5000 };
+    static const struct { uint64_t age_ms; uint8_t flags; bool differs; } cases[] = {
+        { RECENT_MS - 1, 0, false }, { RECENT_MS, 0, true }, { PURGE_MS, 0, true },
+        { PURGE_MS - 1, ROW_FLAG_TOMBSTONE, true }, { PURGE_MS, ROW_FLAG_TOMBSTONE, false }
+    };
+    uint64_t          now_ms = (uint64_t)(env_wall(c->env) / NS_PER_MS);
+    struct row_target target = { .client = c->client };
+    struct row_walk   walk = { .target = &target, .got = 3, .members = 1 };   /* The second replica lacks the row. */
+
+    (void)arg;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        walk.entry[0] = (struct row_range_entry) { .ballot = { hlc_of_ms(now_ms - cases[i].age_ms), 1 }, .flags = cases[i].flags };
+        assert_int_equal(row_walk_differs(&walk, now_ms, RECENT_MS, PURGE_MS), cases[i].differs);
+    }
+    walk.members = 3;   /* It has what the old tombstone deleted. */
+    walk.entry[1].ballot = (struct ballot) { 1, 1 };
+    assert_true(row_walk_differs(&walk, now_ms, RECENT_MS, PURGE_MS));
+}
+
+static void row_walk_differs__spares_recent_writes_and_purged_tombstones(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, differences, NULL);
 }
 
 /* --- Configurations. --- */
@@ -586,6 +638,8 @@ int main(void)
         cmocka_unit_test(row_update__writes_only_if_the_condition_holds),
         cmocka_unit_test(row_update__concurrent_increments_are_not_lost),
         cmocka_unit_test(shard_stats_agreed__has_the_writes_that_replicas_missed),
+        cmocka_unit_test(shard_stats_agreed__takes_no_write_of_the_future_for_quiet),
+        cmocka_unit_test(row_walk_differs__spares_recent_writes_and_purged_tombstones),
         cmocka_unit_test(row_store__keeps_everything_over_a_restart),
         cmocka_unit_test(row_client__takes_no_new_ballot_while_a_duplicate_could_be_accepted),
         cmocka_unit_test(row_client__requests_are_bound_by_the_configuration),

@@ -323,8 +323,13 @@ static void missed_in_pieces(struct row_cluster *c, void *arg)
         row_cluster_up(c->device[i % 3]);
     }
     task_sleep((ROW_STATS_QUIET_MS + 50) * NS_PER_MS);
-    for (int calls = 0; !agreed && calls < 24; calls++)   /* One call repairs for a limited time. */
-        assert_int_equal(shard_stats_agreed(c->client, &c->shard, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    /* The time for repairs is the call's, and no piece gets any of its own. */
+    assert_int_equal(shard_stats_agreed(c->client, &c->shard, env_now(c->env), row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    assert_false(agreed);
+    for (int calls = 0; !agreed && calls < 24; calls++) {   /* One call repairs for a limited time. */
+        task_sleep((calls ? ROW_STATS_PAUSE_MS : 0) * NS_PER_MS);
+        assert_int_equal(shard_stats_agreed(c->client, &c->shard, INT64_MAX, row_cluster_soon(c), &stats, &agreed, NULL), 0);
+    }
     assert_true(agreed);
     assert_int_equal(stats.count, 24);
     assert_int_equal(stats.bytes, 48);
