@@ -456,6 +456,9 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         b->locked_until = (int64_t)until_us;
         b->locked_at = began;
     }
+    if (b->verified_at == 0) /* The first backup shares what the target has, without reading it. */
+        b->verified_at =
+            saved.oldest_us && saved.oldest_us < (uint64_t)began ? (int64_t)saved.oldest_us : began;
     b->current_at = began;
     b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;

@@ -14,9 +14,9 @@
 #define MINUTE_US (60 * PROTECTION_SECOND_US)
 
 enum {
-    WARN_DAYS =
-        30, /* After damage was found. No backup of the control store leads to an older snapshot for longer. */
-    TROUBLES_SHOWN = 10 /* Of each kind. */
+    WARN_DAYS = 30,         /* No backup of the control store leads to a replaced snapshot for longer. */
+    SKIPPED_PAUSE_DAYS = 3, /* After a verification that has skipped objects. The next reads all again. */
+    TROUBLES_SHOWN = 10     /* Of each kind. */
 };
 
 static bool has_passed(struct protection *pr, int64_t time_us, int64_t distance_us)
@@ -54,56 +54,74 @@ static bool is_kept(struct protection *pr, const Rs__ProtectedBucket *b)
 
 struct damage {
     uint32_t snapshots;
-    int64_t found_at; /* The latest. 0: there is nothing to warn of. */
+    int64_t found_at; /* The latest. */
+    bool warns;
 };
 
+/* Damage of the newest snapshot always warns. That of another warns from when it was found or replaced, whichever is
+ * later, and so for as long as a recovery can come upon it. */
 static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     struct damage damage = {0};
 
     for (size_t i = 0; i < b->n_snapshots; i++) {
-        damage.snapshots += b->snapshots[i]->damaged_at != 0;
-        if (b->snapshots[i]->damaged_at > damage.found_at)
-            damage.found_at = b->snapshots[i]->damaged_at;
+        int64_t found_at = b->snapshots[i]->damaged_at;
+
+        if (found_at == 0)
+            continue;
+        damage.snapshots++;
+        if (found_at > damage.found_at)
+            damage.found_at = found_at;
+        damage.warns |= i == 0 || !has_passed(pr, found_at, WARN_DAYS * PROTECTION_DAY_US) ||
+                        !has_passed(pr, b->snapshots[i - 1]->taken_at, WARN_DAYS * PROTECTION_DAY_US);
     }
-    if (damage.found_at && has_passed(pr, damage.found_at, WARN_DAYS * PROTECTION_DAY_US))
-        damage.found_at = 0;
     return damage;
 }
 
+/* Any plan counts, since the bucket's project may have none. */
 static bool is_requested(struct protection *pr, const Rs__ProtectedBucket *b)
 {
-    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
-
-    return plan && plan->requested_at > b->check_tried_at && plan->requested_at <= protection_now_us(pr);
+    for (const struct mirror_record *r = pr->mirror.first[PLAN]; r; r = r->after)
+        if (PLAN_OF(r)->requested_at > b->check_tried_at && PLAN_OF(r)->requested_at <= protection_now_us(pr))
+            return true;
+    return false;
 }
 
-/* A backup may have sent the objects again, or the target may have got them back. The pauses double. */
+/* A backup may have sent the objects again, or the target may have got them back. The pauses double.
+ * The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the matter. */
 static bool owes_recheck(struct protection *pr, const Rs__ProtectedBucket *b)
 {
-    int64_t found_at = damage_of(pr, b).found_at;
+    struct damage damage = damage_of(pr, b);
 
-    /* The chunks of a damaged page were not read, so a repair does not end the matter. */
-    if (!b->snapshots[0]->damaged_at && b->suspected_at >= b->verified_at)
-        found_at = b->suspected_at;
-    if (found_at == 0)
+    if (!damage.warns && !b->suspected_since)
         return false;
-    int64_t pause = llabs(b->check_tried_at - found_at);
+    int64_t pause = llabs(b->check_tried_at - (b->suspected_since ? b->suspected_since : damage.found_at));
     return is_requested(pr, b) || has_passed(pr, b->check_tried_at, MINUTE_US + pause) ||
            has_passed(pr, b->check_tried_at, VERIFY_RECHECK_DAYS_MAX * PROTECTION_DAY_US);
+}
+
+static bool owes_retry(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    if (is_requested(pr, b))
+        return true;
+    if (b->check_began_at == 0)
+        return has_passed(pr, b->check_tried_at, SKIPPED_PAUSE_DAYS * PROTECTION_DAY_US);
+    /* A backup since then shows that the target answers again. */
+    return has_passed(pr, b->check_tried_at, VERIFY_RETRY_MINUTES * MINUTE_US) ||
+           (b->saved_at > b->check_tried_at && b->saved_at <= protection_now_us(pr));
 }
 
 static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     if (!is_kept(pr, b))
         return false;
-    if (b->check_failure[0]) /* A backup since then shows that the target answers again. */
-        return has_passed(pr, b->check_tried_at, VERIFY_RETRY_MINUTES * MINUTE_US) || is_requested(pr, b) ||
-               (b->saved_at > b->check_tried_at && b->saved_at <= protection_now_us(pr));
+    if (b->check_failure[0])
+        return owes_retry(pr, b);
     return b->check_began_at || has_passed(pr, b->verified_at, VERIFY_DUE_DAYS * PROTECTION_DAY_US) ||
            owes_recheck(pr, b);
 }
 
+/* The series take turns, so one that never ends holds up no other. */
 static const Rs__ProtectedBucket *next_due(struct protection *pr)
 {
     const Rs__ProtectedBucket *next = NULL;
@@ -111,7 +129,7 @@ static const Rs__ProtectedBucket *next_due(struct protection *pr)
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
 
-        if ((next == NULL || b->verified_at < next->verified_at) && is_due(pr, b))
+        if ((next == NULL || b->check_tried_at < next->check_tried_at) && is_due(pr, b))
             next = b;
     }
     return next;
@@ -122,24 +140,28 @@ static const Rs__ProtectedBucket *next_due(struct protection *pr)
 struct step {
     const Rs__ProtectedBucket *read; /* The record as the step began. */
     int64_t began_at;
-    const char *failure; /* NULL: 'found' is valid. */
+    const char *failure; /* NULL: every read had a result. */
     struct bucket_verified found;
 };
 
 /* The next backup reads the suspects back, and sends those again that are still damaged. */
 static void add_suspects(Rs__ProtectedBucket *b, const struct bucket_verified *found, struct arena *arena)
 {
-    struct slice more = slice_of(found->suspects, (size_t)found->suspect_count * BUCKET_ID_BYTES);
-    size_t size = b->suspects.len + more.size;
-    uint8_t *all = size <= sizeof found->suspects ? arena_alloc(arena, size + 1) : NULL;
+    uint8_t *all = arena_alloc(arena, b->suspects.len + sizeof found->suspects);
 
-    b->all_suspect |= found->all_suspect || all == NULL;
-    if (b->all_suspect) {
-        b->suspects = pb_data(SLICE_NONE);
-        return;
+    if (all) {
+        slice_put(all, pb_slice(b->suspects));
+        b->suspects.data = all;
     }
-    slice_put(slice_put(all, pb_slice(b->suspects)), more);
-    b->suspects = pb_data(slice_of(all, size));
+    for (uint32_t i = 0; all && i < found->suspect_count; i++) {
+        if (bucket_suspects_have(b, found->suspects[i]))
+            continue;
+        memcpy(all + b->suspects.len, found->suspects[i], BUCKET_ID_BYTES);
+        b->suspects.len += BUCKET_ID_BYTES;
+    }
+    b->all_suspect |= found->all_suspect || all == NULL || b->suspects.len > sizeof found->suspects;
+    if (b->all_suspect)
+        b->suspects = pb_data(SLICE_NONE);
 }
 
 /* A snapshot that was made during the step may share the damage of the one that was the newest. */
@@ -159,38 +181,50 @@ static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const str
         return;
     add_suspects(b, &step->found, arena);
     b->suspected_at = now;
+    if (b->suspected_since == 0)
+        b->suspected_since = now;
     if (!b->gone_at && !b->wanted_at) /* A deleted bucket's 'wanted_at' would have its backups deleted. */
         b->wanted_at = now;
 }
 
+/* One that has skipped objects has shown nothing to be whole. */
 static void end_verification(Rs__ProtectedBucket *b)
 {
     for (size_t i = 0; i < b->n_snapshots; i++) {
-        if (!b->snapshots[i]->damage_seen)
+        if (!b->snapshots[i]->damage_seen && !b->check_skipped)
             b->snapshots[i]->damaged_at = 0;
         b->snapshots[i]->damage_seen = false;
     }
-    b->verified_at = b->check_began_at;
+    if (!b->check_skipped)
+        b->verified_at = b->check_began_at;
+    if (b->suspected_at < b->verified_at)
+        b->suspected_since = 0;
     b->check_began_at = 0;
     b->check_from = pb_data(SLICE_NONE);
+    b->check_skipped = false;
 }
 
 static bool note_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
     const struct step *step = arg;
+    const struct bucket_progress *progress = &step->found.progress;
 
     if (b->id[0] == '\0' || b->check_tried_at != step->read->check_tried_at) /* Another proxy was quicker. */
         return b->id[0];
     b->check_tried_at = step->began_at;
-    b->check_failure = step->failure ? (char *)step->failure : "";
-    if (step->failure)
-        return true;
-    if (b->check_began_at == 0)
+    if (!is_requested(pr,
+                      b)) /* Pauses count from the end, but a request during the step is still to be met. */
+        b->check_tried_at = protection_now_us(pr);
+    b->check_skipped |= step->found.skipped;
+    if (step->failure || !b->check_skipped)
+        b->check_failure = step->failure ? (char *)step->failure : "";
+    if (b->check_from.len == 0)
         b->check_began_at = step->began_at;
     note_damage(pr, b, step, arena);
-    b->check_from = pb_data(slice_of(step->found.next, BUCKET_ID_BYTES));
-    if (!step->found.more)
+    if (progress->state == BUCKET_MOVED)
+        b->check_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
+    if (progress->state == BUCKET_ENDED)
         end_verification(b);
     return true;
 }
@@ -208,11 +242,13 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, str
     int rc = bucket_backup_verify(&series, arena, &step->found, &err);
     if (task_cancelled())
         return -ECANCELED;
+    if (step->found.damaged == NULL)
+        return rc;
     if (rc) {
         step->failure = protection_text(arena, slice_str(err.text[0] ? err.text : error_text(rc)));
         log_warn("protection.not_verified", "series=%s error=%s", b->id, error_name(rc));
     }
-    for (size_t i = 0; rc == 0 && i < b->n_snapshots; i++)
+    for (size_t i = 0; i < b->n_snapshots; i++)
         damaged += step->found.damaged[i];
     if (damaged)
         log_warn("protection.damaged", "series=%s snapshots=%zu", b->id, damaged);
@@ -242,11 +278,12 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
     bool repaired = b->suspected_at == stored->suspected_at;
 
     assert(b->n_snapshots > 0);
-    b->verified_at = stored->verified_at ? stored->verified_at : b->current_at;
+    b->verified_at = stored->verified_at ? stored->verified_at : b->verified_at;
     b->check_began_at = stored->check_began_at;
     b->check_from = stored->check_from;
     b->check_tried_at = stored->check_tried_at;
     b->check_failure = stored->check_failure;
+    b->check_skipped = stored->check_skipped;
     for (size_t i = 0; i < b->n_snapshots; i++) {
         size_t at = 0;
         const Rs__BucketSnapshotRef *old = find_snapshot(stored, b->snapshots[i]->id, &at);
@@ -256,6 +293,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
         b->snapshots[i]->damage_seen = !whole && old->damage_seen;
     }
     b->suspected_at = stored->suspected_at;
+    b->suspected_since = stored->suspected_since;
     b->suspects = repaired ? pb_data(SLICE_NONE) : stored->suspects;
     b->all_suspect = !repaired && stored->all_suspect;
     if (!repaired)
@@ -265,14 +303,23 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 
 /* --- Health. --- */
 
-/* Takes 'what'. */
-static void add_trouble(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
-                        json_t *what)
+/* 'ringstack protect now' is refused while there is no plan. */
+static const char *advice(struct protection *pr, enum backup_trouble kind)
 {
-    const char *fix =
-        kind == BACKUP_DAMAGED
-            ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
-            : "see 'ringstack target check NAME', then run 'ringstack protect now'";
+    bool planned = pr->mirror.first[PLAN] != NULL;
+
+    if (kind == BACKUP_DAMAGED)
+        return planned ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
+                       : "bring the objects of the target back if you can; they are read again within a week";
+    return planned ? "see 'ringstack target check NAME', then run 'ringstack protect now'"
+                   : "see 'ringstack target check NAME'; the backups are read again within a week";
+}
+
+/* Takes 'what'. */
+static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
+                        const Rs__ProtectedBucket *b, json_t *what)
+{
+    const char *fix = advice(pr, kind);
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -296,15 +343,15 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
 
         if (!is_kept(pr, b))
             continue;
-        if (damage.found_at && damaged++ < TROUBLES_SHOWN)
+        if (damage.warns && damaged++ < TROUBLES_SHOWN)
             add_trouble(
-                troubles, BACKUP_DAMAGED, b,
+                pr, troubles, BACKUP_DAMAGED, b,
                 json_sprintf("damage in %u of its %zu backups at target %s, %s", damage.snapshots,
                              b->n_snapshots, b->target,
                              b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest"));
         if (has_passed(pr, b->verified_at, VERIFY_PERIOD_DAYS * PROTECTION_DAY_US) &&
             overdue++ < TROUBLES_SHOWN)
-            add_trouble(troubles, BACKUP_UNVERIFIED, b,
+            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
                         json_sprintf("backups at target %s that were not verified for %d days%s%s", b->target,
                                      VERIFY_PERIOD_DAYS, b->check_failure[0] ? ": " : "", b->check_failure));
     }

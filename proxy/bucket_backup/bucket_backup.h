@@ -33,10 +33,13 @@ void bucket_series_derive(const struct recovery_sealer *sealer, const uint8_t co
                           const char *target, uint32_t generation, uint8_t ret_key[BUCKET_KEY_BYTES],
                           char ret_id[BUCKET_SERIES_TEXT_MAX]);
 
+bool bucket_suspects_have(const Rs__ProtectedBucket *record, const uint8_t id[BUCKET_ID_BYTES]);
+
 struct bucket_saved {
     uint8_t id[BUCKET_ID_BYTES];
     uint64_t versions, bytes;
-    uint64_t repaired; /* Objects that were damaged at the target, and were sent again. */
+    uint64_t repaired;  /* Objects that were damaged at the target, and were sent again. */
+    uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
 };
 /* Names that begin with 'left_out' are not saved, unless that is empty. What the record has marked as damaged
  * or suspect is read back before the snapshot shares it. */
@@ -57,16 +60,22 @@ WAITS int bucket_backup_load(const struct bucket_series *series, const Rs__Bucke
                              struct container *container, const struct bucket_loader *loader,
                              struct error *err);
 
+struct bucket_progress {
+    enum { BUCKET_STAYED, BUCKET_MOVED, BUCKET_ENDED } state;
+    uint8_t next[BUCKET_ID_BYTES]; /* BUCKET_MOVED: the chunks from this one on are left. */
+};
 struct bucket_verified {
     bool *damaged; /* For each of the record's snapshots. */
-    bool more;     /* The chunks from 'next' on are left. */
-    uint8_t next[BUCKET_ID_BYTES];
+    struct bucket_progress progress;
+    bool skipped; /* That progress has gone past objects that could not be read. */
     uint8_t suspects[BUCKET_SUSPECTS_MAX][BUCKET_ID_BYTES]; /* The damaged chunks of the newest snapshot. */
     uint32_t suspect_count;
     bool all_suspect; /* It has more of those. */
 };
 /* One step of a verification, at a limited rate: reads all snapshots and pages, and for some minutes the chunks from the
- * record's 'check_from' on. Damage is a result, and no error. */
+ * record's 'check_from' on. Damage is a result, and no error. After an error, '*ret' holds all the same unless its
+ * 'damaged' is NULL. The progress stops before an object that cannot be read, unless the record has a 'check_failure'
+ * already. */
 WAITS int bucket_backup_verify(const struct bucket_series *series, struct arena *arena,
                                struct bucket_verified *ret, struct error *err);
 

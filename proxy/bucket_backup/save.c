@@ -34,17 +34,41 @@ struct saving {
 
 /* --- Objects at the target. --- */
 
-/* A page can come back that only an older snapshot has, so any damage makes all pages suspect. */
-static bool is_suspect(const struct saving *s, const uint8_t *id, bool is_chunk)
+bool bucket_suspects_have(const Rs__ProtectedBucket *record, const uint8_t id[BUCKET_ID_BYTES])
+{
+    for (size_t at = 0; at + BUCKET_ID_BYTES <= record->suspects.len; at += BUCKET_ID_BYTES)
+        if (memcmp(record->suspects.data + at, id, BUCKET_ID_BYTES) == 0)
+            return true;
+    return false;
+}
+
+/* Spares the pages of an unmarked newest snapshot the reading. If the snapshot cannot be read, they are read too. */
+WAITS static void trust_newest(struct saving *s)
+{
+    const Rs__BucketSnapshotRef *ref = s->series.of->record->snapshots[0];
+    const Rs__BucketSnapshot *snapshot = NULL;
+    struct error ignored = {0};
+
+    if (ref->damaged_at || series_get_record(&s->series, ref->id, &rs__bucket_snapshot__descriptor, &s->arena,
+                                             &snapshot, &ignored) != 0)
+        return;
+    for (size_t i = 0; i < snapshot->n_pages; i++) {
+        ProtobufCBinaryData id = snapshot->pages[i];
+        struct listed *listed = id.len == BUCKET_ID_BYTES ? series_find(&s->series, id.data) : NULL;
+
+        if (listed)
+            listed->whole = true;
+    }
+}
+
+/* A page can come back that only an older snapshot has, so any damage makes such pages suspect. */
+static bool is_suspect(const struct saving *s, const struct listed *listed, bool is_chunk)
 {
     const Rs__ProtectedBucket *record = s->series.of->record;
 
     if (!is_chunk)
-        return s->any_damaged;
-    for (size_t at = 0; at + BUCKET_ID_BYTES <= record->suspects.len; at += BUCKET_ID_BYTES)
-        if (memcmp(record->suspects.data + at, id, BUCKET_ID_BYTES) == 0)
-            return true;
-    return record->all_suspect;
+        return s->any_damaged && !listed->whole;
+    return record->all_suspect || bucket_suspects_have(record, listed->id);
 }
 
 /* '*ret_has' is false if the object has to be sent. A listing may still show what was deleted, so the target is asked for
@@ -61,13 +85,13 @@ WAITS static int target_has(struct saving *s, const uint8_t *id, uint64_t size, 
 
     *ret_has = listed && listed->size == series_sealed_size(size);
     s->saved->repaired += listed && !*ret_has;
-    if (*ret_has && is_suspect(s, id, is_chunk)) {
+    if (*ret_has && is_suspect(s, listed, is_chunk)) {
         arena_init(&arena, SERIES_ARENA);
         int rc = series_get(&s->series, id, &arena, &plain, err);
         arena_done(&arena);
         *ret_has = rc == 0;
         s->saved->repaired += rc == -E_CORRUPT;
-        return rc == -E_CORRUPT ? 0 : rc;
+        return rc == 0 || rc == -E_CORRUPT ? series_pace(&s->series, size) : rc;
     }
     if (*ret_has && !(is_chunk && listed->old)) {
         series_key(&s->series, id, key);
@@ -326,6 +350,9 @@ int bucket_backup_save(const struct bucket_series *series, struct container *con
     int rc = series_open(&s.series, series, err);
     if (rc == 0)
         rc = series_list(&s.series, (uint64_t)series->record->saved_at, err);
+    ret->oldest_us = s.series.oldest_us;
+    if (rc == 0 && s.any_damaged)
+        trust_newest(&s);
     if (rc == 0)
         rc = walk(&s, err);
     if (rc == 0)

@@ -9,6 +9,7 @@
 #include "base/task_each.h"
 #include "control/recovery_key.h"
 #include "identity/aws_signature.h"
+#include "proxy/target/verification.h"
 
 #define MAGIC "RSBUCKT1"
 
@@ -229,7 +230,37 @@ int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCM
     return record ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
 
+int series_pace(struct series *s, uint64_t bytes)
+{
+    int64_t now = env_now(s->env);
+
+    if (s->next_read < now - NS_PER_S) /* Time in which nothing was read allows no burst. */
+        s->next_read = now;
+    s->next_read += (int64_t)(bytes * (uint64_t)NS_PER_S / VERIFY_BYTES_PER_S);
+    return task_sleep_until(s->next_read);
+}
+
 /* --- The listing. --- */
+
+int series_add(struct series *s, const struct listed *one, struct error *err)
+{
+    size_t count = s->listed_count + s->added_count;
+
+    if (count == BUCKET_OBJECTS_MAX)
+        return error_set(err, -E_LIMIT, "its backups have more than %d objects", BUCKET_OBJECTS_MAX);
+    if (count == s->listed_room) {
+        size_t room = s->listed_room ? 2 * s->listed_room : LISTED_FIRST;
+        struct listed *grown = realloc(s->listed, room * sizeof *grown);
+
+        if (grown == NULL)
+            return error_set(err, -ENOMEM, "out of memory");
+        s->listed = grown;
+        s->listed_room = room;
+    }
+    s->listed[count] = *one;
+    s->added_count++;
+    return 0;
+}
 
 static int add_listed(void *ctx, const struct target_entry *entry, struct error *err)
 {
@@ -240,19 +271,9 @@ static int add_listed(void *ctx, const struct target_entry *entry, struct error 
 
     if (slash == NULL || !hex_decode_lower(one.id, sizeof one.id, slice_str(slash + 1)))
         return 0;
-    if (s->listed_count == BUCKET_OBJECTS_MAX)
-        return error_set(err, -E_LIMIT, "its backups have more than %d objects", BUCKET_OBJECTS_MAX);
-    if (s->listed_count == s->listed_room) {
-        size_t room = s->listed_room ? 2 * s->listed_room : LISTED_FIRST;
-        struct listed *grown = realloc(s->listed, room * sizeof *grown);
-
-        if (grown == NULL)
-            return error_set(err, -ENOMEM, "out of memory");
-        s->listed = grown;
-        s->listed_room = room;
-    }
-    s->listed[s->listed_count++] = one;
-    return 0;
+    if (entry->modified_us && (s->oldest_us == 0 || entry->modified_us < s->oldest_us))
+        s->oldest_us = entry->modified_us;
+    return series_add(s, &one, err);
 }
 
 static int by_id(const void *a, const void *b)
@@ -263,15 +284,26 @@ static int by_id(const void *a, const void *b)
 static void sort_listed(void *arg)
 {
     struct series *s = arg;
+    size_t count = s->listed_count + s->added_count, unique = 0;
 
-    qsort(s->listed, s->listed_count, sizeof *s->listed, by_id);
+    qsort(s->listed, count, sizeof *s->listed, by_id);
+    /* The twin of an entry that was listed twice would never be marked as needed. */
+    for (size_t i = 0; i < count; i++)
+        if (unique == 0 || by_id(&s->listed[unique - 1], &s->listed[i]) != 0)
+            s->listed[unique++] = s->listed[i];
+    s->listed_count = unique;
+    s->added_count = 0;
+}
+
+int series_sort(struct series *s)
+{
+    return s->added_count ? env_work(s->env, WORK_CPU, sort_listed, s) : 0;
 }
 
 int series_list(struct series *s, uint64_t old_before_us, struct error *err)
 {
     struct target_client *client = NULL;
     char prefix[SERIES_KEY_MAX];
-    size_t unique = 0;
     int rc = series_take(s, &client, err);
 
     assert(s->listed_count == 0);
@@ -280,13 +312,8 @@ int series_list(struct series *s, uint64_t old_before_us, struct error *err)
     if (rc == 0)
         rc = target_list(client, prefix, false, add_listed, s, err);
     series_give(s, client);
-    if (rc == 0 && s->listed_count)
-        rc = env_work(s->env, WORK_CPU, sort_listed, s);
-    /* The twin of an entry that was listed twice would never be marked as needed. */
-    for (size_t i = 0; rc == 0 && i < s->listed_count; i++)
-        if (unique == 0 || by_id(&s->listed[unique - 1], &s->listed[i]) != 0)
-            s->listed[unique++] = s->listed[i];
-    s->listed_count = unique;
+    if (rc == 0)
+        rc = series_sort(s);
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
 }
 

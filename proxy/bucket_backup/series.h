@@ -23,6 +23,7 @@ struct listed {
     uint32_t size;
     bool old, needed;
     bool walked, damaged; /* In a verification. */
+    bool whole;           /* In a backup: the newest snapshot has it, and is not damaged. */
 };
 
 /* Any number of tasks may share it. */
@@ -34,7 +35,9 @@ struct series {
     uint32_t idle_count;
     struct listed *listed; /* By ID. */
     size_t listed_count, listed_room;
-    uint64_t old_before_us;
+    size_t added_count; /* They follow the listed ones, in any order. */
+    uint64_t old_before_us, oldest_us;
+    int64_t next_read;
     int rc; /* The first failure of a worker. */
     struct error err;
 };
@@ -65,8 +68,13 @@ WAITS int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct
 /* The same for a BucketSnapshot or BucketPage. */
 WAITS int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCMessageDescriptor *type,
                             struct arena *arena, void *ret_record, struct error *err);
+/* Waits after a read, so that reading back keeps the rate of a verification. */
+WAITS int series_pace(struct series *s, uint64_t bytes);
 
 WAITS int series_list(struct series *s, uint64_t old_before_us, struct error *err);
+/* Adds an object to the listing, and moves its entries. series_find() has the object after series_sort(). */
+int series_add(struct series *s, const struct listed *one, struct error *err);
+WAITS int series_sort(struct series *s);
 struct listed *series_find(const struct series *s, const uint8_t id[BUCKET_ID_BYTES]); /* Or NULL. */
 uint64_t series_sealed_size(uint64_t plain);
 

@@ -246,6 +246,47 @@ class Model:
         until('all are sent again', lambda: not any(self.vault.keys[key][-1] is one for key, one in damaged.items()),
               150)
 
+    def refuse_one_chunk(self):
+        """Neither the bucket's other chunks nor another bucket wait for it, and the bucket is not called verified."""
+        def refuse(method, key, query):
+            self.note_read(method, key, query)
+            return method == 'GET' and not query and key == refused and (403, 'AccessDenied')
+
+        def await_read(key):
+            until('the chunk is asked for', lambda: self.reads.get(key, [0])[-1] > since, 150)
+
+        client, size = self.site.cloud.client(), next(self.sizes)
+        check(client.call('PUT', '/other')[0] == client.call('PUT', '/other/one', bytes(size))[0] == 201)
+        self.put('refused')
+        self.site.run('protect', 'now')
+        other, = (key for key, one in self.vault.current('bucket-backups/').items() if len(one.body) == size + SEALING)
+        refused, self.s3.refuse, since = self.chunk('refused'), refuse, self.s3.now() + DAY_S
+        self.damage_newest(self.chunk('stays'))
+        await_read(other)
+        self.site.pass_time(10 * DAY_S)
+        for _ in range(3):   # A step that stops at the chunk, one that skips it, and one that shows that one has ended.
+            since = self.s3.now()
+            self.site.run('protect', 'now')
+            await_read(refused)
+        cause = self.causes('backup_unverified')
+        check("'bucket'" in cause and 'verified for 30 days: ' in cause and "'other'" not in cause, cause)
+        self.s3.refuse = self.note_read
+
+    def damage_after_the_end(self):
+        """Nothing replaces the newest snapshot, so its warning stays."""
+        self.site.run('protect', 'stop', '--all')
+        version = self.version(self.chunk('stays'))
+        body = version.body
+        flip(version)
+        self.site.pass_time(22 * DAY_S)
+        until('health names the bucket', lambda: 'the newest too' in self.causes('backup_damaged'))
+        self.site.pass_time(31 * DAY_S)
+        check('the newest too' in self.causes('backup_damaged'))
+        with following(self.site.cloud, backup_damaged='they are read again within a week'):
+            version.body = body
+            until('a week ends the warning',
+                  lambda: not self.causes('backup_damaged') or self.site.pass_time(8 * DAY_S), pause=5)
+
 
 def main():
     print(f'# SEED={SEED}')
@@ -257,11 +298,13 @@ def main():
         deck = [model.damage_shared_chunk, model.damage_page_or_snapshot, model.damage_older_chunk, model.damage_image,
                 model.outage, model.lose_data_for_a_while, model.lag, model.hollow_put, model.kill]
         rng.shuffle(deck)
-        for step in deck + [model.check_rate, model.damage_many]:
+        for step in deck + [model.check_rate, model.damage_many, model.refuse_one_chunk]:
             with report.test(f'day {clock.offset // DAY_S}: {step.__name__.replace("_", " ")}', essential=True):
                 site.pass_time(DAY_S)
                 step()
                 model.check()
+        with report.test('damage warns for as long as it is in the newest backup'):
+            model.damage_after_the_end()
     report.exit()
 
 
