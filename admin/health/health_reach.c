@@ -26,12 +26,36 @@ static const struct node_view *view_of(const struct cloud *cloud, uint32_t node)
     return NULL;
 }
 
-static bool answers(const void *ctx, uint32_t node)
+static int64_t silent_since(const void *ctx, uint32_t node)
 {
     const struct sight *sight = ctx;
     const struct node_view *view = view_of(sight->cloud, node);
 
-    return !view || view->up;
+    return view && !view->up && view->silent_since ? view->silent_since : TASK_FOREVER;
+}
+
+/* Servers' own disks are in the default policy. */
+static bool holds_disks(const struct cloud *cloud, const struct policy *policy)
+{
+    const struct cinder *cinder = cloud->services->cinder;
+
+    for (; policy && !policy->removed; policy = policy->successor)
+        if (policy->is_default || (cinder && cinder_policy_gib(cinder, policy) > 0))
+            return true;
+    return false;
+}
+
+static bool is_probe_of_disks(const struct cloud *cloud, const json_t *failure)
+{
+    struct slice subject = slice_str(json_text_of(failure, "subject")), prefix = SLICE("policy ");
+
+    if (json_number_of(failure, "requests") != 0 || !slice_starts(subject, prefix))
+        return false;
+    for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
+        if (slice_is(slice_from(subject, prefix.size), cloud->plan->policies[i].name) &&
+            holds_disks(cloud, &cloud->plan->policies[i]))
+            return true;
+    return false;
 }
 
 /* A host that is no proxy reaches its disks through one such as this. */
@@ -44,10 +68,9 @@ static bool lacks_storage(const void *ctx, uint32_t node)
 
     for (size_t i = 0; i < json_array_size(sight->failures); i++) {
         const json_t *failure = json_array_get(sight->failures, i);
-        bool is_probe = json_number_of(failure, "requests") == 0;
 
-        if (is_probe &&
-            json_number_of(failure, "node") == (through_here ? sight->cloud->plan->node_id : node))
+        if (json_number_of(failure, "node") == (through_here ? sight->cloud->plan->node_id : node) &&
+            is_probe_of_disks(sight->cloud, failure))
             return true;
     }
     return through_here && sight->unavailable;
@@ -62,7 +85,7 @@ static bool is_any_partition_unavailable(struct cloud *cloud)
 
         if (!policy->removed && cloud->rings->object[policy->index] &&
             cloud_index_ring(cloud, policy_row_replicas(policy)) &&
-            policy_tolerance(cloud, policy, &drives).unavailable)
+            policy_tolerance(cloud, policy, &drives).unavailable && holds_disks(cloud, policy))
             return true;
     }
     return false;
@@ -77,14 +100,14 @@ json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
         return NULL;
     sight.unavailable = is_any_partition_unavailable(cloud);
     return nova_unreachable_servers(cloud->services->nova,
-                                    &(struct reach_sight){answers, lacks_storage, &sight});
+                                    &(struct reach_sight){silent_since, lacks_storage, &sight});
 }
 
 void health_reach(const json_t *servers, health_finding_fn found, const void *arg)
 {
     static const char *const fixes[REACH_FAULTS] = {
         [REACH_NODE] = "run 'systemctl start ringstack' on the host that is missing, or repair its network",
-        [REACH_STORAGE] = "bring back the nodes and drives that are down",
+        [REACH_STORAGE] = "bring back the nodes and drives that are down, or fix what probe_failing names",
         [REACH_NETWORK] = "check the cables, the switch ports and the firewalls of those hosts",
     };
     char cause[CAUSE_MAX];

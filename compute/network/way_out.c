@@ -37,7 +37,7 @@ size_t neutron_ways_out(struct neutron *neutron, const char *network_id, const c
             break;
         const struct mirror_record *record = mirror_get(mirror, ROUTER, PORT_OF(port)->device_id);
         const Rs__NeutronRouter *router = record ? ROUTER_OF(record) : NULL;
-        if (router && router->admin_state_up && !router->parked)
+        if (router && router->admin_state_up && !router->parked && router->gateway_network_id[0])
             out[count++] = (struct way_out){router->id, router->host,
                                             lost_link(mirror, router->host, router->gateway_network_id)};
     }

@@ -16,7 +16,7 @@ struct way_out {
     const char *lost_link; /* The physical network, if that host has no link to it; else NULL. */
 };
 
-/* The first ways of a guest on that network and host. Routers that an operator has stopped are none. */
+/* The first ways of a guest on that network and host. A router that is stopped or has no gateway is none. */
 size_t neutron_ways_out(struct neutron *neutron, const char *network_id, const char *host,
                         struct way_out out[WAYS_OUT_MAX]);
 /* Does either host say that it gets no echo from the other? */

@@ -13,7 +13,7 @@ enum reach_fault { REACH_NODE, REACH_STORAGE, REACH_NETWORK, REACH_FAULTS };
 
 /* What the asking node knows of the nodes, beyond the records. */
 struct reach_sight {
-    bool (*answers)(const void *ctx, uint32_t node);
+    int64_t (*silent_since)(const void *ctx, uint32_t node); /* By env_now(); TASK_FOREVER: it answers. */
     bool (*lacks_storage)(const void *ctx, uint32_t node);
     const void *ctx;
 };

@@ -42,11 +42,23 @@ static bool is_silent(const struct nova *nova, const char *host)
     return now - seen->signed_at > SILENT_S * NS_PER_S && now - seen->renewed_at > SILENT_S * NS_PER_S;
 }
 
+/* A node that stops or crashes does not answer either. Its last report may be seen a little late. */
+static bool has_reported_since(const struct nova *nova, const char *host, int64_t when)
+{
+    const struct mirror_record *lease = host_lease(&nova->rest.mirror, host);
+    const struct sighting *seen = liveness_of(nova, host);
+
+    if (!seen || (lease && LEASE_OF(lease)->stopped))
+        return false;
+    return (lease ? seen->renewed_at : seen->signed_at) - LEASE_RENEW_S * NS_PER_S > when;
+}
+
 /* A host that has never had an echo from another does not report it, so this node's own calls count too. */
 static bool is_cut_off_here(const struct search *search, const Rs__NovaHost *one, const Rs__NovaHost *other)
 {
     return one->node == search->nova->options.env->node_id &&
-           !search->sight->answers(search->sight->ctx, other->node);
+           has_reported_since(search->nova, other->name,
+                              search->sight->silent_since(search->sight->ctx, other->node));
 }
 
 static bool are_apart(const struct search *search, const Rs__NovaHost *host, const char *name)

@@ -280,6 +280,23 @@ static void way_out__of_a_guest_on_a_physical_network(struct ks *f)
     neutron_stop(n);
 }
 
+static void way_out__is_no_router_without_a_gateway(struct ks *f)
+{
+    struct neutron   *n = start(f);
+    Rs__NeutronRouter inner = RS__NEUTRON_ROUTER__INIT;
+    struct way_out    ways[WAYS_OUT_MAX];
+
+    put_host_as(n, "a", "nova", "public", 0, false);
+    put_network(&n->rest.mirror, ID(net_a), "vxlan", 100);
+    put_external(&n->rest.mirror);
+    put_router(&n->rest.mirror, "a");
+    assert_int_equal(neutron_ways_out(n, ID(net_a), "a", ways), 1);
+    inner.id = ID(r), inner.host = "a", inner.admin_state_up = true;
+    record_put(&n->rest.mirror, ROUTER, inner.id, &inner.base);
+    assert_int_equal(neutron_ways_out(n, ID(net_a), "a", ways), 0);
+    neutron_stop(n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
@@ -287,6 +304,7 @@ int main(void)
                                         KS_TEST(host__keeps_its_routers_while_its_gate_is_open), KS_TEST(router__avoids_hosts_that_would_not_make_it),
                                         KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go),
                                         KS_TEST(router__is_not_created_on_a_host_that_stops_meanwhile), KS_TEST(router__that_is_idle_finishes_its_move),
-                                        KS_TEST(handover__waits_when_a_host_has_written_another_name), KS_TEST(way_out__of_a_guest_on_a_physical_network) };
+                                        KS_TEST(handover__waits_when_a_host_has_written_another_name), KS_TEST(way_out__of_a_guest_on_a_physical_network),
+                                        KS_TEST(way_out__is_no_router_without_a_gateway) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
