@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "compute/network/agent/gate.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/space.h"
 
@@ -19,7 +20,7 @@ struct sender {
 struct announce_job {
     const char *netns;
     struct sender *sender;
-    uint32_t count;
+    uint32_t count, sent;
     int rc; /* Of the last failure. */
 };
 
@@ -62,6 +63,8 @@ static void send_all(struct announce_job *job)
 
         if (rc)
             job->rc = rc;
+        else
+            job->sent++;
     }
     close(fd);
 }
@@ -83,22 +86,24 @@ static bool is_announced(const struct want_port *port)
     return port->up && !port->shared && !port->coming && port->uplink && port->uplink->kind != WANT_VXLAN;
 }
 
-void network_announce_ports(void *agent)
+bool network_announce_ports(void *agent)
 {
     struct network_agent *a = agent;
     struct announce_job job = {.netns = a->options.netns};
-    /* These frames do not pass the gate, and the ports of a fenced host may be elsewhere by now. */
-    int64_t open_until = network_gate_deadline(a->env, a->options.netns);
 
-    if (open_until <= env_now(a->env) || a->fenced || !a->want || !a->want->port_count)
-        return;
+    if (a->want && !a->want->port_count)
+        return true;
+    /* These frames do not pass the gate, and the ports of a fenced host may be elsewhere by now. */
+    if (!network_gate_is_open(a) || a->fenced || !a->want || !a->want->port_count)
+        return false;
     job.sender = calloc(a->want->port_count, sizeof *job.sender);
     if (!job.sender)
-        return;
+        return false;
     for (const struct want_port *port = a->want->ports; port; port = port->next)
         if (is_announced(port) && want_mac(port->tap.mac, job.sender[job.count].mac))
             memcpy(job.sender[job.count++].uplink, port->uplink->name, NETWORK_NIC_MAX);
     if (job.count && env_work(a->env, WORK_IO, run_inside, &job) == 0 && job.rc)
         log_debug("network.announce", "ports=%u error=%s", job.count, error_name(job.rc));
     free(job.sender);
+    return job.sent || !job.count;
 }

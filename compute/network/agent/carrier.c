@@ -138,10 +138,8 @@ void carriers_run(struct env *env, struct carriers *carriers, carriers_announce_
 {
     while (carriers->count) {
         look(env, carriers);
-        if (carriers->announcements) {
+        if (carriers->announcements && announce(ctx))
             carriers->announcements--;
-            announce(ctx);
-        }
         if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
             return;
     }

@@ -23,8 +23,9 @@ struct carriers {
 
 void carriers_init(struct carriers *carriers,
                    const char *physical); /* "public=eth1 storage=eth2", or NULL. */
-/* Until it is cancelled. It calls 'announce' a few times after a bond has changed to another link. */
-typedef WAITS void (*carriers_announce_fn)(void *ctx);
+/* Until it is cancelled. It calls 'announce' a few times after a bond has changed to another link.
+ * A call that returns false does not count. */
+typedef WAITS bool (*carriers_announce_fn)(void *ctx);
 WAITS void carriers_run(struct env *env, struct carriers *carriers, carriers_announce_fn announce, void *ctx);
 bool carrier_is_down(const struct carrier *carrier);     /* What depends on it should leave. */
 bool carrier_is_unsteady(const struct carrier *carrier); /* Nothing should come. */

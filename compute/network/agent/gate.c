@@ -141,22 +141,39 @@ static void read_deadline(struct gate_job *job)
 {
     struct nft_ctx *nft = ruleset_open(0);
 
-    if (!nft)
+    if (!nft) {
+        job->rc = -ENOMEM;
         return;
+    }
     if (nft_run_cmd_from_buffer(nft, "list chain " TABLE " gate") == 0) {
         const char *comment = strstr(nft_ctx_get_output_buffer(nft), UNTIL);
         job->until = comment ? strtoll(comment + strlen(UNTIL), NULL, 10) : 0;
+    } else if (nft_run_cmd_from_buffer(nft, "list tables") != 0 ||
+               strstr(nft_ctx_get_output_buffer(nft), TABLE)) {
+        job->rc = -EIO; /* Nothing shows that there is no gate. */
     }
     ruleset_close(nft);
 }
 
-int64_t network_gate_deadline(struct env *env, const char *netns)
+WAITS static int64_t deadline_or(struct env *env, const char *netns, int64_t unknown)
 {
     struct gate_job job = {.env = env, .netns = netns, .inside = read_deadline, .until = TASK_FOREVER};
 
     if (network_stand_in)
         return network_stand_in->gate_deadline(env);
-    return run_job(&job) ? TASK_FOREVER : job.until;
+    return run_job(&job) ? unknown : job.until;
+}
+
+int64_t network_gate_deadline(struct env *env, const char *netns)
+{
+    return deadline_or(env, netns, TASK_FOREVER);
+}
+
+bool network_gate_is_open(struct network_agent *agent)
+{
+    int64_t until = deadline_or(agent->env, agent->options.netns, 0);
+
+    return until > env_now(agent->env);
 }
 
 static void list_links(struct gate_job *job)

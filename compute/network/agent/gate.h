@@ -18,6 +18,8 @@ WAITS int network_gate_set(struct network_agent *agent, int64_t until, struct er
 WAITS int network_gate_move(struct env *env, const char *netns, int64_t until, struct error *err);
 /* The deadline that the kernel has, whichever process set it. TASK_FOREVER: there is no gate. */
 WAITS int64_t network_gate_deadline(struct env *env, const char *netns);
+/* Or there is none. False also if the kernel cannot be asked. */
+WAITS bool network_gate_is_open(struct network_agent *agent);
 /* A round ends also when it has failed, so the kernel is asked. -EBUSY: a port that has left still has its link. */
 WAITS int network_gate_check_links(struct network_agent *agent, struct error *err);
 /* Waits until this host has dropped the ports and routers that were taken from it before the call. */

@@ -55,8 +55,8 @@ bool network_port_works(const struct network_agent *agent, const struct want_por
 WAITS void network_metadata_sync(struct network_agent *agent);
 WAITS void network_metadata_close(struct made *made);
 
-/* announce.c: tells the switches of the physical networks where this host's ports are. */
-WAITS void network_announce_ports(void *agent);
+/* announce.c: tells the switches of the physical networks where this host's ports are. False: it could not. */
+WAITS bool network_announce_ports(void *agent);
 
 /* meter.c: takes over what the maker counted. */
 void network_meters_sync(struct network_agent *agent);

@@ -104,8 +104,10 @@ static void agent__its_gate_outlives_it(struct fixture *f)
     put_guests(f->mirror);
     tap_of(f, ID(a1));
     assert_int_equal(network_gate_deadline(f->env, f->space), TASK_FOREVER);
+    assert_true(network_gate_is_open(f->agent));
     assert_int_equal(network_gate_set(f->agent, 0, &err), 0);
     assert_int_equal(network_gate_deadline(f->env, f->space), 0);
+    assert_false(network_gate_is_open(f->agent));
     assert_int_equal(network_gate_catch_up(f->agent, env_now(f->env) + 60 * NS_PER_S, &err), 0);
     f->agent = network_agent_stop(f->agent);
     int rc;
@@ -116,6 +118,7 @@ static void agent__its_gate_outlives_it(struct fixture *f)
     assert_int_equal(network_gate_deadline(f->env, f->space), until);
     start_agent(f, false);
     tap_of(f, ID(a1));
+    assert_true(network_gate_is_open(f->agent));
     f->agent = network_agent_stop(f->agent);
 }
 
