@@ -234,7 +234,7 @@ int life_look(struct work *w)
     }
     if (since_start && w->s->wants_power && host_is_fenced(&w->nova->rest.mirror, w->nova->host.name)) {
         note(w->nova, w->s->id, true);
-        return -EAGAIN;   /* Proxies may yet evacuate the server, which would end the new guest. */
+        return 0;   /* The verdict came meanwhile, and the note holds it. */
     }
     if (since_start && w->s->wants_power)
         return start_again(w, failed_starts);
@@ -295,11 +295,25 @@ int life_end_outdated_guest(struct work *w)
     return rc || w->s->power_state != GUEST_PAUSED ? rc : guest_pause(w->nova->hypervisor, w->s->id, true, w->err);
 }
 
+bool life_is_held(const struct nova *nova, const Rs__NovaServer *s)
+{
+    if (!host_is_fenced(&nova->rest.mirror, nova->host.name))
+        return false;
+    if (is_outdated(nova, s) && expects_guest(s))
+        return true;
+    if (life_wants(s, nova->host.name))
+        return life_job_boots(s);
+    const struct life_note *noted = *note_at(nova->life, s->id);
+    return noted && noted->since_start && s->wants_power;
+}
+
 static bool wants(void *ctx, const struct mirror_record *record)
 {
     struct nova          *nova = ctx;
     const Rs__NovaServer *s = SERVER_OF(record);
 
+    if (life_is_held(nova, s))
+        return false;
     return life_wants(s, nova->host.name) || is_outdated(nova, s) || (nova->life->note_count && strcmp(s->host, nova->host.name) == 0 && life_is_noted(nova->life, s->id));
 }
 

@@ -190,6 +190,7 @@ WAITS static int renew(struct lease *l)
 {
     bool fenced = was_fenced(l);
 
+    l->holds_jobs |= fenced;
     if (fenced) { /* The gate is open only if the kernel's clocks stood still. */
         set_gate(l, 0);
         l->clean_revision = 0; /* Deletions leave the revision as it is. */
@@ -217,7 +218,8 @@ WAITS static int renew(struct lease *l)
 
 /* --- Asking the witnesses. --- */
 
-/* One that runs release 0.2 does not know the call. It cannot testify either, but may have done so before. */
+/* One that runs release 0.2 does not know the call. It cannot testify either, but may have done so before.
+ * It notes no long promise, so a later release there might not wait for one. */
 WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, bool stopped)
 {
     Rs__NovaPlea plea = RS__NOVA_PLEA__INIT;
@@ -235,7 +237,7 @@ WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, boo
     for (uint32_t i = 0; message->head && i < terms->count; i++)
         rpc_fan_send(&fan, i, terms->witness[i], METHOD_HOST_VOUCH, 0, message);
     while (missing && rpc_fan_next(&fan, TASK_FOREVER, &reply) == 0)
-        missing -= reply->code == 0 || (reply->code == -ENOSYS && (is_gate_open(l) || l->booted));
+        missing -= reply->code == 0 || (reply->code == -ENOSYS && !stopped && (is_gate_open(l) || l->booted));
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     return missing == 0;
@@ -325,6 +327,14 @@ WAITS static void try_to_renew(struct lease *l)
         l->forbidden_until = now_of(l) + FORBIDDEN_PAUSE_S * NS_PER_S;
 }
 
+/* By the record, since a write that clears the verdict may land although it has failed. */
+static void release_jobs(struct lease *l)
+{
+    if (l->holds_jobs && !was_fenced(l) && l->nova->life->work)
+        agent_look(l->nova->life->work);
+    l->holds_jobs = was_fenced(l);
+}
+
 WAITS static void tick(struct lease *l)
 {
     follow_clock(l);
@@ -341,6 +351,8 @@ WAITS static void tick(struct lease *l)
         if (l->failing)
             break;
     }
+    if (l->nova)
+        release_jobs(l);
     if (l->serving_since && is_plea_due(l) && !task_cancelled())
         plead(l, false);
     if (l->nova && !task_cancelled())

@@ -78,5 +78,9 @@ WAITS int life_disks_seize(struct work *w);
 WAITS int life_drop_stale_guests(struct nova *nova, struct error *err);
 /* host.c: ends a guest that still has volumes or ports which were detached while this host was away. */
 WAITS int life_end_outdated_guest(struct work *w);
+/* host.c: a fenced host boots no guest, which an evacuation might yet end. Its agent drops such work, and so
+ * counts no tries, until lease.c wakes it. */
+bool life_is_held(const struct nova *nova, const Rs__NovaServer *s);
+bool life_job_boots(const Rs__NovaServer *s); /* work.c */
 
 #endif

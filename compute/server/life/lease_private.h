@@ -47,6 +47,7 @@ struct lease {
     bool counted;            /* This process is among the crashes, or has proved to be none. */
     bool booted;             /* It found no gate, and has opened none yet. */
     bool inherits_long;      /* An earlier process may have made a promise to a stopped host. */
+    bool holds_jobs;         /* The host was fenced at the last look. */
     bool failing;
     uint64_t expired[LEASE_EXPIRED_MAX]; /* The testimony of the write in progress. */
     size_t expired_count;

@@ -44,13 +44,27 @@ uint32_t schedule_needs(const Rs__NovaServer *server, const Rs__NovaFlavorCopy *
 
 /* --- Filters. --- */
 
-/* A build may wait for a node that restarts. A server that is down must not, since the node may stay stopped. */
-static bool alive(const struct schedule *s, const struct option *o)
+/* A build may wait for a node that restarts. A server that is down should not, since the node may stay stopped. */
+static bool keeps_it_down(const struct schedule *s, const struct option *o)
 {
     bool                        is_down = s->server->job == RS__NOVA_JOB__NOVA_EVACUATE || life_is_start(s->server);
     const struct mirror_record *lease = is_down ? host_lease(s->mirror, o->host->name) : NULL;
 
-    return schedule_alive(s->mirror, o->host, s->now_us) && !host_is_leaving(o->host) && !(lease && LEASE_OF(lease)->stopped);
+    return lease && LEASE_OF(lease)->stopped;
+}
+
+/* An automatic restart is stored with its first host, and comes here again only when that host has given it up. */
+static bool is_admins_evacuation(const struct schedule *s)
+{
+    const struct mirror_record *record = mirror_get(s->mirror, SERVER, s->server->id);
+    const Rs__NovaServer       *stored = record ? SERVER_OF(record) : NULL;
+
+    return stored && stored->job == RS__NOVA_JOB__NOVA_EVACUATE && stored->step == 0 && !texts_have(stored->tried_hosts, stored->n_tried_hosts, stored->host);
+}
+
+static bool alive(const struct schedule *s, const struct option *o)
+{
+    return schedule_alive(s->mirror, o->host, s->now_us) && !host_is_leaving(o->host) && (!keeps_it_down(s, o) || is_admins_evacuation(s));
 }
 
 static bool enabled(const struct schedule *s, const struct option *o)
@@ -284,7 +298,7 @@ static double part_free(const Rs__PlacementProvider *p, const char *resource_cla
     return capacity > 0 ? (double)(capacity - placement_used(p, resource_class)) / (double)capacity : 0;
 }
 
-/* Free memory in GiB, so that large and empty hosts come first; who wants company, or none, comes before that. */
+/* Free memory in GiB, so that large and empty hosts come first; who wants company, or none, comes before that; a node that runs, before all. */
 static double weight(const struct schedule *s, const struct option *o)
 {
     const Rs__PlacementInventory *memory = placement_inventory(o->provider, "MEMORY_MB");
@@ -292,7 +306,8 @@ static double weight(const struct schedule *s, const struct option *o)
     int64_t                       all, here = g && strncmp(g->policy, "soft-", 5) == 0 ? members(s, g, o->host->name, &all) : 0;
     double                        free_gib = memory ? (double)(placement_capacity(memory) - placement_used(o->provider, "MEMORY_MB")) / 1024 : 0;
 
-    return free_gib + part_free(o->provider, "VCPU") + 1e6 * (double)(here && strcmp(g->policy, "soft-affinity") == 0 ? here : -here);
+    return free_gib + part_free(o->provider, "VCPU") + 1e6 * (double)(here && strcmp(g->policy, "soft-affinity") == 0 ? here : -here) -
+           (keeps_it_down(s, o) ? 1e12 : 0);
 }
 
 /* --- The choice. --- */

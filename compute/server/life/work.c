@@ -61,6 +61,14 @@ static const step jobs[][STEPS_MAX] = {
     ROW(CRASH) = { crash },
 };
 
+bool life_job_boots(const Rs__NovaServer *s)
+{
+    for (int i = 0; (size_t)s->job < sizeof jobs / sizeof jobs[0] && i < STEPS_MAX; i++)
+        if (jobs[s->job][i] == life_guest_on || jobs[s->job][i] == life_guest_as_wanted || jobs[s->job][i] == resume)
+            return true;
+    return false;
+}
+
 /* What the guest was started with is attached now; what left before it started is gone. And it is where it was to go. */
 static int parts_settled(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
@@ -118,9 +126,6 @@ WAITS static int do_job(struct work *w)
     int  rc = known ? 0 : error_set(w->err, -ENOSYS, "This host cannot do that.");
     step last = NULL;
 
-    /* Proxies may yet evacuate the server, which would end the new guest. */
-    if ((life_is_start(w->s) || w->s->job == RS__NOVA_JOB__NOVA_EVACUATE) && host_is_fenced(&w->nova->rest.mirror, w->nova->host.name))
-        return -EAGAIN;
     for (int i = 0; i < STEPS_MAX && rc == 0 && jobs[w->s->job][i]; i++) {
         if (!life_still(w))
             return 0;   /* Somebody wants something else by now, or the server is gone. */
@@ -149,7 +154,7 @@ int life_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, s
     struct nova *nova = ctx;
     struct work  w;
 
-    if (!life_open(&w, nova, nova->life->work, key, tries, arena, err))
+    if (!life_open(&w, nova, nova->life->work, key, tries, arena, err) || life_is_held(nova, w.s))
         return 0;
     int rc = life_end_outdated_guest(&w);
     if (rc)

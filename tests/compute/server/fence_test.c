@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/rpc_private.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "tests/lib/fake_cluster.h"
@@ -17,6 +18,12 @@ static void forced_down(Rs__NovaHost *host)
 static void started_by_0_2(Rs__NovaHost *host)
 {
     host->started_at++;
+}
+
+/* As release 0.2, which answers -ENOSYS. rpc_register() removes no handler. */
+static void forget_vouching(uint32_t n)
+{
+    nodes[n].rpc->methods[METHOD_HOST_VOUCH].handler = NULL;
 }
 
 static void fence__holds_under_random_partitions(void **state)
@@ -146,6 +153,23 @@ static void fence__a_long_promise_outlasts_the_witness(void **state)
     close_cloud(state);
 }
 
+/* Release 0.2 may run without a trace in the store, and leaves the note's mark as it is. */
+static void fence__no_long_promise_by_an_older_release(void **state)
+{
+    open_cloud(3, 1);
+    cut(1, STORE);
+    for (uint32_t n = 2; n <= 3; n++)
+        forget_vouching(n);
+    stop_node(1);
+    for (uint32_t n = 2; n <= 3; n++) {
+        crash_node(n);
+        start_node(n);
+    }
+    pass(LEASE_BOOT_S + 10);
+    assert_true(is_fenced(1));
+    close_cloud(state);
+}
+
 static void fence__a_start_may_take_five_minutes(void **state)
 {
     open_cloud(3, 1);
@@ -232,8 +256,7 @@ static void fence__not_when_witnesses_run_an_older_release(void **state)
     open_cloud(3, 1);
     cut(1, STORE);
     for (uint32_t n = 2; n <= 3; n++)
-        rpc_register(nodes[n].rpc, METHOD_HOST_VOUCH, "host-vouch", &rs__nova_plea__descriptor, NULL, NULL,
-                     NULL);
+        forget_vouching(n);
     edit_host("host2", started_by_0_2);
     edit_host("host3", started_by_0_2);
     pass_connected(LEASE_STOPPED_S + 60);
@@ -375,6 +398,7 @@ int main(void)
         cmocka_unit_test(fence__a_host_that_stays_off_after_a_power_cut),
         cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
         cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
+        cmocka_unit_test(fence__no_long_promise_by_an_older_release),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
         cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
         cmocka_unit_test(fence__a_crash_loop_until_a_process_lasts),
