@@ -309,8 +309,18 @@ static struct obstacle find_router_obstacle(const struct site *site, uint32_t ro
     return found;
 }
 
-/* It was given to a host that has lost the control store, and so may know nothing of it. */
-static bool awaits_blind_host(const struct site *site, uint32_t server)
+/* A host without the control store may not know that it was given the server. A host that has no witnesses,
+ * and loses power, counts as dead only a minute after the asking node has started. */
+static bool is_named_absent(const struct site *site, uint32_t id, uint32_t server)
+{
+    const struct site_node *node = &site->node[id];
+
+    if (node->machine.guest[server].state == GUEST_NONE)
+        return is_blind(site, id);
+    return node->machine.guest[server].state == GUEST_OFF && !node->process && names_node(site, 0, id);
+}
+
+static bool awaits_absent_host(const struct site *site, uint32_t server)
 {
     char id[UUID_TEXT_MAX];
 
@@ -319,7 +329,7 @@ static bool awaits_blind_host(const struct site *site, uint32_t server)
             continue;
         const struct mirror *mirror = &nova_rest(site->node[node].process->cloud.services->nova)->mirror;
         const char *host = SERVER_OF(mirror_get(mirror, SERVER, site_id(SITE_SERVER, server, id)))->host;
-        if (host[0] && is_blind(site, node_named(host)))
+        if (host[0] && is_named_absent(site, node_named(host), server))
             return true;
     }
     return false;
@@ -328,13 +338,13 @@ static bool awaits_blind_host(const struct site *site, uint32_t server)
 static struct obstacle find_obstacle(const struct site *site, uint32_t server)
 {
     struct obstacle found = {"it does not run", false};
+    bool runs = false;
 
     for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
         const struct site_guest *guest = &site->node[id].machine.guest[server];
 
         if (!has_guest(&site->node[id], server)) {
-            if (guest->state == GUEST_RUNNING)
-                found.what = "it is disconnected";
+            runs |= guest->state == GUEST_RUNNING;
             found.named |= guest->state != GUEST_NONE && is_blind(site, id);
             /* After a power cut, its host waits for the drives. */
             found.named |= guest->state == GUEST_OFF && says(site, id, "data_unavailable", "");
@@ -348,6 +358,10 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
                                                         says(site, id, "data_unavailable", "") ||
                                                         says(site, id, "probe_failing", "")};
     }
+    if (runs)
+        found.what = "it is disconnected";
+    else
+        found.named |= awaits_absent_host(site, server);
     return found;
 }
 
@@ -373,8 +387,7 @@ static bool names_server(const struct site *site, uint32_t server, const struct 
 
     site_id(SITE_SERVER, server, id);
     return any_says(site, "servers_stranded", id) || any_says(site, "servers_crashed", id) ||
-           (any_says(site, "servers_unreachable", id) &&
-            (obstacle->named || awaits_blind_host(site, server)));
+           (any_says(site, "servers_unreachable", id) && obstacle->named);
 }
 
 bool site_health_names_a_server(const struct site *site)
