@@ -283,34 +283,6 @@ static void restart__passes_over_a_host_whose_node_has_stopped(void **state)
     }
 }
 
-static void to_any_host(Rs__NovaServer *s)
-{
-    s->step = 0;
-}
-
-static void evacuate__waits_for_a_stopped_node_only_if_no_other_fits(void **state)
-{
-    for (uint32_t round = 0; round < 4; round++) {
-        uint32_t stopped = 2 + round % 2, other = 5 - stopped;
-        bool only = round >= 2;
-
-        open_cloud(3, 1);
-        isolate(1);
-        pass(30);
-        if (only)
-            edit_host(nodes[other].name, toggle_disabled);
-        stop_node(stopped);
-        request(ask, (struct request){
-                         .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_EVACUATE, .edit = to_any_host});
-        pass(10);
-        start_node(stopped);
-        pass(10);
-        assert_int_equal(node_of(SERVER_ID(1)), only ? stopped : other);
-        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-        close_cloud(state);
-    }
-}
-
 static void restart__a_second_try_keeps_the_group_and_fails_visibly(void **state)
 {
     Rs__NovaFault fault = RS__NOVA_FAULT__INIT;
@@ -602,53 +574,6 @@ static void start__waits_until_its_host_is_no_longer_fenced(void **state)
     close_cloud(state);
 }
 
-/* Host 1 returns, and stays fenced for longer than a job is tried. */
-static void return_fenced(void)
-{
-    fake.links_stay = true;
-    net_sim_heal(&net);
-    pass(200);
-    assert_true(is_fenced(1));
-}
-
-static void fenced__a_job_keeps_its_tries(void **state)
-{
-    open_cloud(3, 1);
-    isolate(1);
-    pass(30);
-    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_START});
-    return_fenced();
-    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
-    fake.broken = "host1";
-    fake.links_stay = false;
-    pass(2);
-    fake.broken = NULL;
-    pass(5);
-    assert_int_equal(node_of(SERVER_ID(1)), 1);
-    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
-    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    close_cloud(state);
-}
-
-static void fenced__neither_a_build_nor_a_detach_boots_a_guest(void **state)
-{
-    open_cloud(3, 1);
-    isolate(1);
-    request(create, (struct request){.id = SERVER_ID(2), .edit = on_host1});
-    pass(30);
-    request(ask, (struct request){.id = SERVER_ID(1), .edit = both_leave});
-    pass(5);
-    return_fenced();
-    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
-    assert_int_equal(node_of(SERVER_ID(2)), 1);
-    assert_null(fake_find(FAKE_GUEST, SERVER_ID(2)));
-    fake.links_stay = false;
-    pass(5);
-    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-    assert_state(SERVER_ID(2), "active", GUEST_RUNNING);
-    close_cloud(state);
-}
-
 static void start__with_a_fault_of_the_server_fails_once_where_it_is(void **state)
 {
     open_cloud(3, 1);
@@ -924,7 +849,6 @@ int main(void)
         cmocka_unit_test(restart__is_reported_when_it_fails_and_not_when_it_is_slow),
         cmocka_unit_test(restart__goes_on_to_a_host_that_can_start_it),
         cmocka_unit_test(restart__passes_over_a_host_whose_node_has_stopped),
-        cmocka_unit_test(evacuate__waits_for_a_stopped_node_only_if_no_other_fits),
         cmocka_unit_test(restart__a_second_try_keeps_the_group_and_fails_visibly),
         cmocka_unit_test(restart__of_an_unfinished_build_rewrites_the_lease),
         cmocka_unit_test(restart__keeps_groups_and_wishes),
@@ -939,8 +863,6 @@ int main(void)
         cmocka_unit_test(start__outlasts_a_fault_of_all_hosts),
         cmocka_unit_test(start__is_repeated_in_time_however_long_it_has_failed),
         cmocka_unit_test(start__waits_until_its_host_is_no_longer_fenced),
-        cmocka_unit_test(fenced__a_job_keeps_its_tries),
-        cmocka_unit_test(fenced__neither_a_build_nor_a_detach_boots_a_guest),
         cmocka_unit_test(start__with_a_fault_of_the_server_fails_once_where_it_is),
         cmocka_unit_test(start__stays_while_no_proxy_would_move_it),
         cmocka_unit_test(crash__restarts_three_times_within_an_hour),

@@ -389,6 +389,91 @@ static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **s
     close_cloud(state);
 }
 
+static void disabled(Rs__NovaHost *host)
+{
+    host->disabled = true;
+}
+
+static void on_host1(Rs__NovaServer *s)
+{
+    s->host_wanted = "host1";
+}
+
+static void to_any_host(Rs__NovaServer *s)
+{
+    s->step = 0;
+}
+
+static void evacuate__waits_for_a_stopped_node_only_if_no_other_fits(void **state)
+{
+    for (uint32_t round = 0; round < 4; round++) {
+        uint32_t stopped = 2 + round % 2, other = 5 - stopped;
+        bool only = round >= 2;
+
+        open_cloud(3, 1);
+        isolate(1);
+        pass(30);
+        if (only)
+            edit_host(nodes[other].name, disabled);
+        stop_node(stopped);
+        request(ask, (struct request){
+                         .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_EVACUATE, .edit = to_any_host});
+        pass(10);
+        start_node(stopped);
+        pass(10);
+        assert_string_equal(server(SERVER_ID(1))->host, nodes[only ? stopped : other].name);
+        assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+        close_cloud(state);
+    }
+}
+
+/* Host 1 returns, and stays fenced for longer than a job is tried. */
+static void return_fenced(void)
+{
+    fake.links_stay = true;
+    net_sim_heal(&net);
+    pass(200);
+    assert_true(is_fenced(1));
+}
+
+static void fenced__a_job_keeps_its_tries(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    pass(30);
+    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_START});
+    return_fenced();
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    fake.broken = "host1";
+    fake.links_stay = false;
+    pass(2);
+    fake.broken = NULL;
+    pass(5);
+    assert_string_equal(server(SERVER_ID(1))->host, "host1");
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 2);
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    close_cloud(state);
+}
+
+static void fenced__neither_a_build_nor_a_detach_boots_a_guest(void **state)
+{
+    open_cloud(3, 1);
+    isolate(1);
+    request(create, (struct request){.id = SERVER_ID(2), .edit = on_host1});
+    pass(30);
+    request(ask, (struct request){.id = SERVER_ID(1), .edit = leaves});
+    pass(5);
+    return_fenced();
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    assert_string_equal(server(SERVER_ID(2))->host, "host1");
+    assert_null(fake_find(FAKE_GUEST, SERVER_ID(2)));
+    fake.links_stay = false;
+    pass(5);
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
+    assert_state(SERVER_ID(2), "active", GUEST_RUNNING);
+    close_cloud(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -413,6 +498,9 @@ int main(void)
         cmocka_unit_test(fence__not_by_a_lease_that_an_older_release_left),
         cmocka_unit_test(fence__not_the_last_host_when_its_witness_stops),
         cmocka_unit_test(fence__routers_without_a_node_wait_for_the_gate),
+        cmocka_unit_test(evacuate__waits_for_a_stopped_node_only_if_no_other_fits),
+        cmocka_unit_test(fenced__a_job_keeps_its_tries),
+        cmocka_unit_test(fenced__neither_a_build_nor_a_detach_boots_a_guest),
         cmocka_unit_test(evacuate__waits_for_the_fence_of_a_host_that_is_forced_down),
     };
 
