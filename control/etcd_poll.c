@@ -66,9 +66,10 @@ void etcd_poll_keep(struct etcd *e, const struct etcd_poll *read, json_t *answer
     uint8_t *keys = malloc(read->from.size + read->to.size + 1);
     if (!keys)
         return;
-    if (!p)
+    if (!p) {
         p = &e->poll[e->next_poll++ % ETCD_POLLS_MAX];
-    forget(p);
+        forget(p);
+    }
     slice_put(keys, read->from);
     slice_put(keys + read->from.size, read->to);
     *p = *read;
