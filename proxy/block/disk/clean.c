@@ -25,7 +25,7 @@ enum {
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
     THROTTLE_MS = 250, /* The longest that one write waits, ... */
-    STALL_MS = 2000,   /* ... and none does for a round that has been stuck for so long. */
+    STALL_MS = 2000,   /* ... and no write or close waits for a round that has been stuck for so long. */
     LOOK_MS = 1000,    /* Between two looks for deleted snapshots, while writes wait for space. */
     CLOSE_PERIODS = 2  /* A close waits no longer for a round. */
 };
@@ -327,6 +327,11 @@ int64_t clean_tick(struct disk *disk)
     return (tight || c->not_before > now) && soon < c->period_ends ? soon : c->period_ends;
 }
 
+static bool is_stalled(const struct disk *disk)
+{
+    return now_of(disk) >= disk->cleaner.progress_at + STALL_MS * NS_PER_MS;
+}
+
 void clean_before_close(struct disk *disk)
 {
     struct disk_service *s = disk->service;
@@ -334,7 +339,7 @@ void clean_before_close(struct disk *disk)
 
     disk->cleaner.resting = false;
     while (disk->cleaning && !disk->cleaner.round_rests && !disk->failed && !disk->wanted && !s->stopping &&
-           now_of(disk) < deadline)
+           now_of(disk) < deadline && !is_stalled(disk))
         if (waitq_wait(&disk->cleaner.progress_q, now_of(disk) + THROTTLE_MS * NS_PER_MS) == -ECANCELED)
             return;
 }
@@ -359,7 +364,7 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
 
 static bool too_far_ahead(const struct disk *disk)
 {
-    return disk->cleaning && now_of(disk) < disk->cleaner.progress_at + STALL_MS * NS_PER_MS &&
+    return disk->cleaning && !is_stalled(disk) &&
            disk->usage.garbage + disk->usage.changed >
                disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
 }
