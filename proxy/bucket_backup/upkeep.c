@@ -125,7 +125,7 @@ WAITS static int lock_series(struct locking *l, uint64_t *io_until_us, struct er
         return rc;
     }
     bool covered = *io_until_us >= l->wanted.until_us && (uint64_t)record->locked_at > DAY_US;
-    l->wanted.until_us = covered ? *io_until_us : backup_retention_slack(&l->tools, l->wanted.until_us);
+    l->wanted.until_us = covered ? *io_until_us : backup_retention_slack(&l->tools, l->wanted);
     rc = series_list(&l->series, covered ? (uint64_t)record->locked_at - DAY_US : 0, err);
     if (rc == 0)
         rc = mark_snapshot(&l->series, record->snapshots[0], err);

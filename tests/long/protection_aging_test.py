@@ -220,8 +220,15 @@ def test_lock_unchanged(site, s3, vault):
         until_seen('the days until the locks end',
                    lambda: [(vault.current()[key].locked_until - site.clock.now()) / DAY_S for key in needed],
                    lambda ends: 30 < min(ends) and max(ends) < 36, 150)
+    s3.now = lambda: site.clock.now() + 10 * DAY_S   # A cloud whose clock is behind locks no longer for that.
+    site.run('protect', 'now')
+    site.pass_time(DAY_S + 60)
+    until_seen('the days until the locks end, by the target',
+               lambda: [(vault.current()[key].locked_until - s3.now()) / DAY_S for key in needed],
+               lambda ends: 30 < min(ends) and max(ends) < 36, 150)
+    s3.now = site.clock.now
     s3.denied = {'retention'}
-    site.pass_time(5 * DAY_S)
+    site.pass_time(15 * DAY_S)
     until('health names the image', lambda: picture in site.warnings().get('unprotected', ''))
     s3.denied = set()
     until('it is locked without a command', lambda: picture not in site.warnings().get('unprotected', ''))

@@ -89,11 +89,14 @@ int backup_retention_extend(const struct backups *b, struct slice name, struct r
     return xml ? ask(b, name, slice_str(xml), arena, &answer, err) : -ENOMEM;
 }
 
-uint64_t backup_retention_slack(const struct backups *b, uint64_t until_us)
+/* A lock cannot be taken back, so a clock that is behind the target's must not lengthen it. */
+uint64_t backup_retention_slack(const struct backups *b, struct retention needed)
 {
     uint64_t now_us = (uint64_t)(env_wall(b->env) / NS_PER_US);
 
-    return until_us + (until_us > now_us ? (until_us - now_us) / SLACK_SHARE : 0);
+    if (now_us < needed.written_us)
+        now_us = needed.written_us;
+    return needed.until_us + (needed.until_us > now_us ? (needed.until_us - now_us) / SLACK_SHARE : 0);
 }
 
 WAITS static void lock_part(void *arg, uint32_t part)
@@ -130,12 +133,12 @@ WAITS static int lock_chain(const struct backups *b, const struct backup_place *
                             struct error *err)
 {
     bool covered = *io_until_us >= own.until_us;
-    struct retention earlier = {*io_until_us, own.compliance};
+    struct retention earlier = {.until_us = *io_until_us, .compliance = own.compliance};
     struct manifest m;
     int rc = manifest_read(b, place, arena, &m, err);
 
     if (!covered)
-        earlier.until_us = backup_retention_slack(b, own.until_us);
+        earlier.until_us = backup_retention_slack(b, own);
     for (uint32_t i = 0; rc == 0 && i < m.chain_count; i++) {
         if (i == m.self)
             rc = lock_link(b, place, &m, i, own, err);
@@ -150,7 +153,8 @@ WAITS static int lock_chain(const struct backups *b, const struct backup_place *
 
 /* HEAD hides the lock from a key that may not read it, but only a bucket with versions can have one. */
 WAITS static int look_for_lock(const struct backups *b, struct slice name, struct arena *arena,
-                               bool *ret_versioned, bool *ret_locked, struct error *err)
+                               bool *ret_versioned, bool *ret_locked, int64_t *ret_written_s,
+                               struct error *err)
 {
     struct target_client *client = NULL;
     struct target_answer answer;
@@ -163,6 +167,8 @@ WAITS static int look_for_lock(const struct backups *b, struct slice name, struc
     const char *version = target_answer_header(&answer, "x-amz-version-id");
     *ret_versioned = version[0] && strcmp(version, "null") != 0;
     *ret_locked = target_answer_header(&answer, "x-amz-object-lock-mode")[0] != '\0';
+    if (!http_date_parse(slice_str(target_answer_header(&answer, "last-modified")), ret_written_s))
+        *ret_written_s = 0;
     return backup_target_give(b->target, client, rc, err);
 }
 
@@ -170,13 +176,15 @@ WAITS static int retention_of(const struct backups *b, struct slice name, struct
                               struct retention *ret, struct error *err)
 {
     bool versioned = false, locked = false;
-    int rc = look_for_lock(b, name, arena, &versioned, &locked, err);
+    int64_t written_s = 0;
+    int rc = look_for_lock(b, name, arena, &versioned, &locked, &written_s, err);
 
     *ret = (struct retention){0};
     if (rc == 0 && (versioned || locked))
         rc = read_retention(b, name, arena, ret, err);
     if (rc == 0 && locked && ret->until_us == 0)
         rc = error_set(err, -E_SYNTAX, "the target locks objects, but does not answer GetObjectRetention");
+    ret->written_us = written_s > 0 ? (uint64_t)written_s * US_PER_SECOND : 0;
     return rc;
 }
 
@@ -246,7 +254,7 @@ int backup_lock_again(const struct backups *b, const struct backup_place *place,
     int rc = backup_retention_needed(b, &wanted, err);
     if (rc || wanted.until_us <= *io_until_us)
         return rc;
-    wanted.until_us = backup_retention_slack(b, wanted.until_us);
+    wanted.until_us = backup_retention_slack(b, wanted);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
     rc = lock_chain(b, place, SLICE_NONE, wanted, &earlier_us, &arena, err);
     if (rc == 0)
