@@ -107,6 +107,9 @@ class Backups:
         until_seen('the points that the rules keep are there', wrong, lambda found: not found, seconds=45)
         until('deletions have ended', lambda: all(p['status'] != 'deleting' for p in self.site.points().values()))
 
+    def incomplete(self):
+        return [point for point in self.site.points().values() if point['status'] == 'incomplete']
+
     def check(self):
         self.settle()
         shown = self.site.points()
@@ -114,8 +117,9 @@ class Backups:
         for point in shown.values():
             if point['status'] == 'available' and not self.is_in_doubt(point):
                 self.check_restores(point)
-        if any(point['status'] == 'incomplete' for point in shown.values()):
-            self.site.warns('backup_damaged')
+        # A point becomes whole again when its target has got the data back, and then health has nothing to say.
+        until_seen('incomplete points, and the warnings of health', lambda: (self.incomplete(), self.site.warnings()),
+                   lambda seen: not seen[0] or 'backup_damaged' in seen[1], seconds=60)
 
     def back_up(self):
         point = self.run()
