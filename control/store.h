@@ -58,7 +58,7 @@ struct control_op {
     uint64_t     lease;   /* 0: none. A lease that does not exist fails the transaction with -ENOENT. */
 };
 
-/* -ENOENT. Linearizable. Results are in the arena. */
+/* -ENOENT. Linearizable, except inside control_poll(). Results are in the arena. */
 WAITS int control_get(struct control *control, struct slice key, struct arena *arena, struct control_entry *ret_entry);
 /* Keys in [from, to), by key, at most 'limit' (<= CONTROL_RANGE_MAX; 0: that many); empty 'to': no end;
  * *ret_revision is that of the snapshot: a watch after it misses nothing. */
