@@ -3,6 +3,32 @@
 
 #include <assert.h>
 
+#include "base/periodic_grid.h"
+
+static bool uses_grid;
+
+void periodic_use_grid(void)
+{
+    uses_grid = true;
+}
+
+int64_t periodic_nearest_tick(int64_t time, uint32_t node)
+{
+    enum { NODE_SHIFT_MS = 37 };
+    const int64_t grid = PERIODIC_GRID_MS * NS_PER_MS;
+    int64_t late = time + grid / 2;
+
+    return late - (late + (int64_t)node * NODE_SHIFT_MS * NS_PER_MS) % grid;
+}
+
+/* Waking a loop costs more than most jobs do on an idle node. */
+WAITS static int rest(const struct periodic *p, int pause_ms)
+{
+    if (!uses_grid || pause_ms < PERIODIC_GRID_MS)
+        return task_sleep(pause_ms * NS_PER_MS);
+    return task_sleep_until(periodic_nearest_tick(env_now(p->env) + pause_ms * NS_PER_MS, p->env->node_id));
+}
+
 static bool goes_on(const struct periodic *p)
 {
     return !p->stopping && !(p->job.until && *p->job.until) && !task_cancelled();
@@ -15,7 +41,7 @@ WAITS static void periodic_task(void *arg)
 
     p->task = task_self();
     while (pause_ms != PERIODIC_END && goes_on(p)) {
-        if (pause_ms > 0 && (task_sleep(pause_ms * NS_PER_MS) != 0 || !goes_on(p)))
+        if (pause_ms > 0 && (rest(p, pause_ms) != 0 || !goes_on(p)))
             break;
         int result = p->job.run(p->job.ctx);
 

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/periodic_grid.h"
 #include "cmd/commands.h"
 #include "cmd/file_reader.h"
 #include "cmd/node/cloud_relay.h"
@@ -81,6 +82,7 @@ int main(int argc, char **argv)
         return cloud_relay_main(argc - 1, argv + 1);
     if (!strcmp(argv[1], FILE_READER_COMMAND))
         return file_reader_main(argc - 1, argv + 1);
+    periodic_use_grid();
     for (size_t i = 0; i < COMMANDS; i++)
         if (!strcmp(argv[1], commands[i].name))
             return commands[i].run(argc - 1, argv + 1);

@@ -1,5 +1,6 @@
 /* Periodic jobs, on virtual time. */
 #include "base/periodic.h"
+#include "base/periodic_grid.h"
 #include "tests/lib/test.h"
 #include "tools/sim/env_sim.h"
 
@@ -105,10 +106,24 @@ static void run(void **state)
 #define CASE(name) {#name, run, NULL, NULL, &(struct fixture){.test = (name)}}
 /* clang-format on */
 
+static void a_tick_is_near_and_shared(void **unused)
+{
+    const int64_t grid = PERIODIC_GRID_MS * NS_PER_MS, first = periodic_nearest_tick(NS_PER_S, 2);
+
+    (void)unused;
+    for (int64_t time = NS_PER_S; time < 2 * NS_PER_S; time += 7 * NS_PER_MS + 1) {
+        int64_t tick = periodic_nearest_tick(time, 2);
+
+        assert_true(tick > time - grid / 2 && tick <= time + grid / 2 && (tick - first) % grid == 0);
+        assert_int_not_equal(periodic_nearest_tick(time, 3), tick);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {CASE(results_set_the_pause), CASE(the_flag_ends_it),
-                                       CASE(a_stop_ends_it_at_any_point)};
+                                       CASE(a_stop_ends_it_at_any_point),
+                                       cmocka_unit_test(a_tick_is_near_and_shared)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
