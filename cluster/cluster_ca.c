@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <xxhash.h>
 
 enum { BACKDATE_S = 24 * 3600 };   /* For clocks that are behind. */
 #define NEVER_S INT64_C(253402300799)   /* The end of the year 9999 (RFC 5280). */
@@ -389,19 +390,53 @@ static int64_t seconds_of(const ASN1_TIME *time)
     return ASN1_TIME_to_tm(time, &tm) ? timegm(&tm) : 0;
 }
 
-bool ca_file_facts(const char *path, const char *address, struct ca_facts *ret)
+static bool parse_facts(const unsigned char *der, long size, const char *address, struct ca_facts *ret)
 {
-    BIO  *bio = BIO_new_file(path, "r");
-    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-
-    *ret = (struct ca_facts) { 0 };
-    bool good = cert && ca_credential(cert, 0, &ret->credential);
+    X509 *cert = d2i_X509(NULL, &der, size);
+    bool  good = cert && ca_credential(cert, 0, &ret->credential);
     if (cert) {
         ret->issued_s = seconds_of(X509_get0_notBefore(cert)) + BACKDATE_S;
         ret->expires_s = seconds_of(X509_get0_notAfter(cert));
         ret->covers = address && (X509_check_ip_asc(cert, address, 0) == 1 || X509_check_host(cert, address, 0, 0, NULL) == 1);
     }
     X509_free(cert);
+    return good;
+}
+
+/* A node looks at its certificates every second, and OpenSSL takes half a millisecond to parse one. */
+static bool recall_facts(const unsigned char *der, long size, const char *address, struct ca_facts *ret)
+{
+    enum { KNOWN_MAX = 4 };
+    static _Thread_local struct {
+        XXH128_hash_t   hash;   /* Of the certificate and the address. */
+        struct ca_facts facts;
+    } known[KNOWN_MAX];
+    static _Thread_local uint32_t next;
+    XXH128_hash_t                 hash = XXH3_128bits_withSeed(der, (size_t)size, address ? XXH3_64bits(address, strlen(address)) : 0);
+
+    for (uint32_t i = 0; i < KNOWN_MAX; i++) {
+        if (XXH128_isEqual(known[i].hash, hash)) {
+            *ret = known[i].facts;
+            return true;
+        }
+    }
+    if (!parse_facts(der, size, address, ret))
+        return false;
+    known[next].hash = hash;
+    known[next].facts = *ret;
+    next = (next + 1) % KNOWN_MAX;
+    return true;
+}
+
+bool ca_file_facts(const char *path, const char *address, struct ca_facts *ret)
+{
+    BIO           *bio = BIO_new_file(path, "r");
+    unsigned char *der = NULL;
+    long           size = 0;
+
+    *ret = (struct ca_facts) { 0 };
+    bool good = bio && PEM_bytes_read_bio(&der, &size, NULL, PEM_STRING_X509, bio, NULL, NULL) == 1 && recall_facts(der, size, address, ret);
+    OPENSSL_free(der);
     BIO_free(bio);
     ERR_clear_error();
     return good;

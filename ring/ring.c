@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "ring/memo.h"
 #include "ring/wire.h"
 
 static const char RING_MAGIC[WIRE_MAGIC_BYTES] = { 'R', 'S', 'T', 'K', 'R', 'I', 'N', 'G' };
@@ -35,6 +36,7 @@ struct ring {
     uint16_t           *tour;        /* Places of the devices with weight, shuffled. */
     uint32_t            tour_count;
     uint32_t            regions, zones, hosts;   /* How many the tour has. */
+    struct ring_memo    memo;
 };
 
 static void ring_free(struct ring *ring)
@@ -470,6 +472,11 @@ int ring_encode(const struct ring *ring, uint8_t **ret_data, size_t *ret_size, s
             wire_put_u16(&out, ring->joining[i]);
         }
     return wire_finish(&out, ret_data, ret_size, err);
+}
+
+struct ring_memo *ring_memo(const struct ring *ring)
+{
+    return (struct ring_memo *)(uintptr_t)&ring->memo;
 }
 
 struct ring *ring_ref(struct ring *ring)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "ring/builder.h"
+#include "ring/memo.h"
 #include "ring/tier.h"
 
 static uint32_t lower(uint32_t a, uint32_t b)
@@ -217,7 +218,7 @@ static bool exceeds_limits(const struct tiers *tiers, const struct ring_set *set
     return false;
 }
 
-int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions)
+static int count_undispersed(const struct ring *ring, uint32_t *ret_partitions)
 {
     const struct ring_device **devices = calloc(ring_device_end(ring) + 1u, sizeof(struct ring_device *));
     struct tiers tiers;
@@ -242,4 +243,20 @@ int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions)
     }
     tiers_done(&tiers);
     return 0;
+}
+
+/* Health asks every few seconds. */
+int ring_undispersed(const struct ring *ring, uint32_t *ret_partitions)
+{
+    struct ring_memo *memo = ring_memo(ring);
+    uint32_t known = memo->undispersed;
+
+    if (known) {
+        *ret_partitions = known - 1;
+        return 0;
+    }
+    int rc = count_undispersed(ring, ret_partitions);
+    if (rc == 0)
+        memo->undispersed = *ret_partitions + 1;
+    return rc;
 }
