@@ -77,6 +77,8 @@ static void become(const struct daemon *daemon, int log, pid_t parent)
     signal(SIGPIPE, SIG_DFL);
     if (!daemon->outlive)
         prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (daemon->timer_slack_us)
+        prctl(PR_SET_TIMERSLACK, daemon->timer_slack_us * 1000UL);
     if (getppid() != parent || setsid() < 0 || null < 0 || dup2(null, 0) < 0 || dup2(log, 1) < 0 || dup2(log, 2) < 0 || close_range(3, ~0U, 0) != 0)
         _exit(NOT_STARTED);
     uint64_t kept = daemon->capabilities | (needs_override(daemon->directory) ? 1 << CAP_DAC_OVERRIDE : 0);

@@ -19,6 +19,7 @@ struct daemon {
     const char        *ready;          /* A file there that it makes when it serves (its pid-file); NULL: it serves at once. */
     const char        *device;         /* One that it may read and write besides; NULL: none. */
     uint64_t           capabilities;   /* Bits by number; what it may keep of root's powers. */
+    uint32_t           timer_slack_us; /* The kernel may end its sleeps so much later, and then wakes it less often. 0: as this process. */
     bool               outlive;        /* Else it dies with this process. */
 };
 enum { DAEMON_READY_MS = 5000, DAEMON_STOP_MS = 2000, DAEMON_LINE_MAX = 200, DAEMON_VARIABLES_MAX = 64 };

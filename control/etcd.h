@@ -67,7 +67,7 @@ struct etcd_feed {
 };
 
 /* An answer that control_poll() may use again. */
-enum { ETCD_POLLS_MAX = 64 };
+enum { ETCD_POLLS_MAX = 128 };
 struct etcd_poll {
     json_t  *answer;     /* NULL: the slot is free. */
     uint8_t *keys;       /* Owned: 'from', then 'to'. */
@@ -77,11 +77,21 @@ struct etcd_poll {
     uint64_t valid_at;   /* The answer holds up to this revision. */
 };
 
+/* The member on this machine. Calls and watches return to it, so that no member serves all nodes. */
+struct etcd_home {
+    struct etcd_member *member;        /* NULL: there is none. */
+    bool                probing;
+    int64_t             probed;        /* When the last probe began. */
+    uint32_t            good_probes;   /* In a row, since it was left. */
+    int64_t             returned;      /* When the calls last returned to it; 0: never. */
+};
+
 struct etcd {
     struct control        base;
     struct tls           *tls;
     struct etcd_member    member[CONTROL_ETCD_MEMBERS_MAX];
     uint32_t              members, preferred;   /* The one that answered last. */
+    struct etcd_home      home;
     struct {
         struct conn *conn;
         uint32_t     member;
@@ -121,6 +131,8 @@ WAITS int etcd_call_once(struct etcd *e, const struct text *body, uint32_t patie
 WAITS int etcd_call_member(struct etcd *e, uint32_t member, const char *path, struct slice body, int64_t deadline, json_t **ret_answer);
 WAITS bool etcd_alive(struct etcd *e, uint32_t member);   /* Did this member answer lately, or does it now, as one of a majority? */
 WAITS bool etcd_probe(struct etcd *e, uint32_t member);   /* Does it now? */
+WAITS int  etcd_read_any(struct etcd *e, uint32_t member);   /* That probe, which is not logged and does not count as silence. */
+void       etcd_return(struct etcd *e, uint32_t member);   /* New calls and all watches go to it. Calls under way stay. */
 void       etcd_interrupt(struct etcd_busy *busy);
 void       etcd_leave(struct etcd *e, uint32_t member, uint32_t other, int why);   /* Its calls and watches go on elsewhere. */
 uint32_t   etcd_next_member(const struct etcd *e, uint32_t failed);

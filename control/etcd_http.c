@@ -275,7 +275,7 @@ static void note(struct etcd *e, uint32_t member, int rc)
     log_write(silent ? LOG_WARN : LOG_INFO, "control.etcd", "member=%s answers=%s reason=%s", m->text, silent ? "no" : "yes", rc ? error_name(rc) : "-");
 }
 
-bool etcd_probe(struct etcd *e, uint32_t member)
+int etcd_read_any(struct etcd *e, uint32_t member)
 {
     struct slice body = SLICE("{\"key\":\"LQ==\",\"count_only\":true}");   /* Any key. */
     int64_t      now = env_now(e->base.env);
@@ -284,6 +284,13 @@ bool etcd_probe(struct etcd *e, uint32_t member)
 
     int rc = exchange(e, member, true, "/v3/kv/range", body, now + ETCD_TRY_MS * NS_PER_MS, &answer, &sent);
     json_decref(answer);
+    return rc;
+}
+
+bool etcd_probe(struct etcd *e, uint32_t member)
+{
+    int rc = etcd_read_any(e, member);
+
     note(e, member, rc);
     return !transient(rc);
 }
@@ -304,6 +311,15 @@ void etcd_leave(struct etcd *e, uint32_t member, uint32_t other, int why)
         if (b->member == member && !b->pinned)
             etcd_interrupt(b);
     etcd_watch_leave(e, member);
+}
+
+void etcd_return(struct etcd *e, uint32_t member)
+{
+    note(e, member, 0);
+    e->preferred = member;
+    for (uint32_t i = 0; i < e->members; i++)
+        if (i != member)
+            etcd_watch_leave(e, i);
 }
 
 uint32_t etcd_next_member(const struct etcd *e, uint32_t failed)
@@ -350,7 +366,8 @@ WAITS static int call(struct etcd *e, const char *path, const struct text *body,
         if (!blameless)
             note(e, member, rc);
         if (!transient(rc)) {
-            e->preferred = rc == -ECANCELED ? e->preferred : member;
+            if (rc != -ECANCELED && now > e->home.returned)   /* An older try would undo the return. */
+                e->preferred = member;
             return rc == -ECANCELED && sent && once ? -E_UNSURE : rc;
         }
         *ret_repeated |= sent;

@@ -10,7 +10,7 @@
 
 COUNTER(control_polls_saved, "Periodic reads of the control store that were answered from memory.");
 
-enum { ANSWER_BYTES_MAX = 64 * 1024 };
+enum { ANSWER_BYTES_MAX = 512 * 1024 /* Enough for the rings of a small cluster. */ };
 
 static bool is_polling(const struct etcd *e)
 {

@@ -250,10 +250,13 @@ int etcd_stream_next(struct etcd_stream *w, int64_t deadline, struct etcd_commit
             continue;
         if (rc == -ETIMEDOUT)
             return rc;
+        bool moves = w->left && w->member != e->preferred;   /* To a member that has just answered, so without a pause. */
         disconnect(w);
         if (rc == -E_COMPACTED || rc == -ECANCELED || rc == -ENOMEM || rc == -E_FORBIDDEN)
             return rc;
         w->member = etcd_next_member(e, w->member);
+        if (moves)
+            continue;
         int64_t at = env_now(e->base.env) + ETCD_RETRY_MS * NS_PER_MS;
         rc = task_sleep_until(at < deadline ? at : deadline);
         if (rc)

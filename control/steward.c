@@ -14,6 +14,7 @@
 #include "control/internal.h"
 #include "control/large_value.h"
 #include "control/lock.h"
+#include "control/poll.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
 #include "ring/class.h"
@@ -613,28 +614,45 @@ WAITS static int read_wish(struct steward *s, struct slice key, struct arena *ar
     return rc == -ENOENT ? 0 : rc;
 }
 
-WAITS static void turn(struct steward *s)
+struct turn {
+    struct steward *s;
+    struct arena    arena;
+    uint64_t        paused;
+};
+
+WAITS static int tend_all(void *arg)
 {
+    struct turn          *t = arg;
+    struct steward       *s = t->s;
     struct control_entry *entries;
-    struct arena          arena;
-    uint64_t              revision, paused;
+    uint64_t              revision;
     uint32_t              count;
 
-    s->busy = false;
-    arena_init(&arena, ARENA_BYTES);
-    int rc = read_wish(s, SLICE(STEWARD_PAUSED), &arena, &paused);
-    rc = rc ? rc : read_wish(s, SLICE(STEWARD_STEP), &arena, &s->step);
-    rc = rc ? rc : control_prefix(s->o.control, SLICE("ring/"), &arena, &entries, &count, &revision);
+    int rc = read_wish(s, SLICE(STEWARD_STEP), &t->arena, &s->step);
+    rc = rc ? rc : control_prefix(s->o.control, SLICE("ring/"), &t->arena, &entries, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count && !s->stopping; i++)
-        tend(s, &entries[i], paused);
-    arena_done(&arena);
+        tend(s, &entries[i], t->paused);
+    return rc;
+}
+
+/* The first read asks the store itself, so no answer from memory is older than the turn. */
+WAITS static void turn(struct steward *s)
+{
+    struct turn t = { .s = s };
+
+    s->busy = false;
+    arena_init(&t.arena, ARENA_BYTES);
+    if (read_wish(s, SLICE(STEWARD_PAUSED), &t.arena, &t.paused) == 0)
+        control_poll(s->o.control, tend_all, &t);
+    arena_done(&t.arena);
 }
 
 /* --- Who does it. --- */
 
-WAITS static int take_lock(struct steward *s)
+WAITS static int take_lock(void *arg)
 {
-    int rc = control_lock_take(&s->lock, SLICE(LEADER));
+    struct steward *s = arg;
+    int             rc = control_lock_take(&s->lock, SLICE(LEADER));
 
     if (rc == 0)
         log_info("steward.leads", "node=%u", s->o.env->node_id);
@@ -675,7 +693,7 @@ WAITS static void steward_task(void *arg)
     do {
         if (s->lock.fence)
             keep_lock(s);
-        if (s->lock.fence || take_lock(s) == 0)
+        if (s->lock.fence || control_poll(s->o.control, take_lock, s) == 0)
             turn_with_lock(s);
         pause = s->o.tick_ms ? s->o.tick_ms : s->lock.fence && s->busy ? STEWARD_TICK_MS : KEEP_MS;
     } while (!s->stopping && task_sleep(pause * NS_PER_MS) == 0);

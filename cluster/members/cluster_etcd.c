@@ -25,10 +25,12 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
+#include "control/etcd_home.h"
 
 #define PROGRAM "/usr/bin/etcd"
 #define KEPT_NAME "etcd-members"
 enum { LOOK_MS = 1000, ARGUMENTS_MAX = 40, ARGUMENT_MAX = 4096 };
+enum { TIMER_SLACK_US = 3000 };   /* Go's runtime naps for microseconds around each message, which is half of an idle member's wake-ups. */
 
 void cluster_etcd_url(const char *address, unsigned ports, char ret[CONTROL_ETCD_URL_MAX])
 {
@@ -211,8 +213,9 @@ static void add_arguments(struct launch *l, const char *directory)
         add(l, "--%skey-file=%s/node-key.pem", whose, directory);
         add(l, "--%s-crl-file=%s/refused.pem", peer ? "peer" : "client", directory);
     }
-    add(l, "--heartbeat-interval=150");   /* Its disk and processor are not its own. */
-    add(l, "--election-timeout=1500");
+    add(l, "--heartbeat-interval=250");   /* Timers are most of what an idle member costs. */
+    add(l, "--backend-batch-interval=500ms");   /* Likewise. A change is durable in its log before that. */
+    add(l, "--election-timeout=1500");   /* Its disk and processor are not its own. */
     add(l, "--pre-vote");   /* A member that comes back does not depose the leader. */
     add(l, "--auto-compaction-mode=revision");
     add(l, "--auto-compaction-retention=%d", CONTROL_HISTORY_MAX);
@@ -228,7 +231,7 @@ static void launch(void *arg)
 {
     struct launch *l = arg;
     char           directory[ENV_PATH_MAX], list[ENV_PATH_MAX + 16];
-    struct daemon  daemon = { .argv = l->argv, .directory = directory };
+    struct daemon  daemon = { .argv = l->argv, .directory = directory, .timer_slack_us = TIMER_SLACK_US };
 
     if (!etcd_seat_possible()) {
         l->rc = error_set(l->err, -ENOENT, PROGRAM " is missing: install the package etcd-server");
@@ -317,6 +320,8 @@ void cluster_etcd_follow(struct cloud *cloud)
         cluster_etcd_url(record->address, ETCD_CLIENT_PORT, url);
         if (cloud->etcd->store && !control_etcd_know(cloud->etcd->store, url))
             log_warn("control.etcd", "member=%s why=\"not an address, or too many members\"", url);
+        if (cloud->etcd->store && plan->nodes[i].id == plan->node_id)
+            control_etcd_prefer(cloud->etcd->store, url);
         n += n < sizeof list ? (size_t)snprintf(list + n, sizeof list - n, "%s%s", n ? " " : "", url) : 0;
     }
     if (n == 0 || n >= sizeof list || !strcmp(list, text))

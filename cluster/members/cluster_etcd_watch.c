@@ -13,11 +13,13 @@
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
+#include "control/etcd_home.h"
 #include "proto/cluster.pb-c.h"
 
 enum {
-    WAITED_MS = 2000, /* A quicker failure, as of a certificate, is no hang. */
-    MISSES = 8,       /* About 40 s. */
+    WAITED_MS = 2000,  /* A quicker failure, as of a certificate, is no hang. */
+    SERVING_MS = 1200, /* A proxy reads from its member every second. */
+    MISSES = 8,        /* About 40 s. */
     /* About 10 minutes. A member serves nothing while it replays its log, waits for its first quorum, or is defragmented. */
     BUSY_MISSES = 120
 };
@@ -123,11 +125,21 @@ WAITS static bool ask_own(struct cloud *cloud, struct etcd_watch *w)
     return true;
 }
 
+/* The node's other calls then prove that the member does not hang. */
+static bool is_serving(struct cloud *cloud, const struct etcd_watch *w)
+{
+    char url[CONTROL_ETCD_URL_MAX];
+
+    cluster_etcd_url(cloud_node_address(cloud->plan, cloud->plan->node_id), ETCD_CLIENT_PORT, url);
+    return w->answered && w->silence.misses == 0 &&
+           env_now(cloud->env) - control_etcd_heard(cloud->control, url) < SERVING_MS * NS_PER_MS;
+}
+
 void cluster_etcd_watch(struct cloud *cloud, struct etcd_watch *w)
 {
     if (w->pid != cloud->etcd->pid)
         *w = (struct etcd_watch){.pid = cloud->etcd->pid};
-    if (w->pid <= 0 || !ask_own(cloud, w) || w->silence.misses < MISSES)
+    if (w->pid <= 0 || is_serving(cloud, w) || !ask_own(cloud, w) || w->silence.misses < MISSES)
         return;
     if (w->silence.misses < BUSY_MISSES && (!w->answered || is_defragmented(cloud)))
         return;

@@ -16,7 +16,7 @@ struct etcd_watch { /* Zeros at first. */
     struct daemon_silence silence;
 };
 
-/* Asks the member once. */
+/* Asks the member once, unless it has just answered another call. */
 WAITS void cluster_etcd_watch(struct cloud *cloud, struct etcd_watch *watch);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "control/etcd.h"
+#include "control/etcd_home.h"
 #include "control/poll.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
@@ -276,6 +277,44 @@ static void watches__share_one_connection_unless_they_are_behind(struct fixture 
         control_watch_free(watch[i]);
 }
 
+/* The probes come at every tick, instead of every second. */
+WAITS static void await_home(struct fixture *f, uint32_t home)
+{
+    struct etcd *e = (struct etcd *)f->control;
+
+    for (int64_t deadline = in_ms(f, 60000); e->preferred != home; task_sleep(20 * NS_PER_MS)) {
+        assert_true(env_now(f->env) < deadline);
+        if (!e->home.probing)
+            e->home.probed = 0;
+    }
+}
+
+static void home__is_used_whenever_it_answers(struct fixture *f)
+{
+    struct etcd          *e = (struct etcd *)f->control;
+    struct control_watch *watch;
+
+    assert_int_equal(control_watch(f->control, SLICE("n"), 0, &watch), 0);
+    count_up(f, 0, 1);
+    expect_version(f, watch, 1);
+    uint32_t first = e->preferred, home = (first + 1) % 3;
+    control_etcd_prefer(f->control, e->member[home].text);
+    await_home(f, home);
+    assert_false(etcd_watch_uses(e, first));
+    count_up(f, 1, 2);
+    expect_version(f, watch, 2);
+
+    test_etcd_kill(&f->etcd, home);
+    count_up(f, 2, 3);
+    expect_version(f, watch, 3);
+    assert_int_not_equal(e->preferred, home);
+    test_etcd_start(&f->etcd, home);
+    await_home(f, home);
+    count_up(f, 3, 4);
+    expect_version(f, watch, 4);
+    control_watch_free(watch);
+}
+
 struct polled {
     struct fixture *f;
     uint64_t        version;   /* Of "n". */
@@ -443,6 +482,7 @@ int main(void)
         TEST(members__each_may_die_and_come_back),
         TEST(leader__may_die_under_a_write),
         TEST(members__one_that_stands_still_is_left),
+        TEST(home__is_used_whenever_it_answers),
         TEST(members__a_learner_comes_and_goes),
         TEST(majority__without_one_nothing_is_acknowledged),
         TEST(compaction__is_reported_to_who_is_behind),
