@@ -33,7 +33,8 @@ struct project_alerts {
     struct cloud *cloud;
     struct periodic job;
     struct credit mailing; /* A mail holds a worker, so the job sends one at a time. */
-    json_t *waiting;       /* By project: a list of problems for each channel, "outbox", "due" and "tries". */
+    /* By project: a list of problems for each channel, "outbox", "due", "tries", and its settings as "own". */
+    json_t *waiting;
     json_t *tested; /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
 };
 
@@ -211,6 +212,23 @@ WAITS static void send_deferred(struct project_alerts *p, const char *project, j
     json_decref(operators);
 }
 
+/* The project's activity log shows these lines. */
+static void log_dropped(const char *project, const json_t *queue, const char *why)
+{
+    const json_t *own = json_object_get(queue, "own");
+
+    for (uint32_t i = 0; i < ALERT_CHANNELS; i++) {
+        const char *channel = alert_channels[i].name;
+        bool deferred = i == ALERT_MAIL && json_object_size(json_object_get(queue, "outbox"));
+        bool wanted = !own || json_object_get(own, channel);
+
+        if (deferred || (wanted && json_array_size(json_object_get(queue, channel))))
+            log_warn("alerts.project_failed",
+                     "project=%s channel=%s why=\"waiting alerts are dropped, since %s\"", project, channel,
+                     why);
+    }
+}
+
 /* An empty queue stays until it is due, which keeps the pause. */
 WAITS static void serve(struct project_alerts *p, const char *project, json_t *queue)
 {
@@ -222,12 +240,15 @@ WAITS static void serve(struct project_alerts *p, const char *project, json_t *q
     if (now_s(p->cloud) < json_number_of(queue, "due"))
         return;
     if (is_empty(queue) || tries >= TRIES_MAX) {
+        log_dropped(project, queue, "sending has failed for an hour");
         json_object_del(p->waiting, project);
         return;
     }
     int rc = alert_record_read(p->cloud, key_of(project, key), &own, &revision, NULL);
-    if (rc == 0)
+    if (rc == 0) {
+        json_object_set(queue, "own", own);
         send_deferred(p, project, json_object_get(queue, "outbox"), own);
+    }
     bool sent = rc == 0 && send_queue(p, project, queue, own);
     json_object_set_new(queue, "tries", json_integer(sent ? 0 : tries + 1));
     json_object_set_new(queue, "due",
@@ -286,6 +307,8 @@ void project_alerts_stop(struct cloud *cloud)
         return;
     cloud->services->project_alerts = NULL;
     periodic_stop(&p->job);
+    for (void *at = json_object_iter(p->waiting); at; at = json_object_iter_next(p->waiting, at))
+        log_dropped(json_object_iter_key(at), json_object_iter_value(at), "the node stops");
     json_decref(p->waiting);
     json_decref(p->tested);
 }

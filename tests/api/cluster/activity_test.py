@@ -14,7 +14,7 @@ from testkit import cinder, s3_client
 from testkit.cloud import PASSWORD, Cloud, Report, check, until
 from testkit.keystone import demo_password, keystone, password_auth, request
 from testkit.lab import on
-from testkit.receivers import calls, mail_server, mailed, told, webhook_server
+from testkit.receivers import calls, greylisted, mail_server, mailed, told, webhook_server
 
 SECRET = 'not-for-the-log-7'
 report = Report()
@@ -234,6 +234,18 @@ def test_progress(cloud, admin, demo):
         check(found(admin, 'rings/pace')[0]['detail'] == 'paused=true')
 
 
+def test_dropped_mail(cloud, admin):
+    with report.test('alerts: a project is told of deferred mail that a restart drops'):
+        report.needs('both outlast a crash')   # The crash has ended the pause between two messages.
+        greylisted.add('later@example.com')
+        api(admin, '/project/alerts/set', {'mail': ['a@example.com', 'later@example.com'], 'webhook': ''})
+        backup = fail_a_backup(admin)
+        until('nothing is sent', lambda: mailed(backup))
+        cloud.process.stop()
+        cloud.start()
+        check(found(admin, 'alerts.project_failed dropped')[0]['project_id'] == admin.project)
+
+
 def main():
     with Cloud() as cloud:
         admin, demo = cinder.Api(cloud), cinder.Api(cloud, 'demo', demo_password(cloud))
@@ -242,6 +254,7 @@ def main():
         test_project_alerts(cloud, admin, demo)
         test_history(cloud, admin, demo)
         test_progress(cloud, admin, demo)
+        test_dropped_mail(cloud, admin)
         test_owners(cloud, admin, demo)
         test_floods(cloud, admin, demo)
     report.exit()
