@@ -251,16 +251,18 @@ static bool is_unlisted(const struct page *p, const Rs__CinderBackup *b, const c
 
 static int mark_missing(struct rest_call *call)
 {
+    struct backup_news *news = *(struct backup_news *const *)call->inside->arg;
     const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
     Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
 
+    *news = (struct backup_news){0};
     if (b == NULL || strcmp(b->status, "available") != 0 ||
         backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
         return call->status;
     b->status = "error";
     b->fail_reason = BACKUP_MISSING_TEXT;
     b->verified_at = b->checked_at = 0;
-    backup_tell_damage(call->txn, b);
+    backup_note_damage(call->txn, b, news);
     return rest_put(call, record, &b->base);
 }
 
@@ -275,7 +277,8 @@ WAITS static int check_unlisted(struct page *p, const char *prefix, struct error
 {
     static const uint8_t any_key[BACKUP_KEY_BYTES];
     const struct backup_place place = {.prefix = slice_str(prefix), .key = any_key};
-    const struct rest_inside inside = {.param = strchr(prefix, '/') + 1};
+    struct backup_news *news = &(struct backup_news){0};
+    const struct rest_inside inside = {.param = strchr(prefix, '/') + 1, .arg = &news};
     struct slice wrapped;
     struct arena arena;
 
@@ -287,7 +290,9 @@ WAITS static int check_unlisted(struct page *p, const char *prefix, struct error
     if (rc != -ENOENT)
         return rc == -E_CORRUPT || rc == -E_TOO_NEW ? 0 : rc;
     log_warn("backup.missing", "backup=%s target=%s", inside.param, p->request->target);
-    return rest_inside(&p->cinder->rest, &inside, mark_missing, err);
+    rc = rest_inside(&p->cinder->rest, &inside, mark_missing, err);
+    backup_tell(inside.param, news, rc);
+    return rc;
 }
 
 WAITS static int find_missing(struct page *p, const char *last, struct error *err)

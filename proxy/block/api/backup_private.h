@@ -129,10 +129,16 @@ void backup_view(const Rs__CinderBackup *backup, struct cinder_backup *ret);
 WAITS void backup_verify_run(void *cinder);   /* A task that verifies what is due. */
 /* Checks that part of the backups that may share objects with a damaged one, and marks those that it damages too. */
 WAITS int  backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *backup, uint32_t part);
+/* What the project is to hear once a transaction is committed. Each try of the transaction begins with zeros. */
+struct backup_news {
+    char project[IDENTITY_ID_MAX + 1];   /* "": nothing. */
+};
 /* Into the copy of a record, and the transaction that puts it. */
-void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup);
+void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup, struct backup_news *news);
 void       backup_set_intact(Rs__CinderBackup *backup, int64_t checked_at);
-void       backup_tell_damage(struct txn *txn, const Rs__CinderBackup *backup);
+void       backup_note_damage(struct txn *txn, const Rs__CinderBackup *backup, struct backup_news *news);
+/* After a try, whose result 'rc' is. */
+void       backup_tell(const char *id, const struct backup_news *news, int rc);
 
 /* backup_audit.c */
 WAITS void backup_audit_run(void *cinder);    /* A task that compares the records with the targets. */

@@ -4,6 +4,7 @@
  * need it are. One backup is verified at a time, less what it shares with one that has just passed. That is no job of
  * its record: the backup can be restored or deleted meanwhile. */
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -29,20 +30,27 @@ enum {
 
 /* --- Outcomes. --- */
 
-void backup_tell_damage(struct txn *txn, const Rs__CinderBackup *b)
+/* If an unsure transaction did commit, no later one finds the damage new. */
+void backup_tell(const char *id, const struct backup_news *news, int rc)
 {
-    log_warn("backup.unusable", "backup=%s project=%s", b->id, b->project_id);
+    if (news->project[0] && (rc == 0 || rc == -E_UNSURE))
+        log_warn("backup.unusable", "backup=%s project=%s", id, news->project);
+}
+
+void backup_note_damage(struct txn *txn, const Rs__CinderBackup *b, struct backup_news *news)
+{
+    snprintf(news->project, sizeof news->project, "%s", b->project_id);
     cinder_message_add(txn, &(struct cinder_message){b->project_id, b->request_id, "VOLUME_BACKUP", b->id,
                                                      MESSAGE_BACKUP_VERIFY, DETAIL_BACKUP_DAMAGED});
 }
 
-void backup_set_damaged(struct txn *txn, Rs__CinderBackup *b)
+void backup_set_damaged(struct txn *txn, Rs__CinderBackup *b, struct backup_news *news)
 {
     b->check_tried_at = env_wall(txn->mirror->env) / NS_PER_US;
     if (b->damaged_at == 0)
         b->damaged_at = b->check_tried_at;
     if (!b->damaged)
-        backup_tell_damage(txn, b);
+        backup_note_damage(txn, b, news);
     b->damaged = true;
     b->status = "error";
     b->verified_at = b->checked_at = b->check_began_at = b->checked_parts = 0;
@@ -80,12 +88,19 @@ static void settle_passed(Rs__CinderBackup *b, int64_t began_at, int64_t now)
     b->check_began_at = b->checked_parts = 0;
 }
 
+struct writing {
+    const struct outcome *outcome;
+    struct backup_news *news;
+};
+
 static int write_outcome(struct rest_call *call)
 {
-    const struct outcome *outcome = call->inside->arg;
+    const struct writing *writing = call->inside->arg;
+    const struct outcome *outcome = writing->outcome;
     const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
     Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
 
+    *writing->news = (struct backup_news){0};
     if (b == NULL || !(backup_is_whole(b) || backup_is_damaged(b)))
         return call->status;
     bool restoring = backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
@@ -97,7 +112,7 @@ static int write_outcome(struct rest_call *call)
     } else if (outcome->kind == DAMAGED && target_mutant("damage-unmarked")) {
         backup_set_intact(b, rest_now_us(call));
     } else if (outcome->kind == DAMAGED && !restoring) {
-        backup_set_damaged(call->txn, b);
+        backup_set_damaged(call->txn, b, writing->news);
         backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
         b->fail_reason = rest_str(call, outcome->why);
     } else if (outcome->kind == UNDECIDED) {
@@ -116,7 +131,8 @@ static int write_outcome(struct rest_call *call)
 
 WAITS static int commit(struct cinder *cinder, const char *id, const struct outcome *outcome)
 {
-    const struct rest_inside inside = {.param = id, .arg = outcome};
+    struct backup_news news = {0};
+    const struct rest_inside inside = {.param = id, .arg = &(struct writing){outcome, &news}};
 
     assert(task_loop() == 0);
     assert(outcome->kind != DAMAGED || outcome->why);
@@ -124,7 +140,9 @@ WAITS static int commit(struct cinder *cinder, const char *id, const struct outc
         counter_inc(backups_damaged);
         log_warn("backup.damaged", "backup=%s why=\"%s\"", id, outcome->why);
     }
-    return rest_inside(&cinder->rest, &inside, write_outcome, &(struct error){0});
+    int rc = rest_inside(&cinder->rest, &inside, write_outcome, &(struct error){0});
+    backup_tell(id, &news, rc);
+    return rc;
 }
 
 /* --- Backups that share objects. --- */

@@ -345,12 +345,12 @@ int backup_let_go(struct txn *txn, const Rs__CinderBackup *b, bool restored, str
     return 0;
 }
 
-static void settle_verified(struct txn *txn, Rs__CinderBackup *b, int result)
+static void settle_verified(struct txn *txn, Rs__CinderBackup *b, int result, struct backup_news *news)
 {
     if (result == 0)
         backup_set_intact(b, b->updated_at);
     else if (backup_shows_damage(result))
-        backup_set_damaged(txn, b);
+        backup_set_damaged(txn, b, news);
 }
 
 /* True: damage was found in what it builds on while it was being made. */
@@ -369,7 +369,7 @@ static bool settle_made(const struct backup_job *j, const struct txn *txn, Rs__C
     return suspect;
 }
 
-static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, int result, const struct error *err)
+static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, int result, const struct error *err, struct backup_news *news)
 {
     Rs__CinderBackupJob job = backup_job_of(b);
     bool                made = job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE, imported = job == RS__CINDER_BACKUP_JOB__BACKUP_IMPORT;
@@ -389,7 +389,7 @@ static void settle(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, i
     if (job == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && result == -E_CORRUPT)
         backup_sealed_close_series(txn, b);
     if (job == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
-        settle_verified(txn, b, result);
+        settle_verified(txn, b, result, news);
     else
         b->status = job == RS__CINDER_BACKUP_JOB__BACKUP_DELETE ? "error_deleting" : result && (made || imported) ? "error" : "available";
     b->fail_reason = result ? (char *)(uintptr_t)(err->text[0] ? err->text : error_text(result)) : "";
@@ -431,12 +431,14 @@ WAITS static int report(struct backup_job *j, int result, const struct error *er
             return rc;   /* Who changed the job has taken care of the volume, or will. */
         bool gone = result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
         rc = backup_let_go(txn, b, result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE, j->about);
-        settle(j, txn, b, result, err);
+        struct backup_news news = { 0 };
+        settle(j, txn, b, result, err, &news);
         txn_replace(txn, record, gone ? NULL : &b->base);
         if (result)
             explain(j, txn);
         if (rc == 0)
             rc = txn_commit(txn);
+        backup_tell(j->b->id, &news, rc);
     }
     return rc;
 }
