@@ -3,9 +3,11 @@
 #include <stdlib.h>
 
 #include "base/record.h"
+#include "admin/alerts/records.h"
 #include "admin/backup/control_backups.h"
 #include "admin/backup/recent_changes.h"
 #include "admin/backup/reconcile.h"
+#include "admin/json_file.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"
 #include "cmd/restore.h"
@@ -341,6 +343,34 @@ WAITS static void compare_hints(struct editing *e)
     keyset_done(&hints);
 }
 
+/* --- Alerts. --- */
+
+/* A proxy's copy has the settings that were last in force. The password cannot be compared, since the store seals it. */
+WAITS static void compare_alerts(struct editing *e)
+{
+    const struct control_entry *entry = keyset_find(e->records, SLICE(ALERT_SETTINGS_KEY));
+    json_t *restored = entry ? json_loadb((const char *)entry->value.data, entry->value.size, 0, NULL) : NULL;
+    json_t *last = NULL;
+
+    json_file_load(e->r->env, e->r->data, ALERT_COPY_FILE, &last);
+    json_object_del(restored, "sealed_password");
+    json_object_del(last, "password");
+    if (json_object_size(last) && !json_equal(last, restored))
+        note(e, &(struct finding){"alert-settings", "cluster", "", entry ? "reverted" : "lost"});
+    json_decref(last);
+    json_decref(restored);
+}
+
+static void print_alerts(const struct keyset *records)
+{
+    if (keyset_find(records, SLICE(ALERT_SETTINGS_KEY)))
+        printf("the alert settings are as they were then; check them with 'ringstack alerts show' and "
+               "'ringstack alerts test'\n");
+    else
+        printf(
+            "the restored store has no alert settings, so no alerts are sent until 'ringstack alerts set'\n");
+}
+
 /* --- All of it. --- */
 
 static void add_state(struct restore *r)
@@ -420,6 +450,8 @@ int restore_prepare(struct restore *r)
     note_for_targets(&e);
     if (!r->adopted_count && !r->recover)
         compare_hints(&e);
+    if (!r->recover)
+        compare_alerts(&e);
     KEYSET_EACH(finding, &e.findings, "")
         keyset_set(&r->records, finding->key, finding->value);
     r->records.failed |= e.findings.failed;
@@ -467,6 +499,7 @@ void restore_print(const struct restore *r)
 {
     backup_print_summary("restored", &r->restored);
     print_users(&r->records);
+    print_alerts(&r->records);
     KEYSET_EACH(e, &r->records, RESTORE_FINDINGS) {
         json_t *finding = json_loadb((const char *)e->value.data, e->value.size, 0, NULL);
 

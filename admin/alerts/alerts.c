@@ -21,7 +21,6 @@
 #include "control/poll.h"
 
 #define SENT_KEY "alerts/sent"
-#define COPY_FILE "alerts.json"
 
 enum { LOOK_MS = 2000, SYNC_MS = 5000, DELAY_S = 60, HEARTBEAT_S = 60, RETRY_S = 30 };
 
@@ -33,7 +32,7 @@ struct alerts {
     json_t *sent;    /* By channel; docs/formats/alerts.md has the members. */
     json_t *unsaved; /* The channels of which 'sent' is newer than the store. */
     json_t *leading; /* By channel: true if this proxy was the sender when it last read the store. */
-    json_t *copied;  /* The settings as they are in COPY_FILE. */
+    json_t *copied;  /* The settings as they are in ALERT_COPY_FILE. */
     struct alert_watch watch;
     json_t *outbox;
     int64_t retry_s[ALERT_CHANNELS], heartbeat_s, outbox_s;
@@ -84,7 +83,7 @@ WAITS static void keep_copy(struct alerts *a)
     json_t *settings = json_incref(a->settings);
 
     if (!json_equal(settings, a->copied) &&
-        json_file_save(a->cloud->env, a->cloud->plan->data, COPY_FILE, settings) == 0)
+        json_file_save(a->cloud->env, a->cloud->plan->data, ALERT_COPY_FILE, settings) == 0)
         replace(&a->copied, json_incref(settings));
     json_decref(settings);
 }
@@ -336,7 +335,7 @@ int alerts_start(struct cloud *cloud)
     if (!cloud->plan->proxy)
         return 0;
     struct alerts *a = cloud_alloc(cloud, sizeof *a);
-    if (a && json_file_load(cloud->env, cloud->plan->data, COPY_FILE, &copy) != 0)
+    if (a && json_file_load(cloud->env, cloud->plan->data, ALERT_COPY_FILE, &copy) != 0)
         copy = json_object(); /* The control store has the settings too. */
     if (!copy)
         return -ENOMEM;

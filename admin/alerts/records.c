@@ -8,8 +8,6 @@
 #include "base/json.h"
 #include "proxy/object/sealed_secret.h"
 
-#define SETTINGS_KEY "alerts/settings"
-
 enum { RECORD_MAX = 512 * 1024 };
 
 int alert_record_read(struct cloud *cloud, const char *key, json_t **ret_record, uint64_t *ret_revision,
@@ -82,7 +80,7 @@ int alert_settings_read(struct cloud *cloud, json_t **ret_settings, uint64_t *re
 {
     json_t *settings = NULL;
     struct arena arena;
-    int rc = alert_record_read(cloud, SETTINGS_KEY, &settings, ret_revision, err);
+    int rc = alert_record_read(cloud, ALERT_SETTINGS_KEY, &settings, ret_revision, err);
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (rc == 0 && json_object_get(settings, "sealed_password")) {
@@ -126,7 +124,7 @@ int alert_settings_write(struct cloud *cloud, const json_t *settings, uint64_t r
     }
     if (rc == 0) {
         assert(!json_object_get(record, "password"));
-        rc = alert_record_write(cloud, SETTINGS_KEY, record, revision);
+        rc = alert_record_write(cloud, ALERT_SETTINGS_KEY, record, revision);
     }
     arena_done(&arena);
     json_decref(record);

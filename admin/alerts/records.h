@@ -4,6 +4,9 @@
 
 #include "admin/call.h"
 
+#define ALERT_SETTINGS_KEY "alerts/settings"
+#define ALERT_COPY_FILE "alerts.json" /* In a proxy's data directory. */
+
 enum { ALERT_SET_TRIES = 5 /* Of a change that others get ahead of. */ };
 
 /* A key that is missing gives an empty object, and the revision 0. */

@@ -101,7 +101,8 @@ def test_reconcile(cloud, key):
     grown, gone = demo.volume()['id'], demo.volume()['id']
     old_snapshot, old_image = demo.snapshot(grown)['id'], images.image(BLOCK)['id']
     user = keystone(cloud, 'POST', '/users', {'user': {'name': 'dismissed'}}, admin.token)[0]['user']['id']
-    slow, backups = images.image(), []
+    slow, backups, copy = images.image(), [], Path(cloud.data, 'alerts.json')
+    ringstack(cloud, 'alerts', 'set', '--delay', 70)
 
     def upload():
         yield BLOCK
@@ -110,6 +111,7 @@ def test_reconcile(cloud, key):
         yield BLOCK
     check(images.raw('PUT', slow['file'], upload(), glance.DATA)[0] == 204)
     backup = backups[0]['name']
+    ringstack(cloud, 'alerts', 'set', '--delay', 71)
     demo.delete('/volumes/' + gone)
     demo.delete('/snapshots/' + old_snapshot)
     images.ok(204, 'DELETE', '/v2/images/' + old_image)
@@ -123,11 +125,14 @@ def test_reconcile(cloud, key):
     until('the disk of the image is deleted', lambda: b'glance/trash/' not in dump(cloud))
     noted = base64.b64encode(b'cinder/snapshot/' + snapshot.encode())
     until('the changes are noted', lambda: noted in Path(cloud.data, 'control-changes').read_bytes())
+    until('the alert settings are copied', lambda: copy.exists() and json.loads(copy.read_text()) == {'delay': 71})
     lose_store(cloud)
     said = ringstack(cloud, 'cluster', 'restore', backup, '--recovery-key', key)
     check(any(line.split() == ['came-back', 'user', user, 'dismissed'] for line in said.splitlines()), said)
+    check('the alert settings are as they were then' in said, said)
     cloud.start()
     wanted = {('came-back', 'user', user), ('missing', 'volume', gone), ('missing', 'snapshot', old_snapshot),
+              ('reverted', 'alert-settings', 'cluster'),
               ('missing', 'image', old_image), ('resized', 'volume', grown), ('adopted', 'volume', new),
               ('adopted', 'snapshot', snapshot), ('adopted', 'image', image), ('adopted', 'image', slow['id'])}
     check(findings(cloud) == wanted, findings(cloud) ^ wanted)
