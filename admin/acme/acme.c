@@ -80,17 +80,13 @@ WAITS static int save(struct cloud *cloud, const json_t *state, const struct con
     return rc;
 }
 
-/* A data directory may have served another cluster, whose key and credentials must stay out of this one. */
 WAITS static int load_kept(const struct cloud *cloud, json_t **ret_state)
 {
     int rc = json_file_load(cloud->env, cloud->plan->data, KEPT_FILE, ret_state);
 
-    if (rc)
-        return rc;
-    if ((uint64_t)json_integer_value(json_object_get(*ret_state, "cluster")) != cloud->cluster_id)
-        json_object_clear(*ret_state);
-    json_object_del(*ret_state, "cluster");
-    return 0;
+    if (rc == 0)
+        acme_copy_to_state(*ret_state, cloud->cluster_id);
+    return rc;
 }
 
 WAITS static int save_kept(const struct cloud *cloud, json_t *state)

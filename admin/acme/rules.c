@@ -341,3 +341,11 @@ json_t *acme_problem(const json_t *state, int64_t now_s)
                              (long long)(left_s / DAY_S), why);
     return json_pack("{s:o, s:b}", "cause", cause, "expired", has_one && left_s <= 0);
 }
+
+/* A data directory may have served another cluster, whose key and credentials must stay out of this one. */
+void acme_copy_to_state(json_t *copy, uint64_t cluster)
+{
+    if ((uint64_t)json_integer_value(json_object_get(copy, "cluster")) != cluster)
+        json_object_clear(copy);
+    json_object_del(copy, "cluster");
+}

@@ -4,6 +4,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/error.h"
 
@@ -33,6 +34,9 @@ json_t *acme_order_settings(const json_t *state);
 
 /* Was 'state' followed by 'other'? Then a store that has 'state' was restored from a backup. */
 bool acme_is_older(const json_t *state, const json_t *other);
+
+/* Turns a proxy's copy into the record that it holds. The copy of another cluster becomes an empty record. */
+void acme_copy_to_state(json_t *copy, uint64_t cluster);
 
 /* These change 'state', and make it newer. A command asks for an order; with 'settings' NULL they stay. */
 void acme_note_ask(json_t *state, const json_t *settings, int64_t order, int64_t now_s);

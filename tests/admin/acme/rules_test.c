@@ -228,6 +228,24 @@ static void a_restored_record__is_older_until_a_command_changes_it(void **unused
     }
 }
 
+static void a_copy__counts_only_in_its_own_cluster(void **unused)
+{
+    json_t *own = sample(), *foreign = sample(), *high = sample();
+
+    (void)unused;
+    acme_copy_to_state(own, UINT64_C(0x0123456789abcdef));
+    assert_string_equal(json_text_of(acme_order_settings(own), "name"), "cloud.example.com");
+    assert_null(json_object_get(own, "cluster"));
+    acme_copy_to_state(foreign, UINT64_C(0x0123456789abcdee));
+    assert_int_equal(json_object_size(foreign), 0);
+    json_object_set_new(high, "cluster", json_integer(-2));
+    acme_copy_to_state(high, UINT64_MAX - 1);
+    assert_true(json_equal(high, own));
+    json_decref(high);
+    json_decref(foreign);
+    json_decref(own);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +258,7 @@ int main(void)
         cmocka_unit_test(interrupted_orders__are_repeated_later_each_time),
         cmocka_unit_test(pending_settings__of_the_sample_are_ordered),
         cmocka_unit_test(a_restored_record__is_older_until_a_command_changes_it),
+        cmocka_unit_test(a_copy__counts_only_in_its_own_cluster),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
