@@ -84,6 +84,7 @@ def test_what_a_newcomer_types(cloud):
     check("did you mean 'ringstack health'?" in command('helath', status=2))
     check("did you mean 'ringstack cluster drain'?" in command('cluster', 'drian', status=2))
     check('see ringstack cluster --help' in command('cluster', 'Drives', status=2) + command('cluster', 'x', status=2))
+    check('\n\nDrives:\n  add-drive ' in command('cluster', '--help'))
     findings = json.loads(on(cloud, 'doctor', '--no-compute', '--json', '--port-base', str(cloud.base)))
     check([finding['status'] for finding in findings if finding['check'] == 'ports'] == ['ok'], findings)
 
