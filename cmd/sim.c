@@ -131,7 +131,7 @@ static const struct {
 static const char *const compute_mutants[] = {
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
     "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
-    "unreachable-unnamed", "stop-promises-long",
+    "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",
 };
 
 struct options {

@@ -3,8 +3,6 @@
 public address goes on, servers come back by themselves, and no address or disk has two owners.
 
 CASES='isolate drain' and HOSTS=2 select a part."""
-import collections
-import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -13,7 +11,6 @@ import re
 import shutil
 import socket
 import subprocess
-import threading
 import time
 from pathlib import Path
 
@@ -28,6 +25,7 @@ from testkit.network_lab import BASE, Site
 from testkit.one_cloud import NEUTRON, OBJECTS, call
 from testkit.package_hosts import PackageHost, freeze, hang, isolate, power_off, without_store
 from testkit.server_lab import SLOW_S, Lab
+from testkit.wire import Wire, in_background
 
 PUBLIC = '10.9.0.100'
 LEASE_S = 20
@@ -36,7 +34,6 @@ ACCUSED_S = 10   # A silent host has lost its routers by then.
 LINK_S = 5   # Of a failover. The simulator demands that, and a busy machine gets twice as long here.
 BLACKOUT_S = 90   # After the other hosts are ready.
 RESTARTS_MAX = 3   # Of one server in an hour.
-ETH_P_ALL = 3
 # Port 7000 counts its calls on the volume, and 7001 leads to the TPM. The guest writes nothing else, since a write
 # would pause it and so hide it from the network, until it finds itself fenced: that write must never arrive.
 GUEST = r'''cat >/count <<'END'
@@ -65,62 +62,6 @@ ping 192.0.2.254 | {
 }
 wait
 '''
-
-
-@contextlib.contextmanager
-def in_background(*steps):
-    """Repeats each step, in a thread of its own."""
-    over = threading.Event()
-
-    def repeat(step):
-        while not over.is_set():
-            step()
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        jobs = [pool.submit(repeat, step) for step in steps]
-        try:
-            yield
-        finally:
-            over.set()
-        for job in jobs:
-            job.result()
-
-
-class Wire:
-    """Sends numbered ARP requests, and notes on which hosts' links they are answered."""
-
-    def __init__(self, bridges):
-        self.bridges, self.serials = bridges, itertools.count()
-        self.owners = {address: [] for address in bridges}   # With an entry for each change.
-        self.answers = collections.defaultdict(set)
-        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
-        self.socket.settimeout(0.1)
-
-    def ask(self):
-        time.sleep(0.1)
-        head = bytes.fromhex('ffffffffffff 020000000001 0806 0001080006040001 0201')
-        for address, bridge in self.bridges.items():
-            # With the sender's address 0.0.0.0, nobody learns the number as a MAC address.
-            self.socket.sendto(head + next(self.serials).to_bytes(4, 'big') + bytes(10) + socket.inet_aton(address),
-                               (bridge, 0))
-
-    def listen(self):
-        with contextlib.suppress(TimeoutError):
-            frame, (link, _, kind, *_) = self.socket.recvfrom(64)
-            if frame[12:14] != b'\x08\x06' or kind == socket.PACKET_OUTGOING or not re.fullmatch('[io][123]', link):
-                return
-            address, host = socket.inet_ntoa(frame[28:32]), 'host' + link[1]
-            if frame[32:34] == b'\x02\x01':
-                self.answers[address, frame[34:38]].add(host)
-            if address in self.owners and self.owners[address][-1:] != [host]:
-                self.owners[address].append(host)
-
-    @contextlib.contextmanager
-    def watch(self):
-        with self.socket, in_background(self.ask, self.listen):
-            until('all addresses answer', lambda: all(self.owners.values()))
-            yield self.owners
-        shared = {address for (address, _), hosts in self.answers.items() if len(hosts) > 1}
-        check(not shared, f'two hosts answered for {shared}')
 
 
 class User:
@@ -430,6 +371,17 @@ def stopped_and_cut(drill, machine):
     check(owners[drill.gateway] == [machine.host], owners)
 
 
+def hung_and_cut(drill, machine):
+    """A host looks switched off, but only its node hangs. Its router moves at once, and the old copy falls silent"""
+    with drill.wire().watch() as owners, hang(machine), isolate(machine):
+        took = seconds_until('the router has moved', lambda: len(owners[drill.gateway]) > 1)
+        drill.await_move(machine)
+    drill.await_whole()
+    check(len(owners[drill.gateway]) == 2 and took < ACCUSED_S, (owners, took))
+    until('an old guest is left', lambda: len(drill.lab.guests()) == 1)
+    drill.boot(machine)   # With none of its restarts used up.
+
+
 def next_fails(drill, machine):
     """A host is cut off just as another returns, and its server restarts"""
     other = drill.machines[1]
@@ -589,7 +541,7 @@ def run_cases(report, drill):
             drill.survive(fault, machine)
     last = drill.machines[-1]
     for number, case in enumerate(chosen(outages, slow_start, stopped, stopped_and_cut, cable, inner_cable, last_stop,
-                                         drain, next_fails, target_fails, blackout, by_hand)):
+                                         drain, hung_and_cut, next_fails, target_fails, blackout, by_hand)):
         with report.test(case.__doc__):
             if number == 0:
                 drill.boot(last)

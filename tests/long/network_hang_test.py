@@ -1,12 +1,11 @@
 #!/usr/bin/env tests/python
-"""A host replaces a dnsmasq or an HAProxy that hangs, and leaves the sound ones alone.
-A load balancer leaves a host that has lost its external link."""
+"""A host replaces a dnsmasq or an HAProxy that hangs, and leaves the sound ones alone."""
 import os
 import signal
 
 from testkit.balancer_lab import Octavia, listener, serve
 from testkit.cloud import Report, check, until
-from testkit.failover_lab import Routed, form, set_links
+from testkit.failover_lab import Routed, form
 from testkit.guest_net import run, usable
 from testkit.network_lab import Site, namespaces
 
@@ -71,15 +70,6 @@ class Lab(Octavia):
         self.await_new('router', advertiser)
         check(len(self.all('lb')) == 1 and self.all('dhcp') == sound)
 
-    def test_link(self):
-        """a load balancer leaves a host whose external cable is pulled"""
-        lost = self.host()
-        set_links(lost, 'down', 'o')
-        until('it does not move', lambda: self.host() is not lost, 30)
-        until('no answer', self.answers, 30)
-        until('both hosts have it', lambda: not namespaces(lost.taps() + '-lb-'), 30)
-        set_links(lost, 'up', 'o')
-
 
 def main():
     report = Report()
@@ -88,7 +78,7 @@ def main():
         report.exit()
     with Site() as site:
         lab = Lab(site)
-        for test in lab.test_hangs, lab.test_hangs_at_start, lab.test_link:
+        for test in lab.test_hangs, lab.test_hangs_at_start:
             with report.test(test.__doc__):
                 test()
     report.exit()

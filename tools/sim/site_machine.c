@@ -64,6 +64,7 @@ void site_machine_cut_power(struct site_machine *machine)
     machine->gate = TASK_FOREVER;
     memset(machine->tap, 0, sizeof machine->tap);
     memset(machine->router, 0, sizeof machine->router);
+    memset(machine->yielded, 0, sizeof machine->yielded);
     for (struct site_guest *guest = machine->guest; guest < machine->guest + SITE_SERVERS; guest++)
         *guest = (struct site_guest){.state = guest->state == GUEST_NONE ? GUEST_NONE : GUEST_OFF};
 }
@@ -76,7 +77,47 @@ static void tell_of_change(struct site *site)
         site->kernel_changed(site);
 }
 
-WAITS static int make(struct env *env, const struct want *want)
+static void hear_claim(struct site_node *node, uint32_t router, uint64_t revision)
+{
+    struct site_machine *m = &node->machine;
+
+    if (m->unplugged || !site_router_forwards(node, router) || !m->revision[router] ||
+        revision <= m->revision[router])
+        return;
+    sim_note(&node->site->sim, "node %u: router %u yields to a claim", node->id, router);
+    m->yielded[router] = true;
+}
+
+static void claim(struct env *env, const struct want *want, uint64_t after)
+{
+    struct site_node *node = node_of(env);
+
+    if (env->dead || node->machine.unplugged)
+        return;
+    for (const struct want_port *port = want->ports; port; port = port->next) {
+        uint32_t router = number_of(SITE_GATEWAY, port->id, SITE_ROUTERS);
+
+        if (router == SITE_ROUTERS || port->revision <= after)
+            continue;
+        for (uint32_t id = SITE_FIRST; id <= node->site->shape.nodes; id++)
+            if (id != node->id)
+                hear_claim(&node->site->node[id], router, port->revision);
+    }
+}
+
+static void load_claim_rules(struct site_machine *machine, const struct want *want)
+{
+    uint64_t revision[SITE_ROUTERS + 1] = {0};
+
+    for (const struct want_port *port = want->ports; port; port = port->next)
+        revision[number_of(SITE_GATEWAY, port->id, SITE_ROUTERS)] = port->revision;
+    for (uint32_t i = 0; i < SITE_ROUTERS; i++) {
+        machine->yielded[i] &= revision[i] == machine->revision[i];
+        machine->revision[i] = revision[i];
+    }
+}
+
+WAITS static int make(struct env *env, const struct want *want, uint64_t claimed)
 {
     struct site_node *node = node_of(env);
     bool tap[SITE_SERVERS + 1] = {0}, router[SITE_ROUTERS + 1] = {0};
@@ -84,6 +125,8 @@ WAITS static int make(struct env *env, const struct want *want)
 
     if (rc)
         return rc;
+    load_claim_rules(&node->machine, want);
+    claim(env, want, claimed);
     for (const struct want_port *port = want->ports; port; port = port->next)
         tap[number_of(SITE_PORT, port->id, SITE_SERVERS)] = true;
     for (const struct want_space *space = want->spaces; space; space = space->next)
@@ -120,6 +163,11 @@ bool site_gate_passes(const struct site_node *node)
     int64_t gate = node->machine.gate;
 
     return !node->machine.off && gate != 0 && gate > node->site->sim.now - GATE_LATE_MS * NS_PER_MS;
+}
+
+bool site_router_forwards(const struct site_node *node, uint32_t router)
+{
+    return node->machine.router[router] && !node->machine.yielded[router] && site_gate_passes(node);
 }
 
 static void echo_send(struct env *env, struct ip to)
@@ -249,7 +297,7 @@ void site_crash_guest(struct site_node *node, uint32_t server)
 
 void site_machines_stand_in(bool on)
 {
-    static const struct network_stand_in kernel = {make,      set_gate,     gate_deadline,
+    static const struct network_stand_in kernel = {make,      claim,        set_gate, gate_deadline,
                                                    echo_send, echo_receive, has_link};
     static const struct hypervisor_stand_in qemu = {.watch = watch,
                                                     .start = start,

@@ -33,6 +33,8 @@ struct site_machine {
     bool was_stopped; /* Its node has stopped in order while it had the control store, and is not back. */
     int64_t gate;     /* Its deadline; TASK_FOREVER: there is none. */
     bool tap[SITE_SERVERS], router[SITE_ROUTERS];
+    uint64_t revision[SITE_ROUTERS]; /* A claim with a later one disconnects the router; 0: none does. */
+    bool yielded[SITE_ROUTERS];
     struct site_guest guest[SITE_SERVERS];
 };
 
@@ -63,7 +65,8 @@ struct site_node;
 void site_machines_stand_in(bool on);
 void site_machine_cut_power(struct site_machine *machine);
 bool site_gate_passes(const struct site_node *node);
-void site_crash_guest(struct site_node *node, uint32_t server); /* One that runs. */
+bool site_router_forwards(const struct site_node *node, uint32_t router); /* Whether or not it has a link. */
+void site_crash_guest(struct site_node *node, uint32_t server);           /* One that runs. */
 /* In the place of the NBD server: tasks of a process, by which its machine's guests reach their disks. */
 int site_serve_disks(struct env *env);
 

@@ -106,6 +106,12 @@ static void pull_cable(struct servers_run *run, uint32_t id)
     run->site.node[id].machine.unplugged = true;
 }
 
+static void plug_cable(struct servers_run *run, uint32_t id)
+{
+    sim_note(&run->site.sim, "node %u: its external cable is back", id);
+    run->site.node[id].machine.unplugged = false;
+}
+
 static void crash_guest(struct servers_run *run, uint32_t id)
 {
     struct site_node *node = &run->site.node[id];
@@ -185,8 +191,7 @@ static void wiggle_cable(struct servers_run *run, uint32_t id)
 {
     pull_cable(run, id);
     pass(run, 1500 + draw(run, 1000));
-    sim_note(&run->site.sim, "node %u: its external cable is back", id);
-    run->site.node[id].machine.unplugged = false;
+    plug_cable(run, id);
 }
 
 /* It loses the other hosts, and the control store a moment later. */
@@ -198,6 +203,24 @@ static void isolate_slowly(struct servers_run *run, uint32_t id)
             run->site.net.cut[id][other] = run->site.net.cut[other][id] = true;
     pass(run, draw(run, 4000));
     isolate(run, id);
+}
+
+/* It looks switched off to the other hosts, while its kernel still answers on the external network. */
+static void die_and_isolate(struct servers_run *run, uint32_t id)
+{
+    bool cut_first = draw(run, 2), unplugged = draw(run, 2);
+
+    if (cut_first)
+        isolate(run, id);
+    pass(run, draw(run, 2000));
+    (draw(run, 2) ? kill_node : freeze)(run, id);
+    pass(run, draw(run, cut_first ? 1 : 4000));
+    isolate(run, id);
+    if (!unplugged)
+        return;
+    pull_cable(run, id);
+    pass(run, 3000 + draw(run, 8000));
+    plug_cable(run, id);
 }
 
 static void mend(struct servers_run *run, uint32_t id)
@@ -248,23 +271,12 @@ static void black_out(struct servers_run *run, uint32_t last)
 
 static void add_fault(struct servers_run *run)
 {
-    static void (*const faults[])(struct servers_run *, uint32_t) = {kill_node,
-                                                                     cut_power,
-                                                                     freeze,
-                                                                     isolate,
-                                                                     isolate_slowly,
-                                                                     wiggle_cable,
-                                                                     stop_beside_failover,
-                                                                     cut_unevenly,
-                                                                     cut_unevenly,
-                                                                     pull_cable,
-                                                                     crash_guest,
-                                                                     break_hypervisor,
-                                                                     restart_in_order,
-                                                                     reboot_switch,
-                                                                     reboot_switch,
-                                                                     restart_store,
-                                                                     black_out};
+    static void (*const faults[])(struct servers_run *, uint32_t) = {
+        kill_node,        cut_power,        freeze,        isolate,
+        isolate_slowly,   die_and_isolate,  wiggle_cable,  stop_beside_failover,
+        cut_unevenly,     cut_unevenly,     pull_cable,    crash_guest,
+        break_hypervisor, restart_in_order, reboot_switch, reboot_switch,
+        restart_store,    black_out};
     uint32_t id = any_host(run);
 
     faults[draw(run, sizeof faults / sizeof *faults)](run, id);

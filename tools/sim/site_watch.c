@@ -11,6 +11,7 @@
 
 enum {
     LOOK_MS = 50,
+    DEAF_MS = 400,  /* From one claim to the next, with a look and the kernel's delay. */
     AWAY_S = 15,    /* A lease period, less the time since the last renewal. */
     OUTAGE_S = 12,  /* A shorter one may be an election in the control store. */
     RETURN_S = 8,   /* A host that is back for so long has renewed its lease. */
@@ -75,7 +76,7 @@ static bool has_guest(const struct site_node *node, uint32_t server)
 
 static bool has_router(const struct site_node *node, uint32_t router)
 {
-    return node->machine.router[router] && site_gate_passes(node) && !node->machine.unplugged;
+    return site_router_forwards(node, router) && !node->machine.unplugged;
 }
 
 static void check_guest_address(struct site *site, uint32_t server)
@@ -92,23 +93,59 @@ static void check_guest_address(struct site *site, uint32_t server)
     }
 }
 
-/* The limit in docs/design/fencing.md: only the gate stops the routers of a host whose node is dead or hangs.
- * A node that stops in order has told the others so. */
-static bool is_left_to_gate(const struct site_watch *w, uint32_t id)
+/* Could a claim of a later owner reach this copy now? */
+static bool hears_successor(const struct site *site, uint32_t id, uint32_t successor)
 {
-    int64_t now = w->site->sim.now;
-
-    return now - w->host[id].idle_at < SITE_LEASE_S * NS_PER_S &&
-           w->site->node[id].machine.gate != TASK_FOREVER && !w->site->node[id].machine.was_stopped;
+    return !site->node[id].machine.unplugged && !site->node[successor].machine.unplugged &&
+           site_serves(site, successor);
 }
 
-static void check_router_address(const struct site_watch *w, uint32_t router)
+/* 0: no other machine has a later copy. */
+static uint32_t successor_of(const struct site_watch *w, uint32_t id, uint32_t router)
+{
+    uint32_t last = id;
+
+    for (uint32_t other = SITE_FIRST; other <= w->site->shape.nodes; other++)
+        if (w->host[other].copy[router].began > w->host[last].copy[router].began)
+            last = other;
+    return last == id ? 0 : last;
+}
+
+/* The limit in docs/design/fencing.md: a host without a running node, whose link was down when its router moved,
+ * knows of the move only from the first claim after the link has returned. */
+static void follow_copy(struct site_watch *w, uint32_t id, uint32_t router)
+{
+    struct site_copy *copy = &w->host[id].copy[router];
+    uint32_t successor = successor_of(w, id, router);
+    int64_t now = w->site->sim.now;
+
+    if (!copy->began || !successor)
+        return;
+    bool first = !copy->replaced;
+    copy->replaced = true;
+    if (hears_successor(w->site, id, successor))
+        return;
+    if (now <= copy->deaf_until || (first && now - w->host[id].idle_at < SITE_LEASE_S * NS_PER_S))
+        copy->deaf_until = now + DEAF_MS * NS_PER_MS;
+}
+
+static void check_router_address(struct site_watch *w, uint32_t router)
 {
     struct site *site = w->site;
     uint32_t owner = 0;
 
     for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
-        if (!has_router(&site->node[id], router) || is_left_to_gate(w, id))
+        struct site_copy *copy = &w->host[id].copy[router];
+
+        if (!site->node[id].machine.router[router])
+            *copy = (struct site_copy){0};
+        else if (!copy->began || copy->revision != site->node[id].machine.revision[router])
+            *copy =
+                (struct site_copy){.began = ++w->copies, .revision = site->node[id].machine.revision[router]};
+    }
+    for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
+        follow_copy(w, id, router);
+        if (!has_router(&site->node[id], router) || site->sim.now < w->host[id].copy[router].deaf_until)
             continue;
         if (owner)
             sim_fail(&site->sim, "the address of router %u has two owners: nodes %u and %u", router, owner,
@@ -117,10 +154,33 @@ static void check_router_address(const struct site_watch *w, uint32_t router)
     }
 }
 
-void site_watch_routers(const struct site_watch *watch)
+/* No claim covers a tenant network. There, only the gate stops the copy of a host whose node is dead or hangs. */
+static bool has_inner_address(const struct site_watch *w, uint32_t id, uint32_t router)
 {
-    for (uint32_t i = 0; i < SITE_ROUTERS && !watch->ended; i++)
+    const struct site_node *node = &w->site->node[id];
+    bool left_to_gate = w->site->sim.now - w->host[id].idle_at < SITE_LEASE_S * NS_PER_S &&
+                        node->machine.gate != TASK_FOREVER && !node->machine.was_stopped;
+
+    return node->machine.router[router] && site_gate_passes(node) && !left_to_gate;
+}
+
+static void check_inner_address(const struct site_watch *w, uint32_t router)
+{
+    struct site *site = w->site;
+
+    for (uint32_t a = SITE_FIRST; a <= site->shape.nodes; a++)
+        for (uint32_t b = a + 1; b <= site->shape.nodes; b++)
+            if (has_inner_address(w, a, router) && has_inner_address(w, b, router))
+                sim_fail(&site->sim, "the inner address of router %u has two owners: nodes %u and %u", router,
+                         a, b);
+}
+
+void site_watch_routers(struct site_watch *watch)
+{
+    for (uint32_t i = 0; i < SITE_ROUTERS && !watch->ended; i++) {
         check_router_address(watch, i);
+        check_inner_address(watch, i);
+    }
 }
 
 static void look(void *arg)
@@ -295,7 +355,7 @@ static struct obstacle find_router_obstacle(const struct site *site, uint32_t ro
     for (uint32_t id = SITE_FIRST; id <= site->shape.nodes; id++) {
         const struct site_node *node = &site->node[id];
 
-        if (!node->machine.router[router] || !site_gate_passes(node))
+        if (!site_router_forwards(node, router))
             continue;
         if (node->machine.unplugged)
             found = (struct obstacle){"its router has no link",

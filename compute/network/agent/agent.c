@@ -15,6 +15,8 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "compute/network/agent/announce.h"
+#include "compute/network/agent/claim.h"
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/private.h"
@@ -82,7 +84,7 @@ WAITS static int round_once(struct network_agent *a)
                                     .fenced = a->fenced };
     uint64_t            generation = a->mirror->generation, released = handover_awaited(a->mirror, a->options.host);
     int64_t             from = env_now(a->env);
-    struct maker_job    job = { .maker = &a->maker, .want = want_new(&options) };
+    struct maker_job    job = { .maker = &a->maker, .want = want_new(&options), .claimed = claim_newest(a->want) };
 
     a->spent = env_now(a->env) - from;
     if (job.want == NULL)
@@ -95,7 +97,7 @@ WAITS static int round_once(struct network_agent *a)
     a->interest = &job.want->interest;
     int rc = credit_take(&a->nftables, 1, TASK_FOREVER);
     if (rc == 0) {
-        rc = network_stand_in ? network_stand_in->make(a->env, job.want) : env_work(a->env, WORK_IO, maker_run, &job);
+        rc = network_stand_in ? network_stand_in->make(a->env, job.want, job.claimed) : env_work(a->env, WORK_IO, maker_run, &job);
         credit_give(&a->nftables, 1);
     }
     if (rc) {
@@ -117,6 +119,7 @@ WAITS static int round_once(struct network_agent *a)
     network_meters_sync(a);
     event_set(&a->round_ended);
     event_set(&a->balancers_news);
+    event_set(&a->claims_news);
     waitq_wake_all(&a->moved);
     return job.rc;
 }
@@ -307,6 +310,10 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         rc = task_spawn(a->env->sched, &a->tasks, "network.carriers", watch_carriers, a);
     if (rc == 0)
         rc = task_spawn(a->env->sched, &a->tasks, "network.report", network_records_report, a);
+    if (rc == 0)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.claims", network_claims_run, a);
+    if (rc == 0 && !network_stand_in)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.review", network_claims_review, a);
     if (rc == 0 && !network_stand_in)
         rc = task_spawn(a->env->sched, &a->tasks, "network.vpn", network_vpn_run, a);
     if (rc == 0 && !network_stand_in)

@@ -1,5 +1,9 @@
-/* A bond that changes its link announces only its own address. Switches would send the frames of routers, load
- * balancers and guests to the old link until those speak, so each gets a RARP frame, as after a live migration. */
+/* See announce.h. A bond that changes its link announces only its own address. Switches would send the frames of
+ * routers, load balancers and guests to the old link until those speak, so each gets a frame, as after a live migration. */
+#include "compute/network/agent/announce.h"
+
+#include <assert.h>
+#include <endian.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
 #include <netinet/if_ether.h>
@@ -8,13 +12,17 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "compute/network/agent/claim.h"
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/space.h"
+#include "compute/network/agent/stand_in.h"
 
 struct sender {
     char uplink[NETWORK_NIC_MAX];
     uint8_t mac[ETH_ALEN];
+    uint32_t tag;
+    uint64_t revision; /* 0: the frame is no claim. */
 };
 
 struct announce_job {
@@ -29,8 +37,11 @@ static int send_rarp(int fd, const struct sender *sender)
     struct {
         struct ether_header ether;
         struct ether_arp arp;
-        uint8_t padding[ETH_ZLEN - sizeof(struct ether_header) - sizeof(struct ether_arp)];
-    } __attribute__((packed)) frame = {0};
+        uint32_t tag; /* At the offsets that claim_rules.c reads. */
+        uint64_t revision;
+        uint8_t padding[6];
+    } __attribute__((packed)) frame = {.tag = htobe32(sender->tag), .revision = htobe64(sender->revision)};
+    static_assert(sizeof frame == ETH_ZLEN, "the shortest frame");
     const struct sockaddr_ll to = {.sll_family = AF_PACKET,
                                    .sll_protocol = htons(ETH_P_RARP),
                                    .sll_ifindex = (int)if_nametoindex(sender->uplink)};
@@ -86,6 +97,23 @@ static bool is_announced(const struct want_port *port)
     return port->up && !port->shared && !port->coming && port->uplink && port->uplink->kind != WANT_VXLAN;
 }
 
+/* Of the ports whose revision is at least 'from'. False: no memory. */
+static bool list_senders(struct announce_job *job, const struct want *want, uint64_t from)
+{
+    job->sender = calloc(want->port_count + 1, sizeof *job->sender);
+    for (const struct want_port *port = want->ports; job->sender && port; port = port->next) {
+        struct sender *sender = &job->sender[job->count];
+
+        if (port->revision < from || !is_announced(port) || !want_mac(port->tap.mac, sender->mac))
+            continue;
+        memcpy(sender->uplink, port->uplink->name, NETWORK_NIC_MAX);
+        sender->tag = port->revision ? claim_tag(port) : 0;
+        sender->revision = port->revision;
+        job->count++;
+    }
+    return job->sender != NULL;
+}
+
 bool network_announce_ports(void *agent)
 {
     struct network_agent *a = agent;
@@ -94,16 +122,30 @@ bool network_announce_ports(void *agent)
     if (a->want && !a->want->port_count)
         return true;
     /* These frames do not pass the gate, and the ports of a fenced host may be elsewhere by now. */
-    if (!network_gate_is_open(a) || a->fenced || !a->want || !a->want->port_count)
+    if (!network_gate_is_open(a) || a->fenced || !a->want || !list_senders(&job, a->want, 0))
         return false;
-    job.sender = calloc(a->want->port_count, sizeof *job.sender);
-    if (!job.sender)
-        return false;
-    for (const struct want_port *port = a->want->ports; port; port = port->next)
-        if (is_announced(port) && want_mac(port->tap.mac, job.sender[job.count].mac))
-            memcpy(job.sender[job.count++].uplink, port->uplink->name, NETWORK_NIC_MAX);
     if (job.count && env_work(a->env, WORK_IO, run_inside, &job) == 0 && job.rc)
         log_debug("network.announce", "ports=%u error=%s", job.count, error_name(job.rc));
     free(job.sender);
     return job.sent || !job.count;
+}
+
+void announce_claims(struct env *env, const char *netns, const struct want *want, uint64_t after)
+{
+    struct announce_job job = {.netns = netns};
+
+    if (network_stand_in)
+        network_stand_in->claim(env, want, after);
+    else if (list_senders(&job, want, after + 1) && job.count)
+        env_work(env, WORK_IO, run_inside, &job);
+    free(job.sender);
+}
+
+void announce_claims_now(const char *netns, const struct want *want, uint64_t after)
+{
+    struct announce_job job = {.netns = netns};
+
+    if (list_senders(&job, want, after + 1) && job.count)
+        run_inside(&job);
+    free(job.sender);
 }

@@ -110,8 +110,10 @@ static void follow_bonds(struct carriers *carriers, const struct links *links)
     for (const struct netlink_link *link = links->link; link < links->link + links->count; link++)
         if (link->active)
             bonds += XXH3_64bits(&link->active, sizeof link->active);
-    if (bonds != carriers->bonds)
+    if (bonds != carriers->bonds) {
         carriers->announcements = ANNOUNCEMENTS;
+        carriers->failures = 0;
+    }
     carriers->bonds = bonds;
 }
 
@@ -134,12 +136,23 @@ WAITS static void look(struct env *env, struct carriers *carriers)
     free(links.link);
 }
 
+static void count_announcement(struct carriers *carriers, bool sent)
+{
+    if (sent) {
+        carriers->announcements--;
+    } else if (++carriers->failures == ANNOUNCE_FAILURES_MAX) {
+        carriers->announcements = 0;
+        log_warn("network.unannounced",
+                 "why=\"the switches could not be told that a bond has changed its link\"");
+    }
+}
+
 void carriers_run(struct env *env, struct carriers *carriers, carriers_announce_fn announce, void *ctx)
 {
     while (carriers->count) {
         look(env, carriers);
-        if (carriers->announcements && announce(ctx))
-            carriers->announcements--;
+        if (carriers->announcements)
+            count_announcement(carriers, announce(ctx));
         if (task_sleep(LOOK_MS * NS_PER_MS) != 0)
             return;
     }

@@ -10,6 +10,7 @@
  *
  * Every packet is judged by the rules: a reply by the mirror image of those that admitted its connection. So a rule that is removed ends its
  * connections at once, in both directions, and the others notice nothing. */
+#include "compute/network/agent/claim.h"
 #include "compute/network/agent/dns.h"
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/nat.h"
@@ -416,6 +417,7 @@ void want_filters(struct want_draft *d)
     put_gate(d, "from", "forward", 10, "iifname", 'f');
     put_gate(d, "to", "forward", 11, "oifname", 't');
     want_text(out, " chain fence {\n  type filter hook forward priority -399\n  meta mark " GATE_MARK " drop\n }\n");
+    want_claim_rules(d);
     put_host_guards(d);
     put_dhcp(d);
     dns_divert(d);

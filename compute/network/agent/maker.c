@@ -12,6 +12,7 @@
 
 #include "base/daemon.h"
 #include "base/log.h"
+#include "compute/network/agent/announce.h"
 #include "compute/network/agent/balancer.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/netlink.h"
@@ -281,6 +282,8 @@ void maker_run(void *arg)
             continue;                  /* Nothing is wanted, and nothing was made. */
         if (s->rc == 0)
             s->rc = sync_space(maker, s, &err);
+        if (s->type == WANT_MAIN)
+            announce_claims_now(maker->netns, job->want, job->claimed);
         if (s->rc && job->rc == 0) {
             job->rc = s->rc;
             error_set(&job->err, s->rc, "%s%s%s", s->name, s->name[0] ? ": " : "", err.text[0] ? err.text : error_text(s->rc));

@@ -55,6 +55,7 @@ struct maker {
 struct maker_job {
     struct maker *maker;
     struct want  *want;                /* 'rc' of its namespaces tells where it failed. */
+    uint64_t      claimed;             /* Ports with a later revision are claimed before they get their addresses. */
     struct error  err;                 /* The first failure. */
     int           rc;
 };

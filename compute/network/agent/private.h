@@ -32,6 +32,7 @@ struct network_agent {
     struct error                 trouble;   /* Of the last round. */
     struct tap_request          *tap_requests;
     struct event                 news;
+    struct event                 claims_news;
     struct event                 unreported;   /* A round has ended. */
     struct event                 round_ended, tunnels_seen;   /* For the tasks of vpn.c, */
     struct charon               *charons;   /* as are the routers with tunnels, */
@@ -54,9 +55,6 @@ bool network_port_works(const struct network_agent *agent, const struct want_por
 /* metadata.c: servers on the sockets that the maker made, and the end of those whose namespace went. */
 WAITS void network_metadata_sync(struct network_agent *agent);
 WAITS void network_metadata_close(struct made *made);
-
-/* announce.c: tells the switches of the physical networks where this host's ports are. False: it could not. */
-WAITS bool network_announce_ports(void *agent);
 
 /* meter.c: takes over what the maker counted. */
 void network_meters_sync(struct network_agent *agent);

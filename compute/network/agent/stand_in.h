@@ -9,8 +9,10 @@
 struct want;
 
 struct network_stand_in {
-    WAITS int (*make)(struct env *env, const struct want *want); /* Exactly this, and nothing else. */
-    WAITS int (*set_gate)(struct env *env, int64_t until);       /* As in gate.h, like the next. */
+    /* Exactly this, and nothing else. 'claimed' is as in struct maker_job. */
+    WAITS int (*make)(struct env *env, const struct want *want, uint64_t claimed);
+    void (*claim)(struct env *env, const struct want *want, uint64_t after); /* As in announce.h. */
+    WAITS int (*set_gate)(struct env *env, int64_t until); /* As in gate.h, like the next. */
     int64_t (*gate_deadline)(struct env *env);
     void (*echo_send)(struct env *env, struct ip to); /* As in echo.h, like the next. */
     bool (*echo_receive)(struct env *env, struct ip *ret_from);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "compute/network/agent/claim.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/nat.h"
 
@@ -461,6 +462,7 @@ void want_made(struct want_draft *d, const struct want_net *net, const Rs__Neutr
     snprintf(made->tap.name, sizeof made->tap.name, "%s", tap ? tap->name : "");
     snprintf(made->tap.mac, sizeof made->tap.mac, "%s", port->mac);
     made->tap.mtu = net->mtu;
+    want_claim(d, port, made);
     APPEND(d->want->last_port, made);
     d->want->port_count++;
 }

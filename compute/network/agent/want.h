@@ -110,6 +110,7 @@ struct want_port {
     bool               remote;              /* Its network goes on beyond this host, */
     const struct want_link *uplink, *link;  /* by this link (NULL: there is none). Its tap, or NULL. */
     bool               coming;              /* The other host says what its status is. */
+    uint64_t           revision;            /* Of its router or load balancer, if it is claimed (claim.h); else 0. */
 };
 
 struct interest {                           /* See interest.h. */
