@@ -21,7 +21,8 @@ struct process {
     char tunnel_ip[IP_TEXT_MAX];         /* "": this is the only host. */
     struct error no_compute;             /* Why servers cannot run here. */
     bool compute_stopping;
-    bool compute_leaving;
+    bool leaving; /* The machine stops, and a task in 'leave' prepares for that. */
+    struct task_group leave;
     atomic_bool force_stop; /* A second signal came: guests are not waited for. */
 
     /* cloud_restart.c */

@@ -29,6 +29,7 @@
 #include "cmd/node/cloud_preset.h"
 #include "cmd/node/cloud_relay.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_reboot.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/health/disk_maintenance.h"
 #include "admin/api/cluster_join.h"
@@ -604,6 +605,8 @@ WAITS static void stop_task(void *arg)
 {
     struct cloud *cloud = arg;
 
+    if (cloud->process->leaving)   /* After a second signal its task still uses the services. */
+        task_group_close(&cloud->process->leave);
     stop(cloud);
     kernel_stop(cloud->env);
 }
@@ -619,10 +622,15 @@ WAITS static void force_task(void *arg)
 static void on_signal(void *arg);
 
 /* The node serves as usual meanwhile. */
-WAITS static void leave_task(void *cloud)
+WAITS static void leave_task(void *arg)
 {
-    cloud_compute_leave(cloud);
-    if (!((struct cloud *)cloud)->stopping && !task_cancelled())
+    struct cloud *cloud = arg;
+
+    if (cloud_compute_leaves(cloud))
+        cloud_compute_leave(cloud);
+    if (cloud_reboots(cloud) && !task_cancelled())   /* Last, since another machine may go down during the migrations. */
+        cloud_await_reboot(cloud);
+    if (!cloud->stopping && !task_cancelled())
         on_signal(cloud);
 }
 
@@ -642,9 +650,11 @@ static void on_signal(void *arg)
         kernel_stop(cloud->env);
         return;
     }
-    if (!cloud->process->compute_leaving && cloud_compute_leaves(cloud) && env_spawn(cloud->env, "leave", leave_task, cloud) == 0) {
-        cloud->process->compute_leaving = true;
-        return;
+    if (!cloud->process->leaving && (cloud_compute_leaves(cloud) || cloud_reboots(cloud))) {
+        task_group_init(&cloud->process->leave, cloud->env->sched);
+        cloud->process->leaving = true;
+        if (task_spawn(cloud->env->sched, &cloud->process->leave, "leave", leave_task, cloud) == 0)
+            return;
     }
     cloud->stopping = true;
     log_info("cloud.stopping", "node=%u", cloud->plan->node_id);
