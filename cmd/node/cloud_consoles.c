@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/log.h"
 #include "cmd/node/assembly.h"
 
 enum { SECRET_BYTES = 32 };
@@ -33,7 +34,10 @@ WAITS int cloud_metadata_secret(struct cloud *cloud, struct error *err)
 {
     int rc = cloud_secret(cloud, "cloud/metadata-secret", &cloud->process->metadata_secret, err);
 
-    return rc ? rc : cloud_write_file(cloud, "metadata.secret", cloud->process->metadata_secret, err);
+    struct error why = { 0 };
+    if (rc == 0 && cloud_write_file(cloud, "metadata.secret", cloud->process->metadata_secret, &why) != 0)   /* Only a copy: a full directory stops no node. */
+        log_warn("cloud.credentials_stale", "file=\"%s/metadata.secret\" why=\"%s\"", cloud->plan->data, why.text);
+    return rc;
 }
 
 int cloud_consoles_start(struct cloud *cloud, struct error *err)

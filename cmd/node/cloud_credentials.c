@@ -346,7 +346,12 @@ WAITS static int keep_s3_env(struct cloud *cloud, struct slice access, struct er
         return 0;
     }
     secret = arena_dup(&cloud->arena, secret);   /* It is borrowed until the next wait. */
-    return secret.data ? write_s3_env(cloud, access, secret, err) : error_set(err, -ENOMEM, "no memory");
+    if (!secret.data)
+        return error_set(err, -ENOMEM, "no memory");
+    struct error why = { 0 };
+    if (write_s3_env(cloud, access, secret, &why) != 0)   /* Only a copy: a full directory stops no node. */
+        log_warn("cloud.credentials_stale", "file=\"%s/s3.env\" why=\"%s\"", cloud->plan->data, why.text);
+    return 0;
 }
 
 WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err)
