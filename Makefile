@@ -386,8 +386,10 @@ $(TESTLIB): $(TESTLIB_O)
 	$(Q)rm -f $@ && ar rcs $@ $(TESTLIB_O)
 
 # Doubles of what the rest needs for real are only in the tests that name them.
-$(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test $(B)/tests/compute/server/dead_host_test $(B)/tests/compute/server/fence_test $(B)/tests/compat/host_lease_test: $(B)/obj/tests/lib/fake_host.o $(B)/obj/tests/lib/fake_world.o
-$(B)/tests/compute/server/dead_host_test $(B)/tests/compute/server/fence_test: $(B)/obj/tests/lib/fake_cluster.o
+$(B)/tests/compute/server/life_test $(B)/tests/compute/server/life_kill_test $(B)/tests/compute/server/dead_host_test $(B)/tests/compute/server/drain_test $(B)/tests/compute/server/fence_test $(B)/tests/compat/host_lease_test: $(B)/obj/tests/lib/fake_host.o $(B)/obj/tests/lib/fake_world.o
+$(B)/tests/compute/server/dead_host_test $(B)/tests/compute/server/drain_test $(B)/tests/compute/server/fence_test: $(B)/obj/tests/lib/fake_cluster.o
+$(B)/tests/compute/server/dead_host_test $(B)/tests/compute/server/drain_test: $(B)/obj/tests/lib/fake_servers.o
+$(B)/tests/compat/alert_records_test: TEST_LD += -Wl,--wrap=health_report,--wrap=outbox_send
 $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) $(TEST_LD) -o $@ $(filter %.o,$^) $(TESTLIB) $(LIB) $(LDLIBS) -lcmocka
 

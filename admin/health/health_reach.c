@@ -106,7 +106,8 @@ json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
 void health_reach(const json_t *servers, health_finding_fn found, const void *arg)
 {
     static const char *const fixes[REACH_FAULTS] = {
-        [REACH_NODE] = "run 'systemctl start ringstack' on the host that is missing, or repair its network",
+        [REACH_NODE] =
+            "run 'systemctl restart ringstack' on the host that is missing or halted, or repair its network",
         [REACH_STORAGE] = "bring back the nodes and drives that are down, or fix what probe_failing names",
         [REACH_NETWORK] = "check the cables, the switch ports and the firewalls of those hosts",
     };

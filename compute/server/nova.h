@@ -77,7 +77,7 @@ struct nova_host_options {
     bool                  keep;          /* Guests outlive this process when it ends in order. */
     /* nova_host_stop() gives each guest its shutdown time-out. Once '*force_stop' is true, those left are powered off within a second.
      * 'awaiting' gets a line for the operator about each of them, every ten seconds, and must not wait. Both may be NULL. */
-    const atomic_bool    *force_stop;
+    atomic_bool          *force_stop;
     void                (*awaiting)(void *ctx, const char *line);
     bool                (*storage_ready)(void *ctx);   /* Until then, guests that were running before are not started again. May be NULL. */
     /* Is the other end a proxy, or else the compute host of that name, which may be NULL? May be NULL: every member is. */

@@ -1,6 +1,8 @@
 /* Fixed samples of the records of alerts (docs/formats/alerts.md) keep their meaning. */
+#include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/alerts/alerts.h"
 #include "admin/alerts/news.h"
 #include "admin/alerts/records.h"
 #include "admin/services.h"
@@ -9,6 +11,10 @@
 #include "base/json.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
+#include "tools/sim/env_sim.h"
+#include "tools/sim/kv_sim.h"
+
+enum { SENT_AT_S = 1700000000, DISK_BYTES = 64 << 20 };
 
 /* A sample is an object, or the bytes of a master key in base64. */
 WAITS static void put_samples(struct control *control)
@@ -30,16 +36,21 @@ WAITS static void put_samples(struct control *control)
     json_decref(samples);
 }
 
+static json_t *report_of(const char *cause)
+{
+    return json_pack("{s:[{s:s, s:s, s:s}]}", "checks", "name", "node_down", "status", "WARN", "cause",
+                     cause);
+}
+
 /* Has the sample's recipient to hear of this finding? */
 static bool is_news(const json_t *told, const char *cause)
 {
-    json_t *report =
-        json_pack("{s:[{s:s, s:s, s:s}]}", "checks", "name", "node_down", "status", "WARN", "cause", cause);
+    json_t *report = report_of(cause);
     struct alert_watch watch = {0};
     json_t *news = NULL;
 
     alert_watch_note(&watch, report, 0, 0);
-    json_decref(alert_news(&watch, told, 1700000060, 0, &news));
+    json_decref(alert_news(&watch, told, SENT_AT_S + 60, 0, &news));
     bool any = news != NULL;
     json_decref(news);
     json_decref(watch.checks);
@@ -101,9 +112,93 @@ static void records__settings_what_was_sent_and_a_project(void **state)
     test_remove_tree(dir);
 }
 
+/* --- A proxy that starts on the samples, on virtual time. The Makefile links the next two in. --- */
+
+json_t *stand_in_report(struct cloud *cloud) __asm__("__wrap_health_report");
+json_t *stand_in_report(struct cloud *cloud)
+{
+    (void)cloud;
+    return report_of("node 2 does not answer");
+}
+
+int stand_in_send(void) __asm__("__wrap_outbox_send");
+int stand_in_send(void)
+{
+    fail_msg("the recipients are told again");
+    return -EIO;
+}
+
+struct proxy {
+    struct env_sim env;
+    bool drop_partly, done;
+    char error[256]; /* Of its mail, after some minutes. */
+};
+
+WAITS static void drop_partly(struct cloud *cloud)
+{
+    json_t *sent = NULL;
+    uint64_t revision;
+
+    assert_int_equal(alert_record_read(cloud, "alerts/sent", &sent, &revision, NULL), 0);
+    assert_int_equal(json_object_del(json_object_get(sent, "mail"), "partly"), 0);
+    assert_int_equal(alert_record_write(cloud, "alerts/sent", sent, revision), 0);
+    json_decref(sent);
+}
+
+WAITS static void run_proxy(void *arg)
+{
+    static struct cloud_plan plan = {.node_id = 1, .proxy = true, .data = "srv"};
+    static struct services services;
+    static struct cloud cloud = {.services = &services, .plan = &plan};
+    struct proxy *proxy = arg;
+    struct error err = {0};
+
+    cloud.env = &proxy->env.env;
+    arena_init(&cloud.arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(control_open_embedded(cloud.env, "srv/control", &kv_sim, &cloud.control, &err), 0);
+    put_samples(cloud.control);
+    assert_int_equal(crypt_keys_open(cloud.env, cloud.control, &services.object_keys, &err), 0);
+    if (proxy->drop_partly)
+        drop_partly(&cloud);
+    assert_int_equal(alerts_start(&cloud), 0);
+    assert_int_equal(task_sleep(300 * NS_PER_S), 0);
+    snprintf(proxy->error, sizeof proxy->error, "%s", json_text_of(services.alert_errors, "mail"));
+    alerts_stop(&cloud);
+    crypt_keys_close(services.object_keys);
+    control_close(cloud.control);
+    arena_done(&cloud.arena);
+    proxy->done = true;
+}
+
+static void assert_mail_error(bool without_partly, const char *expected)
+{
+    struct proxy proxy = {.drop_partly = without_partly};
+    struct sim sim;
+
+    sim_init(&sim, 1);
+    struct drive *disk = drive_new(rng_fork(&sim.rng), DISK_BYTES);
+    drive_mount(disk, "srv");
+    env_sim_init(&proxy.env, &sim, disk, 1);
+    proxy.env.wall_ahead = (SENT_AT_S + 60 - SIM_EPOCH_S) * NS_PER_S;
+    assert_int_equal(env_spawn(&proxy.env.env, "proxy", run_proxy, &proxy), 0);
+    assert_true(sim_run_while(&sim, &proxy.done, 3600 * NS_PER_S));
+    drive_free(disk);
+    sim_done(&sim);
+    assert_string_equal(proxy.error, expected);
+}
+
+static void partly__keeps_the_warning_while_there_is_nothing_to_send(void **state)
+{
+    (void)state;
+    assert_mail_error(false, "the mail server refused <left@example.com> with status 550");
+    assert_mail_error(true, "");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(records__settings_what_was_sent_and_a_project)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(records__settings_what_was_sent_and_a_project),
+        cmocka_unit_test(partly__keeps_the_warning_while_there_is_nothing_to_send)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -252,6 +252,13 @@ int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret,
     return 0;
 }
 
+int guest_ended_itself(struct hypervisor *h, const char *id, bool *ret, struct error *err)
+{
+    (void)err;
+    *ret = guest_of(h, id) && guest_of(h, id)->ended_itself;
+    return 0;
+}
+
 int guest_list(struct hypervisor *h, struct arena *arena, const char ***ret_ids, uint32_t *ret_count, struct error *err)
 {
     (void)err;

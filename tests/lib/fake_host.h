@@ -22,6 +22,7 @@ struct fake_thing {                      /* A disk, a volume, a port, a guest, a
     char             export_name[GUEST_DISKS_MAX][64];   /* What a guest has. */
     uint32_t         exports, nics, boots;
     enum guest_state state;
+    bool             ended_itself;       /* For guest_ended_itself(). */
     uint64_t         size;
 };
 

@@ -45,7 +45,7 @@ def boots():
     found = []
     for server in servers:
         with Shell(lab, server) as shell:
-            found += shell('sync; cat /proc/sys/kernel/random/boot_id')
+            found.append(shell.boot_id())
     return found
 
 
@@ -146,7 +146,7 @@ with Site() as site:
         check(two.logged('watchdog.killed') and boots() == first_boots)
     with report.test('health names the server of a stopped node, and starting the node ends that'):
         check(two.process.stop() == 0)
-        with following(one, servers_unreachable="run 'systemctl start ringstack'"):
+        with following(one, servers_unreachable="run 'systemctl restart ringstack'"):
             named = [finding['cause'].split()[1] for finding in findings('servers_unreachable')]
             two.process.start()
         settle(hosts)
@@ -176,6 +176,22 @@ with Site() as site:
         until('the guests stay off', lambda: len(lab.guests()) == 3, SLOW_S)
         lab.delete(deaf)
         check(places() == [one.name, two.name])
+    with report.test('a node restarts although its data directory is full, and health still names that directory'):
+        filler = Path(two.data, 'filler')
+        subprocess.run(['dd', 'if=/dev/zero', f'of={filler}', 'bs=1M'], stderr=subprocess.DEVNULL)
+        guests = lab.guests()
+        try:
+            check(two.process.stop() == 0)
+            subprocess.run(['dd', 'if=/dev/zero', f'of={filler}', 'oflag=append', 'conv=notrunc'],
+                           stderr=subprocess.DEVNULL)   # The stop has freed a little.
+            two.process.start()
+            settle(hosts)
+            until('health is silent', lambda: findings('data_directory_full'))
+            check(not findings('node_down') and lab.guests() == guests)
+        finally:
+            filler.unlink()
+        until('health still warns', lambda: not findings('data_directory_full') and not findings('control_store_down'))
+        until('a host stays down', all_hosts_are_up)
     with report.test('health names full data directories, advises no restore, and freeing space is enough'):
         fillers = [Path(host.data, 'filler') for host in hosts]
         for filler in fillers:

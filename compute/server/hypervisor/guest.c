@@ -1,11 +1,13 @@
 /* compute/server/hypervisor/guest.c - the life of a guest: started, paused, saved, stopped, forgotten. */
 #include "compute/server/hypervisor/private.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 enum { BUTTON_MS = 10000, REBOOT_MS = 60000 };   /* A guest that is still starting does not hear its power button: press again. */
+enum { MARK_PATH_MAX = HYPERVISOR_RUN_MAX + 64 };
 
 static int not_there(const char *id, struct error *err)
 {
@@ -37,6 +39,31 @@ static int undefine(const struct hypervisor *h, struct virt_domain *domain, stru
 static int drop_saved(struct virt_domain *domain, struct error *err)
 {
     return virt_do(domain, VIRT_DROP_SAVED) == 0 ? 0 : link_error(err, "cannot drop the server's saved memory");
+}
+
+/* QEMU outlives a panic of which no libvirtd heard. */
+static int end_panicked(struct virt_domain *domain, struct error *err)
+{
+    struct virt_reply reply;
+
+    if (!domain || virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) != 0 || (int)reply.value[0] != VIR_DOMAIN_CRASHED)
+        return 0;
+    return virt_do(domain, VIRT_DESTROY) == 0 ? 0 : link_error(err, "cannot switch the crashed server off");
+}
+
+/* This file exists from guest_halt() to the guest's next start. libvirt cannot tell who asked for a shutdown. */
+static const char *halt_mark(const struct hypervisor *h, const char *id, char out[MARK_PATH_MAX])
+{
+    snprintf(out, MARK_PATH_MAX, "%s/%s.halted", h->run, id);
+    return out;
+}
+
+static void drop_halt_mark(const struct hypervisor *h, const char *id)
+{
+    char path[MARK_PATH_MAX];
+
+    if (h->run[0])
+        unlink(halt_mark(h, id, path));
 }
 
 int guest_place_files(struct hypervisor *h, const struct guest *guest, struct error *err)
@@ -80,7 +107,7 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
 
     if (state == GUEST_RUNNING || state == GUEST_PAUSED)
         return finish_start(h, domain, state, err);
-    int rc = state == GUEST_SAVED ? drop_saved(domain, err) : 0;
+    int rc = state == GUEST_SAVED ? drop_saved(domain, err) : end_panicked(domain, err);
     if (rc == 0)
         rc = guest_place_files(h, guest, err);
     if (rc == 0)
@@ -94,6 +121,8 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
             rc = link_error(err, "the server does not start");
             if (defined && !domain)
                 undefine(h, &made, NULL);   /* An older one keeps what its firmware wrote. */
+        } else {
+            drop_halt_mark(h, guest->id);
         }
         guests_seal(h);
     }
@@ -117,7 +146,7 @@ static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *
     if (state == GUEST_SAVED)
         return drop_saved(domain, err);
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
-        return 0;
+        return end_panicked(domain, err);
     if (hard || state == GUEST_PAUSED) {
         if (virt_do(domain, VIRT_DESTROY) == 0 || guest_state_of(domain, NULL) == GUEST_OFF)
             return 0;
@@ -156,6 +185,34 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
     } while (rc == 0 && (state == GUEST_RUNNING || state == GUEST_PAUSED));
     guest_busy_end(h, &busy);
     return rc;
+}
+
+struct halt {
+    const char *id;
+    bool        saved;
+};
+
+static int mark_halt(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
+{
+    struct halt     *halt = arg;
+    enum guest_state state = guest_state_of(domain, NULL);
+    char             path[MARK_PATH_MAX];
+
+    (void)c, (void)err;
+    halt->saved = state == GUEST_SAVED;
+    /* Without the mark it is shut down all the same. A reboot of the machine makes libvirt forget the reason. */
+    int fd = state == GUEST_RUNNING && h->run[0] ? open(halt_mark(h, halt->id, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600) : -1;
+    if (fd >= 0)
+        close(fd);
+    return 0;
+}
+
+int guest_halt(struct hypervisor *h, const char *id, uint32_t grace_ms, struct error *err)
+{
+    struct halt halt = { .id = id };
+    int         rc = hypervisor_stand_in ? 0 : guest_call(h, id, 0, mark_halt, &halt, err);
+
+    return rc || halt.saved ? rc : guest_stop(h, id, grace_ms, err);
 }
 
 static int reboot(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
@@ -256,7 +313,10 @@ static int forget(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     (void)c;
     if ((state == GUEST_RUNNING || state == GUEST_PAUSED) && virt_do(domain, VIRT_DESTROY) != 0 && guest_state_of(domain, NULL) != GUEST_OFF)
         return link_error(err, "cannot switch the server off");
-    int rc = domain ? undefine(h, domain, err) : 0;
+    int rc = end_panicked(domain, err);
+    if (rc == 0 && domain)
+        rc = undefine(h, domain, err);
+    drop_halt_mark(h, id);
     for (size_t i = 0; rc == 0 && i < sizeof files / sizeof files[0]; i++) {
         snprintf(path, sizeof path, "%s%s/guests/%s.%s", files[i].run ? h->run : h->directory, files[i].run ? "" : "/log", id, files[i].suffix);
         unlink(path);
@@ -295,6 +355,34 @@ int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret,
     if (hypervisor_stand_in)
         return hypervisor_stand_in->get_state(h->options.env, id, ret);
     return guest_call(h, id, 0, get_state, ret, err);
+}
+
+struct end {
+    const char *id;
+    bool        own;
+};
+
+static int find_end(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
+{
+    struct end      *end = arg;
+    int              reason;
+    enum guest_state state = guest_state_of(domain, &reason);
+    char             path[MARK_PATH_MAX];
+
+    (void)c, (void)err;
+    end->own = state == GUEST_CRASHED ? reason != VIR_DOMAIN_SHUTOFF_FAILED : state == GUEST_OFF && reason == VIR_DOMAIN_SHUTOFF_SHUTDOWN;
+    end->own = end->own && access(halt_mark(h, end->id, path), F_OK) != 0 && errno == ENOENT;
+    return 0;
+}
+
+int guest_ended_itself(struct hypervisor *h, const char *id, bool *ret, struct error *err)
+{
+    struct end       end = { .id = id };
+    enum guest_state state = GUEST_NONE;
+    int              rc = hypervisor_stand_in ? guest_get_state(h, id, &state, err) : guest_call(h, id, 0, find_end, &end, err);
+
+    *ret = end.own || state == GUEST_CRASHED;
+    return rc;
 }
 
 struct list {

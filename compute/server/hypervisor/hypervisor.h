@@ -120,6 +120,8 @@ WAITS int guest_nmi(struct hypervisor *h, const char *id, struct error *err);
 WAITS int guest_freeze(struct hypervisor *h, const char *id, bool freeze, struct error *err);   /* File systems, by the agent in the guest; -ENOSYS: it has none. */
 WAITS int guest_set_password(struct hypervisor *h, const char *id, const char *user, const char *password, struct error *err);
 WAITS int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret, struct error *err);
+/* Did libvirtd see it shut itself down or crash? Not if this host stopped it, or has lost power since. */
+WAITS int guest_ended_itself(struct hypervisor *h, const char *id, bool *ret, struct error *err);
 /* Whose QEMU is this process? -ENOENT: nobody's. */
 WAITS int guest_of_process(struct hypervisor *h, pid_t pid, uid_t user, char ret_id[UUID_TEXT_MAX]);
 /* Ids of all guests that are defined here. */

@@ -206,6 +206,8 @@ void guest_alias(const char *key, char ret[HYPERVISOR_NAME_MAX]);
 /* --- guest.c --- */
 /* Names for the guest's files that are the same on each host: GUEST_DRIVES "ID.N", N counts disks that are files. On workers. */
 int guest_place_files(struct hypervisor *h, const struct guest *guest, struct error *err);
+/* guest_stop() for a host that stops: the guest is to start again with the host, and saved memory stays. */
+WAITS int guest_halt(struct hypervisor *h, const char *id, uint32_t grace_ms, struct error *err);
 
 /* --- read.c --- */
 struct guest_view {

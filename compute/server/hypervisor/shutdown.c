@@ -17,7 +17,7 @@ WAITS static void shut_down(void *arg)
     struct shutdown *s = arg;
     struct error err = {0};
 
-    if (guest_stop(s->h, s->id, s->timeout_ms, &err) != 0)
+    if (guest_halt(s->h, s->id, s->timeout_ms, &err) != 0)
         log_warn("hypervisor.stop", "server=%s why=\"%s\"", s->id, err.text);
     s->done = true;
     wait_group_done(s->all);

@@ -2,7 +2,7 @@
  *
  * A guest of which the hypervisor tells something is noted, and the agent looks at it when nothing else is being done to its server: one that
  * switched itself off, or crashed, makes the server "stopped" (crash.c goes on from there); one that is off after a start of this process is started
- * again, if its server is to run. */
+ * again, if its server is to run and it did not end by itself. */
 #include "base/log.h"
 #include "compute/server/life/lease.h"
 
@@ -221,11 +221,14 @@ int life_look(struct work *w)
         rc = 0;
     if (runs && !paused && state == GUEST_PAUSED)   /* Nobody asked for that. */
         rc = guest_pause(w->nova->hypervisor, w->s->id, false, w->err);
+    bool by_itself = false;
+    if (rc == 0 && (state == GUEST_OFF || state == GUEST_CRASHED))
+        rc = guest_ended_itself(w->nova->hypervisor, w->s->id, &by_itself, w->err);
     if (rc)
         return rc;
     const struct life_note *noted = *note_at(w->nova->life, w->s->id);
     uint32_t                failed_starts = noted ? noted->failed_starts : 0;
-    bool                    since_start = take_note(w->nova->life, w->s->id);
+    bool                    since_start = take_note(w->nova->life, w->s->id) && !by_itself;
     if (!runs || state == GUEST_RUNNING || state == GUEST_PAUSED)
         return 0;
     if (since_start && w->s->wants_power && w->nova->host.storage_ready && !w->nova->host.storage_ready(w->nova->host.ctx)) {
@@ -242,6 +245,8 @@ int life_look(struct work *w)
         return 0;
     log_info("server.stopped_itself", "server=%s state=%d", w->s->id, (int)state);
     rc = life_change(w, is_off, &state);
+    if (rc == 0 && state == GUEST_CRASHED)   /* Its QEMU may still be there. After a failure, its next start or its deletion ends that. */
+        guest_stop(w->nova->hypervisor, w->s->id, 0, w->err);
     return rc == -E_STALE ? 0 : rc;
 }
 

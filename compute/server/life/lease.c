@@ -46,7 +46,8 @@ static struct terms choose_terms(const struct lease *l)
     struct terms terms = {0};
     size_t hosts = 1;
 
-    if (is_forced_down(l))
+    /* While the cluster shuts down, the last host keeps its witnesses, so that they can replace it at power-on. */
+    if (is_forced_down(l) || l->nova->life->halting)
         return l->stored;
     while (own && terms.count < LEASE_WITNESSES_MAX) {
         r = r->after ? r->after : mirror->first[HOST_LEASE];

@@ -59,7 +59,7 @@ int nova_host_halt(struct nova *nova, bool force)
     if (!nova || !nova->host.name)
         return 0;
     if (force && nova->host.force_stop) /* As a second signal does. */
-        atomic_store((atomic_bool *)nova->host.force_stop, true);
+        atomic_store(nova->host.force_stop, true);
     if (!nova->life->halting) {
         int rc = env_spawn(nova->options.env, "host.halt", halt, nova);
         if (rc)

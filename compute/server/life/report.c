@@ -77,7 +77,7 @@ static json_t *drain_json(struct nova *nova, const Rs__NovaHost *host, struct ar
                      left > blocked, "blocked", listed);
 }
 
-/* The last report of a host that is down says nothing of the network. */
+/* The last report of a host that is down says nothing of the network, and a closed gate counts as silence. */
 static json_t *list_cut_off(struct nova *nova, const Rs__NovaHost *host)
 {
     const struct mirror *mirror = &nova->rest.mirror;
@@ -87,7 +87,8 @@ static json_t *list_cut_off(struct nova *nova, const Rs__NovaHost *host)
         const struct mirror_record *other =
             mirror_get(mirror, SERVER_HOST, json_string_value(json_array_get(names, i)));
 
-        if (!other || !is_up(mirror, SERVER_HOST_OF(other)))
+        if (!other || !is_up(mirror, SERVER_HOST_OF(other)) || host_gate_is_closed(mirror, host->name) ||
+            host_gate_is_closed(mirror, SERVER_HOST_OF(other)->name))
             json_array_remove(names, i);
     }
     return names;
@@ -99,6 +100,8 @@ bool report_host_is_lost(const struct nova *nova, const Rs__NovaHost *host)
 
     if (life_host_is_dead(nova, host->name))
         return true;
+    if (env_now(mirror->env) < lease_excuses_until(nova->life->lease)) /* The store has only just returned. */
+        return false;
     /* A heartbeat also looks old after a step of the clocks, or an outage of the store. */
     if (!host_fences_itself(mirror, host->name) || !liveness_is_overdue(nova, host->name))
         return false;

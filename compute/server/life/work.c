@@ -20,8 +20,21 @@ WAITS static int reboot(struct work *w)
 WAITS static int pause(struct work *w) { return guest_pause(w->nova->hypervisor, w->s->id, true, w->err); }
 WAITS static int unpause(struct work *w) { return guest_pause(w->nova->hypervisor, w->s->id, false, w->err); }
 WAITS static int suspend(struct work *w) { return guest_save(w->nova->hypervisor, w->s->id, w->err); }
-WAITS static int resume(struct work *w) { return guest_wake(w->nova->hypervisor, w->s->id, w->err); }
 WAITS static int crash(struct work *w) { return guest_nmi(w->nova->hypervisor, w->s->id, w->err); }
+
+/* A guest whose saved memory is lost boots, like a paused one after a power cut. */
+WAITS static int resume(struct work *w)
+{
+    enum guest_state state;
+    int              rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
+
+    if (rc)
+        return rc;
+    if (state != GUEST_OFF && state != GUEST_CRASHED)
+        return guest_wake(w->nova->hypervisor, w->s->id, w->err);
+    log_warn("server.memory_lost", "server=%s effect=\"it boots\"", w->s->id);
+    return life_guest_on(w);
+}
 
 /* A guest that starts does so itself. */
 WAITS static int seize(struct work *w) { return w->s->wants_power || life_delegates(w) ? 0 : life_disks_seize(w); }

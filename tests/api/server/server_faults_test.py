@@ -13,6 +13,7 @@ import threading
 from testkit import images
 from testkit.advice import following
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
+from testkit.guest_faults import await_new_guest, crashes, daemon_of
 from testkit.hypervisors import client_of
 from testkit.keystone import request
 from testkit.server_lab import SLOW_S, Lab, missing
@@ -23,28 +24,6 @@ def warnings(lab):
     done = subprocess.run([PROGRAM, 'health', '--json', '--data', lab.cloud.data], capture_output=True, timeout=60)
     report = json.loads(done.stdout)
     return {finding['name']: finding for finding in report['checks']}
-
-
-def crashes(lab, server):
-    actions = lab.api.ok(200, 'GET', f'/servers/{server}/os-instance-actions')['instanceActions']
-    return [action for action in actions if action['action'] == 'crash']
-
-
-def await_new_guest(lab, server, old):
-    until('no new guest runs', lambda: lab.guests() not in ([], [old]), SLOW_S)
-    lab.reach(server, 'ACTIVE')
-
-
-def daemon_of(lab):
-    """The libvirtd that shares the guest's mount namespace."""
-    mounts = os.readlink(f'/proc/{lab.guests()[0]}/ns/mnt')
-    for path in glob.glob('/proc/[0-9]*'):
-        try:
-            if os.readlink(path + '/exe') == '/usr/sbin/libvirtd' and os.readlink(path + '/ns/mnt') == mounts:
-                return int(os.path.basename(path))
-        except OSError:
-            continue   # It has just ended.
-    return None
 
 
 def test_libvirtd(lab, server):
@@ -102,9 +81,12 @@ def test_libvirt_client(lab, server):
 def test_paused(lab, server):
     """A paused server boots after a power cut"""
     lab.act(server, 'pause', 'PAUSED')
-    guest, = lab.guests()
+    (guest,), daemon = lab.guests(), daemon_of(lab)
     lab.cloud.process.kill()
+    os.kill(daemon, signal.SIGKILL)
     os.kill(int(guest), signal.SIGKILL)
+    state, = glob.glob(f'/run/rs-*/qemu/{server}.xml')
+    os.unlink(state)   # /run does not outlast a power cut.
     lab.cloud.process.start()
     lab.login()
     await_new_guest(lab, server, guest)

@@ -1,11 +1,11 @@
-/* What becomes of servers whose hosts or guests die, and of those on a drained host, on virtual time. */
+/* What becomes of servers whose hosts or guests die, on virtual time. */
 #include <stdlib.h>
 
 #include "base/log.h"
 #include "compute/server/host_shutdown.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
-#include "tests/lib/fake_cluster.h"
+#include "tests/lib/fake_servers.h"
 #include "tests/lib/test.h"
 
 static void both_leave(Rs__NovaServer *s)
@@ -66,41 +66,6 @@ static void detach__a_later_request_does_not_keep_the_guest(void **state)
 
 /* --- Automatic restart. --- */
 
-static void turn_on(void *arg)
-{
-    struct request *r = arg;
-
-    r->made = nova_set_auto_restart(nova(), true) == 0;
-    r->done = true;
-}
-
-static void assert_reported(const char *part)
-{
-    json_t *report = nova_hosts_report(nova());
-    char *text = json_dumps(report, 0);
-
-    if (!strstr(text, part))
-        fail_msg("'%s' is not in %s", part, text);
-    free(text);
-    json_decref(report);
-}
-
-static uint32_t node_of(const char *id)
-{
-    return (uint32_t)(server(id)->host[strlen("host")] - '0');
-}
-
-static void add_server(const char *id, void (*edit)(Rs__NovaServer *s))
-{
-    request(create, (struct request){.id = id, .edit = edit});
-    settle(id);
-}
-
-static void on_host1(Rs__NovaServer *s)
-{
-    s->host_wanted = "host1";
-}
-
 static void on_host2(Rs__NovaServer *s)
 {
     s->host_wanted = "host2";
@@ -117,37 +82,9 @@ static void opted_out(Rs__NovaServer *s)
     on_host1(s);
 }
 
-static void together(Rs__NovaServer *s)
-{
-    s->group_id = "affinity";
-    on_host1(s);
-}
-
 static void apart(Rs__NovaServer *s)
 {
     s->group_id = "anti-affinity";
-}
-
-static void make_group(void *arg)
-{
-    Rs__NovaGroup group = RS__NOVA_GROUP__INIT;
-    struct request *r = arg;
-    struct arena arena;
-    struct txn txn;
-
-    group.id = group.policy = (char *)r->id;
-    group.project_id = "project";
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    txn_begin(&txn, &nova()->rest.mirror, &arena);
-    txn_set(&txn, SERVER_GROUP, group.id, &group.base);
-    r->made = txn_commit(&txn) == 0;
-    r->done = true;
-    arena_done(&arena);
-}
-
-static void toggle_disabled(Rs__NovaHost *host)
-{
-    host->disabled = !host->disabled;
 }
 
 static void restart__within_30_s_and_three_times_at_most(void **state)
@@ -658,181 +595,69 @@ static void crash__a_paused_server_boots_when_its_guest_is_lost(void **state)
     }
 }
 
-/* --- Drain. --- */
-
-static void toggle_drain(void *arg)
+static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void **state)
 {
-    struct request *r = arg;
+    static const char *const ids[] = {SERVER_ID(1), SERVER_ID(2), SERVER_ID(3)};
 
-    r->made = nova_set_drain(nova(), "host1", !host_is_draining(&nova()->rest.mirror, "host1"), NULL) == 0;
-    r->done = true;
-}
-
-static void drain__moves_what_it_can_and_is_undone(void **state)
-{
     open_cloud(3, 1);
-    request(make_group, (struct request){.id = "affinity"});
-    add_server(SERVER_ID(2), together);
-    add_server(SERVER_ID(3), together);
-    add_server(SERVER_ID(4), on_host1);
-    request(ask, (struct request){.id = SERVER_ID(3), .job = RS__NOVA_JOB__NOVA_STOP});
-    request(ask, (struct request){.id = SERVER_ID(4), .job = RS__NOVA_JOB__NOVA_SUSPEND});
-    request(toggle_drain, (struct request){0});
-    pass(20);
-    assert_reported("\"total\": 4, \"left\": 1, \"moving\": false");
-    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
-    assert_int_equal(node_of(SERVER_ID(2)), node_of(SERVER_ID(3)));
-    assert_state(SERVER_ID(3), "stopped", GUEST_OFF);
-    add_server(SERVER_ID(5), on_host1);
-    assert_int_equal(used_by("host1"), flavor.ram);
-    request(toggle_drain, (struct request){0});
-    add_server(SERVER_ID(6), on_host1);
-    pass(10);
-    assert_int_equal(node_of(SERVER_ID(6)), 1);
-    close_cloud(state);
-}
-
-static void drain__gives_up_on_a_server_until_it_is_begun_anew(void **state)
-{
-    open_cloud(2, 1);
-    fake.slow = true;
-    request(toggle_drain, (struct request){0});
-    for (int i = 0; i < 4; i++) {
-        pass(3);
-        fake.move = FAKE_STAYS;
-    }
-    fake.slow = false;
-    pass(5);
-    assert_reported("failed twice");
-    request(toggle_drain, (struct request){0});
-    request(toggle_drain, (struct request){0});
-    pass(5);
-    assert_int_equal(node_of(SERVER_ID(1)), 2);
-    close_cloud(state);
-}
-
-static void drain__goes_on_by_restarts_when_the_host_fails(void **state)
-{
-    open_cloud(3, 1);
-    isolate(1);
-    request(toggle_drain, (struct request){0});
-    pass(30);
-    request(turn_on, (struct request){0});
-    assert_reported("\"moving\": true, \"blocked\": []");
-    pass(10);
-    assert_reported("\"total\": 1, \"left\": 0");
-    close_cloud(state);
-}
-
-static void drain__an_emptied_host_gives_up_its_routers_when_it_stops(void **state)
-{
-    open_cloud(3, 1);
-    request(toggle_drain, (struct request){0});
-    pass(20);
-    stop_node(1);
-    assert_true(!is_open(1) && host_gate_is_closed(&nova()->rest.mirror, "host1"));
-    start_node(1);
-    pass_connected(10);
-    close_cloud(state);
-}
-
-/* --- Reboots. --- */
-
-static struct nova *host_nova(uint32_t n)
-{
-    return &nodes[n].process->nova;
-}
-
-static void leave(uint32_t n)
-{
-    for (int s = 0; nova_host_leave(host_nova(n)); s++) {
-        assert_in_range(s, 0, 60);
-        pass(1);
-    }
-}
-
-static void leave__moves_running_servers_and_ends_with_the_next_start(void **state)
-{
-    open_cloud(3, 1);
-    add_server(SERVER_ID(2), on_host1);
+    add_server(SERVER_ID(2), opted_out);
     add_server(SERVER_ID(3), on_host1);
-    request(ask, (struct request){.id = SERVER_ID(3), .job = RS__NOVA_JOB__NOVA_STOP});
-    leave(1);
-    assert_true(node_of(SERVER_ID(1)) != 1 && node_of(SERVER_ID(2)) != 1 && node_of(SERVER_ID(3)) == 1);
     stop_node(1);
+    for (size_t i = 0; i < REST_COUNT(ids); i++) {
+        fake_find(FAKE_GUEST, ids[i])->state = i ? GUEST_CRASHED : GUEST_OFF;
+        fake_find(FAKE_GUEST, ids[i])->ended_itself = true;
+    }
     start_node(1);
-    add_server(SERVER_ID(4), on_host1);
-    pass(20);
-    assert_int_equal(node_of(SERVER_ID(4)), 1);
-    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1);
+    pass(10);
+    assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
+    assert_string_equal(server(SERVER_ID(2))->vm_state, "stopped");
+    assert_state(SERVER_ID(3), "active", GUEST_RUNNING);
+    assert_true(count_actions(SERVER_ID(2), "crash") == 1 && count_actions(SERVER_ID(3), "crash") == 1);
     close_cloud(state);
 }
 
-static void leave__gives_up_when_all_hosts_leave(void **state)
+/* --- Outages of the whole cluster. --- */
+
+static void outage__of_the_store_strands_no_server(void **state)
 {
     open_cloud(3, 1);
-    nova_host_leave(host_nova(2));
-    nova_host_leave(host_nova(3));
-    pass(2);
-    leave(1);
-    assert_int_equal(node_of(SERVER_ID(1)), 1);
-    close_cloud(state);
-}
+    isolate(STORE);
+    pass(90);
+    heal();
+    for (int s = 0; s < 30; s++) {
+        json_t *report = nova_hosts_report(&nodes[1].process->nova);
 
-static void leave__gives_up_when_the_others_go_off_during_a_migration(void **state)
-{
-    open_cloud(3, 1);
-    fake.slow = true;
-    nova_host_leave(host_nova(1));
-    pass(4);
-    assert_int_equal(server(SERVER_ID(1))->job, RS__NOVA_JOB__NOVA_MIGRATE_LIVE);
-    isolate(1);
-    leave(1);
-    close_cloud(state);
-}
-
-static int spread_result;
-static void spread_once(void *arg)
-{
-    struct request *r = arg;
-    struct error err = {0};
-    json_t *move;
-
-    spread_result = nova_spread(nova(), &move, &err);
-    spread_result = move ? -EINPROGRESS : spread_result;
-    json_decref(move);
-    r->made = r->done = true;
-}
-
-static uint32_t spread(void)
-{
-    uint32_t moves = 0;
-
-    for (int s = 0; s == 0 || spread_result; s++) {
-        assert_in_range(s, 0, 100);
-        request(spread_once, (struct request){0});
-        moves += spread_result == -EINPROGRESS;
+        assert_int_equal(json_array_size(json_object_get(report, "hosts")), 3);
+        for (size_t i = 0; i < 3; i++)
+            assert_int_equal(json_array_size(json_object_get(
+                                 json_array_get(json_object_get(report, "hosts"), i), "stranded")),
+                             0);
+        json_decref(report);
         pass(1);
     }
-    return moves;
+    close_cloud(state);
 }
 
-static void spread__evens_out_the_hosts_with_the_fewest_moves(void **state)
+static void shutdown__a_host_that_stays_off_is_replaced_within_a_minute(void **state)
 {
-    static const char *const ids[] = {SERVER_ID(2), SERVER_ID(3), SERVER_ID(4), SERVER_ID(5), SERVER_ID(6)};
-
     open_cloud(3, 1);
-    edit_host("host2", toggle_disabled);
-    edit_host("host3", toggle_disabled);
-    for (size_t i = 0; i < REST_COUNT(ids); i++)
-        add_server(ids[i], NULL);
-    assert_int_equal(spread(), 0);
-    edit_host("host2", toggle_disabled);
-    edit_host("host3", toggle_disabled);
-    assert_int_equal(spread(), 4);
-    for (uint32_t n = 1; n <= 3; n++)
-        assert_int_equal(used_by(nodes[n].name), 2 * flavor.ram);
-    assert_int_equal(spread(), 0);
+    request(turn_on, (struct request){0});
+    for (uint32_t n = 1; n <= 3; n++) {
+        nodes[n].process->nova.life->halting = true;
+        nova_host_expect_shutdown(&nodes[n].process->nova);
+    }
+    for (uint32_t n = 3; n >= 1; n--) { /* The host with the server is the slowest. */
+        stop_node(n);
+        pass(5);
+    }
+    fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_OFF;
+    start_node(2);
+    start_node(3);
+    pass(40);
+    assert_int_equal(node_of(SERVER_ID(1)), 1);
+    pass(20);
+    assert_int_not_equal(node_of(SERVER_ID(1)), 1);
+    assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
     close_cloud(state);
 }
 
@@ -867,15 +692,10 @@ int main(void)
         cmocka_unit_test(start__stays_while_no_proxy_would_move_it),
         cmocka_unit_test(crash__restarts_three_times_within_an_hour),
         cmocka_unit_test(crash__no_restart_after_a_shutdown_or_an_opt_out),
+        cmocka_unit_test(crash__and_a_shutdown_count_also_while_the_node_is_stopped),
+        cmocka_unit_test(outage__of_the_store_strands_no_server),
+        cmocka_unit_test(shutdown__a_host_that_stays_off_is_replaced_within_a_minute),
         cmocka_unit_test(crash__a_paused_server_boots_when_its_guest_is_lost),
-        cmocka_unit_test(drain__moves_what_it_can_and_is_undone),
-        cmocka_unit_test(drain__gives_up_on_a_server_until_it_is_begun_anew),
-        cmocka_unit_test(drain__goes_on_by_restarts_when_the_host_fails),
-        cmocka_unit_test(drain__an_emptied_host_gives_up_its_routers_when_it_stops),
-        cmocka_unit_test(leave__moves_running_servers_and_ends_with_the_next_start),
-        cmocka_unit_test(leave__gives_up_when_all_hosts_leave),
-        cmocka_unit_test(leave__gives_up_when_the_others_go_off_during_a_migration),
-        cmocka_unit_test(spread__evens_out_the_hosts_with_the_fewest_moves),
     };
 
     log_set_level(LOG_ERROR);

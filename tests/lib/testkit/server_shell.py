@@ -41,6 +41,11 @@ class Shell:
     def __call__(self, command):
         return self.ask('echo BEG""IN; %s; echo E""ND' % command, 'BEGIN(.*)END.*root> ')[1].split()
 
+    def boot_id(self):
+        """After a sync. The guest's boot may still print to the same console."""
+        boot, = (word for word in self('sync; cat /proc/sys/kernel/random/boot_id') if word.count('-') == 4)
+        return boot
+
     def __enter__(self):
         return self
 
