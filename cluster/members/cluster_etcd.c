@@ -167,7 +167,12 @@ static int copy_certificates(const char *node_data, struct error *err)
         if (rc)
             break;
         snprintf(path, sizeof path, "%s/etcd/%s", node_data, names[i]);
-        rc = ring_file_write_secret(path, slice_of(data, size), err);
+        uint8_t *old = NULL;
+        size_t   old_size = 0;
+        /* A node must start with a full data directory too. */
+        if (ring_file_read(path, &old, &old_size, &(struct error) { 0 }) != 0 || !slice_equal(slice_of(old, old_size), slice_of(data, size)))
+            rc = ring_file_write_secret(path, slice_of(data, size), err);
+        free(old);
         free(data);
     }
     return rc;
