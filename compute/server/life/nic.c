@@ -1,6 +1,19 @@
 /* compute/server/life/nic.c - ports of servers: made or taken, bound to the server's host, given up. */
 #include "compute/server/life/life.h"
 
+/* A node that wakes up replays old records. It must not take the port of a server that has moved on meanwhile. */
+WAITS static int confirm_host(struct work *w)
+{
+    struct mirror *mirror = &w->nova->rest.mirror;
+    const char    *key = arena_printf(w->arena, "%sserver/%s", mirror->prefix, w->s->id);
+    int            rc = key ? mirror_refresh(mirror, slice_str(key)) : -ENOMEM;
+
+    if (rc)
+        return rc;
+    const struct mirror_record *record = mirror_get(mirror, SERVER, w->s->id);
+    return record && strcmp(SERVER_OF(record)->host, w->s->host) == 0 ? 0 : -E_STALE;
+}
+
 int life_nic_comes(struct work *w, const Rs__NovaNic *n)
 {
     const Rs__NovaServer         *s = w->s;
@@ -11,7 +24,8 @@ int life_nic_comes(struct work *w, const Rs__NovaNic *n)
     };
     if (life_delegates(w))
         return life_delegate(w, STEP(NIC_COMES), n->port_id, NULL, false);
-    return neutron_nic_take(w->nova->options.neutron, &want, s->host, w->err);
+    int rc = confirm_host(w);
+    return rc ? rc : neutron_nic_take(w->nova->options.neutron, &want, s->host, w->err);
 }
 
 int life_nic_bind(struct work *w, const Rs__NovaNic *n, const char *host, bool coming)
