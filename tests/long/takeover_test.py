@@ -86,6 +86,7 @@ class Lab(Octavia):
             self.await_takeover()
             time.sleep(WATCH_S)
         check(all(hosts == ['host2', 'host1'] for hosts in owners.values()), owners)
+        check(yielded(self.two) == 2)
         self.bring_back()
 
     def test_late_link(self):
@@ -121,7 +122,7 @@ class Lab(Octavia):
 
 
 def yielded(machine):
-    """How many ports its kernel has given up."""
+    """How many routers and load balancers its kernel has given up."""
     return sh(machine.taps(), 'nft list set bridge rs yielded').count('0x')
 
 

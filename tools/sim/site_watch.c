@@ -154,14 +154,11 @@ static void check_router_address(struct site_watch *w, uint32_t router)
     }
 }
 
-/* No claim covers a tenant network. There, only the gate stops the copy of a host whose node is dead or hangs. */
+/* A claim stops the whole copy. While none can be heard, only the gate stops that of a node that is dead or hangs. */
 static bool has_inner_address(const struct site_watch *w, uint32_t id, uint32_t router)
 {
-    const struct site_node *node = &w->site->node[id];
-    bool left_to_gate = w->site->sim.now - w->host[id].idle_at < SITE_LEASE_S * NS_PER_S &&
-                        node->machine.gate != TASK_FOREVER && !node->machine.was_stopped;
-
-    return node->machine.router[router] && site_gate_passes(node) && !left_to_gate;
+    return site_router_forwards(&w->site->node[id], router) &&
+           w->site->sim.now >= w->host[id].copy[router].deaf_until;
 }
 
 static void check_inner_address(const struct site_watch *w, uint32_t router)

@@ -130,7 +130,7 @@ static void log_false_claims(const struct want *want, const json_t *keys)
 {
     for (const struct want_port *port = want->ports; port; port = port->next)
         for (size_t i = 0; port->revision && i < json_array_size(keys); i++)
-            if (json_integer_value(json_array_get(keys, i)) == claim_key(port))
+            if (json_integer_value(json_array_get(keys, i)) == port->key)
                 log_warn("network.false_claim",
                          "port=%s why=\"another machine on the physical network claimed this port\"",
                          port->id);

@@ -1,7 +1,7 @@
 /* Stops the old copy of a router or load balancer whose host has no running node, and which looked switched off.
  *
  * The new host sends a claim for each port on a physical network. The old host's kernel needs no process to act on it:
- * a rule there disconnects a port when a claim for it has a later revision. docs/design/fencing.md has the frame. */
+ * a rule there disconnects all ports of the copy when a claim has a later revision. docs/design/fencing.md has the frame. */
 #ifndef COMPUTE_NETWORK_AGENT_CLAIM_H
 #define COMPUTE_NETWORK_AGENT_CLAIM_H
 
@@ -13,7 +13,6 @@ enum { CLAIM_EVERY_MS = 250 };
 void want_claim(const struct want_draft *draft, const Rs__NeutronPort *port, struct want_port *made);
 void want_claim_rules(struct want_draft *draft);  /* Pieces of the table "bridge rs". */
 uint32_t claim_tag(const struct want_port *port); /* Names the port in a claim. */
-uint32_t claim_key(const struct want_port *port); /* In the set CLAIM_SET while the port is disconnected. */
 uint64_t claim_newest(const struct want *want);   /* The highest revision of its ports. Accepts NULL. */
 #define CLAIM_SET "yielded"
 

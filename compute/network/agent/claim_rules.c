@@ -21,20 +21,17 @@ void want_claim(const struct want_draft *d, const Rs__NeutronPort *port, struct 
         owner = mirror_get(d->options->mirror, ROUTER, port->device_id);
     else if (port->balancer_id[0])
         owner = mirror_get(d->options->mirror, BALANCER, port->balancer_id);
-    if (owner && made->id && made->up && !made->coming && is_physical(made->uplink) &&
-        !compute_mutant("router-unclaimed"))
+    if (!owner || !made->id)
+        return;
+    /* A router that returns to this host has a new revision, and so is connected again. */
+    made->key = (uint32_t)XXH3_64bits_withSeed(owner->key, strlen(owner->key), owner->mod_revision) | 1;
+    if (made->up && !made->coming && is_physical(made->uplink) && !compute_mutant("router-unclaimed"))
         made->revision = owner->mod_revision;
 }
 
 uint32_t claim_tag(const struct want_port *port)
 {
     return (uint32_t)XXH3_64bits(port->id, strlen(port->id));
-}
-
-/* A port that returns to this host has a new revision, and so is connected again. */
-uint32_t claim_key(const struct want_port *port)
-{
-    return (uint32_t)XXH3_64bits_withSeed(port->id, strlen(port->id), port->revision);
 }
 
 static const char *link_of(const struct want_port *port, char out[NETWORK_NIC_MAX])
@@ -50,13 +47,13 @@ static void put_chain(struct text *out, const struct want_port *port)
     uint8_t mac[6];
 
     want_text(out, " chain y-%s {\n", link_of(port, name));
-    if (want_mac(port->tap.mac, mac))
+    if (port->revision && want_mac(port->tap.mac, mac))
         want_text(out,
                   "  ether type 0x8035 oifname \"%s\" ether saddr %02x:%02x:%02x:%02x:%02x:%02x "
                   "@nh,224,32 %" PRIu32 " @nh,256,64 > %" PRIu64 " add @" CLAIM_SET " { " KEY " }\n",
                   name, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], claim_tag(port), port->revision,
-                  claim_key(port));
-    want_text(out, "  " KEY " @" CLAIM_SET " drop\n }\n", claim_key(port));
+                  port->key);
+    want_text(out, "  " KEY " @" CLAIM_SET " drop\n }\n", port->key);
 }
 
 static void put_jumps(struct text *out, const struct want_port *ports, const char *side)
@@ -66,7 +63,7 @@ static void put_jumps(struct text *out, const struct want_port *ports, const cha
 
     want_text(out, "  %s vmap { ", side);
     for (const struct want_port *port = ports; port; port = port->next) {
-        if (!port->revision)
+        if (!port->key)
             continue;
         link_of(port, name);
         want_text(out, "%s\"%s\" : jump y-%s", separator, name, name);
@@ -93,7 +90,7 @@ void want_claim_rules(struct want_draft *d)
         return;
     want_text(out, " set " CLAIM_SET " {\n  type mark\n  flags dynamic\n }\n");
     for (const struct want_port *port = d->want->ports; port; port = port->next)
-        if (port->revision)
+        if (port->key)
             put_chain(out, port);
     want_text(out, " chain yield {\n  type filter hook forward priority -398\n");
     put_jumps(out, d->want->ports, "oifname");
