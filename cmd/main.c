@@ -82,7 +82,8 @@ int main(int argc, char **argv)
         return cloud_relay_main(argc - 1, argv + 1);
     if (!strcmp(argv[1], FILE_READER_COMMAND))
         return file_reader_main(argc - 1, argv + 1);
-    periodic_use_grid();
+    if (strcmp(argv[1], "sim") != 0)
+        periodic_use_grid();
     for (size_t i = 0; i < COMMANDS; i++)
         if (!strcmp(argv[1], commands[i].name))
             return commands[i].run(argc - 1, argv + 1);
