@@ -219,7 +219,8 @@ static void add_arguments(struct launch *l, const char *directory)
         add(l, "--%s-crl-file=%s/refused.pem", peer ? "peer" : "client", directory);
     }
     add(l, "--heartbeat-interval=250");   /* Timers are most of what an idle member costs. */
-    add(l, "--backend-batch-interval=500ms");   /* Likewise. A change is durable in its log before that. */
+    add(l, "--backend-batch-interval=2s");   /* Each batch rewrites several pages. A change is durable in the log before that. */
+    add(l, "--backend-batch-limit=1000");   /* Each read copies the open batch. */
     add(l, "--election-timeout=1500");   /* Its disk and processor are not its own. */
     add(l, "--pre-vote");   /* A member that comes back does not depose the leader. */
     add(l, "--auto-compaction-mode=revision");
