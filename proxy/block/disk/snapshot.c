@@ -244,8 +244,22 @@ void holds_free(struct disk *disk)
         drop(disk, disk->holds);
 }
 
+/* The cleaner waits for holds. When room runs out, a snapshot that is late or abandoned fails rather than the writes. */
+static void drop_overdue(struct disk *disk)
+{
+    int64_t now = env_now(disk->service->env);
+
+    for (struct hold *h = disk->holds, *next; h; h = next) {
+        next = h->next;
+        if (h->keepers == 0 && h->until < now)
+            drop(disk, h);
+    }
+}
+
 static bool held_up_to(struct disk *disk, uint64_t number)
 {
+    if (disk->holds && space_is_tight(disk))
+        drop_overdue(disk);
     holds_need_segments(disk);
     for (const struct hold *h = disk->holds; h; h = h->next)
         if (h->number <= number)

@@ -131,12 +131,46 @@ static void clean__keeps_blocks_shared_and_unchanged_for_a_snapshot(void **state
     disk_cluster_run(shared);
 }
 
+static bool nearly_full(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    (void)ctx;
+    (void)device;
+    *ret_room = 16 * MIB;
+    *ret_total = *ret_room * 1000;
+    return true;
+}
+
+static void abandoned(struct disk_cluster *f)
+{
+    const struct disk_id snapshot = {{7}};
+    struct model m;
+    uint64_t token;
+
+    start_scattered(&m, f, 0);
+    f->service->o.directory.device_room = nearly_full;
+    assert_int_equal(disk_hold(m.disk, &token), 0);
+    assert_int_equal(disk_release(m.disk, token), 0);
+    int64_t began = env_now(f->service->env);
+    assert_int_equal(disk_quiesce(m.disk, NULL), 0);
+    assert_in_range(env_now(f->service->env) - began, NS_PER_S, FULL_MS * NS_PER_MS * 4);
+    assert_int_equal(disk_keep(m.disk, token, &snapshot, 1, f->soon, NULL), -ETIMEDOUT);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(void **state)
+{
+    (void)state;
+    disk_cluster_run(abandoned);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clean__a_reader_outlives_the_defragmentation_of_its_disk),
         cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
         cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
+        cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
