@@ -12,12 +12,11 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 
 enum {
     MEASURE_MS = 50,
-    FULL_CLEANING_MS = 8 * 1000, /* In place of FULL_MS while the cleaner is making room. */
-    HORIZON_S = 2,               /* News of a drive's free space is up to this old. */
-    BURST_MS = 20,               /* Shorter delays add up first. */
-    DELAY_MS = 500,              /* The longest for one request. */
-    GARBAGE_ROOM_TIMES =
-        10, /* With less room than this fraction of what is stored, disks keep less garbage, ... */
+    FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
+    HORIZON_S = 2,                /* News of a drive's free space is up to this old. */
+    BURST_MS = 20,                /* Shorter delays add up first. */
+    DELAY_MS = 500,               /* The longest for one request. */
+    GARBAGE_ROOM_TIMES = 20,      /* With less room than this fraction, disks keep less garbage, ... */
     SHARE_MIN = SHARE_WHOLE / 32, /* ... down to this. */
     UNEVEN_PART = 8,              /* One full drive makes the room count as no less than this fraction. */
     DRAFT_ROOM_PART = 8,
