@@ -20,6 +20,7 @@ enum {
     EXPECT_BYTES = 1024 * 1024, /* From this size on, the server can refuse a body before it is sent. */
     STEP_ROUNDS = 16,
     EVENTS_MAX = 8,
+    WANTED_LOOK_MS = 100,
     ONCE_IDLE_S = 1 /* Below every server's idle timeout, which a request that is sent once must not meet. */
 };
 
@@ -31,6 +32,7 @@ struct http_session {
     CURL *easy;
     struct poller_fd sockets;
     struct text head, body;
+    char *location;
 
     /* Of the request in progress. During a step they are the worker's. */
     struct http_exchange *exchange;
@@ -168,6 +170,7 @@ struct http_session *http_session_free(struct http_session *s)
     if (s->sockets.fd >= 0)
         poller_close(&kernel_of(s->env)->poller, &s->sockets);
     text_done(&s->head);
+    free(s->location);
     free(s);
     return NULL;
 }
@@ -313,9 +316,14 @@ static int outcome(struct http_session *s, struct error *err)
     int queued;
     const CURLMsg *end = curl_multi_info_read(s->multi, &queued);
     CURLcode code = end ? end->data.result : CURLE_OUT_OF_MEMORY;
+    char *location = NULL;
 
-    if (code == CURLE_OK)
+    if (code == CURLE_OK) {
+        curl_easy_getinfo(s->easy, CURLINFO_REDIRECT_URL, &location);
+        free(s->location);
+        s->exchange->location = s->location = location ? strdup(location) : NULL;
         return 0;
+    }
     if (s->refused && !s->permitted)
         return error_set(err, -E_FORBIDDEN, "%s: this address or port is not allowed", s->origin);
     if (s->starts > 1)
@@ -330,17 +338,22 @@ WAITS static int run(struct http_session *s, struct error *err)
     const struct http_exchange *x = s->exchange;
     int64_t stalls_at = 0;
 
-    for (uint64_t moved = UINT64_MAX;;) {
+    for (uint64_t moved = 0;;) {
         int rc = serve_callbacks(s, err);
         if (rc || !s->running)
             return rc ? rc : outcome(s, err);
-        if (moved != s->moved) /* After the callbacks: their time is not the server's. */
-            stalls_at = env_now(s->env) + x->stall;
-        moved = s->moved;
+        int64_t now = env_now(s->env); /* After the callbacks: their time is not the server's. */
+        if (stalls_at == 0 || s->moved - moved > x->stall_bytes) {
+            stalls_at = now + x->stall;
+            moved = s->moved;
+        }
         int64_t limit = stalls_at < x->deadline ? stalls_at : x->deadline;
-        if (env_now(s->env) >= limit)
+        int64_t look_at = now + WANTED_LOOK_MS * NS_PER_MS;
+        if (now >= limit)
             return error_set(err, -ETIMEDOUT, "%s: the request timed out", s->origin);
-        rc = await_sockets(s, limit);
+        if (x->wanted && !x->wanted(x->ctx))
+            return error_set(err, -ENOENT, "%s: the request is no longer wanted", s->origin);
+        rc = await_sockets(s, x->wanted && look_at < limit ? look_at : limit);
         s->sockets.readable = false;
         if (rc == 0)
             rc = env_work(s->env, WORK_IO, step, s);
@@ -360,6 +373,8 @@ int http_exchange(struct http_session *s, struct http_exchange *x, struct error 
     s->head = (struct text){.limit = HTTP_EXCHANGE_HEAD_MAX};
     s->body = (struct text){.limit = 4 * STEP_BYTES};
     s->exchange = x;
+    x->origin = s->origin;
+    x->location = NULL;
     s->pending = x->head = SLICE_NONE;
     s->sent = s->moved = s->starts = 0;
     s->send_paused = s->receive_paused = s->refused = s->permitted = false;

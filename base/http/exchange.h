@@ -43,13 +43,19 @@ struct http_exchange {
     WAITS int (*source)(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err);
     /* Receives the answer's body in pieces. 'status' and 'head' are set by then. */
     WAITS int (*sink)(void *ctx, struct slice bytes, struct error *err);
+    /* Asked all along, also while nothing arrives. False ends the request with -ENOENT. May be NULL. */
+    bool (*wanted)(void *ctx);
     void *ctx;
-    bool once;     /* Never sent again, not even when a reused connection closes without an answer. */
-    int64_t stall; /* For how long nothing may move, in ns. */
+    bool once;            /* Never sent again, not even when a reused connection closes without an answer. */
+    int64_t stall;        /* For how long nothing may move, in ns. */
+    uint32_t stall_bytes; /* Up to so many bytes count as nothing. */
     int64_t deadline;
 
-    int status;        /* 0: there was no answer. */
-    struct slice head; /* Its header lines; borrowed until the session's next request. */
+    int status; /* 0: there was no answer. */
+    /* Borrowed until the session's next request: */
+    struct slice head;    /* The answer's header lines. */
+    const char *origin;   /* The URL's "host:port". */
+    const char *location; /* The absolute URL of a redirect, or NULL. */
 };
 
 /* 0: the whole answer was taken, whatever its status. -EINVAL: bad URL; -E_FORBIDDEN: refused by the guard;

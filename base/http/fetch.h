@@ -6,10 +6,9 @@
 #ifndef PROXY_HTTP_FETCH_H
 #define PROXY_HTTP_FETCH_H
 
-#include "base/env.h"
-#include "base/slice.h"
+#include "base/http/exchange.h"
 
-enum { HTTP_FETCH_URL_MAX = 16 * 1024 };
+enum { HTTP_FETCH_URL_MAX = HTTP_EXCHANGE_URL_MAX };
 
 struct http_fetch {
     /* The guard; runs on a worker thread. 'origin' is the URL's "host:port" and 'address' what it resolved
