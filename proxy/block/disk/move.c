@@ -242,6 +242,12 @@ WAITS int moves_make(struct disk *disk, struct moves *m, struct error *err)
 
 /* --- Rewriting a whole disk. --- */
 
+/* A draft becomes outdated when its policy is removed during the pass. It is then stored in the policy's successor. */
+static bool is_unstored(const struct disk *disk, uint64_t segment)
+{
+    return !table_segment(&disk->table, segment) && draft_find(disk, segment);
+}
+
 WAITS static int find_unwanted(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
 {
     segment_test unwanted = m->unwanted;
@@ -258,7 +264,7 @@ WAITS static int find_unwanted(struct disk *disk, uint64_t leaf, struct moves *m
     for (uint32_t at = 0; at < NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
         rc = map_look(disk, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, err);
         for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
-            if (place_stored(places[i]) && unwanted(disk, place_segment(places[i])))
+            if (place_stored(places[i]) && unwanted(disk, place_segment(places[i])) && !is_unstored(disk, place_segment(places[i])))
                 rc = moves_add(m, leaf * NODE_SPOTS + at + i, places[i], sums[i]);
     }
     return rc;

@@ -31,6 +31,7 @@ static void scenario__seeds_that_failed_once(void **state)
         { "disks-damage", 7079 },   /* A batch that only some journals had was read on full drives, and then lost. */
         { "disks-damage", 7218 },   /* The same, while one of the journals' drives could not start. */
         { "disks-cluster-time", 9083 },   /* A close waited two periods for a round of the cleaner that stood still. */
+        { "disks-removal", 10045 },   /* A migration tried to move the blocks of a draft whose policy had just been removed. */
         { "disks-together", 70012 },   /* An index was in the first segment of a group that no batch had named yet, ... */
         { "disks-together", 70716 },   /* ... and could not be read. */
         { "set-dpr", 70347 },   /* A write was said to be nowhere; a device that was still opening took its duplicate. */
