@@ -143,6 +143,8 @@ static void check_home(struct etcd *e, int64_t now)
 {
     if (!is_away(e)) {
         e->home.good_probes = 0;
+        if (e->home.member && !e->home.returned) /* The calls began there. */
+            e->home.returned = now;
         return;
     }
     if (e->home.probing || now - e->home.probed < HOME_GAP_MS * NS_PER_MS)
