@@ -336,14 +336,16 @@ static int outcome(struct http_session *s, struct error *err)
 WAITS static int run(struct http_session *s, struct error *err)
 {
     const struct http_exchange *x = s->exchange;
-    int64_t stalls_at = 0;
+    int64_t stalls_at = env_now(s->env) + x->stall;
 
     for (uint64_t moved = 0;;) {
+        int64_t before = env_now(s->env);
         int rc = serve_callbacks(s, err);
         if (rc || !s->running)
             return rc ? rc : outcome(s, err);
-        int64_t now = env_now(s->env); /* After the callbacks: their time is not the server's. */
-        if (stalls_at == 0 || s->moved - moved > x->stall_bytes) {
+        int64_t now = env_now(s->env);
+        stalls_at += now - before; /* The callbacks' time is not the server's. */
+        if (s->moved - moved > x->stall_bytes) {
             stalls_at = now + x->stall;
             moved = s->moved;
         }
