@@ -417,8 +417,7 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
     }
     if (runs)
         found.what = "it is disconnected";
-    else
-        found.named |= awaits_absent_host(site, server);
+    found.named |= awaits_absent_host(site, server); /* A fenced guest may still run on the host before. */
     return found;
 }
 
