@@ -2,6 +2,8 @@
 """A router and a load balancer change hosts in time, and their addresses never have two owners.
 Method: two hosts, which have no leases, so no gate helps. The first has the control store."""
 import socket
+import subprocess
+import sys
 import time
 
 from testkit.balancer_lab import Octavia, listener, serve
@@ -15,6 +17,15 @@ LINK_S = 5   # As the manual promises it.
 WATCH_S = 2   # Twenty requests for each address.
 RARP = bytes.fromhex('8035')
 REVISION = slice(46, 54)   # Of a claim.
+SEND_AS_GUEST = '''
+import os, sys, time
+from testkit.guest_net import open_tap
+tap = open_tap(*sys.argv[1:3])
+for _ in range(20):   # Its bridge takes a moment to notice the carrier.
+    time.sleep(0.1)
+    for frame in sys.argv[3:]:
+        os.write(tap, bytes(10) + bytes.fromhex(frame))
+'''
 
 
 class Lab(Octavia):
@@ -102,8 +113,27 @@ class Lab(Octavia):
         check(all(hosts == ['host1'] for hosts in owners.values()), owners)
         self.bring_back()
 
+    def forge_as_guest(self, claim):
+        """The guest has no port security, and is on the first host."""
+        neutron = self.routed.neutron
+        public = neutron.network('public')
+        port = neutron.create('port', network_id=public['id'], device_owner='compute:nova',
+                              port_security_enabled=False, **{'binding:host_id': self.one.host})
+        until('the port is not ACTIVE', lambda: neutron.status(port) == 'ACTIVE', 30)
+        announcement = claim[:REVISION.start] + bytes(len(claim) - REVISION.start)
+        announcement[6:12] = bytes.fromhex(port['mac_address'].replace(':', ''))
+        with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as wire:
+            wire.bind(('outer', 0))
+            wire.settimeout(30)
+            subprocess.run([sys.executable, '-c', SEND_AS_GUEST, self.one.taps(), 'rst-' + port['id'][:11],
+                            claim.hex(), announcement.hex()], check=True, env={'PYTHONPATH': ':'.join(sys.path)})
+            for frame in iter(lambda: wire.recv(64), bytes(announcement)):
+                check(frame != claim, 'the claim has left its host')
+        check(yielded(self.two) == 0)
+        neutron.delete('ports/' + port['id'])
+
     def test_false_claim(self):
-        """an old claim disconnects nothing, and a running node overrules a false one"""
+        """an old claim or a guest's disconnects nothing, and a running node overrules a false one"""
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as wire:
             wire.bind(('outer', 0))
             wire.settimeout(30)
@@ -115,6 +145,7 @@ class Lab(Octavia):
             until('no traffic', lambda: reachable(self.routed.address), 30)
             check(yielded(self.two) == 0)
             claim[REVISION] = (1 << 40).to_bytes(8, 'big')
+            self.forge_as_guest(claim)
             wire.send(claim)
         until('it is not overruled', lambda: self.two.logged('network.false_claim'), 30)
         until('no traffic', lambda: yielded(self.two) == 0 and reachable(self.routed.address), 30)

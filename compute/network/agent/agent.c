@@ -95,6 +95,9 @@ WAITS static int round_once(struct network_agent *a)
         for (struct made *m = a->maker.made; m; m = m->next)
             m->drawn = false;
     a->interest = &job.want->interest;
+    /* Claims do not pass the gate, and would turn the switches to a fenced host. claim.c sends them once the gate is open. */
+    if (claim_newest(job.want) > job.claimed && network_gate_deadline(a->env, a->options.netns) <= env_now(a->env))
+        job.claimed = claim_newest(job.want);
     int rc = credit_take(&a->nftables, 1, TASK_FOREVER);
     if (rc == 0) {
         rc = network_stand_in ? network_stand_in->make(a->env, job.want, job.claimed) : env_work(a->env, WORK_IO, maker_run, &job);
