@@ -20,6 +20,18 @@ bool guest_still_moves(struct virt_domain *domain)
     return virt_call(domain->link, VIRT_JOB, (struct virt_args) { 0 }, &job) != 0 || job.value[0] != VIR_DOMAIN_JOB_NONE;
 }
 
+/* A guest that counts as off may be started, which drops its saved memory. An error must not lead there. */
+static enum guest_state state_when_off(struct virt_domain *domain, int reason)
+{
+    int saved = virt_do(domain, VIRT_HAS_SAVED);
+
+    if (saved < 0)
+        return GUEST_NONE;
+    if (saved == 1)
+        return GUEST_SAVED;
+    return reason == VIR_DOMAIN_SHUTOFF_CRASHED || reason == VIR_DOMAIN_SHUTOFF_FAILED ? GUEST_CRASHED : GUEST_OFF;
+}
+
 enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
 {
     struct virt_reply reply;
@@ -36,9 +48,7 @@ enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
         /* It waits for its disk, or arrives from another host; nobody paused it. */
         return reason == VIR_DOMAIN_PAUSED_IOERROR || (reason == VIR_DOMAIN_PAUSED_MIGRATION && guest_still_moves(domain)) ? GUEST_RUNNING : GUEST_PAUSED;
     case VIR_DOMAIN_SHUTOFF:
-        if (virt_do(domain, VIRT_HAS_SAVED) == 1)
-            return GUEST_SAVED;
-        return reason == VIR_DOMAIN_SHUTOFF_CRASHED || reason == VIR_DOMAIN_SHUTOFF_FAILED ? GUEST_CRASHED : GUEST_OFF;
+        return state_when_off(domain, reason);
     case VIR_DOMAIN_CRASHED:
         return GUEST_CRASHED;
     default:

@@ -105,8 +105,10 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
     struct text         xml = { .limit = HYPERVISOR_XML_MAX };
     enum guest_state    state = guest_state_of(domain, NULL);
 
-    if (state == GUEST_RUNNING || state == GUEST_PAUSED)
+    if (state == GUEST_RUNNING || state == GUEST_PAUSED) {
+        drop_halt_mark(h, guest->id);
         return finish_start(h, domain, state, err);
+    }
     int rc = state == GUEST_SAVED ? drop_saved(domain, err) : end_panicked(domain, err);
     if (rc == 0)
         rc = guest_place_files(h, guest, err);
@@ -137,17 +139,21 @@ int guest_start(struct hypervisor *h, const struct guest *guest, struct error *e
     return change(h, guest->id, CALL_LONG | CALL_START, start, (void *)guest, err);
 }
 
+struct press {
+    bool hard, keeps_saved;
+};
+
 static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
-    enum guest_state state = guest_state_of(domain, NULL);
-    bool             hard = *(bool *)arg;
+    enum guest_state    state = guest_state_of(domain, NULL);
+    const struct press *how = arg;
 
     (void)h, (void)c;
     if (state == GUEST_SAVED)
-        return drop_saved(domain, err);
+        return how->keeps_saved ? 0 : drop_saved(domain, err);
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
         return end_panicked(domain, err);
-    if (hard || state == GUEST_PAUSED) {
+    if (how->hard || state == GUEST_PAUSED) {
         if (virt_do(domain, VIRT_DESTROY) == 0 || guest_state_of(domain, NULL) == GUEST_OFF)
             return 0;
         return link_error(err, "cannot switch the server off");
@@ -156,7 +162,7 @@ static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *
     return -EAGAIN;
 }
 
-int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct error *err)
+WAITS static int stop(struct hypervisor *h, const char *id, uint32_t grace_ms, bool keeps_saved, struct error *err)
 {
     struct env       *env = h->options.env;
     struct guest_busy busy;
@@ -172,7 +178,7 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
         int64_t  now = env_now(env);
         bool     hard = now >= deadline || (h->options.force_stop && atomic_load(h->options.force_stop));
         if (hard || now >= again) {
-            rc = guest_call(h, id, 0, press, &hard, err);
+            rc = guest_call(h, id, 0, press, &(struct press) { hard, keeps_saved }, err);
             again = now + BUTTON_MS * NS_PER_MS;
             if (rc != -EAGAIN)
                 break;
@@ -187,21 +193,20 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
     return rc;
 }
 
-struct halt {
-    const char *id;
-    bool        saved;
-};
+int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct error *err)
+{
+    return stop(h, id, grace_ms, false, err);
+}
 
 static int mark_halt(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
-    struct halt     *halt = arg;
+    const char      *id = arg;
     enum guest_state state = guest_state_of(domain, NULL);
     char             path[MARK_PATH_MAX];
 
     (void)c, (void)err;
-    halt->saved = state == GUEST_SAVED;
     /* Without the mark it is shut down all the same. A reboot of the machine makes libvirt forget the reason. */
-    int fd = state == GUEST_RUNNING && h->run[0] ? open(halt_mark(h, halt->id, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600) : -1;
+    int fd = state == GUEST_RUNNING && h->run[0] ? open(halt_mark(h, id, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600) : -1;
     if (fd >= 0)
         close(fd);
     return 0;
@@ -209,10 +214,9 @@ static int mark_halt(struct hypervisor *h, struct virt_link *c, struct virt_doma
 
 int guest_halt(struct hypervisor *h, const char *id, uint32_t grace_ms, struct error *err)
 {
-    struct halt halt = { .id = id };
-    int         rc = hypervisor_stand_in ? 0 : guest_call(h, id, 0, mark_halt, &halt, err);
+    int rc = hypervisor_stand_in ? 0 : guest_call(h, id, 0, mark_halt, (void *)id, err);
 
-    return rc || halt.saved ? rc : guest_stop(h, id, grace_ms, err);
+    return rc ? rc : stop(h, id, grace_ms, true, err);
 }
 
 static int reboot(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
