@@ -625,11 +625,12 @@ static void on_signal(void *arg);
 WAITS static void leave_task(void *arg)
 {
     struct cloud *cloud = arg;
+    int64_t       asked_at = env_now(cloud->env);
 
     if (cloud_compute_leaves(cloud))
         cloud_compute_leave(cloud);
     if (cloud_reboots(cloud) && !task_cancelled())   /* Last, since another machine may go down during the migrations. */
-        cloud_await_reboot(cloud);
+        cloud_await_reboot(cloud, asked_at);
     if (!cloud->stopping && !task_cancelled())
         on_signal(cloud);
 }

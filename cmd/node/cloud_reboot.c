@@ -11,8 +11,9 @@
 #define MACHINE_REBOOTS "/run/ringstack/machine-reboots" /* Made by tools/deb/stopping. */
 
 enum {
-    WAIT_S = 600, /* After up to 15 minutes of migrations. systemd forces a reboot after 30. */
-    STORE_S = 30, /* Without the control store for so long, this node may be what the reboot is to cure. */
+    WAIT_S = 600,
+    TOTAL_S = 1200, /* With the migrations. systemd forces a reboot after 30 minutes, and guests stop last. */
+    STORE_S = 30,   /* Without the control store for so long, this node may be what the reboot is to cure. */
     RETRY_MS = 2000
 };
 
@@ -47,7 +48,7 @@ WAITS static int may_stop(struct cloud *cloud, struct error *err)
     return rc;
 }
 
-void cloud_await_reboot(struct cloud *cloud)
+void cloud_await_reboot(struct cloud *cloud, int64_t asked_at)
 {
     int64_t began = env_now(cloud->env), answered_at = began;
     struct error told = {0};
@@ -62,7 +63,8 @@ void cloud_await_reboot(struct cloud *cloud)
             return;
         if (rc == -E_CONFLICT)
             answered_at = now;
-        if (now - began >= WAIT_S * NS_PER_S || now - answered_at >= STORE_S * NS_PER_S) {
+        if (now - began >= WAIT_S * NS_PER_S || now - asked_at >= TOTAL_S * NS_PER_S ||
+            now - answered_at >= STORE_S * NS_PER_S) {
             log_warn("cloud.reboots_anyway", "why=\"%s\"", err.text);
             return;
         }

@@ -5,7 +5,8 @@
 
 #include "admin/services.h"
 
-bool cloud_reboots(const struct cloud *cloud);      /* With drives or a control store that others may need. */
-WAITS void cloud_await_reboot(struct cloud *cloud); /* Until it may stop, or has waited too long. */
+bool cloud_reboots(const struct cloud *cloud); /* With drives or a control store that others may need. */
+/* Until it may stop, or has waited too long. The reboot began at 'asked_at'. */
+WAITS void cloud_await_reboot(struct cloud *cloud, int64_t asked_at);
 
 #endif
