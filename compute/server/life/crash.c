@@ -12,7 +12,12 @@ COUNTER(server_crashes, "Guests that crashed, as counted by the proxy that dealt
 
 #define CRASH_ACTION "crash"
 
-enum { SHOWN_S = 24 * 3600, UNDECIDED_S = 30, SLOW_START_S = 300 /* Without a failed attempt. */ };
+enum {
+    SHOWN_S = 24 * 3600,
+    UNDECIDED_S = 30,
+    SECOND_START_S = 15,
+    SLOW_START_S = 300 /* Without a failed attempt. */
+};
 
 static bool is_crashed(const Rs__NovaServer *s)
 {
@@ -138,6 +143,12 @@ void crash_note_failure(struct work *w, int rc)
     *w->err = why;
 }
 
+/* A start that one host has passed on usually succeeds on the next. */
+static bool is_overdue(const struct mirror *mirror, const Rs__NovaServer *s)
+{
+    return s->n_tried_hosts > 1 || is_older(mirror, s, s->n_tried_hosts ? SECOND_START_S : SLOW_START_S);
+}
+
 const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
@@ -145,7 +156,7 @@ const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct ar
     if (is_restarting(mirror, s) && has_new_fault(s))
         return arena_printf(arena, "it has not started again yet: %s", s->fault->message);
     if (is_restarting(mirror, s))
-        return s->n_tried_hosts || is_older(mirror, s, SLOW_START_S) ? "it has not started again yet" : NULL;
+        return is_overdue(mirror, s) ? "it has not started again yet" : NULL;
     if (has_failed_to_start(mirror, s))
         return arena_printf(arena, "it did not start again: %s", s->fault->message);
     if (!is_crashed(s) || !restart_is_wanted(s))

@@ -5,6 +5,7 @@
  * again, if its server is to run and it did not end by itself. */
 #include "base/log.h"
 #include "compute/server/life/lease.h"
+#include "compute/server/life/relocate.h"
 
 enum { VCPUS_PER_CORE = 16, RESERVED_MEMORY_AUTO_MIB = 2048 };
 
@@ -226,6 +227,8 @@ int life_look(struct work *w)
         rc = guest_ended_itself(w->nova->hypervisor, w->s->id, &by_itself, w->err);
     if (rc)
         return rc;
+    if (state == GUEST_CRASHED && strcmp(w->s->vm_state, "resized") == 0 && restart_is_wanted(w->s))
+        by_itself = false;   /* No proxy restarts a server in that state. */
     const struct life_note *noted = *note_at(w->nova->life, w->s->id);
     uint32_t                failed_starts = noted ? noted->failed_starts : 0;
     bool                    since_start = take_note(w->nova->life, w->s->id) && !by_itself;

@@ -87,7 +87,7 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         return;
     if (seen->lease_revision != lease->mod_revision) {
         int64_t seconds = first ? LEASE_BOOT_S : LEASE_S;
-        /* A host that has shut its guests down is awaited through its reboot, but not after a start of the whole cluster. */
+        /* A host that has shut its guests down is awaited through its reboot, but not by a node that has just started. */
         if (LEASE_OF(lease)->stopped && !(first && LEASE_OF(lease)->closed))
             seconds = LEASE_STOPPED_S;
         seen->found_at = first ? now : 0;

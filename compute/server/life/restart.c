@@ -100,6 +100,9 @@ const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct 
 {
     const struct mirror *mirror = &nova->rest.mirror;
 
+    if (s->job == JOB(EVACUATE) && s->step == 0 && !s->n_tried_hosts && host_fences_itself(mirror, s->host) &&
+        !host_is_fenced(mirror, s->host))
+        return "its evacuation waits until that host is fenced, which takes up to 5 minutes";
     if (is_leaving(s))
         return NULL;
     if (!host_fences_itself(mirror, s->host))

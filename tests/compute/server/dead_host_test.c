@@ -616,6 +616,36 @@ static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void **st
     close_cloud(state);
 }
 
+static void crash__of_a_resized_server_while_the_node_is_stopped(void **state)
+{
+    open_cloud(3, 1);
+    run_job(SERVER_ID(1), RS__NOVA_JOB__NOVA_RESIZE, moves);
+    uint32_t node = node_of(SERVER_ID(1));
+    stop_node(node);
+    fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_CRASHED;
+    fake_find(FAKE_GUEST, SERVER_ID(1))->ended_itself = true;
+    start_node(node);
+    pass(10);
+    assert_state(SERVER_ID(1), "resized", GUEST_RUNNING);
+    assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->state, GUEST_RUNNING);
+    close_cloud(state);
+}
+
+static void crash__is_not_reported_while_the_next_host_starts_it(void **state)
+{
+    open_cloud(3, 1);
+    fake.broken = "host1";
+    fake.start_s = 3;
+    fake_guest_becomes(SERVER_ID(1), GUEST_CRASHED);
+    for (int s = 0; s < 60; s++) {
+        pass(1);
+        if (node_of(SERVER_ID(1)) != 1)
+            assert_null(crash_obstacle(nova(), server(SERVER_ID(1)), NULL));
+    }
+    assert_runs_elsewhere();
+    close_cloud(state);
+}
+
 /* --- Outages of the whole cluster. --- */
 
 static void outage__of_the_store_strands_no_server(void **state)
@@ -691,6 +721,8 @@ int main(void)
         cmocka_unit_test(start__with_a_fault_of_the_server_fails_once_where_it_is),
         cmocka_unit_test(start__stays_while_no_proxy_would_move_it),
         cmocka_unit_test(crash__restarts_three_times_within_an_hour),
+        cmocka_unit_test(crash__of_a_resized_server_while_the_node_is_stopped),
+        cmocka_unit_test(crash__is_not_reported_while_the_next_host_starts_it),
         cmocka_unit_test(crash__no_restart_after_a_shutdown_or_an_opt_out),
         cmocka_unit_test(crash__and_a_shutdown_count_also_while_the_node_is_stopped),
         cmocka_unit_test(outage__of_the_store_strands_no_server),

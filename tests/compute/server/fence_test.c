@@ -383,6 +383,8 @@ static void evacuate__waits_for_the_fence_of_a_host_that_is_forced_down(void **s
     request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_EVACUATE, .edit = moves});
     pass(10);
     assert_string_equal(server(SERVER_ID(1))->host, "host1");
+    const char *why = restart_obstacle(nova(), server(SERVER_ID(1)), NULL);
+    assert_true(why && strstr(why, "its evacuation waits"));
     pass(20);
     assert_string_not_equal(server(SERVER_ID(1))->host, "host1");
     assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
