@@ -166,8 +166,8 @@ int cluster_run_spread(int argc, char **argv)
                                           DRAIN_TIMEOUT_S},
                                          CLI_END};
     struct client c = {{"ringstack cluster spread",
-                        "Migrate running and paused servers until the hosts are about equally full.", NULL, 0, 0,
-                        options},
+                        "Migrate running and paused servers until the hosts are about equally full.", NULL, 0,
+                        0, options},
                        .has_json = false};
     int status = client_parse(&c, argc, argv);
 

@@ -101,6 +101,25 @@ static void check_links(const struct recipient *to, const json_t *host)
     }
 }
 
+static void check_blocked_links(const struct recipient *to, const json_t *host)
+{
+    const json_t *links = json_object_get(host, "links_blocked");
+    char cause[TEXT_MAX];
+
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        const json_t *link = json_array_get(links, i);
+
+        snprintf(
+            cause, sizeof cause,
+            "the link of host %s to the physical network %s has a carrier, but the gateway of network %s "
+            "answers only other hosts",
+            json_text_of(host, "name"), json_text_of(link, "physical_network"),
+            json_text_of(link, "network"));
+        to->found(to->arg, CHECK_LINK_DOWN, HEALTH_WARN,
+                  "check that the switch port of that host forwards, and has the network's VLAN", cause);
+    }
+}
+
 /* Each of the two names the other, and one finding is enough. */
 static void check_tunnels(const struct recipient *to, const json_t *host)
 {
@@ -158,6 +177,7 @@ void health_servers(const json_t *hosts, health_finding_fn found, const void *ar
         check_crashed(&to, json_array_get(list, i));
         check_hypervisor(&to, json_array_get(list, i));
         check_links(&to, json_array_get(list, i));
+        check_blocked_links(&to, json_array_get(list, i));
         check_tunnels(&to, json_array_get(list, i));
     }
     if (json_is_true(json_object_get(hosts, "auto_restart")))

@@ -21,6 +21,8 @@ typedef enum host_lease_state (*host_lease_fn)(void *ctx, const char *host);
 void neutron_watch_leases(struct neutron *neutron, host_lease_fn state_of, void *ctx);
 /* The names of the physical networks to which a host has lost its link. 'neutron' may be NULL. */
 json_t *neutron_links_down(struct neutron *neutron, const char *host);
+/* Its links that have a carrier but pass nothing: objects with "network", an ID, and "physical_network". */
+json_t *neutron_links_blocked(struct neutron *neutron, const char *host);
 /* The names of the hosts that get no echo from this one, and give it none. A dead host says no such thing. */
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *host);
 /* The IDs of the first routers that are placed on a host, or wait to leave it. */

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "compute/network/fence.h"
 #include "compute/network/firewall.h"
+#include "compute/network/gateway_report.h"
 #include "compute/network/handover.h"
 #include "compute/network/mutant.h"
 #include "compute/network/starter.h"
@@ -135,6 +136,8 @@ bool host_has_link(const struct mirror *mirror, const Rs__NeutronHost *host, con
 {
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);
 
+    if (gateway_is_unproven(mirror, host, network_id))
+        return false;
     return outside == NULL || host->links_at != host->seen_at || !texts_have(host->links_unsteady, host->n_links_unsteady, NETWORK_OF(outside)->physical_network);
 }
 
@@ -146,7 +149,7 @@ bool host_lost_link(const struct mirror *mirror, const Rs__NeutronHost *host, co
     if (compute_mutant("link-ignored"))
         return false;
     return outside && host->links_at == host->seen_at && llabs(env_wall(mirror->env) / NS_PER_US - host->seen_at) < 3 * HOST_LINK_REPORT_MS * INT64_C(1000) &&
-           texts_have(host->links_down, host->n_links_down, NETWORK_OF(outside)->physical_network);
+           (texts_have(host->links_down, host->n_links_down, NETWORK_OF(outside)->physical_network) || gateway_is_blocked(mirror, host, network_id));
 }
 
 json_t *neutron_links_down(struct neutron *neutron, const char *name)

@@ -2,6 +2,7 @@
 #include "compute/network/way_out.h"
 
 #include "base/text.h"
+#include "compute/network/gateway_report.h"
 #include "compute/network/router.h"
 
 static const Rs__NeutronHost *host_named(const struct mirror *mirror, const char *name)
@@ -19,6 +20,8 @@ static const char *lost_link(const struct mirror *mirror, const char *host_name,
     if (!network || !host || host->links_at != host->seen_at)
         return NULL;
     const char *physical = NETWORK_OF(network)->physical_network;
+    if (gateway_is_blocked(mirror, host, network_id))
+        return physical;
     return texts_have(host->links_down, host->n_links_down, physical) ? physical : NULL;
 }
 

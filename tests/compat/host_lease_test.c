@@ -51,6 +51,19 @@ static void host__with_trouble_and_without_a_link(void **state)
     rs__nova_lease_note__free_unpacked(note, NULL);
 }
 
+static void host__with_a_report_of_a_gateway(void **state)
+{
+    static const uint8_t sample[] = "\xd2\x01\x0b\x0a\x01n\x10\x05\x18\x01\x22\x02\x07\x09";
+    Rs__NeutronHost *host = rs__neutron_host__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_int_equal(host->n_gateways, 1);
+    const Rs__NeutronGatewayReport *report = host->gateways[0];
+    assert_true(strcmp(report->network_id, "n") == 0 && report->silence == 5 && report->blocked);
+    assert_true(report->n_refutes == 2 && report->refutes[1] == 9);
+    rs__neutron_host__free_unpacked(host, NULL);
+}
+
 static void handover__of_a_router_and_a_load_balancer(void **state)
 {
     static const uint8_t host[] = "\xc0\x01\x09\xc8\x01\x01", router[] = "\x9a\x01\x01h",
@@ -135,6 +148,7 @@ int main(void)
         cmocka_unit_test(lease__of_a_fenced_host),
         cmocka_unit_test(host__that_knows_leases),
         cmocka_unit_test(host__with_trouble_and_without_a_link),
+        cmocka_unit_test(host__with_a_report_of_a_gateway),
         cmocka_unit_test(handover__of_a_router_and_a_load_balancer),
         cmocka_unit_test(server__with_an_abandoned_part),
         cmocka_unit_test(auto_restart__is_on_by_an_empty_record),

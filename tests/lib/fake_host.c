@@ -422,6 +422,11 @@ json_t *neutron_links_down(struct neutron *neutron, const char *host)
     return json_array();
 }
 
+json_t *neutron_links_blocked(struct neutron *neutron, const char *host)
+{
+    return neutron_links_down(neutron, host);
+}
+
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *host)
 {
     return neutron_links_down(neutron, host);

@@ -1,31 +1,27 @@
 #!/usr/bin/env tests/python
 """A router and a load balancer change hosts in time, and their addresses never have two owners.
 Method: two hosts, which have no leases, so no gate helps. The first has the control store."""
+import concurrent.futures
+import contextlib
+import os
+import signal
 import socket
-import subprocess
-import sys
 import time
 
 from testkit.balancer_lab import Octavia, listener, serve
-from testkit.cloud import Report, check, until
+from testkit.cloud import PROGRAM, Report, check, until
 from testkit.failover_lab import Routed, form, reachable, set_links
-from testkit.guest_net import run, usable
+from testkit.guest_net import open_tap, run, usable
 from testkit.network_lab import Site, namespaces, sh
-from testkit.wire import ETH_P_ALL, Wire
+from testkit.package_hosts import dropping
+from testkit.wire import ETH_P_ALL, Wire, in_background
 
 LINK_S = 5   # As the manual promises it.
 WATCH_S = 2   # Twenty requests for each address.
 RARP = bytes.fromhex('8035')
 REVISION = slice(46, 54)   # Of a claim.
-SEND_AS_GUEST = '''
-import os, sys, time
-from testkit.guest_net import open_tap
-tap = open_tap(*sys.argv[1:3])
-for _ in range(20):   # Its bridge takes a moment to notice the carrier.
-    time.sleep(0.1)
-    for frame in sys.argv[3:]:
-        os.write(tap, bytes(10) + bytes.fromhex(frame))
-'''
+VLAN = 7
+VNET_HEADER = bytes(10)
 
 
 class Lab(Octavia):
@@ -47,6 +43,12 @@ class Lab(Octavia):
 
     def wire(self):
         return Wire({self.address: 'outer', self.routed.address: 'outer'})
+
+    def health(self):
+        return sh(self.one.space, f'{PROGRAM} health --json --data {self.one.data} || true')
+
+    def moves(self):
+        return self.one.logged('router.host') + self.one.logged('balancer.host') + self.two.logged('network.blocked')
 
     def await_links(self):
         """A host gets nothing until its link has been back for ten seconds."""
@@ -88,6 +90,68 @@ class Lab(Octavia):
             print(f'# it answered after {took:.1f} s', flush=True)
             check(took < LINK_S, took)
 
+    def test_blocked(self):
+        """both answer again within 5 s when a link keeps its carrier and passes nothing, and health names the link"""
+        self.gather_on_second()
+        lost = self.two
+        for hook, side in ('prerouting', 'iifname'), ('postrouting', 'oifname'):
+            with self.wire().watch(), dropping(lost.site.switch, 'bridge', hook, f'{side} {port_of(lost)}'):
+                began = time.monotonic()
+                check(not reachable(self.routed.address), 'the fault stopped nothing')
+                until('no answer', lambda: self.answers() and reachable(self.routed.address), 30, pause=0.05)
+                took = time.monotonic() - began
+                print(f'# they answered after {took:.1f} s', flush=True)
+                check(took < LINK_S, took)
+                check(not self.routed.runs_on(lost) and not self.has_balancer(lost))
+                check(f'link of host {lost.host} to the physical network public' in self.health())
+            until('health still warns', lambda: 'link_down' not in self.health(), 30)
+            self.await_links()
+            check(not self.routed.runs_on(lost) and not self.has_balancer(lost), 'they have come back')
+            lost = self.one
+
+    def test_doubt(self):
+        """a gateway that answers nobody, a flapping link, a flooded link and a stalled node move nothing"""
+        self.gather_on_second()
+        switch, before = self.two.site.switch, self.moves()
+        with dropping(switch, 'bridge', 'input', 'ether type arp iifname "o*"'):
+            time.sleep(2 * LINK_S)
+            check('link_down' not in self.health())
+        self.await_links()
+        for _ in range(4):
+            with dropping(switch, 'bridge', 'prerouting', 'iifname o2'):
+                time.sleep(1.2)
+            time.sleep(0.6)
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as flood:
+            def send():
+                flood.sendto(b'x', (self.routed.address, 9))
+                time.sleep(0.001)
+            with in_background(send), dropping(switch, 'bridge', 'input', 'iifname o2 arp operation request'):
+                time.sleep(LINK_S + 1)
+        self.two.process.process.send_signal(signal.SIGSTOP)
+        time.sleep(LINK_S)
+        self.two.process.process.send_signal(signal.SIGCONT)
+        time.sleep(LINK_S)
+        check(self.moves() == before and self.routed.runs_on(self.two) and self.has_balancer(self.two))
+
+    def test_wrong_vlan(self):
+        """a switch port that lacks one VLAN loses only the router on that VLAN"""
+        neutron = self.routed.neutron
+        network = neutron.create('network', **{'router:external': True, 'provider:network_type': 'vlan',
+                                               'provider:physical_network': 'public', 'provider:segmentation_id': VLAN})
+        subnet = neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='198.51.100.0/24')
+        with tagged_gateway(subnet['gateway_ip']):
+            router = neutron.create('router', external_gateway_info={'network_id': network['id']})
+
+            def hosts():
+                return [m for m in (self.one, self.two) if namespaces(f'{m.taps()}-router-{router["id"]}')]
+            lost, = until('it has no host', hosts, 30)
+            self.routed.move_to(lost, self.one, self.two)
+            with dropping(lost.site.switch, 'bridge', 'prerouting', f'iifname {port_of(lost)} vlan id {VLAN}'):
+                until('it stays', lambda: hosts() and lost not in hosts(), 30)
+                check(network['id'] in self.health() and self.routed.runs_on(lost))
+            until('health still warns', lambda: 'link_down' not in self.health(), 30)
+        neutron.delete('routers/' + router['id'])
+
     def test_dead_and_cut_off(self):
         """the kernel of a host whose node is dead gives the addresses up when another host takes them"""
         self.gather_on_second()
@@ -122,13 +186,21 @@ class Lab(Octavia):
         until('the port is not ACTIVE', lambda: neutron.status(port) == 'ACTIVE', 30)
         announcement = claim[:REVISION.start] + bytes(len(claim) - REVISION.start)
         announcement[6:12] = bytes.fromhex(port['mac_address'].replace(':', ''))
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:   # Its thread stays in the namespace.
+            tap = pool.submit(open_tap, self.one.taps(), 'rst-' + port['id'][:11]).result()
+
+        def send():
+            time.sleep(0.1)
+            for frame in claim, announcement:
+                os.write(tap, VNET_HEADER + frame)
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as wire:
-            wire.bind(('outer', 0))
+            wire.bind(('o1', 0))
             wire.settimeout(30)
-            subprocess.run([sys.executable, '-c', SEND_AS_GUEST, self.one.taps(), 'rst-' + port['id'][:11],
-                            claim.hex(), announcement.hex()], check=True, env={'PYTHONPATH': ':'.join(sys.path)})
-            for frame in iter(lambda: wire.recv(64), bytes(announcement)):
-                check(frame != claim, 'the claim has left its host')
+            with in_background(send):
+                for _ in range(3):
+                    for frame in iter(lambda: wire.recv(64), bytes(announcement)):
+                        check(frame != claim, 'the claim has left its host')
+        os.close(tap)
         check(yielded(self.two) == 0)
         neutron.delete('ports/' + port['id'])
 
@@ -152,6 +224,29 @@ class Lab(Octavia):
         check(not self.two.logged('network.repaired'), self.two.logged('network.repaired'))
 
 
+@contextlib.contextmanager
+def tagged_gateway(address):
+    """Answers ARP requests on the VLAN. The kernel may have no VLAN interfaces."""
+    mac, ip = bytes.fromhex('020000000007'), socket.inet_aton(address)
+    head = bytes.fromhex(f'8100 {VLAN:04x} 0806 0001080006040002')
+
+    def answer():
+        with contextlib.suppress(TimeoutError):
+            frame = wire.recv(64)   # Without its tag.
+            if frame[12:22] == bytes.fromhex('0806 0001080006040001') and frame[38:42] == ip:
+                wire.send(frame[6:12] + mac + head + mac + ip + frame[22:32])
+    with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as wire:
+        wire.bind(('outer', 0))
+        wire.settimeout(0.1)
+        with in_background(answer):
+            yield
+
+
+def port_of(machine):
+    """Its external port on the switch."""
+    return 'o' + machine.ip.split('.')[3]
+
+
 def yielded(machine):
     """How many routers and load balancers its kernel has given up."""
     return sh(machine.taps(), 'nft list set bridge rs yielded').count('0x')
@@ -164,7 +259,8 @@ def main():
         report.exit()
     with Site() as site:
         lab = Lab(site)
-        for test in lab.test_link, lab.test_dead_and_cut_off, lab.test_late_link, lab.test_false_claim:
+        for test in (lab.test_link, lab.test_blocked, lab.test_doubt, lab.test_dead_and_cut_off, lab.test_late_link,
+                     lab.test_false_claim, lab.test_wrong_vlan):
             with report.test(test.__doc__):
                 test()
     report.exit()

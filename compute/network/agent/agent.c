@@ -18,6 +18,7 @@
 #include "compute/network/agent/announce.h"
 #include "compute/network/agent/claim.h"
 #include "compute/network/agent/gate.h"
+#include "compute/network/agent/gateways.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/server.h"
@@ -317,6 +318,8 @@ int network_agent_start(const struct network_agent_options *options, struct netw
         rc = task_spawn(a->env->sched, &a->tasks, "network.claims", network_claims_run, a);
     if (rc == 0 && !network_stand_in)
         rc = task_spawn(a->env->sched, &a->tasks, "network.review", network_claims_review, a);
+    if (rc == 0 && !network_stand_in)
+        rc = task_spawn(a->env->sched, &a->tasks, "network.gateways", network_gateways_run, a);
     if (rc == 0 && !network_stand_in)
         rc = task_spawn(a->env->sched, &a->tasks, "network.vpn", network_vpn_run, a);
     if (rc == 0 && !network_stand_in)

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "compute/network/agent/echo.h"
+#include "compute/network/agent/gateways.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/handover.h"
@@ -226,7 +227,8 @@ static bool are_links_reported(const struct carriers *carriers, const Rs__Neutro
 
 static bool is_state_reported(const struct network_agent *a, const Rs__NeutronHost *own)
 {
-    return own->released >= a->released && own->stopped == a->leaving;
+    return own->released >= a->released && own->stopped == a->leaving &&
+           network_gateways_are_reported(a, own);
 }
 
 /* The others take its silence as proof that it has stopped what fails over. */
@@ -276,7 +278,8 @@ WAITS static void keep_heartbeat(struct peers *p)
                now - a->alive >= NETWORK_ALIVE_S * NS_PER_S || env_wall_stepped(a->env, a->alive);
 
     /* Routers leave for a lost link only while this node shows that it is there to stop them. */
-    urgent |= !p->beating && own && own->n_links_down && age_ms >= HOST_LINK_REPORT_MS;
+    urgent |= !p->beating && own && (own->n_links_down || network_gateways_hold_up(a)) &&
+              age_ms >= HOST_LINK_REPORT_MS;
     urgent |= own && (must_show_life(a, own) || must_accuse_again(a, own));
     if (p->beating && urgent && age_ms >= HEARTBEAT_PATIENCE_MS) {
         task_group_close(&p->heartbeat);
@@ -309,6 +312,7 @@ WAITS void network_peers_run(void *agent)
         if (can_probe(&p)) {
             probe(&p);
             judge(&p);
+            network_gateways_tick(a);
         }
         /* No round comes by itself for what this host had stopped already. */
         if (handover_awaited(a->mirror, a->options.host) > a->released)

@@ -41,6 +41,7 @@ struct network_agent {
     bool                         leaving;   /* It is about to stop, and takes nothing new. */
     bool                         fenced;    /* This host is cut off. */
     struct carriers              carriers;
+    struct gateway              *gateways;  /* Of gateways.c. */
     struct waitq                 moved;     /* A round ended. */
     struct task_group            tasks;
     struct arena                 arena;

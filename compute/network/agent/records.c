@@ -5,6 +5,7 @@
 #include "base/record.h"
 #include "compute/network/agent/firewall.h"
 #include "compute/network/agent/balancer.h"
+#include "compute/network/agent/gateways.h"
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/vpn.h"
 
@@ -87,6 +88,7 @@ void network_records_alive(struct network_agent *a, bool probes, const char **un
         put_physical(a, &arena, host);
         put_features(a, &arena, host);
         put_links(a, &arena, host);
+        network_gateways_put(a, &arena, host);
         txn_begin(txn, a->mirror, &arena);
         if (record)
             txn_require_same(txn, record);

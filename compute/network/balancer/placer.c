@@ -144,7 +144,7 @@ static void changed(void *ctx, const char *key)
     look_at_host(octavia, "");
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL)
         if (!can_serve(octavia->neutron, NETWORK_HOST_OF(r)) || NETWORK_HOST_OF(r)->n_links_down ||
-            !host_has_feature(NETWORK_HOST_OF(r), "member-tls"))
+            NETWORK_HOST_OF(r)->n_gateways || !host_has_feature(NETWORK_HOST_OF(r), "member-tls"))
             look_at_host(octavia, NETWORK_HOST_OF(r)->name);
 }
 

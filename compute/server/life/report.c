@@ -131,6 +131,7 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
         json_object_set_new(json, "trouble", json_string(host->trouble));
     if (up) {
         json_object_set_new(json, "links_down", neutron_links_down(nova->options.neutron, host->name));
+        json_object_set_new(json, "links_blocked", neutron_links_blocked(nova->options.neutron, host->name));
         json_object_set_new(json, "cut_off_from", list_cut_off(nova, host));
     }
     json_object_set_new(json, "crashed", list_held(nova, host->name, crash_obstacle, arena));

@@ -326,6 +326,8 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
           "libvirtd hangs");
     judge(m, HOSTS("false", "{'name': 'a', 'links_down': ['public']}"), "link_down WARN",
           "physical network public");
+    judge(m, HOSTS("false", "{'name': 'a', 'links_blocked': [{'network': '9', 'physical_network': 'p'}]}"),
+          "link_down WARN", "host a to the physical network p has a carrier, but the gateway of network 9");
     judge(m, HOSTS("false", "{'name': 'a', 'cut_off_from': ['b']}, {'name': 'b', 'cut_off_from': ['a']}"),
           "link_down WARN", "host a and host b do not reach each other");
     judge(m, HOSTS("false", "{'name': 'a', 'stranded_routers': ['8']}"), "servers_stranded ERROR",

@@ -262,6 +262,36 @@ static void handover__waits_when_a_host_has_written_another_name(struct ks *f)
     neutron_stop(n);
 }
 
+static void router__leaves_a_blocked_link_only_for_one_that_is_proven(struct ks *f)
+{
+    struct neutron          *n = start(f);
+    Rs__NeutronHost          quiet = RS__NEUTRON_HOST__INIT;
+    Rs__NeutronGatewayReport blocked = RS__NEUTRON_GATEWAY_REPORT__INIT, refuting = blocked, *reports[] = { &blocked, &refuting };
+    Rs__NeutronRouter        r = RS__NEUTRON_ROUTER__INIT;
+    char                    *physical[] = { "public" };
+    uint64_t                 refuted = 6;
+
+    quiet.physical_networks = physical, quiet.n_physical_networks = 1, quiet.released = UINT64_MAX;
+    Rs__NeutronHost a = quiet, c = quiet;
+    a.gateways = &reports[0], c.gateways = &reports[1], a.n_gateways = c.n_gateways = 1;
+    blocked.network_id = refuting.network_id = r.gateway_network_id = ID(ext);
+    blocked.silence = 7, blocked.blocked = true;
+    refuting.refutes = &refuted, refuting.n_refutes = 1;
+    r.id = "r", r.host = "a", r.ha = true;
+    put_network(&n->rest.mirror, ID(ext), "flat", 0);
+    put_heartbeat(n, a, "a", 0);
+    put_heartbeat(n, quiet, "b", 0);
+    put_heartbeat(n, c, "c", 0);
+    record_put(&n->rest.mirror, ROUTER, r.id, &r.base);
+    task_sleep(100 * NS_PER_MS);
+    assert_string_equal(host_of(n, "r"), "a");   /* That was another silence. */
+    refuted = blocked.silence;
+    put_heartbeat(n, c, "c", 0);
+    put_heartbeat(n, a, "a", 0);
+    assert_true(comes_to(n, "r", "c"));
+    neutron_stop(n);
+}
+
 static void way_out__of_a_guest_on_a_physical_network(struct ks *f)
 {
     struct neutron *n = start(f);
@@ -305,6 +335,6 @@ int main(void)
                                         KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go),
                                         KS_TEST(router__is_not_created_on_a_host_that_stops_meanwhile), KS_TEST(router__that_is_idle_finishes_its_move),
                                         KS_TEST(handover__waits_when_a_host_has_written_another_name), KS_TEST(way_out__of_a_guest_on_a_physical_network),
-                                        KS_TEST(way_out__is_no_router_without_a_gateway) };
+                                        KS_TEST(way_out__is_no_router_without_a_gateway), KS_TEST(router__leaves_a_blocked_link_only_for_one_that_is_proven) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
