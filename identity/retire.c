@@ -54,6 +54,11 @@ int retire_noted(struct identity *identity, json_t *ids)
     return rc;
 }
 
+uint64_t retire_generation(const struct identity *identity)
+{
+    return identity->model.generation;
+}
+
 int retire_is_gone(struct identity *identity, const char *id, bool *ret_gone)
 {
     char key[CONTROL_KEY_MAX];

@@ -20,6 +20,8 @@ void retire_note(struct txn *txn, char key[CONTROL_KEY_MAX], const char *id);
 WAITS int retire_forget(struct identity *identity, const char *id);
 /* Sets the member of each noted ID to true. */
 WAITS int retire_noted(struct identity *identity, json_t *ids);
+/* Changes with each deletion of a project, and with Keystone's other records. */
+uint64_t retire_generation(const struct identity *identity);
 /* Asks the store: this process may not have heard of a new project yet. */
 WAITS int retire_is_gone(struct identity *identity, const char *id, bool *ret_gone);
 

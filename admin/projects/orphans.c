@@ -21,6 +21,7 @@ struct orphans {
     struct periodic job;
     json_t *found;
     uint64_t projects_seen; /* A sum of their IDs. */
+    uint64_t generation_seen;
     int64_t due;
 };
 
@@ -97,8 +98,13 @@ WAITS static int search_if_due(void *arg)
 {
     struct cloud *cloud = arg;
     struct orphans *watch = cloud->services->orphans;
-    uint64_t sum = 0;
+    uint64_t sum = 0, generation = retire_generation(cloud->services->identity);
+    int64_t soon = env_now(cloud->env) + RETRY_MS * NS_PER_MS;
 
+    /* A project that came and went between two looks leaves the sum as it was. */
+    if (generation != watch->generation_seen && soon < watch->due)
+        watch->due = soon;
+    watch->generation_seen = generation;
     identity_each_project(cloud->services->identity, add_to_sum, &sum);
     if (!cloud->ready || (sum == watch->projects_seen && env_now(cloud->env) < watch->due))
         return 0;
