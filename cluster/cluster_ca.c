@@ -1,6 +1,7 @@
 /* cluster/cluster_ca.c - see cluster_ca.h. OpenSSL does the work. */
 #include "cluster/cluster_ca.h"
 #include "base/text.h"
+#include "base/thread_memo.h"
 #include "cluster/cluster.h"
 #include "cluster/member_text.h"
 #include "control/cluster_time.h"
@@ -16,7 +17,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-#include <xxhash.h>
 
 enum { BACKDATE_S = 24 * 3600 };   /* For clocks that are behind. */
 #define NEVER_S INT64_C(253402300799)   /* The end of the year 9999 (RFC 5280). */
@@ -406,25 +406,14 @@ static bool parse_facts(const unsigned char *der, long size, const char *address
 /* A node looks at its certificates every second, and OpenSSL takes half a millisecond to parse one. */
 static bool recall_facts(const unsigned char *der, long size, const char *address, struct ca_facts *ret)
 {
-    enum { KNOWN_MAX = 4 };
-    static _Thread_local struct {
-        XXH128_hash_t   hash;   /* Of the certificate and the address. */
-        struct ca_facts facts;
-    } known[KNOWN_MAX];
-    static _Thread_local uint32_t next;
-    XXH128_hash_t                 hash = XXH3_128bits_withSeed(der, (size_t)size, address ? XXH3_64bits(address, strlen(address)) : 0);
+    XXH128_hash_t key = XXH3_128bits_withSeed(der, (size_t)size, address ? XXH3_64bits(address, strlen(address)) : 0);
 
-    for (uint32_t i = 0; i < KNOWN_MAX; i++) {
-        if (XXH128_isEqual(known[i].hash, hash)) {
-            *ret = known[i].facts;
-            return true;
-        }
-    }
+    _Static_assert(sizeof *ret <= THREAD_MEMO_BYTES_MAX, "the facts fit the memo");
+    if (thread_memo_get(key, ret, sizeof *ret))
+        return true;
     if (!parse_facts(der, size, address, ret))
         return false;
-    known[next].hash = hash;
-    known[next].facts = *ret;
-    next = (next + 1) % KNOWN_MAX;
+    thread_memo_put(key, ret, sizeof *ret);
     return true;
 }
 
