@@ -418,6 +418,7 @@ void want_filters(struct want_draft *d)
     put_gate(d, "to", "forward", 11, "oifname", 't');
     want_text(out, " chain fence {\n  type filter hook forward priority -399\n  meta mark " GATE_MARK " drop\n");
     /* No guest sends a claim, with or without port security. QEMU's announcements have zeros in place of the revision. */
+    want_text(out, "  iifname \"rst-*\" vlan type 0x8035 drop\n");
     want_text(out, "  iifname \"rst-*\" ether type 0x8035 @nh,256,64 != 0 drop\n }\n");
     want_claim_rules(d);
     put_host_guards(d);

@@ -18,7 +18,8 @@ enum {
     SENDER_AT = offsetof(struct ether_arp, arp_spa),
     SAMPLE_MASK = 7,  /* One in eight unicast frames. */
     BUSY_SAMPLES = 4, /* In one tick: about 130 frames a second. */
-    READS_MAX = 512   /* In one tick; more than the socket holds. */
+    UNICAST_EVERY = 3,
+    READS_MAX = 512 /* In one tick; more than the socket holds. */
 };
 
 #define LOAD(size, at) BPF_STMT(BPF_LD | (size) | BPF_ABS, (uint32_t)(at))
@@ -77,7 +78,7 @@ static int set_filter(const struct gateway_socket *s, bool attentive)
 }
 
 /* Nothing else may bring up an interface without an address. */
-static int bring_up(const char *interface, int *ret_index)
+static int bring_up(const char *interface, struct netlink_link *ret_link)
 {
     struct netlink *netlink = NULL;
     struct netlink_link link = {.index = 0};
@@ -88,14 +89,16 @@ static int bring_up(const char *interface, int *ret_index)
     if (rc == 0 && !link.up)
         rc = netlink_link_up(netlink, link.index);
     netlink_close(netlink);
-    *ret_index = link.index;
+    *ret_link = link;
     return rc;
 }
 
 static int open_here(struct gateway_socket *s)
 {
-    struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
-    int rc = bring_up(s->target.interface, &at.sll_ifindex);
+    struct netlink_link link;
+    int rc = bring_up(s->target.interface, &link);
+    struct sockaddr_ll at = {
+        .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = link.index};
 
     if (rc)
         return rc;
@@ -105,9 +108,10 @@ static int open_here(struct gateway_socket *s)
     rc = set_filter(s, false);
     if (rc)
         return rc;
-    /* A network card drops the frames of a VLAN that the host does not use yet. */
+    /* A network card drops the frames of a VLAN that the host does not use yet, and a bridge hides what it forwards. */
     const struct packet_mreq all = {.mr_ifindex = at.sll_ifindex, .mr_type = PACKET_MR_PROMISC};
-    if (s->target.vlan && setsockopt(s->fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) != 0)
+    if ((s->target.vlan || link.bridge) &&
+        setsockopt(s->fd, SOL_PACKET, PACKET_ADD_MEMBERSHIP, &all, sizeof all) != 0)
         return -errno;
     return bind(s->fd, (const struct sockaddr *)&at, sizeof at) == 0 ? 0 : -errno;
 }
@@ -184,7 +188,9 @@ bool gateway_socket_send(struct gateway_socket *s, const struct gateway_watch *w
     if (!read_own_mac(s, s->own_mac))
         return false;
     const struct ether_arp arp = request_of(s, watch);
-    if (watch->attentive || memcmp(s->gateway_mac, unknown, ETH_ALEN) == 0)
+    /* A switch may limit broadcasts, and a gateway may change its MAC address. So a host that has missed tries both. */
+    if ((watch->attentive && watch->missed % UNICAST_EVERY != UNICAST_EVERY - 1) ||
+        memcmp(s->gateway_mac, unknown, ETH_ALEN) == 0)
         memset(frame, 0xff, ETH_ALEN);
     else
         memcpy(frame, s->gateway_mac, ETH_ALEN);

@@ -66,7 +66,8 @@ static void take_signs(struct gateway_watch *w, const struct gateway_signs *sign
     w->pending = false;
     if (!signs->refuted)
         w->isolated = 0;
-    if (signs->answered || signs->seen || signs->refuted)
+    /* A gateway that ignores the sender 0.0.0.0 must get a probe from the other sender, however much it broadcasts. */
+    if (signs->answered || signs->refuted || (signs->seen && w->unseen > UNSTEADY_PROBES))
         w->unseen = 0;
     if (w->missed >= UNSTEADY_PROBES)
         w->unsteady = STEADY_TICKS;

@@ -25,7 +25,7 @@ static enum guest_state state_when_off(struct virt_domain *domain, int reason)
 {
     int saved = virt_do(domain, VIRT_HAS_SAVED);
 
-    if (saved < 0)
+    if (saved < 0 && reason != VIR_DOMAIN_SHUTOFF_CRASHED)
         return GUEST_NONE;
     if (saved == 1)
         return GUEST_SAVED;
