@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/json.h"
 
 #define LOWER "abcdefghijklmnopqrstuvwxyz"
@@ -200,12 +201,7 @@ bool acme_is_awaited(const json_t *state)
 
 static int64_t pause_after(json_int_t count)
 {
-    int64_t pause_s = ACME_RETRY_S;
-
-    for (json_int_t i = 1; i < count && pause_s < ACME_RETRY_S_MAX; i++)
-        pause_s *= 2;
-    assert(pause_s <= ACME_RETRY_S_MAX);
-    return pause_s;
+    return backoff_after(count > 1 ? (uint32_t)(count - 1) : 0, ACME_RETRY_S, ACME_RETRY_S_MAX);
 }
 
 static int64_t due_time(const json_t *state)

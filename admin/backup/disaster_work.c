@@ -294,45 +294,38 @@ static bool is_mine(const struct cloud *cloud)
            agent_works(pr->agent);
 }
 
-WAITS static void bring_back(void *arg)
+WAITS static int bring_back(void *arg)
 {
-    struct protection *pr = ((struct cloud *)arg)->services->protection;
-    struct cloud *cloud = arg;
-    uint32_t adopting = 0;
+    struct protection *pr = arg;
+    struct cloud *cloud = pr->cloud;
+    json_t *state = NULL;
+    int rc = 0;
 
-    for (int ticks = 1; task_sleep((int64_t)ticks * TICK_MS * NS_PER_MS) == 0;) {
-        json_t *state = NULL;
-
-        ticks = 1;
-        if (is_mine(cloud) && read_json(cloud, DISASTER_STATE, &state) == 0 &&
-            strcmp(json_text_of(state, "phase"), "data") == 0 &&
-            (pr->progress.working || !recovery_is_adopting(cloud->services->recovery) ||
-             adopting++ > DISASTER_ADOPTING_S) &&
-            run_pass(cloud, state) != 0)
-            ticks = RETRY_TICKS;
-        json_decref(state);
-    }
+    if (is_mine(cloud) && read_json(cloud, DISASTER_STATE, &state) == 0 &&
+        strcmp(json_text_of(state, "phase"), "data") == 0 &&
+        (pr->progress.working || !recovery_is_adopting(cloud->services->recovery) ||
+         pr->progress.adopting_s++ > DISASTER_ADOPTING_S))
+        rc = run_pass(cloud, state);
+    json_decref(state);
+    return rc ? RETRY_TICKS * TICK_MS : 0;
 }
 
 /* Through the store, since the command may ask another proxy. */
-WAITS static void tell_progress(void *arg)
+WAITS static int tell_progress(void *arg)
 {
-    struct protection *pr = ((struct cloud *)arg)->services->protection;
-    struct cloud *cloud = arg;
+    struct protection *pr = arg;
     struct arena arena;
 
+    if (!pr->progress.working || !is_mine(pr->cloud))
+        return 0;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    while (task_sleep(TICK_MS * NS_PER_MS) == 0) {
-        if (!pr->progress.working || !is_mine(cloud))
-            continue;
-        json_t *json =
-            json_pack("{s:s?, s:I, s:s}", "kind", pr->progress.kind, "bytes", (json_int_t)pr->progress.bytes,
-                      "obstacle", protection_text(&arena, slice_str(pr->progress.obstacle.text)));
-        (void)write_json(cloud, DISASTER_PROGRESS, json);
-        json_decref(json);
-        arena_reset(&arena);
-    }
+    json_t *json =
+        json_pack("{s:s?, s:I, s:s}", "kind", pr->progress.kind, "bytes", (json_int_t)pr->progress.bytes,
+                  "obstacle", protection_text(&arena, slice_str(pr->progress.obstacle.text)));
+    (void)write_json(pr->cloud, DISASTER_PROGRESS, json);
+    json_decref(json);
     arena_done(&arena);
+    return 0;
 }
 
 int disaster_start(struct cloud *cloud)
@@ -340,8 +333,8 @@ int disaster_start(struct cloud *cloud)
     struct protection *pr = cloud->services->protection;
     if (!target_last_restore(cloud->services->targets)->recovering) /* A recovery begins with a restart. */
         return 0;
-    int rc = task_spawn(cloud->env->sched, &pr->tasks, "recovery.work", bring_back, cloud);
-    return rc ? rc : task_spawn(cloud->env->sched, &pr->tasks, "recovery.progress", tell_progress, cloud);
+    int rc = protection_every(pr, JOB_BRING_BACK, "recovery.work", bring_back, TICK_MS);
+    return rc ? rc : protection_every(pr, JOB_PROGRESS, "recovery.progress", tell_progress, TICK_MS);
 }
 
 /* --- Admin calls. --- */

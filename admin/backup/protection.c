@@ -13,6 +13,7 @@ enum {
     SCAN_SHARE = 5,    /* The pause after a look is also this many times as long as the look. */
     AHEAD_S = 300,     /* A request that is further in the future is from before the clock was set back. */
     VERIFY_LOOK_S = 2, /* Between looks for a verification that is due. */
+    VERIFY_NEXT_MS = 1,
     BUCKETS_AT_ONCE = 2
 };
 
@@ -200,38 +201,33 @@ WAITS static int follow_targets(struct protection *pr)
     return rc;
 }
 
-WAITS static void follow_plans(void *arg)
+WAITS static int follow_plans(void *arg)
 {
     struct protection *pr = arg;
-    int64_t request = 0;
 
-    for (uint32_t ticks = 0; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
-        if (!has_work(pr) || (ticks % FOLLOW_S && request == last_request(pr)))
-            continue;
-        note_failure("targets", follow_targets(pr));
-        request = last_request(pr);
-        note_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
-    }
+    if (!has_work(pr) || (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
+        return 0;
+    note_failure("targets", follow_targets(pr));
+    pr->plans_request = last_request(pr);
+    note_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
+    return 0;
 }
 
 /* Apart from the plans, which a target that does not answer must not hold up. */
-WAITS static void follow_images(void *arg)
+WAITS static int follow_images(void *arg)
 {
     struct protection *pr = arg;
     struct env *env = pr->cloud->env;
-    int64_t request = 0, checks_at = 0;
+    bool requested = pr->images_request != last_request(pr), failed = false;
 
-    for (uint32_t ticks = 0; task_sleep(TICK_MS * NS_PER_MS) == 0; ticks++) {
-        bool requested = request != last_request(pr), failed = false;
-        int64_t began = env_now(env);
-
-        if (!has_work(pr) || (ticks % FOLLOW_S && !requested))
-            continue;
-        request = last_request(pr);
-        note_failure("images", protection_follow_images(pr, requested || began >= checks_at, &failed));
-        if (failed)
-            checks_at = env_now(env) + RECHECK_S * NS_PER_S;
-    }
+    if (!has_work(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
+        return 0;
+    pr->images_request = last_request(pr);
+    note_failure("images",
+                 protection_follow_images(pr, requested || env_now(env) >= pr->image_checks_at, &failed));
+    if (failed)
+        pr->image_checks_at = env_now(env) + RECHECK_S * NS_PER_S;
+    return 0;
 }
 
 static bool set_scanned(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -270,33 +266,35 @@ WAITS static int scan(struct protection *pr)
 }
 
 /* Apart from the plans, which thousands of buckets must not hold up. */
-WAITS static void scan_buckets(void *arg)
+WAITS static int scan_buckets(void *arg)
 {
     struct protection *pr = arg;
     struct env *env = pr->cloud->env;
-    int64_t due = 0;
+    int64_t began = env_now(env);
 
-    while (task_sleep(TICK_MS * NS_PER_MS) == 0) {
-        int64_t began = env_now(env);
-
-        if (!has_work(pr) || pr->mirror.count == 0 || (began < due && !owes_scan(pr)))
-            continue;
-        note_failure("buckets", scan(pr));
-        agent_look(pr->agent);
-        due = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
-    }
+    if (!has_work(pr) || pr->mirror.count == 0 || (began < pr->scan_at && !owes_scan(pr)))
+        return 0;
+    note_failure("buckets", scan(pr));
+    agent_look(pr->agent);
+    pr->scan_at = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
+    return 0;
 }
 
 /* Apart from the backups, which a verification of days must not hold up. */
-WAITS static void verify_buckets(void *arg)
+WAITS static int verify_buckets(void *pr)
 {
-    struct protection *pr = arg;
-    int rc = -ENOENT;
+    int rc = has_work(pr) ? protection_verify_next(pr) : -ENOENT;
 
-    while (task_sleep(rc ? VERIFY_LOOK_S * NS_PER_S : NS_PER_MS) == 0) {
-        rc = has_work(pr) ? protection_verify_next(pr) : -ENOENT;
-        note_failure("verification", rc == -ENOENT ? 0 : rc);
-    }
+    note_failure("verification", rc == -ENOENT ? 0 : rc);
+    return rc ? 0 : VERIFY_NEXT_MS;
+}
+
+int protection_every(struct protection *pr, int job, const char *name, WAITS int (*run)(void *pr),
+                     int32_t interval_ms)
+{
+    return periodic_start(
+        &pr->job[job], pr->cloud->env,
+        &(struct periodic_job){.name = name, .run = run, .ctx = pr, .interval_ms = interval_ms});
 }
 
 WAITS static void follow_records(void *arg)
@@ -332,13 +330,13 @@ int protection_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = agent_start(&options, &pr->agent);
     if (rc == 0)
-        rc = task_spawn(sched, &pr->tasks, "protection.plans", follow_plans, pr);
+        rc = protection_every(pr, JOB_PLANS, "protection.plans", follow_plans, TICK_MS);
     if (rc == 0)
-        rc = task_spawn(sched, &pr->tasks, "protection.images", follow_images, pr);
+        rc = protection_every(pr, JOB_IMAGES, "protection.images", follow_images, TICK_MS);
     if (rc == 0)
-        rc = task_spawn(sched, &pr->tasks, "protection.buckets", scan_buckets, pr);
+        rc = protection_every(pr, JOB_SCAN, "protection.buckets", scan_buckets, TICK_MS);
     if (rc == 0)
-        rc = task_spawn(sched, &pr->tasks, "protection.verify", verify_buckets, pr);
+        rc = protection_every(pr, JOB_VERIFY, "protection.verify", verify_buckets, VERIFY_LOOK_S * 1000);
     return rc ? error_set(err, rc, "the protection of projects cannot start: %s", error_text(rc)) : 0;
 }
 
@@ -347,7 +345,11 @@ void protection_stop(struct cloud *cloud)
     struct protection *pr = cloud->services->protection;
     if (pr == NULL)
         return;
+    for (int i = 0; i < PROTECTION_JOBS; i++)
+        periodic_cancel(&pr->job[i]);
     task_group_close(&pr->tasks);
+    for (int i = 0; i < PROTECTION_JOBS; i++)
+        periodic_stop(&pr->job[i]);
     pr->agent = agent_stop(pr->agent);
     mirror_done(&pr->mirror);
     cloud->services->protection = NULL;

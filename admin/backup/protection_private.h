@@ -22,6 +22,7 @@
 #define PROTECTION_SECOND_US INT64_C(1000000)
 
 enum protection_kind { PLAN, PROTECTED_ACCOUNT, PROTECTED_BUCKET, PROTECTED_IMAGE, PROTECTION_KINDS };
+enum { JOB_PLANS, JOB_IMAGES, JOB_SCAN, JOB_VERIFY, JOB_BRING_BACK, JOB_PROGRESS, PROTECTION_JOBS };
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
 
 struct protection {
@@ -29,6 +30,9 @@ struct protection {
     struct mirror mirror;
     struct agent *agent; /* Of buckets. Who has its lock does all other work too. */
     struct task_group tasks;
+    struct periodic job[PROTECTION_JOBS];
+    int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
+    int64_t image_checks_at, scan_at;      /* By env_now(). */
 
     /* Of a recovery, on the proxy that does its work. */
     struct {
@@ -36,6 +40,7 @@ struct protection {
         const char *kind;
         struct error obstacle;
         bool working;
+        uint32_t adopting_s;
     } progress;
 };
 
@@ -49,6 +54,9 @@ static inline int64_t protection_deadline(struct protection *pr)
     return env_now(pr->cloud->env) + PROTECTION_STEP_MS * NS_PER_MS;
 }
 
+/* Its context is 'pr', and protection_stop() ends it. */
+int protection_every(struct protection *pr, int job, const char *name, WAITS int (*run)(void *pr),
+                     int32_t interval_ms);
 /* NULL: no plan covers the project. Borrowed until the next wait. */
 const Rs__ProtectionPlan *protection_plan(struct protection *pr, const char *project);
 struct protection_plans protection_plans(struct protection *pr);

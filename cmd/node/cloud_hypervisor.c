@@ -28,6 +28,7 @@ struct forward {
 static struct {
     struct listener *listener;
     struct task_group tasks;
+    struct periodic watch;
     struct forward *all;
     uint32_t count;
 } forwarder;
@@ -155,15 +156,15 @@ static void cut(const struct forward *f)
 }
 
 /* A proxy that has lost power closes nothing. The relay connects again, and gets another. */
-WAITS static void watch_proxies(void *arg)
+static int watch_proxies(void *arg)
 {
     const struct cloud *cloud = arg;
 
-    while (task_sleep(LOOK_MS * NS_PER_MS) == 0)
-        for (const struct forward *f = forwarder.all; f; f = f->next)
-            for (uint32_t i = 0; f->proxy && i < cloud->plan->node_count; i++)
-                if (cloud->plan->nodes[i].id == f->node && !is_proxy(cloud, i))
-                    cut(f);
+    for (const struct forward *f = forwarder.all; f; f = f->next)
+        for (uint32_t i = 0; f->proxy && i < cloud->plan->node_count; i++)
+            if (cloud->plan->nodes[i].id == f->node && !is_proxy(cloud, i))
+                cut(f);
+    return 0;
 }
 
 void cloud_hypervisor_reconnect(void *cloud, const char *server_id)
@@ -196,6 +197,8 @@ WAITS static int record_name(struct cloud *cloud, struct error *err)
 
 static int start_forwarder(struct cloud *cloud, struct error *err)
 {
+    const struct periodic_job job = {
+        .name = "nbd.proxies", .run = watch_proxies, .ctx = cloud, .interval_ms = LOOK_MS};
     char address[ENV_PATH_MAX + 32];
 
     snprintf(address, sizeof address, "unix:%s/nbd.sock", cloud->plan->data);
@@ -204,7 +207,7 @@ static int start_forwarder(struct cloud *cloud, struct error *err)
         return rc;
     task_group_init(&forwarder.tasks, cloud->env->sched);
     rc = task_spawn(cloud->env->sched, &forwarder.tasks, "nbd.accept", accept_guests, cloud);
-    return rc ? rc : task_spawn(cloud->env->sched, &forwarder.tasks, "nbd.proxies", watch_proxies, cloud);
+    return rc ? rc : periodic_start(&forwarder.watch, cloud->env, &job);
 }
 
 int cloud_hypervisor_start(struct cloud *cloud, struct error *err)
@@ -235,6 +238,7 @@ void cloud_hypervisor_stop(struct cloud *cloud)
     (void)cloud;
     if (!forwarder.listener)
         return;
+    periodic_stop(&forwarder.watch);
     task_group_close(&forwarder.tasks);
     forwarder.listener = listener_free(forwarder.listener);
 }

@@ -34,11 +34,11 @@ enum { PULSE_EVERY_MS = 3000, PULSE_PATIENCE_S = 15, PULSE_ADDRESS_MAX = 128 };
 
 /* --- In the relay. --- */
 
-WAITS static void trim_heap(void *unused)
+static int trim_heap(void *unused)
 {
     (void)unused;
-    while (task_sleep(TRIM_MS * NS_PER_MS) == 0)
-        malloc_trim(0);
+    malloc_trim(0);
+    return 0;
 }
 
 WAITS static void show_pulse(void *listener)
@@ -64,6 +64,8 @@ static void start_pulse(struct env *env, struct task_group *group, const char *s
 WAITS static void run_relay(struct env *env, void *arg)
 {
     const struct nbd_relay_options *options = arg;
+    const struct periodic_job job = {.name = "relay.trim", .run = trim_heap, .interval_ms = TRIM_MS};
+    struct periodic trim = {0};
     struct task_group chores;
     struct conn *channel;
 
@@ -72,10 +74,11 @@ WAITS static void run_relay(struct env *env, void *arg)
     /* A payload that is mapped by itself costs a page fault for every 4 KiB, each time. The heap keeps its
      * pages instead, until they are trimmed. */
     task_group_init(&chores, env->sched);
-    if (task_spawn(env->sched, &chores, "relay.trim", trim_heap, NULL) == 0)
+    if (periodic_start(&trim, env, &job) == 0)
         mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_MAX);
     start_pulse(env, &chores, options->server);
     nbd_relay_run(env, channel, options);
+    periodic_stop(&trim);
     task_group_close(&chores);
     conn_free(channel);
 }

@@ -257,13 +257,6 @@ static void postpone(struct feed *f, struct job *job, uint32_t ms)
     TAILQ_INSERT_TAIL(&f->jobs, job, link);
 }
 
-static uint32_t doubled_ms(uint32_t times)
-{
-    uint32_t ms = (uint32_t)TICK_MS << (times < 8 ? times : 8);
-
-    return ms < BACKOFF_MS_MAX ? ms : BACKOFF_MS_MAX;
-}
-
 /* Frees the job. */
 WAITS static void finish(struct feed *f, struct job *job)
 {
@@ -335,7 +328,7 @@ WAITS static void settle(struct feed *f, struct job *job, const struct look *loo
     else if (rc == 0 && (is_withdrawn(f, job) || (f->job_count > JOBS_MAX / 2 && !was_refused(job))))
         job_free(f, job); /* If it goes because room is scarce, a later cursor finds it again. */
     else
-        postpone(f, job, doubled_ms(job->looks++));
+        postpone(f, job, (uint32_t)backoff_after(job->looks++, TICK_MS, BACKOFF_MS_MAX));
 }
 
 static void note_result(struct feed *f, const struct look *look, const Rs__Event *event, int rc)
