@@ -12,6 +12,7 @@
 #include "admin/acme/lego.h"
 #include "admin/acme/rules.h"
 #include "admin/json_file.h"
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -52,32 +53,18 @@ static int64_t wall_s(const struct cloud *cloud)
 WAITS static int load(struct cloud *cloud, json_t **ret_state, struct control_compare *ret_same,
                       struct error *err)
 {
-    struct control_entry entry = {0};
-    struct arena arena;
+    uint64_t revision;
+    int rc = json_record_parse(cloud->control, SLICE(STATE_KEY), STATE_MAX, ret_state, &revision, err);
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, SLICE(STATE_KEY), &arena, &entry);
-    *ret_same = (struct control_compare){.kind = rc ? CONTROL_IF_MISSING : CONTROL_IF_MOD_REVISION,
+    *ret_same = (struct control_compare){.kind = revision ? CONTROL_IF_MOD_REVISION : CONTROL_IF_MISSING,
                                          .key = SLICE(STATE_KEY),
-                                         .revision = entry.mod_revision};
-    if (rc && rc != -ENOENT)
-        error_set(err, rc, "the control store: %s", error_text(rc));
-    else
-        rc = json_parse(rc ? SLICE("{}") : entry.value, STATE_MAX, ret_state, err);
-    arena_done(&arena);
+                                         .revision = revision};
     return rc;
 }
 
 WAITS static int save(struct cloud *cloud, const json_t *state, const struct control_compare *same)
 {
-    char *text = json_dumps(state, JSON_COMPACT);
-
-    if (!text)
-        return -ENOMEM;
-    const struct control_op put = {.kind = CONTROL_PUT, .key = same->key, .value = slice_str(text)};
-    int rc = control_txn(cloud->control, same, 1, &put, 1, NULL, NULL);
-    free(text);
-    return rc;
+    return json_record_put(cloud->control, same->key, state, same);
 }
 
 WAITS static int load_kept(const struct cloud *cloud, json_t **ret_state)

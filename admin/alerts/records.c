@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "base/base64.h"
 #include "base/json.h"
@@ -13,18 +14,7 @@ enum { RECORD_MAX = 512 * 1024 };
 int alert_record_read(struct cloud *cloud, const char *key, json_t **ret_record, uint64_t *ret_revision,
                       struct error *err)
 {
-    struct control_entry entry = {0};
-    struct arena arena;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, slice_str(key), &arena, &entry);
-    if (rc == 0 || rc == -ENOENT)
-        rc = json_parse(rc ? SLICE("{}") : entry.value, RECORD_MAX, ret_record, err);
-    else
-        error_set(err, rc, "the control store: %s", error_text(rc));
-    *ret_revision = entry.mod_revision;
-    arena_done(&arena);
-    return rc;
+    return json_record_parse(cloud->control, slice_str(key), RECORD_MAX, ret_record, ret_revision, err);
 }
 
 int alert_record_write(struct cloud *cloud, const char *key, const json_t *record, uint64_t revision)

@@ -10,6 +10,7 @@
 #include "cluster/control_keys.h"
 #include "admin/backup/recent_changes.h"
 #include "admin/backup/reconcile.h"
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "proxy/target/state.h"
 
@@ -64,14 +65,10 @@ struct status {
 
 WAITS static int read_status(struct cloud *cloud, const char *destination, struct status *ret)
 {
-    struct control_entry entry = {0};
-    struct arena arena;
+    json_t *record;
 
     snprintf(ret->key, sizeof ret->key, BACKUP_STATUS_PREFIX "%s", destination);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, slice_str(ret->key), &arena, &entry);
-    json_t *record = rc ? NULL : json_loadb((const char *)entry.value.data, entry.value.size, 0, NULL);
-    ret->stored_at = entry.mod_revision;
+    int rc = json_record_get(cloud->control, slice_str(ret->key), &record, &ret->stored_at);
     ret->attempt_s = json_number_of(record, "attempt");
     ret->done_s = json_number_of(record, "time");
     ret->revision = json_number_of(record, "revision");
@@ -81,8 +78,7 @@ WAITS static int read_status(struct cloud *cloud, const char *destination, struc
         ret->revision = ret->done_s = 0;
     snprintf(ret->failure.text, sizeof ret->failure.text, "%s", json_text_of(record, "error"));
     json_decref(record);
-    arena_done(&arena);
-    return rc == -ENOENT ? 0 : rc;
+    return rc;
 }
 
 /* -E_CONDITION: it was to be claimed, and another proxy has changed it. */
@@ -93,13 +89,10 @@ WAITS static int write_status(struct cloud *cloud, struct status *s, bool claim)
             *c = '?';
     json_t *record = json_pack("{s:I, s:I, s:I, s:I, s:s}", "attempt", s->attempt_s, "begun", s->begun_s,
                                "time", s->done_s, "revision", s->revision, "error", s->failure.text);
-    char *text = json_dumps(record, JSON_COMPACT);
     struct control_compare same = {
         .kind = CONTROL_IF_MOD_REVISION, .key = slice_str(s->key), .revision = s->stored_at};
-    struct control_op put = {.kind = CONTROL_PUT, .key = same.key, .value = slice_str(text)};
-    int rc = text ? control_txn(cloud->control, &same, claim, &put, 1, NULL, NULL) : -ENOMEM;
+    int rc = json_record_put(cloud->control, same.key, record, claim ? &same : NULL);
 
-    free(text);
     json_decref(record);
     return rc;
 }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/task_each.h"
 #include "admin/backup/disaster_private.h"
+#include "admin/json_record.h"
 #include "admin/proxy_call.h"
 #include "control/sealed_dump.h"
 
@@ -28,27 +29,6 @@ static const struct step {
              {"volume", disaster_volume, false},   {"server", disaster_server, false}};
 
 /* --- Records. --- */
-
-WAITS static int read_json(struct cloud *cloud, const char *key, json_t **ret)
-{
-    struct control_entry entry = {0};
-    struct arena arena;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, slice_str(key), &arena, &entry);
-    *ret = rc ? NULL : json_loadb((const char *)entry.value.data, entry.value.size, 0, NULL);
-    arena_done(&arena);
-    return rc == -ENOENT ? 0 : rc;
-}
-
-WAITS static int write_json(struct cloud *cloud, const char *key, const json_t *json)
-{
-    char *text = json_dumps(json, JSON_COMPACT);
-    int rc = text ? control_put(cloud->control, slice_str(key), slice_str(text), NULL) : -ENOMEM;
-
-    free(text);
-    return rc;
-}
 
 int disaster_read(struct returning *r, const char *prefix, const char *id,
                   const ProtobufCMessageDescriptor *type, void *ret_record, struct stored_record *ret_stored)
@@ -301,7 +281,7 @@ WAITS static int bring_back(void *arg)
     json_t *state = NULL;
     int rc = 0;
 
-    if (is_mine(cloud) && read_json(cloud, DISASTER_STATE, &state) == 0 &&
+    if (is_mine(cloud) && json_record_get(cloud->control, SLICE(DISASTER_STATE), &state, NULL) == 0 &&
         strcmp(json_text_of(state, "phase"), "data") == 0 &&
         (pr->progress.working || !recovery_is_adopting(cloud->services->recovery) ||
          pr->progress.adopting_s++ > DISASTER_ADOPTING_S))
@@ -322,7 +302,7 @@ WAITS static int tell_progress(void *arg)
     json_t *json =
         json_pack("{s:s?, s:I, s:s}", "kind", pr->progress.kind, "bytes", (json_int_t)pr->progress.bytes,
                   "obstacle", protection_text(&arena, slice_str(pr->progress.obstacle.text)));
-    (void)write_json(pr->cloud, DISASTER_PROGRESS, json);
+    (void)json_record_put(pr->cloud->control, SLICE(DISASTER_PROGRESS), json, NULL);
     json_decref(json);
     arena_done(&arena);
     return 0;
@@ -369,9 +349,9 @@ int disaster_call_status(struct cloud *cloud, const json_t *request, json_t **re
     int rc = proxy_call_begin(cloud, err);
     if (rc)
         return rc;
-    rc = read_json(cloud, DISASTER_STATE, &state);
+    rc = json_record_get(cloud->control, SLICE(DISASTER_STATE), &state, NULL);
     if (rc == 0 && state && (rc = count_wanted(cloud, state)) == 0)
-        rc = read_json(cloud, DISASTER_PROGRESS, &told);
+        rc = json_record_get(cloud->control, SLICE(DISASTER_PROGRESS), &told, NULL);
     if (told && strcmp(json_text_of(state, "phase"), "data") == 0)
         json_object_update(state, told);
     json_decref(told);
@@ -390,7 +370,7 @@ WAITS static int need_recovery(struct cloud *cloud, json_t **ret_state, struct e
         return rc;
     if (!target_last_restore(cloud->services->targets)->recovering)
         return error_set(err, -E_CONFLICT, "this cloud is not being recovered");
-    rc = read_json(cloud, DISASTER_STATE, ret_state);
+    rc = json_record_get(cloud->control, SLICE(DISASTER_STATE), ret_state, NULL);
     if (rc == 0 && *ret_state == NULL)
         rc = -E_CORRUPT;
     return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;

@@ -12,6 +12,7 @@
 #include "base/record.h"
 #include "admin/backup/control_backups.h"
 #include "admin/backup/recent_changes.h"
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/image.pb-c.h"
@@ -513,7 +514,9 @@ WAITS static int run_pass(struct cloud *cloud, json_t *state, uint64_t revision)
         (rc == 0 || strcmp(obstacle, json_text_of(state, "obstacle")) != 0)) {
         json_object_set_new(state, "pending", json_boolean(rc != 0));
         json_object_set_new(state, "obstacle", json_string(obstacle));
-        int written = restore_state_write(cloud, state, revision);
+        const struct control_compare same = {
+            .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(RESTORE_STATE), .revision = revision};
+        int written = json_record_put(cloud->control, same.key, state, &same);
         rc = rc ? rc : written;
     }
     arena_done(&p.arena);
@@ -532,7 +535,7 @@ void reconcile_run(struct cloud *cloud)
         json_t *state = NULL;
         uint64_t revision;
 
-        rc = restore_state_read(cloud, &state, &revision);
+        rc = json_record_get(cloud->control, SLICE(RESTORE_STATE), &state, &revision);
         if (rc == 0 && json_is_true(json_object_get(state, "pending")))
             rc = cloud->ready ? run_pass(cloud, state, revision) : -EAGAIN;
         json_decref(state);

@@ -30,10 +30,6 @@ WAITS json_t *restore_status(struct cloud *cloud);
 WAITS int restore_report(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int restore_dismiss(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 
-/* restore_report.c: the state record, NULL if there is none; and its next version. */
-WAITS int restore_state_read(struct cloud *cloud, json_t **ret_state, uint64_t *ret_revision);
-WAITS int restore_state_write(struct cloud *cloud, const json_t *state, uint64_t revision);
-
 /* disk_census.c: adds the UUIDs of all that may be virtual disks, as keys. Fails if too few drives answer to be sure. */
 WAITS int disk_census(struct cloud *cloud, json_t *ids, struct error *err);
 /* The call between nodes: a page of those on one drive. */

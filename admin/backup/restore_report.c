@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "admin/backup/reconcile.h"
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "cluster/drives/layout.h"
 #include "proxy/target/state.h"
@@ -32,31 +33,6 @@ struct control_entry finding_entry_why(struct arena *arena, const struct finding
 static json_t *parse(struct slice value)
 {
     return json_loadb((const char *)value.data, value.size, 0, NULL);
-}
-
-int restore_state_read(struct cloud *cloud, json_t **ret_state, uint64_t *ret_revision)
-{
-    struct control_entry entry = {0};
-    struct arena arena;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_get(cloud->control, SLICE(RESTORE_STATE), &arena, &entry);
-    *ret_state = rc ? NULL : parse(entry.value);
-    *ret_revision = entry.mod_revision;
-    arena_done(&arena);
-    return rc == -ENOENT ? 0 : rc;
-}
-
-int restore_state_write(struct cloud *cloud, const json_t *state, uint64_t revision)
-{
-    char *text = json_dumps(state, JSON_COMPACT);
-    struct control_compare same = {
-        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(RESTORE_STATE), .revision = revision};
-    struct control_op put = {.kind = CONTROL_PUT, .key = same.key, .value = slice_str(text)};
-    int rc = text ? control_txn(cloud->control, &same, 1, &put, 1, NULL, NULL) : -ENOMEM;
-
-    free(text);
-    return rc;
 }
 
 WAITS static int first_findings(struct cloud *cloud, uint32_t limit, struct arena *arena,
@@ -96,7 +72,7 @@ json_t *restore_status(struct cloud *cloud)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = add_behind(cloud, &arena, behind);
     if (rc == 0 && (cloud->plan->proxy || cloud->plan->control))
-        rc = restore_state_read(cloud, &state, &revision);
+        rc = json_record_get(cloud->control, SLICE(RESTORE_STATE), &state, &revision);
     if (rc == 0 && state)
         rc = first_findings(cloud, 1, &arena, &findings, &count);
     if (rc == 0)
@@ -111,11 +87,9 @@ json_t *restore_status(struct cloud *cloud)
 
 WAITS static int need_state(struct cloud *cloud, json_t **ret, struct error *err)
 {
-    uint64_t revision;
-
     if (!cloud->plan->proxy && !cloud->plan->control)
         return error_set(err, -E_CONFLICT, "run the command on a control node or a proxy");
-    int rc = restore_state_read(cloud, ret, &revision);
+    int rc = json_record_get(cloud->control, SLICE(RESTORE_STATE), ret, NULL);
     return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
 }
 

@@ -3,6 +3,7 @@
  * It first gets a successor, which takes every later write, so no creation can race with the removal. One proxy
  * then moves what the drives still hold; a second one would only repeat work. The policy keeps its place in the
  * list and its ring, which garbage collection needs: the removal itself deletes nothing. */
+#include "admin/json_record.h"
 #include "admin/policies/growth.h"
 
 #include <assert.h>
@@ -86,19 +87,13 @@ static struct slice progress_key(const struct policy *policy, char key[KEY_BYTES
 WAITS static struct removal load(struct cloud *cloud, const struct policy *policy)
 {
     struct removal r = {.cloud = cloud, .policy = policy};
-    struct control_entry entry;
-    struct arena arena;
     char key[KEY_BYTES];
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (control_get(cloud->control, progress_key(policy, key), &arena, &entry) == 0)
-        r.stored = json_loadb((const char *)entry.value.data, entry.value.size, 0, NULL);
-    arena_done(&arena);
+    (void)json_record_get(cloud->control, progress_key(policy, key), &r.stored, NULL);
     r.disks_left = json_number_of(r.stored, "disks_left");
     r.counted = json_is_true(json_object_get(r.stored, "counted"));
     r.moved_bytes = json_number_of(r.stored, "moved_bytes");
-    const char *obstacle = json_string_value(json_object_get(r.stored, "obstacle"));
-    snprintf(r.obstacle.text, sizeof r.obstacle.text, "%s", obstacle ? obstacle : "");
+    snprintf(r.obstacle.text, sizeof r.obstacle.text, "%s", json_text_of(r.stored, "obstacle"));
     return r;
 }
 
@@ -112,12 +107,10 @@ static json_t *progress_json(const struct removal *r)
 WAITS static void save(struct removal *r)
 {
     json_t *now = progress_json(r);
-    char *text = json_equal(now, r->stored) ? NULL : json_dumps(now, JSON_COMPACT);
     char key[KEY_BYTES];
 
-    if (text && !r->cloud->stopping)
-        (void)control_put(r->cloud->control, progress_key(r->policy, key), slice_str(text), NULL);
-    free(text);
+    if (!json_equal(now, r->stored) && !r->cloud->stopping)
+        (void)json_record_put(r->cloud->control, progress_key(r->policy, key), now, NULL);
     json_decref(r->stored);
     r->stored = now;
     r->saved_at = env_now(r->cloud->env);
