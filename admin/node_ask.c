@@ -71,10 +71,9 @@ void node_calls_init(struct cloud *cloud, struct rpc *rpc)
 
 bool node_answers(const struct cloud *cloud, uint32_t node)
 {
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == node)
-            return node == cloud->plan->node_id || cloud->detector->view[i].up;
-    return false;
+    const struct node_view *view = cloud_node_view(cloud, node);
+
+    return view && (node == cloud->plan->node_id || view->up);
 }
 
 int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms, json_t *request,

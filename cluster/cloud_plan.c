@@ -37,6 +37,23 @@ bool cluster_is_member(const struct cloud_plan *plan, uint32_t node)
     return false;
 }
 
+const struct node_view *cloud_node_view(const struct cloud *cloud, uint32_t id)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
+        if (cloud->plan->nodes[i].id == id)
+            return &cloud->detector->view[i];
+    return NULL;
+}
+
+uint32_t cloud_drive_count(const struct cloud_plan *plan, uint32_t node)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < plan->device_count; i++)
+        count += plan->devices[i].node == node && !plan->devices[i].left;
+    return count;
+}
+
 const char *cloud_host_name(struct cloud *cloud)
 {
     const struct cloud_plan *plan = cloud->plan;

@@ -119,6 +119,8 @@ void *cloud_alloc(struct cloud *cloud, size_t size);
 /* A job that nobody waits for. It gets the cloud as its context, and ends when the process begins to stop. */
 int cloud_every(struct cloud *cloud, struct periodic_job job);
 static inline bool cloud_on_control_loop(const struct cloud *cloud) { return task_sched() == cloud->env->sched; }
+static inline int64_t cloud_wall_s(const struct cloud *cloud) { return env_wall(cloud->env) / NS_PER_S; }
+static inline int64_t cloud_deadline(const struct cloud *cloud, int64_t ms) { return env_now(cloud->env) + ms * NS_PER_MS; }
 
 /* Ids from here on are those of successors (cloud_restart.c). Ids of rows' clients are below 1 << 20. */
 enum { TWIN_FIRST = 1 << 19 };
@@ -126,6 +128,8 @@ enum { TWIN_FIRST = 1 << 19 };
 /* cloud_plan.c */
 const char *cloud_node_address(const struct cloud_plan *plan, uint32_t id);   /* Of its RPC; NULL: not known. */
 uint32_t   cloud_node_of(uint32_t rpc_id);
+const struct node_view *cloud_node_view(const struct cloud *cloud, uint32_t id);   /* The failure detector's; NULL: not in the plan. */
+uint32_t   cloud_drive_count(const struct cloud_plan *plan, uint32_t node);   /* Without those that have left. */
 const char *cloud_host_name(struct cloud *cloud);
 const struct cloud_device *cloud_find_device(const struct cloud *cloud, uint16_t id);   /* In the plan; NULL: none has that id. */
 bool cloud_drive_gone(const struct cloud *cloud, uint16_t id);   /* Was it removed or replaced? Also if it is not in the plan. */

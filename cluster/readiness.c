@@ -32,10 +32,7 @@ bool readiness_ready(const struct cloud *cloud)
 
 bool readiness_has_drives(const struct cloud_plan *plan, uint32_t node)
 {
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        if (plan->devices[i].node == node && !plan->devices[i].left)
-            return !cluster_left(plan, node);
-    return false;
+    return cloud_drive_count(plan, node) > 0 && !cluster_left(plan, node);
 }
 
 static bool reaches_storage(const struct cloud *cloud)

@@ -42,11 +42,6 @@ struct acme {
     struct lego lego;
 };
 
-static int64_t wall_s(const struct cloud *cloud)
-{
-    return env_wall(cloud->env) / NS_PER_S;
-}
-
 /* --- The store. --- */
 
 /* 'ret_same' holds while the record stays as it was read. */
@@ -180,7 +175,7 @@ WAITS static void begin_order(struct acme *a, const struct control_compare *same
     struct cloud *cloud = a->cloud;
 
     assert(!a->order);
-    acme_note_begin(a->state, wall_s(cloud));
+    acme_note_begin(a->state, cloud_wall_s(cloud));
     if (save(cloud, a->state, same) != 0)
         return;
     a->order = json_number_of(a->state, "order");
@@ -207,7 +202,7 @@ WAITS static void watch_order(struct acme *a)
 /* The certificate is installed first, so that it is served when the command returns. */
 WAITS static void finish_order(struct acme *a, const struct control_compare *same)
 {
-    const char *why = acme_note_outcome(a->state, a->lego.certificate, a->lego.why, wall_s(a->cloud));
+    const char *why = acme_note_outcome(a->state, a->lego.certificate, a->lego.why, cloud_wall_s(a->cloud));
     const char *name = json_text_of(a->lego.settings, "name");
 
     (void)install(a, NULL);
@@ -228,7 +223,8 @@ WAITS static void follow(struct acme *a, const struct control_compare *same)
         watch_order(a);
     if (a->order && !a->lego.pid)
         finish_order(a, same);
-    else if (!a->order && public_holder_holds(a->cloud) && wall_s(a->cloud) >= acme_next_order(a->state))
+    else if (!a->order && public_holder_holds(a->cloud) &&
+             cloud_wall_s(a->cloud) >= acme_next_order(a->state))
         begin_order(a, same);
 }
 
@@ -250,7 +246,7 @@ WAITS static int look(void *arg)
     bool stale = a->state && install(a, &err) != 0;
     json_decref(services->acme_problem);
     services->acme_problem =
-        stale ? json_pack("{s:s}", "cause", err.text) : acme_problem(a->state, wall_s(a->cloud));
+        stale ? json_pack("{s:s}", "cause", err.text) : acme_problem(a->state, cloud_wall_s(a->cloud));
     return rc == 0 && a->order ? ORDER_LOOK_MS : rc;
 }
 
@@ -345,7 +341,7 @@ WAITS static int try_to_ask(struct cloud *cloud, const json_t *settings, struct 
     if (rc)
         return rc;
     bool was_on = json_object_get(state, "settings") != NULL;
-    acme_note_ask(state, settings, (int64_t)(env_random64(cloud->env) >> 12) + 1, wall_s(cloud));
+    acme_note_ask(state, settings, (int64_t)(env_random64(cloud->env) >> 12) + 1, cloud_wall_s(cloud));
     if (!was_on && !settings)
         rc = error_set(err, -E_CONFLICT, "ACME is off; see 'ringstack acme set --help'");
     else if (!was_on && !upgraded_all_have(cloud, NODE_READS_BUNDLES))
@@ -393,7 +389,7 @@ WAITS static int try_to_turn_off(struct cloud *cloud, struct error *err)
 
     if (rc)
         return rc;
-    acme_note_off(state, wall_s(cloud));
+    acme_note_off(state, cloud_wall_s(cloud));
     rc = save(cloud, state, &same);
     json_decref(state);
     return rc;

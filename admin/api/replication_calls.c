@@ -12,11 +12,6 @@
 
 enum { PAGE = 1000, STEP_MS = 20000, PAGE_ARENA = 64 * 1024 * 1024 };
 
-static int64_t step_deadline(const struct cloud *cloud)
-{
-    return env_now(cloud->env) + STEP_MS * NS_PER_MS;
-}
-
 WAITS static int open_bucket(struct cloud *cloud, const json_t *request, struct container **ret,
                              struct error *err)
 {
@@ -30,7 +25,7 @@ WAITS static int open_bucket(struct cloud *cloud, const json_t *request, struct 
         return rc;
     snprintf(account, sizeof account, "AUTH_%s", project);
     rc = container_open(cloud->services->objects, slice_str(account), slice_str(bucket), true,
-                        step_deadline(cloud), ret, err);
+                        cloud_deadline(cloud, STEP_MS), ret, err);
     return rc == -ENOENT ? error_set(err, rc, "the project has no bucket '%.100s'", bucket) : rc;
 }
 
@@ -83,8 +78,8 @@ WAITS static int list_failed(struct cloud *cloud, struct container *container, c
     range.after_version_given = after_version.size > 0;
     if (after_version.size && version_parse(after_version, &range.after_version) != 0)
         return error_set(err, -E_SYNTAX, "'version_marker' is not a version ID");
-    int rc = object_list_versions(cloud->services->objects, container, &range, step_deadline(cloud), arena,
-                                  &page, err);
+    int rc = object_list_versions(cloud->services->objects, container, &range, cloud_deadline(cloud, STEP_MS),
+                                  arena, &page, err);
     for (uint32_t i = 0; rc == 0 && i < page.count; i++)
         rc = add_failures(json_object_get(answer, "failed"), rules, &page.items[i]);
     if (rc || !page.more || page.count == 0)

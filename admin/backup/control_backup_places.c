@@ -170,16 +170,6 @@ int control_backups_here(struct cloud *cloud, const json_t *request, json_t **re
 
 /* --- The drives of the cluster. --- */
 
-static bool has_drives(const struct cloud *cloud, uint32_t place)
-{
-    const struct cloud_plan *plan = cloud->plan;
-
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        if (plan->devices[i].node == plan->nodes[place].id && !plan->devices[i].left)
-            return !cluster_left(plan, plan->nodes[place].id);
-    return false;
-}
-
 static bool is_control(const struct cloud *cloud, uint32_t place)
 {
     if (cloud->plan->nodes[place].id == cloud->plan->node_id)
@@ -220,7 +210,8 @@ WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *
         for (uint32_t i = 0; i < cloud->plan->node_count && stored < NODES_WITH_BACKUPS; i++) {
             uint32_t node = cloud->plan->nodes[i].id;
 
-            if (!has_drives(cloud, i) || is_control(cloud, i) != control)
+            if (!readiness_has_drives(cloud->plan, cloud->plan->nodes[i].id) ||
+                is_control(cloud, i) != control)
                 continue;
             rc = send_to_node(cloud, node, about, file, err);
             if (rc == -ECANCELED)
@@ -240,7 +231,7 @@ WAITS static int list_drives(struct cloud *cloud, struct sealed_dumps *list, str
     for (uint32_t i = 0; rc == 0 && i < cloud->plan->node_count; i++) {
         json_t *request = json_object(), *sizes = NULL;
 
-        if (has_drives(cloud, i))
+        if (readiness_has_drives(cloud->plan, cloud->plan->nodes[i].id))
             node_ask(cloud, cloud->plan->nodes[i].id, "backups", CALL_MS, request, &sizes, err);
         for (void *at = json_object_iter(sizes); rc == 0 && at; at = json_object_iter_next(sizes, at))
             rc = sealed_dumps_add(list, json_object_iter_key(at),

@@ -99,11 +99,6 @@ WAITS static int write_status(struct cloud *cloud, struct status *s, bool claim)
 
 /* --- One backup. --- */
 
-static json_int_t now_s(struct cloud *cloud)
-{
-    return env_wall(cloud->env) / NS_PER_S;
-}
-
 WAITS static int make_and_store(struct cloud *cloud, const char *destination,
                                 const struct recovery_sealer *sealer, uint64_t *ret_revision,
                                 struct error *err)
@@ -131,11 +126,11 @@ WAITS static int make_and_store(struct cloud *cloud, const char *destination,
 /* The distances are absolute, so that a clock that was set back holds nothing up. */
 static bool is_due(struct cloud *cloud, const struct status *s)
 {
-    if (llabs(now_s(cloud) - s->attempt_s) < APART_S)
+    if (llabs(cloud_wall_s(cloud) - s->attempt_s) < APART_S)
         return false;
     return s->failure.text[0] || s->begun_s ||
            (uint64_t)s->revision < cloud->services->control_backups->changed_revision ||
-           llabs(now_s(cloud) - s->done_s) >= UNCHANGED_S;
+           llabs(cloud_wall_s(cloud) - s->done_s) >= UNCHANGED_S;
 }
 
 /* -ENOENT: there is no recovery key. A failure of the backup itself goes into the status. */
@@ -154,7 +149,7 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     int rc = read_status(cloud, destination, &s);
     if (rc || !(forced || is_due(cloud, &s)) || (rc = recovery_sealer_load(cloud->control, &sealer)) != 0)
         return rc;
-    s.attempt_s = now_s(cloud);
+    s.attempt_s = cloud_wall_s(cloud);
     s.begun_s = s.begun_s ? s.begun_s : s.attempt_s;
     if ((rc = write_status(cloud, &s, !forced)) != 0)
         return rc;
@@ -307,9 +302,9 @@ json_t *control_backups_status(struct cloud *cloud)
             return NULL;
         }
         /* A proxy that hangs on a drive, or dies each time, writes no error. */
-        if (!s.failure.text[0] && s.begun_s && now_s(cloud) - s.begun_s >= UNFINISHED_S)
+        if (!s.failure.text[0] && s.begun_s && cloud_wall_s(cloud) - s.begun_s >= UNFINISHED_S)
             error_set(&s.failure, -ETIMEDOUT, "no attempt has ended for %lld minutes",
-                      (now_s(cloud) - s.begun_s) / 60);
+                      (cloud_wall_s(cloud) - s.begun_s) / 60);
         json_array_append_new(destinations, json_pack("{s:s, s:o?, s:o}", "name", name, "time",
                                                       s.done_s ? json_integer(s.done_s) : NULL, "error",
                                                       json_text_or_null(s.failure.text)));
@@ -332,7 +327,7 @@ void control_backups_metrics(struct cloud *cloud, const json_t *status, struct t
         const json_t *d = json_array_get(destinations, i);
 
         snprintf(line, sizeof line, "ringstack_control_backup_age_seconds{destination=\"%s\"} %lld\n",
-                 json_text_of(d, "name"), now_s(cloud) - json_number_of(d, "time"));
+                 json_text_of(d, "name"), cloud_wall_s(cloud) - json_number_of(d, "time"));
         if (json_number_of(d, "time"))
             text_add(text, slice_str(line));
     }

@@ -116,11 +116,6 @@ static int64_t now_us(const struct pass *p)
     return env_wall(p->cloud->env) / NS_PER_US;
 }
 
-static int64_t deadline(const struct pass *p)
-{
-    return env_now(p->cloud->env) + CALL_MS * NS_PER_MS;
-}
-
 static int64_t gibibytes(uint64_t size)
 {
     return (int64_t)((size + GIB - 1) / GIB);
@@ -130,7 +125,8 @@ WAITS static int survey(struct pass *p, const char *uuid, struct disk_survey *re
 {
     struct disk_id id = disk_id_of(uuid);
 
-    return disk_survey(p->cloud->services->disks, &id, deadline(p), &p->arena, ret, &p->err);
+    return disk_survey(p->cloud->services->disks, &id, cloud_deadline(p->cloud, CALL_MS), &p->arena, ret,
+                       &p->err);
 }
 
 static bool has_snapshot(const struct disk_survey *disk, const char *uuid)
@@ -387,7 +383,7 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
         rc = can_decrypt(p, &disk, &readable);
     if (rc == 0 && readable && disk.size % GIB)
         rc = disk_resize(p->cloud->services->disks, &disk_id, (uint64_t)gibibytes(disk.size) * GIB,
-                         deadline(p), &p->err);
+                         cloud_deadline(p->cloud, CALL_MS), &p->err);
     if (rc)
         return rc == -ENOENT ? 0 : rc;
     if (!v) {

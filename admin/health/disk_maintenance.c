@@ -75,10 +75,7 @@ static bool owner_may_answer(const struct cloud *cloud, uint32_t owner)
 {
     uint32_t node = owner ? cloud_node_of(owner) : cloud->plan->node_id;
 
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == node && cloud->detector->view[i].up)
-            return true;
-    return node == cloud->plan->node_id;
+    return node == cloud->plan->node_id || node_answers(cloud, node);
 }
 
 WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char *name)

@@ -18,18 +18,10 @@ struct sight {
     bool unavailable; /* Some partitions, as this node sees the drives. */
 };
 
-static const struct node_view *view_of(const struct cloud *cloud, uint32_t node)
-{
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == node)
-            return &cloud->detector->view[i];
-    return NULL;
-}
-
 static int64_t silent_since(const void *ctx, uint32_t node)
 {
     const struct sight *sight = ctx;
-    const struct node_view *view = view_of(sight->cloud, node);
+    const struct node_view *view = cloud_node_view(sight->cloud, node);
 
     return view && !view->up && view->silent_since ? view->silent_since : TASK_FOREVER;
 }
@@ -62,7 +54,7 @@ static bool is_probe_of_disks(const struct cloud *cloud, const json_t *failure)
 static bool lacks_storage(const void *ctx, uint32_t node)
 {
     const struct sight *sight = ctx;
-    const struct node_view *view = view_of(sight->cloud, node);
+    const struct node_view *view = cloud_node_view(sight->cloud, node);
     bool through_here =
         node == sight->cloud->plan->node_id || (view && view->roles && !(view->roles & NODE_PROXY));
 

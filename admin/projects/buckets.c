@@ -19,11 +19,6 @@ enum { PAGE = 500, STEP_MS = 20000, STALE_TRIES = 3, BUCKETS_AT_ONCE = 8, PAGE_A
 typedef WAITS int (*bucket_fn)(void *arg, const json_t *project, const struct container_item *item);
 typedef WAITS int (*upload_fn)(void *arg, struct container *container, const struct upload_item *item);
 
-static int64_t step_deadline(const struct cloud *cloud)
-{
-    return env_now(cloud->env) + STEP_MS * NS_PER_MS;
-}
-
 static const char *text_in(const json_t *object, const char *name)
 {
     return json_string_value(json_object_get(object, name));
@@ -54,7 +49,7 @@ WAITS static int each_bucket_of(struct cloud *cloud, const json_t *project, buck
         struct container_item *items;
         uint32_t count = 0;
         rc = account_list(cloud->services->objects, account_of(project, account), &range,
-                          step_deadline(cloud), &arena, &items, &count, &more, err);
+                          cloud_deadline(cloud, STEP_MS), &arena, &items, &count, &more, err);
         for (uint32_t i = 0; rc == 0 && i < count; i++) {
             assert(items[i].name.size <= sizeof after);
             rc = visit(arg, project, &items[i]);
@@ -117,8 +112,9 @@ WAITS static int each_upload(struct cloud *cloud, struct container *container, u
     for (bool more = true; more && rc == 0; arena_reset(&arena)) {
         struct upload_item *items;
         uint32_t count = 0;
-        rc = upload_list(cloud->services->objects, container, after, after.size ? id : NULL, SLICE_NONE,
-                         SLICE_NONE, PAGE, step_deadline(cloud), &arena, &items, &count, &more, err);
+        rc =
+            upload_list(cloud->services->objects, container, after, after.size ? id : NULL, SLICE_NONE,
+                        SLICE_NONE, PAGE, cloud_deadline(cloud, STEP_MS), &arena, &items, &count, &more, err);
         for (uint32_t i = 0; rc == 0 && i < count; i++) {
             rc = visit(arg, container, &items[i]);
             memcpy(name, items[i].name.data, items[i].name.size);
@@ -208,7 +204,8 @@ WAITS static int add_details(struct cloud *cloud, json_t *bucket)
     struct container *container;
     char account[ACCOUNT_NAME_MAX];
     int rc = container_open(cloud->services->objects, account_of(bucket, account),
-                            slice_str(text_in(bucket, "name")), true, step_deadline(cloud), &container, NULL);
+                            slice_str(text_in(bucket, "name")), true, cloud_deadline(cloud, STEP_MS),
+                            &container, NULL);
 
     if (rc)
         return rc == -ENOENT ? 0 : rc;
@@ -278,8 +275,8 @@ WAITS static int abort_if_old(void *arg, struct container *container, const stru
 
     if ((uint64_t)(env_wall_certain(cloud->env) / NS_PER_US) < due_us)
         return 0;
-    int rc =
-        upload_abort(cloud->services->objects, container, item->name, item->id, step_deadline(cloud), NULL);
+    int rc = upload_abort(cloud->services->objects, container, item->name, item->id,
+                          cloud_deadline(cloud, STEP_MS), NULL);
     if (rc == 0)
         counter_inc(s3_abandoned_uploads_aborted);
     return rc == -ENOENT ? 0 : rc;
@@ -292,7 +289,7 @@ WAITS static int expire_in_bucket(void *arg, const json_t *project, const struct
     struct container *container = NULL;
     char account[ACCOUNT_NAME_MAX];
     int rc = container_open(cloud->services->objects, account_of(project, account), item->name, true,
-                            step_deadline(cloud), &container, NULL);
+                            cloud_deadline(cloud, STEP_MS), &container, NULL);
 
     if (rc == 0)
         rc = each_upload(cloud, container, abort_if_old, cloud, NULL);

@@ -17,11 +17,6 @@ struct walk {
     struct error *err;
 };
 
-static int64_t deadline_of(const struct cloud *cloud)
-{
-    return env_now(cloud->env) + CALL_MS * NS_PER_MS;
-}
-
 WAITS static int each_in_account(struct walk *walk, const char *prefix, const char *project)
 {
     uint8_t last[CONTAINER_NAME_MAX];
@@ -36,7 +31,7 @@ WAITS static int each_in_account(struct walk *walk, const char *prefix, const ch
         uint32_t count = 0;
 
         rc = account_list(walk->cloud->services->objects, slice_str(walk->account), &range,
-                          deadline_of(walk->cloud), &arena, &items, &count, &more, walk->err);
+                          cloud_deadline(walk->cloud, CALL_MS), &arena, &items, &count, &more, walk->err);
         for (uint32_t i = 0; rc == 0 && i < count; i++) {
             assert(items[i].name.size <= sizeof last);
             range.after = slice_of(memcpy(last, items[i].name.data, items[i].name.size), items[i].name.size);
@@ -67,7 +62,7 @@ WAITS static int count_bucket(struct walk *walk, const struct container_item *it
     struct tally *tally = walk->ctx;
     struct container *bucket;
     int rc = container_open(walk->cloud->services->objects, slice_str(walk->account), item->name, false,
-                            deadline_of(walk->cloud), &bucket, walk->err);
+                            cloud_deadline(walk->cloud, CALL_MS), &bucket, walk->err);
 
     if (rc != 0)
         return rc == -ENOENT ? 0 : rc;
@@ -142,7 +137,7 @@ WAITS static void delete_versions(void *arg)
         int rc = version_parse(version_text(item->meta, text), &deletion.version);
         if (rc == 0)
             rc = object_delete_version(cloud->services->objects, e->bucket, item->name, &deletion,
-                                       deadline_of(cloud), &arena, &deleted, &err);
+                                       cloud_deadline(cloud, CALL_MS), &arena, &deleted, &err);
         e->round->removed += rc == 0;
         if (rc != 0 && rc != -ENOENT)
             e->rc = rc;
@@ -163,8 +158,8 @@ WAITS static int empty_bucket(struct emptying *e, struct error *err)
     do {
         arena_reset(&arena);
         e->next = 0;
-        e->rc = object_list_versions(cloud->services->objects, e->bucket, &range, deadline_of(cloud), &arena,
-                                     &e->page, err);
+        e->rc = object_list_versions(cloud->services->objects, e->bucket, &range,
+                                     cloud_deadline(cloud, CALL_MS), &arena, &e->page, err);
         if (e->rc != 0 || e->page.count == 0)
             break;
         env_parallel(cloud->env, "project.empty", DELETES_AT_ONCE, delete_versions, e);
@@ -210,14 +205,14 @@ WAITS static int delete_bucket(struct walk *walk, const struct container_item *i
 
     if (project_round_over(e.round))
         return -ETIMEDOUT;
-    int rc =
-        container_open(objects, account, item->name, true, deadline_of(walk->cloud), &e.bucket, walk->err);
+    int rc = container_open(objects, account, item->name, true, cloud_deadline(walk->cloud, CALL_MS),
+                            &e.bucket, walk->err);
     if (rc == 0)
         rc = empty_bucket(&e, walk->err);
     if (e.held || e.retained)
         name_locks(&e);
     else if (rc == 0)
-        rc = container_delete(objects, account, item->name, deadline_of(walk->cloud), walk->err);
+        rc = container_delete(objects, account, item->name, cloud_deadline(walk->cloud, CALL_MS), walk->err);
     container_unref(e.bucket);
     deleting->left |= e.held || e.retained || (rc != 0 && rc != -ENOENT);
     if (rc != 0 && rc != -ENOENT) {

@@ -50,15 +50,6 @@ WAITS static int check_identity(struct cloud *cloud, const struct device *device
     return cloud->stopping ? -ECANCELED : 0;
 }
 
-static uint32_t own_drives(const struct cloud_plan *plan)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        count += plan->devices[i].node == plan->node_id && !plan->devices[i].left;
-    return count;
-}
-
 static bool answers(struct env *env, const char *path)
 {
     const struct io_queue *queue = io_queue_find(env, path);
@@ -151,7 +142,7 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
     struct device_options options = {.id = d->id,
                                      .path = d->path,
                                      .cluster_id = cloud->cluster_id,
-                                     .drives = own_drives(cloud->plan),
+                                     .drives = cloud_drive_count(cloud->plan, cloud->plan->node_id),
                                      .row_memory = &loop->row_memory,
                                      .rings = loop->rings};
     struct control_entry entry;

@@ -56,7 +56,7 @@ static void time_drives(struct watcher *w)
     }
 }
 
-static bool in_maintenance(const struct rebuild_settings *settings, uint32_t node)
+bool rebuild_in_maintenance(const struct rebuild_settings *settings, uint32_t node)
 {
     for (uint32_t i = 0; i < settings->maintenance_count && !mutant(MUTANT_REBUILD_IN_MAINTENANCE); i++)
         if (settings->maintenance[i] == 0 || settings->maintenance[i] == node)
@@ -82,7 +82,7 @@ static void update_states(struct watcher *w)
     int64_t now = env_now(w->cloud->env);
 
     for (uint32_t i = 0; i < w->cloud->plan->device_count && w->drive[i].since; i++) {
-        if (!w->drive[i].up && in_maintenance(&w->settings, w->cloud->plan->devices[i].node))
+        if (!w->drive[i].up && rebuild_in_maintenance(&w->settings, w->cloud->plan->devices[i].node))
             w->drive[i].since = now; /* The delay starts when the maintenance ends. */
         enum drive_state state = state_of(w, i, now);
         if (state != w->drive[i].state)

@@ -33,6 +33,7 @@ struct rebuild_settings {
 
 /* rebuild.c: cloud_motion_stop() ends the job. */
 int rebuild_start(struct cloud *cloud);
+bool rebuild_in_maintenance(const struct rebuild_settings *settings, uint32_t node);
 
 /* rebuild_calls.c */
 WAITS int rebuild_settings_read(struct cloud *cloud, struct rebuild_settings *ret);

@@ -27,14 +27,6 @@ struct question {
     bool up[RING_NONE + 1];       /* By drive id, for the case that is being judged. */
 };
 
-static bool has_drives(const struct cloud_plan *plan, uint32_t node)
-{
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        if (plan->devices[i].node == node && !plan->devices[i].left)
-            return true;
-    return false;
-}
-
 static const char *why_absent(const struct question *q, uint32_t node)
 {
     for (uint32_t i = 0; i < q->cloud->plan->node_count; i++)
@@ -331,7 +323,7 @@ WAITS static void find_obstacles(struct question *q)
         return;
     }
     check_control_store(q);
-    if (has_drives(q->cloud->plan, q->node))
+    if (cloud_drive_count(q->cloud->plan, q->node) > 0)
         check_data(q);
 }
 

@@ -30,10 +30,8 @@ static bool has_long_history(const struct cloud *cloud, uint32_t node)
 {
     if (!cloud || node == cloud->plan->node_id)
         return true;
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->plan->nodes[i].id == node)
-            return cloud->detector->view[i].features & NODE_LONG_HISTORY;
-    return false;
+    const struct node_view *view = cloud_node_view(cloud, node);
+    return view && (view->features & NODE_LONG_HISTORY);
 }
 
 WAITS static int count_nodes(struct control *control, const struct admission *a, struct arena *arena,

@@ -17,15 +17,10 @@
 enum { LOOK_MS = 1000, SETTLE_MS = 3000, RETRY_MS = 200, ASK_MS = 30000, EXPIRY_LOOKS = 10 };
 enum { REVIVE_AFTER_LOOKS = 10, AHEAD_MAX_S = 3600 };
 
-static int64_t now_s(const struct cloud *cloud)
-{
-    return env_wall(cloud->env) / NS_PER_S;
-}
-
 /* Expired, or issued while all clocks were ahead. */
 static bool is_void(const struct cloud *cloud, const struct ca_facts *facts)
 {
-    return now_s(cloud) >= facts->expires_s || facts->issued_s > now_s(cloud) + AHEAD_MAX_S;
+    return cloud_wall_s(cloud) >= facts->expires_s || facts->issued_s > cloud_wall_s(cloud) + AHEAD_MAX_S;
 }
 
 /* Issued while the clock was ahead and in doubt. Only who issues its own knows how long they should last. */
@@ -35,7 +30,7 @@ static bool is_overlong(const struct cloud *cloud, const struct ca_facts *facts)
 
     if (lifetime_s < CA_LIFETIME_S)
         lifetime_s = CA_LIFETIME_S;
-    return facts->expires_s > now_s(cloud) + lifetime_s + AHEAD_MAX_S && cluster_clock_voted(cloud) &&
+    return facts->expires_s > cloud_wall_s(cloud) + lifetime_s + AHEAD_MAX_S && cluster_clock_voted(cloud) &&
            certificates_can_issue(cloud->plan);
 }
 
@@ -222,7 +217,8 @@ int certificates_load(struct cloud *cloud, struct error *err)
                          "them with 'ringstack cluster set-roles'",
                          roles);
     /* After a leap, the other nodes are asked for the time first. */
-    if (now_s(cloud) < facts.expires_s || cluster_clock_leap_days(cloud) || !certificates_can_issue(plan))
+    if (cloud_wall_s(cloud) < facts.expires_s || cluster_clock_leap_days(cloud) ||
+        !certificates_can_issue(plan))
         return 0;
     return revive_own(cloud, &facts, err);
 }

@@ -24,14 +24,6 @@ bool cloud_reboots(const struct cloud *cloud)
     return plan->node_count > 1 && (plan->storage || plan->control) && access(MACHINE_REBOOTS, F_OK) == 0;
 }
 
-static bool is_in_maintenance(const struct rebuild_settings *settings, uint32_t node)
-{
-    for (uint32_t i = 0; i < settings->maintenance_count; i++)
-        if (settings->maintenance[i] == node || settings->maintenance[i] == 0)
-            return true;
-    return false;
-}
-
 /* -E_CONFLICT: it must not stop. Any other failure: that cannot be found out. */
 WAITS static int may_stop(struct cloud *cloud, struct error *err)
 {
@@ -41,7 +33,7 @@ WAITS static int may_stop(struct cloud *cloud, struct error *err)
 
     if (rc)
         return error_set(err, -E_UNAVAILABLE, "the control store does not answer: %s", error_text(rc));
-    if (is_in_maintenance(&settings, cloud->plan->node_id)) /* An operator has decided. */
+    if (rebuild_in_maintenance(&settings, cloud->plan->node_id)) /* An operator has decided. */
         return 0;
     rc = stop_check(cloud, cloud->plan->node_id, &besides, err);
     json_decref(besides);
