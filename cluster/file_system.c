@@ -2,6 +2,7 @@
 #include "cluster/file_system.h"
 
 #include <fcntl.h>
+#include <ftw.h>
 #include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
@@ -98,4 +99,27 @@ int file_system_mount(struct env *env, const char *path, enum mount_state *ret_s
 
     *ret_state = lookup.state;
     return rc;
+}
+
+bool file_system_same_path(const char *a, const char *b)
+{
+    struct stat x, y;
+
+    return strcmp(a, b) == 0 ||
+           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *where)
+{
+    (void)status;
+    (void)type;
+    (void)where;
+    return remove(path);
+}
+
+int file_system_remove_tree(const char *path)
+{
+    enum { OPEN_DIRECTORIES_MAX = 16 };
+
+    return nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS);
 }

@@ -130,12 +130,8 @@ static int run_set(int argc, char **argv)
 
 static int run_show(int argc, char **argv)
 {
-    struct client c = {
-        {"ringstack acme show", "Show the certificate, and when it is renewed.", NULL, 0, 0, NULL},
-        .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/acme", NULL, print_state);
+    return client_show("ringstack acme show", "Show the certificate, and when it is renewed.", "/acme",
+                       print_state, argc, argv);
 }
 
 static int run_renew(int argc, char **argv)

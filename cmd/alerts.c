@@ -30,11 +30,8 @@ static void print_settings(const json_t *settings)
 
 static int run_show(int argc, char **argv)
 {
-    struct client c = {{"ringstack alerts show", "Show where alerts go, and what fails.", NULL, 0, 0, NULL},
-                       .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/alerts", NULL, print_settings);
+    return client_show("ringstack alerts show", "Show where alerts go, and what fails.", "/alerts",
+                       print_settings, argc, argv);
 }
 
 static int run_set(int argc, char **argv)

@@ -162,6 +162,15 @@ int client_run(struct client *c, const char *method, const char *path, json_t *r
     return 0;
 }
 
+int client_show(const char *name, const char *summary, const char *path, void (*print)(const json_t *answer),
+                int argc, char **argv)
+{
+    struct client c = {{.name = name, .summary = summary}, .has_json = true};
+    int status = client_parse(&c, argc, argv);
+
+    return status >= 0 ? status : client_run(&c, "GET", path, NULL, print);
+}
+
 int client_failed(const struct client *c)
 {
     return cli_failed(&c->command, &c->err);
@@ -214,6 +223,12 @@ void print_json(const json_t *json)
 {
     json_dumpf(json, stdout, JSON_INDENT(2));
     putchar('\n');
+}
+
+void print_plain(FILE *out, const char *text)
+{
+    for (; text && *text; text++)
+        fputc((unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text, out);
 }
 
 json_int_t number_of(const json_t *object, const char *name)

@@ -32,6 +32,9 @@ int client_call(struct client *c, const char *method, const char *path, json_t *
 /* The same, and prints the error, or the answer: as JSON or by 'print', which may be NULL. Returns the exit status. */
 int client_run(struct client *c, const char *method, const char *path, json_t *request,
                void (*print)(const json_t *answer));
+/* A whole command without operands or options of its own, which prints the answer to GET 'path'. */
+int client_show(const char *name, const char *summary, const char *path, void (*print)(const json_t *answer),
+                int argc, char **argv);
 /* Prints c->err, and returns the exit status 1. */
 int client_failed(const struct client *c);
 /* Makes c->data the directory of the node that calls reach now, so that a restart of that node leads to no other. */
@@ -65,6 +68,8 @@ bool parse_rate(const char *text, json_int_t *ret_rate);
 /* --- For printers. --- */
 
 void print_json(const json_t *json);
+/* Names are users' text, and must not steer the terminal: a control character becomes '?'. Accepts NULL. */
+void print_plain(FILE *out, const char *text);
 json_int_t number_of(const json_t *object, const char *name);  /* 0 if it is missing. */
 const char *string_of(const json_t *object, const char *name); /* "" if it is missing. */
 bool flag_of(const json_t *object, const char *name);

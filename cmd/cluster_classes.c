@@ -7,16 +7,9 @@
 
 #include "base/config.h"
 #include "cluster/drive_classes.h"
+#include "cluster/file_system.h"
 
 /* --- Options. --- */
-
-static bool is_same_path(const char *a, const char *b)
-{
-    struct stat x, y;
-
-    return strcmp(a, b) == 0 ||
-           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
-}
 
 int drive_class_options(const struct cli_list *given, const char *const *paths, uint32_t count,
                         const char **ret_classes, struct error *err)
@@ -33,7 +26,7 @@ int drive_class_options(const struct cli_list *given, const char *const *paths, 
         if (drive_class_check(name, &why) != 0)
             return error_set(err, -E_SYNTAX, "--drive-class %.60s: %.160s", text, why.text);
         snprintf(path, sizeof path, "%.*s", equals ? (int)(equals - text) : 0, text);
-        while (equals && drive < count && !is_same_path(path, paths[drive]))
+        while (equals && drive < count && !file_system_same_path(path, paths[drive]))
             drive++;
         if (drive == count)
             return error_set(err, -E_SYNTAX, "--drive-class %.150s matches no --drive", text);

@@ -161,7 +161,7 @@ static void say(struct recovering *x, const char *line, json_int_t bytes)
         return;
     snprintf(x->line, sizeof x->line, "%s", line);
     x->said_at = time(NULL);
-    backup_print_text(line);
+    print_plain(stdout, line);
     if (bytes)
         printf(" (%s)", size_text(size, bytes));
     putchar('\n');

@@ -122,20 +122,14 @@ int cluster_run_recovery_key(int argc, char **argv)
 
 /* --- The report of a restore. --- */
 
-void backup_print_text(const char *text)
-{
-    for (const unsigned char *c = (const unsigned char *)text; *c; c++)
-        putchar(*c < ' ' || *c == 0x7f ? '?' : *c);
-}
-
 void backup_print_finding(const json_t *finding)
 {
     printf("%-12s %-22s ", string_of(finding, "outcome"), string_of(finding, "kind"));
-    backup_print_text(string_of(finding, "id"));
+    print_plain(stdout, string_of(finding, "id"));
     printf("%s", string_of(finding, "name")[0] ? "  " : "");
-    backup_print_text(string_of(finding, "name"));
+    print_plain(stdout, string_of(finding, "name"));
     printf("%s", string_of(finding, "why")[0] ? ": " : "");
-    backup_print_text(string_of(finding, "why"));
+    print_plain(stdout, string_of(finding, "why"));
     putchar('\n');
 }
 

@@ -1,7 +1,6 @@
 /* cmd/cluster_roles.c - `ringstack cluster set-roles`: changes this node's roles in the cluster and in its files.
  *
  * The steps are ordered so that the node can start after any of them, and the command can be repeated. */
-#include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,12 +11,12 @@
 #include "base/text.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"
 #include "cluster/ring_file.h"
 
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
-enum { OPEN_DIRECTORIES_MAX = 16 };
 
 struct change {
     const char *config, *data, *token;
@@ -50,20 +49,12 @@ static void data_path(const struct change *c, const char *name, char ret[ENV_PAT
     snprintf(ret, ENV_PATH_MAX, "%.900s/%s", c->data, name);
 }
 
-static int remove_entry(const char *path, const struct stat *status, int type, struct FTW *where)
-{
-    (void)status;
-    (void)type;
-    (void)where;
-    return remove(path);
-}
-
 static int remove_data(const struct change *c, const char *name, struct error *err)
 {
     char path[ENV_PATH_MAX];
 
     data_path(c, name, path);
-    if (access(path, F_OK) != 0 || nftw(path, remove_entry, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) == 0)
+    if (access(path, F_OK) != 0 || file_system_remove_tree(path) == 0)
         return 0;
     return error_set(err, -errno, "cannot remove %.150s: %s", path, strerror(errno));
 }

@@ -180,12 +180,8 @@ static int run_oidc(int argc, char **argv)
 
 static int run_list(int argc, char **argv)
 {
-    struct client c = {{"ringstack login list", "List the directories and providers. Run it on a proxy node.",
-                        NULL, 0, 0, NULL},
-                       .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/logins", NULL, print_logins);
+    return client_show("ringstack login list", "List the directories and providers. Run it on a proxy node.",
+                       "/logins", print_logins, argc, argv);
 }
 
 static void print_texts(const char *label, const json_t *texts)

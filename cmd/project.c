@@ -8,20 +8,13 @@
 
 enum { PAUSE_MS = 500, IDLE_ROUNDS_MAX = 1200 /* Ten minutes in which nothing was deleted. */ };
 
-/* Names are users' text, and must not steer the terminal. */
-static void print_text(FILE *out, const char *text)
-{
-    for (; text && *text; text++)
-        fputc((unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text, out);
-}
-
 static void print_owned(const json_t *answer)
 {
     const json_t *owned = json_object_get(answer, "owned"), *kind, *name;
     size_t i, j;
 
     printf("%s ", flag_of(answer, "exists") ? "Project" : "The deleted project");
-    print_text(stdout, string_of(answer, "name"));
+    print_plain(stdout, string_of(answer, "name"));
     if (flag_of(answer, "exists"))
         printf(" (%s)", string_of(answer, "id"));
     printf(" owns%s\n", json_array_size(owned) ? ":" : " nothing.");
@@ -32,7 +25,7 @@ static void print_owned(const json_t *answer)
         json_array_foreach(names, j, name)
         {
             printf(j ? ", " : " ");
-            print_text(stdout, json_string_value(name));
+            print_plain(stdout, json_string_value(name));
         }
         puts(j > 0 && (json_int_t)j < number_of(kind, "count") ? ", ..." : "");
     }
@@ -53,7 +46,7 @@ static int print_outcome(const json_t *answer)
     json_array_foreach(json_object_get(answer, "obstacles"), i, obstacle)
     {
         fprintf(stderr, "  ");
-        print_text(stderr, json_string_value(obstacle));
+        print_plain(stderr, json_string_value(obstacle));
         fputc('\n', stderr);
     }
     if (flag_of(answer, "again"))
@@ -130,21 +123,17 @@ static void print_projects(const json_t *answer)
         const json_t *project = json_array_get(projects, i);
 
         printf("%s  ", string_of(project, "id"));
-        print_text(stdout, string_of(project, "domain"));
+        print_plain(stdout, string_of(project, "domain"));
         putchar('/');
-        print_text(stdout, string_of(project, "name"));
+        print_plain(stdout, string_of(project, "name"));
         puts(flag_of(project, "enabled") ? "" : " (disabled)");
     }
 }
 
 static int run_list(int argc, char **argv)
 {
-    struct client c = {.command = {"ringstack project list", "List all projects, each as ID and DOMAIN/NAME.",
-                                   NULL, 0, 0, NULL},
-                       .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/projects", NULL, print_projects);
+    return client_show("ringstack project list", "List all projects, each as ID and DOMAIN/NAME.",
+                       "/projects", print_projects, argc, argv);
 }
 
 int cmd_project(int argc, char **argv)

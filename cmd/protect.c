@@ -30,7 +30,7 @@ static void print_plan(const json_t *plan)
 
     if (string_of(plan, "project_id")[0]) {
         printf("project ");
-        backup_print_text(string_of(plan, "project_name"));
+        print_plain(stdout, string_of(plan, "project_name"));
     } else {
         printf("all projects");
     }
@@ -49,12 +49,12 @@ static void print_plan(const json_t *plan)
 static void print_gap(const json_t *gap)
 {
     printf("%-8s %-7s ", string_of(gap, "error")[0] ? "failed" : "waiting", string_of(gap, "kind"));
-    backup_print_text(string_of(gap, "project_name"));
+    print_plain(stdout, string_of(gap, "project_name"));
     printf(" / ");
-    backup_print_text(string_of(gap, "name"));
+    print_plain(stdout, string_of(gap, "name"));
     printf("%s%s%s", string_of(gap, "id")[0] ? "  " : "", string_of(gap, "id"),
            string_of(gap, "error")[0] ? ": " : "");
-    backup_print_text(string_of(gap, "error"));
+    print_plain(stdout, string_of(gap, "error"));
     putchar('\n');
 }
 
@@ -77,7 +77,7 @@ static void print_status(const json_t *status)
     json_object_foreach(json_object_get(status, "projects_without_plan"), id, name)
     {
         printf("project ");
-        backup_print_text(json_string_value(name));
+        print_plain(stdout, json_string_value(name));
         printf(" (%s) is not protected\n", id);
     }
     printf("servers, volumes, images and buckets: %lld protected, %lld being backed up, %lld failed\n",
@@ -204,12 +204,8 @@ static int run_now(int argc, char **argv)
 
 static int run_status(int argc, char **argv)
 {
-    struct client c = {
-        {"ringstack protect status", "Show the plans, and what is not protected.", NULL, 0, 0, NULL},
-        .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/protection", NULL, print_status);
+    return client_show("ringstack protect status", "Show the plans, and what is not protected.",
+                       "/protection", print_status, argc, argv);
 }
 
 static int run_stop(int argc, char **argv)

@@ -53,7 +53,7 @@ static void print_failures(const json_t *failures)
         printf("%-32s  %-8s  %s/%s  ", string_of(f, "version_id"),
                flag_of(f, "retried") ? "retrying" : "given up", string_of(f, "target"),
                string_of(f, "bucket"));
-        backup_print_text(string_of(f, "key"));
+        print_plain(stdout, string_of(f, "key"));
         putchar('\n');
     }
 }

@@ -52,7 +52,6 @@ int restore_want_data(struct restore *r);
 void backup_print_summary(const char *word, const struct dump_summary *summary);
 const char *backup_time_text(uint64_t time_us, char out[32]);
 /* cluster_recovery.c. Names are their owners' text. */
-void backup_print_text(const char *text);
 void backup_print_finding(const json_t *finding);
 
 #endif

@@ -10,6 +10,7 @@
 #include "admin/json_file.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"
+#include "cmd/client.h"
 #include "cmd/restore.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
@@ -486,7 +487,7 @@ static void print_users(const struct keyset *records)
         const Rs__IdentityUser *user = RECORD_UNPACK(&arena, rs__identity_user, e->value);
 
         printf("%s ", shown ? "," : "");
-        backup_print_text(user ? user->name : "?");
+        print_plain(stdout, user ? user->name : "?");
         arena_reset(&arena);
     }
     arena_done(&arena);

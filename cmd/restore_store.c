@@ -1,5 +1,4 @@
 /* cmd/restore_store.c - see restore.h: which kind of control store a node has, and writing a new one. */
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -7,23 +6,14 @@
 
 #include "base/config.h"
 #include "cluster/drives/layout.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_revive.h"
 #include "cmd/client.h"
 #include "cmd/restore.h"
 
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
 
-enum { OPEN_DIRECTORIES_MAX = 16 };
-
 /* --- The configuration. --- */
-
-static bool same_directory(const char *a, const char *b)
-{
-    struct stat x, y;
-
-    return strcmp(a, b) == 0 ||
-           (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_ino == y.st_ino && x.st_dev == y.st_dev);
-}
 
 static bool data_has(const struct restore *r, const char *name)
 {
@@ -129,7 +119,7 @@ int restore_read_config(struct restore *r)
         return rc;
     if (data[0] && !data_given && (given || !data_known))
         r->data = data;
-    if (same_directory(data, r->data) || (given && !data[0]))
+    if (file_system_same_path(data, r->data) || (given && !data[0]))
         return with_config(r);
     if (given)
         return error_set(&r->err, -E_CONFLICT, "%.70s has the data directory %.70s, not %.70s",
@@ -172,14 +162,6 @@ WAITS static int move_away(struct restore *r, const char *path)
     return rc ? error_set(&r->err, rc, "cannot rename %.150s: %s", path, error_text(rc)) : 0;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    (void)st;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
 /* Made beside its place, which it gets when it is whole. */
 WAITS static int write_embedded(struct restore *r, const struct dump_source *source)
 {
@@ -188,7 +170,7 @@ WAITS static int write_embedded(struct restore *r, const struct dump_source *sou
 
     if (rc || (rc = path_in_data(r, "control.restored", temporary)) != 0 || (rc = may_replace(r, path)) != 0)
         return rc;
-    if (nftw(temporary, remove_one, OPEN_DIRECTORIES_MAX, FTW_DEPTH | FTW_PHYS) != 0 && errno != ENOENT)
+    if (file_system_remove_tree(temporary) != 0 && errno != ENOENT)
         return error_set(&r->err, -errno, "cannot remove %.150s, which an interrupted restore left",
                          temporary);
     if ((rc = env_mkdir(r->env, r->data)) != 0)

@@ -19,13 +19,6 @@ int target_options_request(const struct target_options *o, json_t *request, stru
     return rc ? rc : request_set_file(request, "ca", o->ca_file, err);
 }
 
-/* Names of projects are their owners' text. */
-static void print_name(const char *name)
-{
-    for (const unsigned char *c = (const unsigned char *)name; *c; c++)
-        putchar(*c < ' ' || *c == 0x7f ? '?' : *c);
-}
-
 static void print_projects(const json_t *target)
 {
     const json_t *projects = json_object_get(target, "projects");
@@ -36,7 +29,7 @@ static void print_projects(const json_t *target)
         const json_t *project = json_array_get(projects, i);
 
         printf("%s", i ? ", " : "");
-        print_name(string_of(project, string_of(project, "name")[0] ? "name" : "id"));
+        print_plain(stdout, string_of(project, string_of(project, "name")[0] ? "name" : "id"));
     }
 }
 
@@ -74,12 +67,8 @@ static void print_targets(const json_t *answer)
 
 static int run_list(int argc, char **argv)
 {
-    struct client c = {
-        {"ringstack target list", "List the targets. Run it on a proxy node.", NULL, 0, 0, NULL},
-        .has_json = true};
-    int status = client_parse(&c, argc, argv);
-
-    return status >= 0 ? status : client_run(&c, "GET", "/targets", NULL, print_targets);
+    return client_show("ringstack target list", "List the targets. Run it on a proxy node.", "/targets",
+                       print_targets, argc, argv);
 }
 
 struct change {

@@ -24,13 +24,6 @@ static const struct {
 };
 enum { COLUMNS = sizeof columns / sizeof columns[0] };
 
-/* Names are users' text, and must not steer the terminal. */
-static void print_name(const json_t *name)
-{
-    for (const char *c = json_string_value(name); c && *c; c++)
-        putchar((unsigned char)*c < ' ' || *c == 0x7f ? '?' : *c);
-}
-
 static void print_row(const json_int_t values[COLUMNS])
 {
     for (size_t i = 0; i < COLUMNS; i++) {
@@ -79,7 +72,7 @@ static void print_space(const json_t *space)
         print_size(policy, "growth_bytes_per_day", 12);
         print_ratio(json_object_get(policy, "full_in_seconds"), 86400, " days", 14);
         putchar(' ');
-        print_name(json_object_get(policy, "name"));
+        print_plain(stdout, string_of(policy, "name"));
         putchar('\n');
     }
     const json_t *disks = json_object_get(space, "disks");
@@ -106,9 +99,9 @@ static void print_table(const json_t *answer)
             totals[i] += values[i];
         }
         print_row(values);
-        print_name(json_object_get(project, "domain"));
+        print_plain(stdout, string_of(project, "domain"));
         putchar('/');
-        print_name(json_object_get(project, "name"));
+        print_plain(stdout, string_of(project, "name"));
         putchar('\n');
     }
     print_row(totals);
@@ -143,11 +136,11 @@ static void print_buckets(const json_t *answer)
         print_quota(bucket, "quota_objects", 1, 0);
         printf("%8lld %12.1f  ", (long long)number_of(bucket, "uploads"),
                (double)number_of(bucket, "oldest_upload_s") / 86400);
-        print_name(json_object_get(bucket, "domain"));
+        print_plain(stdout, string_of(bucket, "domain"));
         putchar('/');
-        print_name(json_object_get(bucket, "project"));
+        print_plain(stdout, string_of(bucket, "project"));
         putchar('/');
-        print_name(json_object_get(bucket, "name"));
+        print_plain(stdout, string_of(bucket, "name"));
         putchar('\n');
     }
     if (number_of(answer, "omitted"))

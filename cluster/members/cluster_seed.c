@@ -4,7 +4,6 @@
  * the cluster, with all that is stored. */
 #include "cluster/members/cluster_seed.h"
 
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +16,7 @@
 #include "base/text.h"
 #include "cluster/cloud_private.h"
 #include "cluster/dev_plan.h"
+#include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
@@ -337,14 +337,6 @@ WAITS static void fill(struct env *env, struct seeding *s)
         s->rc = add_node(env, s, carried > 0);   /* At last: from then on it is a cluster. */
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-    (void)st;
-    (void)type;
-    (void)ftw;
-    return remove(path);
-}
-
 /* So that the command can be given again. There was no such member before it: open_own(). */
 WAITS static void undo_own(struct env *env, struct seeding *s)
 {
@@ -354,7 +346,7 @@ WAITS static void undo_own(struct env *env, struct seeding *s)
     etcd_seat_stop(env, s->etcd);
     s->etcd = 0;
     snprintf(path, sizeof path, "%.900s/etcd/data", s->seed->data);
-    nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    file_system_remove_tree(path);
     if (!runs)
         error_set(s->err, s->rc, "etcd did not start; see %.150s/etcd/log", s->seed->data);
 }
