@@ -2,17 +2,11 @@
 #include "admin/backup/volume_backups.h"
 
 #include "admin/services.h"
+#include "base/json.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/target.h"
 
 enum { PAGE_ARENA = 32 * 1024 * 1024, RECORD_ARENA = 4 * 1024 * 1024 };
-
-static const char *text_of(const json_t *request, const char *name)
-{
-    const char *text = json_string_value(json_object_get(request, name));
-
-    return text ? text : "";
-}
 
 static int check_role(const struct cloud *cloud, struct error *err)
 {
@@ -47,7 +41,7 @@ static int answer(json_t *list, const char *next, int rc, json_t **ret_answer)
 
 int volume_backups_known(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    const char *id = text_of(request, "id"), *target = text_of(request, "target");
+    const char *id = json_text_of(request, "id"), *target = json_text_of(request, "target");
     const void *cursor = NULL;
     struct cinder_backup b;
     struct arena arena;
@@ -74,12 +68,12 @@ WAITS static int read_catalog(struct cloud *cloud, const json_t *request, bool i
                               struct error *err)
 {
     struct cinder_catalog_request wanted = {
-        .target = text_of(request, "target"),
-        .recovery_key = slice_str(text_of(request, "recovery_key")),
-        .marker = text_of(request, "marker"),
-        .id = text_of(request, "id"),
+        .target = json_text_of(request, "target"),
+        .recovery_key = slice_str(json_text_of(request, "recovery_key")),
+        .marker = json_text_of(request, "marker"),
+        .id = json_text_of(request, "id"),
         .import = import,
-        .project = text_of(request, "project"),
+        .project = json_text_of(request, "project"),
         .take_over = json_is_true(json_object_get(request, "take_over")),
     };
     struct cinder_catalog catalog = {0};
@@ -112,7 +106,7 @@ int volume_backups_verify(struct cloud *cloud, const json_t *request, json_t **r
 {
     if (check_role(cloud, err))
         return -E_CONFLICT;
-    int rc = cinder_backup_verify(cloud->services->cinder, text_of(request, "id"), err);
+    int rc = cinder_backup_verify(cloud->services->cinder, json_text_of(request, "id"), err);
     if (rc == -EAGAIN || rc == -EINVAL)
         return -E_CONFLICT;
     return rc ? rc : volume_backups_known(cloud, request, ret_answer, err);

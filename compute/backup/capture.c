@@ -155,8 +155,8 @@ static bool is_held(const struct attempt *a, const struct mirror_record *record)
            text_is(s->request_id, a->trace);
 }
 
-WAITS static int set_task(struct attempt *a, const struct mirror_record *record, char *task,
-                          Rs__NovaServer **ret_server)
+int capture_set_task(struct attempt *a, const struct mirror_record *record, char *task,
+                     Rs__NovaServer **ret_server)
 {
     Rs__NovaServer *s = record_copy(a->arena, record->message);
     struct txn *txn = arena_new(a->arena, struct txn);
@@ -167,7 +167,8 @@ WAITS static int set_task(struct attempt *a, const struct mirror_record *record,
     s->request_id = (char *)a->trace;
     txn_begin(txn, &a->recovery->nova->rest.mirror, a->arena);
     txn_replace(txn, record, &s->base);
-    *ret_server = s;
+    if (ret_server)
+        *ret_server = s;
     return txn_commit(txn);
 }
 
@@ -177,7 +178,7 @@ WAITS static int hold_server(struct attempt *a, const Rs__RecoveryPoint *point, 
 
     if (record == NULL || check_idle(a, SERVER_OF(record)) || !has_planned_disks(SERVER_OF(record), point))
         return error_set(a->err, -EAGAIN, "The server changed meanwhile.");
-    return set_task(a, record, HOLD_TASK, ret_server);
+    return capture_set_task(a, record, HOLD_TASK, ret_server);
 }
 
 /* For a thaw, '*ret_yes' says that the guest was frozen until now. */
@@ -209,7 +210,7 @@ int capture_release(struct attempt *a, const Rs__RecoveryPoint *point)
     if (point->stage != STAGE(HANDING) && s->host[0])
         tell_host(a, s, RS__NOVA_ASK__WHAT__THAW, &was_frozen, &ignored);
     record = server_of(a, point);
-    return is_held(a, record) ? set_task(a, record, "", &s) : 0;
+    return is_held(a, record) ? capture_set_task(a, record, "", NULL) : 0;
 }
 
 /* --- The instant. --- */

@@ -84,20 +84,6 @@ int in_place_check_users(const struct recovery *recovery, const Rs__RecoveryRest
     return 0;
 }
 
-WAITS static int put_task_state(struct attempt *a, const struct mirror_record *record, char *task)
-{
-    Rs__NovaServer *s = record_copy(a->arena, record->message);
-    struct txn *txn = arena_new(a->arena, struct txn);
-
-    if (s == NULL || txn == NULL)
-        return -ENOMEM;
-    s->task_state = task;
-    s->request_id = (char *)a->trace;
-    txn_begin(txn, &a->recovery->nova->rest.mirror, a->arena);
-    txn_replace(txn, record, &s->base);
-    return txn_commit(txn);
-}
-
 static const struct mirror_record *first_not_held(const struct attempt *a, const Rs__RecoveryRestore *restore)
 {
     const struct mirror_record *r = next_user(a->recovery, restore, NULL);
@@ -115,7 +101,7 @@ int in_place_hold(struct attempt *a, const Rs__RecoveryRestore *restore)
     for (const struct mirror_record *r; rc == 0 && (r = first_not_held(a, restore));) {
         rc = check_stopped(SERVER_OF(r), a->err);
         if (rc == 0)
-            rc = put_task_state(a, r, HOLD_TASK);
+            rc = capture_set_task(a, r, HOLD_TASK, NULL);
     }
     for (size_t i = 0; i < restore->n_volume_ids && rc == 0; i++) {
         rc = cinder_volume_hold(a->services->cinder, restore->volume_ids[i], a->trace, a->err);
@@ -172,6 +158,6 @@ int in_place_release(struct attempt *a, const Rs__RecoveryRestore *restore)
     for (size_t i = 0; i < restore->n_volume_ids && rc == 0; i++)
         rc = cinder_volume_release(a->services->cinder, restore->volume_ids[i], a->trace, restored, a->err);
     for (const struct mirror_record *r; rc == 0 && (r = first_held(a, restore));)
-        rc = put_task_state(a, r, "");
+        rc = capture_set_task(a, r, "", NULL);
     return rc;
 }

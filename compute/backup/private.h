@@ -136,6 +136,9 @@ WAITS int point_work(void *recovery, const char *key, uint32_t tries, struct are
 WAITS int capture_plan(struct attempt *a, Rs__RecoveryPoint *point);
 WAITS int capture_take(struct attempt *a, Rs__RecoveryPoint *point);
 WAITS int capture_release(struct attempt *a, const Rs__RecoveryPoint *point);
+/* Stores a server's task state. 'ret_server', which may be NULL, gets the new record. */
+WAITS int capture_set_task(struct attempt *a, const struct mirror_record *record, char *task,
+                           Rs__NovaServer **ret_server);
 
 /* part.c: a part as the volume or image service has it. */
 enum part_state { PART_MISSING, PART_MAKING, PART_GOOD, PART_FAILED, PART_DELETING, PART_UNDELETED };
