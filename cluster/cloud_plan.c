@@ -1,7 +1,6 @@
 /* cluster/cloud_plan.c - looks up nodes and drives in the plan, and keeps files in its data directory. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "cluster/cloud_private.h"

@@ -1,7 +1,6 @@
 /* cmd/project.c - `ringstack project`: what a project owns, and removing it with all of that. */
 #include <poll.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "cmd/client.h"
 #include "cmd/commands.h"

@@ -1,10 +1,8 @@
 /* cmd/restore_records.c - see restore.h: what a restore changes in the records of a backup. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "base/record.h"
 #include "admin/alerts/records.h"
-#include "admin/backup/control_backups.h"
 #include "admin/backup/recent_changes.h"
 #include "admin/backup/reconcile.h"
 #include "admin/json_file.h"

@@ -1,6 +1,5 @@
 /* cmd/restore_source.c - see restore.h: finds a backup in a file, on this machine's drives or at a target. */
 #include <glob.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 /* cmd/restore_store.c - see restore.h: which kind of control store a node has, and writing a new one. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/config.h"

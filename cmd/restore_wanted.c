@@ -1,7 +1,6 @@
 /* cmd/restore_wanted.c - see restore.h: what `cluster recover` changes in the records of a lost cloud.
  *
  * Each thing with data gets a "wanted" record, and a state in which nobody uses it until its data is back. */
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/record.h"

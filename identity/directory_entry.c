@@ -1,6 +1,5 @@
 /* identity/directory_entry.c - what one entry of a directory says, and the calls about one user. */
 #include <assert.h>
-#include <stdio.h>
 #include <time.h>
 
 #include "base/text.h"

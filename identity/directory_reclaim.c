@@ -1,5 +1,4 @@
 /* identity/directory_reclaim.c - deletes the shadow records of entries that left a directory for good. */
-#include "base/text.h"
 #include "identity/external.h"
 
 enum { AT_ONCE = 16 }; /* Of each kind, after one reading: every removal sweeps the model. */

@@ -2,8 +2,6 @@
  *
  * Each login replaces the groups and roles that the last one gave, and renews the user's time. A login whose
  * claims are only a part takes nothing from a user who is still valid, and renews nothing. */
-#include <stdio.h>
-
 #include "base/counter.h"
 #include "base/text.h"
 #include "identity/claims.h"

@@ -1,6 +1,5 @@
 /* admin/activity/search.c - a search of the activity log: each node finds its newest matches, and the asker merges them. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "admin/activity/private.h"
 #include "admin/node_ask.h"

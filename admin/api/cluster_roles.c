@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "admin/cloud_host.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"

@@ -3,7 +3,6 @@
 
 #include <signal.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/json.h"
@@ -12,10 +11,8 @@
 #include "admin/api/cluster_join.h"
 #include "admin/handlers.h"
 #include "cluster/drives/healing.h"
-#include "admin/api/operator.h"
 #include "admin/services.h"
 #include "cluster/ring_report.h"
-#include "proto/cluster.pb-c.h"
 
 enum { RELOAD_DELAY_MS = 200 /* Lets the answer leave first. */ };
 

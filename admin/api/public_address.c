@@ -4,7 +4,6 @@
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
-#include "cluster/members/cluster_members.h"
 #include "admin/public_link.h"
 
 enum { TAKEN_MS = 20000, LOOK_MS = 50 };

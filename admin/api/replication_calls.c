@@ -6,7 +6,6 @@
 #include "base/json.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
-#include "admin/api/target_calls.h"
 #include "proxy/replication/compare.h"
 #include "proxy/s3/s3.h"
 

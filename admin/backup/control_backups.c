@@ -1,7 +1,6 @@
 /* admin/backup/control_backups.c - see control_backups.h: when backups are made, and what operators are told. */
 #include "admin/backup/control_backups.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,5 +1,4 @@
 /* admin/backup/protection.c - see protection.h: the records, and the tasks that follow the plans. */
-#include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/log.h"

@@ -4,7 +4,6 @@
  * found before the records were read, is in none of them, and still exists, has lost its record. */
 #include "admin/backup/reconcile.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/json.h"

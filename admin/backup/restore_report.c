@@ -5,7 +5,6 @@
 #include "admin/backup/reconcile.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
-#include "cluster/drives/layout.h"
 #include "proxy/target/state.h"
 
 enum { REPORT_BYTES_MAX = 256 * 1024 * 1024, DELETES_AT_ONCE = 100 };

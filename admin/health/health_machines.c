@@ -9,7 +9,6 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/file_system.h"
 #include "control/cluster_time.h"
-#include "proto/cluster.pb-c.h"
 
 enum { NEARLY_FULL_PERCENT = 85, CERTIFICATE_WARN_DAYS = 30, UPGRADE_PAUSE_S = 3600 };
 

@@ -7,13 +7,11 @@
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/json.h"
 #include "base/log.h"
 #include "admin/health/fill_history.h"
 #include "admin/services.h"
-#include "cluster/ring_file.h"
 #include "cluster/ring_report.h"
 #include "proxy/rest/rest.h"
 

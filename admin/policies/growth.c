@@ -4,7 +4,6 @@
 #include "admin/settings.h"
 #include "cluster/drives/drive_parts.h"
 #include "cluster/drives/ring_direct.h"
-#include "cluster/members/cluster_members.h"
 
 enum { LOOK_MS = 20, FOLLOW_MS = 10000 };
 

@@ -6,7 +6,6 @@
 #include "base/version.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"
-#include "control/large_value.h"
 #include "proto/cluster.pb-c.h"
 
 enum {

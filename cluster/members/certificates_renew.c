@@ -1,5 +1,4 @@
 /* cluster/members/certificates_renew.c - a node keeps its own certificates current. TLS reads the new files by itself. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 

@@ -9,7 +9,6 @@
 #include "base/http/failure.h"
 #include "base/http/forwarded.h"
 #include "base/http/site.h"
-#include "proxy/s3/object.h"
 #include "proxy/s3/website.h"
 
 static const struct s3_operation page_operation = {.name = "GetWebsitePage",

@@ -1,8 +1,6 @@
 /* Parsing and evaluating account ACLs. */
 #include "proxy/swift/account_acl.h"
 
-#include <stdlib.h>
-
 #include "base/json.h"
 
 static const char *const level_names[] = {

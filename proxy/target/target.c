@@ -7,7 +7,6 @@
 
 #include "base/loops.h"
 #include "base/text.h"
-#include "proxy/object/crypt_keys.h"
 #include "proxy/object/sealed_secret.h"
 #include "proxy/target/claim.h"
 #include "proxy/target/state.h"

@@ -1,7 +1,6 @@
 /* storage/row/row_verify.c - see storage/row/row_verify.h. */
 #include "storage/row/row_verify.h"
 
-#include "storage/row/row_rings.h"
 #include "storage/row/row_store_private.h"
 
 enum { TRIES = 5 };

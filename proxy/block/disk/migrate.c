@@ -3,8 +3,6 @@
  * Every segment group records its own policy, so a disk is readable at any point of a migration. The head
  * changes first, which directs new segments to the new policy. One pass over the map then moves the blocks
  * of the older groups, as the cleaner would; a block that a client overwrites meanwhile is not moved. */
-#include <stdlib.h>
-
 #include "proxy/block/disk/private.h"
 
 enum {

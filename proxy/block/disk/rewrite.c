@@ -1,8 +1,6 @@
 /* proxy/block/disk/rewrite.c - gives blocks new locations: to put them in order, or to clean without bundles.
  *
  * A moved block is no longer shared with snapshots, so neither is done to blocks that a snapshot or parent has. */
-#include <stdlib.h>
-
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
 
