@@ -126,6 +126,7 @@ quick: deps-build
 	$(Q)tools/install-deps test lint dashboard
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 all programs
 	$(Q)tools/tidy
+	$(Q)tools/layers.py $(B)
 	$(Q)set -e; files=$$($(AFFECTED)); [ -z "$$files" ] || tools/lint $$files; case " $$files" in *" dashboard/"*) dashboard/check ;; esac
 	$(Q)picked=$$($(AFFECTED) --log $(B)/logs --seconds $$(($(QUICK_S) * $(TEST_J))) $(call PICK,$(EVERY_TEST))) && \
 	  $(MAKE) --no-print-directory quick-tests PICKED="$$picked"

@@ -9,6 +9,7 @@ from testkit.cloud import TOP, Report, check
 
 ROW, RING, S3 = 'build/tests/storage/row/a_test', 'build/tests/ring/b_test', 'build/tests/proxy/s3/c_test'
 CRASH, KMS = 'tests/api/storage/crash_test.py', 'tests/api/kms/kms_test.py'
+VOTE = 'build/tests/cluster/members/d_test'
 PROGRAMS = ROW, RING, S3, CRASH, KMS
 report = Report()
 
@@ -72,6 +73,10 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top:
         check(re.search(r'over the time.*: proxy/s3 \(1\)', tree.said), tree.said)
         check(tree.run(TOP + '/tools/affected').stdout.split() ==
               ['bin/ringstack', 'storage/row/row.c', 'tests/compat/sample'])
+    with report.test('affected: a unit test that the table names for a file runs even without time'):
+        tree.write('cluster/public_vote.c', '')
+        tree.program(VOTE, 'echo ok')
+        check(VOTE in tree.run(TOP + '/tools/affected', '--seconds', '-1', VOTE).stdout)
     with report.test('affected: a test that failed runs again'):
         tree.test(ROW, S3, CRASH, status=1)
         check(tree.picked() == {ROW})
@@ -84,9 +89,14 @@ with report.test('affected: the tables name files and tests that exist'):
     for line in Path(TOP, 'tests/affected.txt').read_text().splitlines():
         if not line.startswith('#'):
             source, *prefixes = line.split()
-            check(Path(TOP, source).exists(), source)
+            check(any(Path(TOP).glob(source + '*')), source)
             for prefix in prefixes:
                 check(any(Path(TOP).glob(f'tests/{prefix}*')), prefix)
     for line in Path(TOP, 'tests/slowest.txt').read_text().splitlines():
         check(line.startswith('#') or any(Path(TOP).glob(f'tests/{line}*')), line)
+with report.test('affected: some change picks each Python test of make test'):
+    rows = [line.split() for line in Path(TOP, 'tests/affected.txt').read_text().splitlines() if line[0] != '#']
+    prefixes = tuple(prefix for row in rows for prefix in row[1:])
+    scripts = [line for line in Path(TOP, 'tests/main.txt').read_text().splitlines() if line[0] != '#']
+    check([script for script in scripts if not script.startswith(prefixes)] == [])
 report.exit()
