@@ -2,7 +2,10 @@
 #ifndef BASE_BACKOFF_H
 #define BASE_BACKOFF_H
 
+#include <assert.h>
 #include <stdint.h>
+
+#include "base/env.h"
 
 /* The pause that follows 'previous', which is 0 before the first. All three have one unit. */
 static inline int64_t backoff_next(int64_t previous, int64_t first, int64_t limit)
@@ -21,6 +24,13 @@ static inline int64_t backoff_after(uint32_t doublings, int64_t first, int64_t l
     for (; doublings > 0 && pause < limit; doublings--)
         pause = backoff_next(pause, first, limit);
     return pause;
+}
+
+/* A random pause below 'ceiling', so that callers that failed together do not return in step. */
+static inline int64_t backoff_jitter(struct env *env, int64_t ceiling)
+{
+    assert(ceiling > 0);
+    return (int64_t)(env_random64(env) % (uint64_t)ceiling);
 }
 
 #endif

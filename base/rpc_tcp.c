@@ -269,8 +269,7 @@ static WAITS void connect_task(void *arg)
             peer->complained = true;   /* Once; it is tried again all the time. */
             log_warn("rpc.unreachable", "node=%u address=%s why=\"%s\"", peer->node, peer->address, err.text);
         }
-        /* Jitter, so that nodes that lost the same peer do not return in step. */
-        wait = (int64_t)(backoff / 2 + env_random64(tcp->env) % (backoff / 2 + 1));
+        wait = backoff / 2 + backoff_jitter(tcp->env, backoff / 2 + 1);
         backoff = backoff_after(1, backoff, RPC_TCP_BACKOFF_MAX_MS);
         task_sleep(wait * NS_PER_MS);
     }

@@ -342,7 +342,7 @@ WAITS static int try_once(struct attempt *a, const struct target_payload *payloa
 WAITS static bool back_off(struct target_client *client, const struct target_call *call, uint32_t failed)
 {
     int64_t ceiling = backoff_after(failed - 1, 1, BACKOFF_MAX_S) * NS_PER_S;
-    int64_t until = env_now(client->env) + (int64_t)(env_random64(client->env) % (uint64_t)ceiling);
+    int64_t until = env_now(client->env) + backoff_jitter(client->env, ceiling);
 
     if (failed >= (call->attempts ? call->attempts : TARGET_ATTEMPTS) || client->retry_quota < RETRY_COST ||
         (call->deadline && until >= call->deadline))

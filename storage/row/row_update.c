@@ -394,9 +394,8 @@ WAITS static int try_ballot(struct proposer *p)
 
 WAITS static int back_off(struct row_client *client, int tries, int64_t deadline)
 {
-    uint64_t range_ms = (uint64_t)backoff_after((uint32_t)tries, 1, ROW_BACKOFF_MS_MAX);
-    int64_t until =
-        env_now(client->env) + (int64_t)(env_random64(client->env) % (range_ms * 1000)) * NS_PER_US;
+    int64_t range_us = backoff_after((uint32_t)tries, 1, ROW_BACKOFF_MS_MAX) * 1000;
+    int64_t until = env_now(client->env) + backoff_jitter(client->env, range_us) * NS_PER_US;
     return until >= deadline ? -E_UNAVAILABLE : task_sleep_until(until);
 }
 
