@@ -23,17 +23,18 @@ const struct control_key control_keys[] = {
     {"", 0, OF_PROXIES},
 
     /* Membership. Of join tokens it has only hashes. */
-    {"cluster/", KEY_ON_DRIVES | KEY_OF_MACHINES, MEMBERS_READ},
+    {"cluster/", KEY_ON_DRIVES | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ},
     {"cluster/credentials", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/large-changes", 0, MEMBERS_READ, OWNED(NODE_MEMBER, FLAG)},
     {"cluster/settings", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"upgraded/", .traits = KEY_OF_MACHINES},
     {"cluster/node/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, NODE_LEAVES)},
     {"cluster/device/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, DRIVE)},
-    {"device/", KEY_ON_DRIVES | KEY_OF_MACHINES, MEMBERS_READ, OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
+    {"device/", KEY_ON_DRIVES | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ,
+     OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
 
     /* Where data is, and how it is repaired. */
-    {"ring", 0, MEMBERS_READ, .writers = DATA_ROLES},
+    {"ring", KEY_OF_LAYOUT, MEMBERS_READ, .writers = DATA_ROLES},
     {"ring/", .traits = KEY_ON_DRIVES | KEY_OF_MACHINES},
     {"ring-", .traits = KEY_OF_MACHINES},
     {LARGE_VALUE_PIECES "ring/", .traits = KEY_ON_DRIVES},
@@ -42,10 +43,10 @@ const struct control_key control_keys[] = {
     {LARGE_VALUE_PIECES "ring-builder/", .traits = KEY_ON_DRIVES},
     {"ring-out/", .traits = KEY_ON_DRIVES},
     {"ring-progress/", KEY_VOLATILE, MEMBERS_READ, OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
-    {"healing", KEY_OF_MACHINES, MEMBERS_READ, .writers = DATA_ROLES},
-    {"recover/", KEY_OF_MACHINES, MEMBERS_READ, .writers = DATA_ROLES},
+    {"healing", KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ, .writers = DATA_ROLES},
+    {"recover/", KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ, .writers = DATA_ROLES},
     {"bucket-migrations", .traits = KEY_OF_MACHINES},
-    {"policy-removal/", .traits = KEY_OF_MACHINES},
+    {"policy-removal/", .traits = KEY_OF_MACHINES | KEY_OF_LAYOUT},
     {"cloud/s3-bucket/", .traits = KEY_OF_MACHINES},
 
     /* Backups of the control store, and restores. */

@@ -17,11 +17,11 @@ enum { NODE_MEMBER = 1 << 16 };
 
 /* A key has the traits of every row whose prefix it begins with. */
 enum key_trait {
-    KEY_ON_DRIVES = 1, /* Every drive keeps a copy. */
-    KEY_VOLATILE = 2,  /* A change starts no backup. */
-    KEY_OF_MACHINES =
-        4,            /* Describes one cluster's machines and drives, so an import into another drops it. */
-    KEY_TRANSIENT = 8 /* Every restore drops it. */
+    KEY_ON_DRIVES = 1,   /* Every drive keeps a copy. */
+    KEY_VOLATILE = 2,    /* A change starts no backup. */
+    KEY_OF_MACHINES = 4, /* Describes one cluster's machines and drives: an import into another drops it. */
+    KEY_TRANSIENT = 8,   /* Every restore drops it. */
+    KEY_OF_LAYOUT = 16   /* A running cluster keeps its own while it takes in a lost cloud's records. */
 };
 
 /* Which records a role with limited rights sees or changes. admin/access_keys.c has the checks. */

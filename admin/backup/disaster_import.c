@@ -13,6 +13,7 @@
 #include "admin/node_ask.h"
 #include "admin/backup/protection_private.h"
 #include "admin/proxy_call.h"
+#include "cluster/control_keys.h"
 #include "cluster/ring_file.h"
 
 #define HOLD_KEY "ring-import" /* Every member may read the keys that begin with "ring". */
@@ -92,17 +93,6 @@ WAITS static int require_of_all(struct cloud *cloud, const char *state, struct e
 
 /* --- Writing. --- */
 
-static bool is_of_this_cluster(struct slice key)
-{
-    static const char *const prefixes[] = {"cluster/", "device/", "ring",
-                                           "recover/", "healing", "policy-removal/"};
-
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
-        if (slice_starts(key, slice_str(prefixes[i])))
-            return true;
-    return false;
-}
-
 WAITS static int delete_records(struct cloud *cloud)
 {
     uint8_t next[CONTROL_KEY_MAX + 1];
@@ -120,7 +110,7 @@ WAITS static int delete_records(struct cloud *cloud)
         rc = control_range(cloud->control, from, SLICE_NONE, BATCH_OPS, &arena, &entries, &count, &more,
                            &revision);
         for (uint32_t i = 0; rc == 0 && i < count; i++)
-            if (!is_of_this_cluster(entries[i].key))
+            if (!control_key_is(entries[i].key, KEY_OF_LAYOUT))
                 ops[deletes++] = (struct control_op){.kind = CONTROL_DELETE, .key = entries[i].key};
         if (rc == 0 && deletes)
             rc = control_txn(cloud->control, NULL, 0, ops, deletes, NULL, NULL);
@@ -140,7 +130,7 @@ WAITS static int put_records(struct cloud *cloud, const struct keyset *records)
     size_t bytes = 0;
 
     KEYSET_EACH(e, records, "") {
-        if (is_of_this_cluster(e->key))
+        if (control_key_is(e->key, KEY_OF_LAYOUT))
             continue;
         if (count == BATCH_OPS || (count && bytes + e->key.size + e->value.size > BATCH_BYTES)) {
             int rc = control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL);
