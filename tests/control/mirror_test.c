@@ -421,6 +421,26 @@ static void lock__shared_ones_have_one_lease_and_go_one_by_one(struct fixture *f
     assert_int_equal(control_get(f->control, SLICE("b"), &f->arena, &entry), 0);
 }
 
+static void lock__is_refused_to_others_and_taken_over_by_a_later_process(struct fixture *f)
+{
+    struct control_lock  earlier = { .env = f->env, .control = f->control, .seconds = 600 }, later = earlier;
+    struct control_entry entry;
+
+    assert_int_equal(control_put(f->control, SLICE("lock"), SLICE("4000000"), NULL), 0);
+    assert_int_equal(control_lock_take(&earlier, SLICE("lock")), -E_CONDITION);
+    assert_int_equal(earlier.fence, 0);
+    assert_int_equal(control_delete(f->control, SLICE("lock"), NULL), 0);
+
+    assert_int_equal(control_lock_take(&earlier, SLICE("lock")), 0);
+    assert_int_equal(control_lock_take(&later, SLICE("lock")), 0);
+    assert_int_not_equal(later.fence, earlier.fence);
+    control_lock_release(&earlier, SLICE("lock"));
+    assert_int_equal(control_get(f->control, SLICE("lock"), &f->arena, &entry), 0);
+    assert_int_equal(entry.mod_revision, later.fence);
+    control_lock_release(&later, SLICE("lock"));
+    assert_int_equal(control_get(f->control, SLICE("lock"), &f->arena, &entry), -ENOENT);
+}
+
 static void txn__that_deletes_nothing_is_no_unknown_outcome(struct fixture *f)
 {
     create(f, "a", "x", false);
@@ -452,6 +472,7 @@ int main(void)
         TEST(agent__leaves_the_work_to_who_has_the_lock),
         TEST(agent__waits_for_the_lock_on_one_watch),
         TEST(lock__shared_ones_have_one_lease_and_go_one_by_one),
+        TEST(lock__is_refused_to_others_and_taken_over_by_a_later_process),
     };
 
     log_set_debug("");

@@ -75,6 +75,16 @@ def test_folder_order(report, folder):
             subprocess.run(['gcc', '-c', f'{name}.c', '-o', f'obj/{name}.o'], cwd=root, check=True)
         result = run(TOP / 'tools/layers.py', '.', cwd=root)
         check(result.returncode == 1 and 'up is in ring/up.c' in result.stdout, result.stdout)
+    with report.test('lint: a writable static variable in cluster/ fails the run'):
+        root = Path(folder, 'state')
+        for parent in root, root / 'obj':
+            (parent / 'cluster').mkdir(parents=True)
+        (root / 'cluster/a.c').write_text('static int seen;\nstatic const int step = 2;\n'
+                                          'int next(void) { return seen += step; }\n')
+        subprocess.run(['gcc', '-c', 'cluster/a.c', '-o', 'obj/cluster/a.o'], cwd=root, check=True)
+        result = run(TOP / 'tools/layers.py', '.', cwd=root)
+        check(result.returncode == 1 and 'seen is static' in result.stdout, result.stdout)
+        check('step is static' not in result.stdout, result.stdout)
 
 
 def test_python_rules(report, folder):

@@ -62,6 +62,8 @@ static void scenario__same_seed_same_trace(void **state)
         scenario_run(&scenarios[s], 77, steps, false, &first);
         scenario_run(&scenarios[s], 77, steps, false, &second);
         scenario_run(&scenarios[s], 78, steps, false, &other);
+        if (first.failed || other.failed)
+            fail_msg("%s: %s", scenarios[s].name, first.failed ? first.failure : other.failure);
         assert_true(first.trace == second.trace);
         assert_int_equal(first.frames, second.frames);
         assert_true(first.trace != other.trace);
