@@ -27,8 +27,8 @@ jobs:
       # The tests make namespaces, mount loop devices and start guests. --init collects the processes that they kill.
       options: --privileged --init --volume /dev:/dev
     steps:
-      - name: Install git
-        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git ca-certificates
+      - name: Install git and ccache
+        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends git ca-certificates ccache
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
