@@ -1,6 +1,7 @@
 /* admin/backup/control_backups.c - see control_backups.h: when backups are made, and what operators are told. */
 #include "admin/backup/control_backups.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -254,6 +255,7 @@ int control_backups_start(struct cloud *cloud)
     struct control_backups *b = cloud->services->control_backups = cloud_alloc(cloud, sizeof *b);
     int rc = b ? 0 : -ENOMEM;
 
+    assert(cloud_on_control_loop(cloud));
     for (int i = 0; rc == 0 && cloud->plan->proxy && i < JOBS; i++) {
         struct periodic_job job = jobs[i];
 

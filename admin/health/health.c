@@ -1,6 +1,7 @@
 /* admin/health/health.c - see health.h. */
 #include "admin/health/health.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -141,11 +142,13 @@ WAITS static int gather_stored(void *arg)
     return 0;
 }
 
-WAITS static void gather(struct cloud *cloud)
+WAITS static int gather(void *arg)
 {
+    struct cloud *cloud = arg;
     struct health_facts facts = {0};
     struct error err;
 
+    assert(cloud_on_control_loop(cloud));
     data_directory_measure(cloud);
     if (cloud->operable)
         cluster_survey_refresh(cloud);
@@ -176,16 +179,11 @@ WAITS static void gather(struct cloud *cloud)
         if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
             facts.unreachable = health_reach_gather(cloud, facts.failures);
         replace_facts(cloud->services->health, &facts);
-        return;
+        return 0;
     }
     json_decref(facts.failures);
     free(facts.webhooks);
     free(facts.replication);
-}
-
-WAITS static int gather_job(void *cloud)
-{
-    gather(cloud);
     return 0;
 }
 
@@ -202,7 +200,7 @@ int health_start(struct cloud *cloud)
     int rc = periodic_start(
         &health->job, cloud->env,
         &(struct periodic_job){
-            .name = "health", .run = gather_job, .ctx = cloud, .interval_ms = GATHER_EVERY_MS});
+            .name = "health", .run = gather, .ctx = cloud, .interval_ms = GATHER_EVERY_MS});
     return rc ? rc : probes_start(cloud);
 }
 

@@ -1,6 +1,7 @@
 /* cluster/drives/rebuild.c - marks drives out when they stay down, and in when they return. */
 #include "cluster/drives/rebuild.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -314,29 +315,26 @@ static bool all_steady(const struct watcher *w)
     return true;
 }
 
-WAITS static void tick(struct watcher *w)
+WAITS static int tick(void *watcher)
 {
+    struct watcher *w = watcher;
     struct cloud *cloud = w->cloud;
     uint64_t max_percent = w->settings.max_percent;
 
+    assert(cloud_on_control_loop(cloud));
     time_drives(w);
     if (!steward_leads(cloud->rebalance->steward) || !cloud_heard_all(cloud)) {
         w->reviewed = 0;
-        return;
+        return 0;
     }
     if (w->reviewed && env_now(cloud->env) - w->reviewed > REVIEW_MS * NS_PER_MS)
         w->reviewed = 0;
     if ((w->reviewed && all_steady(w)) || rebuild_settings_read(cloud, &w->settings) != 0)
-        return;
+        return 0;
     time_drives(w); /* The store may have taken long to answer. */
     update_states(w);
     if (w->reviewed == 0 || max_percent != w->settings.max_percent)
         review_rings(w);
-}
-
-WAITS static int tick_job(void *watcher)
-{
-    tick(watcher);
     return 0;
 }
 
@@ -349,7 +347,7 @@ int rebuild_start(struct cloud *cloud)
     w->cloud = cloud;
     return periodic_start(&cloud->rebalance->rebuild_job, cloud->env,
                           &(struct periodic_job){.name = "rings.rebuild",
-                                                 .run = tick_job,
+                                                 .run = tick,
                                                  .ctx = w,
                                                  .interval_ms = TICK_MS,
                                                  .until = &cloud->rebalance->ends});
