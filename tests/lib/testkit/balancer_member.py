@@ -52,7 +52,7 @@ class ProxiedHandler(Handler):
             self.proxied = 'v1 ' + self.rfile.readline().split()[2].decode()
         else:
             header = self.rfile.read(16)
-            assert header.startswith(PROXY_V2)
+            assert header.startswith(PROXY_V2), header
             rest = self.rfile.read(int.from_bytes(header[14:], 'big'))
             family, size = (socket.AF_INET6, 16) if header[13] >> 4 == 2 else (socket.AF_INET, 4)
             self.proxied = 'v2 ' + (socket.inet_ntop(family, rest[:size]) if rest else 'local')

@@ -20,7 +20,7 @@ import traceback
 import urllib.parse
 from pathlib import Path
 
-from testkit import explain, undo
+from testkit import observed, undo
 
 TOP = str(Path(__file__).resolve().parents[3])
 PROGRAM = os.environ.get('RINGSTACK', os.path.join(TOP, 'bin/ringstack'))
@@ -385,25 +385,29 @@ class Report:
 def check(condition, text=''):
     """A failure shows 'text', and the values that the condition compared."""
     caller = sys._getframe(1)
-    values = explain.take(caller)
+    values = observed.take((caller.f_code.co_filename, caller.f_lineno))
     if not condition:
-        raise explain.failure(text, caller, values)
+        raise observed.failure(text, caller, values or observed.variables(caller))
 
 
 def until(what, condition, seconds=150, looks=0, pause=None):
     """Waits for condition() to give something true, and returns that.
 
     It fails once 'seconds' have passed and it has looked 'looks' times. 'what' is the failure's text, or a function
-    that gives it. The pause between looks is 50 to 200 ms, by the time limit."""
+    that gives it. A failure also shows what the last look saw. The pause between looks is 50 to 200 ms, by the time
+    limit."""
     begun = time.monotonic()
     if pause is None:
         pause = min(max(seconds / 750, 0.05), 0.2)
     for look in itertools.count(1):
-        if value := condition():
-            return value
+        with observed.poll() as values:
+            if value := condition():
+                return value
         waited = time.monotonic() - begun
         if waited >= seconds and look >= looks:
-            raise AssertionError('gave up after %d s: %s' % (waited, what() if callable(what) else what))
+            text = 'gave up after %d s: %s' % (waited, what() if callable(what) else what)
+            raise observed.failure(text, sys._getframe(1), values or {'the last look': value})
+        values.clear()
         time.sleep(pause)
 
 

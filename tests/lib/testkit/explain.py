@@ -1,73 +1,90 @@
-"""Makes a failed check() show the values that it saw.
+"""Starts a test so that a failed check(), until() or assert shows the values that it saw.
 
-tests/python starts a test through this module, which wraps each operand of a check's condition in a call that notes
-its value. Nothing is evaluated twice. A check in an imported module shows the variables of its condition instead."""
-import ast
+The test's file, and the modules that it imports from tests/ or its own folder, pass through rewrite.py. Rewritten code
+is cached in build/explain. It never goes to __pycache__, where a plain Python would load it."""
 import builtins
-import linecache
+import contextlib
+import functools
+import importlib.machinery
+import importlib.util
+import marshal
 import os
+import re
 import sys
 import threading
 import types
+from pathlib import Path
 
-VALUE_CHARS = 2000
-NOTE = '_testkit_note'
-noted = threading.local()
+from testkit import observed
 
-
-def note(line, source, value):
-    vars(noted).setdefault(line, {})[source] = value
-    return value
-
-
-def take(frame):
-    """Forgets and returns what was noted for the check that this frame is calling."""
-    return vars(noted).pop(frame.f_lineno, {}) if frame.f_globals['__name__'] == '__main__' else {}
+KIT = Path(__file__).resolve().parent
+TESTS = KIT.parents[1]
+CACHE = TESTS.parent / 'build/explain'
+CONDITION = re.compile(rb'check\(|until\w*\(|assert\b')
 
 
-def is_check(node):
-    return isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == 'check' and node.args
+@functools.cache
+def rewriter_version():
+    sources = [(KIT / name).read_bytes() for name in ('rewrite.py', 'observed.py')]
+    return importlib.util.source_hash(b''.join(sources)) + importlib.util.MAGIC_NUMBER + bytes([sys.flags.optimize])
 
 
-def noting(node, line):
-    if isinstance(node, ast.BoolOp):
-        node.values = [noting(value, line) for value in node.values]
-    elif isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not):
-        node.operand = noting(node.operand, line)
-    elif isinstance(node, ast.Compare):
-        node.left, *node.comparators = [noting(side, line) for side in (node.left, *node.comparators)]
-    elif not isinstance(node, ast.Starred) and any(isinstance(part, ast.Name) for part in ast.walk(node)):
-        arguments = [ast.Constant(line), ast.Constant(ast.unparse(node)), node]
-        return ast.copy_location(ast.Call(ast.Name(NOTE, ast.Load()), arguments, []), node)
-    return node
+def store(entry, data):
+    """Tests start in parallel, so an entry appears whole. A tree that cannot be written only starts slower."""
+    draft = entry.with_name(f'{entry.name}.{os.getpid()}.{threading.get_ident()}')
+    with contextlib.suppress(OSError):
+        CACHE.mkdir(exist_ok=True)
+        draft.write_bytes(data)
+        draft.replace(entry)
 
 
-def variables(frame):
-    """Those that the condition of the frame's check names."""
-    tree = ast.parse(''.join(linecache.getlines(frame.f_code.co_filename)))
-    known = {**frame.f_globals, **frame.f_locals}
-    return {node.id: known[node.id] for call in ast.walk(tree) if is_check(call) and call.lineno == frame.f_lineno
-            for node in ast.walk(call.args[0]) if isinstance(node, ast.Name) and node.id in known
-            if not callable(known[node.id]) and not isinstance(known[node.id], types.ModuleType)}
+def rewritten(source, path):
+    """An entry begins with a hash of its code and of all that the code depends on, so a stale one is never used."""
+    inputs = rewriter_version() + os.fsencode(path) + source
+    entry = CACHE / importlib.util.source_hash(os.fsencode(path)).hex()
+    with contextlib.suppress(OSError):
+        digest, _, data = entry.read_bytes().partition(b'\n')
+        if digest == digest_of(inputs + data):
+            return marshal.loads(data)
+    from testkit.rewrite import compile_source
+    code = compile_source(source, path)
+    if not sys.dont_write_bytecode and Path(path).resolve().is_relative_to(TESTS):
+        data = marshal.dumps(code)
+        store(entry, digest_of(inputs + data) + b'\n' + data)
+    return code
 
 
-def failure(text, frame, values):
-    error = AssertionError(text)
-    for source, value in (values or variables(frame)).items():
-        error.add_note(f'  {source} = {repr(value)[:VALUE_CHARS]}')
-    return error
+def digest_of(data):
+    return importlib.util.source_hash(data).hex().encode()
+
+
+class Loader(importlib.machinery.SourceFileLoader):
+    def get_code(self, name):
+        source = self.get_data(self.path)
+        if name == 'testkit.rewrite' or not CONDITION.search(source):
+            return super().get_code(name)
+        return rewritten(source, self.path)
+
+
+def rewrite_imports(*roots):
+    def finder(folder):
+        if not os.path.isdir(folder) or not any(Path(folder).resolve().is_relative_to(root) for root in roots):
+            raise ImportError('not a folder of tests')
+        return importlib.machinery.FileFinder(folder, (Loader, importlib.machinery.SOURCE_SUFFIXES))
+    vars(builtins).update(observed.HOOKS)
+    sys.path_hooks.insert(0, finder)
+    for folder in list(sys.path_importer_cache):
+        with contextlib.suppress(ImportError):
+            sys.path_importer_cache[folder] = finder(folder)
 
 
 def run_script():
     """Runs the script sys.argv[1] as Python itself would."""
     del sys.argv[0]
     path = os.path.abspath(sys.argv[0])
-    with open(path, 'rb') as file:
-        tree = ast.parse(file.read(), path)
-    for call in [node for node in ast.walk(tree) if is_check(node)]:
-        call.args[0] = noting(call.args[0], call.lineno)
-    setattr(builtins, NOTE, note)
     sys.path[0] = os.path.dirname(os.path.realpath(path))
+    rewrite_imports(TESTS, sys.path[0])
+    code = rewritten(Path(path).read_bytes(), path)
     script = sys.modules['__main__'] = types.ModuleType('__main__')
     script.__file__ = path
-    exec(compile(ast.fix_missing_locations(tree), path, 'exec'), vars(script))
+    exec(code, vars(script))
