@@ -1,4 +1,5 @@
 /* tests/base/daemon_test.c - what a supervised daemon wrote outlasts its restarts, within a bound. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
@@ -20,7 +21,7 @@ static const char *text_of(const char *path, off_t from)
     int fd = open(path, O_RDONLY);
     ssize_t size = pread(fd, text, sizeof text - 1, from);
 
-    assert_true(size >= 0);
+    assert_compare(size, >=, 0);
     close(fd);
     text[size] = '\0';
     return text;
@@ -85,7 +86,7 @@ static void daemon__only_a_frozen_process_is_idle(void **state)
     pid_t child = fork();
 
     (void)state;
-    assert_true(child >= 0);
+    assert_compare(child, >=, 0);
     if (child == 0)
         _exit(raise(SIGSTOP));
     assert_int_equal(waitpid(child, NULL, WUNTRACED), child);
@@ -99,7 +100,9 @@ static void daemon__only_a_frozen_process_is_idle(void **state)
     kill(child, SIGKILL);
     waitpid(child, NULL, 0);
     assert_int_equal(frozen.idle_misses, 2);
-    assert_true(busy.misses == 3 && busy.idle_misses == 0 && unknown.idle_misses == 0);
+    assert_compare(busy.misses, ==, 3);
+    assert_compare(busy.idle_misses, ==, 0);
+    assert_compare(unknown.idle_misses, ==, 0);
 }
 
 static int make_directory(void **state)

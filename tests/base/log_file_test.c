@@ -1,4 +1,5 @@
 /* tests/base/log_file_test.c - the log in a file: what stderr still gets, and the bound on its size. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
@@ -19,7 +20,7 @@ static const char *text_of(const char *path)
     int fd = open(path, O_RDONLY);
     ssize_t size = read(fd, text, sizeof text - 1);
 
-    assert_true(size >= 0);
+    assert_compare(size, >=, 0);
     close(fd);
     text[size] = '\0';
     return text;

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/budget.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #define MIB (UINT64_C(1) << 20)
@@ -128,10 +129,10 @@ static void budget__shares_leave_a_reserve(void **state)
 
         budget_set(bytes, 1);
         for (int share = 0; share < BUDGET_SHARES; share++) {
-            assert_true(budget_share(share) >= 8 * MIB);
+            assert_compare(budget_share(share), >=, 8 * MIB);
             sum += budget_share(share);
         }
-        assert_true(sum + 192 * MIB < bytes);
+        assert_compare(sum + 192 * MIB, <, bytes);
     }
 }
 
@@ -146,7 +147,7 @@ static void budget__windows_close_as_buffers_fill(void **state)
     assert_int_equal(budget_window(8 * MIB), 8 * MIB);
     for (; last > 0 && count < 512; count++) {
         bufs[count] = buf_new(MIB);
-        assert_true(budget_window(8 * MIB) <= last);
+        assert_compare(budget_window(8 * MIB), <=, last);
         last = budget_window(8 * MIB);
     }
     assert_in_range(count, budget_share(BUDGET_TRANSFERS) / MIB, 511);

@@ -1,6 +1,7 @@
 /* Periodic jobs, on virtual time. */
 #include "base/periodic.h"
 #include "base/periodic_grid.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tools/sim/env_sim.h"
 
@@ -114,7 +115,9 @@ static void a_tick_is_near_and_shared(void **unused)
     for (int64_t time = NS_PER_S; time < 2 * NS_PER_S; time += 7 * NS_PER_MS + 1) {
         int64_t tick = periodic_nearest_tick(time, 2);
 
-        assert_true(tick > time - grid / 2 && tick <= time + grid / 2 && (tick - first) % grid == 0);
+        assert_compare(tick, >, time - grid / 2);
+        assert_compare(tick, <=, time + grid / 2);
+        assert_compare((tick - first) % grid, ==, 0);
         assert_int_not_equal(periodic_nearest_tick(time, 3), tick);
     }
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/config.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
@@ -43,14 +44,19 @@ static void numbers__spellings(void **state)
 
     (void)state;
     for (size_t i = 0; i < COUNT(millions); i++) {
-        assert_true(typed_integer(millions[i], &integer) && integer == 1000000);
-        assert_true(typed_real(millions[i], &real) && real == 1e6);
+        assert_true(typed_integer(millions[i], &integer));
+        assert_compare(integer, ==, 1000000);
+        assert_true(typed_real(millions[i], &real));
+        assert_compare(real, ==, 1e6);
     }
     for (size_t i = 0; i < COUNT(refused); i++)
         assert_false(typed_integer(refused[i], &integer));
-    assert_true(typed_integer("18446744073709551615", &integer) && integer == UINT64_MAX);
-    assert_true(typed_real("100,5", &real) && real == 100.5);
-    assert_true(typed_real("0,125", &real) && real == 0.125);
+    assert_true(typed_integer("18446744073709551615", &integer));
+    assert_compare(integer, ==, UINT64_MAX);
+    assert_true(typed_real("100,5", &real));
+    assert_compare(real, ==, 100.5);
+    assert_true(typed_real("0,125", &real));
+    assert_compare(real, ==, 0.125);
 }
 
 static void sizes__spellings(void **state)
@@ -60,8 +66,10 @@ static void sizes__spellings(void **state)
     uint64_t bytes;
 
     (void)state;
-    for (size_t i = 0; i < COUNT(sizes); i++)
-        assert_true(typed_size(sizes[i], &bytes) && bytes == UINT64_C(1536) << 20);
+    for (size_t i = 0; i < COUNT(sizes); i++) {
+        assert_true(typed_size(sizes[i], &bytes));
+        assert_compare(bytes, ==, UINT64_C(1536) << 20);
+    }
     for (size_t i = 0; i < COUNT(refused); i++)
         assert_false(typed_size(refused[i], &bytes));
 }
@@ -73,11 +81,14 @@ static void mib__a_bare_number_keeps_its_unit(void **state)
     uint64_t mib;
 
     (void)state;
-    for (size_t i = 0; i < COUNT(sizes); i++)
-        assert_true(typed_mib(sizes[i], &mib) && mib == 1536);
+    for (size_t i = 0; i < COUNT(sizes); i++) {
+        assert_true(typed_mib(sizes[i], &mib));
+        assert_compare(mib, ==, 1536);
+    }
     for (size_t i = 0; i < COUNT(refused); i++)
         assert_false(typed_mib(refused[i], &mib));
-    assert_true(typed_mib("0G", &mib) && mib == 0);
+    assert_true(typed_mib("0G", &mib));
+    assert_compare(mib, ==, 0);
 }
 
 static void seconds__spellings(void **state)
@@ -89,8 +100,10 @@ static void seconds__spellings(void **state)
     uint64_t seconds;
 
     (void)state;
-    for (size_t i = 0; i < COUNT(durations); i++)
-        assert_true(typed_seconds(durations[i], &seconds) && seconds == 5400);
+    for (size_t i = 0; i < COUNT(durations); i++) {
+        assert_true(typed_seconds(durations[i], &seconds));
+        assert_compare(seconds, ==, 5400);
+    }
     for (size_t i = 0; i < COUNT(refused); i++)
         assert_false(typed_seconds(refused[i], &seconds));
 }
@@ -115,8 +128,10 @@ static void config__comments_quotes_and_letter_case(void **state)
         assert_int_equal(config_string(section, strings[i][0], NULL, &text, NULL), 0);
         assert_string_equal(text, strings[i][1]);
     }
-    assert_true(config_u64(section, "n", 0, 0, 9999, &number, NULL) == 0 && number == 4000);
-    assert_true(config_bool(section, "f", false, &flag, NULL) == 0 && flag);
+    assert_compare(config_u64(section, "n", 0, 0, 9999, &number, NULL), ==, 0);
+    assert_compare(number, ==, 4000);
+    assert_compare(config_bool(section, "f", false, &flag, NULL), ==, 0);
+    assert_true(flag);
     config_free(config);
 }
 
@@ -153,10 +168,14 @@ static void config__pasted_lines_and_fractions(void **state)
                                   "t", &config, NULL),
                      0);
     struct config_section *section = config_find(config, "device", "0");
-    assert_true(config_real(section, "a", 1, 100, &weight, NULL) == 0 && weight == 12.5);
-    assert_true(config_real(section, "b", 1, 100, &weight, NULL) == 0 && weight == 0.25);
-    assert_true(config_real(section, "c", 1, 100, &weight, NULL) == 0 && weight == 3638 / 1000.0);
-    assert_true(config_real(section, "none", 7, 100, &weight, NULL) == 0 && weight == 7);
+    assert_compare(config_real(section, "a", 1, 100, &weight, NULL), ==, 0);
+    assert_compare(weight, ==, 12.5);
+    assert_compare(config_real(section, "b", 1, 100, &weight, NULL), ==, 0);
+    assert_compare(weight, ==, 0.25);
+    assert_compare(config_real(section, "c", 1, 100, &weight, NULL), ==, 0);
+    assert_compare(weight, ==, 3638 / 1000.0);
+    assert_compare(config_real(section, "none", 7, 100, &weight, NULL), ==, 0);
+    assert_compare(weight, ==, 7);
     assert_int_equal(config_real(section, "d", 1, 100, &weight, NULL), -E_SYNTAX);
     assert_int_equal(config_real(section, "e", 1, 100, &weight, NULL), -E_LIMIT);
     assert_int_equal(config_path(section, "path", NULL, &text, NULL), 0);

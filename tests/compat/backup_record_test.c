@@ -1,5 +1,6 @@
 /* Fixed samples of docs/formats/backup.md and protection.md: the records of backups and of protection, and the keys of
  * series. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
@@ -82,13 +83,17 @@ static void bucket__keeps_its_verification(void **state)
         &arena, rs__protected_bucket,
         SLICE("\x3a\4\x28\5\x30\1\x60\1\xb8\1\2\xc2\1\1f\xc8\1\3\xd2\1\2no\xd8\1\4\xe2\1\1s\xe8\1\1"
               "\xf0\1\1\xf8\1\6"));
-    assert_true(b && b->n_snapshots == 1 && b->snapshots[0]->damage_seen && b->all_suspect);
+    assert_true(b);
+    assert_compare(b->n_snapshots, ==, 1);
+    assert_true(b->snapshots[0]->damage_seen);
+    assert_true(b->all_suspect);
     assert_int_equal(b->snapshots[0]->damaged_at, 5);
     assert_int_equal(b->verified_at, 1);
     assert_int_equal(b->check_began_at, 2);
     assert_int_equal(b->check_tried_at, 3);
     assert_int_equal(b->suspected_at, 4);
-    assert_true(b->check_skipped && b->suspected_since == 6);
+    assert_true(b->check_skipped);
+    assert_compare(b->suspected_since, ==, 6);
     assert_string_equal(b->check_failure, "no");
     assert_true(slice_is(pb_slice(b->check_from), "f") && slice_is(pb_slice(b->suspects), "s"));
     arena_done(&arena);

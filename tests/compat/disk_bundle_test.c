@@ -3,6 +3,7 @@
 
 #include "base/record.h"
 #include "proxy/block/disk/bundle.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #define CHANGE "\11\7\0\0\0\0\0\0\0"
@@ -69,9 +70,16 @@ static void head__holds_the_usage(void **state)
     const Rs__DiskUsage *u = head->usage;
 
     (void)state;
-    assert_true(u->needed == 1 && u->snapshot == 2 && u->garbage == 3 && u->stubborn == 4);
-    assert_true(u->changed == 5 && u->unordered == 6 && u->releases == 7 && u->rested);
-    assert_true(head->releases == 8 && head->bundles);
+    assert_compare(u->needed, ==, 1);
+    assert_compare(u->snapshot, ==, 2);
+    assert_compare(u->garbage, ==, 3);
+    assert_compare(u->stubborn, ==, 4);
+    assert_compare(u->changed, ==, 5);
+    assert_compare(u->unordered, ==, 6);
+    assert_compare(u->releases, ==, 7);
+    assert_true(u->rested);
+    assert_compare(head->releases, ==, 8);
+    assert_true(head->bundles);
     rs__disk_head__free_unpacked(head, NULL);
 }
 

@@ -1,4 +1,5 @@
 /* Fixed samples of what a grown cluster stores mean what docs/formats/ring.md, rows.md and disk.md say. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <stdlib.h>
@@ -32,7 +33,8 @@ static struct slice bytes_of(const char *hex)
 {
     static uint8_t bytes[256];
 
-    assert_true(strlen(hex) / 2 <= sizeof bytes && hex_decode(bytes, strlen(hex) / 2, slice_str(hex)));
+    assert_compare(strlen(hex) / 2, <=, sizeof bytes);
+    assert_true(hex_decode(bytes, strlen(hex) / 2, slice_str(hex)));
     return slice_of(bytes, strlen(hex) / 2);
 }
 
@@ -45,12 +47,15 @@ static void ring_and_builder__of_version_2(void **state)
 
     (void)state;
     assert_int_equal(ring_parse(bytes_of(RING), &ring, NULL), 0);
-    assert_true(ring_replicas(ring) == 1 && ring_held_width(ring) == 1 && ring_width(ring) == 3);
+    assert_compare(ring_replicas(ring), ==, 1);
+    assert_compare(ring_held_width(ring), ==, 1);
+    assert_compare(ring_width(ring), ==, 3);
     assert_int_equal(ring_encode(ring, &data, &size, NULL), 0);
     assert_true(slice_equal(slice_of(data, size), bytes_of(RING)));
     assert_int_equal(builder_parse(bytes_of(BUILDER), &builder, NULL), 0);
     assert_int_equal(ring_make(builder, 3, NULL, &made, NULL), 0);
-    assert_true(ring_replicas(made) == 1 && ring_held_width(made) == 3);
+    assert_compare(ring_replicas(made), ==, 1);
+    assert_compare(ring_held_width(made), ==, 3);
     free(data);
     ring_unref(made);
     ring_unref(ring);
@@ -73,9 +78,18 @@ static void records__of_a_migration(void **state)
     Rs__ContainerMigration *m = unpack(&rs__container_migration__descriptor, MIGRATION);
 
     (void)state;
-    assert_true(config->policy == 0 && config->data_policy == 2 && entry->data_policy == 2);
-    assert_true(m->quiet_us == 1 && m->lease_us == 2 && m->after.len == 1 && m->again && m->checked == 5);
-    assert_true(m->moved == 6 && m->moved_bytes == 7 && m->open_uploads == 8 && m->code == -5);
+    assert_compare(config->policy, ==, 0);
+    assert_compare(config->data_policy, ==, 2);
+    assert_compare(entry->data_policy, ==, 2);
+    assert_compare(m->quiet_us, ==, 1);
+    assert_compare(m->lease_us, ==, 2);
+    assert_compare(m->after.len, ==, 1);
+    assert_true(m->again);
+    assert_compare(m->checked, ==, 5);
+    assert_compare(m->moved, ==, 6);
+    assert_compare(m->moved_bytes, ==, 7);
+    assert_compare(m->open_uploads, ==, 8);
+    assert_compare(m->code, ==, -5);
     protobuf_c_message_free_unpacked(&config->base, NULL);
     protobuf_c_message_free_unpacked(&entry->base, NULL);
     protobuf_c_message_free_unpacked(&m->base, NULL);
@@ -91,10 +105,17 @@ static void records__of_a_removal(void **state)
 
     (void)state;
     assert_int_equal(cloud_set_policies(&plan, POLICIES, "ec-4-2", NULL), 0);
-    assert_true(plan.policy_count == 3 && p[0].removed && !p[1].removed && policy_current(p) == &p[2]);
+    assert_compare(plan.policy_count, ==, 3);
+    assert_true(p[0].removed);
+    assert_true(!p[1].removed);
+    assert_compare(policy_current(p), ==, &p[2]);
     assert_string_equal(policy_shown(p, 3, "replicated-1"), "ec-2-1");
     assert_int_equal(forward_decode(&(Rs__RowValue){.n_extents = 1, .extents = &extent}, &copy), 0);
-    assert_true(copy.size == 16384 && copy.policy == 2 && copy.k == 4 && copy.m == 2 && copy.erasure);
+    assert_compare(copy.size, ==, 16384);
+    assert_compare(copy.policy, ==, 2);
+    assert_compare(copy.k, ==, 4);
+    assert_compare(copy.m, ==, 2);
+    assert_true(copy.erasure);
     assert_true(slice_equal(forward_row(copy.id, name), SLICE("\0bfcopy-of-a-segmen")));
     protobuf_c_message_free_unpacked(&extent->base, NULL);
 }

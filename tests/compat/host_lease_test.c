@@ -1,4 +1,5 @@
 /* Fixed samples of the records in docs/design/fencing.md keep their meaning. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "compute/server/life/lease_private.h"
@@ -14,8 +15,13 @@ static void lease__of_a_fenced_host(void **state)
 
     (void)state;
     assert_string_equal(lease->host, "h");
-    assert_true(lease->node == 1 && lease->n_witnesses == 2 && lease->witnesses[1] == 3);
-    assert_true(lease->stopped && lease->fenced && lease->n_expired == 1 && lease->expired[0] == 9);
+    assert_compare(lease->node, ==, 1);
+    assert_compare(lease->n_witnesses, ==, 2);
+    assert_compare(lease->witnesses[1], ==, 3);
+    assert_true(lease->stopped);
+    assert_true(lease->fenced);
+    assert_compare(lease->n_expired, ==, 1);
+    assert_compare(lease->expired[0], ==, 9);
     assert_true(lease->closed);
     rs__nova_lease__free_unpacked(lease, NULL);
 }
@@ -26,8 +32,10 @@ static void host__that_knows_leases(void **state)
     Rs__NovaHost *host = rs__nova_host__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(host->started_at == 7 && host->leases_at == 7);
-    assert_true(host->drain_revision == 5 && host->drain_total == 3);
+    assert_compare(host->started_at, ==, 7);
+    assert_compare(host->leases_at, ==, 7);
+    assert_compare(host->drain_revision, ==, 5);
+    assert_compare(host->drain_total, ==, 3);
     rs__nova_host__free_unpacked(host, NULL);
 }
 
@@ -41,11 +49,17 @@ static void host__with_trouble_and_without_a_link(void **state)
     Rs__NovaLeaseNote *note = rs__nova_lease_note__unpack(NULL, sizeof brief - 1, brief);
 
     (void)state;
-    assert_true(strcmp(host->trouble, "t") == 0 && host->trouble_at == 7);
-    assert_true(host->leaves_at == 8 && host->leave_revision == 9);
-    assert_true(network->n_links_down == 1 && strcmp(network->links_down[0], "p") == 0);
-    assert_true(strcmp(network->links_unsteady[0], "q") == 0 && network->links_at == 7);
-    assert_true(note->brief && note->n_wards == 1 && note->wards[0] == (2 | LEASE_WARD_BRIEF));
+    assert_compare(strcmp(host->trouble, "t"), ==, 0);
+    assert_compare(host->trouble_at, ==, 7);
+    assert_compare(host->leaves_at, ==, 8);
+    assert_compare(host->leave_revision, ==, 9);
+    assert_compare(network->n_links_down, ==, 1);
+    assert_compare(strcmp(network->links_down[0], "p"), ==, 0);
+    assert_compare(strcmp(network->links_unsteady[0], "q"), ==, 0);
+    assert_compare(network->links_at, ==, 7);
+    assert_true(note->brief);
+    assert_compare(note->n_wards, ==, 1);
+    assert_compare(note->wards[0], ==, (2 | LEASE_WARD_BRIEF));
     rs__nova_host__free_unpacked(host, NULL);
     rs__neutron_host__free_unpacked(network, NULL);
     rs__nova_lease_note__free_unpacked(note, NULL);
@@ -59,8 +73,11 @@ static void host__with_a_report_of_a_gateway(void **state)
     (void)state;
     assert_int_equal(host->n_gateways, 1);
     const Rs__NeutronGatewayReport *report = host->gateways[0];
-    assert_true(strcmp(report->network_id, "n") == 0 && report->silence == 5 && report->blocked);
-    assert_true(report->n_refutes == 2 && report->refutes[1] == 9);
+    assert_compare(strcmp(report->network_id, "n"), ==, 0);
+    assert_compare(report->silence, ==, 5);
+    assert_true(report->blocked);
+    assert_compare(report->n_refutes, ==, 2);
+    assert_compare(report->refutes[1], ==, 9);
     rs__neutron_host__free_unpacked(host, NULL);
 }
 
@@ -73,8 +90,10 @@ static void handover__of_a_router_and_a_load_balancer(void **state)
     Rs__LbBalancer *b = rs__lb_balancer__unpack(NULL, sizeof lb - 1, lb);
 
     (void)state;
-    assert_true(h->released == 9 && h->stopped);
-    assert_true(strcmp(r->leaves, "h") == 0 && strcmp(b->leaves, "h") == 0);
+    assert_compare(h->released, ==, 9);
+    assert_true(h->stopped);
+    assert_compare(strcmp(r->leaves, "h"), ==, 0);
+    assert_compare(strcmp(b->leaves, "h"), ==, 0);
     rs__neutron_host__free_unpacked(h, NULL);
     rs__neutron_router__free_unpacked(r, NULL);
     rs__lb_balancer__free_unpacked(b, NULL);
@@ -126,9 +145,13 @@ static void load_note(void *arg)
     file_close(file);
     arena_init(&l.arena, ARENA_LIMIT_DEFAULT);
     lease_note_load(&l);
-    assert_true(l.stored.count == 2 && l.stored.witness[1] == 3);
-    assert_true(l.proposed.count == 1 && l.proposed.witness[0] == 4);
-    assert_true(l.ward_count == 1 && l.ward[0] == 2 && l.crashes == 3);
+    assert_compare(l.stored.count, ==, 2);
+    assert_compare(l.stored.witness[1], ==, 3);
+    assert_compare(l.proposed.count, ==, 1);
+    assert_compare(l.proposed.witness[0], ==, 4);
+    assert_compare(l.ward_count, ==, 1);
+    assert_compare(l.ward[0], ==, 2);
+    assert_compare(l.crashes, ==, 3);
     assert_string_equal(l.found->addresses[2], "d:1");
     arena_done(&l.arena);
     r->made = r->done = true;

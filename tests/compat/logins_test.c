@@ -1,4 +1,5 @@
 /* Fixed samples of the records in docs/formats/logins.md keep their meaning. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "identity/external.h"
@@ -12,11 +13,22 @@ static void directory__with_its_last_reading(void **state)
     Rs__IdentityDirectory *d = rs__identity_directory__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(*d->id == 'i' && *d->url == 'u' && *d->ca == 'p' && *d->bind_dn == 'n' && *d->base_dn == 'r');
-    assert_true(d->bind_password->key_id == 7 && *d->bind_password->nonce.data == 'o');
-    assert_true(*d->bind_password->sealed.data == 's' && *d->error == 'x');
-    assert_true(*d->user_filter == 'v' && *d->group_filter == 'g' && *d->name_attribute == 'm');
-    assert_true(d->interval_s == 60 && d->grace_s == 285 && d->synced_us == 5 && d->next_us == 6);
+    assert_compare(*d->id, ==, 'i');
+    assert_compare(*d->url, ==, 'u');
+    assert_compare(*d->ca, ==, 'p');
+    assert_compare(*d->bind_dn, ==, 'n');
+    assert_compare(*d->base_dn, ==, 'r');
+    assert_compare(d->bind_password->key_id, ==, 7);
+    assert_compare(*d->bind_password->nonce.data, ==, 'o');
+    assert_compare(*d->bind_password->sealed.data, ==, 's');
+    assert_compare(*d->error, ==, 'x');
+    assert_compare(*d->user_filter, ==, 'v');
+    assert_compare(*d->group_filter, ==, 'g');
+    assert_compare(*d->name_attribute, ==, 'm');
+    assert_compare(d->interval_s, ==, 60);
+    assert_compare(d->grace_s, ==, 285);
+    assert_compare(d->synced_us, ==, 5);
+    assert_compare(d->next_us, ==, 6);
     rs__identity_directory__free_unpacked(d, NULL);
 }
 
@@ -29,10 +41,18 @@ static void provider__with_a_protocol_and_its_mapping(void **state)
     Rs__IdentityMapping *m = rs__identity_mapping__unpack(NULL, sizeof rules - 1, rules);
 
     (void)state;
-    assert_true(*p->id == 'i' && *p->domain_id == 'o' && p->enabled && *p->remote_ids[0] == 'r');
-    assert_true(p->authorization_ttl == 60 && *p->issuer == 's' && *p->ca == 't' && *p->client_id == 'k');
-    assert_true(*p->client_secret->sealed.data == 'z' && *p->audiences[0] == 'u');
-    assert_true(*p->scope == 'w' && *p->authorization_endpoint == 'h');
+    assert_compare(*p->id, ==, 'i');
+    assert_compare(*p->domain_id, ==, 'o');
+    assert_true(p->enabled);
+    assert_compare(*p->remote_ids[0], ==, 'r');
+    assert_compare(p->authorization_ttl, ==, 60);
+    assert_compare(*p->issuer, ==, 's');
+    assert_compare(*p->ca, ==, 't');
+    assert_compare(*p->client_id, ==, 'k');
+    assert_compare(*p->client_secret->sealed.data, ==, 'z');
+    assert_compare(*p->audiences[0], ==, 'u');
+    assert_compare(*p->scope, ==, 'w');
+    assert_compare(*p->authorization_endpoint, ==, 'h');
     assert_string_equal(federation_protocol(p, "p")->mapping_id, m->id);
     assert_string_equal(m->rules, "[]");
     rs__identity_provider__free_unpacked(p, NULL);
@@ -47,8 +67,11 @@ static void shadows__of_a_user_a_group_and_a_membership(void **state)
     Rs__IdentityMember *member = rs__identity_member__unpack(NULL, 2, (const uint8_t *)"\x18\x01");
 
     (void)state;
-    assert_true(*user->directory_dn == 'n' && user->directory_disabled && *user->provider_id == 'p');
-    assert_true(user->valid_until_us == 9 && *user->protocol_id == 'o');
+    assert_compare(*user->directory_dn, ==, 'n');
+    assert_true(user->directory_disabled);
+    assert_compare(*user->provider_id, ==, 'p');
+    assert_compare(user->valid_until_us, ==, 9);
+    assert_compare(*user->protocol_id, ==, 'o');
     assert_string_equal(user->mapped_grants[0], "p/r");
     assert_true(external_user(user) && group->from_directory && member->external);
     rs__identity_user__free_unpacked(user, NULL);
@@ -62,7 +85,8 @@ static void role_session__with_its_origin(void **state)
     Rs__IamSession *session = rs__iam_session__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(*session->principal == 'r' && *session->origin_user == 'u');
+    assert_compare(*session->principal, ==, 'r');
+    assert_compare(*session->origin_user, ==, 'u');
     assert_string_equal(session->origin_project, "p");
     rs__iam_session__free_unpacked(session, NULL);
 }
@@ -74,9 +98,13 @@ static void session__with_claims_and_a_login(void **state)
     Rs__IamSession *session = rs__iam_session__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(session->n_claims == 2 && *session->claims[0]->name == 'g' && !session->claims[0]->withheld);
+    assert_compare(session->n_claims, ==, 2);
+    assert_compare(*session->claims[0]->name, ==, 'g');
+    assert_true(!session->claims[0]->withheld);
     assert_string_equal(session->claims[0]->values[1], "y");
-    assert_true(session->claims[1]->withheld && session->claims_incomplete && *session->login == 'l');
+    assert_true(session->claims[1]->withheld);
+    assert_true(session->claims_incomplete);
+    assert_compare(*session->login, ==, 'l');
     rs__iam_session__free_unpacked(session, NULL);
 }
 
@@ -88,8 +116,10 @@ static void logins__with_an_s3_project_and_held_members(void **state)
     Rs__IdentityGroup *group = rs__identity_group__unpack(NULL, 3, (const uint8_t *)"\x3a\x01n");
 
     (void)state;
-    assert_true(*d->s3_project == 'p' && d->members_held_until_us == 7);
-    assert_true(*p->s3_project == 'q' && *group->directory_dn == 'n');
+    assert_compare(*d->s3_project, ==, 'p');
+    assert_compare(d->members_held_until_us, ==, 7);
+    assert_compare(*p->s3_project, ==, 'q');
+    assert_compare(*group->directory_dn, ==, 'n');
     rs__identity_directory__free_unpacked(d, NULL);
     rs__identity_provider__free_unpacked(p, NULL);
     rs__identity_group__free_unpacked(group, NULL);
@@ -102,7 +132,9 @@ static void logins__with_seen_claims_and_a_hold_for_each_member(void **state)
     Rs__IdentityDirectory *d = rs__identity_directory__unpack(NULL, 6, (const uint8_t *)"\x8a\x01\x03u/g");
 
     (void)state;
-    assert_true(user->n_seen_claims == 1 && *user->seen_claims[0] == 'g' && user->partial_login);
+    assert_compare(user->n_seen_claims, ==, 1);
+    assert_compare(*user->seen_claims[0], ==, 'g');
+    assert_true(user->partial_login);
     assert_int_equal(member->held_until_us, 7);
     assert_string_equal(d->lapsed_members[0], "u/g");
     rs__identity_user__free_unpacked(user, NULL);

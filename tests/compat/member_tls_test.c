@@ -1,4 +1,5 @@
 /* A fixed sample of a load balancer pool with TLS to its members means what proto/balancer.proto says. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
@@ -16,7 +17,9 @@ static void pool__with_tls(void **state)
     assert_true(hex_decode(bytes, sizeof bytes, slice_str(POOL)));
     Rs__LbPool *pool = rs__lb_pool__unpack(NULL, sizeof bytes, bytes);
     assert_non_null(pool);
-    assert_true(pool->tls_enabled && lb_allows_tls(LB_TLS(pool), "TLSv1.3") && pool->n_alpn_protocols == 1);
+    assert_true(pool->tls_enabled);
+    assert_true(lb_allows_tls(LB_TLS(pool), "TLSv1.3"));
+    assert_compare(pool->n_alpn_protocols, ==, 1);
     assert_string_equal(pool->tls_ciphers, "HIGH");
     for (int i = 0; i < LB_SECRETS; i++)
         assert_string_equal(lb_pool_secret(pool, i), sealed_order[i]);

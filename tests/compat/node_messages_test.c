@@ -1,4 +1,5 @@
 /* Fixed samples of messages that release 0.3 added keep their meaning, since nodes of two releases exchange them. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "cluster/cluster.h"
@@ -13,7 +14,9 @@ static void status__of_a_proxy_that_reaches_the_store(void **state)
     Rs__NodeStatusReply *status = rs__node_status_reply__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(status->roles == NODE_PROXY && status->ready && status->current);
+    assert_compare(status->roles, ==, NODE_PROXY);
+    assert_true(status->ready);
+    assert_true(status->current);
     assert_int_equal(status->features, NODE_VOTES_ADDRESS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS);
     rs__node_status_reply__free_unpacked(status, NULL);
 }
@@ -38,10 +41,19 @@ static void shared_disk__request(void **state)
     (void)state;
     assert_non_null(ask);
     const Rs__DiskIo *io = ask->io;
-    assert_true(ask->what == RS__DISK_ASK__WHAT__IO && io->op == RS__DISK_IO__OP__ZERO && io->epoch == 5);
-    assert_true(io->offset == 4096 && io->size == 512 && io->sender == 0x102 && io->sequence == 9);
-    assert_true(io->keep_allocated && io->extents == 11 && io->since.len == 1);
-    assert_true(RS__DISK_IO__OP__READ == 1 && RS__DISK_IO__OP__WRITE == 2 && RS__DISK_IO__OP__EXTENTS == 4);
+    assert_compare(ask->what, ==, RS__DISK_ASK__WHAT__IO);
+    assert_compare(io->op, ==, RS__DISK_IO__OP__ZERO);
+    assert_compare(io->epoch, ==, 5);
+    assert_compare(io->offset, ==, 4096);
+    assert_compare(io->size, ==, 512);
+    assert_compare(io->sender, ==, 0x102);
+    assert_compare(io->sequence, ==, 9);
+    assert_true(io->keep_allocated);
+    assert_compare(io->extents, ==, 11);
+    assert_compare(io->since.len, ==, 1);
+    assert_compare(RS__DISK_IO__OP__READ, ==, 1);
+    assert_compare(RS__DISK_IO__OP__WRITE, ==, 2);
+    assert_compare(RS__DISK_IO__OP__EXTENTS, ==, 4);
     rs__disk_ask__free_unpacked(ask, NULL);
 }
 
@@ -51,8 +63,10 @@ static void shared_disk__reply(void **state)
     Rs__DiskTold *told = rs__disk_told__unpack(NULL, sizeof sample - 1, sample);
 
     (void)state;
-    assert_true(told->error == -EIO && told->n_extents == 2);
-    assert_true(told->extents[0] == 4096 + 3 && told->extents[1] == 512);
+    assert_compare(told->error, ==, -EIO);
+    assert_compare(told->n_extents, ==, 2);
+    assert_compare(told->extents[0], ==, 4096 + 3);
+    assert_compare(told->extents[1], ==, 512);
     rs__disk_told__free_unpacked(told, NULL);
 }
 

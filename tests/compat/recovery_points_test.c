@@ -1,5 +1,6 @@
 /* Fixed samples of the records in docs/formats/recovery-points.md keep their meaning. */
 #include "compute/backup/private.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 static const char document[] =
@@ -22,7 +23,8 @@ static void document__describes_a_server(void **state)
     assert_int_equal(document_unpack(&arena, slice_of(document, sizeof document - 1), &d, NULL), 0);
     assert_string_equal(d->point->consistency, "frozen");
     assert_int_equal(d->point->taken_at, INT64_C(1798761600000000));
-    assert_true(d->point->parts[0]->own && d->point->parts[0]->size == 8);
+    assert_true(d->point->parts[0]->own);
+    assert_compare(d->point->parts[0]->size, ==, 8);
     assert_string_equal(d->point->parts[0]->disk_id, server_root(d->server)->disk_id);
     assert_int_equal(d->server->flavor->ram, 512);
     assert_string_equal(d->server->image_properties[0]->value, "uefi");
@@ -47,8 +49,14 @@ static void schedule__runs_on_sundays(void **state)
     calendar_at_text(schedule_calendar(s), at);
     assert_string_equal(at, "sun 02:00");
     assert_int_equal(calendar_slot(schedule_calendar(s), s->last_slot + 1), s->last_slot);
-    assert_true(s->enabled && s->keep_last == 1 && s->keep_hourly == 2 && s->keep_daily == 3);
-    assert_true(s->keep_weekly == 4 && s->keep_monthly == 5 && s->keep_yearly == 6 && s->runs == 9);
+    assert_true(s->enabled);
+    assert_compare(s->keep_last, ==, 1);
+    assert_compare(s->keep_hourly, ==, 2);
+    assert_compare(s->keep_daily, ==, 3);
+    assert_compare(s->keep_weekly, ==, 4);
+    assert_compare(s->keep_monthly, ==, 5);
+    assert_compare(s->keep_yearly, ==, 6);
+    assert_compare(s->runs, ==, 9);
     assert_string_equal(s->target, "far");
     arena_done(&arena);
 }
@@ -62,8 +70,12 @@ static void restore__in_place_is_no_work_for_an_older_release(void **state)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__RecoveryRestore *r =
         RECORD_UNPACK(&arena, rs__recovery_restore, slice_of(restore, sizeof restore - 1));
-    assert_true(r->in_place && r->step == IN_PLACE(WRITING) && r->stage == STAGE(DONE));
-    assert_true(in_place_overwrites(r, "d") && r->written_disks == 0 && r->written_parts == 5);
+    assert_true(r->in_place);
+    assert_compare(r->step, ==, IN_PLACE(WRITING));
+    assert_compare(r->stage, ==, STAGE(DONE));
+    assert_true(in_place_overwrites(r, "d"));
+    assert_compare(r->written_disks, ==, 0);
+    assert_compare(r->written_parts, ==, 5);
     arena_done(&arena);
 }
 

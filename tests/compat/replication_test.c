@@ -1,4 +1,5 @@
 /* Fixed samples of docs/formats/replication.md. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
@@ -52,7 +53,8 @@ static void version__owes_what_it_did(void **state)
     assert_true(replica_state(meta, rule)->other_etag);
     /* The first version of its name, by the change 1. */
     meta = unpacked(&arena, &rs__object_meta__descriptor, "9a020b1101000000000000004801");
-    assert_true(meta->replication->first && meta->replication->change == 1);
+    assert_true(meta->replication->first);
+    assert_compare(meta->replication->change, ==, 1);
     arena_done(&arena);
 }
 
@@ -64,8 +66,10 @@ static void walk__still_compares(void **state)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__Event *now = unpacked(&arena, &rs__event__descriptor, "08022201625a07636f6d70617265");
     const Rs__Event *slow = unpacked(&arena, &rs__event__descriptor, "08022201625a056175646974");
-    assert_true(now->type == REPLICATE_CONTAINER && slice_is(pb_slice(now->rule), COMPARE_NOW));
-    assert_true(slow->type == REPLICATE_CONTAINER && slice_is(pb_slice(slow->rule), COMPARE_SLOWLY));
+    assert_compare(now->type, ==, REPLICATE_CONTAINER);
+    assert_true(slice_is(pb_slice(now->rule), COMPARE_NOW));
+    assert_compare(slow->type, ==, REPLICATE_CONTAINER);
+    assert_true(slice_is(pb_slice(slow->rule), COMPARE_SLOWLY));
     arena_done(&arena);
 }
 

@@ -6,6 +6,7 @@
 #include "control/barrier.h"
 #include "control/txn.h"
 #include "proto/identity.pb-c.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/control_face.h"
 #include "tests/lib/test.h"
 
@@ -128,7 +129,7 @@ static void barrier__is_shared_and_passes_a_large_change(struct control_face *f)
     int64_t rounds = counter_value("control_barriers");
     env_parallel(f->env, "caller", CALLERS, pass, NULL);
     assert_in_range(counter_value("control_barriers") - rounds, 1, 5);
-    assert_true(t.mirror.held_steps > 0);
+    assert_compare(t.mirror.held_steps, >, 0);
     tear_down();
 }
 

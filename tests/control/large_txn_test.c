@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "control/txn.h"
 #include "proto/identity.pb-c.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/control_face.h"
 #include "tests/lib/test.h"
 
@@ -176,7 +177,9 @@ static void crash__at_every_step_leaves_all_or_nothing(struct control_face *f)
         rolled_back += !done;
         rolled_forward += done && !survived;
     }
-    assert_true(done && rolled_back >= 3 && rolled_forward >= 10);
+    assert_true(done);
+    assert_compare(rolled_back, >=, 3);
+    assert_compare(rolled_forward, >=, 10);
     copy_close(&copy);
 }
 
@@ -331,7 +334,7 @@ static void reservation__is_used_released_or_lost(struct control_face *f)
 
     copy_open(f, &copy, "test/");
     txn_reserve(&copy.mirror, &reservation);
-    assert_true(lock_revision(f, "test/") != 0);
+    assert_compare(lock_revision(f, "test/"), !=, 0);
     large_txn_release(f->control, "test/", &reservation);
     assert_int_equal(lock_revision(f, "test/"), 0);
     for (int lost = 0; lost < 2; lost++) {

@@ -14,6 +14,7 @@
 #include "base/task_each.h"
 #include "control/guard.h"
 #include "control/internal.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
 
@@ -343,7 +344,7 @@ static void outcome__is_unknown_only_past_the_bound(struct fixture *f)
     lose("h");
     wire.away = true;
     assert_int_equal(control_put(f->control, SLICE("k"), SLICE("late"), NULL), -E_UNSURE);
-    assert_true(env_now(f->env) - began >= (CONTROL_SETTLE_MS - 1000) * NS_PER_MS);
+    assert_compare(env_now(f->env) - began, >=, (CONTROL_SETTLE_MS - 1000) * NS_PER_MS);
     wire.away = false;
     deliver(wire.held, -1);
     /* The next write must not take that one's marker for its own. */

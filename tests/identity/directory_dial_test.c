@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "identity/directory_private.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 enum { SHORT_MS = 300, LONG_MS = 60000 };
@@ -22,7 +23,7 @@ static void dial__a_server_that_never_accepts_is_given_up(void **state)
     int port = ntohs(address.sin_port);
     /* This connection fills the backlog, so the kernel drops the next ones' handshakes. */
     int first = link_dial("localhost", port, &stop, link_now_ms() + LONG_MS);
-    assert_true(first >= 0);
+    assert_compare(first, >=, 0);
 
     int64_t began_ms = link_now_ms();
     assert_int_equal(link_dial("localhost", port, &stop, began_ms + SHORT_MS), -1);

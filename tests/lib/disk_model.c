@@ -1,4 +1,5 @@
 /* tests/lib/disk_model.c - see disk_model.h. */
+#include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 
 #include <stdlib.h>
@@ -73,7 +74,8 @@ void model_check(struct model *m, uint64_t offset, uint32_t size)
     if (disk_read(m->disk, offset, size, &arena, &parts, &count, &err))
         fail_msg("read of %u at %llu: %s", size, (unsigned long long)offset, err.text);
     for (uint32_t i = 0; i < count; i++) {
-        assert_true(parts[i].size > 0 && at + parts[i].size <= size);
+        assert_compare(parts[i].size, >, 0);
+        assert_compare(at + parts[i].size, <=, size);
         if (memcmp(parts[i].buf->data + parts[i].offset, m->bytes + offset + at, parts[i].size) != 0)
             fail_msg("read of %u at %llu: other bytes from %u on", size, (unsigned long long)offset, at);
         at += parts[i].size;

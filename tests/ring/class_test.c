@@ -1,5 +1,6 @@
 /* Goal: a ring ends up on its class, and no round on the way costs a failure domain.
  * Method: a layout has a letter for each drive, which names its host; capitals are of the class. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <ctype.h>
@@ -58,7 +59,7 @@ static struct outcome adopt(const char *layout, unsigned replicas, unsigned loss
     assert_int_equal(class_confine(builder, &(struct class_rule){match, DRIVES_MAX, losses, index}, &o.fit),
                      0);
     for (uint64_t round = 0; moves.moved; round++) {
-        assert_true(round < ROUNDS_MAX);
+        assert_compare(round, <, ROUNDS_MAX);
         assert_int_equal(builder_rebalance(builder, &(struct builder_rebalance){.seed = round}, &moves, NULL),
                          0);
         uint32_t hosts = hosts_tolerated(builder, losses);

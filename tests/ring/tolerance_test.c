@@ -6,6 +6,7 @@
 #include "ring/builder.h"
 #include "ring/tier.h"
 #include "ring/tolerance.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 enum { DRIVES_MAX = 64, ROUNDS_MAX = 40 };
@@ -212,7 +213,7 @@ static void tolerance__two_two_and_three_drives_survive_a_machine(void **state)
         add_host(&c, 1, 1, 3, 100);
         struct ring *ring = converge(&c);
         assert_int_equal(ring_tolerance(ring, codes[i][1], NULL).domains[RING_HOST], 0);
-        assert_true(undispersed(ring) > 0);
+        assert_compare(undispersed(ring), >, 0);
         ring_unref(ring);
 
         assert_int_equal(builder_set_overload(c.builder, BUILDER_OVERLOAD_AUTO, NULL), 0);
@@ -278,7 +279,7 @@ static void capacity__a_small_extra_machine_gets_only_its_share(void **state)
         add_host(&c, 1, 1, 4, 100);
     add_host(&c, 1, 1, 1, 50);
     struct ring_capacity capacity = capacity_of(&c);
-    assert_true(capacity.unusable_bytes < capacity.total_bytes / 20);
+    assert_compare(capacity.unusable_bytes, <, capacity.total_bytes / 20);
     builder_free(c.builder);
 }
 

@@ -1,5 +1,6 @@
 /* Goal: rings follow the drive classes through adoption, failures and changes, and unsafe changes are refused.
  * Method: the coordinator and the automatic rebuild run on virtual time in a model, where copying takes none. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -124,7 +125,7 @@ static void existing_cluster__moves_only_on_command_and_back(struct cloud_model 
     expect(cloud, "xx.x..x..", "..x.xx.xx");
     call(cloud, class_call_bind, "{'subject': 'metadata', 'class': 'any'}", NULL);
     expect(cloud, "xxxxxxxxx", "..x.xx.xx");
-    assert_true(ring_device(cloud->rings->index[0].ring, 8)->weight == 100);
+    assert_compare(ring_device(cloud->rings->index[0].ring, 8)->weight, ==, 100);
     finish(cloud);
 }
 

@@ -1,5 +1,6 @@
 /* Goal: a healthy hard disk is not taken for hung, however much work waits for it; one that stops is.
  * Method: its I/O queue is kept full on virtual time, and it serves one operation after the other. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/io_queue.h"
@@ -59,7 +60,7 @@ static void busy_is_not_hung(struct cloud_model *m)
     watch(&disk);
     assert_int_equal(io_queue_waiting(disk.device.queue), CALLERS - IO_QUEUE_DEPTH);
     assert_int_equal(disk.watchdog.hangs, 0);
-    assert_true(disk.longest_ns < DEVICE_HANG_MS * NS_PER_MS);
+    assert_compare(disk.longest_ns, <, DEVICE_HANG_MS * NS_PER_MS);
 
     disk.free_at += NS_PER_MS * 2 * DEVICE_HANG_MS;
     watch(&disk);

@@ -2,6 +2,7 @@
 #include "base/rng.h"
 #include "admin/public_link.h"
 #include "cluster/public_vote.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 enum { NODES = 3, MESSAGES = 64, STEPS = 300000, KERNEL_LATE_MS = 1000 };
@@ -70,7 +71,7 @@ static void lease__has_one_holder(void **state)
             holders += w.has_until[i] > w.now;
         assert_in_range(holders, 0, 1);
     }
-    assert_true(w.wins > 100);
+    assert_compare(w.wins, >, 100);
 }
 
 static void address__is_unicast_and_no_floating_ip(void **state)

@@ -1,4 +1,5 @@
 /* The regular comparison gives each bucket one walk, whatever cannot be read. Its neighbours are stand-ins. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #define account_list fake_list
@@ -58,7 +59,7 @@ struct container *fake_unref(struct container *container)
 int fake_put(struct event_queues *queues, const char *target, const struct event_key *key,
              const Rs__Event *event, int64_t deadline, struct error *err)
 {
-    assert_true(strlen(walks) + 1 < sizeof walks);
+    assert_compare(strlen(walks) + 1, <, sizeof walks);
     walks[strlen(walks)] = (char)event->bucket.data[0];
     return 0;
 }

@@ -8,6 +8,7 @@
 #include "base/http/exchange.h"
 #include "proxy/object/crypt_keys.h"
 #include "proxy/target/private.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 
@@ -154,7 +155,7 @@ WAITS static int keep(void *ctx, uint64_t offset, struct slice bytes, struct err
     struct fixture *f = ctx;
 
     (void)err;
-    assert_true(offset + bytes.size <= OBJECT_BYTES);
+    assert_compare(offset + bytes.size, <=, OBJECT_BYTES);
     slice_put(f->received + offset, bytes);
     return task_sleep(NS_PER_MS);
 }
@@ -243,7 +244,7 @@ WAITS static void an_open_client_follows_the_limit_and_the_removal(struct fixtur
     store(f);
     int64_t began = env_now(f->env);
     assert_int_equal(target_put(f->client, "k", slice_of(f->sent, 500 * 1000), NULL), 0);
-    assert_true(env_now(f->env) - began >= 400 * NS_PER_MS);
+    assert_compare(env_now(f->env) - began, >=, 400 * NS_PER_MS);
     assert_memory_equal(f->stored, f->sent, 500 * 1000);
     assert_int_equal(target_remove(f->targets, "far", NULL), 0);
     assert_int_equal(target_delete(f->client, "k", NULL), -E_GONE);

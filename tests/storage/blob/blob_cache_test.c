@@ -1,4 +1,5 @@
 /* The cache of segments, behind readers of real devices. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/counter.h"
@@ -68,15 +69,15 @@ WAITS static void second_read_task(void *arg)
     struct blob blob = stored(w, size);
 
     w->down[blob.extents[0]->devices[0]] = true; /* What was decoded is cached too. */
-    assert_true(read_cached(w, blob, 0, size) > 0);
+    assert_compare(read_cached(w, blob, 0, size), >, 0);
     w->down[blob.extents[0]->devices[0]] = false;
     assert_int_equal(read_cached(w, blob, 0, size), 0);
     assert_int_equal(read_cached(w, blob, MIB, 2 * MIB), 0);
-    assert_true(read_cached(w, blob, 77, 2 * MIB) > 0);
+    assert_compare(read_cached(w, blob, 77, 2 * MIB), >, 0);
 
     int64_t before = counter_value("blob_chunks_read");
     assert_int_equal(get(w, blob.extents, blob.count, 0, size), 0);
-    assert_true(counter_value("blob_chunks_read") > before); /* Repair and scrub must see the drives. */
+    assert_compare(counter_value("blob_chunks_read"), >, before); /* Repair and scrub must see the drives. */
     end(w, cache);
 }
 
@@ -95,7 +96,7 @@ WAITS static void damage_task(void *arg)
     found.part[found.parts - 1].buf->data[found.part[found.parts - 1].offset + 5] ^= 1;
     for (uint32_t i = 0; i < found.parts; i++)
         buf_unref(found.part[i].buf);
-    assert_true(read_cached(w, blob, 0, 2 * MIB) > 0);
+    assert_compare(read_cached(w, blob, 0, 2 * MIB), >, 0);
     assert_int_equal(counter_value("object_cache_dropped"), dropped + 1);
     assert_int_equal(read_cached(w, blob, 0, 2 * MIB), 0);
     end(w, cache);
@@ -110,11 +111,11 @@ WAITS static void limit_task(void *arg)
     read_cached(w, hot, 0, MIB);
     for (uint64_t at = 0; at < 12 * MIB; at += MIB) {
         assert_int_equal(read_cached(w, hot, 0, MIB), 0);
-        assert_true(read_cached(w, large, at, MIB) > 0);
+        assert_compare(read_cached(w, large, at, MIB), >, 0);
         assert_in_range(counter_value("object_cache_bytes"), 2 * MIB, 4 * MIB);
     }
     blob_cache_set_limit(cache, MIB / 2);
-    assert_true(read_cached(w, hot, 0, MIB) > 0);
+    assert_compare(read_cached(w, hot, 0, MIB), >, 0);
     assert_int_equal(counter_value("object_cache_bytes"), 0);
     end(w, cache);
 }

@@ -6,6 +6,7 @@
 #include "ring/builder.h"
 #include "storage/blob/blob_private.h"
 #include "storage/repair/mend.h"
+#include "tests/lib/compare.h"
 
 enum { HOSTS_MAX = 8, DRIVES_MAX = 32, BLOBS = 24, PART_POWER = 5 };
 
@@ -155,7 +156,7 @@ static void plans_task(void *arg)
 
         assert_int_equal(policy_parse(cases[i].shape.policy, 0, &policy, NULL), 0);
         struct ring *ring = ring_of(&cases[i].shape, policy_fragments(&policy));
-        assert_true(ring_tolerance(ring, policy_losses(&policy), NULL).domains[cases[i].away] > 0);
+        assert_compare(ring_tolerance(ring, policy_losses(&policy), NULL).domains[cases[i].away], >, 0);
         assert_int_equal(check_plans(&w->t->env, ring, &policy, 0), policy_fragments(&policy));
         for (uint32_t id = 0; id < ring_device_end(ring); id++) {
             uint32_t domain = domain_of(ring, id, cases[i].away);

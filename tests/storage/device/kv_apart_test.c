@@ -1,4 +1,5 @@
 /* tests/storage/device/kv_apart_test.c - an index that keeps large values apart: reads, and the space of dead values. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
@@ -164,7 +165,7 @@ static void damage_value(struct world *w, uint32_t n)
         int fd = open(found.gl_pathv[i], O_RDWR);
         ssize_t size = read(fd, file, sizeof file);
 
-        assert_true(size > 0);
+        assert_compare(size, >, 0);
         const uint8_t *at = memmem(file, (size_t)size, value + 100, 64);
         damaged = at && pwrite(fd, &(uint8_t){*at ^ 1}, 1, at - file) == 1;
         close(fd);
@@ -187,7 +188,7 @@ static void damaged_value_task(void *arg)
     reopen(w, true);
     damage_value(w, 0);
     for (int step = 0; counter_value("kv_reopened") == reopened; step++) {
-        assert_true(step < STEPS_MAX);
+        assert_compare(step, <, STEPS_MAX);
         assert_int_equal(kv_reclaim(w->kv, true, PLENTY), 0);
         set(w, 2, 2 + (uint32_t)step);
     }
@@ -196,7 +197,7 @@ static void damaged_value_task(void *arg)
     assert_int_equal(kv_get(w->kv, key_of('d', 0, key), &arena, &value), -E_CORRUPT);
     arena_done(&arena);
     set(w, 0, 1); /* As a restore does. */
-    assert_true(reclaim(w, true, PLENTY) > 0);
+    assert_compare(reclaim(w, true, PLENTY), >, 0);
     assert_in_range(index_bytes(w), KEYS * VALUE_BYTES / 2, KEYS * VALUE_BYTES * 6 / 10);
     check_all(w);
 }
@@ -260,7 +261,7 @@ static void nearly_full_task(void *arg)
         if (n % 5 < 3)
             set(w, n, 0);
     assert_int_equal(reclaim(w, true, BUFFER_BYTES), 0); /* No room for a step. */
-    assert_true(reclaim(w, true, 4 * BUFFER_BYTES) > 4);
+    assert_compare(reclaim(w, true, 4 * BUFFER_BYTES), >, 4);
     assert_in_range(index_bytes(w), KEYS * VALUE_BYTES * 40 / 100, KEYS * VALUE_BYTES * 44 / 100);
     check_all(w);
 }
@@ -277,10 +278,10 @@ static void emptying_task(void *arg)
     kv_rocks_note_shrunk(w->kv, KEYS * VALUE_BYTES / 100);
     assert_int_equal(reclaim(w, false, PLENTY), 0);
     assert_true(((struct rocks *)w->kv)->gathering);
-    assert_true(reclaim(w, false, 4 * BUFFER_BYTES) > 0); /* The deletions have ended. */
+    assert_compare(reclaim(w, false, 4 * BUFFER_BYTES), >, 0); /* The deletions have ended. */
     assert_false(((struct rocks *)w->kv)->gathering);
     kv_rocks_note_shrunk(w->kv, KEYS * VALUE_BYTES / 100);
-    assert_true(reclaim(w, true, PLENTY) > 0);
+    assert_compare(reclaim(w, true, PLENTY), >, 0);
     check_all(w);
 }
 
@@ -299,7 +300,7 @@ static void either_way_task(void *arg)
             set(w, n, 2);
         check_all(w);
     }
-    assert_true(counter_value("kv_get_shared") > shared);
+    assert_compare(counter_value("kv_get_shared"), >, shared);
 }
 
 /* Compression ends after values that do not shrink, and comes back. */

@@ -1,4 +1,5 @@
 /* Damaged tables of a real RocksDB index: a call gives exactly what was written, or an error. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
@@ -212,7 +213,7 @@ static void build(struct world *w)
     globfree(&found);
     assert_int_equal(stat(w->table, &status), 0);
     w->table_bytes = status.st_size;
-    assert_true(w->table_bytes > (off_t)2 * PARITY_COLUMNS * SECTOR);
+    assert_compare(w->table_bytes, >, (off_t)2 * PARITY_COLUMNS * SECTOR);
 }
 
 static void overwrite(const char *path, off_t at, const void *data, size_t size)
@@ -269,7 +270,7 @@ static void positions_task(void *arg)
     for (int i = 0; i < POSITIONS; i++)
         flip_and_read(w, w->table_bytes * i / POSITIONS, (enum way)(i % WAYS));
     /* The others are in the filter, which a scan does not need. */
-    assert_true(w->served >= POSITIONS * 9 / 10);
+    assert_compare(w->served, >=, POSITIONS * 9 / 10);
     for (int i = 1; i <= TAIL_BYTES; i++) /* The footer. */
         flip_and_read(w, -i, FORWARD);
     for (off_t at = TAIL_BYTES; at < 2000; at += 97) /* The index block and the properties. */
@@ -334,7 +335,7 @@ static void compact_in_background(struct world *w)
     assert_int_equal(write_state(w, UNFLUSHED), 0);
     pthread_mutex_unlock(&failure_held);
     while (counter_value("kv_reopened") == before) {
-        assert_true(env_now(&w->t->env) < deadline);
+        assert_compare(env_now(&w->t->env), <, deadline);
         assert_int_equal(write_other(w), 0);
         assert_int_equal(task_sleep(NS_PER_MS), 0);
     }
@@ -412,7 +413,8 @@ static void crash_task(void *arg)
         snprintf(delay_us, sizeof delay_us, "%d", i * i * 500);
         assert_int_equal(posix_spawn(&child, "/proc/self/exe", NULL, NULL, arguments, environ), 0);
         assert_int_equal(waitpid(child, &status, 0), child);
-        assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
+        assert_true(WIFSIGNALED(status));
+        assert_compare(WTERMSIG(status), ==, SIGKILL);
         if (i % 2 && access(w->table, F_OK) == 0) /* With the power gone, the rewritten sector may be torn. */
             flip(w->table, (off_t)5 * SECTOR + 100);
         assert_int_equal(open_index(w), 0);

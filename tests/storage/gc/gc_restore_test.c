@@ -1,4 +1,5 @@
 /* Damaged records: the replica abstains, gets them back from the others, and stays in service up to a bound. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -92,7 +93,10 @@ WAITS static void expect_same_sums(struct row_cluster *c, struct device *one, st
 
     assert_int_equal(gc_shard_record(one, c->shard.id, &a), 0);
     assert_int_equal(gc_shard_record(other, c->shard.id, &b), 0);
-    assert_true(a.hash == b.hash && a.count == b.count && a.bytes == b.bytes && a.replicas == b.replicas);
+    assert_compare(a.hash, ==, b.hash);
+    assert_compare(a.count, ==, b.count);
+    assert_compare(a.bytes, ==, b.bytes);
+    assert_compare(a.replicas, ==, b.replicas);
     assert_null(one->rows->damage.first);
 }
 
@@ -328,7 +332,7 @@ WAITS static void vote_ahead(struct row_cluster *c, void *arg)
     put(c, "row", "value", 0);
     assert_false(hlc_is_ahead(c->env, highest_after_repair(c, weak).time));
     c->shard.id[0] ^= 1;
-    assert_true(ballot_compare(highest_after_repair(c, weak), ahead) > 0);
+    assert_compare(ballot_compare(highest_after_repair(c, weak), ahead), >, 0);
 }
 
 static void gc_restore__a_vote_that_is_ahead_counts_for_its_shard_only(void **state)

@@ -1,5 +1,6 @@
 /* After an outage, repair looks at what was missed and not at what is stored; also across a restart. */
 #include "tests/storage/repair/outage.h"
+#include "tests/lib/compare.h"
 
 enum { OLD = 5000, MISSED = 30 };
 
@@ -35,7 +36,7 @@ static void outage_task(void *arg)
     mend = outage_mend(w, options);
     AWAIT(outage_repaired() == repaired + MISSED + 1 && !outage_status(mend).walking &&
           outage_status(mend).blobs_degraded == 0);
-    assert_true(counter_value("mend_blobs_checked") - checked < OLD);
+    assert_compare(counter_value("mend_blobs_checked") - checked, <, OLD);
     mend_free(mend);
     teardown(w);
 }

@@ -1,6 +1,7 @@
 /* Counts and surveys claim only what is known: nothing from before a drive returned, and no loss that nobody confirms. */
 #include "storage/blob/blob_private.h"
 #include "tests/storage/repair/outage.h"
+#include "tests/lib/compare.h"
 
 enum { BLOBS = 10, DRIVES = 6 };
 
@@ -269,7 +270,7 @@ static void slow_batch_task(void *arg)
     w->down[2] = false;
     w->device[2]->state = DEVICE_IN_SERVICE;
     AWAIT(is_surveyed(mend, &survey) && !survey.policy[0].unreadable && outage_status(mend).blobs_lost == 0);
-    assert_true(asked < MANY / 10);
+    assert_compare(asked, <, MANY / 10);
     mend_free(mend);
     teardown(w);
 }

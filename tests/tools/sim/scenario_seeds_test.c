@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tools/sim/scenario.h"
 
@@ -32,7 +33,7 @@ static void scenario__few_seeds_of_each_pass(void **state)
         /* Refusing all is no success; a step of the S3 scenarios is many calls, of which one counts. */
         uint64_t wanted = scenarios[s].steps * SEEDS / (strncmp(scenarios[s].name, "s3-", 3) == 0 ? 12 : 4);
         if (SEEDS > 1) /* One run may be all outage. */
-            assert_true(ok > wanted);
+            assert_compare(ok, >, wanted);
     }
 }
 

@@ -1,4 +1,5 @@
 /* tests/proxy/block/disk/cipher_test.c - the cipher of encrypted disks. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/hex.h"
@@ -20,8 +21,10 @@ static void cipher__is_aes_xts_plain64(void **state)
     assert_memory_equal(data + DISK_SECTOR,
                         "\x1c\x3b\x3a\x10\x2f\x77\x03\x86\xe4\x83\x6c\x99\xe3\x70\xcf\x9b", 16);
     assert_int_equal(disk_decrypt(&key, 254 * DISK_SECTOR, data, sizeof data), 0);
-    for (int i = 0; i < DISK_SECTOR; i++)
-        assert_true(data[i] == 0 && data[DISK_SECTOR + i] == (uint8_t)i);
+    for (int i = 0; i < DISK_SECTOR; i++) {
+        assert_compare(data[i], ==, 0);
+        assert_compare(data[DISK_SECTOR + i], ==, (uint8_t)i);
+    }
 }
 
 int main(void)

@@ -4,6 +4,7 @@
 #include "base/counter.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"
 
@@ -43,7 +44,7 @@ static void read_only(struct disk_cluster *f)
     assert_int_equal(disk_open(f->service, &m.id, NULL, DISK_READ_ONLY, f->soon, &m.disk, NULL), 0);
     maintain(f, &m.id);
     model_check_all(&m);
-    assert_true(counter_value("disk_views_followed") > followed);
+    assert_compare(counter_value("disk_views_followed"), >, followed);
     int64_t fetches = counter_value("blob_fetches");
     model_check(&m, 0, SIZE);
     assert_in_range(counter_value("blob_fetches") - fetches, 1, 16 * SIZE / MIB);
@@ -113,14 +114,15 @@ static void shared(struct disk_cluster *f)
         disk_close(m.disk);
 
         struct disk_usage usage = maintain(f, &m.id);
-        assert_true(counter_value("disk_blocks_bundled") > bundled);
+        assert_compare(counter_value("disk_blocks_bundled"), >, bundled);
         assert_in_range(usage.snapshot_bytes, policy ? MIB / 16 : MIB, MIB + MIB / 4);
         assert_in_range(usage.needed_bytes, MIB, SIZE + MIB + MIB / 2);
         check_snapshot(&m, &snapshot, then);
         model_open(&m);
         model_check_all(&m);
         assert_int_equal(disk_extents(m.disk, &snapshot, 0, SIZE, &changed, 1, &count, NULL), 0);
-        assert_true(changed.size == SIZE - MIB && changed.flags == 0);
+        assert_compare(changed.size, ==, SIZE - MIB);
+        assert_compare(changed.flags, ==, 0);
         model_end(&m);
     }
 }

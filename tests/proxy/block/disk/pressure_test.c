@@ -1,4 +1,5 @@
 /* tests/proxy/block/disk/pressure_test.c - many busy disks stay within the memory that they share. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "base/counter.h"
@@ -120,7 +121,7 @@ static void map_changes(struct disk_cluster *f)
 
     run_load(&l, (struct disk_limits){.delta_bytes = limit});
     assert_in_range(l.changes_peak, limit, 3 * limit);
-    assert_true(counter_value("disk_writes_paced") > paced);
+    assert_compare(counter_value("disk_writes_paced"), >, paced);
 }
 
 static void map_changes_of_many(struct disk_cluster *f)

@@ -1,4 +1,5 @@
 /* tests/proxy/block/disk/read_test.c - clones of one image share what they read from the drives. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <stdlib.h>
@@ -216,7 +217,7 @@ static void segment_tables_take_memory_from_the_cache(struct host *h)
     assert_int_equal(cache_after_scan(h), s->o.cache_bytes);
 
     model_open(last);
-    assert_true(counter_value("disk_segment_table_bytes") > tables);
+    assert_compare(counter_value("disk_segment_table_bytes"), >, tables);
     assert_in_range(counter_value("disk_cache_bytes") + counter_value("disk_segment_table_bytes"), MIB,
                     s->cache_share);
     assert_int_equal(cache_after_scan(h), MIB);

@@ -1,4 +1,5 @@
 /* tests/proxy/block/disk/table_test.c - the log of pages always reads back as the table, also for release 3adf6de. */
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include <stdlib.h>
@@ -51,7 +52,7 @@ static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
     count_anew(w, overwritten);
     struct table_plan plan = table_plan(&w->table, w->seq, PAGE_BYTES, 0);
     for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
-        assert_true(end < PAGES_MAX);
+        assert_compare(end, <, PAGES_MAX);
         w->page[end] = (struct text){.limit = PAGE_BYTES + TABLE_GROUP_BYTES_MAX + 1};
         table_encode(&w->table, &plan, &w->page[end]);
         assert_false(w->page[end].failed);
@@ -98,7 +99,8 @@ static void read_as_3adf6de(struct slice page, uint16_t *live)
         for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
             if (!(bits >> n & 1))
                 continue;
-            assert_true(get_u16le(at) > 0 && (at[4] & 0x7f) > 0);
+            assert_compare(get_u16le(at), >, 0);
+            assert_compare((at[4] & 0x7f), >, 0);
             live[group * GROUP_SEGMENTS + n] = get_u16le(at + 2);
             at += at[4] & 0x80 ? 11 : 9;
         }
@@ -115,7 +117,8 @@ static void check(const struct world *w)
     for (uint64_t n = 0; n < w->next_segment; n++) {
         const struct segment *a = table_segment(&w->table, n), *b = table_segment(&got, n);
 
-        assert_true(!a == !b && live[n] == (a ? a->live : 0));
+        assert_compare(!a, ==, !b);
+        assert_compare(live[n], ==, (a ? a->live : 0));
         assert_true(!a || !b ||
                     (a->live == b->live && a->blocks == b->blocks && a->packed == b->packed && a->k == b->k &&
                      a->leaf == b->leaf));
@@ -143,8 +146,8 @@ static void run(uint64_t seed)
         checkpoint(w, 20, true);
         check(w);
         total += w->written;
-        assert_true(w->written < whole / 6);
-        assert_true(w->pages < 5 * whole / PAGE_BYTES);
+        assert_compare(w->written, <, whole / 6);
+        assert_compare(w->pages, <, 5 * whole / PAGE_BYTES);
         if (rng_chance(&w->rng, 1, 16)) {
             table_clear(&w->table);
             w->table = read_back(w);
@@ -152,7 +155,7 @@ static void run(uint64_t seed)
         if (rng_chance(&w->rng, 3, 4))
             release(w);
     }
-    assert_true(total / rounds < whole / 20);
+    assert_compare(total / rounds, <, whole / 20);
     while (w->pages > 0)
         text_done(&w->page[--w->pages]);
     table_clear(&w->table);
@@ -186,7 +189,11 @@ static void pages__sample(void **state)
     assert_int_equal(table_decode(&table, newer), 0);
     assert_null(table_segment(&table, GROUP_SEGMENTS));
     const struct segment *s = table_segment(&table, GROUP_SEGMENTS + 1);
-    assert_true(s->blocks == 16 && s->live == 32 && s->packed == 64 && s->k == 4 && s->leaf == 8);
+    assert_compare(s->blocks, ==, 16);
+    assert_compare(s->live, ==, 32);
+    assert_compare(s->packed, ==, 64);
+    assert_compare(s->k, ==, 4);
+    assert_compare(s->leaf, ==, 8);
     table_clear(&table);
 }
 
