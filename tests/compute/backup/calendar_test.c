@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/rng.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #define NEW_YEAR_2027 INT64_C(1798761600) /* A Friday. */
@@ -81,15 +82,15 @@ static void steps__repeat_no_slot_and_leave_no_long_gap(void **state)
             peak = now > peak ? now : peak;
             enum calendar_step what = calendar_step(c, last, now);
             if (what == CALENDAR_REWIND)
-                assert_true(peak - now > c.interval_s);
+                assert_compare(peak - now, >, c.interval_s);
             if (what == CALENDAR_RUN)
-                assert_true(calendar_slot(c, now) > last);
+                assert_compare(calendar_slot(c, now), >, last);
             if (what != CALENDAR_WAIT) {
                 last = calendar_slot(c, now);
                 quiet = 0;
             }
             assert_int_equal(calendar_step(c, last, now), CALENDAR_WAIT);
-            assert_true(quiet < 2 * c.interval_s);
+            assert_compare(quiet, <, 2 * c.interval_s);
         }
     }
 }

@@ -8,6 +8,7 @@
 
 #include "base/rng.h"
 #include "compute/backup/calendar.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 enum { POINTS = 120, NAME_MAX_BYTES = 32 };
@@ -22,7 +23,7 @@ static void period_name(int rule, const struct retention_point *points, uint32_t
     if (rule == KEEP_LAST)
         snprintf(name, NAME_MAX_BYTES, "%u", i);
     else
-        assert_true(strftime(name, NAME_MAX_BYTES, formats[rule], gmtime_r(&time, &date)) > 0);
+        assert_compare(strftime(name, NAME_MAX_BYTES, formats[rule], gmtime_r(&time, &date)), >, 0);
 }
 
 static bool is_among(char names[][NAME_MAX_BYTES], uint32_t count, const char *name)
@@ -102,7 +103,7 @@ static void check_marks(const int64_t keep[KEEP_RULES], const struct retention_p
             good += points[i].keep;
         }
     }
-    assert_true(good <= room);
+    assert_compare(good, <=, room);
 
     /* Damage may turn out to be an outage, so it must not cost a point that the rules would have kept. */
     struct retention_point healed[POINTS];

@@ -5,6 +5,7 @@
 #include "compute/server/host_shutdown.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/fake_servers.h"
 #include "tests/lib/test.h"
 
@@ -200,7 +201,8 @@ static void restart__goes_on_to_a_host_that_can_start_it(void **state)
         pass(60);
         assert_int_equal(node_of(SERVER_ID(1)), 5 - broken);
         assert_state(SERVER_ID(1), "active", GUEST_RUNNING);
-        assert_true(used_by(nodes[broken].name) == 0 && server(SERVER_ID(1))->n_tried_hosts == 0);
+        assert_compare(used_by(nodes[broken].name), ==, 0);
+        assert_compare(server(SERVER_ID(1))->n_tried_hosts, ==, 0);
         close_cloud(state);
     }
 }
@@ -258,11 +260,12 @@ static void restart__of_an_unfinished_build_rewrites_the_lease(void **state)
     isolate(2);
     request(create, (struct request){.id = SERVER_ID(2), .edit = on_host2});
     pass(30);
-    assert_true(is_fenced(2) && node_of(SERVER_ID(2)) == 2);
+    assert_true(is_fenced(2));
+    assert_compare(node_of(SERVER_ID(2)), ==, 2);
     uint64_t revision = host_lease(&nova()->rest.mirror, "host2")->mod_revision;
     request(turn_on, (struct request){0});
     pass(5);
-    assert_true(host_lease(&nova()->rest.mirror, "host2")->mod_revision > revision);
+    assert_compare(host_lease(&nova()->rest.mirror, "host2")->mod_revision, >, revision);
     close_cloud(state);
 }
 
@@ -322,7 +325,8 @@ static void restart__an_affinity_group_needs_room_for_all(void **state)
     pass(30);
     edit_host("host3", toggle_disabled);
     pass(5);
-    assert_true(node_of(SERVER_ID(2)) == 3 && node_of(SERVER_ID(3)) == 3);
+    assert_compare(node_of(SERVER_ID(2)), ==, 3);
+    assert_compare(node_of(SERVER_ID(3)), ==, 3);
     close_cloud(state);
 }
 
@@ -336,7 +340,8 @@ static void restart__not_when_half_of_the_hosts_fail(void **state)
     request(turn_on, (struct request){0});
     pass(10);
     assert_reported("half of the hosts");
-    assert_true(node_of(SERVER_ID(1)) == 1 && node_of(SERVER_ID(2)) == 2);
+    assert_compare(node_of(SERVER_ID(1)), ==, 1);
+    assert_compare(node_of(SERVER_ID(2)), ==, 2);
     close_cloud(state);
 }
 
@@ -571,7 +576,8 @@ static void crash__no_restart_after_a_shutdown_or_an_opt_out(void **state)
     pass(30);
     assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
     assert_state(SERVER_ID(2), "stopped", GUEST_CRASHED);
-    assert_true(count_actions(SERVER_ID(1), "crash") == 0 && count_actions(SERVER_ID(2), "crash") == 1);
+    assert_compare(count_actions(SERVER_ID(1), "crash"), ==, 0);
+    assert_compare(count_actions(SERVER_ID(2), "crash"), ==, 1);
     close_cloud(state);
 }
 
@@ -612,7 +618,8 @@ static void crash__and_a_shutdown_count_also_while_the_node_is_stopped(void **st
     assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
     assert_string_equal(server(SERVER_ID(2))->vm_state, "stopped");
     assert_state(SERVER_ID(3), "active", GUEST_RUNNING);
-    assert_true(count_actions(SERVER_ID(2), "crash") == 1 && count_actions(SERVER_ID(3), "crash") == 1);
+    assert_compare(count_actions(SERVER_ID(2), "crash"), ==, 1);
+    assert_compare(count_actions(SERVER_ID(3), "crash"), ==, 1);
     close_cloud(state);
 }
 

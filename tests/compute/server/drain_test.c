@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "compute/server/host_shutdown.h"
 #include "compute/server/life/relocate.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/fake_servers.h"
 #include "tests/lib/test.h"
 
@@ -105,7 +106,9 @@ static void leave__moves_running_servers_and_ends_with_the_next_start(void **sta
     add_server(SERVER_ID(3), on_host1);
     request(ask, (struct request){.id = SERVER_ID(3), .job = RS__NOVA_JOB__NOVA_STOP});
     leave(1);
-    assert_true(node_of(SERVER_ID(1)) != 1 && node_of(SERVER_ID(2)) != 1 && node_of(SERVER_ID(3)) == 1);
+    assert_compare(node_of(SERVER_ID(1)), !=, 1);
+    assert_compare(node_of(SERVER_ID(2)), !=, 1);
+    assert_compare(node_of(SERVER_ID(3)), ==, 1);
     stop_node(1);
     start_node(1);
     add_server(SERVER_ID(4), on_host1);

@@ -5,6 +5,7 @@
 #include "base/rpc_private.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
+#include "tests/lib/compare.h"
 #include "tests/lib/fake_cluster.h"
 #include "tests/lib/test.h"
 
@@ -46,7 +47,7 @@ static void fence__holds_under_random_partitions(void **state)
         pass_connected(10);
         close_cloud(state);
     }
-    assert_true(verdicts >= SEEDS);
+    assert_compare(verdicts, >=, SEEDS);
 }
 
 static void fence__holds_when_nodes_restart_in_partitions(void **state)
@@ -73,7 +74,7 @@ static void fence__holds_when_nodes_restart_in_partitions(void **state)
         }
         close_cloud(state);
     }
-    assert_true(verdicts >= SEEDS);
+    assert_compare(verdicts, >=, SEEDS);
 }
 
 /* A switch reboots, and its ports return one by one. */
@@ -122,7 +123,8 @@ static void fence__a_power_cut_after_an_orderly_restart(void **state)
             edit_host("host2", started_by_0_2);
         start_node(2);
         const Rs__NovaLeaseNote *note = nodes[2].lease->found;
-        assert_true(note->brief && note->n_wards == 2);
+        assert_true(note->brief);
+        assert_compare(note->n_wards, ==, 2);
         assert_true(note->wards[0] & note->wards[1] & LEASE_WARD_BRIEF);
         pass(10);
         isolate(1);
