@@ -6,7 +6,7 @@
 
 /* The same for all paths on one file system of one running kernel, whichever process asks. 0: unknown. */
 WAITS uint64_t file_system_id(struct env *env, const char *path);
-/* Do both paths lead to one file? This and the next block. */
+/* Do both paths lead to one file? This function and the next one block the thread. */
 bool file_system_same_path(const char *a, const char *b);
 /* Removes a directory with all below it, and follows no link. -1 and errno after a failure. */
 int file_system_remove_tree(const char *path);

@@ -51,7 +51,7 @@ int restore_want_data(struct restore *r);
 /* cluster_backup.c */
 void backup_print_summary(const char *word, const struct dump_summary *summary);
 const char *backup_time_text(uint64_t time_us, char out[32]);
-/* cluster_recovery.c. Names are their owners' text. */
+/* cluster_recovery.c. */
 void backup_print_finding(const json_t *finding);
 
 #endif

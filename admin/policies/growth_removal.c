@@ -3,7 +3,6 @@
  * It first gets a successor, which takes every later write, so no creation can race with the removal. One proxy
  * then moves what the drives still hold; a second one would only repeat work. The policy keeps its place in the
  * list and its ring, which garbage collection needs: the removal itself deletes nothing. */
-#include "admin/json_record.h"
 #include "admin/policies/growth.h"
 
 #include <assert.h>
@@ -11,6 +10,7 @@
 
 #include "base/json.h"
 #include "base/log.h"
+#include "admin/json_record.h"
 #include "admin/services.h"
 #include "admin/settings.h"
 #include "admin/policy_use.h"
