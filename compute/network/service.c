@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "compute/network/claim_secret.h"
 #include "compute/network/firewall.h"
 #include "compute/network/gbp.h"
 #include "compute/network/host.h"
@@ -200,6 +201,8 @@ int neutron_start(const struct neutron_options *options, struct neutron **ret_ne
     int rc = rest_start(&n->rest, &neutron_rest_api, options->env, options->control, options->identity, n, err);
     if (rc == 0 && options->external)
         rc = neutron_first_network(n, err);
+    if (rc == 0 && options->keys)
+        rc = claim_secret_make(&n->rest.mirror, err);
     if (rc == 0 && !options->records_only)
         rc = starter_finish(n, err);
     if (rc == 0 && !options->records_only)

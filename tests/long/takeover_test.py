@@ -4,6 +4,7 @@ Method: two hosts, which have no leases, so no gate helps. The first has the con
 import concurrent.futures
 import contextlib
 import os
+import re
 import signal
 import socket
 import time
@@ -20,6 +21,7 @@ LINK_S = 5   # As the manual promises it.
 WATCH_S = 2   # Twenty requests for each address.
 RARP = bytes.fromhex('8035')
 REVISION = slice(46, 54)   # Of a claim.
+FRAME_MAX = 1514
 VLAN = 7
 VNET_HEADER = bytes(10)
 
@@ -198,25 +200,28 @@ class Lab(Octavia):
             wire.settimeout(30)
             with in_background(send):
                 for _ in range(3):
-                    for frame in iter(lambda: wire.recv(64), bytes(announcement)):
+                    for frame in iter(lambda: wire.recv(FRAME_MAX), bytes(announcement)):
                         check(frame != claim, 'the claim has left its host')
         os.close(tap)
         check(yielded(self.two) == 0)
         neutron.delete('ports/' + port['id'])
 
     def test_false_claim(self):
-        """an old claim or a guest's disconnects nothing, and a running node overrules a false one"""
+        """a used claim, an altered one or a guest's disconnects nothing, and a running node overrules a false one"""
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL)) as wire:
             wire.bind(('outer', 0))
             wire.settimeout(30)
             self.routed.move_to(self.two, self.one)
             port, = self.routed.neutron('ports?device_owner=network:router_gateway')['ports']
             head = b'\xff' * 6 + bytes.fromhex(port['mac_address'].replace(':', '')) + RARP
-            claim = bytearray(next(frame for frame in iter(lambda: wire.recv(64), b'') if frame.startswith(head)))
+            frames = iter(lambda: wire.recv(FRAME_MAX), b'')
+            claim = bytearray(next(frame for frame in frames if frame.startswith(head)))
+            wire.send(claim)
+            claim[REVISION] = (1 << 40).to_bytes(8, 'big')
             wire.send(claim)
             until('no traffic', lambda: reachable(self.routed.address), 30)
-            check(yielded(self.two) == 0)
-            claim[REVISION] = (1 << 40).to_bytes(8, 'big')
+            check(yielded(self.two) == 0 and not self.two.logged('network.false_claim'))
+            add_tag(claim, self.two, port)
             self.forge_as_guest(claim)
             wire.send(claim)
         until('it is not overruled', lambda: self.two.logged('network.false_claim'), 30)
@@ -245,6 +250,14 @@ def tagged_gateway(address):
 def port_of(machine):
     """Its external port on the switch."""
     return 'o' + machine.ip.split('.')[3]
+
+
+def add_tag(claim, machine, port):
+    """Makes the claim valid, with a tag from the rules of the port's host."""
+    rules = sh(machine.taps(), 'nft list chain bridge rs z-rsr-' + port['id'][:11])
+    bit, tag = re.search(r'@nh,(\d+),64 (\w+)', rules).groups()
+    at = 14 + int(bit) // 8
+    claim[at:at + 8] = int(tag, 0).to_bytes(8, 'big')
 
 
 def yielded(machine):

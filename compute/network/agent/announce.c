@@ -2,8 +2,6 @@
  * routers, load balancers and guests to the old link until those speak, so each gets a frame, as after a live migration. */
 #include "compute/network/agent/announce.h"
 
-#include <assert.h>
-#include <endian.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
 #include <netinet/if_ether.h>
@@ -12,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
-#include "compute/network/agent/claim.h"
+#include "compute/network/agent/claim_frame.h"
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/space.h"
@@ -20,9 +18,8 @@
 
 struct sender {
     char uplink[NETWORK_NIC_MAX];
-    uint8_t mac[ETH_ALEN];
-    uint32_t tag;
-    uint64_t revision; /* 0: the frame is no claim. */
+    uint8_t frame[CLAIM_FRAME_BYTES];
+    size_t size;
 };
 
 struct announce_job {
@@ -34,29 +31,11 @@ struct announce_job {
 
 static int send_rarp(int fd, const struct sender *sender)
 {
-    struct {
-        struct ether_header ether;
-        struct ether_arp arp;
-        uint32_t tag; /* At the offsets that claim_rules.c reads. */
-        uint64_t revision;
-        uint8_t padding[6];
-    } __attribute__((packed)) frame = {.tag = htobe32(sender->tag), .revision = htobe64(sender->revision)};
-    static_assert(sizeof frame == ETH_ZLEN, "the shortest frame");
     const struct sockaddr_ll to = {.sll_family = AF_PACKET,
                                    .sll_protocol = htons(ETH_P_RARP),
                                    .sll_ifindex = (int)if_nametoindex(sender->uplink)};
 
-    memset(frame.ether.ether_dhost, 0xff, ETH_ALEN);
-    memcpy(frame.ether.ether_shost, sender->mac, ETH_ALEN);
-    frame.ether.ether_type = htons(ETH_P_RARP);
-    frame.arp.ea_hdr = (struct arphdr){.ar_hrd = htons(ARPHRD_ETHER),
-                                       .ar_pro = htons(ETH_P_IP),
-                                       .ar_hln = ETH_ALEN,
-                                       .ar_pln = sizeof(struct in_addr),
-                                       .ar_op = htons(ARPOP_RREQUEST)};
-    memcpy(frame.arp.arp_sha, sender->mac, ETH_ALEN);
-    memcpy(frame.arp.arp_tha, sender->mac, ETH_ALEN);
-    if (sendto(fd, &frame, sizeof frame, MSG_DONTWAIT, (const struct sockaddr *)&to, sizeof to) < 0)
+    if (sendto(fd, sender->frame, sender->size, MSG_DONTWAIT, (const struct sockaddr *)&to, sizeof to) < 0)
         return -errno;
     return 0;
 }
@@ -103,12 +82,18 @@ static bool list_senders(struct announce_job *job, const struct want *want, uint
     job->sender = calloc(want->port_count + 1, sizeof *job->sender);
     for (const struct want_port *port = want->ports; job->sender && port; port = port->next) {
         struct sender *sender = &job->sender[job->count];
+        uint8_t mac[ETH_ALEN];
 
-        if (port->revision < from || !is_announced(port) || !want_mac(port->tap.mac, sender->mac))
+        if (port->revision < from || !is_announced(port) || !want_mac(port->tap.mac, mac))
             continue;
+        int size = claim_frame_write(mac, port->claim_key, port->revision, sender->frame);
+        if (size < 0) {
+            free(job->sender);
+            job->sender = NULL;
+            break;
+        }
+        sender->size = (size_t)size;
         memcpy(sender->uplink, port->uplink->name, NETWORK_NIC_MAX);
-        sender->tag = port->revision ? claim_tag(port) : 0;
-        sender->revision = port->revision;
         job->count++;
     }
     return job->sender != NULL;

@@ -14,7 +14,7 @@ enum {
     TAIL_MS =
         2000, /* After the old host's heartbeat: it may just have sent a claim, which turns the switches. */
     GATE_MS = 1000, /* Between two looks at this host's gate. */
-    REVIEW_S = 10,  /* About so long a forged claim holds. */
+    REVIEW_S = 10,  /* About so long a false claim holds. */
     CATCH_UP_S = 10
 };
 

@@ -1,8 +1,11 @@
 /* Which ports are claimed, and the rules by which this host's kernel gives way to a claim. See claim.h. */
 #include <inttypes.h>
+#include <linux/if_ether.h>
 #include <xxhash.h>
 
 #include "compute/network/agent/claim.h"
+#include "compute/network/agent/claim_frame.h"
+#include "compute/network/claim_secret.h"
 #include "compute/network/mutant.h"
 
 /* nftables looks up no constant in a set, but it does look up an expression that always has that value. */
@@ -13,7 +16,22 @@ static bool is_physical(const struct want_link *uplink)
     return uplink && (uplink->kind == WANT_GIVEN || uplink->kind == WANT_VLAN || uplink->kind == WANT_SHARE);
 }
 
-void want_claim(const struct want_draft *d, const Rs__NeutronPort *port, struct want_port *made)
+/* NULL without the secret: the host then neither sends nor obeys claims. */
+static const struct claim_key *key_of(struct want_draft *d, const struct mirror_record *owner)
+{
+    struct slice secret = claim_secret(d->options->mirror);
+
+    if (!secret.size)
+        return NULL;
+    struct claim_key *key = arena_new(d->arena, struct claim_key);
+    /* A store that is filled from another counts its revisions anew, so earlier claims must not count there. */
+    if (key && claim_key_derive(secret, owner->key, owner->create_revision, key) == 0)
+        return key;
+    d->failed = true;
+    return NULL;
+}
+
+void want_claim(struct want_draft *d, const Rs__NeutronPort *port, struct want_port *made)
 {
     const struct mirror_record *owner = NULL;
 
@@ -25,13 +43,10 @@ void want_claim(const struct want_draft *d, const Rs__NeutronPort *port, struct 
         return;
     /* A router that returns to this host has a new revision, and so is connected again. */
     made->key = (uint32_t)XXH3_64bits_withSeed(owner->key, strlen(owner->key), owner->mod_revision) | 1;
-    if (made->up && !made->coming && is_physical(made->uplink) && !compute_mutant("router-unclaimed"))
-        made->revision = owner->mod_revision;
-}
-
-uint32_t claim_tag(const struct want_port *port)
-{
-    return (uint32_t)XXH3_64bits(port->id, strlen(port->id));
+    if (!made->up || made->coming || !is_physical(made->uplink) || compute_mutant("router-unclaimed"))
+        return;
+    made->revision = owner->mod_revision;
+    made->claim_key = key_of(d, owner);
 }
 
 static const char *link_of(const struct want_port *port, char out[NETWORK_NIC_MAX])
@@ -40,19 +55,42 @@ static const char *link_of(const struct want_port *port, char out[NETWORK_NIC_MA
     return out;
 }
 
-/* The sender must have the port's MAC address, so port security keeps guests from forging a claim. */
+/* nftables counts bits from the end of the Ethernet header. */
+static uint32_t bit_of(uint32_t frame_offset)
+{
+    return (frame_offset - ETH_HLEN) * 8;
+}
+
+static void put_tags(struct text *out, const struct want_port *port, const char *name)
+{
+    struct claim_tag tags[CLAIM_OBEYED_MAX];
+    int count = claim_tags_obeyed(port->claim_key, port->revision, tags);
+
+    out->failed |= count < 0;
+    want_text(out, " chain z-%s {\n", name);
+    for (int i = 0; i < count; i++)
+        want_text(out, "  @nh,%" PRIu32 ",64 %" PRIu64 " add @" CLAIM_SET " { " KEY " }\n",
+                  bit_of(tags[i].at), tags[i].value, port->key);
+    want_text(out, " }\n");
+}
+
+/* The tags are the proof. The plain revision is what filter.c tells a guest's claim by, so it is required too. */
 static void put_chain(struct text *out, const struct want_port *port)
 {
     char name[NETWORK_NIC_MAX];
     uint8_t mac[6];
+    bool obeys = port->claim_key && want_mac(port->tap.mac, mac);
 
-    want_text(out, " chain y-%s {\n", link_of(port, name));
-    if (port->revision && want_mac(port->tap.mac, mac))
+    link_of(port, name);
+    if (obeys)
+        put_tags(out, port, name);
+    want_text(out, " chain y-%s {\n", name);
+    if (obeys)
         want_text(out,
                   "  ether type 0x8035 oifname \"%s\" ether saddr %02x:%02x:%02x:%02x:%02x:%02x "
-                  "@nh,224,32 %" PRIu32 " @nh,256,64 > %" PRIu64 " add @" CLAIM_SET " { " KEY " }\n",
-                  name, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], claim_tag(port), port->revision,
-                  port->key);
+                  "@nh,%" PRIu32 ",64 > %" PRIu64 " jump z-%s\n",
+                  name, mac[0], mac[1], mac[2], mac[3], mac[4], mac[5], bit_of(CLAIM_REVISION_AT),
+                  port->revision, name);
     want_text(out, "  " KEY " @" CLAIM_SET " drop\n }\n", port->key);
 }
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "compute/network/claim_secret.h"
 #include "compute/network/firewall.h"
 
 /* IDs are kept as hashes: a collision costs one needless round. */
@@ -98,7 +99,6 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     switch (kind) {
     case REST_QUOTAS:
     case REST_GATE:
-    case CLAIM:
     case RBAC:
     case GBP_L3:
     case GBP_L2:
@@ -123,6 +123,8 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case LB_RULE:
     case LB_REPORT:
         return false;
+    case CLAIM:
+        return strcmp(key + strlen(mirror->kinds[kind].prefix), CLAIM_SECRET_ID) == 0;
     case NETWORK_HOST:
         return !record || !has_hash(set, hash_of_host(NETWORK_HOST_OF(record)));
     case NETWORK:

@@ -111,6 +111,7 @@ struct want_port {
     const struct want_link *uplink, *link;  /* by this link (NULL: there is none). Its tap, or NULL. */
     bool               coming;              /* The other host says what its status is. */
     uint64_t           revision;            /* Of its router or load balancer, if it is claimed (claim.h); else 0. */
+    const struct claim_key *claim_key;      /* Set with 'revision', once the cloud has its secret. */
     uint32_t           key;                 /* In CLAIM_SET while its router or load balancer is disconnected; 0: it has none. */
 };
 

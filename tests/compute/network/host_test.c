@@ -1,8 +1,10 @@
 /* Which host carries a router, and which one does when its host is dead. */
+#include "compute/network/claim_secret.h"
 #include "compute/network/fence.h"
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "compute/network/way_out.h"
+#include "proxy/object/crypt_keys.h"
 #include "tests/compute/network/agent/records.h"
 #include "tests/lib/keystone.h"
 
@@ -327,6 +329,22 @@ static void way_out__is_no_router_without_a_gateway(struct ks *f)
     neutron_stop(n);
 }
 
+static void the_first_proxy_makes_the_secret_of_claims(struct ks *f)
+{
+    struct neutron_options options = { .env = f->env, .control = f->control, .identity = f->identity };
+    struct neutron        *first, *second;
+
+    assert_int_equal(crypt_keys_open(f->env, f->control, &options.keys, NULL), 0);
+    assert_int_equal(neutron_start(&options, &first, NULL), 0);
+    struct slice secret = arena_dup(&f->arena, claim_secret(neutron_mirror(first)));
+    assert_int_equal(secret.size, 64);
+    assert_int_equal(neutron_start(&options, &second, NULL), 0);
+    assert_true(slice_equal(claim_secret(neutron_mirror(second)), secret));
+    neutron_stop(second);
+    neutron_stop(first);
+    crypt_keys_close(options.keys);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(router__goes_where_there_is_room_and_a_way), KS_TEST(router__gets_another_host_when_its_own_is_dead),
@@ -335,6 +353,7 @@ int main(void)
                                         KS_TEST(router__starts_elsewhere_only_after_its_host_has_let_go),
                                         KS_TEST(router__is_not_created_on_a_host_that_stops_meanwhile), KS_TEST(router__that_is_idle_finishes_its_move),
                                         KS_TEST(handover__waits_when_a_host_has_written_another_name), KS_TEST(way_out__of_a_guest_on_a_physical_network),
-                                        KS_TEST(way_out__is_no_router_without_a_gateway), KS_TEST(router__leaves_a_blocked_link_only_for_one_that_is_proven) };
+                                        KS_TEST(way_out__is_no_router_without_a_gateway), KS_TEST(the_first_proxy_makes_the_secret_of_claims),
+                                        KS_TEST(router__leaves_a_blocked_link_only_for_one_that_is_proven) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

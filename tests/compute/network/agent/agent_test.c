@@ -1,14 +1,22 @@
 /* tests/compute/network/agent/agent_test.c - the agent on a real kernel, with records and without an API: skipped without root. What guests
  * notice is tested by tests/api/network/network_agent_test.py. */
+#include <fcntl.h>
+#include <net/if.h>
+#include <linux/if_packet.h>
+#include <linux/if_tun.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "compute/network/agent/agent.h"
+#include "compute/network/agent/claim_frame.h"
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/space.h"
+#include "compute/network/claim_secret.h"
 #include "tests/compute/network/agent/records.h"
 
 struct fixture {
@@ -253,6 +261,169 @@ static void agent__many_ports_are_one_round(struct fixture *f)
     f->agent = network_agent_stop(f->agent);
 }
 
+/* --- Claims. The test is the other machine at the end of a veth. --- */
+
+#define GATEWAY_LINK "rsr-e0e0e0e0-00"
+#define OPEN_PORT "e1e1e1e1-0000-4000-8000-000000000001"
+enum { LOOK_MS = 20, LOOKS_MAX = 3000 };
+static const uint8_t gateway_mac[] = { 0xfa, 0x16, 0x3e, 0x00, 0x0e, 0x0f };
+
+struct frame {
+    uint8_t bytes[CLAIM_FRAME_BYTES];
+};
+
+static struct frame claim_of(const struct fixture *f, struct slice secret, uint64_t ahead)
+{
+    const struct mirror_record *router = mirror_get(f->mirror, ROUTER, ID(r));
+    struct claim_key            key;
+    struct frame                frame;
+
+    assert_int_equal(claim_key_derive(secret, router->key, router->create_revision, &key), 0);
+    assert_int_equal(claim_frame_write(gateway_mac, &key, router->mod_revision + ahead, frame.bytes), sizeof frame);
+    return frame;
+}
+
+static int open_wire(const char *space, const char *link)
+{
+    int back;
+
+    assert_int_equal(space_enter(space, &back), 0);
+    const struct sockaddr_ll at = { .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL), .sll_ifindex = (int)if_nametoindex(link) };
+    int                      fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    assert_true(at.sll_ifindex && bind(fd, (const struct sockaddr *)&at, sizeof at) == 0);
+    space_leave(back);
+    return fd;
+}
+
+static int open_tap(struct fixture *f, const char *port)
+{
+    struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI };
+    int          back;
+
+    memcpy(request.ifr_name, tap_of(f, port).name, IFNAMSIZ);
+    assert_int_equal(space_enter(f->space, &back), 0);
+    int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC);
+    assert_int_equal(ioctl(fd, TUNSETIFF, &request), 0);
+    space_leave(back);
+    return fd;
+}
+
+/* Reads what has arrived, up to that frame. 'forbidden', if any, must not come before it, with or without a VLAN tag. */
+static bool has_arrived(int wire, const struct frame *frame, const struct frame *forbidden)
+{
+    uint8_t got[2 * sizeof *frame];
+
+    for (ssize_t size; (size = recv(wire, got, sizeof got, 0)) > 0;) {
+        if (size == sizeof *frame && memcmp(got, frame, sizeof *frame) == 0)
+            return true;
+        assert_false(forbidden && memmem(got, (size_t)size, forbidden->bytes + ETH_HLEN, sizeof *frame - ETH_HLEN));
+    }
+    return false;
+}
+
+static void await_frame(int wire, const struct frame *frame)
+{
+    for (int i = 0; !has_arrived(wire, frame, NULL); i++)
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+}
+
+static bool has_yielded(const struct fixture *f)
+{
+    const char *set = look(f, "nft list set bridge rs yielded");
+
+    assert_non_null(strstr(set, "type mark"));
+    return strstr(set, "elements") != NULL;
+}
+
+/* A claim that is obeyed does not reach the router. The first frames may come before the bridge forwards. */
+static void assert_ignored(struct fixture *f, int wire, const struct frame *frame)
+{
+    int router = open_wire(f->space, GATEWAY_LINK);
+
+    for (int i = 0; !has_arrived(router, frame, NULL); i++) {
+        assert_int_equal(write(wire, frame, sizeof *frame), sizeof *frame);
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0 && !has_yielded(f));
+    }
+    close(router);
+}
+
+/* Returns the other end of the physical network. */
+static int start_router(struct fixture *f)
+{
+    f->physical = "public=rstest0";
+    assert_int_equal(system("ip link add rstest0 type veth peer name rstest1 && ip link set rstest0 up && ip link set rstest1 up"), 0);
+    start_agent(f, false);
+    put_guests(f->mirror);
+    put_external(f->mirror);
+    put_router(f->mirror, "one");
+    tap_of(f, ID(a1));
+    assert_null(strstr(look(f, "nft list chain bridge rs y-" GATEWAY_LINK), "0x8035"));
+    assert_int_equal(claim_secret_make(f->mirror, NULL), 0);
+    tap_of(f, ID(a1));
+    assert_non_null(strstr(look(f, "nft list chain bridge rs y-" GATEWAY_LINK), "0x8035"));
+    return open_wire("", "rstest1");
+}
+
+static void stop_router(struct fixture *f, int wire)
+{
+    close(wire);
+    f->agent = network_agent_stop(f->agent);
+    assert_int_equal(system("ip link del rstest0"), 0);
+}
+
+static void agent__obeys_only_a_new_claim_with_the_secret(struct fixture *f)
+{
+    int          wire = start_router(f);
+    struct frame away = claim_of(f, claim_secret(f->mirror), 1);
+
+    /* The router leaves and returns, and the agent claims it. */
+    put_router(f->mirror, "two");
+    put_router(f->mirror, "one");
+    struct frame back = claim_of(f, claim_secret(f->mirror), 0);
+    await_frame(wire, &back);
+    tap_of(f, ID(a1));
+    struct frame ignored[] = { away, back, away, back, claim_of(f, SLICE("a guess"), 1) };
+    ignored[2].bytes[CLAIM_REVISION_AT] = ignored[3].bytes[CLAIM_REVISION_AT] = 1;
+    for (size_t i = 0; i < sizeof ignored / sizeof ignored[0]; i++)
+        assert_ignored(f, wire, &ignored[i]);
+
+    static const uint64_t ahead[] = { 1, 1000, UINT64_C(1) << 39 };   /* However many moves this host has missed. */
+    for (size_t k = 0; k < sizeof ahead / sizeof ahead[0]; k++) {
+        struct frame real = claim_of(f, claim_secret(f->mirror), ahead[k]);
+        for (int i = 0; !has_yielded(f); i++) {
+            assert_int_equal(write(wire, &real, sizeof real), sizeof real);
+            assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+        }
+        assert_string_equal(look(f, "nft flush set bridge rs yielded"), "");
+        assert_ignored(f, wire, &back);
+    }
+    stop_router(f, wire);
+}
+
+static void agent__drops_the_claims_of_guests(struct fixture *f)
+{
+    static const uint8_t vlan[] = { 0x81, 0x00, 0x00, 0x07 }, guest_mac[] = { 0xfa, 0x16, 0x3e, 0x00, 0x0e, 0x01 };
+    int                  wire = start_router(f);
+    struct frame         claim = claim_of(f, claim_secret(f->mirror), 1), announcement;
+    uint8_t              tagged[sizeof claim + sizeof vlan];
+
+    put_port(f->mirror, &(struct port) { .id = OPEN_PORT, .network = ID(ext), .mac = "fa:16:3e:00:0e:01", .ip = "172.24.4.77", .host = "one", .open = true });
+    int tap = open_tap(f, OPEN_PORT);
+    assert_int_equal(claim_frame_write(guest_mac, NULL, 0, announcement.bytes), ETH_ZLEN);
+    memcpy(mempcpy(mempcpy(tagged, &claim, 2 * ETH_ALEN), vlan, sizeof vlan), claim.bytes + 2 * ETH_ALEN, sizeof claim - 2 * ETH_ALEN);
+    /* The second announcement that arrives was sent after claims that found the bridge forwarding. */
+    for (int i = 0, seen = 0; seen < 2; i++) {
+        assert_int_equal(write(tap, &claim, sizeof claim), sizeof claim);
+        assert_int_equal(write(tap, tagged, sizeof tagged), sizeof tagged);
+        assert_int_equal(write(tap, &announcement, sizeof announcement), sizeof announcement);
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+        seen += has_arrived(wire, &announcement, &claim);
+    }
+    assert_false(has_yielded(f));
+    close(tap);
+    stop_router(f, wire);
+}
+
 /* --- The cloud around it. --- */
 
 struct run {
@@ -308,6 +479,8 @@ int main(void)
         TEST(agent__guests_do_not_wait_for_what_is_missing_outside),
         TEST(agent__a_subnet_of_the_machine_is_left_alone),
         TEST(agent__many_ports_are_one_round),
+        TEST(agent__obeys_only_a_new_claim_with_the_secret),
+        TEST(agent__drops_the_claims_of_guests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
