@@ -121,6 +121,15 @@ WAITS static int await_own_change(struct mirror *mirror, const struct txn *txn, 
     return 0;
 }
 
+/* A mirror that only a condition rests on never sees the transaction's revision. */
+static bool changes_also(const struct txn *txn)
+{
+    for (uint32_t i = 0; txn->also && i < txn->ops; i++)
+        if (mirror_of(txn, txn->op[i].key) == txn->also)
+            return true;
+    return false;
+}
+
 WAITS static int send_to_store(struct txn *txn)
 {
     const struct large_txn large = {
@@ -150,7 +159,7 @@ WAITS static int send_to_store(struct txn *txn)
     if (rc)
         return rc;
     if (await_own_change(txn->mirror, txn, revision) ||
-        (txn->also && await_own_change(txn->also, txn, revision)))
+        (changes_also(txn) && await_own_change(txn->also, txn, revision)))
         return -E_UNSURE;
     return 0;
 }

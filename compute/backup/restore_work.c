@@ -212,12 +212,12 @@ WAITS static int make_port(struct attempt *a, const Rs__RecoveryRestore *restore
                                     .dns_name = "",
                                     .groups = (const char *const *)port->security_groups,
                                     .group_count = (uint32_t)port->n_security_groups};
-    int rc = neutron_nic_take(a->services->neutron, &want, "", a->err);
+    int rc = neutron_nic_take(a->services->neutron, NULL, &want, "", a->err);
 
     if (rc == 0 || attempt_may_pass(rc) || want.fixed_ip == NULL)
         return rc;
     want.fixed_ip = NULL;
-    return neutron_nic_take(a->services->neutron, &want, "", a->err);
+    return neutron_nic_take(a->services->neutron, NULL, &want, "", a->err);
 }
 
 /* It names no host, so the server's first host takes it. Once that host has saved, its state counts. */
@@ -281,7 +281,8 @@ WAITS static int clean_up(struct attempt *a, Rs__RecoveryRestore *restore)
     if (rc || server_was_made(&a->recovery->nova->rest.mirror, restore->server_id))
         return rc ? rc : attempt_commit(a, txn, &restore->base);
     for (size_t i = 0; i < restore->n_ports && rc == 0; i++)
-        rc = neutron_nic_leave(a->services->neutron, restore->ports[i]->id, restore->server_id, true, a->err);
+        rc = neutron_nic_leave(a->services->neutron, NULL, restore->ports[i]->id, restore->server_id, true,
+                               a->err);
     for (size_t i = 0; i < restore->n_volume_ids && rc == 0; i++) {
         struct cinder_volume volume;
         if (cinder_volume_get(a->services->cinder, restore->volume_ids[i], a->arena, &volume) == 0 &&

@@ -52,12 +52,19 @@ int neutron_nic_check(struct neutron *neutron, struct rest_call *call, const str
 uint32_t neutron_networks_of(struct neutron *neutron, struct rest_call *call, const char *project, const char **ret_ids, uint32_t max);
 /* Does this security group exist for the project? By id or name. */
 bool neutron_group_check(struct neutron *neutron, const char *project, const char *name);
+/* The record of a server, whose text field "host" the caller has judged by. A change of its port is committed only while that field is so,
+ * however long the caller stalls. Otherwise the call returns -E_STALE. A guard of NULL asks for nothing. */
+struct neutron_nic_guard {
+    struct mirror *mirror;
+    int            kind;
+    const char    *id, *host;
+};
 /* The port is there, is the server's, and is bound to 'host'. -E_LIMIT: no address, or quota. -ENOENT: network or port are gone. */
-WAITS int neutron_nic_take(struct neutron *neutron, const struct neutron_nic_want *want, const char *host, struct error *err);
+WAITS int neutron_nic_take(struct neutron *neutron, const struct neutron_nic_guard *guard, const struct neutron_nic_want *want, const char *host, struct error *err);
 /* Moves it to another host; "": to none (the server is off for long). 'coming': only announced, for a live migration. */
-WAITS int neutron_nic_bind(struct neutron *neutron, const char *port_id, const char *host, bool coming, struct error *err);
+WAITS int neutron_nic_bind(struct neutron *neutron, const struct neutron_nic_guard *guard, const char *port_id, const char *host, bool coming, struct error *err);
 /* The server gives it up; 'own': it goes. 0 when it is gone already. */
-WAITS int neutron_nic_leave(struct neutron *neutron, const char *port_id, const char *server_id, bool own, struct error *err);
+WAITS int neutron_nic_leave(struct neutron *neutron, const struct neutron_nic_guard *guard, const char *port_id, const char *server_id, bool own, struct error *err);
 
 struct neutron_address {
     const char *ip;

@@ -132,7 +132,27 @@ struct change {
     const struct neutron_nic_want *want;
     const char                    *port_id, *server_id, *host;
     bool                           coming, own;
+    rest_handler                   handler;
+    const struct neutron_nic_guard *guard;
 };
+
+/* Runs the change's handler, and makes what that writes conditional on the guard. */
+static int guarded(struct rest_call *call)
+{
+    const struct change            *c = call->inside->arg;
+    const struct neutron_nic_guard *guard = c->guard;
+    int                             rc = c->handler(call);
+
+    if (rc || guard == NULL || call->txn->ops == 0)
+        return rc;
+    const struct mirror_record *server = mirror_get(guard->mirror, guard->kind, guard->id);
+    if (server == NULL || strcmp(record_text(server->message, "host"), guard->host) != 0)
+        return -E_STALE;
+    call->txn->mirror = call->txn->also = guard->mirror;   /* A condition's key gets the prefix of 'mirror'. */
+    txn_require_same(call->txn, server);
+    call->txn->mirror = call->mirror;
+    return 0;
+}
 
 /* What has no room is told apart from what is another's. */
 static int fail_take(struct rest_call *call)
@@ -200,12 +220,12 @@ static int take(struct rest_call *call)
     return 0;
 }
 
-int neutron_nic_take(struct neutron *n, const struct neutron_nic_want *want, const char *host, struct error *err)
+int neutron_nic_take(struct neutron *n, const struct neutron_nic_guard *guard, const struct neutron_nic_want *want, const char *host, struct error *err)
 {
-    const struct change      change = { .want = want, .host = host };
+    const struct change      change = { .want = want, .host = host, .handler = take, .guard = guard };
     const struct rest_inside inside = { .project = want->project, .user = want->user, .arg = &change };
 
-    return rest_inside(&n->rest, &inside, take, err);
+    return rest_inside(&n->rest, &inside, guarded, err);
 }
 
 /* --- Moving and leaving. --- */
@@ -237,12 +257,12 @@ static int bind_port(struct rest_call *call)
     return 0;
 }
 
-int neutron_nic_bind(struct neutron *n, const char *port_id, const char *host, bool coming, struct error *err)
+int neutron_nic_bind(struct neutron *n, const struct neutron_nic_guard *guard, const char *port_id, const char *host, bool coming, struct error *err)
 {
-    const struct change      change = { .port_id = port_id, .host = host, .coming = coming };
+    const struct change      change = { .port_id = port_id, .host = host, .coming = coming, .handler = bind_port, .guard = guard };
     const struct rest_inside inside = { .arg = &change };
 
-    return rest_inside(&n->rest, &inside, bind_port, err);
+    return rest_inside(&n->rest, &inside, guarded, err);
 }
 
 static int leave(struct rest_call *call)
@@ -266,12 +286,12 @@ static int leave(struct rest_call *call)
     return 0;
 }
 
-int neutron_nic_leave(struct neutron *n, const char *port_id, const char *server_id, bool own, struct error *err)
+int neutron_nic_leave(struct neutron *n, const struct neutron_nic_guard *guard, const char *port_id, const char *server_id, bool own, struct error *err)
 {
-    const struct change      change = { .port_id = port_id, .server_id = server_id, .own = own };
+    const struct change      change = { .port_id = port_id, .server_id = server_id, .own = own, .handler = leave, .guard = guard };
     const struct rest_inside inside = { .arg = &change };
 
-    return rest_inside(&n->rest, &inside, leave, err);
+    return rest_inside(&n->rest, &inside, guarded, err);
 }
 
 bool neutron_nic_routed_by(struct neutron *n, const char *port_id, const char *host)

@@ -462,20 +462,32 @@ int network_agent_guest_tap(struct network_agent *agent, const char *port_id, bo
     DONE();
 }
 
-int neutron_nic_take(struct neutron *neutron, const struct neutron_nic_want *want, const char *host, struct error *err)
+/* Only the life cycle calls these, and it always has a guard. */
+static bool guard_holds(const struct neutron_nic_guard *guard)
+{
+    const struct mirror_record *server = mirror_get(guard->mirror, guard->kind, guard->id);
+
+    return server && strcmp(record_text(server->message, "host"), guard->host) == 0;
+}
+
+int neutron_nic_take(struct neutron *neutron, const struct neutron_nic_guard *guard, const struct neutron_nic_want *want, const char *host, struct error *err)
 {
     (void)neutron;
     CALL("neutron_nic_take");
+    if (!guard_holds(guard))
+        return -E_STALE;
     struct fake_thing *p = fake_add(FAKE_PORT, want->port_id);
     snprintf(p->of, sizeof p->of, "%s", want->server_id);
     snprintf(p->host, sizeof p->host, "%s", host);
     DONE();
 }
 
-int neutron_nic_bind(struct neutron *neutron, const char *port_id, const char *host, bool coming, struct error *err)
+int neutron_nic_bind(struct neutron *neutron, const struct neutron_nic_guard *guard, const char *port_id, const char *host, bool coming, struct error *err)
 {
     (void)neutron;
     CALL("neutron_nic_bind");
+    if (!guard_holds(guard))
+        return -E_STALE;
     struct fake_thing *p = fake_find(FAKE_PORT, port_id);
     if (p == NULL)
         return -ENOENT;
@@ -484,10 +496,12 @@ int neutron_nic_bind(struct neutron *neutron, const char *port_id, const char *h
     DONE();
 }
 
-int neutron_nic_leave(struct neutron *neutron, const char *port_id, const char *server_id, bool own, struct error *err)
+int neutron_nic_leave(struct neutron *neutron, const struct neutron_nic_guard *guard, const char *port_id, const char *server_id, bool own, struct error *err)
 {
     (void)neutron, (void)server_id;
     CALL("neutron_nic_leave");
+    if (!guard_holds(guard))
+        return -E_STALE;
     struct fake_thing *p = fake_find(FAKE_PORT, port_id);
     if (p && own)
         drop(p);

@@ -304,7 +304,7 @@ WAITS static int nic_attach(struct rest_call *call)
 
     if (server_begin(call, ACT_ATTACH_NIC, &edit) || read_nic(call, edit.server, &want)) {
         if (call->state)   /* An earlier run had taken it. */
-            neutron_nic_leave(neutron, call->state, call->param[0], rest_text(call, "port_id")[0] == '\0', &err);
+            neutron_nic_leave(neutron, NULL, call->state, call->param[0], rest_text(call, "port_id")[0] == '\0', &err);
         return call->status;
     }
     Rs__NovaServer *s = edit.server;
@@ -328,7 +328,7 @@ WAITS static int nic_attach(struct rest_call *call)
     want.port_id = nic->port_id;
     server_put(call, &edit);
     call->state = nic->port_id;
-    int rc = neutron_nic_take(neutron, &want, s->host, &err);
+    int rc = neutron_nic_take(neutron, NULL, &want, s->host, &err);
     if (rc)
         return rest_fail(call, rc == -E_LIMIT ? 400 : rc == -ENOENT ? 404 : rc == -E_CONFLICT ? 409 : 500, "%s", err.text[0] ? err.text : error_text(rc));
     return rest_answer_one(call, "interfaceAttachment", nic_json(call, nic));

@@ -1,7 +1,13 @@
 /* compute/server/life/nic.c - ports of servers: made or taken, bound to the server's host, given up. */
 #include "compute/server/life/life.h"
 
-/* A node that wakes up replays old records. It must not take the port of a server that has moved on meanwhile. */
+/* A node can freeze at any moment. When it wakes, it must not touch the port of a server that has moved on meanwhile. */
+static struct neutron_nic_guard guard_of(const struct work *w)
+{
+    return (struct neutron_nic_guard) { .mirror = &w->nova->rest.mirror, .kind = SERVER, .id = w->s->id, .host = w->s->host };
+}
+
+/* A node that wakes up replays old records. By those its port may need no change, which no guard would refuse. */
 WAITS static int confirm_host(struct work *w)
 {
     struct mirror *mirror = &w->nova->rest.mirror;
@@ -24,22 +30,25 @@ int life_nic_comes(struct work *w, const Rs__NovaNic *n)
     };
     if (life_delegates(w))
         return life_delegate(w, STEP(NIC_COMES), n->port_id, NULL, false);
-    int rc = confirm_host(w);
-    return rc ? rc : neutron_nic_take(w->nova->options.neutron, &want, s->host, w->err);
+    const struct neutron_nic_guard guard = guard_of(w);
+    int                            rc = confirm_host(w);
+    return rc ? rc : neutron_nic_take(w->nova->options.neutron, &guard, &want, s->host, w->err);
 }
 
 int life_nic_bind(struct work *w, const Rs__NovaNic *n, const char *host, bool coming)
 {
     if (life_delegates(w))
         return life_delegate(w, STEP(NIC_BIND), n->port_id, host, coming);
-    return neutron_nic_bind(w->nova->options.neutron, n->port_id, host, coming, w->err);
+    const struct neutron_nic_guard guard = guard_of(w);
+    return neutron_nic_bind(w->nova->options.neutron, &guard, n->port_id, host, coming, w->err);
 }
 
 int life_nic_leaves(struct work *w, const Rs__NovaNic *n)
 {
     if (life_delegates(w))
         return life_delegate(w, STEP(NIC_LEAVES), n->port_id, NULL, false);
-    return neutron_nic_leave(w->nova->options.neutron, n->port_id, w->s->id, n->own, w->err);
+    const struct neutron_nic_guard guard = guard_of(w);
+    return neutron_nic_leave(w->nova->options.neutron, &guard, n->port_id, w->s->id, n->own, w->err);
 }
 
 int life_nics(struct work *w)

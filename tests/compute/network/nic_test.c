@@ -75,7 +75,7 @@ static void a_port_is_made_once(struct ks *ks)
     struct neutron_nic_want want = { .port_id = NEW_PORT, .network_id = b.network, .fixed_ip = "10.0.0.207", .project = b.project, .server_id = SERVER,
                                      .dns_name = "web" };
     for (int i = 0; i < 2; i++)
-        assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), 0);
+        assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &err), 0);
     assert_int_equal(ports(&b), 2);   /* And that of DHCP. */
     assert_int_equal(neutron_nic_get(b.neutron, NEW_PORT, &ks->arena, &nic), 0);
     assert_int_equal(nic.addresses, 1);
@@ -87,11 +87,11 @@ static void a_port_is_made_once(struct ks *ks)
     assert_null(nic.groups[1]);
     assert_int_equal(nic.mtu, 1450);
     want.server_id = OTHER;
-    assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), -E_CONFLICT);
-    assert_int_equal(neutron_nic_leave(b.neutron, NEW_PORT, OTHER, true, &err), 0);   /* Not his: it stays. */
+    assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &err), -E_CONFLICT);
+    assert_int_equal(neutron_nic_leave(b.neutron, NULL, NEW_PORT, OTHER, true, &err), 0);   /* Not his: it stays. */
     assert_int_equal(ports(&b), 2);
     for (int i = 0; i < 2; i++)
-        assert_int_equal(neutron_nic_leave(b.neutron, NEW_PORT, SERVER, true, &err), 0);
+        assert_int_equal(neutron_nic_leave(b.neutron, NULL, NEW_PORT, SERVER, true, &err), 0);
     assert_int_equal(ports(&b), 1);
     assert_int_equal(neutron_nic_get(b.neutron, NEW_PORT, &ks->arena, &nic), -ENOENT);
     close_bed(&b);
@@ -107,20 +107,76 @@ static void a_clients_port_moves_and_stays(struct ks *ks)
     open_bed(&b, ks, "10.0.0.0/24");
     const char *id = make(&b, "/v2.0/ports", "port", arena_printf(&ks->arena, "{\"port\":{\"network_id\":\"%s\"}}", b.network));
     struct neutron_nic_want want = { .port_id = id, .project = b.project, .server_id = SERVER };
-    assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), 0);
+    assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &err), 0);
     assert_string_equal(port_of(&b, id)->device_owner, "compute:nova");
-    assert_int_equal(neutron_nic_bind(b.neutron, id, "two", true, &err), 0);
+    assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "two", true, &err), 0);
     assert_string_equal(port_of(&b, id)->host, "one");
     assert_string_equal(port_of(&b, id)->migrating_to, "two");
-    assert_int_equal(neutron_nic_bind(b.neutron, id, "two", false, &err), 0);
+    assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "two", false, &err), 0);
     assert_string_equal(port_of(&b, id)->host, "two");
     assert_string_equal(port_of(&b, id)->migrating_to, "");
-    assert_int_equal(neutron_nic_bind(b.neutron, id, "three", true, &err), 0);
-    assert_int_equal(neutron_nic_bind(b.neutron, id, "", true, &err), 0);   /* It does not come after all. */
+    assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "three", true, &err), 0);
+    assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "", true, &err), 0);   /* It does not come after all. */
     assert_string_equal(port_of(&b, id)->migrating_to, "");
-    assert_int_equal(neutron_nic_leave(b.neutron, id, SERVER, false, &err), 0);
+    assert_int_equal(neutron_nic_leave(b.neutron, NULL, id, SERVER, false, &err), 0);
     assert_string_equal(port_of(&b, id)->device_id, "");
     assert_string_equal(port_of(&b, id)->host, "");
+    close_bed(&b);
+}
+
+static void follow(void *mirror) { mirror_follow(mirror); }
+
+/* A router's record stands in for the server's, since a guard reads only its host. */
+static void place_server(struct ks *ks, const char *host)
+{
+    Rs__NeutronRouter server = RS__NEUTRON_ROUTER__INIT;
+
+    server.host = (char *)(uintptr_t)host;
+    assert_int_equal(control_put(ks->control, SLICE("servers/router/" SERVER), record_pack(&ks->arena, &server.base), NULL), 0);
+}
+
+enum change { TAKE, BIND, LEAVE, CHANGES };
+
+/* The host "one" has last seen the server on itself. The server's record is rewritten with 'host' before that host goes on. */
+static int change_after_freeze(struct bed *b, const struct neutron_nic_want *want, enum change change, const char *host)
+{
+    struct mirror                  servers;
+    const struct neutron_nic_guard guard = { .mirror = &servers, .kind = ROUTER, .id = SERVER, .host = "one" };
+    struct task_group              tasks;
+    struct error                   err = { 0 };
+    int                            rc;
+
+    place_server(b->ks, "one");
+    assert_int_equal(mirror_init(&servers, b->ks->env, b->ks->control, "servers/", neutron_kinds, NEUTRON_KINDS), 0);
+    assert_int_equal(mirror_load(&servers), 0);
+    place_server(b->ks, host);
+    assert_int_equal(neutron_nic_take(b->neutron, NULL, want, "two", &err), 0);
+    task_group_init(&tasks, b->ks->env->sched);
+    assert_int_equal(task_spawn(b->ks->env->sched, &tasks, "follow", follow, &servers), 0);
+    assert_string_equal(ROUTER_OF(mirror_get(&servers, ROUTER, SERVER))->host, "one");
+    if (change == TAKE)
+        rc = neutron_nic_take(b->neutron, &guard, want, "one", &err);
+    else if (change == BIND)
+        rc = neutron_nic_bind(b->neutron, &guard, NEW_PORT, "one", false, &err);
+    else
+        rc = neutron_nic_leave(b->neutron, &guard, NEW_PORT, SERVER, false, &err);
+    task_group_close(&tasks);
+    mirror_done(&servers);
+    return rc;
+}
+
+static void a_former_host_changes_no_port(struct ks *ks)
+{
+    struct bed b;
+
+    open_bed(&b, ks, "10.0.0.0/24");
+    const struct neutron_nic_want want = { .port_id = NEW_PORT, .network_id = b.network, .project = b.project, .server_id = SERVER };
+    for (enum change change = TAKE; change < CHANGES; change++) {
+        assert_int_equal(change_after_freeze(&b, &want, change, "two"), -E_STALE);
+        assert_string_equal(port_of(&b, NEW_PORT)->host, "two");
+        assert_int_equal(change_after_freeze(&b, &want, change, "one"), 0);
+        assert_string_equal(port_of(&b, NEW_PORT)->host, change == LEAVE ? "" : "one");
+    }
     close_bed(&b);
 }
 
@@ -134,16 +190,17 @@ static void no_room_is_told(struct ks *ks)
     struct neutron_nic_want want = { .port_id = id, .network_id = b.network, .project = b.project, .server_id = SERVER };
     for (int i = 0; i < 5; i++) {
         uuid_new(ks->env, id);
-        assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), i < 4 ? 0 : -E_LIMIT);
+        assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &err), i < 4 ? 0 : -E_LIMIT);
     }
     want.network_id = OTHER;
-    assert_int_equal(neutron_nic_take(b.neutron, &want, "one", &err), -ENOENT);
-    assert_int_equal(neutron_nic_bind(b.neutron, OTHER, "one", false, &err), -ENOENT);
+    assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &err), -ENOENT);
+    assert_int_equal(neutron_nic_bind(b.neutron, NULL, OTHER, "one", false, &err), -ENOENT);
     close_bed(&b);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = { KS_TEST(a_port_is_made_once), KS_TEST(a_clients_port_moves_and_stays), KS_TEST(no_room_is_told) };
+    const struct CMUnitTest tests[] = { KS_TEST(a_port_is_made_once), KS_TEST(a_clients_port_moves_and_stays), KS_TEST(no_room_is_told),
+                                        KS_TEST(a_former_host_changes_no_port) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
