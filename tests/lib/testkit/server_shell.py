@@ -5,6 +5,9 @@ import urllib.parse
 
 from testkit.cloud import check
 
+PING = 0x89
+PONG = b'\x8a\x80\0\0\0\0'   # Empty, like the console's pings.
+
 
 class Shell:
     """Logs in over the serial console's WebSocket. Calling it runs a command and returns the words printed."""
@@ -35,6 +38,8 @@ class Shell:
             head = self.stream.read(2)
             check(len(head) == 2, text)
             size = head[1] if head[1] < 126 else int.from_bytes(self.stream.read(2 if head[1] == 126 else 8), 'big')
+            if head[0] == PING:   # A boot on a busy machine takes longer than the console waits for a silent client.
+                self.socket.sendall(PONG)
             text += self.stream.read(size).decode(errors='replace')
         return found
 
