@@ -209,7 +209,14 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
 int guest_reboot(struct hypervisor *h, const char *id, struct error *err) { return fake.deaf ? -ETIMEDOUT : change(h, id, GUEST_RUNNING, err); }
 int guest_pause(struct hypervisor *h, const char *id, bool pause, struct error *err) { return change(h, id, pause ? GUEST_PAUSED : GUEST_RUNNING, err); }
 int guest_save(struct hypervisor *h, const char *id, struct error *err) { return change(h, id, GUEST_SAVED, err); }
-int guest_wake(struct hypervisor *h, const char *id, struct error *err) { return change(h, id, GUEST_RUNNING, err); }
+int guest_wake(struct hypervisor *h, const char *id, struct error *err)
+{
+    const struct fake_thing *g = guest_of(h, id);
+
+    if (g == NULL || g->state == GUEST_NONE || g->state == GUEST_OFF || g->state == GUEST_CRASHED)
+        return error_set(err, -ENOENT, "there is no saved memory");
+    return change(h, id, GUEST_RUNNING, err);
+}
 int guest_nmi(struct hypervisor *h, const char *id, struct error *err) { return change(h, id, GUEST_RUNNING, err); }
 int guest_freeze(struct hypervisor *h, const char *id, bool freeze, struct error *err)
 {

@@ -74,9 +74,36 @@ def test_suspended(lab, server):
     check(boot_of(lab, server) == boot)
     lab.act(server, 'suspend', 'SUSPENDED')
     check(lab.cloud.process.stop() == 0)
-    saved, = glob.glob(lab.cloud.data + '/servers/**/*.save', recursive=True)
-    os.unlink(saved)
+    os.unlink(*saved_files(lab))
     start(lab)
+    lab.act(server, 'resume', 'ACTIVE')
+    check(boot_of(lab, server) != boot)
+
+
+def suspend_and_lose_definition(lab, server):
+    lab.act(server, 'suspend', 'SUSPENDED')
+    check(lab.cloud.process.stop() == 0)
+    definition, = glob.glob(lab.cloud.data + '/servers/**/etc/qemu/*.xml', recursive=True)
+    os.unlink(definition)
+    start(lab)
+
+
+def saved_files(lab):
+    return glob.glob(lab.cloud.data + '/servers/**/*.save', recursive=True)
+
+
+def test_undefined(lab, server):
+    """A suspended server that libvirt has forgotten resumes with its memory, and boots without it or on request"""
+    boot = boot_of(lab, server)
+    suspend_and_lose_definition(lab, server)
+    lab.act(server, 'resume', 'ACTIVE')
+    check(boot_of(lab, server) == boot)
+    suspend_and_lose_definition(lab, server)
+    lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
+    boot, before = boot_of(lab, server), boot
+    check(boot != before and not saved_files(lab))
+    suspend_and_lose_definition(lab, server)
+    os.unlink(*saved_files(lab))
     lab.act(server, 'resume', 'ACTIVE')
     check(boot_of(lab, server) != boot)
 
@@ -91,7 +118,7 @@ def main():
         server = lab.create()
         lab.reach(server, 'ACTIVE')
         lab.says(server, 'login:')
-        for case in test_panic, test_killed, test_shutdown, test_suspended:
+        for case in test_panic, test_killed, test_shutdown, test_suspended, test_undefined:
             with report.test(case.__doc__):
                 case(lab, server)
         lab.delete(server)

@@ -7,7 +7,9 @@
 #include <unistd.h>
 
 enum { BUTTON_MS = 10000, REBOOT_MS = 60000 };   /* A guest that is still starting does not hear its power button: press again. */
-enum { MARK_PATH_MAX = HYPERVISOR_RUN_MAX + 64 };
+enum { MARK_PATH_MAX = HYPERVISOR_RUN_MAX + 64, SAVED_PATH_MAX = ENV_PATH_MAX + 64 };
+
+#define SAVED_FILE "qemu/save/%s.save"   /* Below the daemon's /var/lib/libvirt. */
 
 static int not_there(const char *id, struct error *err)
 {
@@ -39,6 +41,23 @@ static int undefine(const struct hypervisor *h, struct virt_domain *domain, stru
 static int drop_saved(struct virt_domain *domain, struct error *err)
 {
     return virt_do(domain, VIRT_DROP_SAVED) == 0 ? 0 : link_error(err, "cannot drop the server's saved memory");
+}
+
+/* This file can outlive the domain's definition. libvirt then reports no saved memory, but reads the file at the next start. */
+static const char *saved_file(const struct hypervisor *h, const char *id, char out[SAVED_PATH_MAX])
+{
+    snprintf(out, SAVED_PATH_MAX, "%s/lib/" SAVED_FILE, h->directory, id);
+    return out;
+}
+
+/* A guest that is to boot must not get memory that is older than its disks. */
+static int drop_saved_file(const struct hypervisor *h, const char *id, struct error *err)
+{
+    char path[SAVED_PATH_MAX];
+
+    if (unlink(saved_file(h, id, path)) == 0 || errno == ENOENT)
+        return 0;
+    return error_set(err, -errno, "cannot drop the server's saved memory: %s", error_text(errno));
 }
 
 /* QEMU outlives a panic of which no libvirtd heard. */
@@ -110,6 +129,8 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
         return finish_start(h, domain, state, err);
     }
     int rc = state == GUEST_SAVED ? drop_saved(domain, err) : end_panicked(domain, err);
+    if (rc == 0)
+        rc = drop_saved_file(h, guest->id, err);
     if (rc == 0)
         rc = guest_place_files(h, guest, err);
     if (rc == 0)
@@ -281,23 +302,54 @@ int guest_save(struct hypervisor *h, const char *id, struct error *err)
     return change(h, id, CALL_LONG, save, NULL, err);
 }
 
+/* -ENOENT only if the file is known to be missing. */
+static int find_saved_file(const struct hypervisor *h, const char *id, struct error *err)
+{
+    char path[SAVED_PATH_MAX];
+
+    if (access(saved_file(h, id, path), F_OK) == 0)
+        return 0;
+    if (errno == ENOENT)
+        return error_set(err, -ENOENT, "there is no saved memory of the server on this host");
+    return error_set(err, -errno, "cannot look for the server's saved memory: %s", error_text(errno));
+}
+
+/* The file has the definition that its memory fits. */
+static int define_as_saved(struct virt_domain *domain, struct error *err)
+{
+    struct virt_reply reply = { 0 };
+    char              path[SAVED_PATH_MAX];
+
+    snprintf(path, sizeof path, "/var/lib/libvirt/" SAVED_FILE, domain->id);
+    bool defined = virt_call(domain->link, VIRT_SAVED_XML, (struct virt_args) { .text = path }, &reply) == 0 &&
+                   virt_with(domain, VIRT_DEFINE, reply.text, 0) == 0;
+    int  rc = defined ? 0 : link_error(err, "cannot define the server from its saved memory");
+    free(reply.text);
+    return rc;
+}
+
 static int wake(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
     int              reason;
     enum guest_state state = guest_state_of(domain, &reason);
 
-    (void)c;
+    if (domain && state == GUEST_NONE)
+        return error_set(err, -E_UNAVAILABLE, "libvirt cannot tell whether the server has saved memory");
     if (state == GUEST_PAUSED && reason == VIR_DOMAIN_PAUSED_STARTING_UP)
         return error_set(err, -EAGAIN, "the server's memory is still being read");
     if (state == GUEST_RUNNING || state == GUEST_PAUSED)
         return finish_start(h, domain, state, err);
-    if (state != GUEST_SAVED)
-        return error_set(err, -ENOENT, "there is no saved memory of the server on this host");
-    int rc = guest_enrol(h, arg, err);
-    if (rc == 0 && virt_do(domain, VIRT_CREATE) != 0)
+    int rc = state == GUEST_SAVED ? 0 : find_saved_file(h, arg, err);
+    if (rc)
+        return rc;
+    struct virt_domain saved = { c, arg };
+    rc = guest_enrol(h, arg, err);
+    if (rc == 0 && !domain)
+        rc = define_as_saved(&saved, err);
+    if (rc == 0 && virt_do(&saved, VIRT_CREATE) != 0)
         rc = link_error(err, "the server does not wake up");
     guests_seal(h);
-    return rc;
+    return rc == -ENOENT ? -EIO : rc;   /* The caller would take that for lost memory, and boot the guest. */
 }
 
 int guest_wake(struct hypervisor *h, const char *id, struct error *err)
@@ -320,6 +372,8 @@ static int forget(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     int rc = end_panicked(domain, err);
     if (rc == 0 && domain)
         rc = undefine(h, domain, err);
+    if (rc == 0)
+        rc = drop_saved_file(h, id, err);
     drop_halt_mark(h, id);
     for (size_t i = 0; rc == 0 && i < sizeof files / sizeof files[0]; i++) {
         snprintf(path, sizeof path, "%s%s/guests/%s.%s", files[i].run ? h->run : h->directory, files[i].run ? "" : "/log", id, files[i].suffix);

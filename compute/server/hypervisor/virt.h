@@ -22,16 +22,17 @@ enum {
 
 /* The comments name the arguments, and after "->" what the reply has. */
 enum virt_op {
-    VIRT_OPEN,    /* text: a URI. */
-    VIRT_LISTEN,  /* number: marks its news. */
-    VIRT_VERSION, /* -> value: QEMU's. */
-    VIRT_LIST,    /* -> text: a line for each domain's UUID. */
-    VIRT_LOOK_UP, /* text: a UUID. The calls below are about the domain that this or the next one found. */
-    VIRT_DEFINE,  /* text: XML. */
-    VIRT_STATE,   /* -> values: state, reason. */
-    VIRT_JOB,     /* -> values: type; total, processed and remaining memory. */
-    VIRT_XML,     /* -> text */
-    VIRT_STATS,   /* -> text: lines of "FIELD=VALUE". */
+    VIRT_OPEN,      /* text: a URI. */
+    VIRT_LISTEN,    /* number: marks its news. */
+    VIRT_VERSION,   /* -> value: QEMU's. */
+    VIRT_LIST,      /* -> text: a line for each domain's UUID. */
+    VIRT_SAVED_XML, /* text: a file of saved memory. -> text: its domain's XML. */
+    VIRT_LOOK_UP,   /* text: a UUID. The calls below are about the domain that this or the next one found. */
+    VIRT_DEFINE,    /* text: XML. */
+    VIRT_STATE,     /* -> values: state, reason. */
+    VIRT_JOB,       /* -> values: type; total, processed and remaining memory. */
+    VIRT_XML,       /* -> text */
+    VIRT_STATS,     /* -> text: lines of "FIELD=VALUE". */
     VIRT_VCPUS,
     VIRT_CREATE,
     VIRT_DESTROY,

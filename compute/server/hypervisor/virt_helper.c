@@ -311,6 +311,9 @@ static int carry_out(struct session *s, enum virt_op op, struct call *call)
         return get_version(s, call);
     case VIRT_LIST:
         return list(s, call);
+    case VIRT_SAVED_XML:
+        return give_text(
+            call, virDomainSaveImageGetXMLDesc(s->connection, call->text, VIR_DOMAIN_SAVE_IMAGE_XML_SECURE));
     case VIRT_LOOK_UP:
         return choose(s, call, virDomainLookupByUUIDString(s->connection, call->text));
     case VIRT_DEFINE:

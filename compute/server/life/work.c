@@ -25,13 +25,11 @@ WAITS static int crash(struct work *w) { return guest_nmi(w->nova->hypervisor, w
 /* A guest whose saved memory is lost boots, like a paused one after a power cut. */
 WAITS static int resume(struct work *w)
 {
-    enum guest_state state;
-    int              rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
+    int rc = guest_wake(w->nova->hypervisor, w->s->id, w->err);
 
-    if (rc)
+    if (rc != -ENOENT)
         return rc;
-    if (state != GUEST_OFF && state != GUEST_CRASHED)
-        return guest_wake(w->nova->hypervisor, w->s->id, w->err);
+    *w->err = (struct error) { 0 };
     log_warn("server.memory_lost", "server=%s effect=\"it boots\"", w->s->id);
     return life_guest_on(w);
 }

@@ -397,6 +397,27 @@ static void jobs__change_what_clients_see(void **state)
     close_world();
 }
 
+static void resume__boots_a_guest_whose_memory_is_lost(void **state)
+{
+    static const enum guest_state found[] = { GUEST_SAVED, GUEST_OFF, GUEST_CRASHED, GUEST_NONE };
+
+    (void)state;
+    prepare();
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    settle(SERVER_ID(1));
+    for (size_t i = 0; i < sizeof found / sizeof found[0]; i++) {
+        request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_SUSPEND });
+        settle(SERVER_ID(1));
+        fake_find(FAKE_GUEST, SERVER_ID(1))->state = found[i];
+        request(ask, (struct request) { .id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_RESUME });
+        settle(SERVER_ID(1));
+        assert_state(SERVER_ID(1), "active", 1);
+        assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->state, GUEST_RUNNING);
+        assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->boots, 1 + i);
+    }
+    close_world();
+}
+
 static void last_leaves(Rs__NovaServer *s) { s->disks[s->n_disks - 1]->state = RS__NOVA_PART_STATE__NOVA_LEAVING; }
 
 static void parts__may_leave_while_they_come(void **state)
@@ -512,6 +533,7 @@ int main(void)
         cmocka_unit_test(build__what_cannot_be_is_an_error),
         cmocka_unit_test(schedule__never_promises_twice),
         cmocka_unit_test(jobs__change_what_clients_see),
+        cmocka_unit_test(resume__boots_a_guest_whose_memory_is_lost),
         cmocka_unit_test(parts__come_and_go),
         cmocka_unit_test(parts__may_leave_while_they_come),
         cmocka_unit_test(parts__volumes_are_taken_on_the_shelf),
