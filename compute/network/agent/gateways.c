@@ -1,6 +1,7 @@
 /* See gateways.h. */
 #include "compute/network/agent/gateways.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -68,8 +69,8 @@ static bool is_same(const struct gateway *g, const char *network_id, const struc
            old->vlan == target->vlan && old->address == target->address && old->subnet == target->subnet;
 }
 
-/* Adds it if it is new. NULL: the network is not probed. */
-static struct gateway *gateway_of(struct network_agent *a, const char *network_id)
+/* Adds it if it is new. NULL: the network is not probed, and '*io_full' is set if only the limit is why. */
+static struct gateway *gateway_of(struct network_agent *a, const char *network_id, bool *io_full)
 {
     const struct mirror_record *network = mirror_get(a->mirror, NETWORK, network_id);
     const struct carrier *carrier = network ? carrier_of(a, NETWORK_OF(network)) : NULL;
@@ -82,6 +83,8 @@ static struct gateway *gateway_of(struct network_agent *a, const char *network_i
     for (; *at; at = &(*at)->next, count++)
         if (is_same(*at, network_id, &target))
             return *at;
+    assert(count <= GATEWAYS_MAX);
+    *io_full |= count == GATEWAYS_MAX;
     *at = count < GATEWAYS_MAX ? calloc(1, sizeof **at) : NULL;
     if (!*at)
         return NULL;
@@ -91,9 +94,10 @@ static struct gateway *gateway_of(struct network_agent *a, const char *network_i
     return *at;
 }
 
-static void note_user(struct network_agent *a, const char *network_id, const char *host, const char *leaves)
+static void note_user(struct network_agent *a, const char *network_id, const char *host, const char *leaves,
+                      bool *io_full)
 {
-    struct gateway *g = host[0] || leaves[0] ? gateway_of(a, network_id) : NULL;
+    struct gateway *g = host[0] || leaves[0] ? gateway_of(a, network_id, io_full) : NULL;
 
     if (!g)
         return;
@@ -101,25 +105,30 @@ static void note_user(struct network_agent *a, const char *network_id, const cha
     g->carries |= strcmp(host, a->options.host) == 0;
 }
 
-static void read_records(struct network_agent *a)
+/* Returns whether a network is left out for the limit. */
+static bool read_records(struct network_agent *a)
 {
+    bool full = false;
+
     for (struct gateway *g = a->gateways; g; g = g->next)
         g->used = g->carries = false;
     if (mirror_count_by(a->mirror, NETWORK_HOST, NULL, NULL) < 2)
-        return;
+        return false;
     MIRROR_EACH_BY(r, a->mirror, ROUTER, NULL, NULL)
-        note_user(a, ROUTER_OF(r)->gateway_network_id, ROUTER_OF(r)->host, ROUTER_OF(r)->leaves);
+        note_user(a, ROUTER_OF(r)->gateway_network_id, ROUTER_OF(r)->host, ROUTER_OF(r)->leaves, &full);
     MIRROR_EACH_BY(r, a->mirror, BALANCER, NULL, NULL) {
         const Rs__LbBalancer *lb = MIRROR_MESSAGE(r, Rs__LbBalancer);
 
-        note_user(a, lb->vip_network_id, lb->host, lb->leaves);
+        note_user(a, lb->vip_network_id, lb->host, lb->leaves, &full);
     }
+    return full;
 }
 
 static void sync_socket(void *arg)
 {
     struct gateway *g = arg;
 
+    assert(!g->open);
     gateway_socket_close(&g->socket);
     g->rc = g->used ? gateway_socket_open(&g->socket) : 0;
 }
@@ -153,12 +162,18 @@ void network_gateways_run(void *agent)
 {
     struct network_agent *a = agent;
     uint64_t generation = 0;
+    bool was_full = false;
 
     while (a->carriers.count && task_sleep(LOOK_S * NS_PER_S) == 0) {
-        if (generation != a->mirror->generation)
-            read_records(a);
+        bool full = generation == a->mirror->generation ? was_full : read_records(a);
+
+        if (full && !was_full)
+            log_warn("network.unprobed",
+                     "limit=%d effect=\"a blocked link on further networks goes unnoticed\"", GATEWAYS_MAX);
+        was_full = full;
         generation = a->mirror->generation;
         for (struct gateway **at = &a->gateways; *at;) {
+            assert((*at)->used || !(*at)->carries);
             sync_gateway(a, *at);
             if ((*at)->used)
                 at = &(*at)->next;
@@ -196,6 +211,7 @@ static void tick(struct network_agent *a, struct gateway *g)
     uint64_t silences[GATEWAY_SILENCES_MAX];
     bool was_blocked = gateway_watch_is_blocked(&g->watch);
 
+    assert(g->socket.fd >= 0);
     gateway_socket_read(&g->socket, &signs);
     if (g->carrier->missed) { /* carrier.c reports that. */
         g->watch = (struct gateway_watch){0};
@@ -227,6 +243,9 @@ static bool make_report(const struct gateway *g, Rs__NeutronGatewayReport *ret,
     ret->blocked = gateway_watch_is_blocked(&g->watch);
     ret->refutes = refutes;
     ret->n_refutes = gateway_watch_refutes(&g->watch, refutes);
+    assert(ret->n_refutes <= GATEWAY_SILENCES_MAX);
+    assert(ret->silence || !ret->blocked);
+    assert(g->open || !(ret->silence || ret->n_refutes));
     return ret->silence || ret->n_refutes;
 }
 
@@ -240,6 +259,7 @@ void network_gateways_put(const struct network_agent *a, struct arena *arena, Rs
         Rs__NeutronGatewayReport *copy =
             make_report(g, &report, refutes) ? record_copy(arena, &report.base) : NULL;
 
+        assert(host->n_gateways < GATEWAYS_MAX);
         if (copy)
             host->gateways[host->n_gateways++] = copy;
     }

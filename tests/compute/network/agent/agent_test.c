@@ -15,6 +15,8 @@
 #include "compute/network/agent/agent.h"
 #include "compute/network/agent/claim_frame.h"
 #include "compute/network/agent/gate.h"
+#include "compute/network/agent/gateways.h"
+#include "compute/network/agent/private.h"
 #include "compute/network/agent/space.h"
 #include "compute/network/claim_secret.h"
 #include "tests/compute/network/agent/records.h"
@@ -424,6 +426,54 @@ static void agent__drops_the_claims_of_guests(struct fixture *f)
     stop_router(f, wire);
 }
 
+/* --- Probes of gateways. --- */
+
+static void count_unprobed(void *count, enum log_level level, const char *line)
+{
+    (void)level;
+    *(_Atomic int *)count += strstr(line, "network.unprobed") != NULL;
+}
+
+static void put_routed_vlan(struct mirror *m, int vlan)
+{
+    Rs__NeutronNetwork network = RS__NEUTRON_NETWORK__INIT;
+    Rs__NeutronRouter  router = RS__NEUTRON_ROUTER__INIT;
+    char               id[64];
+
+    snprintf(id, sizeof id, "d%07x-0000-4000-8000-000000000000", (unsigned)vlan);
+    network.id = router.id = router.gateway_network_id = id;
+    network.type = "vlan", network.physical_network = "public", network.segmentation_id = vlan;
+    router.host = "two";
+    record_put(m, NETWORK, id, &network.base);
+    put_subnet(m, id, 4, "192.0.2.0/24", "192.0.2.1");
+    record_put(m, ROUTER, id, &router.base);
+}
+
+static void agent__says_once_that_it_leaves_networks_unprobed(struct fixture *f)
+{
+    enum { TWO_LOOKS_S = 5 };
+    static _Atomic int count;
+
+    f->physical = "public=rsnone0";
+    put_host(f->mirror, "one", "");
+    put_host(f->mirror, "two", "");
+    for (int vlan = 1; vlan <= GATEWAYS_MAX; vlan++)
+        put_routed_vlan(f->mirror, vlan);
+    log_set_sink(count_unprobed, &count);
+    start_agent(f, false);
+    for (int i = 0; !f->agent->gateways; i++)
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+    assert_int_equal(count, 0);
+    put_routed_vlan(f->mirror, GATEWAYS_MAX + 1);
+    for (int i = 0; count == 0; i++)
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+    put_routed_vlan(f->mirror, GATEWAYS_MAX + 2);
+    task_sleep(TWO_LOOKS_S * NS_PER_S);
+    f->agent = network_agent_stop(f->agent);
+    log_set_sink(NULL, NULL);
+    assert_int_equal(count, 1);
+}
+
 /* --- The cloud around it. --- */
 
 struct run {
@@ -481,6 +531,7 @@ int main(void)
         TEST(agent__many_ports_are_one_round),
         TEST(agent__obeys_only_a_new_claim_with_the_secret),
         TEST(agent__drops_the_claims_of_guests),
+        TEST(agent__says_once_that_it_leaves_networks_unprobed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
