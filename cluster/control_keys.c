@@ -84,6 +84,7 @@ const struct control_key control_keys[] = {
     {"cinder/" LARGE_TXN_LOCK, 0, HOSTS_READ},
     {"cinder/volume/", 0, OF_PROXIES, HOSTS_SEE, .check = KEY_CHECK_VOLUME},
     {"neutron/", 0, HOSTS_READ},
+    {"neutron/claim/secret", .traits = KEY_TRANSIENT}, /* Revisions may repeat after a restore. */
     {"neutron/firewall-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
     {"neutron/host/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
     {"neutron/port/", 0, HOSTS_READ, OWNED(NODE_COMPUTE, PORT)},
