@@ -108,6 +108,20 @@ def test_undefined(lab, server):
     check(boot_of(lab, server) != boot)
 
 
+def test_no_network(lab):
+    """A suspended server without a network keeps its memory when its host stops"""
+    server = lab.create(networks='none')
+    lab.reach(server, 'ACTIVE')
+    lab.says(server, 'login:')
+    boot = boot_of(lab, server)
+    lab.act(server, 'suspend', 'SUSPENDED')
+    check(lab.cloud.process.stop() == 0)
+    start(lab)
+    lab.act(server, 'resume', 'ACTIVE')
+    check(boot_of(lab, server) == boot)
+    lab.delete(server)
+
+
 def main():
     report = Report()
     if why := missing():
@@ -122,6 +136,8 @@ def main():
             with report.test(case.__doc__):
                 case(lab, server)
         lab.delete(server)
+        with report.test(test_no_network.__doc__):
+            test_no_network(lab)
     report.exit()
 
 

@@ -328,8 +328,14 @@ static int define_as_saved(struct virt_domain *domain, struct error *err)
     return rc;
 }
 
+struct waking {
+    const char *id;
+    bool        memory_lost;
+};
+
 static int wake(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
+    struct waking   *waking = arg;
     int              reason;
     enum guest_state state = guest_state_of(domain, &reason);
 
@@ -339,22 +345,27 @@ static int wake(struct hypervisor *h, struct virt_link *c, struct virt_domain *d
         return error_set(err, -EAGAIN, "the server's memory is still being read");
     if (state == GUEST_RUNNING || state == GUEST_PAUSED)
         return finish_start(h, domain, state, err);
-    int rc = state == GUEST_SAVED ? 0 : find_saved_file(h, arg, err);
+    int rc = state == GUEST_SAVED ? 0 : find_saved_file(h, waking->id, err);
+    waking->memory_lost = rc == -ENOENT;
     if (rc)
         return rc;
-    struct virt_domain saved = { c, arg };
-    rc = guest_enrol(h, arg, err);
+    struct virt_domain saved = { c, waking->id };
+    rc = guest_enrol(h, waking->id, err);
     if (rc == 0 && !domain)
         rc = define_as_saved(&saved, err);
     if (rc == 0 && virt_do(&saved, VIRT_CREATE) != 0)
         rc = link_error(err, "the server does not wake up");
     guests_seal(h);
-    return rc == -ENOENT ? -EIO : rc;   /* The caller would take that for lost memory, and boot the guest. */
+    return rc;
 }
 
 int guest_wake(struct hypervisor *h, const char *id, struct error *err)
 {
-    return change(h, id, CALL_LONG | CALL_START, wake, (void *)id, err);
+    struct waking waking = { .id = id };
+    int           rc = change(h, id, CALL_LONG | CALL_START, wake, &waking, err);
+
+    /* The caller takes -ENOENT for lost memory, and boots the guest. A daemon that cannot start may give that code too. */
+    return rc == -ENOENT && !waking.memory_lost ? -EIO : rc;
 }
 
 /* --- Gone. --- */

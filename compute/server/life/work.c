@@ -25,8 +25,12 @@ WAITS static int crash(struct work *w) { return guest_nmi(w->nova->hypervisor, w
 /* A guest whose saved memory is lost boots, like a paused one after a power cut. */
 WAITS static int resume(struct work *w)
 {
-    int rc = guest_wake(w->nova->hypervisor, w->s->id, w->err);
+    const char *netns;
+    int         rc = network_agent_namespace(w->nova->host.network, &netns, w->err);   /* No port may have made it yet. */
 
+    if (rc)
+        return rc;
+    rc = guest_wake(w->nova->hypervisor, w->s->id, w->err);
     if (rc != -ENOENT)
         return rc;
     *w->err = (struct error) { 0 };
