@@ -193,7 +193,7 @@ int txn_commit(struct txn *txn)
 
     if (txn->rc)
         return txn->rc;
-    if (txn->also ? is_full(mirror) || is_full(txn->also) : is_full(mirror) && creates(txn))
+    if (changes_also(txn) ? is_full(mirror) || is_full(txn->also) : is_full(mirror) && creates(txn))
         return -E_OVERLOAD;
     int rc = await_turn(txn, &commit_ns);
     if (rc)
