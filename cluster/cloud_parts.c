@@ -55,12 +55,24 @@ void *cloud_alloc(struct cloud *cloud, size_t size)
     return arena_calloc(&cloud->arena, 1, size);
 }
 
-int cloud_every(struct cloud *cloud, struct periodic_job job)
+int cloud_job(struct cloud *cloud, struct periodic *periodic, const char *name, WAITS int (*run)(void *ctx),
+              void *ctx, int32_t interval_ms, unsigned flags)
 {
-    struct periodic *periodic = cloud_alloc(cloud, sizeof *periodic);
+    const struct periodic_job job = {.name = name,
+                                     .run = run,
+                                     .ctx = ctx,
+                                     .interval_ms = interval_ms,
+                                     .at_once = flags & RUN_AT_ONCE,
+                                     .until = flags & RUN_UNTIL_STOP ? &cloud->stopping : NULL};
+
+    return periodic_start(periodic, cloud->env, &job);
+}
+
+int cloud_every(struct cloud *cloud, const char *name, WAITS int (*run)(void *cloud), int32_t interval_ms,
+                unsigned flags)
+{
+    struct periodic *job = cloud_alloc(cloud, sizeof *job);
 
     assert(cloud_on_control_loop(cloud));
-    job.ctx = cloud;
-    job.until = &cloud->stopping;
-    return periodic ? periodic_start(periodic, cloud->env, &job) : -ENOMEM;
+    return job ? cloud_job(cloud, job, name, run, cloud, interval_ms, flags | RUN_UNTIL_STOP) : -ENOMEM;
 }

@@ -116,8 +116,13 @@ int  cloud_init(struct cloud *cloud, struct cloud_plan *plan, const struct cloud
 void cloud_done(struct cloud *cloud);
 /* Zeros that live as long as the process. NULL: no memory. */
 void *cloud_alloc(struct cloud *cloud, size_t size);
+/* Flags of a job: its first run has no pause before it; no run begins once the process begins to stop. */
+enum { RUN_AT_ONCE = 1, RUN_UNTIL_STOP = 2 };
+/* periodic_start() in the cloud's env. */
+int cloud_job(struct cloud *cloud, struct periodic *periodic, const char *name, WAITS int (*run)(void *ctx), void *ctx, int32_t interval_ms,
+              unsigned flags);
 /* A job that nobody waits for. It gets the cloud as its context, and ends when the process begins to stop. */
-int cloud_every(struct cloud *cloud, struct periodic_job job);
+int cloud_every(struct cloud *cloud, const char *name, WAITS int (*run)(void *cloud), int32_t interval_ms, unsigned flags);
 static inline bool cloud_on_control_loop(const struct cloud *cloud) { return task_sched() == cloud->env->sched; }
 static inline int64_t cloud_wall_s(const struct cloud *cloud) { return env_wall(cloud->env) / NS_PER_S; }
 static inline int64_t cloud_deadline(const struct cloud *cloud, int64_t ms) { return env_now(cloud->env) + ms * NS_PER_MS; }

@@ -145,12 +145,9 @@ WAITS static int keep_job(void *cloud)
 
 int cluster_clock_start(struct cloud *cloud)
 {
-    int rc = cloud_every(
-        cloud, (struct periodic_job){.name = "clock.vote", .run = vote_job, .interval_ms = VOTE_MS});
+    int rc = cloud_every(cloud, "clock.vote", vote_job, VOTE_MS, 0);
 
-    return rc ? rc
-              : cloud_every(cloud, (struct periodic_job){
-                                       .name = "clock.keep", .run = keep_job, .interval_ms = VOTE_MS});
+    return rc ? rc : cloud_every(cloud, "clock.keep", keep_job, VOTE_MS, 0);
 }
 
 int cluster_clock_await(struct cloud *cloud)

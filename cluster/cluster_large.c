@@ -50,7 +50,5 @@ WAITS static int await_upgrade(void *arg)
 int cluster_large_start(struct cloud *cloud)
 {
     control_gate_large(cloud->control, cluster_upgraded, cloud);
-    return cloud_every(
-        cloud, (struct periodic_job){
-                   .name = "upgraded", .run = await_upgrade, .interval_ms = LOOK_MS, .at_once = true});
+    return cloud_every(cloud, "upgraded", await_upgrade, LOOK_MS, RUN_AT_ONCE);
 }

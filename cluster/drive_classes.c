@@ -179,11 +179,7 @@ int cloud_follow_hard_disks(struct cloud *cloud)
 {
     int rc =
         cloud_follow((struct following){.cloud = cloud, .prefix = DRIVE_CLASSES_KEY, .take = take_record});
-    return rc ? rc
-              : cloud_every(cloud, (struct periodic_job){.name = "classes.follow",
-                                                         .run = follow_hard_disks,
-                                                         .interval_ms = FOLLOW_MS,
-                                                         .at_once = true});
+    return rc ? rc : cloud_every(cloud, "classes.follow", follow_hard_disks, FOLLOW_MS, RUN_AT_ONCE);
 }
 
 /* A copy of an array of pointers, with room for more. */

@@ -102,8 +102,5 @@ int readiness_start(struct cloud *cloud)
 {
     int rc = barrier_new(cloud->control, &cloud->barrier);
 
-    return rc ? rc
-              : cloud_every(cloud,
-                            (struct periodic_job){
-                                .name = "readiness", .run = judge, .interval_ms = LOOK_MS, .at_once = true});
+    return rc ? rc : cloud_every(cloud, "readiness", judge, LOOK_MS, RUN_AT_ONCE);
 }

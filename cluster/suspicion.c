@@ -126,9 +126,6 @@ int suspicion_start(struct cloud *cloud)
     if (!cloud->plan->stored && cloud->plan->node_count < 2)
         return 0;
     /* Also while the process stops, when its disks store their last segments. */
-    return periodic_start(&cloud->detector->suspicion.job, cloud->env,
-                          &(struct periodic_job){.name = "nodes.suspicion",
-                                                 .run = judge_late_nodes,
-                                                 .ctx = cloud,
-                                                 .interval_ms = SUSPICION_LOOK_MS});
+    return cloud_job(cloud, &cloud->detector->suspicion.job, "nodes.suspicion", judge_late_nodes, cloud,
+                     SUSPICION_LOOK_MS, 0);
 }

@@ -65,7 +65,5 @@ WAITS static int look_job(void *arg)
 int upgraded_start(struct cloud *cloud)
 {
     assert(cloud->plan->proxy);
-    return cloud_every(
-        cloud, (struct periodic_job){
-                   .name = "upgraded.features", .run = look_job, .interval_ms = LOOK_MS, .at_once = true});
+    return cloud_every(cloud, "upgraded.features", look_job, LOOK_MS, RUN_AT_ONCE);
 }

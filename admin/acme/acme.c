@@ -265,10 +265,7 @@ int acme_start(struct cloud *cloud)
         return -ENOMEM;
     *a = (struct acme){.cloud = cloud};
     cloud->services->acme = a;
-    return periodic_start(
-        &a->look, cloud->env,
-        &(struct periodic_job){
-            .name = "acme", .run = look_job, .ctx = a, .interval_ms = LOOK_MS, .at_once = true});
+    return cloud_job(cloud, &a->look, "acme", look_job, a, LOOK_MS, RUN_AT_ONCE);
 }
 
 void acme_stop(struct cloud *cloud)

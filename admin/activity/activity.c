@@ -290,10 +290,7 @@ int activity_start(struct cloud *cloud)
     json_object_set_new(started, "detail",
                         json_sprintf("node=%u version=%s", cloud->plan->node_id, RINGSTACK_VERSION));
     activity_add(a, started);
-    int rc =
-        periodic_start(&a->writer, cloud->env,
-                       &(struct periodic_job){
-                           .name = "activity.write", .run = flush_job, .ctx = a, .interval_ms = FLUSH_MS});
+    int rc = cloud_job(cloud, &a->writer, "activity.write", flush_job, a, FLUSH_MS, 0);
     if (rc == 0)
         rc = activity_events_start(a);
     return rc ? rc : activity_copy_start(a);

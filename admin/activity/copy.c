@@ -124,6 +124,5 @@ int activity_copy_start(struct activity *a)
 {
     if (!a->cloud->plan->proxy)
         return 0;
-    return cloud_every(
-        a->cloud, (struct periodic_job){.name = "activity.copy", .run = copy_job, .interval_ms = COPY_MS});
+    return cloud_every(a->cloud, "activity.copy", copy_job, COPY_MS, 0);
 }

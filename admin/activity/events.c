@@ -145,7 +145,5 @@ int activity_events_start(struct activity *a)
     log_set_tap(&a->tap);
     if (!a->cloud->plan->proxy)
         return 0;
-    return cloud_every(
-        a->cloud,
-        (struct periodic_job){.name = "activity.health", .run = watch_health, .interval_ms = HEALTH_MS});
+    return cloud_every(a->cloud, "activity.health", watch_health, HEALTH_MS, 0);
 }

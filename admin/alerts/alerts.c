@@ -345,15 +345,10 @@ int alerts_start(struct cloud *cloud)
     a->leading = json_object();
     a->copied = json_deep_copy(a->settings);
     cloud->services->alerts = a;
-    int rc = periodic_start(
-        &a->sync, cloud->env,
-        &(struct periodic_job){
-            .name = "alerts.sync", .run = sync_job, .ctx = a, .interval_ms = SYNC_MS, .at_once = true});
+    int rc = cloud_job(cloud, &a->sync, "alerts.sync", sync_job, a, SYNC_MS, RUN_AT_ONCE);
     if (rc)
         return rc;
-    return periodic_start(
-        &a->look, cloud->env,
-        &(struct periodic_job){.name = "alerts.look", .run = look_job, .ctx = a, .interval_ms = LOOK_MS});
+    return cloud_job(cloud, &a->look, "alerts.look", look_job, a, LOOK_MS, 0);
 }
 
 void alerts_stop(struct cloud *cloud)

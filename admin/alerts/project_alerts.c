@@ -294,9 +294,7 @@ int project_alerts_start(struct cloud *cloud)
     *p = (struct project_alerts){.cloud = cloud, .waiting = json_object(), .tested = json_object()};
     credit_init(&p->mailing, 1, PROJECTS_AT_ONCE);
     cloud->services->project_alerts = p;
-    return periodic_start(
-        &p->job, cloud->env,
-        &(struct periodic_job){.name = "alerts.projects", .run = send_job, .ctx = p, .interval_ms = SEND_MS});
+    return cloud_job(cloud, &p->job, "alerts.projects", send_job, p, SEND_MS, 0);
 }
 
 void project_alerts_stop(struct cloud *cloud)

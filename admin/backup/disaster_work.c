@@ -313,8 +313,9 @@ int disaster_start(struct cloud *cloud)
     struct protection *pr = cloud->services->protection;
     if (!target_last_restore(cloud->services->targets)->recovering) /* A recovery begins with a restart. */
         return 0;
-    int rc = protection_every(pr, JOB_BRING_BACK, "recovery.work", bring_back, TICK_MS);
-    return rc ? rc : protection_every(pr, JOB_PROGRESS, "recovery.progress", tell_progress, TICK_MS);
+    int rc = cloud_job(cloud, &pr->job[JOB_BRING_BACK], "recovery.work", bring_back, pr, TICK_MS, 0);
+    return rc ? rc
+              : cloud_job(cloud, &pr->job[JOB_PROGRESS], "recovery.progress", tell_progress, pr, TICK_MS, 0);
 }
 
 /* --- Admin calls. --- */

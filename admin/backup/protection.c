@@ -288,14 +288,6 @@ WAITS static int verify_buckets(void *pr)
     return rc ? 0 : VERIFY_NEXT_MS;
 }
 
-int protection_every(struct protection *pr, int job, const char *name, WAITS int (*run)(void *pr),
-                     int32_t interval_ms)
-{
-    return periodic_start(
-        &pr->job[job], pr->cloud->env,
-        &(struct periodic_job){.name = name, .run = run, .ctx = pr, .interval_ms = interval_ms});
-}
-
 WAITS static void follow_records(void *arg)
 {
     mirror_follow(arg);
@@ -329,13 +321,14 @@ int protection_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = agent_start(&options, &pr->agent);
     if (rc == 0)
-        rc = protection_every(pr, JOB_PLANS, "protection.plans", follow_plans, TICK_MS);
+        rc = cloud_job(cloud, &pr->job[JOB_PLANS], "protection.plans", follow_plans, pr, TICK_MS, 0);
     if (rc == 0)
-        rc = protection_every(pr, JOB_IMAGES, "protection.images", follow_images, TICK_MS);
+        rc = cloud_job(cloud, &pr->job[JOB_IMAGES], "protection.images", follow_images, pr, TICK_MS, 0);
     if (rc == 0)
-        rc = protection_every(pr, JOB_SCAN, "protection.buckets", scan_buckets, TICK_MS);
+        rc = cloud_job(cloud, &pr->job[JOB_SCAN], "protection.buckets", scan_buckets, pr, TICK_MS, 0);
     if (rc == 0)
-        rc = protection_every(pr, JOB_VERIFY, "protection.verify", verify_buckets, VERIFY_LOOK_S * 1000);
+        rc = cloud_job(cloud, &pr->job[JOB_VERIFY], "protection.verify", verify_buckets, pr,
+                       VERIFY_LOOK_S * 1000, 0);
     return rc ? error_set(err, rc, "the protection of projects cannot start: %s", error_text(rc)) : 0;
 }
 

@@ -30,7 +30,7 @@ struct protection {
     struct mirror mirror;
     struct agent *agent; /* Of buckets. Who has its lock does all other work too. */
     struct task_group tasks;
-    struct periodic job[PROTECTION_JOBS];
+    struct periodic job[PROTECTION_JOBS];  /* protection_stop() ends them. */
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
 
@@ -54,9 +54,6 @@ static inline int64_t protection_deadline(struct protection *pr)
     return env_now(pr->cloud->env) + PROTECTION_STEP_MS * NS_PER_MS;
 }
 
-/* Its context is 'pr', and protection_stop() ends it. */
-int protection_every(struct protection *pr, int job, const char *name, WAITS int (*run)(void *pr),
-                     int32_t interval_ms);
 /* NULL: no plan covers the project. Borrowed until the next wait. */
 const Rs__ProtectionPlan *protection_plan(struct protection *pr, const char *project);
 struct protection_plans protection_plans(struct protection *pr);

@@ -157,13 +157,7 @@ int disk_maintenance_start(struct cloud *cloud)
         return -ENOMEM;
     m->cloud = cloud;
     cloud->services->disk_maintenance = m;
-    return periodic_start(&m->job, cloud->env,
-                          &(struct periodic_job){.name = "disks.maintain",
-                                                 .run = tick,
-                                                 .ctx = m,
-                                                 .interval_ms = TICK_MS,
-                                                 .at_once = true,
-                                                 .until = &cloud->stopping});
+    return cloud_job(cloud, &m->job, "disks.maintain", tick, m, TICK_MS, RUN_AT_ONCE | RUN_UNTIL_STOP);
 }
 
 void disk_maintenance_stop(struct cloud *cloud)

@@ -197,10 +197,7 @@ int health_start(struct cloud *cloud)
     if (!health->space)
         return -ENOMEM;
     cloud->services->health = health;
-    int rc = periodic_start(
-        &health->job, cloud->env,
-        &(struct periodic_job){
-            .name = "health", .run = gather, .ctx = cloud, .interval_ms = GATHER_EVERY_MS});
+    int rc = cloud_job(cloud, &health->job, "health", gather, cloud, GATHER_EVERY_MS, 0);
     return rc ? rc : probes_start(cloud);
 }
 

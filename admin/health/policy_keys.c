@@ -217,15 +217,11 @@ int policy_keys_start(struct cloud *cloud, struct error *err)
 {
     assert(cloud_on_control_loop(cloud) && !cloud->services->policy_keys);
     struct policy_scan *watch = cloud->services->policy_keys = cloud_alloc(cloud, sizeof *watch);
-    struct periodic_job job = {.name = "policy_keys",
-                               .run = look,
-                               .ctx = watch,
-                               .interval_ms = TICK_S * 1000,
-                               .until = &cloud->stopping};
 
     if (watch)
         *watch = (struct policy_scan){.cloud = cloud, .issuers = json_array(), .of_buckets = json_object()};
-    if (!watch || !watch->issuers || !watch->of_buckets || periodic_start(&watch->job, cloud->env, &job) != 0)
+    if (!watch || !watch->issuers || !watch->of_buckets ||
+        cloud_job(cloud, &watch->job, "policy_keys", look, watch, TICK_S * 1000, RUN_UNTIL_STOP) != 0)
         return error_set(err, -ENOMEM, "no memory");
     return 0;
 }

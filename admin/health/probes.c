@@ -289,10 +289,7 @@ int probes_start(struct cloud *cloud)
         return -ENOMEM;
     for (uint32_t i = 0; i < PROBES_MAX; i++)
         probes->probe[i] = (struct probe){.cloud = cloud, .place = i};
-    return periodic_start(
-        &probes->ticker, cloud->env,
-        &(struct periodic_job){
-            .name = "probes", .run = tick, .ctx = cloud, .interval_ms = TICK_MS, .until = &cloud->stopping});
+    return cloud_job(cloud, &probes->ticker, "probes", tick, cloud, TICK_MS, RUN_UNTIL_STOP);
 }
 
 void probes_stop(struct cloud *cloud)

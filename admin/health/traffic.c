@@ -100,10 +100,7 @@ int traffic_start(struct cloud *cloud)
     cloud->services->traffic = cloud_alloc(cloud, sizeof(struct traffic));
     if (!cloud->services->traffic)
         return -ENOMEM;
-    return cloud_every(cloud, (struct periodic_job){.name = "traffic",
-                                                    .run = sample_job,
-                                                    .interval_ms = (int32_t)steps_s[0] * 1000,
-                                                    .at_once = true});
+    return cloud_every(cloud, "traffic", sample_job, (int32_t)steps_s[0] * 1000, RUN_AT_ONCE);
 }
 
 /* Answers {"points": [[number, rate of each series...]]}. Later versions may only append series. */

@@ -208,11 +208,6 @@ WAITS static int prune_job(void *arg)
 int history_start(struct cloud *cloud)
 {
     struct history *h = cloud_alloc(cloud, sizeof *h);
-    struct periodic_job job = {.name = "history.node",
-                               .run = sample_node,
-                               .ctx = h,
-                               .interval_ms = NODE_STEP_S * 1000,
-                               .at_once = true};
 
     assert(!cloud->services->history);
     if (!h)
@@ -220,16 +215,12 @@ int history_start(struct cloud *cloud)
     h->cloud = cloud;
     snprintf(h->directory, sizeof h->directory, "%s/history", cloud->plan->data);
     cloud->services->history = h;
-    int rc = periodic_start(&h->node_job, cloud->env, &job);
+    int rc = cloud_job(cloud, &h->node_job, "history.node", sample_node, h, NODE_STEP_S * 1000, RUN_AT_ONCE);
     if (rc || !cloud->plan->compute)
         return rc;
-    job.name = "history.servers";
-    job.run = sample_servers;
-    rc = periodic_start(&h->servers_job, cloud->env, &job);
-    job.name = "history.prune";
-    job.run = prune_job;
-    job.interval_ms = PRUNE_MS;
-    return rc ? rc : periodic_start(&h->prune_job, cloud->env, &job);
+    rc = cloud_job(cloud, &h->servers_job, "history.servers", sample_servers, h, NODE_STEP_S * 1000,
+                   RUN_AT_ONCE);
+    return rc ? rc : cloud_job(cloud, &h->prune_job, "history.prune", prune_job, h, PRUNE_MS, RUN_AT_ONCE);
 }
 
 void history_stop(struct cloud *cloud)

@@ -50,12 +50,7 @@ static void start_worker(struct cloud *cloud, const struct control_entry *entry,
         return;
     m->worker =
         (struct migration_worker){.objects = cloud->services->objects, .limit = growth_bytes_s, .ctx = cloud};
-    (void)periodic_start(&m->job, cloud->env,
-                         &(struct periodic_job){.name = "migrations",
-                                                .run = migrate,
-                                                .ctx = &m->worker,
-                                                .interval_ms = BUSY_S * 1000,
-                                                .until = &cloud->stopping});
+    (void)cloud_job(cloud, &m->job, "migrations", migrate, &m->worker, BUSY_S * 1000, RUN_UNTIL_STOP);
 }
 
 int growth_follow_migrations(struct cloud *cloud)

@@ -273,12 +273,7 @@ int growth_start_removals(struct cloud *cloud)
 
     if (periodic_running(job) || !cloud->plan->proxy || cloud->stopping)
         return 0;
-    return periodic_start(job, cloud->env,
-                          &(struct periodic_job){.name = "removals",
-                                                 .run = remove_policies,
-                                                 .ctx = cloud,
-                                                 .interval_ms = REST_MS,
-                                                 .until = &cloud->stopping});
+    return cloud_job(cloud, job, "removals", remove_policies, cloud, REST_MS, RUN_UNTIL_STOP);
 }
 
 /* --- The call. --- */

@@ -322,9 +322,7 @@ int buckets_expire_uploads(struct cloud *cloud, struct error *err)
 
     if (!cloud->plan->s3_abort_days)
         return 0;
-    int rc = cloud_every(
-        cloud, (struct periodic_job){.name = "s3.abort_uploads",
-                                     .run = expire_uploads,
-                                     .interval_ms = (pause_s ? pause_s : LIFECYCLE_PASS_S_MIN) * 1000});
+    int rc = cloud_every(cloud, "s3.abort_uploads", expire_uploads,
+                         (pause_s ? pause_s : LIFECYCLE_PASS_S_MIN) * 1000, 0);
     return rc ? error_set(err, rc, "the task that aborts old uploads cannot start: %s", error_text(rc)) : 0;
 }

@@ -117,12 +117,8 @@ WAITS static int search_if_due(void *arg)
 int orphans_start(struct cloud *cloud, struct error *err)
 {
     struct orphans *watch = cloud->services->orphans = cloud_alloc(cloud, sizeof *watch);
-    struct periodic_job job = {.name = "orphans",
-                               .run = search_if_due,
-                               .ctx = cloud,
-                               .interval_ms = TICK_MS,
-                               .until = &cloud->stopping};
-    int rc = watch ? periodic_start(&watch->job, cloud->env, &job) : -ENOMEM;
+    int rc = watch ? cloud_job(cloud, &watch->job, "orphans", search_if_due, cloud, TICK_MS, RUN_UNTIL_STOP)
+                   : -ENOMEM;
 
     return rc != 0 ? error_set(err, rc, "no memory") : 0;
 }

@@ -171,6 +171,5 @@ int cloud_copy_start(struct cloud *cloud)
     if (cloud->plan->etcd.members && !cloud->plan->etcd_own)   /* For a restore that finds no configuration. */
         cloud_write_file(cloud, LAYOUT_EXTERNAL_NAME, cloud->plan->etcd.members, NULL);
     int rc = cloud_follow((struct following) { .cloud = cloud, .prefix = "cluster/", .take = count_change });
-    return rc ? rc : cloud_every(cloud, (struct periodic_job) { .name = "control.copy", .run = copy_if_changed, .interval_ms = LOOK_MS,
-                                                               .at_once = true });
+    return rc ? rc : cloud_every(cloud, "control.copy", copy_if_changed, LOOK_MS, RUN_AT_ONCE);
 }

@@ -353,10 +353,6 @@ int certificates_follow(struct cloud *cloud)
 
     if (!plan->rpc_cert && !plan->tls_cert && !plan->etcd.ca_file)
         return 0;
-    return periodic_start(&cloud->certificates->renewal, cloud->env,
-                          &(struct periodic_job){.name = "certificates",
-                                                 .run = follow,
-                                                 .ctx = cloud,
-                                                 .interval_ms = LOOK_MS,
-                                                 .until = &cloud->stopping});
+    return cloud_job(cloud, &cloud->certificates->renewal, "certificates", follow, cloud, LOOK_MS,
+                     RUN_UNTIL_STOP);
 }

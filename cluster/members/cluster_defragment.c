@@ -155,10 +155,7 @@ int cluster_defragment_start(struct cloud *cloud)
     if (!upkeep)
         return -ENOMEM;
     *upkeep = (struct upkeep){.cloud = cloud, .look_at = env_now(cloud->env) + LOOK_MS * NS_PER_MS};
-    return periodic_start(
-        &cloud->etcd->defragment, cloud->env,
-        &(struct periodic_job){
-            .name = "etcd.upkeep", .run = keep_up, .ctx = upkeep, .interval_ms = ETCD_WATCH_MS});
+    return cloud_job(cloud, &cloud->etcd->defragment, "etcd.upkeep", keep_up, upkeep, ETCD_WATCH_MS, 0);
 }
 
 void cluster_defragment_stop(struct cloud *cloud)

@@ -505,7 +505,7 @@ int cluster_etcd_start(struct cloud *cloud, struct error *err)
     free(initial);
     if (rc == 0)
         rc = cluster_defragment_start(cloud);
-    return rc ? rc : cloud_every(cloud, (struct periodic_job) { .name = "etcd.tend", .run = tend, .interval_ms = LOOK_MS });
+    return rc ? rc : cloud_every(cloud, "etcd.tend", tend, LOOK_MS, 0);
 }
 
 struct ending {

@@ -250,7 +250,7 @@ WAITS static int follow_once(void *cloud)
 
 static int follow_start(struct cloud *cloud)
 {
-    return cloud_every(cloud, (struct periodic_job) { .name = "members.follow", .run = follow_once, .interval_ms = AGAIN_MS, .at_once = true });
+    return cloud_every(cloud, "members.follow", follow_once, AGAIN_MS, RUN_AT_ONCE);
 }
 
 /* --- The start. --- */

@@ -38,10 +38,7 @@ int cloud_object_cache_start(struct cloud *cloud, struct error *err)
         return error_set(err, -EINVAL, CACHE_VARIABLE " must be yes or no");
     cloud->process->object_cache =
         blob_cache_new(budget_share(BUDGET_OBJECT_CACHE) + budget_share(BUDGET_DISK_CACHE));
-    if (!cloud->process->object_cache ||
-        cloud_every(cloud,
-                    (struct periodic_job){
-                        .name = "object-cache", .run = fit, .interval_ms = FIT_MS, .at_once = true}) != 0)
+    if (!cloud->process->object_cache || cloud_every(cloud, "object-cache", fit, FIT_MS, RUN_AT_ONCE) != 0)
         return error_set(err, -ENOMEM, "no memory for the object cache");
     blob_client_cache(cloud->blobs, cloud->process->object_cache);
     return 0;

@@ -197,8 +197,6 @@ WAITS static int record_name(struct cloud *cloud, struct error *err)
 
 static int start_forwarder(struct cloud *cloud, struct error *err)
 {
-    const struct periodic_job job = {
-        .name = "nbd.proxies", .run = watch_proxies, .ctx = cloud, .interval_ms = LOOK_MS};
     char address[ENV_PATH_MAX + 32];
 
     snprintf(address, sizeof address, "unix:%s/nbd.sock", cloud->plan->data);
@@ -207,7 +205,7 @@ static int start_forwarder(struct cloud *cloud, struct error *err)
         return rc;
     task_group_init(&forwarder.tasks, cloud->env->sched);
     rc = task_spawn(cloud->env->sched, &forwarder.tasks, "nbd.accept", accept_guests, cloud);
-    return rc ? rc : periodic_start(&forwarder.watch, cloud->env, &job);
+    return rc ? rc : cloud_job(cloud, &forwarder.watch, "nbd.proxies", watch_proxies, cloud, LOOK_MS, 0);
 }
 
 int cloud_hypervisor_start(struct cloud *cloud, struct error *err)

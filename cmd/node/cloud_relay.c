@@ -303,9 +303,7 @@ int cloud_relay_start(struct cloud *cloud, relay_adopt adopt, struct error *err)
     if (rc)
         return rc;
     wait_group_add(&relay.running, 1);
-    return periodic_start(
-        &relay.watch, cloud->env,
-        &(struct periodic_job){.name = "relay.watch", .run = watch_relays, .interval_ms = PULSE_EVERY_MS});
+    return cloud_job(cloud, &relay.watch, "relay.watch", watch_relays, NULL, PULSE_EVERY_MS, 0);
 }
 
 #define COPY(to, from) ((size_t)snprintf(to, sizeof(to), "%s", from) < sizeof(to))
