@@ -124,6 +124,7 @@ int cloud_job(struct cloud *cloud, struct periodic *periodic, const char *name, 
 /* A job that nobody waits for. It gets the cloud as its context, and ends when the process begins to stop. */
 int cloud_every(struct cloud *cloud, const char *name, WAITS int (*run)(void *cloud), int32_t interval_ms, unsigned flags);
 static inline bool cloud_on_control_loop(const struct cloud *cloud) { return task_sched() == cloud->env->sched; }
+static inline int cloud_store_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
 static inline int64_t cloud_wall_s(const struct cloud *cloud) { return env_wall(cloud->env) / NS_PER_S; }
 static inline int64_t cloud_deadline(const struct cloud *cloud, int64_t ms) { return env_now(cloud->env) + ms * NS_PER_MS; }
 

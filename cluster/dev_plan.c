@@ -15,11 +15,6 @@
 #define OBJECT_RINGS "ring/object-"
 enum { DEV_PLAN_VERSION = 1 };
 
-static int store_error(struct error *err, int rc)
-{
-    return error_set(err, rc, "control store: %s", error_text(rc));
-}
-
 /* --- Drives --- */
 
 const char *dev_drive_path(const struct dev_drive *drive, const char *data, struct arena *arena)
@@ -56,7 +51,7 @@ int dev_plan_first_id(struct control *control, struct arena *arena, uint32_t id,
     snprintf(key, sizeof key, "cluster/device/%u", id);
     int rc = control_get(control, slice_str(key), arena, &entry);
     if (rc)
-        return rc == -ENOENT ? 0 : store_error(err, rc);
+        return rc == -ENOENT ? 0 : cloud_store_error(err, rc);
     const Rs__ClusterDevice *record = record_unpack(arena, &rs__cluster_device__descriptor, entry.value);
     if (!record)
         return error_set(err, -E_CORRUPT, "the record of drive %u can't be read", id);
@@ -75,7 +70,7 @@ WAITS static int skip_used_ids(struct control *control, struct arena *arena, con
     int rc = control_prefix(control, slice_str(prefix), arena, &entries, &count, &revision);
 
     if (rc)
-        return store_error(err, rc);
+        return cloud_store_error(err, rc);
     for (uint32_t i = 0; i < count; i++)
         if (slice_u64(slice_from(entries[i].key, strlen(prefix)), &id) && id < RING_NONE &&
             id >= plan->next_id)
@@ -99,7 +94,7 @@ WAITS static int read_old_policy(struct control *control, struct arena *arena, s
     ret_old->created = entry->create_revision;
     int rc = name ? large_value_resolve(control, arena, entry) : -ENOMEM;
     if (rc)
-        return store_error(err, rc);
+        return cloud_store_error(err, rc);
     if ((rc = policy_parse(name, 0, &ret_old->policy, err)) != 0 ||
         (rc = ring_parse(entry->value, &ring, err)) != 0)
         return rc;
@@ -127,7 +122,7 @@ WAITS static int first_served(struct control *control, struct arena *arena, uint
         int rc = control_prefix(control, slice_str(prefixes[p]), arena, &entries, &count, &revision);
 
         if (rc)
-            return store_error(err, rc);
+            return cloud_store_error(err, rc);
         for (uint32_t i = 0; i < count; i++)
             if (entries[i].create_revision < *ret_revision)
                 *ret_revision = entries[i].create_revision;
@@ -184,7 +179,7 @@ WAITS static int infer_plan(struct control *control, struct arena *arena, struct
     int rc = control_prefix(control, SLICE(OBJECT_RINGS), arena, &rings, &count, &revision);
 
     if (rc || count == 0)
-        return rc ? store_error(err, rc) : 0;
+        return rc ? cloud_store_error(err, rc) : 0;
     struct old_policy *old = arena_array(arena, struct old_policy, count);
     if (!old)
         return error_set(err, -ENOMEM, "no memory");
@@ -237,7 +232,7 @@ int dev_plan_load(struct control *control, struct arena *arena, struct dev_plan 
         return rc;
     rc = control_get(control, SLICE(DEV_PLAN_KEY), arena, &entry);
     if (rc)
-        return rc == -ENOENT ? infer_plan(control, arena, ret_plan, err) : store_error(err, rc);
+        return rc == -ENOENT ? infer_plan(control, arena, ret_plan, err) : cloud_store_error(err, rc);
     json_t *record = json_loadb((const char *)entry.value.data, entry.value.size, 0, NULL);
     rc = parse_plan(record, arena, ret_plan, err);
     json_decref(record);
@@ -276,5 +271,5 @@ int dev_plan_store(struct control *control, struct arena *arena, const struct de
     if (control_get(control, SLICE(DEV_PLAN_KEY), arena, &entry) == 0 && slice_equal(entry.value, value))
         return 0;
     int rc = control_put(control, SLICE(DEV_PLAN_KEY), value, NULL);
-    return rc ? store_error(err, rc) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }

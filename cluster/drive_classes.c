@@ -49,7 +49,7 @@ int drive_classes_read(const struct cloud *cloud, struct arena *arena, struct dr
 
     *ret = (struct drive_classes){.cloud = cloud, .arena = arena, .record = RS__RING_CLASSES__INIT};
     if (rc)
-        return rc == -ENOENT ? 0 : error_set(err, rc, "control store: %s", error_text(rc));
+        return rc == -ENOENT ? 0 : cloud_store_error(err, rc);
     const Rs__RingClasses *record = record_unpack(arena, &rs__ring_classes__descriptor, entry.value);
     if (!record)
         return error_set(err, -E_CORRUPT, "the record of drive classes can't be read");
@@ -67,7 +67,7 @@ int drive_classes_write(const struct drive_classes *classes, struct error *err)
         .kind = CONTROL_PUT, .key = same.key, .value = record_pack(classes->arena, &classes->record.base)};
     int rc = put.value.data ? control_txn(classes->cloud->control, &same, 1, &put, 1, NULL, NULL) : -ENOMEM;
 
-    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }
 
 WAITS static int bind_if_new(const struct cloud *cloud, struct arena *arena, struct error *err)
@@ -81,7 +81,7 @@ WAITS static int bind_if_new(const struct cloud *cloud, struct arena *arena, str
                            &revision);
 
     if (rc || count)
-        return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+        return rc ? cloud_store_error(err, rc) : 0;
     rc = drive_classes_read(cloud, arena, &classes, err);
     if (rc || classes.record.n_bindings)
         return rc;

@@ -79,16 +79,6 @@ WAITS static enum outcome retry_address(json_t *letters, const char *address, st
     return ALL_SENT;
 }
 
-static bool is_recipient(const json_t *settings, const char *address)
-{
-    const json_t *all = json_object_get(settings, "mail");
-
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (slice_is(json_slice(json_array_get(all, i)), address))
-            return true;
-    return false;
-}
-
 /* A failure of the server ends the round, since each attempt can last until its time-out. */
 int outbox_retry(json_t *outbox, struct env *env, const json_t *settings, struct error *err)
 {
@@ -100,7 +90,7 @@ int outbox_retry(json_t *outbox, struct env *env, const json_t *settings, struct
 
         next = json_object_iter_next(outbox, at);
         outcome = ALL_SENT;
-        if (is_recipient(settings, address))
+        if (json_has_text(json_object_get(settings, "mail"), address))
             outcome = retry_address(json_object_iter_value(at), address, env, settings, err);
         if (outcome == GIVEN_UP)
             rc = -E_UNAVAILABLE;

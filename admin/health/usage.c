@@ -6,6 +6,7 @@
 #include "admin/health/disk_maintenance.h"
 #include "admin/health/health.h"
 #include "admin/services.h"
+#include "admin/proxy_call.h"
 #include "proxy/rest/rest.h"
 
 enum { ACCOUNTS_AT_ONCE = 16, USAGE_MS = OPERATOR_CALL_MS - 10000 };
@@ -106,10 +107,10 @@ WAITS static json_t *disk_space(struct cloud *cloud)
 
 int usage_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    if (!cloud->plan->proxy)
-        return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
-    if (!cloud->ready || cloud->stopping)
-        return error_set(err, -E_UNAVAILABLE, "this node is starting or stopping");
+    int rc = proxy_call_check(cloud, err);
+
+    if (rc)
+        return rc;
     if (json_is_true(json_object_get(request, "buckets")))
         return buckets_report(cloud, env_now(cloud->env) + USAGE_MS * NS_PER_MS, ret_answer, err);
 

@@ -177,7 +177,7 @@ WAITS static int check_no_draft(struct addition *a, struct error *err)
     int rc = control_prefix(a->cloud->control, SLICE("ring-draft/"), &a->arena, &drafts, &count, &revision);
 
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
+        return cloud_store_error(err, rc);
     return count ? error_set(err, -E_CONFLICT,
                              "ring changes are staged; run 'ringstack ring apply' or 'discard' first")
                  : 0;
@@ -208,7 +208,7 @@ WAITS static int add_policy(struct addition *a, struct error *err)
     rc = control_txn(cloud->control, a->compares, a->count, a->ops, a->count, NULL, NULL);
     if (rc == -E_CONDITION)
         return error_set(err, -E_CONFLICT, "another policy was just added; try again");
-    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }
 
 static int check_request(const struct cloud *cloud, const char *name, struct policy *ret_policy,

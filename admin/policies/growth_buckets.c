@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "admin/services.h"
+#include "admin/proxy_call.h"
 #include "cluster/drives/drive_parts.h"
 #include "proxy/object/migration.h"
 #include "storage/row/row_move.h"
@@ -63,15 +64,6 @@ int growth_follow_migrations(struct cloud *cloud)
 
 /* --- Calls. --- */
 
-int growth_check_proxy(const struct cloud *cloud, struct error *err)
-{
-    if (!cloud->plan->proxy)
-        return error_set(err, -E_CONFLICT, "this node lacks the proxy role; run the command on a proxy node");
-    if (!cloud->ready || cloud->stopping)
-        return error_set(err, -E_UNAVAILABLE, "this node is starting or stopping");
-    return 0;
-}
-
 static struct slice text_of(const json_t *request, const char *member)
 {
     const char *text = json_string_value(json_object_get(request, member));
@@ -91,7 +83,7 @@ static void add_account(void *accounts, const struct identity_project *project)
 
 int growth_accounts(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     (void)request;
     if (rc)
@@ -141,7 +133,7 @@ WAITS static int wake_workers(struct cloud *cloud, struct error *err)
 {
     int rc = control_put(cloud->control, SLICE(MIGRATIONS_KEY), SLICE("1"), NULL);
 
-    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }
 
 WAITS static int begin(struct migrating *m, struct container *bucket, struct error *err)
@@ -190,7 +182,7 @@ WAITS static int migrate_page(struct migrating *m, struct slice after, struct er
         if (rc && rc != -ECANCELED && m->passed_over) {
             name_bucket(m->account, items[i].name, rc, err->text, m->passed_over);
             m->deadline = env_now(m->cloud->env) + CALL_MS * NS_PER_MS;
-            rc = growth_check_proxy(m->cloud, err);
+            rc = proxy_call_check(m->cloud, err);
         }
     }
     if (rc == 0 && more && count && json_object_set_new(m->answer, "after", json_of(items[count - 1].name)))
@@ -205,7 +197,7 @@ int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answ
                           .account = text_of(request, "account"),
                           .deadline = env_now(cloud->env) + CALL_MS * NS_PER_MS};
     struct slice bucket = text_of(request, "bucket");
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     if (rc == 0)
         rc = growth_check_releases(cloud, err);
@@ -233,7 +225,7 @@ WAITS static int migrate_account(struct migrating *m, struct error *err)
     do {
         m->answer = json_object();
         m->deadline = env_now(m->cloud->env) + CALL_MS * NS_PER_MS;
-        rc = growth_check_proxy(m->cloud, err);
+        rc = proxy_call_check(m->cloud, err);
         if (rc == 0)
             rc = migrate_page(m, text_of(last, "after"), err);
         json_decref(last);
@@ -257,7 +249,7 @@ int growth_migrate_all(struct cloud *cloud, const struct policy *from, const str
         rc = migrate_account(&m, err);
         if (rc && rc != -ECANCELED && to) {
             error_set(&failure, rc, "account %.*s: %s", SLICE_ARG(m.account), err->text);
-            rc = growth_check_proxy(cloud, err);
+            rc = proxy_call_check(cloud, err);
         }
     }
     json_decref(answer);
@@ -287,7 +279,7 @@ WAITS static const Rs__ContainerConfig *find_config(const struct migrating *m,
 WAITS static int revisit(struct migrating *m, struct slice name, struct error *err)
 {
     struct container *bucket;
-    int rc = growth_check_proxy(m->cloud, err);
+    int rc = proxy_call_check(m->cloud, err);
 
     if (rc == 0)
         rc = container_open(m->cloud->services->objects, m->account, name, true, m->deadline, &bucket, err);
@@ -336,7 +328,7 @@ int growth_migrations(struct cloud *cloud, const json_t *request, json_t **ret_a
 {
     struct migration_page page;
     struct arena arena;
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     (void)request;
     if (rc)

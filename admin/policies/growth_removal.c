@@ -14,6 +14,7 @@
 #include "admin/services.h"
 #include "admin/settings.h"
 #include "admin/policy_use.h"
+#include "admin/proxy_call.h"
 #include "cluster/members/cluster_members.h"
 #include "proxy/block/disk/relocate.h"
 
@@ -332,7 +333,7 @@ static int check_cluster(const struct cloud *cloud, const struct policy *policy,
             return error_set(err, -E_CONFLICT, "storage class %s uses %s", plan->classes[i].name,
                              policy->name);
     int rc = growth_check_releases(cloud, err);
-    return rc ? rc : growth_check_proxy(cloud, err);
+    return rc ? rc : proxy_call_check(cloud, err);
 }
 
 static bool is_under_way(const struct cloud_plan *plan, const json_t *request)

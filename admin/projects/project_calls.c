@@ -8,6 +8,7 @@
 #include "admin/projects/orphans.h"
 #include "admin/projects/project_buckets.h"
 #include "admin/services.h"
+#include "admin/proxy_call.h"
 #include "identity/retire.h"
 #include "proxy/kms/project.h"
 
@@ -79,7 +80,7 @@ static void add_project(void *list, const struct identity_project *project)
 
 int project_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     (void)request;
     if (rc != 0)
@@ -95,7 +96,7 @@ int project_call_show(struct cloud *cloud, const json_t *request, json_t **ret_a
     struct search search = {.name = json_string_value(json_object_get(request, "project"))};
     struct identity_project project;
     json_t *answer = NULL;
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     if (rc != 0)
         return rc;
@@ -158,7 +159,7 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
                                   .project = json_string_value(json_object_get(request, "project")),
                                   .deadline = env_now(cloud->env) + ROUND_MS * NS_PER_MS};
     bool done = false;
-    int rc = growth_check_proxy(cloud, err);
+    int rc = proxy_call_check(cloud, err);
 
     if (rc != 0)
         return rc;

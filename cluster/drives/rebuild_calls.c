@@ -11,11 +11,6 @@
 #define KEY_MAX_PERCENT KEY_PREFIX "max-percent"
 #define KEY_MAINTENANCE KEY_PREFIX "maintenance/"
 
-static int store_error(struct error *err, int rc)
-{
-    return error_set(err, rc, "control store: %s", error_text(rc));
-}
-
 static void take_setting(const struct cloud *cloud, const struct control_entry *entry,
                          struct rebuild_settings *settings)
 {
@@ -95,7 +90,7 @@ int rebuild_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
                                 "max_percent", (json_int_t)settings.max_percent, "maintenance",
                                 ids_json(settings.maintenance, settings.maintenance_count), "rings", rings);
     json_decref(rings);
-    return rc ? store_error(err, rc) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }
 
 int rebuild_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -121,7 +116,7 @@ int rebuild_set(struct cloud *cloud, const json_t *request, json_t **ret_answer,
             .kind = CONTROL_PUT, .key = slice_str(settings[i].key), .value = slice_str(text[i])};
     }
     int rc = count ? control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL) : 0;
-    return rc ? store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
+    return rc ? cloud_store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
 }
 
 /* Of two nodes that were checked without knowing of each other, the one whose key is older goes first. */
@@ -153,13 +148,13 @@ WAITS static int take_turn(struct cloud *cloud, uint32_t node, const struct cont
     int rc = control_txn(cloud->control, &is_new, 1, put, 1, &revision, NULL);
 
     if (rc) /* If it has been in maintenance, all others have reckoned with that. */
-        return rc == -E_CONDITION ? 0 : store_error(err, rc);
+        return rc == -E_CONDITION ? 0 : cloud_store_error(err, rc);
     rc = find_earlier(cloud, node, revision, checked_with, &earlier);
     if (rc == 0 && earlier == 0)
         return 0;
     int undone = control_delete(cloud->control, put->key, NULL);
     if (rc || undone)
-        return store_error(err, rc ? rc : undone);
+        return cloud_store_error(err, rc ? rc : undone);
     return error_set(err, -E_CONFLICT, "node %llu went into maintenance meanwhile",
                      (unsigned long long)earlier);
 }
@@ -200,5 +195,5 @@ int rebuild_maintenance(struct cloud *cloud, const json_t *request, json_t **ret
     if (named && json_is_true(on) && !json_is_true(json_object_get(request, "force")))
         return begin_checked(cloud, (uint32_t)node, &op, request, ret_answer, err);
     int rc = control_txn(cloud->control, NULL, 0, &op, 1, NULL, NULL);
-    return rc ? store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
+    return rc ? cloud_store_error(err, rc) : rebuild_status(cloud, request, ret_answer, err);
 }

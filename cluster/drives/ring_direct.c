@@ -41,7 +41,7 @@ WAITS static int read_stored(struct cloud *cloud, const char *kind, const char *
     } else if (rc == -ENOENT) {
         rc = 0;
     } else {
-        error_set(err, rc, "control store: %s", error_text(rc));
+        cloud_store_error(err, rc);
     }
     arena_done(&arena);
     return rc;
@@ -100,7 +100,7 @@ WAITS static int save_edited(struct cloud *cloud, const struct ring_direct *chan
             (struct control_op){.kind = CONTROL_PUT, .key = key, .value = slice_of(both[i].bytes, size)};
     }
     int rc = large_value_txn(cloud->control, same, 2, puts, count, true);
-    return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
+    return rc ? cloud_store_error(err, rc) : 0;
 }
 
 WAITS static int apply_one(struct cloud *cloud, const struct ring_direct *change,

@@ -150,7 +150,7 @@ int census_admit(struct control *control, const struct admission *admission, str
     if (rc == 0)
         rc = count_drives(control, admission, arena, ret);
     if (rc)
-        return error_set(err, rc, "control store: %s", error_text(rc));
+        return cloud_store_error(err, rc);
     if (admission->cloud && !admission->cloud->plan->stored)
         count_configured(admission->cloud, ret);
     rc = check_room(admission, ret, err);

@@ -124,7 +124,7 @@ WAITS static int check_name(struct cloud *cloud, uint32_t node, const char *name
     const char *key = arena_printf(arena, "nova/host/%s", name);
     rc = key ? control_get(cloud->control, slice_str(key), arena, &entry) : -ENOMEM;
     if (rc && rc != -ENOENT)
-        return error_set(err, rc, "control store: %s", error_text(rc));
+        return cloud_store_error(err, rc);
     const Rs__NovaHost *host = rc == 0 ? record_unpack(arena, &rs__nova_host__descriptor, entry.value) : NULL;
     for (uint32_t id = 1; id <= cloud->members->last_node; id++) {
         const Rs__ClusterNode *other = access_record(cloud, id);
