@@ -89,7 +89,7 @@ static int add_members(const struct change *change, json_t *request, struct erro
     return rc ? rc : target_options_request(&change->target, request, err);
 }
 
-static int run_change(int argc, char **argv, struct cli_command command, bool adding)
+static int run_change(const char *name, const char *summary, bool adding, int argc, char **argv)
 {
     struct change change = {0};
     json_int_t rate = 0;
@@ -107,10 +107,9 @@ static int run_change(int argc, char **argv, struct cli_command command, bool ad
          &change.limit, 0, 0},
         {"skip-check", CLI_BOOL, NULL, "save the settings without trying them", &change.skip_check, 0, 0},
         CLI_END};
-    struct client c = {command, .has_json = true};
-
-    c.command.options = options;
+    struct client c = {{name, summary, "NAME", 1, 1, options}, .has_json = true};
     int status = client_parse(&c, argc, argv);
+
     if (status >= 0)
         return status;
     if (adding && (!change.target.endpoint || !change.target.secret_file ||
@@ -132,28 +131,22 @@ static int run_change(int argc, char **argv, struct cli_command command, bool ad
 
 static int run_add(int argc, char **argv)
 {
-    const struct cli_command command = {
-        "ringstack target add", "Try an outside endpoint, and register it as a target.", "NAME", 1, 1, NULL};
-
-    return run_change(argc, argv, command, true);
+    return run_change("ringstack target add", "Try an outside endpoint, and register it as a target.", true,
+                      argc, argv);
 }
 
 static int run_set(int argc, char **argv)
 {
-    const struct cli_command command = {
+    return run_change(
         "ringstack target set",
-        "Change a target. Options that are left out keep their values; --project replaces the list.",
-        "NAME",
-        1,
-        1,
-        NULL};
-
-    return run_change(argc, argv, command, false);
+        "Change a target. Options that are left out keep their values; --project replaces the list.", false,
+        argc, argv);
 }
 
-static int run_named(int argc, char **argv, struct cli_command command, const char *path, const char *done)
+static int run_named(const char *name, const char *summary, const char *path, const char *done, int argc,
+                     char **argv)
 {
-    struct client c = {.command = command};
+    struct client c = {.command = {name, summary, "NAME", 1, 1, NULL}};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)
@@ -166,27 +159,16 @@ static int run_named(int argc, char **argv, struct cli_command command, const ch
 
 static int run_check(int argc, char **argv)
 {
-    const struct cli_command command = {"ringstack target check",
-                                        "Try a target's endpoint, credentials and bucket from this node.",
-                                        "NAME",
-                                        1,
-                                        1,
-                                        NULL};
-
-    return run_named(argc, argv, command, "/targets/check", "works");
+    return run_named("ringstack target check",
+                     "Try a target's endpoint, credentials and bucket from this node.", "/targets/check",
+                     "works", argc, argv);
 }
 
 static int run_remove(int argc, char **argv)
 {
-    const struct cli_command command = {
-        "ringstack target remove",
-        "Forget a target. What it stores stays there; backups and replication to it fail.",
-        "NAME",
-        1,
-        1,
-        NULL};
-
-    return run_named(argc, argv, command, "/targets/remove", "is removed. What it stores was not deleted");
+    return run_named("ringstack target remove",
+                     "Forget a target. What it stores stays there; backups and replication to it fail.",
+                     "/targets/remove", "is removed. What it stores was not deleted", argc, argv);
 }
 
 int cmd_target(int argc, char **argv)

@@ -116,6 +116,8 @@ struct look_request *look_request(struct look *look, const char *method, const c
 void look_header(struct look_request *request, const char *name, struct slice value);
 void look_items(struct look_request *request, const char *prefix, Rs__MetaItem *const *items, size_t count);
 void look_query(struct look_request *request, const char *name, struct slice value);
+/* A sink for object_send(). 'ctx' points to a position in a buffer with room, which moves on. */
+int look_append(void *ctx, struct slice bytes);
 /* Gives it bytes of an object that was read with ROW_FULL, and is borrowed. -EFBIG. */
 WAITS int look_body(struct look_request *request, const struct object *object, uint64_t offset,
                     uint64_t size);

@@ -114,7 +114,7 @@ WAITS static int next_bytes(void *ctx, uint64_t offset, struct slice *ret_bytes,
     return rc;
 }
 
-static int append(void *ctx, struct slice bytes)
+int look_append(void *ctx, struct slice bytes)
 {
     uint8_t **at = ctx;
 
@@ -138,7 +138,8 @@ int look_body(struct look_request *request, const struct object *object, uint64_
     if (!at)
         return -ENOMEM;
     request->call.body = slice_of(at, size);
-    return object_send(look->objects, object, offset, size, look_deadline(look), append, &at, &look->err);
+    return object_send(look->objects, object, offset, size, look_deadline(look), look_append, &at,
+                       &look->err);
 }
 
 int look_send(struct look_request *request)

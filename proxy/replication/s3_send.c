@@ -139,22 +139,14 @@ WAITS static int open_content(struct sending *s)
     return 0;
 }
 
-static int append(void *ctx, struct slice bytes)
-{
-    uint8_t **at = ctx;
-
-    *at = slice_put(*at, bytes);
-    return 0;
-}
-
 WAITS static int read_content(struct sending *s, uint64_t offset, uint64_t size, uint8_t *buffer)
 {
     struct look *look = s->look;
 
     if (s->manifest.kind != MANIFEST_NONE)
-        return blame_segments(s, manifest_send(&s->manifest, offset, size, append, &buffer, &look->err));
+        return blame_segments(s, manifest_send(&s->manifest, offset, size, look_append, &buffer, &look->err));
     return object_send(look->objects, &s->copy->object, offset, size,
-                       env_now(look->env) + LOOK_BODY_S * NS_PER_S, append, &buffer, &look->err);
+                       env_now(look->env) + LOOK_BODY_S * NS_PER_S, look_append, &buffer, &look->err);
 }
 
 /* --- Headers --- */
