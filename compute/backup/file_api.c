@@ -27,15 +27,9 @@ static int fail_files(struct rest_call *call, int rc, struct error *err)
 /* NULL: the call has failed. */
 static const Rs__RecoveryPoint *find_readable(struct rest_call *call)
 {
-    const struct mirror_record *record = rest_find(call, POINT, call->param[0], "Recovery point");
+    const struct mirror_record *record = point_find_available(call, call->param[0], "read");
 
-    if (record == NULL)
-        return NULL;
-    const char *status = point_status(recovery_of(call), POINT_OF(record));
-    if (text_is(status, "available"))
-        return POINT_OF(record);
-    rest_fail(call, 409, "The recovery point is %s, and only an available one can be read.", status);
-    return NULL;
+    return record ? POINT_OF(record) : NULL;
 }
 
 WAITS static int list_filesystems(struct rest_call *call)

@@ -51,6 +51,19 @@ static int list_points(struct rest_call *call)
     return rest_list(call, &list);
 }
 
+const struct mirror_record *point_find_available(struct rest_call *call, const char *id, const char *use)
+{
+    const struct mirror_record *record = rest_find(call, POINT, id, "Recovery point");
+
+    if (record == NULL)
+        return NULL;
+    const char *status = point_status(recovery_of(call), POINT_OF(record));
+    if (text_is(status, "available"))
+        return record;
+    rest_fail(call, 409, "The recovery point is %s, and only an available one can be %s.", status, use);
+    return NULL;
+}
+
 static int show_point(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, POINT, call->param[0], "Recovery point");

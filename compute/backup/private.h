@@ -126,6 +126,8 @@ int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *p
 int point_delete(struct txn *txn, const struct mirror_record *record);
 /* The stored status, or "incomplete" for an available point that has lost a part. */
 const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point);
+/* 'use' ends the refusal "only an available one can be ...". NULL: the call has failed. */
+const struct mirror_record *point_find_available(struct rest_call *call, const char *id, const char *use);
 /* A backup of an available point was whole, and no longer is. 'why' may be NULL. */
 bool point_is_damaged(const struct recovery *recovery, const Rs__RecoveryPoint *point, struct error *why);
 bool point_wants(void *recovery, const struct mirror_record *record);

@@ -45,21 +45,6 @@ bool point_is_being_restored(const struct mirror *mirror, const char *point_id)
     return mirror_by_both(mirror, RESTORE, "point_id", point_id, "status", "restoring", NULL) != NULL;
 }
 
-/* NULL: the call has failed. */
-static const struct mirror_record *find_restorable(struct rest_call *call)
-{
-    const struct mirror_record *record =
-        rest_find(call, POINT, rest_text(call, "recovery_point_id"), "Recovery point");
-
-    if (record == NULL)
-        return NULL;
-    const char *status = point_status(recovery_of(call), POINT_OF(record));
-    if (text_is(status, "available"))
-        return record;
-    rest_fail(call, 409, "The recovery point is %s, and only an available one can be restored.", status);
-    return NULL;
-}
-
 static int authorize_restore(struct rest_call *call, const Rs__RecoveryPoint *point)
 {
     bool in_place = rest_bool(call, "in_place", false);
@@ -142,7 +127,8 @@ static int check_alone(struct rest_call *call, const Rs__RecoveryRestore *restor
 
 WAITS static int create_restore(struct rest_call *call)
 {
-    const struct mirror_record *record = find_restorable(call);
+    const struct mirror_record *record =
+        point_find_available(call, rest_text(call, "recovery_point_id"), "restored");
     Rs__RecoveryPoint *point = record ? rest_copy(call, record) : NULL;
     Rs__RecoveryRestore restore = RS__RECOVERY_RESTORE__INIT;
 
@@ -160,7 +146,7 @@ WAITS static int create_restore(struct rest_call *call)
     if (rc)
         return rc;
     /* Found again after the waits, and rewritten so that a deletion at this moment is judged again. */
-    record = find_restorable(call);
+    record = point_find_available(call, rest_text(call, "recovery_point_id"), "restored");
     point = record ? rest_copy(call, record) : NULL;
     if (point == NULL || make_room(call, point->project_id) || check_alone(call, &restore))
         return call->status;
