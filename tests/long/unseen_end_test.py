@@ -109,7 +109,7 @@ def test_undefined(lab, server):
 
 
 def test_no_network(lab):
-    """A suspended server without a network keeps its memory when its host stops"""
+    """A suspended server without a network keeps its memory when its host stops, and its deletion leaves nothing"""
     server = lab.create(networks='none')
     lab.reach(server, 'ACTIVE')
     lab.says(server, 'login:')
@@ -119,7 +119,11 @@ def test_no_network(lab):
     start(lab)
     lab.act(server, 'resume', 'ACTIVE')
     check(boot_of(lab, server) == boot)
+    lab.act(server, 'suspend', 'SUSPENDED')
+    check(lab.cloud.process.stop() == 0)
+    start(lab)
     lab.delete(server)
+    check(saved_files(lab) + glob.glob(lab.cloud.data + '/servers/**/etc/qemu/*.xml', recursive=True) == [])
 
 
 def main():

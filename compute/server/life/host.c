@@ -4,6 +4,7 @@
  * switched itself off, or crashed, makes the server "stopped" (crash.c goes on from there); one that is off after a start of this process is started
  * again, if its server is to run and it did not end by itself. */
 #include "base/log.h"
+#include "compute/network/agent/agent.h"
 #include "compute/server/life/lease.h"
 #include "compute/server/life/relocate.h"
 
@@ -362,12 +363,26 @@ WAITS static int drop_if_stale(struct nova *nova, const char *id, struct error *
 
 typedef WAITS int (*guest_visit)(struct nova *nova, const char *id, struct error *err);
 
+/* libvirtd starts only in the guests' namespace, which no port makes for a server without a network. */
+WAITS static void ask_for_namespace(struct nova *nova)
+{
+    struct error err = { 0 };
+    const char  *path;
+
+    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "host", nova->host.name)
+        if (SERVER_OF(r)->n_nics == 0) {
+            (void)network_agent_namespace(nova->host.network, &path, &err);   /* The agent reports its own trouble. */
+            return;
+        }
+}
+
 WAITS static int look_round(struct nova *nova, guest_visit visit, struct error *err)
 {
     const char  **ids;
     uint32_t      count = 0;
     struct arena  arena;
 
+    ask_for_namespace(nova);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = guest_list(nova->hypervisor, &arena, &ids, &count, err);
     for (uint32_t i = 0; i < count && rc == 0; i++)

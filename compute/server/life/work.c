@@ -2,6 +2,7 @@
  *
  * Every attempt begins with the first step, and each step finds out by itself what is left of it to do. */
 #include "base/log.h"
+#include "compute/network/agent/agent.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
 
