@@ -146,7 +146,7 @@ def test_imports():
         Path(folder, 'build').mkdir()
         shutil.copy(f'{TOP}/tests/python', f'{folder}/tests')
         for name in '__init__', 'cloud', 'explain', 'observed', 'rewrite', 'undo':
-            shutil.copy(f'{TOP}/tests/lib/testkit/{name}.py', kit)
+            shutil.copyfile(f'{TOP}/tests/lib/testkit/{name}.py', f'{kit}/{name}.py')
         Path(folder, 'tests/a_test.py').write_text('import testkit.helper')
 
         def error(*arguments):

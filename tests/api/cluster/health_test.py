@@ -200,7 +200,7 @@ def test_single_points(stack, top):
 def main():
     # Drives are file systems in memory, so that the machine's own disk does not enter the verdict.
     if sys.argv[1:] != ['--private-mounts']:
-        os.execvp('unshare', ['unshare', '--mount', sys.executable, __file__, '--private-mounts'])
+        os.execvp('unshare', ['unshare', '--mount', TOP + '/tests/python', __file__, '--private-mounts'])
     for test in test_cluster, test_time_passing, test_single_points:
         with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.ExitStack() as stack:
             test(stack, top)

@@ -7,7 +7,7 @@ import sys
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from testkit.cloud import PROGRAM, check, payload
+from testkit.cloud import PROGRAM, TOP, check, payload
 
 MIB = 1 << 20
 MKFS_OPTIONS = {'ext4': ('-m', '0', '-b', '4096'), 'btrfs': ('--metadata', 'single')}
@@ -17,7 +17,7 @@ def private_mounts():
     """Runs the calling script again in a mount namespace of its own."""
     if os.environ.get('PRIVATE_MOUNTS') != str(os.getpid()):
         os.environ['PRIVATE_MOUNTS'] = str(os.getpid())
-        os.execvp('unshare', ['unshare', '--mount', '--propagation', 'private', sys.executable] + sys.argv)
+        os.execvp('unshare', ['unshare', '--mount', '--propagation', 'private', TOP + '/tests/python'] + sys.argv)
 
 
 def run(*args):
