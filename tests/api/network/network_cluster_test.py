@@ -152,7 +152,8 @@ def everything(site):
         with open(f'{one.data}/network/{dhcp}/pid') as f:
             pid = int(f.read())
         for name in (routing, one.taps()):
-            run('ip', 'netns', 'del', name, check=True)
+            # ip fails if the node restores the name between ip's unmount and its unlink. The log proves the loss.
+            run('ip', 'netns', 'del', name)
         os.kill(pid, signal.SIGKILL)
         until('not logged', lambda: one.logged('what=dnsmasq') and len(one.logged('what=namespace')) == 2, 30)
         check(a.dhcp(10))
