@@ -53,6 +53,12 @@ static bool is_troubled(const struct site *site, uint32_t id)
     return !site_serves(site, id);
 }
 
+/* A node's drives serve before the node is ready, for example while it waits for other drives. */
+static bool has_open_drives(const struct site_node *node)
+{
+    return node->process && node->process->cloud.operable && !node->loop->frozen;
+}
+
 static void note_troubles(struct site_run *run)
 {
     int64_t now = run->site.sim.now;
@@ -67,8 +73,8 @@ static void note_troubles(struct site_run *run)
         } else if (!t->until) {
             t->until = now;
         }
-        if (site_serves(&run->site, id))
-            run->node[id].served_at = now;
+        if (has_open_drives(&run->site.node[id]))
+            run->node[id].drives_up_at = now;
         /* Others learn of a return a few seconds late. */
         int64_t seen_until = t->until && now > t->until + NOTICE_S * NS_PER_S ? 0 : now;
         if (seen_until - t->since >= run->rebuild_after_s * NS_PER_S)
@@ -92,7 +98,7 @@ static bool is_outage_too_wide(const struct site_run *run)
 
     for (uint32_t id = SITE_FIRST; id <= run->site.shape.nodes; id++) {
         drives += run->site.shape.drives[id];
-        if (run->site.sim.now <= run->node[id].served_at + NOTICE_S * NS_PER_S)
+        if (run->site.sim.now <= run->node[id].drives_up_at + NOTICE_S * NS_PER_S)
             continue;
         drives_down += run->site.shape.drives[id];
         nodes_down++;

@@ -30,7 +30,7 @@ struct site_run {
     struct {
         struct trouble trouble;
         int64_t long_trouble_until; /* The end of the last one that lasted for the delay. */
-        int64_t thawed_at, served_at;
+        int64_t thawed_at, drives_up_at;
         int64_t maintenance_since; /* 0: it is not in maintenance. */
     } node[SITE_NODES_MAX + 1];
     uint32_t marked_out[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX]; /* By ring: a bit for each drive. */
