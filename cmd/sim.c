@@ -300,8 +300,11 @@ static void account(const struct options *o, struct totals *t, const struct job 
         return;
     if (t->failed++ < FAILURES_SHOWN) {
         fprintf(stderr, "FAILED %s seed %" PRIu64 ": %s\n", job->scenario->name, job->seed, r->failure);
-        fprintf(stderr, "  replay: ringstack sim --scenario %s --seed %" PRIu64 "%s%s --verbose\n",
-                job->scenario->name, job->seed, o->mutant ? " --mutant " : "", o->mutant ? o->mutant : "");
+        fprintf(stderr, "  replay: ringstack sim --scenario %s --seed %" PRIu64 "%s%s", job->scenario->name, job->seed,
+                o->mutant ? " --mutant " : "", o->mutant ? o->mutant : "");
+        if (o->steps)
+            fprintf(stderr, " --steps %" PRIu64, o->steps);
+        fprintf(stderr, " --verbose\n");
     }
 }
 
@@ -434,7 +437,7 @@ int cmd_sim(int argc, char **argv)
 
         clock_gettime(CLOCK_REALTIME, &now);
         o.seed = (uint64_t)now.tv_nsec ^ (uint64_t)now.tv_sec * 1000003 % 1000000007;
-        printf("seed %" PRIu64 "\n", o.seed);
+        fprintf(o.json ? stderr : stdout, "seed %" PRIu64 "\n", o.seed);
     }
     if (o.jobs == 0) {
         long cores = sysconf(_SC_NPROCESSORS_ONLN);
