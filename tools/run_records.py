@@ -11,7 +11,8 @@ SLOWEST = Path(__file__).resolve().parent.parent / 'tests/slowest.txt'
 # Guesses for a program that has not run on this machine.
 SLOWEST_S, SCRIPT_S, COMPILED_S = 120.0, 30.0, 2.0
 # What the scripts of a test folder check, besides the program.
-SUBJECTS = {'docs': ['docs', 'README.md'], 'tools': ['tools'], 'dashboard': ['dashboard'], 'program': ['tools']}
+SUBJECTS = {'docs': ['docs', 'README.md'], 'dashboard': ['dashboard'], 'program': ['tools'],
+            'tools': ['tools', 'Makefile', 'tests/affected.txt', 'tests/main.txt', 'tests/python']}
 NAMED_PATH = re.compile(r'"((?:tests|docs|build/guest)[\w./-]*)"')
 
 
@@ -65,8 +66,9 @@ class Records:
 
     def load(self) -> dict[str, Record]:
         try:
-            return dict(json.loads(self.path.read_text())) if self.path else {}
-        except (FileNotFoundError, ValueError):
+            found = json.loads(self.path.read_text()) if self.path else {}
+            return {name: Record(seconds=float(one['seconds']), passed=one['passed']) for name, one in found.items()}
+        except (FileNotFoundError, ValueError, TypeError, KeyError, AttributeError):
             return {}
 
     def seconds(self, program: str) -> float:

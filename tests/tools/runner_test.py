@@ -7,7 +7,7 @@ import tempfile
 import textwrap
 from pathlib import Path
 
-from testkit.cloud import TOP, Report, check
+from testkit.cloud import TOP, Report, check, until
 
 PRELUDE = '''#!/usr/bin/env tests/python
 import os, signal
@@ -197,6 +197,40 @@ def test_nodes(folder):
                 revived = killed.process
                 killed.start()
                 check(revived.poll() is not None and killed.running())''', '3 passed, 1 failed, 0 skipped')
+
+
+def test_hidden_failures(folder):
+    """a check fails the run also in a thread, and so does one of a generator"""
+    fails(folder, '''
+        import threading
+        with report.test('a'):
+            thread = threading.Thread(target=lambda: check(1 == 5))
+            thread.start()
+            thread.join()
+        with report.test('b'):
+            check(n == 9 for n in [1])''', '1 passed, 2 failed, 0 skipped')
+
+
+def test_cannot_start(folder):
+    """a program that cannot start fails, and the others run"""
+    good, bad = program(folder, 'good', "print('ok')"), program(folder, 'bad', '')
+    bad.chmod(0o644)
+    with runner(folder, bad, good) as run:
+        text = run.stdout.read()
+    check('bad: cannot start' in text and text.splitlines()[-1] == '1 passed, 1 failed, 0 skipped', text)
+
+
+def test_interrupt(folder):
+    """a run that is told to end ends its programs"""
+    started = Path(folder, 'pid')
+    waiting = program(folder, 'waiting', f'''
+        open('{started}', 'w').write(str(os.getpid()))
+        signal.pause()''')
+    with runner(folder, waiting) as run:
+        pid = until('it has started', lambda: started.exists() and started.read_text(), 60)
+        run.terminate()
+        run.wait(60)
+    check(run.returncode == 143 and not os.path.exists('/proc/' + pid))
 
 
 def test_no_leftover(folder):

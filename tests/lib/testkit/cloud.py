@@ -15,8 +15,10 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import traceback
+import types
 import urllib.parse
 from pathlib import Path
 
@@ -324,6 +326,14 @@ class Report:
     def __init__(self):
         self.failed = 0
         self.passed = {}   # By name.
+        threading.excepthook = self.thread_ended
+
+    def thread_ended(self, end):
+        """Python only prints an exception that ends a thread, so a failed check there would pass."""
+        threading.__excepthook__(end)
+        if issubclass(end.exc_type, AssertionError):
+            print('not ok a check in a thread', flush=True)
+            self.failed += 1
 
     @contextlib.contextmanager
     def test(self, name, essential=False):
@@ -386,6 +396,8 @@ def check(condition, text=''):
     """A failure shows 'text', and the values that the condition compared."""
     caller = sys._getframe(1)
     values = observed.take((caller.f_code.co_filename, caller.f_lineno))
+    if isinstance(condition, types.GeneratorType):
+        raise TypeError('a generator is always true; use all() or any()')
     if not condition:
         raise observed.failure(text, caller, values or observed.variables(caller))
 
