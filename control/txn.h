@@ -26,7 +26,7 @@ struct txn_index {
 
 struct txn {
     struct mirror          *mirror;
-    struct mirror          *also;         /* Another one whose records it changes, too; NULL: none. */
+    struct mirror          *also;         /* Another one whose records it changes or compares; NULL: none. */
     struct arena           *arena;        /* Of all slices and arrays. */
     struct control_compare *compare;
     struct control_op      *op;
