@@ -364,7 +364,7 @@ int guest_wake(struct hypervisor *h, const char *id, struct error *err)
     struct waking waking = { .id = id };
     int           rc = change(h, id, CALL_LONG | CALL_START, wake, &waking, err);
 
-    /* The caller takes -ENOENT for lost memory, and boots the guest. A daemon that cannot start may give that code too. */
+    /* The caller takes -ENOENT for lost memory, and boots the guest. libvirt's other errors may have that code too. */
     return rc == -ENOENT && !waking.memory_lost ? -EIO : rc;
 }
 

@@ -18,10 +18,11 @@ static bool has_xml(const char *base, const char *name)
 
     snprintf(path, sizeof path, "%s/%s", base, name);
     DIR *dir = opendir(path);
-    for (struct dirent *e; dir && !found && (e = readdir(dir)) != NULL;)
+    if (!dir)
+        return errno != ENOENT;   /* What cannot be read may hold guests. */
+    for (struct dirent *e; !found && (e = readdir(dir)) != NULL;)
         found = strlen(e->d_name) > 4 && strcmp(e->d_name + strlen(e->d_name) - 4, ".xml") == 0;
-    if (dir)
-        closedir(dir);
+    closedir(dir);
     return found;
 }
 

@@ -94,6 +94,8 @@ static int open_locked(struct hypervisor *h, enum link_how how, struct error *er
         if (how == LINK_LOOK && !daemon_has_guests(h))
             return -ENOENT;
         int rc = libvirtd_start(h, err);
+        if (rc == -ENOENT)   /* Its namespace or a socket is missing. Callers take this code for "no such guest". */
+            rc = -E_UNAVAILABLE;
         if (rc)
             return rc;
         scope_daemon(h);

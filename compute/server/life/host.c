@@ -363,17 +363,17 @@ WAITS static int drop_if_stale(struct nova *nova, const char *id, struct error *
 
 typedef WAITS int (*guest_visit)(struct nova *nova, const char *id, struct error *err);
 
-/* libvirtd starts only in the guests' namespace, which no port makes for a server without a network. */
-WAITS static void ask_for_namespace(struct nova *nova)
+/* libvirtd starts only in the guests' namespace. After a reboot no port may have made that yet, or ever will. */
+WAITS static int list_guests(struct nova *nova, struct arena *arena, const char ***ret_ids, uint32_t *ret_count, struct error *err)
 {
-    struct error err = { 0 };
-    const char  *path;
+    const char *path;
+    int         rc = guest_list(nova->hypervisor, arena, ret_ids, ret_count, err);
 
-    MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "host", nova->host.name)
-        if (SERVER_OF(r)->n_nics == 0) {
-            (void)network_agent_namespace(nova->host.network, &path, &err);   /* The agent reports its own trouble. */
-            return;
-        }
+    if (rc != -E_UNAVAILABLE)
+        return rc;
+    *err = (struct error) { 0 };
+    rc = network_agent_namespace(nova->host.network, &path, err);
+    return rc ? rc : guest_list(nova->hypervisor, arena, ret_ids, ret_count, err);
 }
 
 WAITS static int look_round(struct nova *nova, guest_visit visit, struct error *err)
@@ -382,9 +382,8 @@ WAITS static int look_round(struct nova *nova, guest_visit visit, struct error *
     uint32_t      count = 0;
     struct arena  arena;
 
-    ask_for_namespace(nova);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = guest_list(nova->hypervisor, &arena, &ids, &count, err);
+    int rc = list_guests(nova, &arena, &ids, &count, err);
     for (uint32_t i = 0; i < count && rc == 0; i++)
         rc = visit(nova, ids[i], err);
     arena_done(&arena);

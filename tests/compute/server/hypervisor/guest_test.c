@@ -548,9 +548,53 @@ static void guest__lives(void **state)
     nftw(f.dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
 }
 
+/* The guest is only defined, as after a reboot of its host. */
+static void look_without_daemon(struct env *env, void *arg)
+{
+    const char *dir = arg;
+    char        missing[64], path[64];
+
+    snprintf(missing, sizeof missing, "%s/missing", dir);
+    for (int cause = 0; cause < 2; cause++) {
+        const struct hypervisor_options options = { .env = env, .directory = dir, .virt_type = "qemu", .keep = true,
+                                                    .netns = cause ? NULL : missing, .nbd_socket = cause ? missing : NULL };
+        struct hypervisor *h;
+        enum guest_state   state;
+        char               id[UUID_TEXT_MAX];
+
+        uuid_new(env, id);
+        OK(hypervisor_start(&options, &h, &err));
+        for (int deep = 0; deep < 2; deep++) {
+            snprintf(path, sizeof path, deep ? "%s/etc/qemu" : "%s/etc", dir);
+            assert_true(mkdir(path, 0700) == 0 || errno == EEXIST);
+        }
+        snprintf(path, sizeof path, "%s/etc/qemu/guest.xml", dir);
+        assert_int_equal(close(creat(path, 0600)), 0);
+        assert_int_equal(guest_get_state(h, id, &state, &err), -E_UNAVAILABLE);
+        assert_int_equal(guest_forget(h, id, &err), -E_UNAVAILABLE);
+        assert_string_equal(hypervisor_trouble(h), "libvirtd does not start");
+        assert_int_equal(unlink(path), 0);
+        hypervisor_stop(h);
+    }
+}
+
+static void guest__is_not_gone_because_libvirtd_cannot_start(void **state)
+{
+    char dir[] = "/tmp/rs-guest-XXXXXX";
+
+    (void)state;
+    if (geteuid() != 0 || access("/usr/sbin/libvirtd", X_OK) != 0) {
+        print_message("needs root and libvirt\n");
+        skip();
+    }
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(kernel_main(NULL, look_without_daemon, dir), 0);
+    nftw(dir, remove_entry, 8, FTW_DEPTH | FTW_PHYS);
+}
+
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(guest__lives) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(guest__is_not_gone_because_libvirtd_cannot_start), cmocka_unit_test(guest__lives) };
 
     virt_helper_run(argc, argv);
     return cmocka_run_group_tests(tests, NULL, NULL);
