@@ -4,13 +4,13 @@
 #include <assert.h>
 #include <malloc.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
 #include "base/env_kernel.h"
 #include "base/machine.h"
+#include "base/thread.h"
 
 enum { CPU_THREADS_MAX = 4 }; /* Of a data loop: enough for one upload's hashing, encoding and sending. */
 
@@ -120,15 +120,11 @@ static void *loop_main(void *arg)
 static int loop_start(struct loops *loops, struct error *err)
 {
     struct loop *loop = &loops->loop[loops->count];
-    sigset_t all, before;
 
     *loop = (struct loop){.loops = loops, .number = loops->count};
     sem_init(&loop->reported, 0, 0);
     sem_init(&loop->released, 0, 0);
-    sigfillset(&all); /* Signals are the control loop's. */
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int rc = -pthread_create(&loop->thread, NULL, loop_main, loop);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int rc = thread_start(&loop->thread, NULL, loop_main, loop);
     if (rc)
         return error_set(err, rc, "cannot start an event loop: %s", error_text(rc));
     await(&loop->reported);
@@ -167,6 +163,9 @@ int loops_new(struct env *control, uint32_t count, struct loops **ret_loops, str
     loops->loop[0].env = control;
     loops->count = 1;
     if (count > 1) {
+        /* Beside a sanitizer's or another allocator, the first trim sets up glibc's heap, without a lock.
+         * The loops' ticks would all get there at the same moment. */
+        malloc_trim(0);
         mallopt(M_ARENA_MAX, (int)count + 1); /* One each, or they would take turns at the allocator. */
         sched_join(control, 0, &loops->lock);
     }

@@ -7,9 +7,10 @@
 
 #include <assert.h>
 #include <semaphore.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#include "base/thread.h"
 
 enum { WORKER_STACK_BYTES = 1024 * 1024 };
 
@@ -127,7 +128,6 @@ static int worker_start(struct worker_pool *pool)
 {
     struct worker *worker = calloc(1, sizeof *worker);
     pthread_attr_t attr;
-    sigset_t       all, before;
 
     if (!worker || sem_init(&worker->wake, 0, 0) != 0) {
         free(worker);
@@ -137,16 +137,12 @@ static int worker_start(struct worker_pool *pool)
     worker->number = pool->threads;
     pthread_attr_init(&attr);
     pthread_attr_setstacksize(&attr, WORKER_STACK_BYTES);
-    /* Signals are the loop thread's. */
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int rc = pthread_create(&worker->thread, &attr, worker_main, worker);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    int rc = thread_start(&worker->thread, &attr, worker_main, worker);
     pthread_attr_destroy(&attr);
     if (rc != 0) {
         sem_destroy(&worker->wake);
         free(worker);
-        return -rc;
+        return rc;
     }
     pool->worker[pool->threads++] = worker;
     return 0;

@@ -2,6 +2,7 @@
  * runs this under ThreadSanitizer. */
 #include "base/loops.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -378,6 +379,32 @@ static void a_stop_frees_the_calls_on_their_way(void **state)
     assert_int_equal(atomic_load(&w.unwound), LOOPS * TASKS);
 }
 
+static void look_at_signals(void *arg)
+{
+    sigset_t blocked;
+
+    pthread_sigmask(SIG_SETMASK, NULL, &blocked);
+    expect(arg, sigismember(&blocked, SIGTERM) && !sigismember(&blocked, SIGSEGV));
+}
+
+WAITS static void visit_threads(struct world *w)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, env_of(w, 1));
+    look_at_signals(w);
+    expect(w, env_work(env_of(w, 1), WORK_IO, look_at_signals, w) == 0);
+    task_visit_end(&visit);
+}
+
+static void loops_and_workers_take_only_the_signals_of_their_faults(void **state)
+{
+    (void)state;
+    struct world w = run(visit_threads);
+
+    assert_int_equal(atomic_load(&w.wrong), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -388,6 +415,7 @@ int main(void)
         cmocka_unit_test(the_control_loop_relays_for_loops_without_lanes),
         cmocka_unit_test(data_loops_open_lanes_and_then_need_no_relay),
         cmocka_unit_test(a_stop_frees_the_calls_on_their_way),
+        cmocka_unit_test(loops_and_workers_take_only_the_signals_of_their_faults),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

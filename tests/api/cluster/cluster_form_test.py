@@ -65,8 +65,9 @@ def test_forming(report, top, machines):
         until('it is gone', lambda: all(n['id'] != node for n in a.status()['nodes']), 90)
         late.process.stop()
         os.rename(late.config + '.left', late.config)
-        start(late)
-        until('who was removed does not come back', lambda: 'or this machine was removed' in late.log(), 90)
+        _, ended = start(late)
+        until('who was removed does not come back', lambda: ended or 'or this machine was removed' in late.log(), 90)
+        check(not ended, ended)
         until('its certificate is worth nothing', lambda: 'event=rpc.refused' in a.log(), 90)
         late.process.kill()
     with report.test('cluster_form__drives_come_and_go'):
