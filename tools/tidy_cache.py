@@ -11,20 +11,26 @@ FOLDER = Path(os.environ.get('XDG_CACHE_HOME') or Path.home() / '.cache') / 'rin
 KEEP_S = 30 * 86400
 
 
-def mark_for(command: list[str]) -> Path | None:
-    """The file that exists if 'clang-tidy OPTION... FILE -- FLAG...' has passed. None: its input is not known."""
+def inputs_of(command: list[str]) -> list[Path]:
+    """The files that 'clang-tidy OPTION... FILE -- FLAG...' reads. Empty: they are not known."""
     end = command.index('--')
     source, flags = Path(command[end - 1]), command[end + 1:]
-    program = shutil.which(command[0])
     rule = subprocess.run(['cc', '-M', *flags, source], capture_output=True, text=True)
-    if not program or rule.returncode != 0:
-        return None
+    if rule.returncode != 0:
+        return []
     settings = [path for folder in source.parents if (path := folder / '.clang-tidy').exists()]
-    inputs = [Path(name) for name in rule.stdout.replace('\\\n', ' ').split()[1:]]
+    return settings + [Path(name) for name in rule.stdout.replace('\\\n', ' ').split()[1:]]
+
+
+def mark_for(command: list[str], inputs: list[Path]) -> Path | None:
+    """The file that exists if the command has passed on these inputs. None: they cannot be read."""
+    program = shutil.which(command[0])
+    if not program or not inputs:
+        return None
     built = os.stat(program)
     digest = hashlib.sha256(repr((command, built.st_size, built.st_mtime)).encode())
     try:
-        for path in settings + inputs:
+        for path in inputs:
             digest.update(hashlib.sha256(path.read_bytes()).digest())
     except OSError:
         return None

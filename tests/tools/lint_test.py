@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Each check of `make lint` fails on an error planted in a new file."""
 import os
+import shutil
 import subprocess
 import tempfile
 from pathlib import Path
@@ -60,6 +61,47 @@ def test_cache(report, folder):
             check(result.returncode == 1 and 'NullDereference' in result.stdout, result.stdout)
 
 
+def test_history(report, folder):
+    """In a repository of its own, with a record that wrongly vouches for k.c, so that a skip shows as a pass."""
+    top = Path(folder, 'repository')
+    for name in 'tools/lint', 'tools/tidy_cache.py', 'tools/tidy_history.py', '.clang-tidy', '.clang-format':
+        (top / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(TOP / name, top / name)
+    files = {'Makefile': 'print-cflags:\n\t@echo -I.\n', '.gitignore': '__pycache__\n', 'k.h': '#define TARGET 0\n',
+             'k.c': '#include "k.h"\n\nint k(void)\n{\n    int *p = TARGET;\n    return *p;\n}\n'}
+    for name, text in files.items():
+        (top / name).write_text(text)
+
+    def lint(*args):
+        return run('env', f'XDG_CACHE_HOME={folder}', 'tools/lint', *args, cwd=top)
+
+    def commit(exempt):
+        (top / 'tools/lint-exempt.txt').write_text('\n'.join(['tools/lint', 'tools/tidy_cache.py',
+                                                              'tools/tidy_history.py', *exempt]))
+        for command in ['init'], ['add', '.'], ['-c', 'user.name=test', '-c', 'user.email=', 'commit', '-m', 'test']:
+            check(run('git', *command, cwd=top).returncode == 0)
+        return run('git', 'rev-parse', 'HEAD', cwd=top).stdout.strip()
+
+    record = top / 'tools/lint-passed.txt'
+    with report.test('lint: only a commit that passes is recorded, and not for the files that were exempt'):
+        faulty = commit([])
+        check(lint('--record').returncode == 1 and not record.exists())
+        passing = commit(['k.c'])
+        check(lint('--record').returncode == 0 and passing in record.read_text())
+        (top / 'tools/lint-exempt.txt').write_text('')
+        check('NullDereference' in lint('k.c').stdout)
+        check(lint('--record').returncode == 2)
+    with report.test('lint: a file is skipped only while all that it reads is as at the recorded commit'):
+        record.write_text(record.read_text().replace(passing, faulty))
+        check(lint('k.c').returncode == 0)
+        for name, old, new in (('k.h', '\n', '\n\n'), ('k.c', 'int k', 'long k'), ('.clang-tidy', '# ', '#  '),
+                               ('Makefile', '-I.', '-I. -DX'), (record, faulty, '0' * 40), (record, 'version', 'v')):
+            text = (top / name).read_text()
+            (top / name).write_text(text.replace(old, new))
+            check('NullDereference' in lint('k.c').stdout, name)
+            (top / name).write_text(text)
+
+
 def test_folder_order(report, folder):
     with report.test('lint: an include of a higher folder fails the run'):
         Path(folder, 'storage/row').mkdir(parents=True)
@@ -102,6 +144,7 @@ def main():
     with tempfile.TemporaryDirectory(dir=TOP / 'build') as folder:   # In the tree, where the linters' settings apply.
         test_linters(report, folder)
         test_cache(report, folder)
+        test_history(report, folder)
         test_folder_order(report, folder)
         test_python_rules(report, folder)
     report.exit()
