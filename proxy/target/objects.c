@@ -42,9 +42,13 @@ int target_head(struct target_client *client, const char *key, struct arena *are
     struct slice byte;
     int rc = target_call(client, &call, arena, ret_answer, err);
 
-    if (rc == -ENOENT && (rc = target_get_range(client, key, 0, 1, arena, &byte, err)) == 0)
-        return error_set(err, -E_UNAVAILABLE, "target '%s' both has and lacks '%s'",
-                         target_client_record(client)->name, key);
+    if (rc == -ENOENT && (rc = target_get_range(client, key, 0, 1, arena, &byte, err)) == 0) {
+        /* Another task or proxy may have written the object between the two requests. */
+        rc = target_call(client, &call, arena, ret_answer, err);
+        if (rc == -ENOENT)
+            return error_set(err, -E_UNAVAILABLE, "target '%s' both has and lacks '%s'",
+                             target_client_record(client)->name, key);
+    }
     if (rc == 0 && !slice_u64(slice_str(target_answer_header(ret_answer, "content-length")), ret_size))
         return error_set(err, -E_SYNTAX, "target '%s' does not give the size of '%s'",
                          target_client_record(client)->name, key);

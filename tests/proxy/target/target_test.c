@@ -23,7 +23,7 @@ struct fixture {
     char endpoint[64], last_target[256];
     uint8_t sent[OBJECT_BYTES], stored[OBJECT_BYTES], received[OBJECT_BYTES];
     size_t stored_size;
-    uint32_t requests, failures, listed, connections;
+    uint32_t requests, failures, listed, connections, heads_missing;
     char last_peer[64];
     bool hangs_up;
 };
@@ -67,6 +67,10 @@ WAITS static void serve(void *ctx, struct http_request *rq)
         conn_shutdown(rq->conn);
     } else if (http_query(rq, "list-type").data) {
         serve_listing(rq);
+    } else if (slice_is(rq->method, "HEAD")) {
+        http_reply_begin(rq, f->heads_missing ? 404 : 200);
+        f->heads_missing -= f->heads_missing > 0;
+        http_reply_body(rq, "text/plain", slice_of(f->stored, f->stored_size));
     } else if (slice_is(rq->method, "GET")) {
         http_reply_begin(rq, 200);
         http_reply_stream(rq, f->stored_size);
@@ -222,6 +226,15 @@ WAITS static void bodies_are_bounded_and_headers_stay_one_line(struct fixture *f
     assert_int_equal(target_call(f->client, &call, &f->arena, &answer, NULL), -E_SYNTAX);
 }
 
+WAITS static void an_object_may_appear_while_it_is_looked_for(struct fixture *f)
+{
+    assert_int_equal(target_put(f->client, "k", SLICE("\n"), NULL), 0);
+    f->heads_missing = 1;
+    assert_int_equal(target_confirm(f->client, "k", 1, NULL), 0);
+    f->heads_missing = 2;
+    assert_int_equal(target_confirm(f->client, "k", 1, NULL), -E_UNAVAILABLE);
+}
+
 static int note_entry(void *ctx, const struct target_entry *entry, struct error *err)
 {
     struct fixture *f = ctx;
@@ -319,6 +332,7 @@ int main(void)
         IN_LOOP(streams_begin_again_after_a_failure),
         IN_LOOP(a_single_attempt_reuses_the_connection_and_is_never_repeated),
         IN_LOOP(bodies_are_bounded_and_headers_stay_one_line),
+        IN_LOOP(an_object_may_appear_while_it_is_looked_for),
         IN_LOOP(a_listing_goes_through_its_pages),
         IN_LOOP(an_open_client_follows_the_limit_and_the_removal),
         IN_LOOP(a_bucket_belongs_to_the_first_project),
