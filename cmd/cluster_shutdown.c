@@ -1,8 +1,10 @@
 /* cmd/cluster_shutdown.c - see cluster_shutdown.h. A battery does not wait, so no failure keeps the other machines on. */
 #include "cmd/cluster_shutdown.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/daemon.h"
 #include "cmd/client.h"
@@ -65,6 +67,18 @@ static void power_guests_off(struct client *c)
     json_decref(answer);
 }
 
+/* The hosts go on shutting their guests down, and nothing switches the machines off. */
+static void on_interrupt(int number)
+{
+    static const char text[] = "ringstack cluster shutdown: interrupted; run the command again, or run "
+                               "'systemctl restart ringstack' on each compute host to start its servers\n";
+
+    if (write(STDERR_FILENO, text, sizeof text - 1) < 0)
+        _exit(1);
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
 int cluster_run_shutdown(int argc, char **argv)
 {
     uint64_t timeout_s = GUESTS_S;
@@ -86,6 +100,8 @@ int cluster_run_shutdown(int argc, char **argv)
         return status;
     if (!yes)
         return cli_usage(&c.command, "this switches every machine off; confirm with --yes");
+    if (signal(SIGINT, SIG_IGN) != SIG_IGN)
+        signal(SIGINT, on_interrupt);
     puts("shutting the guests down");
     fflush(stdout);
     answer = stop_guests(&c, timeout_s, false);

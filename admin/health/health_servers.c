@@ -12,6 +12,25 @@ struct recipient {
     const void *arg;
 };
 
+/* After an interrupted shutdown of the cluster, the machine is on and only its compute role has stopped. */
+static const char *way_back(const json_t *host)
+{
+    if (json_is_true(json_object_get(host, "stopped")))
+        return "bring the host back (if it is on, run 'systemctl restart ringstack' there)";
+    return "bring the host back";
+}
+
+static const char *way_out(const json_t *server)
+{
+    const char *state = json_text_of(server, "vm_state");
+
+    if (!strcmp(state, "active") || !strcmp(state, "stopped") || !strcmp(state, "error"))
+        return "'openstack server evacuate ID'";
+    if (!strcmp(state, "building")) /* A server that has never run cannot be evacuated. */
+        return "'openstack server delete ID', and create the server again";
+    return "'openstack server set --state error ID' and 'openstack server evacuate ID'";
+}
+
 static void check_stranded(const struct recipient *to, const json_t *host)
 {
     const json_t *servers = json_object_get(host, "stranded");
@@ -22,13 +41,11 @@ static void check_stranded(const struct recipient *to, const json_t *host)
     if (strcmp(json_text_of(host, "state"), "fenced") != 0)
         snprintf(force, sizeof force,
                  "switch it off and run 'openstack compute service set --down %s nova-compute' and", name);
-    snprintf(fix, sizeof fix,
-             "bring the host back, or %s 'openstack server evacuate ID'; 'ringstack cluster auto-restart' "
-             "lists more",
-             force);
     for (size_t i = 0; i < json_array_size(servers) && i < SERVERS_SHOWN; i++) {
         const json_t *server = json_array_get(servers, i);
 
+        snprintf(fix, sizeof fix, "%s, or %s %s; 'ringstack cluster auto-restart' lists more", way_back(host),
+                 force, way_out(server));
         snprintf(cause, sizeof cause, "server %s is stranded on host %s: %s", json_text_of(server, "id"),
                  name, json_text_of(server, "why"));
         to->found(to->arg, CHECK_SERVERS_STRANDED, HEALTH_ERROR, fix, cause);
@@ -45,9 +62,8 @@ static void check_routers(const struct recipient *to, const json_t *host)
 
     if (strcmp(json_text_of(host, "state"), "fenced") != 0)
         snprintf(fix, sizeof fix,
-                 "bring the host back, or switch it off and run 'openstack compute service set --down %s "
-                 "nova-compute'",
-                 name);
+                 "%s, or switch it off and run 'openstack compute service set --down %s nova-compute'",
+                 way_back(host), name);
     for (size_t i = 0; i < json_array_size(routers) && i < SERVERS_SHOWN; i++) {
         snprintf(cause, sizeof cause, "router %s is stranded on host %s, with the servers behind that router",
                  json_string_value(json_array_get(routers, i)), name);
@@ -81,8 +97,8 @@ static void check_hypervisor(const struct recipient *to, const json_t *host)
     snprintf(cause, sizeof cause, "host %s cannot start, stop or move servers: %s",
              json_text_of(host, "name"), json_text_of(host, "trouble"));
     to->found(to->arg, CHECK_HYPERVISOR_DOWN, HEALTH_ERROR,
-              "the node restarts libvirtd by itself; if this stays, see servers/log/libvirtd.log in that "
-              "host's data directory",
+              "the node restarts libvirtd by itself; if this stays, see servers/log/libvirtd.log and "
+              "servers/log/output in that host's data directory",
               cause);
 }
 

@@ -579,6 +579,28 @@ WAITS static int sign_first(struct nova *nova)
     }
 }
 
+/* A host that cannot start gives no sign of life, so health learns the cause from this alone. */
+WAITS static void report_failed_start(struct nova *nova)
+{
+    const struct mirror_record *record = find_host(nova);
+    int64_t                     now_us = env_wall(nova->options.env) / NS_PER_US;
+    struct arena                arena;
+    struct txn                  txn;
+
+    if (!record || !nova->hypervisor || !hypervisor_trouble(nova->hypervisor)[0])
+        return;
+    Rs__NovaHost host = *SERVER_HOST_OF(record);
+    if (llabs(now_us - host.trouble_at) < SERVER_ALIVE_S * (NS_PER_S / NS_PER_US))
+        return;
+    host.trouble = (char *)(uintptr_t)hypervisor_trouble(nova->hypervisor);
+    host.trouble_at = now_us;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&txn, &nova->rest.mirror, &arena);
+    txn_replace(&txn, record, &host.base);
+    (void)txn_commit(&txn);   /* The next attempt to start reports again. */
+    arena_done(&arena);
+}
+
 /* Of servers that went, or moved away. */
 static void drop_notes(struct nova *nova)
 {
@@ -706,6 +728,7 @@ int nova_host_start(struct nova *nova, const struct nova_host_options *options, 
     }
     if (err->text[0] == '\0')
         error_set(err, rc, "%s", error_text(rc));
+    report_failed_start(nova);
     nova_host_stop(nova);
     return rc;
 }

@@ -30,7 +30,8 @@ static inline size_t lease_quorum(size_t witnesses)
 /* --- liveness.c: what this process has seen of each host. --- */
 struct sighting {
     struct sighting *next;
-    uint64_t host_revision, lease_revision;
+    int64_t seen_at; /* Its last heartbeat, as in its record. Other changes of the record are none. */
+    uint64_t lease_revision;
     int64_t signed_at;  /* Its host record changed. */
     int64_t renewed_at; /* Its lease changed. */
     int64_t expires_at; /* Of that lease. */
@@ -68,6 +69,13 @@ static inline bool host_gate_is_closed(const struct mirror *mirror, const char *
     const struct mirror_record *lease = host_lease(mirror, host);
 
     return lease && (LEASE_OF(lease)->fenced || LEASE_OF(lease)->closed);
+}
+
+static inline bool host_has_stopped(const struct mirror *mirror, const char *host)
+{
+    const struct mirror_record *lease = host_lease(mirror, host);
+
+    return lease && LEASE_OF(lease)->stopped;
 }
 
 /* disk.c: a disk that a dead process had open can be deleted, resized or copied only after another has opened it. */

@@ -48,7 +48,7 @@ bool life_host_is_dead(const struct nova *nova, const char *host)
     if (host_fences_itself(mirror, host))
         return host_is_fenced(mirror, host);
     return SERVER_HOST_OF(record)->forced_down ||
-           (seen && seen->silent && seen->host_revision == record->mod_revision);
+           (seen && seen->silent && seen->seen_at == SERVER_HOST_OF(record)->seen_at);
 }
 
 static bool has_expired(const struct lease *own, const struct sighting *seen, int64_t now)
@@ -78,8 +78,8 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
     }
     seen->signed_at += stall;
     seen->expires_at += stall;
-    if (seen->host_revision != record->mod_revision) {
-        seen->host_revision = record->mod_revision;
+    if (first || seen->seen_at != host->seen_at) {
+        seen->seen_at = host->seen_at;
         seen->signed_at = now;
         seen->silent = false;
     }

@@ -1,4 +1,6 @@
 /* The state of the compute hosts for commands, health checks and the dashboard. See hosts_admin.h. */
+#include <stdlib.h>
+
 #include "compute/network/fence.h"
 #include "compute/network/mutant.h"
 #include "compute/placement/claim.h"
@@ -59,8 +61,8 @@ static json_t *list_held(struct nova *nova, const char *host, obstacle_fn obstac
         const Rs__NovaServer *s = SERVER_OF(r);
         const char *why = json_array_size(list) < LISTED_MAX ? obstacle(nova, s, arena) : NULL;
         if (why)
-            json_array_append_new(list,
-                                  json_pack("{s:s, s:s, s:s}", "id", s->id, "name", s->name, "why", why));
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s}", "id", s->id, "name", s->name,
+                                                  "vm_state", s->vm_state, "why", why));
     }
     return list;
 }
@@ -109,6 +111,15 @@ bool report_host_is_lost(const struct nova *nova, const Rs__NovaHost *host)
            liveness_was_late(nova, host->name, env_now(mirror->env) - UNFENCED_S * NS_PER_S);
 }
 
+/* A host that cannot start reports its trouble without a heartbeat. */
+static bool is_trouble_current(const struct mirror *mirror, const Rs__NovaHost *host)
+{
+    if (host->trouble_at == host->seen_at)
+        return is_up(mirror, host);
+    return llabs(env_wall(mirror->env) / NS_PER_US - host->trouble_at) <
+           SERVER_DEAD_S * (NS_PER_S / NS_PER_US);
+}
+
 static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct arena *arena)
 {
     const struct mirror *mirror = &nova->rest.mirror;
@@ -127,7 +138,9 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
     if (lost)
         json_object_set_new(json, "stranded_routers",
                             neutron_routers_on(nova->options.neutron, host->name, LISTED_MAX));
-    if (up && host->trouble_at == host->seen_at)
+    if (lost)
+        json_object_set_new(json, "stopped", json_boolean(host_has_stopped(mirror, host->name)));
+    if (is_trouble_current(mirror, host))
         json_object_set_new(json, "trouble", json_string(host->trouble));
     if (up) {
         json_object_set_new(json, "links_down", neutron_links_down(nova->options.neutron, host->name));

@@ -108,7 +108,8 @@ const char *restart_obstacle(struct nova *nova, const Rs__NovaServer *s, struct 
     if (!host_fences_itself(mirror, s->host))
         return "its host does not fence itself, so switch that off before an evacuation";
     if (!host_is_fenced(mirror, s->host))
-        return "its host is not fenced yet";
+        return host_has_stopped(mirror, s->host) ? "its host was stopped, and is not fenced yet"
+                                                 : "its host is not fenced yet";
     if (!restart_is_on(mirror))
         return "automatic restart is off";
     if (!restart_is_wanted(s))

@@ -318,8 +318,17 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
     judge(m, HOSTS("true", "{'name': 'a', 'shortfall_mib': 1}, {'name': 'b', 'shortfall_mib': 512}"),
           "failover_capacity WARN",
           "host b fails, the others have no room for 512 MiB of its servers; 2 hosts");
-    judge(m, HOSTS("false", "{'name': 'a', 'stranded': [{'id': '7', 'why': 'no room'}]}"),
+    judge(m,
+          HOSTS("false", "{'name': 'a', 'stranded': [{'id': '7', 'vm_state': 'active', 'why': 'no room'}]}"),
           "servers_stranded ERROR", "server 7 is stranded on host a: no room");
+    judge(m, HOSTS("false", "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'active'}]}"),
+          "servers_stranded ERROR", "back, or run 'openstack server evacuate ID'");
+    judge(m, HOSTS("false", "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'suspended'}]}"),
+          "servers_stranded ERROR", "or run 'openstack server set --state error ID' and");
+    judge(m, HOSTS("false", "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'building'}]}"),
+          "servers_stranded ERROR", "or run 'openstack server delete ID'");
+    judge(m, HOSTS("false", "{'name': 'a', 'stopped': true, 'stranded': [{'vm_state': 'active'}]}"),
+          "servers_stranded ERROR", "run 'systemctl restart ringstack' there");
     judge(m, HOSTS("false", "{'name': 'a', 'crashed': [{'id': '7', 'why': 'it stays off'}]}"),
           "servers_crashed WARN", "server 7 on host a has crashed");
     judge(m, HOSTS("false", "{'name': 'a', 'trouble': 'libvirtd hangs'}"), "hypervisor_down ERROR",

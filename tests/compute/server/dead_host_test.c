@@ -36,6 +36,27 @@ static void delete__completes_and_the_host_cleans_up(void **state)
     }
 }
 
+static void cannot_start(Rs__NovaHost *host)
+{
+    host->trouble = "libvirtd does not start";
+    host->trouble_at++;
+}
+
+static void delete__completes_although_the_host_reports_trouble(void **state)
+{
+    open_cloud(2, 1);
+    isolate(1);
+    fake_find(FAKE_GUEST, SERVER_ID(1))->state = GUEST_OFF;
+    request(ask, (struct request){.id = SERVER_ID(1), .job = RS__NOVA_JOB__NOVA_DELETE});
+    for (int s = 0; s <= SERVER_DEAD_S; s += SERVER_ALIVE_S) {
+        edit_host("host1", cannot_start);
+        pass(SERVER_ALIVE_S);
+    }
+    assert_null(server(SERVER_ID(1)));
+    heal();
+    close_cloud(state);
+}
+
 static void detach__completes_and_the_guest_starts_without_them(void **state)
 {
     open_cloud(2, 1);
@@ -702,6 +723,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(delete__completes_and_the_host_cleans_up),
+        cmocka_unit_test(delete__completes_although_the_host_reports_trouble),
         cmocka_unit_test(detach__completes_and_the_guest_starts_without_them),
         cmocka_unit_test(detach__a_later_request_does_not_keep_the_guest),
         cmocka_unit_test(restart__within_30_s_and_three_times_at_most),
