@@ -70,8 +70,8 @@ class Lab(contextlib.ExitStack):
         subprocess.run(['umount', '--lazy', path], check=True)
         subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=%dm' % mib, 'tmpfs', path], check=True)
 
-    def machine(self, name, *sizes):
-        machine = Machine(self.top, name)
+    def machine(self, name, *sizes, program=PROGRAM):
+        machine = Machine(self.top, name, program)
         machine.drives = [self.drive('%s-drive%d' % (name, i), mib) for i, mib in enumerate(sizes)]
         process = machine.process
         self.callback(lambda: process.process and process.process.poll() is None and process.kill())

@@ -8,18 +8,19 @@ import threading
 from testkit.cloud import PROGRAM, RANKS, Process, check, free_base
 
 
-def run(*args, status=0):
-    done = subprocess.run([PROGRAM, 'cluster'] + list(args), capture_output=True, text=True, timeout=120)
+def run(*args, status=0, program=PROGRAM):
+    done = subprocess.run([program, 'cluster'] + list(args), capture_output=True, text=True, timeout=120)
     check(done.returncode == status, 'cluster %s: exit status %d: %s%s' % (' '.join(args), done.returncode, done.stdout, done.stderr))
     return done.stdout if status == 0 else done.stderr
 
 
 class Machine:
-    def __init__(self, top, name):
+    def __init__(self, top, name, program=PROGRAM):
         self.name, self.data, self.config = name, os.path.join(top, name), os.path.join(top, name + '.conf')
         self.drives = ['%s/%s-drive%d' % (top, name, i) for i in (1, 2)]
         self.base = free_base()   # It starts later.
         self.process = Process(['node', '--config', self.config], os.path.join(top, name + '.log'))
+        self.program = self.process.program = program
 
     def options(self, *more):
         drives = [x for d in self.drives for x in ('--drive', d)]
@@ -27,13 +28,13 @@ class Machine:
                 '--host', self.name] + drives + list(more)
 
     def init(self, *more):
-        return json.loads(run('init', *self.options(*more)))['token']
+        return json.loads(run('init', *self.options(*more), program=self.program))['token']
 
     def join(self, token, *more):
-        return json.loads(run('join', token, *self.options(*more)))['node']
+        return json.loads(run('join', token, *self.options(*more), program=self.program))['node']
 
     def status(self):
-        return json.loads(run('status', '--json', '--data', self.data))
+        return json.loads(run('status', '--json', '--data', self.data, program=self.program))
 
     def log(self):
         if not os.path.exists(self.process.log):
