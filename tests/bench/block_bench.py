@@ -9,29 +9,13 @@ import json
 import subprocess
 from pathlib import Path
 
+from block_load import CASES, GIB, fio, measure
 from ceph import Ceph
-from systems import ROUNDS, SECONDS, Cluster, Lab
+from systems import ROUNDS, Cluster, Lab
 from testkit.cinder import Api
 from testkit.cloud import until
 
-GIB = 2
-CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
-         ('write', '1m', 8), ('randwrite', '4k', 1), ('randwrite', '4k', 32)]
 FLOORS = {'nbd': [('randwrite', '4k', 1), ('randread', '4k', 1)], 'three': [('randwrite', '4k', 1), ('write', '1m', 8)]}
-# Only where one write waits for the other. The disk's other writes are direct, but not flushed.
-DURABLE = {'ringstack': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'], 'nbd': ['--fsync=1'],
-           'three': ['--sync=dsync']}
-
-
-def fio(target, pattern, size, depth, *more):
-    text = subprocess.check_output(['fio', '--name=bench', f'--size={GIB}g', '--output-format=json', *target,
-                                    f'--rw={pattern}', f'--bs={size}', f'--iodepth={depth}', *more], text=True)
-    return json.loads(text[text.index('{'):])['jobs'][0]['read' if 'read' in pattern else 'write']['iops']
-
-
-def measure(name, target, case):
-    durable = DURABLE[name] if case == ('randwrite', '4k', 1) else []
-    return round(fio(target, *case, '--time_based', f'--runtime={SECONDS}', '--randrepeat=0', *durable), 1)
 
 
 def plain_export(lab):

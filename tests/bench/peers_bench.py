@@ -18,11 +18,11 @@ import sys
 import time
 from pathlib import Path
 
-from systems import MINIO, PROGRAM, ROUNDS, SECONDS, WEED, Cluster, Lab, Minio, Seaweedfs, check, compare, report
+from systems import (MINIO, PROGRAM, SECONDS, SIZES, WEED, Cluster, Lab, Minio, Seaweedfs, check, cold_rounds, compare,
+                     report)
 
 MODES = ('limits', 'warm', 'cold', 'tls')
 PEERS = {'minio': (Minio, 'ec-4-2'), 'seaweedfs': (Seaweedfs, 'replicated-3')}
-SIZES = ('4k', '64k', '1m', '16m')
 
 
 def start(lab, peer):
@@ -44,23 +44,8 @@ def tls(lab, peer, sizes):
 
 
 def cold(lab, peer, sizes):
-    systems = start(lab, peer)
-    stored = {(name, size): system.measure('--op=put', f'--size={size}', f'--prefix={size}-')['next']
-              for name, system in systems.items() for size in sizes}
-
-    def read_all(name):
-        systems[name].restart()
-        os.sync()
-        Path('/proc/sys/vm/drop_caches').write_text('3')
-        # Without --secs, which would read them again from the caches.
-        results = {size: systems[name].run('--op=get', '--sequential', f'--size={size}', f'--prefix={size}-',
-                                           f'--objects={stored[name, size]}') for size in sizes}
-        check(all(results[size]['ops'] == stored[name, size] for size in sizes), results)
-        return results
-
-    rounds = [{name: read_all(name) for name in systems} for _ in range(ROUNDS)]
-    for size in sizes:
-        report([{name: r[name][size] for name in systems} for r in rounds], mode='cold', peer=peer, op='get', size=size)
+    for size, rounds in cold_rounds(start(lab, peer), sizes).items():
+        report(rounds, mode='cold', peer=peer, op='get', size=size)
 
 
 def version(pattern, *command):

@@ -1,8 +1,11 @@
-"""Rounds of `ringstack bench` beside other work."""
+"""Rounds of `ringstack bench` beside other work, and the verdict on rounds against the previous release."""
 import json
+import statistics
 import subprocess
 
 from testkit import cloud
+
+RATIO_MIN = 0.9   # Of the previous release's rate.
 
 
 def load(c, container, op, *more):
@@ -18,3 +21,24 @@ def short(results):
     return {name: sorted(value(r) for r in results)[len(results) // 2] for name, value in
             (('per_s', lambda r: r['ops_per_s']), ('p50_ms', lambda r: r['latency_ms']['p50']),
              ('p99_ms', lambda r: r['latency_ms']['p99']))}
+
+
+def judge(row, rounds):
+    """A row's result. Each round has the rates 'ringstack' and 'previous'.
+
+    The machine's speed drifts between rounds, so the verdict takes the median ratio, not the ratio of the medians."""
+    cloud.check(rounds and all(r['previous'] > 0 for r in rounds), f'{row}: no rate of the previous release')
+    ratios = [r['ringstack'] / r['previous'] for r in rounds]
+    ratio = statistics.median(ratios)
+    return {'row': row, 'slower': ratio < RATIO_MIN, 'ratio': round(ratio, 3), 'rounds': rounds}
+
+
+def complaint(results):
+    """Why the results of judge() fail, or None."""
+    if not results:
+        return 'no row was measured'
+    slower = [f'  {r["row"]}: {r["ratio"]} of its rate' for r in results if r['slower']]
+    if not slower:
+        return None
+    return '\n'.join([f'{len(slower)} of {len(results)} rows are more than {1 - RATIO_MIN:.0%} slower than the '
+                      'previous release:', *slower])

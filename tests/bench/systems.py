@@ -14,6 +14,7 @@ MINIO = Path(TOP, 'build/migration/bin/minio')
 MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
 WEED = Path(TOP, 'build/seaweedfs/bin/weed')
 SECONDS, ROUNDS = os.environ.get('T', '3'), 3
+SIZES = ('4k', '64k', '1m', '16m')
 os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests' clusters run without it.
 
 
@@ -71,8 +72,8 @@ class OneProcess(System):
 
 
 class Cluster(System):
-    def __init__(self, lab, tls=False, policy='ec-4-2'):
-        self.machines = [lab.machine(name, 0, 0) for name in 'abc']
+    def __init__(self, lab, tls=False, policy='ec-4-2', program=PROGRAM):
+        self.machines = [lab.machine(name, 0, 0, program=program) for name in 'abc']
         lab.form(self.machines, '--policies', policy, *(['--https'] if tls else []), roles='control storage proxy')
         self.port = self.machines[0].base + 1
         self.ca = Path(self.machines[0].data, 'tls/ca.pem') if tls else None
@@ -182,9 +183,33 @@ def report(rounds, **labels):
     print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
 
 
-def compare(systems, size, **labels):
-    """PUT and GET on two systems, in three alternating rounds."""
+def warm_rounds(systems, size):
+    """By operation: alternating rounds of PUTs, and of GETs of what those have stored."""
     rounds = [{name: put_then_get(system, size, f'{size}-{number}-') for name, system in systems.items()}
               for number in range(ROUNDS)]
-    for op in 'put', 'get':
-        report([{name: r[name][op] for name in systems} for r in rounds], **labels, op=op, size=size)
+    return {op: [{name: r[name][op] for name in systems} for r in rounds] for op in ('put', 'get')}
+
+
+def cold_rounds(systems, sizes):
+    """By size: alternating rounds that read each object once, after a restart and with an empty page cache."""
+    stored = {(name, size): system.measure('--op=put', f'--size={size}', f'--prefix={size}-')['next']
+              for name, system in systems.items() for size in sizes}
+
+    def read_all(name):
+        systems[name].restart()
+        os.sync()
+        Path('/proc/sys/vm/drop_caches').write_text('3')
+        # Without --secs, which would read them again from the caches.
+        results = {size: systems[name].run('--op=get', '--sequential', f'--size={size}', f'--prefix={size}-',
+                                           f'--objects={stored[name, size]}') for size in sizes}
+        check(all(results[size]['ops'] == stored[name, size] for size in sizes), results)
+        return results
+
+    rounds = [{name: read_all(name) for name in systems} for _ in range(ROUNDS)]
+    return {size: [{name: r[name][size] for name in systems} for r in rounds] for size in sizes}
+
+
+def compare(systems, size, **labels):
+    """PUT and GET on two systems, in three alternating rounds."""
+    for op, rounds in warm_rounds(systems, size).items():
+        report(rounds, **labels, op=op, size=size)
