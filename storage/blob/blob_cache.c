@@ -19,8 +19,11 @@ GAUGE(object_cache_bytes, "Memory of the read cache of objects.");
 enum {
     BYTES_PER_BUCKET = 64 * 1024,
     BUCKETS_MAX = 1 << 22,
-    SPARED_MAX = 64 /* For one eviction, which bounds how long the lock is held. */
+    SPARED_MAX = 64,  /* For one eviction, which bounds how long the lock is held. */
+    GROWTH_TIMES = 16 /* Of an evicted segment's size, when it is read again: others will be too. */
 };
+
+static_assert((uint64_t)POLICY_FRAGMENTS_MAX * BUF_SIZE_MAX <= BLOB_CACHE_FIRST_BYTES, "any segment fits");
 
 struct entry {
     LIST_ENTRY(entry) in_bucket;
@@ -35,12 +38,18 @@ struct entry {
 
 LIST_HEAD(entries, entry);
 
+struct bucket {
+    struct entries entries;
+    uint64_t evicted; /* The hash of the key that was evicted from it last. */
+};
+
 struct blob_cache {
     pthread_mutex_t lock; /* A leaf: buffers are released outside it. */
     uint64_t bytes, limit;
+    uint64_t allowance;        /* What rereads have justified; it may exceed 'limit'. */
     TAILQ_HEAD(, entry) clock; /* Oldest first. */
     uint32_t buckets;
-    struct entries bucket[];
+    struct bucket bucket[];
 };
 
 struct blob_cache *blob_cache_new(uint64_t bytes_max)
@@ -55,6 +64,7 @@ struct blob_cache *blob_cache_new(uint64_t bytes_max)
     pthread_mutex_init(&cache->lock, NULL);
     TAILQ_INIT(&cache->clock);
     cache->buckets = buckets;
+    cache->allowance = BLOB_CACHE_FIRST_BYTES;
     return cache;
 }
 
@@ -70,14 +80,19 @@ struct blob_cache *blob_cache_free(struct blob_cache *cache)
 
 /* --- With the lock held. --- */
 
-static struct entries *bucket_of(struct blob_cache *cache, const struct blob_cache_key *key)
+static uint64_t hash_of(const struct blob_cache_key *key)
 {
-    return &cache->bucket[XXH3_64bits(key, sizeof *key) & (cache->buckets - 1)];
+    return XXH3_64bits(key, sizeof *key);
+}
+
+static struct bucket *bucket_of(struct blob_cache *cache, const struct blob_cache_key *key)
+{
+    return &cache->bucket[hash_of(key) & (cache->buckets - 1)];
 }
 
 static struct entry *find(struct blob_cache *cache, const struct blob_cache_key *key)
 {
-    struct entry *e = LIST_FIRST(bucket_of(cache, key));
+    struct entry *e = LIST_FIRST(&bucket_of(cache, key)->entries);
 
     while (e && memcmp(&e->key, key, sizeof *key) != 0)
         e = LIST_NEXT(e, in_bucket);
@@ -106,6 +121,7 @@ static void shrink_to(struct blob_cache *cache, uint64_t bytes, struct entries *
 
         assert(e);
         if (!e->touched || spared == SPARED_MAX) {
+            bucket_of(cache, &e->key)->evicted = hash_of(&e->key);
             take_out(cache, e, gone);
             continue;
         }
@@ -114,6 +130,21 @@ static void shrink_to(struct blob_cache *cache, uint64_t bytes, struct entries *
         TAILQ_REMOVE(&cache->clock, e, in_clock);
         TAILQ_INSERT_TAIL(&cache->clock, e, in_clock);
     }
+}
+
+static void insert(struct blob_cache *cache, struct entry *e, struct entries *gone)
+{
+    struct bucket *bucket = bucket_of(cache, &e->key);
+
+    if (bucket->evicted == hash_of(&e->key) && cache->allowance < cache->limit)
+        cache->allowance += (uint64_t)GROWTH_TIMES * e->bytes;
+    uint64_t room = cache->allowance < cache->limit ? cache->allowance : cache->limit;
+
+    assert(e->bytes <= room);
+    shrink_to(cache, room - e->bytes, gone);
+    LIST_INSERT_HEAD(&bucket->entries, e, in_bucket);
+    TAILQ_INSERT_TAIL(&cache->clock, e, in_clock);
+    account(cache, e->bytes);
 }
 
 /* --- The interface. --- */
@@ -191,10 +222,7 @@ void blob_cache_put(struct blob_cache *cache, const struct blob_cache_key *key,
     if (e->bytes > cache->limit || find(cache, key)) {
         LIST_INSERT_HEAD(&gone, e, in_bucket);
     } else {
-        shrink_to(cache, cache->limit - e->bytes, &gone);
-        LIST_INSERT_HEAD(bucket_of(cache, key), e, in_bucket);
-        TAILQ_INSERT_TAIL(&cache->clock, e, in_clock);
-        account(cache, e->bytes);
+        insert(cache, e, &gone);
     }
     pthread_mutex_unlock(&cache->lock);
     release(&gone);

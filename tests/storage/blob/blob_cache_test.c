@@ -150,12 +150,55 @@ static void blob_cache__keeps_its_limit_and_what_is_hot(void **state)
     run(limit_task);
 }
 
+/* Reads segments of a blob in order, as a reader does. All share one buffer. Returns the hits. */
+static uint32_t pass(struct blob_cache *cache, uint8_t blob, uint32_t segments, uint32_t bytes)
+{
+    struct blob_cached value = {.parts = 1, .part = {{buf_new(bytes), 0, bytes}}}, found;
+    uint32_t hits = 0;
+
+    for (struct blob_cache_key key = {.blob = {blob}}; key.segment < segments; key.segment++) {
+        if (!blob_cache_get(cache, &key, &found)) {
+            blob_cache_put(cache, &key, &value);
+            continue;
+        }
+        buf_unref(found.part[0].buf);
+        hits++;
+    }
+    buf_unref(value.part[0].buf);
+    return hits;
+}
+
+static void blob_cache__grows_only_for_what_is_read_again(void **state)
+{
+    (void)state;
+    for (uint32_t bytes = 32 * 1024; bytes <= MIB; bytes *= 2) {
+        uint64_t limit = 8 * (uint64_t)BLOB_CACHE_FIRST_BYTES;
+        uint32_t fit = (uint32_t)(limit / bytes);
+        struct blob_cache *cache = blob_cache_new(limit);
+
+        blob_cache_set_limit(cache, limit);
+        assert_int_equal(pass(cache, 1, 4 * fit, bytes), 0);
+        assert_int_equal(counter_value("object_cache_bytes"), BLOB_CACHE_FIRST_BYTES);
+
+        /* A cycle has no hits in a cache that is too small, so hits could not have made it grow. */
+        pass(cache, 2, fit / 2, bytes);
+        pass(cache, 2, fit / 2, bytes);
+        assert_compare(pass(cache, 2, fit / 2, bytes), >=, fit / 2 * 9 / 10);
+
+        for (int again = 0; again < 3; again++)
+            pass(cache, 3, 2 * fit, bytes);
+        assert_int_equal(counter_value("object_cache_bytes"), limit);
+        blob_cache_free(cache);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blob_cache__a_second_read_needs_no_drive),
         cmocka_unit_test(blob_cache__damaged_memory_is_read_again),
         cmocka_unit_test(blob_cache__keeps_its_limit_and_what_is_hot),
+        cmocka_unit_test(blob_cache__grows_only_for_what_is_read_again),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
