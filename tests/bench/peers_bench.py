@@ -6,7 +6,8 @@
   limits  the machine, and what its disk, AES-GCM and TCP on the loopback can do with nothing else in the way
   warm    HTTP; only Ringstack has TLS between its nodes
   cold    each object is read once, after a restart of both and with an empty page cache
-  tls     HTTPS, and TLS between the nodes of both; MinIO only, and only when it is named
+  tls     HTTPS, and TLS between the nodes of both; MinIO only
+  stream  one PUT and one GET at a time, of 5 GiB or STREAM_SIZE, over HTTP; MinIO only
 
 Prints one JSON line per mode, peer, size and operation, with the medians of three alternating rounds."""
 import json
@@ -18,10 +19,11 @@ import sys
 import time
 from pathlib import Path
 
-from systems import (MINIO, PROGRAM, SECONDS, SIZES, WEED, Cluster, Lab, Minio, Seaweedfs, check, cold_rounds, compare,
-                     report)
+from systems import (MINIO, PROGRAM, SECONDS, SIZES, STREAM_SIZE, WEED, Cluster, Lab, Minio, Seaweedfs, check,
+                     cold_rounds, compare, report, stream_rounds)
 
-MODES = ('limits', 'warm', 'cold', 'tls')
+MODES = ('limits', 'warm', 'cold', 'tls', 'stream')
+MINIO_ONLY = ('tls', 'stream')
 PEERS = {'minio': (Minio, 'ec-4-2'), 'seaweedfs': (Seaweedfs, 'replicated-3')}
 
 
@@ -37,7 +39,6 @@ def warm(lab, peer, sizes):
 
 
 def tls(lab, peer, sizes):
-    check(peer == 'minio', 'name minio with tls')
     systems = {'ringstack': Cluster(lab, tls=True), peer: Minio(lab, tls=True)}
     for size in sizes:
         compare(systems, size, mode='tls', peer=peer)
@@ -46,6 +47,11 @@ def tls(lab, peer, sizes):
 def cold(lab, peer, sizes):
     for size, rounds in cold_rounds(start(lab, peer), sizes).items():
         report(rounds, mode='cold', peer=peer, op='get', size=size)
+
+
+def stream(lab, peer, _):
+    for op, rounds in stream_rounds(start(lab, peer)).items():
+        report(rounds, 'mb_per_s', mode='stream', peer=peer, op=op, size=STREAM_SIZE)
 
 
 def version(pattern, *command):
@@ -110,14 +116,17 @@ def main():
     def named(words):
         return [word for word in words if word in sys.argv[1:]]
     sizes = [word for word in sys.argv[1:] if word not in (*MODES, *PEERS)] or SIZES
-    for mode in named(MODES) or ('limits', 'warm', 'cold'):
+    check(not named(MINIO_ONLY) or 'seaweedfs' not in named(PEERS), 'tls and stream compare with MinIO only')
+    for mode in named(MODES) or MODES:
         if mode == 'limits':
             with Lab() as lab:
                 limits(lab)
             continue
         for peer in named(PEERS) or PEERS:
+            if mode in MINIO_ONLY and peer != 'minio':
+                continue
             with Lab() as lab:
-                {'warm': warm, 'cold': cold, 'tls': tls}[mode](lab, peer, sizes)
+                {'warm': warm, 'cold': cold, 'tls': tls, 'stream': stream}[mode](lab, peer, sizes)
 
 
 main()

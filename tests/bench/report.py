@@ -80,9 +80,10 @@ def object_goal(results, peer, line):
     return judged(f'{DISK_SHARE_GOAL:.0%} of the disk', share >= DISK_SHARE_GOAL) + f' ({share:.0%})'
 
 
-def object_cells(peer, line):
+def object_cells(peer, line, rate='ops_per_s'):
     sides = line['ringstack'], line[peer]
-    return [f'{line["op"].upper()} {SIZES[line["size"]][0]}', *(number(side['ops_per_s']) for side in sides),
+    size = '5 GiB' if line['size'] == '5g' else SIZES[line['size']][0]
+    return [f'{line["op"].upper()} {size}', *(number(side[rate]) for side in sides),
             f'{number(line["ratio"])} ({number(line["ratios"][0])} to {number(line["ratios"][-1])})',
             ', '.join(number(side['server_cpu_us_per_op'] / 1000) for side in sides)]
 
@@ -97,6 +98,12 @@ def cold_table(results):
     return table(['Peer', 'Request', 'Ringstack', 'The peer', 'Multiple (range)', 'CPU ms of each'],
                  [[name, *object_cells(peer, results.one('peers', mode='cold', peer=peer, size=size))]
                   for peer, (name, _) in PEERS.items() for size in SIZES])
+
+
+def minio_table(results, mode, sizes, rate):
+    return table(['Request', 'Ringstack', 'MinIO', 'Multiple (range)', 'CPU ms of each'],
+                 [object_cells('minio', results.one('peers', mode=mode, op=op, size=size), rate)
+                  for op in ('put', 'get') for size in sizes])
 
 
 def block_table(results):
@@ -168,6 +175,8 @@ def chart_groups(results):
 def main():
     results = Results(sys.argv[1])
     tables = {'machine': machine_table(results), **{peer: object_table(results, peer) for peer in PEERS},
+              'tls': minio_table(results, 'tls', SIZES, 'ops_per_s'),
+              'stream': minio_table(results, 'stream', ['5g'], 'mb_per_s'),
               'cold': cold_table(results), 'block': block_table(results), 'block-goals': block_goal_table(results),
               'spread': spread_table(results), 'control': control_table(results), 'restart': restart_table(results),
               'listing': listing_table(results)}

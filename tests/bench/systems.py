@@ -15,6 +15,7 @@ MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback:
 WEED = Path(TOP, 'build/seaweedfs/bin/weed')
 SECONDS, ROUNDS = os.environ.get('T', '3'), 3
 SIZES = ('4k', '64k', '1m', '16m')
+STREAM_SIZE = os.environ.get('STREAM_SIZE', '5g')
 os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests' clusters run without it.
 
 
@@ -174,12 +175,12 @@ def put_then_get(system, size, prefix):
             'get': system.measure('--op=get', f'--size={size}', f'--prefix={prefix}', f'--objects={put["next"]}')}
 
 
-def report(rounds, **labels):
+def report(rounds, rate='ops_per_s', **labels):
     """Each round has a result of two systems. Prints medians, and the first one's rate over the second's."""
     ours, theirs = rounds[0]
-    ratios = sorted(round(r[ours]['ops_per_s'] / r[theirs]['ops_per_s'], 2) for r in rounds)
+    ratios = sorted(round(r[ours][rate] / r[theirs][rate], 2) for r in rounds)
     medians = {name: {figure: sorted(r[name][figure] for r in rounds)[len(rounds) // 2]
-                      for figure in ('ops_per_s', 'server_cpu_us_per_op')} for name in (ours, theirs)}
+                      for figure in (rate, 'server_cpu_us_per_op')} for name in (ours, theirs)}
     print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
 
 
@@ -207,6 +208,13 @@ def cold_rounds(systems, sizes):
 
     rounds = [{name: read_all(name) for name in systems} for _ in range(ROUNDS)]
     return {size: [{name: r[name][size] for name in systems} for r in rounds] for size in sizes}
+
+
+def stream_rounds(systems):
+    """By operation: alternating rounds of one large PUT, and of its GET. Only 'mb_per_s' has enough digits."""
+    options = f'--size={STREAM_SIZE}', '--prefix=one-', '--objects=1', '--count=1', '--concurrency=1', '--timeout=20m'
+    return {op: [{name: system.run(f'--op={op}', *options) for name, system in systems.items()} for _ in range(ROUNDS)]
+            for op in ('put', 'get')}
 
 
 def compare(systems, size, **labels):
