@@ -168,7 +168,7 @@ static void write_devices(const struct guest *guest, struct text *t)
 int guest_write(const struct hypervisor *h, const struct guest *guest, struct text *t, struct error *err)
 {
     const char *machine = text_or(guest->machine, "q35");
-    struct guest_view view = {.pcie = strstr(machine, "q35") != NULL};
+    struct guest_view view = {.pcie = strstr(machine, "q35") != NULL, .io_thread = !guest->legacy};
     bool kvm = text_is(h->virt_type, "kvm");
 
     if (guest->disk_count > GUEST_DISKS_MAX || guest->nic_count > GUEST_NICS_MAX)
@@ -178,6 +178,8 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
     if (guest->name && *guest->name)
         xml_put(t, "<title>%</title>", guest->name);
     xml_put(t, "<memory unit='MiB'>#</memory><vcpu>#</vcpu>", guest->memory_mib, (uint64_t)guest->vcpus);
+    if (view.io_thread)
+        xml_put(t, "<iothreads>1</iothreads>");
     write_smbios(guest, t);
     int rc = write_os(guest, machine, t, err);
     if (rc)

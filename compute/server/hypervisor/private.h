@@ -214,6 +214,7 @@ struct guest_view {
     uint32_t disk_count, nic_count;
     bool     scsi;                                           /* Has a controller for it. */
     bool     pcie;
+    bool     io_thread;                                      /* Has one. A guest without one also keeps its disks' write cache. */
     uint32_t disk_bus;                                       /* Index of the PCI bridge for virtio disks; 0: it has none. */
     struct { char alias[HYPERVISOR_NAME_MAX], device[GUEST_DEVICE_MAX]; } disk[GUEST_DISKS_MAX];
     struct { char alias[HYPERVISOR_NAME_MAX], mac[18], tap[16]; } nic[GUEST_NICS_MAX];

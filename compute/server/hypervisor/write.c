@@ -134,6 +134,16 @@ static uint64_t device_index(const char *device)
     return number - 1;
 }
 
+/* Errors stop the guest until its disk is back (link.c). Every acknowledged write is durable, so 'directsync' tells the
+ * guest of no write cache, and the guest sends no flushes. */
+static void write_driver(const struct guest_view *view, const struct bus *bus, struct text *t)
+{
+    xml_put(t, "<driver name='qemu' type='raw' cache='%'", view->io_thread ? "directsync" : "none");
+    if (view->io_thread && text_is(bus->name, "virtio"))
+        xml_put(t, " iothread='1'");
+    xml_put(t, " discard='unmap' error_policy='stop' rerror_policy='stop'/>");
+}
+
 int guest_write_disk(const struct guest_disk *disk, const struct guest_view *view, const char *device, const char *file, struct text *t, struct error *err)
 {
     const struct bus *bus = bus_of(disk);
@@ -150,8 +160,7 @@ int guest_write_disk(const struct guest_disk *disk, const struct guest_view *vie
         xml_put(t, "<address type='pci' bus='#' slot='#'/>", (uint64_t)view->disk_bus, device_index(device) + 1);
     else if (text_is(bus->name, "scsi"))
         xml_put(t, "<address type='drive' controller='0' unit='#'/>", device_index(device));
-    /* Errors stop the guest until its disk is back (link.c). What it flushed is durable: nothing is cached here. */
-    xml_put(t, "<driver name='qemu' type='raw' cache='none' discard='unmap' error_policy='stop' rerror_policy='stop'/>");
+    write_driver(view, bus, t);
     if (disk->export_name)
         xml_put(t, "<source protocol='nbd' name='%'><host transport='unix' socket='" GUEST_NBD "'/></source>", disk->export_name);
     else

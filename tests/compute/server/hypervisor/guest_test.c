@@ -235,6 +235,8 @@ static void check_disks(struct fixture *f)
     assert_string_equal(again, device);
     type(f, "until [ -e /sys/block/vdc/size ]; do sleep 1; done; echo $(cat /sys/block/vdc/serial) size $(cat /sys/block/vdc/size)\n");
     wait_console(f, "data-0001 size 32768", SLOW_S);
+    type(f, "echo caches: $(cat /sys/block/vd[ac]/queue/write_cache)\n");
+    wait_console(f, "caches: write through write through", SLOW_S);
 
     /* It grows while its server is away; the guest notices only that. */
     char path[128];
@@ -403,6 +405,22 @@ static int look(struct hypervisor *h, struct virt_link *c, struct virt_domain *d
     return 0;
 }
 
+/* A write without a server pauses the guest, and succeeds later. */
+static void check_disk_error(struct fixture *f)
+{
+    bool up = true;
+
+    stop_nbd(f);
+    type(f, "dd if=/dev/zero of=later bs=4k count=1 conv=fsync; echo written $?\n");
+    for (int i = 0; i < SLOW_S * 10 && up; i++) {
+        OK(guest_call(f->h, f->id, 0, look, &up, &err));
+        task_sleep(100 * NS_PER_MS);
+    }
+    assert_false(up);
+    start_nbd(f);
+    wait_console(f, "written 0", SLOW_S);
+}
+
 /* libvirt lets a guest go on that has switched itself off to reboot. Without libvirt it would stay as it is. */
 static void wait_reboot(struct fixture *f)
 {
@@ -489,6 +507,7 @@ static void life(struct env *env, void *arg)
     print_message("prompt after %lld ms\n", (long long)((env_now(env) - began) / NS_PER_MS));
     log_in(f);
     check_disks(f);
+    check_disk_error(f);
     check_nics(f);
     check_inside(f);
     check_pause(f);

@@ -130,6 +130,32 @@ static void write__has_what_was_asked(void **state)
     text_done(&xml);
 }
 
+static void write__gives_new_guests_an_io_thread_and_no_write_cache(void **state)
+{
+    const struct guest_disk disks[] = { { .export_name = "a" }, { .export_name = "b", .bus = "sata" } };
+
+    (void)state;
+    for (int legacy = 0; legacy < 2; legacy++) {
+        const struct guest guest = { .id = ID, .vcpus = 1, .memory_mib = 64, .disks = disks, .disk_count = 2, .legacy = legacy };
+        const char        *thread = legacy ? "(none)" : "1", *cache = legacy ? "none" : "directsync";
+        struct text        xml = write_guest(&guest, "kvm", 0), plugged = { .limit = HYPERVISOR_XML_MAX };
+        struct guest_view  view;
+
+        assert_string_equal(find(&xml, "/domain/iothreads"), thread);
+        assert_string_equal(find(&xml, "/domain/devices/disk/driver@iothread"), thread);
+        assert_string_equal(find(&xml, "/domain/devices/disk/driver@cache"), cache);
+        assert_string_equal(find(&xml, "/domain/devices/disk[2]/driver@iothread"), "(none)");
+        assert_string_equal(find(&xml, "/domain/devices/disk[2]/driver@cache"), cache);
+        /* A disk that is hot-plugged follows the guest as it runs. */
+        assert_int_equal(guest_read(text_slice(&xml), &view, &err), 0);
+        assert_int_equal(guest_write_disk(&disks[0], &view, "vdc", NULL, &plugged, &err), 0);
+        assert_string_equal(find(&plugged, "/disk/driver@iothread"), thread);
+        assert_string_equal(find(&plugged, "/disk/driver@cache"), cache);
+        text_done(&plugged);
+        text_done(&xml);
+    }
+}
+
 static void write__escapes_everything(void **state)
 {
     static const char       evil[] = "'/><x a=\"&lt;\" b='>]]>\n\x01\xef\xbf\xbf%#%s";
@@ -191,7 +217,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(write__has_what_was_asked), cmocka_unit_test(write__escapes_everything), cmocka_unit_test(write__refuses_what_it_cannot),
-        cmocka_unit_test(alias__is_what_libvirt_takes),
+        cmocka_unit_test(write__gives_new_guests_an_io_thread_and_no_write_cache), cmocka_unit_test(alias__is_what_libvirt_takes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
