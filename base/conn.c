@@ -348,7 +348,8 @@ int conn_read(struct conn *conn, void *data, size_t capacity, int64_t deadline, 
         rc = wait_readable(conn, deadline);
         if (rc != 0)
             return rc;
-        ssize_t n = recv(conn->pfd.fd, data, capacity, 0);
+        ssize_t n = conn->received ? conn_tally_recv(conn->received, conn->pfd.fd, data, capacity)
+                                   : recv(conn->pfd.fd, data, capacity, 0);
         if (n >= 0) {
             /* Less than asked for: it is drained, and what comes makes a new event.
              * Not so for the end of the stream, whose event may be past. */
@@ -391,6 +392,7 @@ int iov_after(const struct iovec *iov, int count, size_t skip, struct iovec rest
 
 struct send_job {
     int                  fd;
+    struct conn_tally   *tally;
     const struct msghdr *message;
     ssize_t              sent;   /* Or the negative errno. */
 };
@@ -399,7 +401,7 @@ static void send_run(void *arg)
 {
     struct send_job *job = arg;
 
-    job->sent = sendmsg(job->fd, job->message, MSG_NOSIGNAL);
+    job->sent = job->tally ? conn_tally_send(job->tally, job->fd, job->message) : sendmsg(job->fd, job->message, MSG_NOSIGNAL);
     if (job->sent < 0)
         job->sent = -errno;
 }
@@ -407,7 +409,7 @@ static void send_run(void *arg)
 /* One sendmsg(): here, or by a worker when it is long. Bytes, or the negative errno. */
 WAITS static ssize_t send_some(struct conn *conn, const struct msghdr *message, size_t size)
 {
-    struct send_job job = { .fd = conn->pfd.fd, .message = message };
+    struct send_job job = { .fd = conn->pfd.fd, .tally = conn->sent, .message = message };
 
     if (size <= SEND_ON_LOOP_MAX) {
         send_run(&job);
@@ -569,7 +571,8 @@ void conn_shutdown(struct conn *conn)
 {
     if (conn->pfd.closed)
         return;
-    shutdown(conn->pfd.fd, SHUT_RDWR);
+    if (!conn->borrowed)
+        shutdown(conn->pfd.fd, SHUT_RDWR);
     poller_wake_closed(&conn->pfd);
 }
 

@@ -15,6 +15,8 @@ struct conn {
     SSL                 *ssl;       /* NULL: plain. */
     bool                 failed;    /* TLS: no close_notify may follow an error. */
     bool                 ended;     /* conn_end() was called. */
+    bool                 borrowed;  /* Another process goes on with the socket. */
+    struct conn_tally   *received, *sent;   /* NULL: none is kept. */
     uint32_t             calls;     /* Reads and writes since it last let others run. */
     struct sockaddr_storage peer;
 };
@@ -51,6 +53,10 @@ enum { ADDRESS_RESULTS_MAX = 8 };
 WAITS int address_resolve(struct env *env, const char *text, struct sockaddr_storage ret_addresses[ADDRESS_RESULTS_MAX],
                           uint32_t *ret_count);
 socklen_t address_size(const struct sockaddr_storage *address);
+
+/* conn_pass.c: as recv() and sendmsg(). */
+ssize_t conn_tally_recv(struct conn_tally *tally, int fd, void *data, size_t capacity);
+ssize_t conn_tally_send(struct conn_tally *tally, int fd, const struct msghdr *message);
 
 /* conn_tls.c */
 WAITS int conn_tls_read(struct conn *conn, void *data, size_t capacity, int64_t deadline, size_t *ret_size);
