@@ -228,7 +228,8 @@ WAITS static void welcome(void *conn)
                                 .relayed = true,
                                 .guest = hello.flags & NBD_HELLO_GUEST,
                                 .secured = hello.flags & NBD_HELLO_SECURED,
-                                .resumed = hello.flags & NBD_HELLO_RESUMED};
+                                .resumed = hello.flags & NBD_HELLO_RESUMED,
+                                .lends = hello.flags & NBD_HELLO_LENDS};
     memcpy(client.server, hello.server, sizeof client.server);
     memcpy(client.peer, hello.peer, sizeof hello.peer - 1);
     if (client.resumed)

@@ -15,6 +15,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
+#include "proxy/block/nbd/relay.h"
 
 COUNTER(nbd_handshakes_failed, "NBD connections that ended before they used an export.");
 COUNTER(nbd_dropped, "NBD connections that ended because of a protocol error, or took too long to send or to take bytes.");
@@ -70,7 +71,7 @@ WAITS static bool shake_hands(struct nbd_connection *c)
     size_t        taken = 0;
     int           rc;
 
-    nbd_handshake_greet(&out);
+    nbd_handshake_greet(c->client.lends ? NBD_GREETING_BORROWS : 0, &out);
     do {
         rc = send_text(c, &out, deadline);
         if (rc == 0 && taken == 0)
@@ -93,8 +94,11 @@ WAITS static bool shake_hands(struct nbd_connection *c)
 static uint64_t share_of(const struct nbd_connection *c)
 {
     uint64_t share = budget_share(BUDGET_NBD) / 2 / (c->server->busy + (c->requests == 0));
+    uint64_t most = c->loan ? (uint64_t)NBD_RELAYED_BYTES : NBD_SHARE_MAX;
 
-    return share < NBD_SHARE_MIN ? NBD_SHARE_MIN : share > NBD_SHARE_MAX ? NBD_SHARE_MAX : share;
+    if (share < NBD_SHARE_MIN)
+        return NBD_SHARE_MIN;
+    return share < most ? share : most;
 }
 
 /* With 'give' it does not wait for room. */
@@ -255,6 +259,21 @@ WAITS static int await_request(struct nbd_connection *c, uint32_t size)
     return nbd_input_need(&c->in, size, TASK_FOREVER);
 }
 
+/* A relay resumes a client whose connection ended for any other reason. Returns 'rc'. */
+static int blame_client(struct nbd_connection *c, int rc)
+{
+    if (c->loan && (rc == -E_SYNTAX || rc == -ETIMEDOUT))
+        nbd_loan_drop(c->loan);
+    return rc;
+}
+
+static uint32_t held_by(const struct nbd_connection *c, const struct nbd_call *call, enum nbd_error error)
+{
+    if (error != NBD_OK)
+        return c->loan ? call->payload : 0;   /* A journal also keeps a payload that is skipped. */
+    return call->command == NBD_CMD_READ ? (uint32_t)call->size : call->payload;
+}
+
 WAITS static int next_request(struct nbd_connection *c)
 {
     const struct nbd_terms *terms = &c->shake.terms;
@@ -264,7 +283,7 @@ WAITS static int next_request(struct nbd_connection *c)
 
     int rc = await_request(c, size);
     if (rc == 0)
-        rc = nbd_request_parse(terms, nbd_input_unread(&c->in).data, &call);
+        rc = blame_client(c, nbd_request_parse(terms, nbd_input_unread(&c->in).data, &call));
     if (rc != 0)
         return rc;
     nbd_input_take(&c->in, size);
@@ -273,21 +292,20 @@ WAITS static int next_request(struct nbd_connection *c)
     if (!c->disk && call.command != NBD_CMD_FLUSH && (rc = nbd_open_late(c)) != 0)
         return rc;
     enum nbd_error error = nbd_request_check(terms, &call, c->disk ? disk_size(c->disk) : 0);
-    if (error != NBD_OK && call.payload > 0)
-        rc = nbd_input_skip(&c->in, call.payload, deadline_in(c, c->server->options.transfer_ms));
-    if (rc == 0)
-        rc = request_new(c, &call, error != NBD_OK ? 0 : call.command == NBD_CMD_READ ? (uint32_t)call.size : call.payload, &r);
+    rc = request_new(c, &call, held_by(c, &call, error), &r);
     if (rc != 0)
         return rc;
+    rc = error == NBD_OK ? receive(r) : nbd_input_skip(&c->in, call.payload, deadline_in(c, c->server->options.transfer_ms));
+    if (rc == 0 && c->loan)
+        rc = nbd_loan_note(c->loan, (uint64_t)size + call.payload, &r->entry);
+    if (rc != 0) {
+        request_free(r);
+        return blame_client(c, rc);
+    }
     if (error != NBD_OK) {
         nbd_reply_error(r, error);
         nbd_request_done(r);
         return 0;
-    }
-    rc = receive(r);
-    if (rc != 0) {
-        request_free(r);
-        return rc;
     }
     begin(c, r);
     return 0;
@@ -332,10 +350,29 @@ WAITS static void forget_replies(struct nbd_connection *c, uint32_t count)
     }
 }
 
-static void break_off(struct nbd_connection *c)
+void nbd_connection_cut(struct nbd_connection *c)
 {
+    if (c->loan)
+        nbd_loan_cut(c->loan);   /* The end of 'conn' would tell the relay that nothing uses the socket any more. */
+    else
+        conn_shutdown(c->conn);
+}
+
+static void break_off(struct nbd_connection *c, int rc)
+{
+    if (blame_client(c, rc) == -ETIMEDOUT)
+        counter_inc(nbd_dropped);
     c->broken = c->gone = true;
-    conn_shutdown(c->conn);   /* Ends the reader too. */
+    nbd_connection_cut(c);   /* Ends the reader too. */
+}
+
+WAITS static int send_lent(struct nbd_connection *c, uint32_t replies, int64_t deadline)
+{
+    int rc = 0;
+
+    for (const struct nbd_request *r = c->done; replies > 0 && rc == 0; r = r->next, replies--)
+        rc = nbd_loan_add_reply(c->loan, r->entry, r->reply, r->reply_count);
+    return rc ? rc : nbd_loan_send(c->loan, deadline);
 }
 
 /* One that is too long to go with others. */
@@ -366,19 +403,54 @@ WAITS static void send_replies(struct nbd_connection *c)
         bytes += r->reply_bytes;
         replies++;
     }
-    if (replies > 0) {
-        rc = conn_write(c->conn, iov, (int)count, deadline_in(c, c->server->options.transfer_ms));
-    } else {
-        rc = c->done->silent ? -ECANCELED : send_alone(c, c->done, deadline_in(c, c->server->options.transfer_ms));
-        replies = 1;
-    }
-    if (rc == -ETIMEDOUT)
-        counter_inc(nbd_dropped);
+    int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
+    replies = replies > 0 ? replies : 1;
+    if (c->done->silent)
+        rc = -ECANCELED;
+    else if (c->loan)
+        rc = send_lent(c, replies, deadline);
+    else if (count > 0)
+        rc = conn_write(c->conn, iov, (int)count, deadline);
+    else
+        rc = send_alone(c, c->done, deadline);
     if (rc != 0)
-        break_off(c);
+        break_off(c, rc);
     else
         forget_replies(c, replies);
 }
+
+/* --- Loans. --- */
+
+/* Without its relay the client would not survive a restart. It connects again, and gets a new one. */
+WAITS static void watch_relay(void *arg)
+{
+    struct nbd_connection *c = arg;
+
+    if (nbd_loan_watch(c->loan) != -ECANCELED)
+        break_off(c, -E_CLOSED);
+}
+
+/* False: the relay is gone. */
+WAITS static bool borrow(struct nbd_connection *c)
+{
+    if (c->client.lends && nbd_loan_take(c->env, c->conn, deadline_in(c, c->server->options.handshake_ms), &c->loan) != 0)
+        return false;
+    c->in.read = c->loan ? nbd_loan_read : NULL;
+    c->in.ctx = c->loan;
+    return true;
+}
+
+WAITS static void begin_loan(struct nbd_connection *c)
+{
+    int rc = task_spawn(c->env->sched, &c->group, "nbd.loan", watch_relay, c);
+
+    if (rc == 0)
+        rc = nbd_loan_send(c->loan, deadline_in(c, c->server->options.transfer_ms));
+    if (rc != 0)
+        break_off(c, rc);
+}
+
+/* --- Life. --- */
 
 WAITS static void serve(struct nbd_connection *c)
 {
@@ -386,6 +458,8 @@ WAITS static void serve(struct nbd_connection *c)
 
     task_group_init(&c->group, c->env->sched);
     c->reading = task_spawn(c->env->sched, &c->group, "nbd.reader", reader_run, c) == 0;
+    if (c->loan)
+        begin_loan(c);
     while (rc == 0 && (c->reading || c->requests > 0)) {
         if (!c->done)
             rc = waitq_wait(&c->work, TASK_FOREVER);
@@ -394,8 +468,10 @@ WAITS static void serve(struct nbd_connection *c)
         else
             send_replies(c);
     }
-    task_group_close(&c->group);   /* Empty, unless this task was cancelled. */
+    task_group_close(&c->group);   /* No request is left, unless this task was cancelled. */
     forget_replies(c, UINT32_MAX);
+    c->in.read = NULL;
+    c->loan = nbd_loan_free(c->loan);
     if (c->leaving && --c->shared->leaving == 0)
         waitq_wake_all(&c->shared->settled);
 }
@@ -422,11 +498,11 @@ void nbd_connection_run(void *connection)
     }
     if (!shake_hands(c)) {
         counter_add(nbd_handshakes_failed, !c->client.relayed || c->shake.option != NBD_OPT_STARTTLS);
-    } else if (!c->server->stopping) {
+    } else if (!c->server->stopping && borrow(c)) {
         char name[NBD_EXPORT_NAME_MAX + 1];
         nbd_logged_name(c, name);
-        log_info("nbd.opened", "peer=%s export=\"%s\" read_only=%d tls=%d", peer, name, (c->shake.terms.flags & NBD_READ_ONLY) != 0,
-                 conn_is_tls(c->conn) || c->client.secured);
+        log_info("nbd.opened", "peer=%s export=\"%s\" read_only=%d tls=%d lent=%d", peer, name,
+                 (c->shake.terms.flags & NBD_READ_ONLY) != 0, conn_is_tls(c->conn) || c->client.secured, c->loan != NULL);
         serve(c);
         log_info("nbd.closed", "peer=%s export=\"%s\" requests=%llu", peer, name, (unsigned long long)c->served);
     }

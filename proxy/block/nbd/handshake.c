@@ -33,11 +33,11 @@ static void put_u64(struct text *out, uint64_t v)
     text_add(out, slice_of(b, sizeof b));
 }
 
-void nbd_handshake_greet(struct text *out)
+void nbd_handshake_greet(uint16_t more_flags, struct text *out)
 {
     put_u64(out, NBD_MAGIC);
     put_u64(out, NBD_OPTION_MAGIC);
-    put_u16(out, NBD_FIXED_NEWSTYLE | NBD_NO_ZEROES);
+    put_u16(out, NBD_FIXED_NEWSTYLE | NBD_NO_ZEROES | more_flags);
 }
 
 /* The head of a reply; 'size' bytes follow. */

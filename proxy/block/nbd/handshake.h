@@ -62,7 +62,7 @@ struct nbd_handshake {
     struct nbd_context asked[NBD_CONTEXTS_MAX];
 };
 
-void nbd_handshake_greet(struct text *out);
+void nbd_handshake_greet(uint16_t more_flags, struct text *out);
 /* Takes what it can of 'in'. NBD_MORE: it waits for bytes after '*ret_taken'; an option needs to be there as a whole. */
 enum nbd_step nbd_handshake_step(struct nbd_handshake *h, struct slice in, size_t *ret_taken, struct text *out);
 

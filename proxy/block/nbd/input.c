@@ -37,6 +37,13 @@ static int make_room(struct nbd_input *in, uint32_t size)
     return 0;
 }
 
+WAITS static int read_some(struct nbd_input *in, uint8_t *to, size_t capacity, int64_t deadline, size_t *ret_size)
+{
+    int rc = in->read ? in->read(in->ctx, to, capacity, deadline, ret_size) : conn_read(in->conn, to, capacity, deadline, ret_size);
+
+    return rc == 0 && *ret_size == 0 ? -E_CLOSED : rc;
+}
+
 int nbd_input_need(struct nbd_input *in, uint32_t size, int64_t deadline)
 {
     bool   lean = in->lean;
@@ -49,11 +56,9 @@ int nbd_input_need(struct nbd_input *in, uint32_t size, int64_t deadline)
         if (rc != 0)
             return rc;
         size_t wanted = lean ? size - (in->end - in->start) : NBD_INPUT_BYTES - in->end;
-        rc = conn_read(in->conn, in->buf->data + in->end, wanted, deadline, &got);
+        rc = read_some(in, in->buf->data + in->end, wanted, deadline, &got);
         if (rc != 0)
             return rc;
-        if (got == 0)
-            return -E_CLOSED;
         in->end += (uint32_t)got;
     }
     return 0;
@@ -76,7 +81,7 @@ int nbd_input_lend(struct nbd_input *in, uint32_t size, int64_t deadline, struct
     return 0;
 }
 
-int nbd_input_read(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadline)
+int nbd_input_fill(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadline, size_t *filled)
 {
     struct slice unread = nbd_input_unread(in);
     size_t       got = unread.size < size ? unread.size : size;
@@ -84,17 +89,18 @@ int nbd_input_read(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadl
     if (got > 0)
         memcpy(to, unread.data, got);
     nbd_input_take(in, got);
-    while (size > got) {
-        to += got;
-        size -= got;
-        int rc = conn_read(in->conn, to, size, deadline, &got);
+    for (*filled = got; *filled < size; *filled += got) {
+        int rc = read_some(in, to + *filled, size - *filled, deadline, &got);
         if (rc != 0)
             return rc;
-        if (got == 0)
-            return -E_CLOSED;
         in->lean = true;
     }
     return 0;
+}
+
+int nbd_input_read(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadline)
+{
+    return nbd_input_fill(in, to, size, deadline, &(size_t) { 0 });
 }
 
 int nbd_input_skip(struct nbd_input *in, size_t size, int64_t deadline)

@@ -22,6 +22,9 @@ enum {
 
 struct nbd_input {
     struct conn *conn;
+    /* Takes the place of conn_read(), unless it is NULL. */
+    WAITS int  (*read)(void *ctx, void *data, size_t capacity, int64_t deadline, size_t *ret_size);
+    void        *ctx;
     struct buf  *buf;                   /* NULL: nothing is there. */
     uint32_t     floor, start, end;
     bool         lean;                  /* A long payload was just read, so the next is likely long too: read no part of it. */
@@ -40,6 +43,8 @@ WAITS int nbd_input_need(struct nbd_input *in, uint32_t size, int64_t deadline);
 WAITS int nbd_input_lend(struct nbd_input *in, uint32_t size, int64_t deadline, struct buf_part *ret_part);
 /* The next 'size' bytes, into memory of the caller's. */
 WAITS int nbd_input_read(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadline);
+/* The same, and '*filled' says how far it got, also after an error. */
+WAITS int nbd_input_fill(struct nbd_input *in, uint8_t *to, size_t size, int64_t deadline, size_t *filled);
 WAITS int nbd_input_skip(struct nbd_input *in, size_t size, int64_t deadline);
 
 #endif

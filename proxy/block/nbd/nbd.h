@@ -45,6 +45,7 @@ struct nbd_client {
     bool               guest;          /* ... is the guest of 'server', */
     bool               secured;        /* ... has begun TLS, */
     bool               resumed;        /* ... was connected to an earlier server. */
+    bool               lends;          /* The relay offers the client's socket (loan.h). */
     char               peer[CONN_ADDRESS_MAX];   /* For logs; nbd_adopt() sets it unless 'relayed'. */
 };
 

@@ -12,6 +12,7 @@
 #include "base/loops.h"
 #include "proxy/block/nbd/input.h"
 #include "proxy/block/nbd/limits.h"
+#include "proxy/block/nbd/loan.h"
 #include "proxy/block/nbd/request.h"
 
 enum {
@@ -77,6 +78,7 @@ struct nbd_connection {
     struct task_visit      visit;
     struct env            *env;        /* Of the loop that it is on. */
     struct conn           *conn;
+    struct nbd_loan       *loan;       /* Not NULL: requests and replies use this, and 'conn' is silent. */
     struct nbd_client      client;
     struct task           *task;       /* NULL until it runs. */
     struct task           *reader;     /* While it runs. */
@@ -106,6 +108,7 @@ struct nbd_request {
     uint32_t               held;         /* Bytes that count ... */
     bool                   large;        /* ... in server->large, not in the connection's share. */
     bool                   silent;       /* It was cut short: the client shall ask again on another connection. */
+    uint32_t               entry;        /* In the journal of a loan. */
     int64_t                started;
     struct arena           arena;
     struct buf_part       *parts;        /* Payload, or what was read; referenced. */
@@ -121,6 +124,7 @@ struct nbd_request {
 /* connection.c */
 WAITS void nbd_connection_run(void *connection);
 void       nbd_connection_end(struct nbd_connection *c);   /* No more requests; what is in flight ends. */
+void       nbd_connection_cut(struct nbd_connection *c);   /* Makes its reading and writing fail. */
 /* The reply is ready; from then on the request is the connection's. */
 void       nbd_request_done(struct nbd_request *r);
 

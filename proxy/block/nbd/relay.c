@@ -1,28 +1,33 @@
 /* proxy/block/nbd/relay.c - requests and replies of relayed clients; see relay.h.
  *
- * A session has three tasks: one queues the client's requests, one sends them to the server, and the first
- * passes replies back. Only whole replies reach the client, so a server may end at any byte. */
+ * A session that copies has three tasks: one queues the client's requests, one sends them to the server, and the first
+ * passes replies back. Only whole replies reach the client, so a server may end at any byte.
+ * A session that has lent its socket only waits. The backlog carries the stream from one way of serving to the next. */
 #include "proxy/block/nbd/relay.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <sys/queue.h>
+#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/conn_pass.h"
 #include "base/daemon.h"
 #include "base/log.h"
+#include "proxy/block/nbd/journal.h"
 #include "proxy/block/nbd/relay_link.h"
 
 enum {
     HOLD_MS = 60 * 1000, /* Then a guest is better paused: its own time-outs would fail its requests. */
     RETRY_MS = 100,
-    CLIENT_TRIES = 20,               /* For a client that is no guest. */
-    SESSION_BYTES = 8 * 1024 * 1024, /* In flight. A larger request goes alone, */
-    LARGE_BYTES = 256 * 1024 * 1024, /* and all sessions share so much for those. */
+    CLIENT_TRIES = 20,                 /* For a client that is no guest. */
+    SESSION_BYTES = NBD_RELAYED_BYTES, /* A larger request goes alone, */
+    LARGE_BYTES = 256 * 1024 * 1024,   /* and all sessions share so much for those. */
     REPLY_BYTES_MAX = DISK_REQUEST_MAX + 1024 * 1024,
     GATHER_REQUESTS = 32,
-    GATHER_BYTES = 64 * 1024
+    GATHER_BYTES = 64 * 1024,
+    SILENT_LOOKS = 10, /* At a journal, during the time that its server may be silent. */
+    NOT_LENT = 1       /* Instead of a code. */
 };
 
 struct pending {
@@ -41,6 +46,11 @@ struct session {
     struct pendings pending;  /* Unanswered, oldest first. */
     struct pendings answered; /* They keep their room until the client has taken their replies. */
     struct pending *unsent;   /* The first that this server has not got. */
+    struct pending *partial;  /* What the reader had of a request when it was cancelled. */
+    struct task_group reader;
+    bool copying; /* The reader was started. */
+    struct nbd_backlog backlog;
+    size_t backlog_read; /* Of its requests, by the reader. */
     uint32_t count;
     uint64_t bytes;
     struct waitq room, work;
@@ -130,6 +140,23 @@ static void forget(struct session *s, struct pendings *list)
     TAILQ_INIT(list);
 }
 
+WAITS static int read_client(void *session, void *data, size_t capacity, int64_t deadline, size_t *ret_size)
+{
+    struct session *s = session;
+    size_t left = s->backlog.requests.size - s->backlog_read;
+
+    if (left == 0)
+        return conn_read(s->link.client.conn, data, capacity, deadline, ret_size);
+    *ret_size = left < capacity ? left : capacity;
+    memcpy(data, s->backlog.requests.data + s->backlog_read, *ret_size);
+    s->backlog_read += *ret_size;
+    if (*ret_size == left) {
+        text_done(&s->backlog.requests);
+        s->backlog_read = 0;
+    }
+    return 0;
+}
+
 WAITS static int queue_request(struct session *s)
 {
     struct nbd_input *in = &s->link.client;
@@ -144,14 +171,13 @@ WAITS static int queue_request(struct session *s)
     if (rc)
         return rc;
     struct pending *p = malloc(sizeof *p + head + call.payload);
-    rc = p ? nbd_input_read(in, p->bytes, head + call.payload, in_ms(s, NBD_TRANSFER_MS)) : -ENOMEM;
+    rc = p ? nbd_input_fill(in, p->bytes, head + call.payload, in_ms(s, NBD_TRANSFER_MS), &p->size) : -ENOMEM;
     if (rc) {
         give_room(s, &call);
-        free(p);
+        s->partial = p;
         return rc;
     }
     p->call = call;
-    p->size = head + call.payload;
     if (TAILQ_EMPTY(&s->pending))
         s->owed_since = in_ms(s, 0);
     TAILQ_INSERT_TAIL(&s->pending, p, in_session);
@@ -169,6 +195,8 @@ WAITS static void queue_requests(void *session)
     while (!s->leaving) {
         int rc = queue_request(s);
 
+        if (rc == -ECANCELED)
+            return;
         if (rc) {
             log_drop(&s->link, "request", rc);
             task_cancel(s->task);
@@ -265,7 +293,7 @@ WAITS static void end_detour(void *session)
 
 /* Until the server is lost (0), or the client. A silent server is not lost: it may yet carry out its requests, so
  * they must not be repeated. */
-WAITS static int serve(struct session *s)
+WAITS static int copy(struct session *s)
 {
     struct task_group sender;
     int lost = 0;
@@ -276,6 +304,12 @@ WAITS static int serve(struct session *s)
     int rc = task_spawn(s->link.env->sched, &sender, "relay.send", send_requests, s);
     if (rc == 0 && s->link.detoured)
         rc = task_spawn(s->link.env->sched, &sender, "relay.detour", end_detour, s);
+    if (rc == 0 && !s->copying)
+        rc = task_spawn(s->link.env->sched, &s->reader, "relay.queue", queue_requests, s);
+    s->copying = true;
+    if (rc == 0)
+        rc = relay_send(s->link.client.conn, text_slice(&s->backlog.replies), in_ms(s, NBD_TRANSFER_MS));
+    text_done(&s->backlog.replies);
     while (rc == 0 && !lost) {
         struct text out = {.limit = REPLY_BYTES_MAX};
         size_t whole = 0;
@@ -296,7 +330,123 @@ WAITS static int serve(struct session *s)
     return task_cancelled() ? -ECANCELED : rc;
 }
 
+/* --- Loans. --- */
+
+/* Moves all that was read from the client, and not answered, to the backlog. */
+WAITS static int stop_copying(struct session *s)
+{
+    struct text *rest = &s->backlog.requests, all = {.limit = rest->limit};
+
+    task_group_close(&s->reader);
+    task_group_init(&s->reader, s->link.env->sched);
+    for (struct pending *p = TAILQ_FIRST(&s->pending); p; p = TAILQ_NEXT(p, in_session))
+        text_add(&all, slice_of(p->bytes, p->size));
+    if (s->partial)
+        text_add(&all, slice_of(s->partial->bytes, s->partial->size));
+    text_add(&all, nbd_input_unread(&s->link.client));
+    if (rest->size > 0)
+        text_add(&all, slice_from(text_slice(rest), s->backlog_read));
+    forget(s, &s->pending);
+    free(s->partial);
+    nbd_input_done(&s->link.client);
+    text_done(rest);
+    *rest = all;
+    s->partial = s->unsent = NULL;
+    s->backlog_read = 0;
+    s->copying = s->leaving = false;
+    if (task_cancelled()) /* By the reader, which has lost the client. */
+        return -ECANCELED;
+    return all.failed ? -ENOMEM : 0;
+}
+
+/* Until the server has ended its connection (0) or declined (NOT_LENT). Only then is the socket out of its hands. */
+WAITS static int await_return(struct session *s, const struct nbd_journal *journal)
+{
+    for (uint32_t silent_looks = 0; silent_looks <= SILENT_LOOKS;) {
+        uint64_t sent = conn_tally_total(&journal->head.sent);
+        int rc = nbd_input_need(&s->link.server, 1, in_ms(s, silence_ms(s) / SILENT_LOOKS));
+
+        if (rc == 0) {
+            bool declined = *relay_unread(&s->link.server) == NBD_LOAN_DECLINED;
+
+            nbd_input_take(&s->link.server, 1);
+            return declined ? NOT_LENT : -EPROTO;
+        }
+        if (rc != -ETIMEDOUT)
+            return rc == -E_CLOSED || rc == -ECONNRESET ? 0 : rc;
+        bool owes = nbd_journal_owes(journal) || conn_has_unread(s->link.client.conn);
+        silent_looks = owes && sent == conn_tally_total(&journal->head.sent) ? silent_looks + 1 : 0;
+    }
+    return -ETIMEDOUT;
+}
+
+/* As copy(), or NOT_LENT. */
+WAITS static int take_back(struct session *s, const struct nbd_journal *journal)
+{
+    struct conn *client = s->link.client.conn;
+
+    conn_detach(client); /* Each request would wake this process. */
+    int rc = await_return(s, journal);
+    conn_attach(client, s->link.env);
+    if (rc < 0) {
+        log_drop(&s->link, "reply", rc);
+        conn_shutdown(client); /* The server's copy would keep it open. */
+        return rc;
+    }
+    if (rc == 0)
+        relay_close_input(&s->link.server);
+    if (journal->head.dropped) /* The server has logged why. */
+        return -E_CLOSED;
+    if (conn_tally_total(&journal->head.sent) > 0)
+        s->give_up_at = 0;
+    int damage = nbd_journal_recover(journal, &s->backlog);
+    log_drop(&s->link, "resume", damage);
+    return damage ? damage : rc;
+}
+
+/* As copy(), or NOT_LENT. */
+WAITS static int lend(struct session *s)
+{
+    const struct slice note = SLICE(NBD_LOAN_MAGIC);
+    int fd, rc = stop_copying(s);
+
+    log_drop(&s->link, "resume", rc);
+    if (rc)
+        return rc;
+    struct nbd_journal *journal = nbd_journal_new(&s->backlog, &fd);
+    bool lent = journal && conn_lend(s->link.server.conn, s->link.client.conn, fd, note.data, note.size) == 0;
+    if (journal)
+        close(fd);
+    if (lent) {
+        nbd_backlog_clear(&s->backlog);
+        rc = take_back(s, journal);
+    } else if (relay_send(s->link.server.conn, SLICE(NBD_NO_LOAN_MAGIC), in_ms(s, NBD_TRANSFER_MS)) == 0) {
+        rc = NOT_LENT;
+    }
+    nbd_journal_unmap(journal);
+    return rc;
+}
+
 /* --- Sessions. --- */
+
+WAITS static int serve(struct session *s)
+{
+    int rc = s->link.borrows ? lend(s) : NOT_LENT;
+
+    return rc == NOT_LENT ? copy(s) : rc;
+}
+
+/* The client has sent DISC, and all its other requests are answered. */
+static bool has_left(const struct session *s)
+{
+    struct slice next = text_slice(&s->backlog.requests);
+    struct nbd_call call;
+
+    if (s->copying)
+        return s->leaving && s->count == 1;
+    return s->backlog.replies.size == 0 && next.size >= nbd_request_bytes(&s->link.terms) &&
+           nbd_request_parse(&s->link.terms, next.data, &call) == 0 && call.command == NBD_CMD_DISC;
+}
 
 /* A guest waits for its node. Other clients can go to another proxy, and wait only for a reload, during which
  * the server's socket stays open. */
@@ -304,7 +454,7 @@ WAITS static bool resume(struct session *s)
 {
     bool guest = s->link.hello.flags & NBD_HELLO_GUEST;
 
-    if (s->leaving && s->count == 1)
+    if (has_left(s) || conn_hung_up(s->link.client.conn))
         return false;
     if (s->give_up_at && task_sleep(RETRY_MS * NS_PER_MS)) /* A request may be what ends each connection. */
         return false;
@@ -316,7 +466,7 @@ WAITS static bool resume(struct session *s)
 
         if (conn_hung_up(s->link.client.conn)) /* Its writes must not land on those of its successor. */
             return false;
-        if (rc == 0 && s->count == 0)
+        if (rc == 0 && s->count == 0 && s->backlog.requests.size == 0)
             s->give_up_at = 0;
         if (rc == 0)
             return true;
@@ -334,22 +484,24 @@ WAITS static bool resume(struct session *s)
 WAITS static void run_session(void *session)
 {
     struct session *s = session;
-    struct task_group reader;
 
     s->task = task_self();
     TAILQ_INIT(&s->pending);
     TAILQ_INIT(&s->answered);
-    task_group_init(&reader, s->link.env->sched);
+    task_group_init(&s->reader, s->link.env->sched);
+    nbd_backlog_init(&s->backlog);
     int rc = relay_link_begin(&s->link);
-    if (rc == 0)
-        rc = task_spawn(s->link.env->sched, &reader, "relay.queue", queue_requests, s);
+    s->link.client.read = read_client;
+    s->link.client.ctx = s;
     if (rc != -E_CLOSED) /* The client has aborted, or the node has logged its refusal. */
         log_drop(&s->link, "handshake", rc);
     bool open = rc == 0;
     while (open)
         open = serve(s) == 0 && resume(s);
-    task_group_close(&reader);
+    task_group_close(&s->reader);
     forget(s, &s->pending);
+    free(s->partial);
+    nbd_backlog_clear(&s->backlog);
     assert(s->count == 0 && s->bytes == 0);
     relay_link_done(&s->link);
     free(s);

@@ -2,7 +2,8 @@
  *
  *     client <--> relay, a process that outlives the node <--nbd.back--> the node's NBD server
  *
- * The relay remembers the handshake and the unanswered requests, and repeats them to the next server.
+ * The relay remembers the handshake and the unanswered requests, and repeats them to the next server. Where it can, it
+ * lends the client's socket to the server (loan.h) instead of copying requests and replies.
  * See docs/design/nbd-relay.md. */
 #ifndef PROXY_BLOCK_NBD_RELAY_H
 #define PROXY_BLOCK_NBD_RELAY_H
@@ -10,7 +11,13 @@
 #include "proxy/block/nbd/detour.h"
 
 #define NBD_HELLO_MAGIC "rsrelay1"
-enum { NBD_HELLO_TCP = 1, NBD_HELLO_GUEST = 2, NBD_HELLO_SECURED = 4, NBD_HELLO_RESUMED = 8 };
+enum {
+    NBD_HELLO_TCP = 1,
+    NBD_HELLO_GUEST = 2,
+    NBD_HELLO_SECURED = 4,
+    NBD_HELLO_RESUMED = 8,
+    NBD_HELLO_LENDS = 16
+};
 
 /* Who the client is. It begins each connection from the relay to a node, which may be of a later release. */
 struct nbd_hello {
@@ -23,6 +30,15 @@ struct nbd_hello {
 /* Unless the client is a guest, the node ends the handshake with the disk's epoch (64 bits, big-endian) or: */
 #define NBD_EPOCH_UNKNOWN UINT64_C(0)
 #define NBD_EPOCH_ANY UINT64_MAX /* The client is not the disk's only writer. */
+
+/* A node answers NBD_HELLO_LENDS with this flag in its greeting. After the handshake the relay then sends one of two
+ * notes: the first with the client's socket and a journal (journal.h), the second without. A node that cannot take
+ * the loan sends one byte, and the relay copies. */
+enum { NBD_GREETING_BORROWS = 0x8000, NBD_LOAN_DECLINED = 'n' };
+#define NBD_LOAN_MAGIC "rsloan01"
+#define NBD_NO_LOAN_MAGIC "rsnoloan"
+
+enum { NBD_RELAYED_BYTES = 8 * 1024 * 1024 }; /* In flight for a client, except for one larger request. */
 
 /* A server that owes replies and sends none for so long loses its client. Far above a disk's own time-outs. */
 enum { NBD_RELAY_SILENCE_MS = 10 * 60 * 1000 };

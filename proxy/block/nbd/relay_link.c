@@ -2,6 +2,7 @@
 #include "proxy/block/nbd/relay_link.h"
 
 #include "base/bytes.h"
+#include "base/conn_pass.h"
 #include "base/daemon.h"
 #include "base/hash.h"
 
@@ -61,9 +62,13 @@ static uint32_t option_data_bytes(struct slice option)
 /* Up to the first option. */
 WAITS static int greet(struct relay_link *link, int64_t deadline)
 {
-    int rc = nbd_input_skip(&link->server, NBD_GREETING_BYTES, deadline);
+    uint8_t greeting[NBD_GREETING_BYTES];
+    int rc = nbd_input_read(&link->server, greeting, sizeof greeting, deadline);
 
-    return rc ? rc : relay_send(link->server.conn, slice_of(link->flags, sizeof link->flags), deadline);
+    if (rc)
+        return rc;
+    link->borrows = get_u16be(greeting + sizeof greeting - sizeof(uint16_t)) & NBD_GREETING_BORROWS;
+    return relay_send(link->server.conn, slice_of(link->flags, sizeof link->flags), deadline);
 }
 
 WAITS static int dial(struct relay_link *link, int64_t deadline)
@@ -111,6 +116,7 @@ WAITS static int secure(struct relay_link *link, int64_t deadline)
     if (rc)
         return rc;
     link->hello.flags |= NBD_HELLO_SECURED;
+    link->hello.flags &= (uint8_t)~NBD_HELLO_LENDS;
     link->terms.extended = false;
     link->agreed.size = 0;
     link->digest = 0;
@@ -198,8 +204,9 @@ int relay_link_begin(struct relay_link *link)
     struct text option = {.limit = AGREED_BYTES_MAX}, replies = {.limit = NBD_HANDSHAKE_OUT_MAX};
 
     link->agreed.limit = AGREED_BYTES_MAX;
+    link->hello.flags |= NBD_HELLO_LENDS;
     conn_widen(link->client.conn, NBD_SOCKET_BYTES);
-    nbd_handshake_greet(&replies);
+    nbd_handshake_greet(0, &replies);
     int rc = relay_send(link->client.conn, text_slice(&replies), deadline);
     if (rc == 0)
         rc = nbd_input_read(&link->client, link->flags, sizeof link->flags, deadline);
@@ -248,6 +255,8 @@ int relay_link_resume(struct relay_link *link, int64_t deadline)
     link->hello.flags |= NBD_HELLO_RESUMED;
     link->detoured = false;
     int rc = dial(link, deadline);
+    if (rc == 0 && conn_hung_up(link->client.conn)) /* It has left during the wait: do not open the disk. */
+        rc = -E_GONE;
     if (rc == 0)
         rc = repeat_options(link, deadline);
     return rc ? rc : follow_epoch(link, deadline);
@@ -270,5 +279,6 @@ bool relay_link_detour(struct relay_link *link)
                                     &link->server.conn);
         link->detoured = rc == 0 && greet(link, deadline) == 0 && repeat_options(link, deadline) == 0;
     }
+    link->borrows = false; /* No socket passes to another machine. */
     return link->detoured;
 }

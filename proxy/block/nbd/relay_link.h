@@ -13,6 +13,7 @@ struct relay_link {
     struct nbd_input client, server;
     struct nbd_terms terms; /* Only 'extended' is set. */
     bool detoured;          /* The last server was another node's. */
+    bool borrows;           /* This server awaits a loan. */
     uint8_t flags[NBD_CLIENT_FLAGS_BYTES];
     struct text agreed; /* The options that changed the connection's state, */
     uint64_t digest;    /* and a hash of their replies. */

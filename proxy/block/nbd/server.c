@@ -138,11 +138,6 @@ uint16_t nbd_port(const struct nbd_server *server)
     return server->tcp.listener ? listener_port(server->tcp.listener) : 0;
 }
 
-static void cut_off(struct nbd_connection *c)
-{
-    conn_shutdown(c->conn);
-}
-
 struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
 {
     if (!server)
@@ -161,9 +156,9 @@ struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline)
             if (c->task)
                 task_cancel(c->task);
             if (!c->loop)
-                cut_off(c);
+                nbd_connection_cut(c);
         }
-        nbd_each_moved(server, cut_off);
+        nbd_each_moved(server, nbd_connection_cut);
         wait_group_wait_shielded(&server->live);
     }
     nbd_loops_free(server);

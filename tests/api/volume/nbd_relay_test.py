@@ -1,11 +1,14 @@
 #!/usr/bin/env tests/python
-"""NBD connections survive a reload of their node, and the relay that holds them grants nothing."""
+"""NBD connections survive a restart of their node, and the relay that holds them grants nothing. KILLS: how many."""
 import concurrent.futures
 import contextlib
 import os
+import random
 import signal
 import socket
 import struct
+import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -66,6 +69,48 @@ def work_through_reload(handle: nbd.NBD) -> bytes:
     return blocks[0]
 
 
+def churn(handle: nbd.NBD, over: threading.Event, rounds: list[None]) -> None:
+    """Writes of many sizes at once, then reads of the same. Requests and replies exceed the sockets' buffers."""
+    while not over.is_set():
+        blocks = [os.urandom(512 * random.choice((1, 8, 8, 100, 2048))) for _ in range(16)]
+        copies = [nbd.Buffer(len(block)) for block in blocks]
+        originals = [nbd.Buffer.from_bytearray(bytearray(block)) for block in blocks]
+        for call, buffers in (handle.aio_pwrite, originals), (handle.aio_pread, copies):
+            for cookie in [call(buffer, (16 + i) * MIB) for i, buffer in enumerate(buffers)]:
+                while not handle.aio_command_completed(cookie):
+                    check(handle.poll(60000) == 1, 'no reply')
+        check([copy.to_bytearray() for copy in copies] == blocks)
+        rounds.append(None)
+
+
+def work_through_kills(handle: nbd.NBD, kills: int) -> None:
+    """The relay is frozen while the node is away. It would otherwise disconnect this client, which is no guest."""
+    handle.pread(512, 0)
+    (relay,), over, rounds = relays(), threading.Event(), []
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        working = pool.submit(churn, handle, over, rounds)
+
+        def goes_on() -> None:
+            wanted = len(rounds) + 2
+            until('the client goes on', lambda: len(rounds) >= wanted or working.done())
+            check(not working.done() or working.result())
+        try:
+            for _ in range(kills):
+                os.kill(relay, signal.SIGSTOP)
+                goes_on()
+                time.sleep(random.random() / 10)
+                cloud.process.kill()
+                cloud.start()
+                os.kill(relay, signal.SIGCONT)
+                goes_on()
+        finally:
+            over.set()
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(relay, signal.SIGCONT)
+        working.result()
+    handle.shutdown()
+
+
 Path(cloud.dir, 'password').write_text(PASSWORD)
 config.write_text(
     '[cluster]\nid = 7e57\ncontrol-node = 1\npolicies = replicated-3\n[node 1]\n'
@@ -82,13 +127,16 @@ with cloud:
         with Disk(port, name) as idle:
             check(work_through_reload(connect(name)) == idle.read(0, 4096))
         until('the relay of the earlier process ends', lambda: not relays())
+    with report.test('requests bypass the relay, and none is lost when the node is killed'):
+        work_through_kills(connect(name), int(os.environ.get('KILLS', '1')))
+        until('the relay ends', lambda: not relays())
     with report.test('a write is not repeated over that of a client who came and went'):
         overtaken = connect(name)
         (frozen,) = relays()
         os.kill(frozen, signal.SIGSTOP)
         try:
-            overtaken.aio_pwrite(nbd.Buffer.from_bytearray(bytearray(b'old!' * 128)), 0)
             reload(cloud.process)
+            overtaken.aio_pwrite(nbd.Buffer.from_bytearray(bytearray(b'old!' * 128)), 0)
             with Disk(port, name) as other:
                 other.write(0, b'new!' * 128)
             reload(cloud.process)   # Its epoch is over, as on another proxy.
@@ -105,7 +153,7 @@ with cloud:
             check(fails(lambda: bad.read_exactly(1)))
         check(fails(lambda: Disk(port, 'x' * 100000)))
         good.write(0, bytes(512))
-        until('the relay says why', lambda: 'during=request' in cloud.log())
+        until('the node says why', lambda: counter(cloud, 'nbd_dropped') == 2)
     with report.test('a client that takes no reply gets no second large read'), Disk(port, name) as good:
         stalled, before = Disk(port, name), counter(cloud, 'disk_read_bytes')
         for cookie in 1, 2:

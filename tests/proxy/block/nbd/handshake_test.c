@@ -125,7 +125,7 @@ static void handshake__greets(void **state)
     struct text out = { .limit = 100 };
 
     (void)state;
-    nbd_handshake_greet(&out);
+    nbd_handshake_greet(0, &out);
     assert_int_equal(out.size, NBD_GREETING_BYTES);
     assert_memory_equal(out.data, "NBDMAGICIHAVEOPT\0\3", 18);
     text_done(&out);
