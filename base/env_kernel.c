@@ -1,8 +1,7 @@
-/* base/env_kernel.c - the loop of a real process: libuv, tasks, workers, signals.
+/* base/env_kernel.c - the loop of a real process: tasks, workers, signals.
  *
- * Tasks run in the prepare phase of each turn of the loop; the poll that follows
- * waits for sockets, workers and the next deadline. Callbacks only make tasks
- * runnable. */
+ * Each turn of the loop runs tasks, and then makes one epoll_wait() for sockets, drives,
+ * workers, signals and the next deadline. Events only make tasks runnable. */
 #include "base/env_kernel.h"
 
 #include <assert.h>
@@ -209,26 +208,21 @@ int kernel_uring_move(struct file *file, bool write, bool sync, int fd, const st
     return call.op.result;
 }
 
-static int uring_setup(struct kernel *k, const struct kernel_options *options)
+static void uring_setup(struct kernel *k, const struct kernel_options *options)
 {
     uint32_t threads = options->io_threads ? options->io_threads : IO_THREADS_DEFAULT;
 
     if (options->no_uring)
-        return 0;
-    int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (fd < 0)
-        return -errno;
-    int rc = uring_init(&k->uring, fd, threads);
+        return;
+    int rc = uring_init(&k->uring, k->wake_event.fd, threads);
     if (rc != 0) {
         static atomic_flag said = ATOMIC_FLAG_INIT;
 
-        close(fd);
         if (options->node_id && !atomic_flag_test_and_set(&said))   /* Clients do little with files. */
             log_warn("kernel.no_io_uring", "error=%s why=\"files use worker threads, which is slower\"", error_name(rc));
-        return 0;
+        return;
     }
     credit_init(&k->uring_room, URING_IN_FLIGHT_MAX, TASKS_MAX);
-    return poller_add(&k->poller, &k->uring_event, fd);
 }
 
 static const struct env_ops kernel_ops = {
@@ -263,79 +257,8 @@ struct kernel *kernel_of(struct env *env)
 
 /* --- The loop --- */
 
-static void on_timer(uv_timer_t *timer)
+static void tick(struct kernel *k)
 {
-    struct kernel *k = timer->data;
-    k->timer_at = TASK_FOREVER;
-}
-
-static void timer_set(struct kernel *k, int64_t deadline)
-{
-    /* A timer that is set too early fires for nothing once; moving it at each
-     * change of the next deadline would cost more. */
-    if (deadline >= k->timer_at)
-        return;
-    int64_t left = deadline - clock_read(CLOCK_MONOTONIC);
-    uv_update_time(&k->loop);
-    uv_timer_start(&k->timer, on_timer, left <= 0 ? 0 : (uint64_t)((left + NS_PER_MS - 1) / NS_PER_MS), 0);
-    k->timer_at = deadline;
-}
-
-static void on_idle(uv_idle_t *idle)
-{
-    (void)idle;
-}
-
-static void on_prepare(uv_prepare_t *prepare)
-{
-    struct kernel *k = prepare->data;
-    struct sched  *sched = k->env.sched;
-    int64_t        deadline;
-    bool           ready;
-
-    worker_done_awake(&k->done);
-    do {
-        if (k->stopping && !k->cancelled) {
-            k->cancelled = true;
-            task_group_cancel(&k->env.group);
-        }
-        worker_done_take(&k->done);
-        if (k->uring.fd >= 0)
-            uring_reap(&k->uring);
-        deadline = sched_run_some(sched, SWITCHES_A_TURN);
-        if (sched_tasks(sched) == 0 && (k->stopping || k->until_idle)) {
-            log_flush();
-            uv_stop(&k->loop);
-            return;
-        }
-        ready = sched_ready(sched) || (k->stopping && !k->cancelled);
-        /* What the tasks of this turn asked of their disks goes out at once. What was
-         * in the page cache may be back already. */
-        if (k->uring.fd >= 0 && (!uring_submit(&k->uring) || uring_reap(&k->uring)))
-            ready = true;
-        /* Announce the sleep, and look once more for jobs that finished before that. */
-    } while (!ready && !worker_done_sleep(&k->done));
-    log_flush();
-
-    if (ready) {
-        if (!uv_is_active((uv_handle_t *)&k->idle))
-            uv_idle_start(&k->idle, on_idle);
-        return;
-    }
-    if (uv_is_active((uv_handle_t *)&k->idle))
-        uv_idle_stop(&k->idle);
-    timer_set(k, deadline);
-}
-
-static void on_async(uv_async_t *async)
-{
-    (void)async;   /* The prepare phase takes the jobs. */
-}
-
-static void on_tick(uv_timer_t *tick)
-{
-    struct kernel *k = tick->data;
-
     sched_trim(k->env.sched);
     buf_trim_unused(!k->data_loop);
     /* Once after the work ended, for it walks the whole heap. */
@@ -346,6 +269,51 @@ static void on_tick(uv_timer_t *tick)
     k->jobs_at_tick = k->jobs;
     if (k->cancelled && ++k->stuck_ticks >= STUCK_TICKS)
         log_warn("kernel.stopping", "tasks=%u in_node_group=%u", sched_tasks(k->env.sched), k->env.group.count);
+}
+
+/* True: more can be done at once. */
+static bool run_tasks(struct kernel *k, int64_t *ret_deadline)
+{
+    if (k->stopping && !k->cancelled) {
+        k->cancelled = true;
+        task_group_cancel(&k->env.group);
+    }
+    worker_done_take(&k->done);
+    if (k->uring.fd >= 0)
+        uring_reap(&k->uring);
+    *ret_deadline = sched_run_some(k->env.sched, SWITCHES_A_TURN);
+    bool ready = sched_ready(k->env.sched) || (k->stopping && !k->cancelled);
+    /* What the tasks of this turn asked of their disks goes out at once. What was
+     * in the page cache may be back already. */
+    if (k->uring.fd >= 0 && (!uring_submit(&k->uring) || uring_reap(&k->uring)))
+        ready = true;
+    log_flush();
+    return ready;
+}
+
+static void sleep_until(struct kernel *k, int64_t deadline)
+{
+    int64_t left = (deadline < k->tick_at ? deadline : k->tick_at) - clock_read(CLOCK_MONOTONIC);
+
+    /* Announces the sleep, and looks once more for jobs that finished before that. */
+    if (!worker_done_sleep(&k->done))
+        left = 0;
+    poller_poll(&k->poller, left <= 0 ? 0 : (int)((left + NS_PER_MS - 1) / NS_PER_MS));
+    worker_done_awake(&k->done);
+}
+
+static void do_chores(struct kernel *k)
+{
+    int64_t now = clock_read(CLOCK_MONOTONIC);
+
+    if (k->signal_event.readable) {
+        k->signal_event.readable = false;
+        uv_run(&k->signal_loop, UV_RUN_NOWAIT);
+    }
+    if (now >= k->tick_at) {
+        k->tick_at = now + TICK_MS * NS_PER_MS;
+        tick(k);
+    }
 }
 
 /* --- Life --- */
@@ -365,7 +333,7 @@ static void process_setup(void)
     signal(SIGPIPE, SIG_IGN);
     /* Few arenas: many threads that allocate now and then must not make an idle process
      * large. While there is work freed memory is kept, for giving it back and faulting it in
-     * again costs more than many a request; on_tick() trims when the work ended. */
+     * again costs more than many a request; tick() trims when the work ended. */
     mallopt(M_ARENA_MAX, 2);
     mallopt(M_MMAP_THRESHOLD, 1024 * 1024);
     mallopt(M_TRIM_THRESHOLD, 64 * 1024 * 1024);
@@ -374,30 +342,17 @@ static void process_setup(void)
 
 static int loop_setup(struct kernel *k)
 {
-    int rc = uv_loop_init(&k->loop);
+    int rc = poller_init(&k->poller);
 
     if (rc != 0)
         return rc;
-    k->loop_made = true;
-    k->prepare.data = k->timer.data = k->tick.data = k->async.data = k;
-    uv_prepare_init(&k->loop, &k->prepare);
-    uv_idle_init(&k->loop, &k->idle);
-    uv_timer_init(&k->loop, &k->timer);
-    uv_timer_init(&k->loop, &k->tick);
-    rc = uv_async_init(&k->loop, &k->async, on_async);
-    if (rc != 0)
-        return rc;
-    rc = poller_init(&k->poller, &k->loop);
-    if (rc != 0)
-        return rc;
-    uv_prepare_start(&k->prepare, on_prepare);
-    uv_timer_start(&k->tick, on_tick, TICK_MS, TICK_MS);
-    return 0;
+    k->wake_event.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    return k->wake_event.fd < 0 ? -errno : poller_add(&k->poller, &k->wake_event, k->wake_event.fd);
 }
 
-static void done_wake(void *arg)
+static void done_wake(void *kernel)
 {
-    uv_async_send(arg);
+    eventfd_write(((struct kernel *)kernel)->wake_event.fd, 1);
 }
 
 int kernel_new(const struct kernel_options *options, struct env **ret_env, struct error *err)
@@ -414,19 +369,17 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
     k->env.ops = &kernel_ops;
     k->env.node_id = options->node_id;
     k->data_loop = options->data_loop;
-    k->timer_at = TASK_FOREVER;
     k->root_fd = AT_FDCWD;
-    k->poller.epoll_fd = -1;
+    k->poller.epoll_fd = k->wake_event.fd = -1;
     k->uring.fd = -1;
     k->done.wake = done_wake;
-    k->done.arg = &k->async;
+    k->done.arg = k;
     rc = loop_setup(k);
-    if (rc == 0)
-        rc = uring_setup(k, options);
     if (rc != 0) {
         error_set(err, rc, "cannot make the event loop: %s", error_text(rc));
         goto failed;
     }
+    uring_setup(k, options);
     if (options->root) {
         k->root_fd = open(options->root, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (k->root_fd < 0) {
@@ -459,9 +412,19 @@ int kernel_run(struct env *env)
 {
     struct kernel *k = kernel_of(env);
 
-    uv_run(&k->loop, UV_RUN_DEFAULT);
-    assert(sched_tasks(env->sched) == 0);
-    worker_done_awake(&k->done);
+    k->tick_at = clock_read(CLOCK_MONOTONIC) + TICK_MS * NS_PER_MS;
+    for (;;) {
+        int64_t deadline;
+
+        do_chores(k);
+        bool ready = run_tasks(k, &deadline);
+        if (sched_tasks(env->sched) == 0 && (k->stopping || k->until_idle))
+            break;
+        if (ready)
+            poller_poll(&k->poller, 0);
+        else
+            sleep_until(k, deadline);
+    }
     env->dead = true;
     return 0;
 }
@@ -490,17 +453,16 @@ struct env *kernel_free(struct env *env)
     k->pool[WORK_CPU] = worker_pool_free(k->pool[WORK_CPU]);
     k->pool[WORK_IO] = worker_pool_free(k->pool[WORK_IO]);
     worker_done_take(&k->done);
-    if (k->loop_made) {
-        uv_walk(&k->loop, close_handle, NULL);
-        uv_run(&k->loop, UV_RUN_DEFAULT);
-        int rc = uv_loop_close(&k->loop);
+    if (k->signal_loop_made) {
+        uv_walk(&k->signal_loop, close_handle, NULL);
+        uv_run(&k->signal_loop, UV_RUN_DEFAULT);
+        int rc = uv_loop_close(&k->signal_loop);
         assert(rc == 0);
         (void)rc;
     }
-    if (k->uring.fd >= 0) {
-        uring_done(&k->uring);
-        poller_close(&k->poller, &k->uring_event);
-    }
+    uring_done(&k->uring);
+    if (k->wake_event.fd >= 0)
+        close(k->wake_event.fd);
     poller_done(&k->poller);
     sched_free(env->sched);
     if (k->root_fd >= 0)
@@ -518,6 +480,22 @@ static void on_signal(uv_signal_t *handle, int signal_number)
     s->fn(s->arg);
 }
 
+static int signal_loop_setup(struct kernel *k)
+{
+    if (k->signal_loop_made)
+        return 0;
+    int rc = uv_loop_init(&k->signal_loop);
+    if (rc != 0)
+        return rc;
+    rc = poller_add(&k->poller, &k->signal_event, uv_backend_fd(&k->signal_loop));
+    if (rc != 0) {
+        k->signal_event.readable = false;
+        uv_loop_close(&k->signal_loop);
+    }
+    k->signal_loop_made = rc == 0;
+    return rc;
+}
+
 int kernel_on_signal(struct env *env, int signal_number, void (*fn)(void *arg), void *arg)
 {
     struct kernel *k = kernel_of(env);
@@ -525,10 +503,13 @@ int kernel_on_signal(struct env *env, int signal_number, void (*fn)(void *arg), 
     if (k->signals == KERNEL_SIGNALS_MAX)
         return -E_LIMIT;
     struct kernel_signal *s = &k->signal[k->signals];
-    int                   rc = uv_signal_init(&k->loop, &s->handle);
+    int                   rc = signal_loop_setup(k);
+    if (rc == 0)
+        rc = uv_signal_init(&k->signal_loop, &s->handle);
     if (rc != 0)
         return rc;
     k->signals++;
+    k->signal_event.readable = true;   /* libuv fills its epoll set only when it runs. */
     s->handle.data = s;
     s->fn = fn;
     s->arg = arg;

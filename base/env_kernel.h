@@ -1,4 +1,4 @@
-/* base/env_kernel.h - the env of a real process: libuv, worker threads, sockets.
+/* base/env_kernel.h - the env of a real process: epoll, worker threads, sockets.
  *
  * One loop thread runs all its tasks; blocking calls and heavy kernels run on two
  * pools of worker threads. A process may have several: base/loops.h. */

@@ -21,16 +21,12 @@ struct kernel_signal {
 
 struct kernel {
     struct env          env;            /* First: an env of ours is a kernel. */
-    uv_loop_t           loop;
-    uv_prepare_t        prepare;        /* Runs the tasks before each poll. */
-    uv_idle_t           idle;           /* Active while tasks are ready: then the poll does not wait. */
-    uv_async_t          async;          /* A worker wakes the poll. */
-    uv_timer_t          timer;          /* The scheduler's next deadline, or an earlier time. */
-    uv_timer_t          tick;           /* Gives idle memory back. */
-    int64_t             timer_at;       /* What 'timer' is set to; TASK_FOREVER: not set. */
     struct poller       poller;
+    struct poller_fd    wake_event;     /* Workers and io_uring end the poll with it; never read, since edges count. */
+    uv_loop_t           signal_loop;    /* Made for the first signal. */
+    struct poller_fd    signal_event;   /* Its epoll set. */
+    int64_t             tick_at;        /* When idle memory is next given back. */
     struct uring        uring;          /* fd is -1 where the kernel has none. */
-    struct poller_fd    uring_event;    /* Its event only ends the poll; never read, since edges count. */
     struct credit       uring_room;     /* Operations that may be in flight. */
     struct worker_done  done;
     struct worker_pool *pool[2];        /* By enum work_kind. */
@@ -42,7 +38,7 @@ struct kernel {
     bool                cancelled;      /* And env.group was cancelled for it. */
     bool                until_idle;     /* kernel_main(): ends when no task is left. */
     uint32_t            stuck_ticks;    /* Ticks since then. */
-    bool                loop_made, data_loop;
+    bool                signal_loop_made, data_loop;
     bool                trimmed;        /* The heap was, since there was work. */
     uint64_t            jobs;           /* Ever queued; tells whether anything happened. */
     uint64_t            jobs_at_tick;

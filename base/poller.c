@@ -2,6 +2,7 @@
 #include "base/poller.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
@@ -22,18 +23,18 @@ static int watch_room(struct poller_fd *pfd, bool wanted)
     return 0;
 }
 
-static void on_events(uv_poll_t *watch, int status, int events)
+bool poller_poll(struct poller *poller, int timeout_ms)
 {
-    struct poller     *poller = watch->data;
     struct epoll_event event[EVENTS_AT_ONCE];
     int                count;
+    bool               any = false;
 
-    (void)status;
-    (void)events;
     /* Only flags are set and tasks made runnable here; no socket is closed
      * before this is through, so the pointers hold. */
     do {
-        count = epoll_wait(poller->epoll_fd, event, EVENTS_AT_ONCE, 0);
+        count = epoll_wait(poller->epoll_fd, event, EVENTS_AT_ONCE, any ? 0 : timeout_ms);
+        assert(count >= 0 || errno == EINTR);
+        any = any || count > 0;
         for (int i = 0; i < count; i++) {
             struct poller_fd *pfd = event[i].data.ptr;
             uint32_t          e = event[i].events;
@@ -51,20 +52,13 @@ static void on_events(uv_poll_t *watch, int status, int events)
             }
         }
     } while (count == EVENTS_AT_ONCE);
+    return any;
 }
 
-int poller_init(struct poller *poller, uv_loop_t *loop)
+int poller_init(struct poller *poller)
 {
     poller->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    if (poller->epoll_fd < 0)
-        return -errno;
-    int rc = uv_poll_init(loop, &poller->watch, poller->epoll_fd);
-    if (rc != 0) {
-        poller_done(poller);
-        return rc;
-    }
-    poller->watch.data = poller;
-    return uv_poll_start(&poller->watch, UV_READABLE, on_events);
+    return poller->epoll_fd < 0 ? -errno : 0;
 }
 
 void poller_done(struct poller *poller)

@@ -1,19 +1,16 @@
 /* base/poller.h - readiness of sockets for tasks. Inside base/ only.
  *
- * All sockets are in one edge-triggered epoll set; libuv watches that set as a whole.
+ * All sockets are in one edge-triggered epoll set, on which the loop sleeps.
  * So a request on a kept-alive connection needs no epoll_ctl(), and there is no handle
  * whose closing has to be awaited. Room to write is watched only while a writer needs
  * it: a unix socket reports it, and wakes the loop, each time that the peer reads. */
 #ifndef BASE_POLLER_H
 #define BASE_POLLER_H
 
-#include <uv.h>
-
 #include "base/task.h"
 
 struct poller {
-    int       epoll_fd;   /* -1: not made. */
-    uv_poll_t watch;
+    int epoll_fd;   /* -1: not made. */
 };
 
 /* One socket. The flags are hints that start as true: try the call, and on
@@ -27,8 +24,10 @@ struct poller_fd {
     struct waitq readers, writers;
 };
 
-int  poller_init(struct poller *poller, uv_loop_t *loop);
-void poller_done(struct poller *poller);   /* Its uv handle is closed by then. */
+int  poller_init(struct poller *poller);
+void poller_done(struct poller *poller);
+/* Waits at most so long for events, and makes their tasks runnable. False: none came. */
+bool poller_poll(struct poller *poller, int timeout_ms);
 
 int  poller_add(struct poller *poller, struct poller_fd *pfd, int fd);
 void poller_remove(struct poller *poller, struct poller_fd *pfd);   /* Nobody may wait for it. */
