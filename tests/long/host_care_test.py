@@ -139,11 +139,12 @@ with Site() as site:
         check(relays)
         for relay in relays:
             os.kill(relay, signal.SIGSTOP)
+        until('the relay stays', lambda: two.logged('watchdog.killed'), 60)
         for server in servers:
             with Shell(lab, server) as shell:
                 shell('echo kept >/root/note; sync; echo 3 >/proc/sys/vm/drop_caches')
                 check(shell('cat /root/note') == ['kept'])
-        check(two.logged('watchdog.killed') and boots() == first_boots)
+        check(boots() == first_boots)
     with report.test('health names the server of a stopped node, and starting the node ends that'):
         check(two.process.stop() == 0)
         with following(one, servers_unreachable="run 'systemctl restart ringstack'"):

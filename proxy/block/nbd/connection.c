@@ -219,10 +219,9 @@ WAITS static int receive_long(struct nbd_request *r, int64_t deadline)
     return 0;
 }
 
-WAITS static int receive(struct nbd_request *r)
+WAITS static int receive(struct nbd_request *r, int64_t deadline)
 {
     struct nbd_connection *c = r->connection;
-    int64_t                deadline = deadline_in(c, c->server->options.transfer_ms);
 
     if (r->call.payload == 0)
         return 0;
@@ -267,6 +266,14 @@ static int blame_client(struct nbd_connection *c, int rc)
     return rc;
 }
 
+/* A time-out that is noticed late shows a stall of this process. The client may have done its part meanwhile. */
+static int excuse_own_stall(const struct nbd_connection *c, int rc, int64_t deadline)
+{
+    enum { STALL_MS = 2000 };
+
+    return c->loan && rc == -ETIMEDOUT && env_now(c->env) - deadline > STALL_MS * NS_PER_MS ? -E_CLOSED : rc;
+}
+
 static uint32_t held_by(const struct nbd_connection *c, const struct nbd_call *call, enum nbd_error error)
 {
     if (error != NBD_OK)
@@ -295,7 +302,9 @@ WAITS static int next_request(struct nbd_connection *c)
     rc = request_new(c, &call, held_by(c, &call, error), &r);
     if (rc != 0)
         return rc;
-    rc = error == NBD_OK ? receive(r) : nbd_input_skip(&c->in, call.payload, deadline_in(c, c->server->options.transfer_ms));
+    int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
+    rc = error == NBD_OK ? receive(r, deadline) : nbd_input_skip(&c->in, call.payload, deadline);
+    rc = excuse_own_stall(c, rc, deadline);
     if (rc == 0 && c->loan)
         rc = nbd_loan_note(c->loan, (uint64_t)size + call.payload, &r->entry);
     if (rc != 0) {
@@ -360,8 +369,10 @@ void nbd_connection_cut(struct nbd_connection *c)
 
 static void break_off(struct nbd_connection *c, int rc)
 {
-    if (blame_client(c, rc) == -ETIMEDOUT)
+    if (blame_client(c, rc) == -ETIMEDOUT) {
         counter_inc(nbd_dropped);
+        log_info("nbd.dropped", "peer=%s why=%s during=reply", c->client.peer, error_name(rc));
+    }
     c->broken = c->gone = true;
     nbd_connection_cut(c);   /* Ends the reader too. */
 }
@@ -414,7 +425,7 @@ WAITS static void send_replies(struct nbd_connection *c)
     else
         rc = send_alone(c, c->done, deadline);
     if (rc != 0)
-        break_off(c, rc);
+        break_off(c, excuse_own_stall(c, rc, deadline));
     else
         forget_replies(c, replies);
 }
@@ -506,7 +517,9 @@ void nbd_connection_run(void *connection)
         serve(c);
         log_info("nbd.closed", "peer=%s export=\"%s\" requests=%llu", peer, name, (unsigned long long)c->served);
     }
-    if (!c->broken)
+    if (c->broken)
+        conn_shutdown(c->conn);   /* The relay takes its socket back now, not after the disk has closed. */
+    else
         linger(c);
     nbd_close_export(c);
     nbd_connection_return(c);
