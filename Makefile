@@ -149,7 +149,7 @@ test-repeat: deps-build deps-test
 
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
 test-long: deps-build deps-test
-	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all $(FAULTS) $(ROUTES) T=
+	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 test-images all $(FAULTS) $(ROUTES) $(B)/tests/proxy/block/nbd/loan_test T=
 	$(Q)$(if $(call PICK,tests/long/stock_host_test.py),$(MAKE) --no-print-directory stock-hosts T=)
 	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
 
