@@ -4,6 +4,7 @@ operator sees and steers it.
 Method: objects in both policies; bytes of one drive's volume files are flipped while the cloud runs; `ringstack scrub start` finds them and
 repair heals them. Then other drives are deleted, as many as the policy survives: everything reads back only if nothing is missing on
 the first. Settings are followed by every node of a cluster."""
+import errno
 import glob
 import json
 import os
@@ -139,7 +140,12 @@ def replace(report):
         replaced(nodes.dir + '/node1', 2, 6)
         check('changes are staged' in command('ring', 'status', '--data', nodes.dir + '/node1'), "an operator's draft stays one")
         for n in (2, 4):   # As many as the policy survives: what is on the new one is needed.
-            shutil.rmtree(nodes.dir + '/drive%d' % (2 * n - 3))
+            drive = nodes.dir + '/drive%d' % (2 * n - 3)
+            while os.path.exists(drive):   # Its node runs, and may add a file during the removal.
+                try:
+                    shutil.rmtree(drive)
+                except OSError as error:
+                    check(error.errno in (errno.ENOTEMPTY, errno.ENOENT), error)
         read_back(nodes.client(), 'c', sums)
 
 
