@@ -81,7 +81,7 @@ static void hear_claim(struct site_node *node, uint32_t router, uint64_t revisio
 {
     struct site_machine *m = &node->machine;
 
-    if (m->unplugged || !site_router_forwards(node, router) || !m->revision[router] ||
+    if (m->unplugged || !m->router[router] || m->yielded[router] || !m->revision[router] ||
         revision <= m->revision[router])
         return;
     sim_note(&node->site->sim, "node %u: router %u yields to a claim", node->id, router);

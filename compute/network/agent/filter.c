@@ -416,7 +416,9 @@ void want_filters(struct want_draft *d)
     put_gate(d, "spoof", "prerouting", -350, "iifname", 's');
     put_gate(d, "from", "forward", 10, "iifname", 'f');
     put_gate(d, "to", "forward", 11, "oifname", 't');
-    want_text(out, " chain fence {\n  type filter hook forward priority -399\n  meta mark " GATE_MARK " drop\n");
+    /* After the rules for claims: a gate that has closed may open again before the node knows that a router has moved. */
+    want_text(out, " chain fence {\n  type filter hook forward priority -397\n  meta mark " GATE_MARK " drop\n }\n");
+    want_text(out, " chain forged {\n  type filter hook forward priority -399\n");
     /* No guest sends a claim, with or without port security. QEMU's announcements have zeros in place of the revision. */
     want_text(out, "  iifname \"rst-*\" vlan type 0x8035 drop\n");
     want_text(out, "  iifname \"rst-*\" ether type 0x8035 @nh,256,64 != 0 drop\n }\n");

@@ -349,6 +349,16 @@ static void assert_ignored(struct fixture *f, int wire, const struct frame *fram
     close(router);
 }
 
+static void claim_until_yielded(struct fixture *f, int wire, uint64_t ahead)
+{
+    struct frame claim = claim_of(f, claim_secret(f->mirror), ahead);
+
+    for (int i = 0; !has_yielded(f); i++) {
+        assert_int_equal(write(wire, &claim, sizeof claim), sizeof claim);
+        assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
+    }
+}
+
 /* Returns the other end of the physical network. */
 static int start_router(struct fixture *f)
 {
@@ -391,14 +401,19 @@ static void agent__obeys_only_a_new_claim_with_the_secret(struct fixture *f)
 
     static const uint64_t ahead[] = { 1, 1000, UINT64_C(1) << 39 };   /* However many moves this host has missed. */
     for (size_t k = 0; k < sizeof ahead / sizeof ahead[0]; k++) {
-        struct frame real = claim_of(f, claim_secret(f->mirror), ahead[k]);
-        for (int i = 0; !has_yielded(f); i++) {
-            assert_int_equal(write(wire, &real, sizeof real), sizeof real);
-            assert_true(i < LOOKS_MAX && task_sleep(LOOK_MS * NS_PER_MS) == 0);
-        }
+        claim_until_yielded(f, wire, ahead[k]);
         assert_string_equal(look(f, "nft flush set bridge rs yielded"), "");
         assert_ignored(f, wire, &back);
     }
+    stop_router(f, wire);
+}
+
+static void agent__obeys_a_claim_behind_a_closed_gate(struct fixture *f)
+{
+    int wire = start_router(f);
+
+    assert_int_equal(network_gate_set(f->agent, 0, &(struct error){ 0 }), 0);
+    claim_until_yielded(f, wire, 1);
     stop_router(f, wire);
 }
 
@@ -530,6 +545,7 @@ int main(void)
         TEST(agent__a_subnet_of_the_machine_is_left_alone),
         TEST(agent__many_ports_are_one_round),
         TEST(agent__obeys_only_a_new_claim_with_the_secret),
+        TEST(agent__obeys_a_claim_behind_a_closed_gate),
         TEST(agent__drops_the_claims_of_guests),
         TEST(agent__says_once_that_it_leaves_networks_unprobed),
     };
