@@ -1,4 +1,4 @@
-/* Which servers should run, and are probably not reachable, although their hosts are not dead. For proxies. */
+/* Which servers should run, and are probably not reachable, although they are not stranded. For proxies. */
 #ifndef COMPUTE_SERVER_REACH_H
 #define COMPUTE_SERVER_REACH_H
 

@@ -15,6 +15,7 @@ enum {
 struct search {
     struct nova *nova;
     const struct reach_sight *sight;
+    struct arena arena;
     enum reach_fault fault;
     char why[WHY_MAX];
 };
@@ -118,16 +119,26 @@ static bool should_run(const Rs__NovaServer *s)
     return s->wants_power && !rest_is_word("building paused suspended error", slice_str(s->vm_state));
 }
 
+/* The other servers of a lost host are stranded. */
+static bool awaits_restart(struct search *search, const Rs__NovaServer *s)
+{
+    arena_reset(&search->arena);
+    return s->job != RS__NOVA_JOB__NOVA_DELETE && !restart_obstacle(search->nova, s, &search->arena) &&
+           blame(search, REACH_NODE, "that host is dead, and the server waits for its restart on another");
+}
+
 static void list_host(struct search *search, const Rs__NovaHost *host, json_t *list)
 {
-    bool all = fails_its_servers(search, host);
+    bool lost = report_host_is_lost(search->nova, host), all = !lost && fails_its_servers(search, host);
     uint32_t listed = 0;
 
     MIRROR_EACH_BY(r, &search->nova->rest.mirror, SERVER, "host", host->name) {
-        if (!should_run(SERVER_OF(r)) || !(all || is_cut_off(search, host, SERVER_OF(r))))
+        const Rs__NovaServer *s = SERVER_OF(r);
+
+        if (!should_run(s) || !(lost ? awaits_restart(search, s) : all || is_cut_off(search, host, s)))
             continue;
-        json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:i}", "id", SERVER_OF(r)->id, "host",
-                                              host->name, "why", search->why, "fault", (int)search->fault));
+        json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:i}", "id", s->id, "host", host->name, "why",
+                                              search->why, "fault", (int)search->fault));
         if (++listed == REACH_LISTED_MAX)
             return;
     }
@@ -138,8 +149,9 @@ json_t *nova_unreachable_servers(struct nova *nova, const struct reach_sight *si
     struct search search = {.nova = nova, .sight = sight};
     json_t *list = json_array();
 
+    arena_init(&search.arena, ARENA_LIMIT_DEFAULT);
     MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER_HOST, NULL, NULL)
-        if (!report_host_is_lost(nova, SERVER_HOST_OF(r)))
-            list_host(&search, SERVER_HOST_OF(r), list);
+        list_host(&search, SERVER_HOST_OF(r), list);
+    arena_done(&search.arena);
     return list;
 }

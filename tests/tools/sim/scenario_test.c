@@ -37,6 +37,8 @@ static void scenario__seeds_that_failed_once(void **state)
         { "set-dpr", 70347 },   /* A write was said to be nowhere; a device that was still opening took its duplicate. */
         { "servers", 40 },      /* A host came back to the control store without witnesses, and lost routers that it still ran. */
         { "servers", 78 },      /* A start after a power cut failed once, and the server then counted as shut down. */
+        { "servers", 1081 },    /* A closed gate hid the claims of a router that had moved, and then opened again. */
+        { "servers", 1126 },    /* Health named no server between the fencing of its host and its restart. */
         { "nodes-crash", 200340 },   /* The check of the rebuild's limit counted the drives of a starting node as down. */
         { "rows-r", 241 },      /* A row came to a shard while a device gave that up, and was not counted any more. */
     };
