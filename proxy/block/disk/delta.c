@@ -193,7 +193,6 @@ int delta_touch(struct delta *d, uint64_t leaf)
 bool delta_fill(const struct delta *d, uint64_t leaf, uint32_t first, uint32_t count, uint64_t *places, uint32_t *sums)
 {
     const struct overlay *o = delta_find(d, leaf);
-    bool                  all = true;
 
     if (o)
         for (uint32_t i = entry_at(o, first); i < o->count && o->block[i] < first + count; i++) {
@@ -206,12 +205,11 @@ bool delta_fill(const struct delta *d, uint64_t leaf, uint32_t first, uint32_t c
         }
     for (uint32_t i = 0; i < count; i++)
         if (places[i] == PLACE_UNKNOWN) {
-            if (o && o->under != PLACE_UNKNOWN)
-                places[i] = o->under;
-            else
-                all = false;
+            if (!o || o->under == PLACE_UNKNOWN)
+                return false;
+            places[i] = o->under;
         }
-    return all;
+    return true;
 }
 
 static int by_leaf(const void *a, const void *b)
