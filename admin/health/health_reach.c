@@ -102,6 +102,7 @@ void health_reach(const json_t *servers, health_finding_fn found, const void *ar
             "run 'systemctl restart ringstack' on the host that is missing or halted, or repair its network",
         [REACH_STORAGE] = "bring back the nodes and drives that are down, or fix what probe_failing names",
         [REACH_NETWORK] = "check the cables, the switch ports and the firewalls of those hosts",
+        [REACH_RESTART] = "wait: the servers of a dead host restart a few at a time",
     };
     char cause[CAUSE_MAX];
 

@@ -24,10 +24,10 @@ static const char *way_out(const json_t *server)
 {
     const char *state = json_text_of(server, "vm_state");
 
+    if (json_is_false(json_object_get(server, "launched"))) /* Such a server cannot be evacuated. */
+        return "'openstack server delete ID', and create the server again";
     if (!strcmp(state, "active") || !strcmp(state, "stopped") || !strcmp(state, "error"))
         return "'openstack server evacuate ID'";
-    if (!strcmp(state, "building")) /* A server that has never run cannot be evacuated. */
-        return "'openstack server delete ID', and create the server again";
     return "'openstack server set --state error ID' and 'openstack server evacuate ID'";
 }
 

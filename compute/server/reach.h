@@ -9,7 +9,7 @@
 struct nova;
 
 enum { REACH_LISTED_MAX = 10 /* Servers of one host. */ };
-enum reach_fault { REACH_NODE, REACH_STORAGE, REACH_NETWORK, REACH_FAULTS };
+enum reach_fault { REACH_NODE, REACH_STORAGE, REACH_NETWORK, REACH_RESTART, REACH_FAULTS };
 
 /* What the asking node knows of the nodes, beyond the records. */
 struct reach_sight {

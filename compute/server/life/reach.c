@@ -9,7 +9,8 @@
 enum {
     SILENT_S = SERVER_ALIVE_S + 5,                   /* Longer than a restart of the node. */
     SILENT_WITHOUT_LEASE_S = 2 * SERVER_ALIVE_S + 5, /* One heartbeat may fail. */
-    WHY_MAX = 512
+    WHY_MAX = 512,
+    SCHEDULED_MAX = 100 /* Servers of one lost host for which a place is sought. */
 };
 
 struct search {
@@ -124,18 +125,22 @@ static bool awaits_restart(struct search *search, const Rs__NovaServer *s)
 {
     arena_reset(&search->arena);
     return s->job != RS__NOVA_JOB__NOVA_DELETE && !restart_obstacle(search->nova, s, &search->arena) &&
-           blame(search, REACH_NODE, "that host is dead, and the server waits for its restart on another");
+           blame(search, REACH_RESTART, "that host is dead, and the server waits for its restart on another");
 }
 
 static void list_host(struct search *search, const Rs__NovaHost *host, json_t *list)
 {
     bool lost = report_host_is_lost(search->nova, host), all = !lost && fails_its_servers(search, host);
-    uint32_t listed = 0;
+    uint32_t listed = 0, scheduled = 0;
 
     MIRROR_EACH_BY(r, &search->nova->rest.mirror, SERVER, "host", host->name) {
         const Rs__NovaServer *s = SERVER_OF(r);
 
-        if (!should_run(s) || !(lost ? awaits_restart(search, s) : all || is_cut_off(search, host, s)))
+        if (!should_run(s))
+            continue;
+        if (lost && ++scheduled > SCHEDULED_MAX)
+            return;
+        if (!(lost ? awaits_restart(search, s) : all || is_cut_off(search, host, s)))
             continue;
         json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:i}", "id", s->id, "host", host->name, "why",
                                               search->why, "fault", (int)search->fault));

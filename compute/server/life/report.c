@@ -61,8 +61,9 @@ static json_t *list_held(struct nova *nova, const char *host, obstacle_fn obstac
         const Rs__NovaServer *s = SERVER_OF(r);
         const char *why = json_array_size(list) < LISTED_MAX ? obstacle(nova, s, arena) : NULL;
         if (why)
-            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s}", "id", s->id, "name", s->name,
-                                                  "vm_state", s->vm_state, "why", why));
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b, s:s}", "id", s->id, "name", s->name,
+                                                  "vm_state", s->vm_state, "launched", s->launched_at != 0,
+                                                  "why", why));
     }
     return list;
 }
