@@ -92,7 +92,8 @@ SUDO     = $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,http_prox
 # Tests run as root in a network namespace with no route out. With ISOLATE= they run as the caller, and those that need root fail or skip.
 ISOLATE ?= tools/isolate
 RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
-PICK     = $(if $(T),$(foreach p,$(1),$(if $(findstring $(T),$(p)),$(p))),$(1))
+WITH     = $(foreach p,$(2),$(if $(findstring $(1),$(p)),$(p)))
+PICK     = $(filter-out $(if $(NOT),$(call WITH,$(NOT),$(1))),$(if $(T),$(call WITH,$(T),$(1)),$(1)))
 EVERY_TEST = $(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER)
 SLOW_UNIT  = $(foreach t,control/etcd control/large_txn control/marker control/store proxy/block/disk/disk proxy/block/disk/pressure \
              storage/device/kv_repair storage/repair/catch_up storage/repair/mend storage/repair/return tools/sim/scenario_seeds,$(B)/tests/$(t)_test)
@@ -103,7 +104,7 @@ NEED_ROOT  = $(NEED_GUEST) $(B)/tests/compute/network/agent/agent_test $(PROJECT
 GUEST_FOR  = $(if $(filter $(NEED_GUEST),$(1)),build/guest/guest.qcow2)
 # Runs these programs. It asks for root only if one of them needs it.
 RUN_THESE  = mkdir -p $(B)/logs && B=$(B) $(if $(or $(if $(SUDO),,root),$(filter $(NEED_ROOT),$(1))),$(ISOLATE)) \
-             tools/run-tests --jobs $(TEST_J) --log $(B)/logs $(1)
+             tools/run-tests --jobs $(TEST_J) $(if $(TEST_S),--timeout $(TEST_S)) --log $(B)/logs $(1)
 AFFECTED   = tools/affected $(if $(FROM),--from $(FROM))
 # `make quick` starts no unit tests of other folders beyond this time.
 QUICK_S ?= 120
@@ -135,7 +136,7 @@ quick-tests: $(call GUEST_FOR,$(PICKED))
 
 ## test: install what is missing, build, run the main tests of every service (T=pattern picks, also from test-all; SAN=address or undefined)
 ## test-all: the tests that `make test` leaves out, apart from the long drills
-test: THESE = $(if $(T),$(call PICK,$(EVERY_TEST)),$(sort $(MAIN_TESTS)))
+test: THESE = $(if $(T),$(call PICK,$(EVERY_TEST)),$(call PICK,$(sort $(MAIN_TESTS))))
 test-all: THESE = $(call PICK,$(filter-out $(MAIN_TESTS),$(EVERY_TEST)))
 test test-all: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 $(call GUEST_FOR,$(THESE)) all programs
@@ -153,7 +154,7 @@ test-long: deps-build deps-test
 	$(Q)$(if $(call PICK,tests/long/stock_host_test.py),$(MAKE) --no-print-directory stock-hosts T=)
 	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
 
-## test-unit: as test, only the unit tests
+## test-unit: as test, only the unit tests (NOT=pattern leaves out; TEST_S=seconds limits each)
 test-unit:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(call GUEST_FOR,$(call PICK,$(TESTS))) programs
 	$(Q)$(call RUN_THESE,$(call PICK,$(TESTS) $(PAGES) $(REPLAY)))
