@@ -4,6 +4,7 @@
 The first of three machines runs the program in turn with one whose object requests take no lease. Each JSON line
 has the rate of 4 KiB requests with the barrier over the rate without."""
 import json
+import os
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ from testkit.one_cloud import OBJECTS, is_ready
 from testkit.rack import Machine, Rack
 
 PROGRAMS = {'barrier': PROGRAM, 'none': TOP + '/build/tests/bench/ringstack-ungated'}
-ROUNDS = 5
+ROUNDS = int(os.environ.get('ROUNDS', '5'))
 
 
 def measure(machine: Machine, *options: str) -> dict[str, Any]:

@@ -1,50 +1,94 @@
 #!/usr/bin/env tests/python
-"""A replicated-3 volume on three nodes, in turn with Ceph RBD and a file on the same disk. See docs/performance.md.
+"""A replicated-3 volume on three nodes, in turn with Ceph RBD and files on the same disk. See docs/performance.md.
 
-    tools/isolate tests/bench/block_bench.py      T: seconds per measurement (3)
+    tools/isolate tests/bench/block_bench.py [fio] [postgres] [previous]      T: seconds per measurement (3)
 
-Prints one JSON line per case, with the requests per second of three alternating rounds. Two more targets show what any
-volume must pay: 'nbd' is a file behind qemu-nbd, and 'three' is three files that are written at once."""
+  fio       requests per second. 'disk' is a file, and 'nbd' is a file behind qemu-nbd, which shows what NBD costs
+  postgres  commits per second, with all targets behind the same NBD client
+  previous  the previous release takes a turn in the rounds of fio, as in previous_bench.py
+
+Prints one JSON line per case, with the rates of three alternating rounds."""
+import concurrent.futures
+import contextlib
 import json
 import subprocess
+import sys
 from pathlib import Path
 
-from block_load import CASES, GIB, fio, measure
+from block_load import CASES, GIB, fio, measure, new_volume, over_nbd, row_name
 from ceph import Ceph
-from systems import ROUNDS, Cluster, Lab
-from testkit.cinder import Api
+from postgres import CLIENTS, Postgres
+from rounds import complaint, print_verdict
+from systems import ROUNDS, Cluster, Lab, previous_program
 from testkit.cloud import until
 
-FLOORS = {'nbd': [('randwrite', '4k', 1), ('randread', '4k', 1)], 'three': [('randwrite', '4k', 1), ('write', '1m', 8)]}
+PARTS = ('fio', 'postgres')
 
 
-def plain_export(lab):
-    socket, path = Path(lab.top, 'plain.sock'), Path(lab.top, 'exported')
-    with path.open('wb') as file:
-        file.truncate(GIB << 30)
-    server = subprocess.Popen(['qemu-nbd', '--persistent', '--format=raw', '--cache=none', '--aio=native',
-                               f'--socket={socket}', path])
+def export(lab, name, *image):
+    """Serves an image with qemu-nbd, and returns the URI."""
+    socket = Path(lab.top, name + '.sock')
+    server = subprocess.Popen(['qemu-nbd', '--persistent', '--format=raw', '--cache=none', f'--socket={socket}',
+                               *image])
     lab.callback(server.wait)
     lab.callback(server.terminate)
     until('qemu-nbd listens', socket.exists)
-    return ['--ioengine=nbd', f'--uri=nbd+unix:///?socket={socket}']
+    return f'nbd+unix:///?socket={socket}'
+
+
+def plain_export(lab):
+    path = Path(lab.top, 'exported')
+    with path.open('wb') as file:
+        file.truncate(GIB << 30)
+    return export(lab, 'plain', '--aio=native', path)
+
+
+def requests(targets):
+    """Returns the verdicts against the previous release, if that is a target."""
+    verdicts = []
+    for case in CASES:
+        rounds = [{name: measure(name, target, case) for name, target in targets.items()} for _ in range(ROUNDS)]
+        print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
+        if 'previous' in targets:
+            verdicts.append(print_verdict(row_name(case), rounds))
+    return verdicts
+
+
+def commits(uris):
+    with contextlib.ExitStack() as stack:
+        servers = {name: stack.enter_context(Postgres(uri)) for name, uri in uris.items()}
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(Postgres.start, servers.values()))
+        for clients in CLIENTS:
+            rounds = [{name: server.commits_per_s(clients) for name, server in servers.items()} for _ in range(ROUNDS)]
+            print(json.dumps({'clients': clients, 'rounds': rounds}), flush=True)
 
 
 def main():
-    with Lab() as lab:
-        first = Cluster(lab, policy='replicated-3').machines[0]
-        volume = Api(first, password=lab.password).volume(size=GIB)['id']
-        targets = {'ringstack': ['--ioengine=nbd', f'--uri=nbd+unix:///{volume}?socket={first.data}/nbd.sock'],
-                   'ceph': Ceph(lab, GIB).fio,
-                   'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file'],
-                   'nbd': plain_export(lab),
-                   'three': ['--ioengine=io_uring', '--direct=1', f'--directory={lab.drive("three")}', '--numjobs=3']}
-        for target in targets.values():
-            fio(target, 'write', '1m', 8)
-        for case in CASES:
-            names = [name for name in targets if case in FLOORS.get(name, CASES)]
-            rounds = [{name: measure(name, targets[name], case) for name in names} for _ in range(ROUNDS)]
-            print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
+    words = sys.argv[1:]
+    if set(words) - {*PARTS, 'previous'}:
+        sys.exit(__doc__)
+    parts, verdicts = set(words) & set(PARTS) or PARTS, []
+    with Lab() as lab, Lab() as older:
+        uris = {'ringstack': new_volume(Cluster(lab, policy='replicated-3')), 'nbd': plain_export(lab)}
+        ours = {'ringstack': over_nbd(uris['ringstack'])}
+        if 'previous' in words:
+            ours['previous'] = over_nbd(new_volume(Cluster(older, policy='replicated-3', program=previous_program())))
+        files = {'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file'],
+                 'nbd': over_nbd(uris['nbd'])}
+        with concurrent.futures.ThreadPoolExecutor() as pool:   # Ceph's start is mostly waiting.
+            starting = pool.submit(Ceph, lab, GIB)
+            for target in (ours | files).values():
+                fio(target, 'write', '1m', 8)
+        ceph = starting.result()
+        fio(ceph.fio, 'write', '1m', 8)
+        if 'fio' in parts:
+            verdicts = requests(ours | {'ceph': ceph.fio} | files)
+        older.close()
+        if 'postgres' in parts:
+            commits(uris | {'ceph': export(lab, 'ceph', ceph.qemu)})
+    if 'previous' in words:
+        sys.exit(complaint(verdicts))
 
 
 main()

@@ -1,15 +1,32 @@
 """The fio loads for the benchmarks that compare volumes."""
 import json
+import os
 import subprocess
 
 from systems import SECONDS
+from testkit.cinder import Api
 
-GIB = 2
+GIB = int(os.environ.get('VOLUME_GIB', '2'))
 CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
          ('write', '1m', 8), ('randwrite', '4k', 1), ('randwrite', '4k', 32)]
 # Only where one write waits for the other. The disk's other writes are direct, but not flushed.
-DURABLE = {'ringstack': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'], 'nbd': ['--fsync=1'],
-           'three': ['--sync=dsync']}
+DURABLE = {'ringstack': ['--fsync=1'], 'previous': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'],
+           'nbd': ['--fsync=1']}
+
+
+def new_volume(cluster):
+    """Its NBD URI."""
+    machine = cluster.machines[0]
+    created = Api(machine, password=machine.password()).volume(size=GIB)
+    return f'nbd+unix:///{created["id"]}?socket={machine.data}/nbd.sock'
+
+
+def over_nbd(uri):
+    return ['--ioengine=nbd', f'--uri={uri}']
+
+
+def row_name(case):
+    return 'volume {} {} QD {}'.format(*case)
 
 
 def fio(target, pattern, size, depth, *more):

@@ -1,4 +1,5 @@
 """A Ceph cluster in a Lab: one monitor, and three hosts with two BlueStore OSDs each."""
+import concurrent.futures
 import json
 import os
 import subprocess
@@ -44,14 +45,15 @@ class Ceph:
         self.run('monmaptool', '--create', '--fsid', fsid, '--addv', 'a', MONITOR, f'{self.top}/monmap')
         self.run('ceph-mon', '--mkfs', '-i', 'a', '--monmap', f'{self.top}/monmap')
         self.spawn('ceph-mon', '-i', 'a')
-        for number in range(OSDS):
-            self.add_osd(number)
+        with concurrent.futures.ThreadPoolExecutor(OSDS) as pool:
+            list(pool.map(self.add_osd, range(OSDS)))
         until('the OSDs are up',
               lambda: json.loads(self.run('ceph', 'osd', 'stat', '-f', 'json'))['num_up_osds'] == OSDS)
         self.run('ceph', 'osd', 'pool', 'create', 'rbd', '32', '32', 'replicated')
         self.run('rbd', 'pool', 'init', 'rbd')
         self.run('rbd', 'create', '--size', f'{gib}G', 'rbd/bench')
         self.fio = ['--ioengine=rbd', '--pool=rbd', '--rbdname=bench']
+        self.qemu = f'rbd:rbd/bench:conf={config}'
 
     def run(self, *command):
         return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=120).stdout

@@ -1,13 +1,14 @@
 #!/usr/bin/env tests/python
 """S3 PUT and GET on three nodes, in turn with MinIO (4+2) and SeaweedFS (three copies). See docs/performance.md.
 
-    tools/isolate tests/bench/peers_bench.py [MODE...] [PEER...] [SIZE...]      T: seconds per measurement (3)
+    tools/isolate tests/bench/peers_bench.py [PART...] [SIZE...] [previous]      T: seconds per measurement (3)
 
-  limits  the machine, and what its disk, AES-GCM and TCP on the loopback can do with nothing else in the way
-  warm    HTTP; only Ringstack has TLS between its nodes
-  cold    each object is read once, after a restart of both and with an empty page cache
-  tls     HTTPS, and TLS between the nodes of both; MinIO only
-  stream  one PUT and one GET at a time, of 5 GiB or STREAM_SIZE, over HTTP; MinIO only
+  limits     the machine, and what its disk, AES-GCM and TCP on the loopback can do with nothing else in the way
+  minio      warm and cold requests over HTTP; only Ringstack has TLS between its nodes
+  seaweedfs  the same
+  tls        HTTPS, and TLS between the nodes of both; with MinIO
+  stream     one PUT and one GET at a time, of 5 GiB or STREAM_SIZE, over HTTP; with MinIO
+  previous   the previous release takes a turn in the rounds of minio, seaweedfs and tls, as in previous_bench.py
 
 Prints one JSON line per mode, peer, size and operation, with the medians of three alternating rounds."""
 import json
@@ -19,39 +20,34 @@ import sys
 import time
 from pathlib import Path
 
-from systems import (MINIO, PROGRAM, SECONDS, SIZES, STREAM_SIZE, WEED, Cluster, Lab, Minio, Seaweedfs, check,
-                     cold_rounds, compare, report, stream_rounds)
+from postgres import PROGRAMS as POSTGRES
+from rounds import complaint, print_verdict
+from systems import (MINIO, PROGRAM, ROUNDS, SECONDS, SIZES, STREAM_SIZE, WEED, Cluster, Lab, Minio, Seaweedfs,
+                     against_previous, check, object_rows, previous_program, report, stream_rounds)
 
-MODES = ('limits', 'warm', 'cold', 'tls', 'stream')
-MINIO_ONLY = ('tls', 'stream')
-PEERS = {'minio': (Minio, 'ec-4-2'), 'seaweedfs': (Seaweedfs, 'replicated-3')}
-
-
-def start(lab, peer):
-    system, policy = PEERS[peer]
-    return {'ringstack': Cluster(lab, policy=policy), peer: system(lab)}
+PARTS = ('limits', 'minio', 'seaweedfs', 'tls', 'stream')
+POLICIES = {'minio': 'ec-4-2', 'seaweedfs': 'replicated-3'}
+FILE_COUNTS = (1, 3, 6)
 
 
-def warm(lab, peer, sizes):
-    systems = start(lab, peer)
-    for size in sizes:
-        compare(systems, size, mode='warm', peer=peer)
+def objects(lab, part, sizes, previous):
+    """Returns the verdicts against the program 'previous', if there is one."""
+    https = part == 'tls'
+    peer = 'minio' if https else part
+    systems, verdicts = {'ringstack': Cluster(lab, https, POLICIES[peer])}, []
+    if previous:
+        systems['previous'] = Cluster(lab.enter_context(Lab()), https, POLICIES[peer], previous)
+    systems[peer] = Minio(lab, https) if peer == 'minio' else Seaweedfs(lab)
+    for mode, op, size, rounds in object_rows(systems, sizes, cold=not https):
+        report(rounds, mode='tls' if https else mode, peer=peer, op=op, size=size)
+        if previous:
+            verdicts.append(print_verdict(*against_previous(POLICIES[peer], https, mode, op, size, rounds)))
+    return verdicts
 
 
-def tls(lab, peer, sizes):
-    systems = {'ringstack': Cluster(lab, tls=True), peer: Minio(lab, tls=True)}
-    for size in sizes:
-        compare(systems, size, mode='tls', peer=peer)
-
-
-def cold(lab, peer, sizes):
-    for size, rounds in cold_rounds(start(lab, peer), sizes).items():
-        report(rounds, mode='cold', peer=peer, op='get', size=size)
-
-
-def stream(lab, peer, _):
-    for op, rounds in stream_rounds(start(lab, peer)).items():
-        report(rounds, 'mb_per_s', mode='stream', peer=peer, op=op, size=STREAM_SIZE)
+def stream(lab):
+    for op, rounds in stream_rounds({'ringstack': Cluster(lab), 'minio': Minio(lab)}).items():
+        report(rounds, 'mb_per_s', mode='stream', peer='minio', op=op, size=STREAM_SIZE)
 
 
 def version(pattern, *command):
@@ -65,7 +61,8 @@ def describe_machine():
                 'MinIO': version(r'version (\S+)', MINIO, '--version'),
                 'SeaweedFS': version(r'version \S+ (\S+)', WEED, 'version'),
                 'Ceph': version(r'version (\S+)', 'ceph-osd', '--version'),
-                'fio': version(r'fio-(\S+)', 'fio', '--version')}
+                'fio': version(r'fio-(\S+)', 'fio', '--version'),
+                'PostgreSQL': version(r'\) (\S+)', POSTGRES / 'postgres', '--version')}
     return {'Processor': f'{len(os.sched_getaffinity(0))} cores of {model[1] if model else os.uname().machine}',
             'Memory and kernel': f'{memory_gib:.0f} GiB, Linux {os.uname().release.partition("-")[0]}',
             'Versions': ', '.join(f'{name} {number}' for name, number in versions.items())}
@@ -96,37 +93,41 @@ def loopback_cpu_us(size):
 
 
 def limits(lab):
-    def disk(direction):
+    def disk(direction, files):
+        """Reads have a file of their own, which fio fills first: a range that was never written costs no I/O."""
         job = json.loads(subprocess.check_output(
-            ['fio', '--name=limit', f'--directory={lab.top}', f'--rw={direction}', '--bs=256k', '--direct=1',
-             '--ioengine=io_uring', '--iodepth=32', '--size=2g', f'--runtime={SECONDS}', '--end_fsync=1',
-             '--output-format=json']))['jobs'][0]
+            ['fio', f'--name={direction}', f'--directory={lab.top}', f'--rw={direction}', '--bs=256k', '--direct=1',
+             '--ioengine=io_uring', '--iodepth=32', '--size=1g', f'--numjobs={files}', '--group_reporting',
+             '--time_based', f'--runtime={SECONDS}', '--end_fsync=1', '--output-format=json']))['jobs'][0]
         return round(job[direction]['bw_bytes'] / 1e6)
 
+    writes = [{files: disk('write', files) for files in FILE_COUNTS} for _ in range(ROUNDS)]
     aes = subprocess.run(['openssl', 'speed', '-mr', '-seconds', '1', '-bytes', '16384', '-evp', 'aes-128-gcm'],
                          capture_output=True, text=True, check=True).stdout
     print(json.dumps({'mode': 'limits', 'machine': describe_machine(),
-                      'disk_write_mb_s': disk('write'), 'disk_read_mb_s': disk('read'),
+                      'disk_write_mb_s': {files: [r[files] for r in writes] for files in FILE_COUNTS},
+                      'disk_read_mb_s': disk('read', 1),
                       'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6),
                       'loopback_cpu_us': {size: loopback_cpu_us(size) for size in (4096, 1 << 16, 1 << 20, 1 << 24)}}),
           flush=True)
 
 
 def main():
-    def named(words):
-        return [word for word in words if word in sys.argv[1:]]
-    sizes = [word for word in sys.argv[1:] if word not in (*MODES, *PEERS)] or SIZES
-    check(not named(MINIO_ONLY) or 'seaweedfs' not in named(PEERS), 'tls and stream compare with MinIO only')
-    for mode in named(MODES) or MODES:
-        if mode == 'limits':
-            with Lab() as lab:
+    words = sys.argv[1:]
+    sizes = [word for word in words if word not in (*PARTS, 'previous')] or SIZES
+    if not all(size[0].isdigit() for size in sizes):
+        sys.exit(__doc__)
+    previous, verdicts = previous_program() if 'previous' in words else None, []
+    for part in [part for part in PARTS if part in words] or PARTS:
+        with Lab() as lab:
+            if part == 'limits':
                 limits(lab)
-            continue
-        for peer in named(PEERS) or PEERS:
-            if mode in MINIO_ONLY and peer != 'minio':
-                continue
-            with Lab() as lab:
-                {'warm': warm, 'cold': cold, 'tls': tls, 'stream': stream}[mode](lab, peer, sizes)
+            elif part == 'stream':
+                stream(lab)
+            else:
+                verdicts += objects(lab, part, sizes, previous)
+    if previous:
+        sys.exit(complaint(verdicts))
 
 
 main()

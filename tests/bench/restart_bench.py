@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """How long a write waits while its node reloads, and what the relay costs. Three machines with all roles."""
 import concurrent.futures
+import json
 import statistics
 import time
 
@@ -44,7 +45,7 @@ with Site() as site, concurrent.futures.ThreadPoolExecutor() as pool:
         with Shell(lab, server) as shell:
             times = [float(word) for word in shell('sleep 2; kill $!; cat /tmp/times') if word[0].isdigit()]
         gap = max(b - a for a, b in zip(times, times[1:]))
-        print(f'reload: a guest waits {gap:.2f} s, a TCP client {longest:.2f} s')
+        print(json.dumps({'case': 'reload', 'guest_s': round(gap, 2), 'client_s': round(longest, 2)}), flush=True)
     lab.delete(server)
     for way in 'relayed', 'direct':
         if way == 'direct':
@@ -52,4 +53,5 @@ with Site() as site, concurrent.futures.ThreadPoolExecutor() as pool:
             reload(host.process)
             settle(hosts)
         with Disk(BASE + 9, name, host.ip) as disk:
-            print(f'{way}: median write {statistics.median(timed_write(disk) for _ in range(300)) * 1000:.2f} ms')
+            median = statistics.median(timed_write(disk) for _ in range(300))
+        print(json.dumps({'case': way, 'write_ms': round(median * 1000, 2)}), flush=True)

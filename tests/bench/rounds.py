@@ -42,3 +42,9 @@ def complaint(results):
         return None
     return '\n'.join([f'{len(slower)} of {len(results)} rows are more than {1 - RATIO_MIN:.0%} slower than the '
                       'previous release:', *slower])
+
+
+def print_verdict(row, rounds):
+    result = judge(row, rounds)
+    print(json.dumps(result), flush=True)
+    return result

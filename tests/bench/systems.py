@@ -6,6 +6,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+from testkit import older
 from testkit.cloud import PROGRAM, TOP, Cloud, check, make_ca, openssl, until
 from testkit.lab import Lab, all_in_service   # noqa:  F401
 from testkit.members import start, wait
@@ -13,10 +14,14 @@ from testkit.members import start, wait
 MINIO = Path(TOP, 'build/migration/bin/minio')
 MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
 WEED = Path(TOP, 'build/seaweedfs/bin/weed')
-SECONDS, ROUNDS = os.environ.get('T', '3'), 3
+SECONDS, ROUNDS = os.environ.get('T', '3'), int(os.environ.get('ROUNDS', '3'))
 SIZES = ('4k', '64k', '1m', '16m')
 STREAM_SIZE = os.environ.get('STREAM_SIZE', '5g')
 os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests' clusters run without it.
+
+
+def previous_program():
+    return os.path.abspath(os.environ.get('PREVIOUS') or older.build(older.PREVIOUS_RELEASE))
 
 
 def certificate(directory):
@@ -169,45 +174,72 @@ class Seaweedfs(Peer):
                        f'-master={self.master}')
 
 
-def put_then_get(system, size, prefix):
-    put = system.measure('--op=put', f'--size={size}', f'--prefix={prefix}')
-    return {'put': put,
-            'get': system.measure('--op=get', f'--size={size}', f'--prefix={prefix}', f'--objects={put["next"]}')}
-
-
 def report(rounds, rate='ops_per_s', **labels):
-    """Each round has a result of two systems. Prints medians, and the first one's rate over the second's."""
-    ours, theirs = rounds[0]
+    """Each round has a result by system. Prints the medians of the first and the last, and their ratio."""
+    ours, *_, theirs = rounds[0]
     ratios = sorted(round(r[ours][rate] / r[theirs][rate], 2) for r in rounds)
     medians = {name: {figure: sorted(r[name][figure] for r in rounds)[len(rounds) // 2]
                       for figure in (rate, 'server_cpu_us_per_op')} for name in (ours, theirs)}
     print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
 
 
-def warm_rounds(systems, size):
-    """By operation: alternating rounds of PUTs, and of GETs of what those have stored."""
-    rounds = [{name: put_then_get(system, size, f'{size}-{number}-') for name, system in systems.items()}
-              for number in range(ROUNDS)]
-    return {op: [{name: r[name][op] for name in systems} for r in rounds] for op in ('put', 'get')}
+def drop_page_cache():
+    os.sync()
+    Path('/proc/sys/vm/drop_caches').write_text('3')
 
 
-def cold_rounds(systems, sizes):
-    """By size: alternating rounds that read each object once, after a restart and with an empty page cache."""
-    stored = {(name, size): system.measure('--op=put', f'--size={size}', f'--prefix={size}-')['next']
-              for name, system in systems.items() for size in sizes}
+def read_once(system, names, count):
+    """Without --secs, which would read the objects again from the caches."""
+    result = system.run('--op=get', '--sequential', *names, f'--objects={count}')
+    check(result['ops'] == count, result)
+    return result
 
-    def read_all(name):
+
+def object_rows(systems, sizes, cold=True):
+    """Yields the mode, the operation, the size and the alternating rounds of each row.
+
+    'warm' reads at random what it has just written. 'dropped' writes objects of its own, which no read has put into
+    a cache, drops the page cache and reads each once. 'cold' reads those once more after a restart."""
+    stored = {}
+
+    def names(mode, size, number):
+        return f'--size={size}', f'--prefix={mode}-{size}-{number}-'
+
+    def put_then_get(system, options):
+        put = system.measure('--op=put', *options)
+        return {'put': put, 'get': system.measure('--op=get', *options, f'--objects={put["next"]}')}
+
+    def drop_then_get(name, size, number):
+        options = names('cold', size, number)
+        stored[name, size, number] = systems[name].measure('--op=put', *options)['next']
+        drop_page_cache()
+        return read_once(systems[name], options, stored[name, size, number])
+
+    def restart_then_get(name, number):
         systems[name].restart()
-        os.sync()
-        Path('/proc/sys/vm/drop_caches').write_text('3')
-        # Without --secs, which would read them again from the caches.
-        results = {size: systems[name].run('--op=get', '--sequential', f'--size={size}', f'--prefix={size}-',
-                                           f'--objects={stored[name, size]}') for size in sizes}
-        check(all(results[size]['ops'] == stored[name, size] for size in sizes), results)
-        return results
+        drop_page_cache()
+        return {size: read_once(systems[name], names('cold', size, number), stored[name, size, number])
+                for size in sizes}
 
-    rounds = [{name: read_all(name) for name in systems} for _ in range(ROUNDS)]
-    return {size: [{name: r[name][size] for name in systems} for r in rounds] for size in sizes}
+    for size in sizes:
+        rounds = [{name: put_then_get(system, names('warm', size, number)) for name, system in systems.items()}
+                  for number in range(ROUNDS)]
+        for op in 'put', 'get':
+            yield 'warm', op, size, [{name: r[name][op] for name in systems} for r in rounds]
+    if not cold:
+        return
+    for size in sizes:
+        yield 'dropped', 'get', size, [{name: drop_then_get(name, size, number) for name in systems}
+                                       for number in range(ROUNDS)]
+    rounds = [{name: restart_then_get(name, number) for name in systems} for number in range(ROUNDS)]
+    for size in sizes:
+        yield 'cold', 'get', size, [{name: r[name][size] for name in systems} for r in rounds]
+
+
+def against_previous(policy, https, mode, op, size, rounds):
+    """The name and the rates of a row of object_rows(), for the verdict."""
+    rates = [{name: r[name]['ops_per_s'] for name in ('ringstack', 'previous')} for r in rounds]
+    return f'{policy} {mode} {op.upper()} {size}{" HTTPS" if https else ""}', rates
 
 
 def stream_rounds(systems):
@@ -219,5 +251,5 @@ def stream_rounds(systems):
 
 def compare(systems, size, **labels):
     """PUT and GET on two systems, in three alternating rounds."""
-    for op, rounds in warm_rounds(systems, size).items():
+    for _, op, _, rounds in object_rows(systems, [size], cold=False):
         report(rounds, **labels, op=op, size=size)

@@ -1,9 +1,15 @@
 #!/usr/bin/env tests/python
-"""The verdict of `make bench` on rounds against the previous release, from given rates."""
+"""The verdict of `make bench` on rounds against the previous release, and its tables, from given rates."""
+import contextlib
+import io
+import json
 import runpy
+import tempfile
+from pathlib import Path
 
 from testkit.cloud import TOP, Report, check
 
+REPORT = runpy.run_path(f'{TOP}/tests/bench/tables.py')
 ROUNDS = runpy.run_path(f'{TOP}/tests/bench/rounds.py')
 complaint = ROUNDS['complaint']
 
@@ -47,6 +53,43 @@ def test_nothing_measured():
         except AssertionError as error:
             result = str(error)
         check('no rate of the previous release' in result, pairs)
+
+
+def page_from(tables, **parts):
+    """The real page with these results, and the names of the tables that lack theirs."""
+    with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()):
+        for part, lines in parts.items():
+            Path(directory, part + '.jsonl').write_text(''.join(json.dumps(line) + '\n' for line in lines))
+        page, missing = REPORT['rewrite'](REPORT['PAGE'].read_text(), tables, REPORT['Results'](directory))
+    return page, {line.partition(':')[0] for line in missing}
+
+
+def test_failed_parts():
+    """the results of one part reach the page without the others, whose old tables go"""
+    tables = REPORT['TABLES'] | REPORT['FAILOVER_TABLES']
+    rounds = [{'ringstack': 300, 'ceph': 100, 'nbd': 600, 'disk': 900}]
+    page, missing = page_from(tables, block=[{'case': case, 'rounds': rounds} for case in REPORT['BLOCK_CASES']])
+    check(missing == set(tables) - {'block'}, missing)
+    check(page.count(REPORT['NOT_MEASURED']) == len(missing) == page.count('<!-- bench:') - 1)
+    check('| 4 KiB reads, QD 1 | 300 | 100 | 600 | 900 | 3.0 (3.0 to 3.0) | 2.0 (2.0 to 2.0) |\n' in page)
+
+
+def test_disk_share():
+    """large PUTs are a share of the disk's best round with any number of files"""
+    puts = [{'mode': 'warm', 'op': 'put', 'size': size, 'ringstack': {'ops_per_s': 100}} for size in ('1m', '16m')]
+    page, _ = page_from({'disk-share': REPORT['TABLES']['disk-share']}, minio=puts, seaweedfs=puts,
+                        limits=[{'disk_write_mb_s': {1: [300, 310], 3: [200, 629], 6: [400, 400]}}])
+    check('| `replicated-3` | PUT 1 MiB | 315 | 50% |\n' in page)
+
+
+def test_longest_pause():
+    """a pause is the longest of the three machines', and needs all three"""
+    fields = [field for part, field in REPORT['PAUSES'] if part == 'pause']
+    pauses = [{'fault': fault, **dict.fromkeys(fields, s)} for fault in REPORT['FAULTS'] for s in (0.1, 4, 0.2)]
+    moves = [{'fault': fault, 'starting_s': 20, 'active_s': 25} for fault in REPORT['FAULTS']]
+    page, _ = page_from(REPORT['FAILOVER_TABLES'], pause=pauses, evacuation=moves)
+    check('| Pause of volume writes | 4.0 | 4.0 | 4.0 |\n' in page)
+    check('failover' in page_from(REPORT['FAILOVER_TABLES'], pause=pauses[:-1], evacuation=moves)[1])
 
 
 def main():

@@ -1,0 +1,245 @@
+"""The tables of docs/performance.md and their goals, from the JSON lines of the benchmarks."""
+import json
+import re
+import statistics
+from pathlib import Path
+
+from testkit.cloud import TOP, check
+
+PAGE = Path(TOP, 'docs/performance.md')
+SIZES = {'4k': ('4 KiB', 4096), '64k': ('64 KiB', 1 << 16), '1m': ('1 MiB', 1 << 20), '16m': ('16 MiB', 1 << 24)}
+PEERS = {'minio': ('MinIO', 1.5), 'seaweedfs': ('SeaweedFS', 3)}   # With the bytes written per byte stored.
+# Multiples of the peer's rate, by size. None: see disk_share_table().
+GOALS = {'minio': {'put': (25, 9, None, None), 'get': (40, 8, 3, 1.1)},
+         'seaweedfs': {'put': (8, 4, None, None), 'get': (13, 5, 1.5, 1.5)}}
+DISK_SHARE_GOAL, RESTART_RATIO_GOAL, COLD_GOAL = 0.9, 1.5, 1.2
+NBD_TIME_GOALS = {('randwrite', '4k', 1): 1.7, ('randread', '4k', 1): 1.2}   # Multiples of qemu-nbd's.
+FAULTS = ('power-off', 'freeze', 'isolation')
+# By part and field: the row, and the goal in seconds.
+PAUSES = {('pause', 'control_s'): ('Pause of control-plane writes', 3),
+          ('pause', 'objects_s'): ('Pause of object writes', 1), ('pause', 'volumes_s'): ('Pause of volume writes', 1),
+          ('pause', 'address_s'): ('Pause of the public address', 5),
+          ('pause', 'unready_s'): ('Until the machine reports that it is unready', 5),
+          ('evacuation', 'starting_s'): ('Until its server has a new host', 30),
+          ('evacuation', 'active_s'): ('Until that server is `ACTIVE`', None)}
+RELOAD_GOAL_S = 2
+NOT_MEASURED = 'The run on this page did not measure this.\n'
+BLOCK_CASES = {('randwrite', '4k', 1): 'Durable 4 KiB writes, QD 1', ('randread', '4k', 1): '4 KiB reads, QD 1',
+               ('randwrite', '4k', 32): '4 KiB writes, QD 32', ('randread', '4k', 32): '4 KiB reads, QD 32',
+               ('write', '1m', 8): 'Sequential 1 MiB writes, QD 8', ('read', '1m', 8): 'Sequential 1 MiB reads, QD 8'}
+
+
+def number(value):
+    return f'{value:,.0f}' if value >= 10 else f'{value:#.2g}'.rstrip('.')
+
+
+def table(head, rows):
+    return ''.join('| ' + ' | '.join(row) + ' |\n' for row in [head, ['---'] * len(head), *rows])
+
+
+def without_goals(text):
+    rows = [[cell.strip() for cell in line.split('|')[1:-1]] for line in text.splitlines()]
+    kept = [i for i, name in enumerate(rows[0]) if name != 'Goal']
+    head, _, *body = ([row[i] for i in kept] for row in rows)
+    return table(head, body)
+
+
+def judged(goal, met):
+    return f'{goal}, {"met" if met else "**missed**"}'
+
+
+def with_range(values):
+    return f'{number(statistics.median(values))} ({number(min(values))} to {number(max(values))})'
+
+
+class Missing(Exception):
+    pass
+
+
+class Results:
+    def __init__(self, directory):
+        self.directory = directory
+
+    def all(self, part, count, **labels):
+        path = Path(self.directory, part + '.jsonl')
+        lines = [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
+        found = [line for line in lines if labels.items() <= line.items()]
+        if len(found) != count:
+            raise Missing(f'{path} has {len(found)} lines with {labels}, not {count}')
+        return found
+
+    def one(self, part, **labels):
+        return self.all(part, 1, **labels)[0]
+
+    def rate(self, target, **labels):
+        return statistics.median(r[target] for r in self.one('block', **labels)['rounds'])
+
+    def multiples(self, over, **labels):
+        """Ringstack's rate over that of another target, in each round."""
+        return [r['ringstack'] / r[over] for r in self.one('block', **labels)['rounds']]
+
+
+def machine_table(results):
+    limits = results.one('limits')
+    writes = ', '.join(f'{max(rates):,} MB/s to {files}' for files, rates in limits['disk_write_mb_s'].items())
+    loopback = ', '.join(f'{number(limits["loopback_cpu_us"][str(size)])} µs for {name}'
+                         for name, size in SIZES.values())
+    return table(['Part', 'Of this run'], [
+        *limits['machine'].items(),
+        ('Disk, direct I/O', f'Writes {writes} files at once; reads {limits["disk_read_mb_s"]:,} MB/s from one'),
+        ('AES-128-GCM on one core', f'{limits["aes_gcm_mb_s"]:,} MB/s'),
+        ('CPU of both ends for a TCP request and reply on the loopback', loopback)])
+
+
+def object_goal(peer, line):
+    goal = GOALS[peer][line['op']][list(SIZES).index(line['size'])]
+    return judged(goal, line['ratio'] >= goal) if goal else ''
+
+
+def object_cells(peer, line, rate='ops_per_s'):
+    sides = line['ringstack'], line[peer]
+    size = '5 GiB' if line['size'] == '5g' else SIZES[line['size']][0]
+    return [f'{line["op"].upper()} {size}', *(number(side[rate]) for side in sides),
+            f'{number(line["ratio"])} ({number(line["ratios"][0])} to {number(line["ratios"][-1])})',
+            ', '.join(number(side['server_cpu_us_per_op'] / 1000) for side in sides)]
+
+
+def object_table(results, peer):
+    lines = [results.one(peer, mode='warm', op=op, size=size) for op in ('put', 'get') for size in SIZES]
+    return table(['Request', 'Ringstack', PEERS[peer][0], 'Multiple (range)', 'CPU ms of each', 'Goal'],
+                 [[*object_cells(peer, line), object_goal(peer, line)] for line in lines])
+
+
+def disk_share_table(results):
+    best = max(max(rates) for rates in results.one('limits')['disk_write_mb_s'].values())
+
+    def row(peer, policy, size):
+        rate = results.one(peer, mode='warm', op='put', size=size)['ringstack']['ops_per_s']
+        written = rate * SIZES[size][1] * PEERS[peer][1] / 1e6
+        return [f'`{policy}`', f'PUT {SIZES[size][0]}', number(written), f'{written / best:.0%}',
+                judged(f'{DISK_SHARE_GOAL:.0%}', written / best >= DISK_SHARE_GOAL)]
+    return table(['Policy', 'Request', 'MB/s written', "Share of the disk's best rate", 'Goal'],
+                 [row(peer, policy, size) for peer, policy in zip(PEERS, ('ec-4-2', 'replicated-3'))
+                  for size in ('1m', '16m')])
+
+
+def cold_table(results, mode):
+    lines = [(peer, results.one(peer, mode=mode, size=size)) for peer in PEERS for size in SIZES]
+    return table(['Peer', 'Request', 'Ringstack', 'The peer', 'Multiple (range)', 'CPU ms of each', 'Goal'],
+                 [[PEERS[peer][0], *object_cells(peer, line), judged(COLD_GOAL, line['ratio'] >= COLD_GOAL)]
+                  for peer, line in lines])
+
+
+def minio_table(results, part, mode, sizes, rate):
+    return table(['Request', 'Ringstack', 'MinIO', 'Multiple (range)', 'CPU ms of each'],
+                 [object_cells('minio', results.one(part, mode=mode, op=op, size=size), rate)
+                  for op in ('put', 'get') for size in sizes])
+
+
+def block_table(results):
+    def row(case):
+        rates = [number(results.rate(name, case=list(case))) for name in ('ringstack', 'ceph', 'nbd', 'disk')]
+        times, goal = [1 / ratio for ratio in results.multiples('nbd', case=list(case))], NBD_TIME_GOALS.get(case)
+        return [*rates, with_range(results.multiples('ceph', case=list(case))), with_range(times),
+                judged(goal, statistics.median(times) <= goal) if goal else '']
+    return table(['Requests', 'Ringstack', 'Ceph RBD', 'qemu-nbd', 'The disk', "Multiple of Ceph's rate (range)",
+                  "Multiple of qemu-nbd's time (range)", 'Goal'],
+                 [[name, *row(case)] for case, name in BLOCK_CASES.items()])
+
+
+def postgres_table(results):
+    return table(['Clients', 'Ringstack', 'Ceph RBD', 'A file', "Multiple of Ceph's rate (range)",
+                  "Multiple of the file's rate (range)"],
+                 [[str(clients),
+                   *(number(results.rate(name, clients=clients)) for name in ('ringstack', 'ceph', 'nbd')),
+                   *(with_range(results.multiples(over, clients=clients)) for over in ('ceph', 'nbd'))]
+                  for clients in (1, 16)])
+
+
+def spread_table(results):
+    loads = {'spread': 'HTTPS requests for objects of 4 KiB to 1 MiB',
+             'volumes': '32 volumes under random 4 KiB reads and writes'}
+    shares = {name: results.one('loops', mode=mode)['busiest'][0][1] for mode, name in loads.items()}
+    return table(['Load on eight loops', "The busiest thread's share of the CPU time", 'Goal'],
+                 [[name, f'{share:.0%}', judged('25%', share <= .25)] for name, share in shares.items()])
+
+
+def control_table(results):
+    measured = results.one('loops', mode='control')['ms_alone_and_beside']
+    return table(['Write latency in ms, alone and beside', 'Mean', 'p99', 'p99.9'],
+                 [[name, *(', '.join(map(number, pair)) for pair in measured[key].values())]
+                  for key, name in (('default', 'Default loops'), ('single', 'One loop'))])
+
+
+def restart_table(results):
+    fills = results.all('cold', 2, case='fill')
+    rows = [['Bytes written to disk per byte stored', *(number(fill['write_amplification']) for fill in fills), '', '']]
+    for page_cache in 'kept', 'dropped':
+        line = results.one('cold', case='get', page_cache=page_cache)
+        rows.append([f'CPU ms per GET, page cache {page_cache}', *(number(us / 1000) for us in line['cpu_us']),
+                     f'{line["ratio"]:.2f}', judged(RESTART_RATIO_GOAL, line['ratio'] <= RESTART_RATIO_GOAL)])
+    return table(['Measurement', *(f'{fill["objects"]:,} objects' for fill in fills), 'Ratio', 'Goal'], rows)
+
+
+def listing_table(results):
+    pages = 'page_ahead_ms', 'page_across_ms', 'page_behind_ms'
+    return table(['Objects deleted', 'First page, ms', 'Page across the range, ms', 'Last page, ms'],
+                 [[f'{line["deleted"]:,}', *(number(line[page]) for page in pages)]
+                  for line in results.all('cold', 2, case='list')])
+
+
+def failover_table(results):
+    def row(part, field, name, goal):
+        machines = 3 if part == 'pause' else 1
+        faults = [results.all(part, machines, fault=fault) for fault in FAULTS]
+        longest = [max((line[field] for line in lines if field in line), default=None) for lines in faults]
+        met = goal and all(seconds is None or seconds <= goal for seconds in longest)
+        return [name, *('' if seconds is None else f'{seconds:.1f}' for seconds in longest),
+                judged(goal, met) if goal else '']
+    return table(['Seconds', *(fault.capitalize() for fault in FAULTS), 'Goal'],
+                 [row(*source, *described) for source, described in PAUSES.items()])
+
+
+def reload_table(results):
+    def wait(name, field):
+        longest = max(line[field] for line in results.all('restart', 3, case='reload'))
+        return [f'Longest wait of {name} in three reloads', f'{longest:.2f} s',
+                judged(RELOAD_GOAL_S, longest <= RELOAD_GOAL_S)]
+    writes = ', '.join(f'{results.one("restart", case=way)["write_ms"]:.2f} ms' for way in ('relayed', 'direct'))
+    return table(['Measurement', 'Result', 'Goal'],
+                 [wait("a guest's disk", 'guest_s'), wait('an NBD client on TCP', 'client_s'),
+                  ["That client's median 4 KiB write, with the relay and without", writes, '']])
+
+
+def barrier_table(results):
+    return table(['API', 'PUT 4 KiB (range)', 'GET 4 KiB (range)'],
+                 [[name, *(with_range(results.one('barrier', api=name.lower(), op=op)['ratios'])
+                           for op in ('put', 'get'))] for name in ('S3', 'Swift')])
+
+
+# By place on the page: the function, and its further arguments.
+TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweedfs': [object_table, 'seaweedfs'],
+          'disk-share': [disk_share_table], 'tls': [minio_table, 'tls', 'tls', SIZES, 'ops_per_s'],
+          'stream': [minio_table, 'stream', 'stream', ['5g'], 'mb_per_s'],
+          'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
+          'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
+          'restart': [restart_table], 'listing': [listing_table]}
+FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
+
+
+def rewrite(page, tables, results):
+    """Returns the new page, and what is missing. An old table would pass for one of this run, so none is kept."""
+    missing = []
+    for name, (function, *arguments) in tables.items():
+        try:
+            text = function(results, *arguments)
+        except Missing as error:
+            missing.append(f'{name}: {error}')
+            text = NOT_MEASURED
+        if '| Goal |' in text:
+            print(f'{name}\n{text}')
+            text = without_goals(text)
+        page, places = re.subn(rf'(<!-- bench:{name} -->\n).*?(<!-- /bench -->)', lambda m: f'{m[1]}\n{text}\n{m[2]}',
+                               page, flags=re.S)
+        check(places == 1, f'{PAGE} has {places} places for {name}')
+    return page, missing
