@@ -19,7 +19,7 @@ from block_load import CASES, GIB, fio, measure, new_volume, over_nbd, row_name
 from ceph import Ceph
 from postgres import CLIENTS, Postgres
 from rounds import complaint, print_verdict
-from systems import ROUNDS, Cluster, Lab, previous_program
+from systems import ROUNDS, Cluster, Lab, previous_program, turns
 from testkit.cloud import until
 
 PARTS = ('fio', 'postgres')
@@ -47,7 +47,7 @@ def requests(targets):
     """Returns the verdicts against the previous release, if that is a target."""
     verdicts = []
     for case in CASES:
-        rounds = [{name: measure(name, target, case) for name, target in targets.items()} for _ in range(ROUNDS)]
+        rounds = [turns(targets, number, lambda name: measure(name, targets[name], case)) for number in range(ROUNDS)]
         print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
         if 'previous' in targets:
             verdicts.append(print_verdict(row_name(case), rounds))

@@ -14,7 +14,7 @@ import sys
 from block_load import CASES, fio, measure, new_volume, over_nbd, row_name
 from rounds import complaint, print_verdict
 from systems import (PROGRAM, ROUNDS, SIZES, STREAM_SIZE, Cluster, Lab, against_previous, object_rows,
-                     previous_program, stream_rounds)
+                     previous_program, stream_rounds, turns)
 
 POLICIES = ('ec-4-2', 'replicated-3')
 
@@ -53,8 +53,8 @@ def volume(previous, *_):
         for target in targets.values():
             fio(target, 'write', '1m', 8)
         for case in CASES:
-            yield row_name(case), [{name: measure(name, target, case) for name, target in targets.items()}
-                                   for _ in range(ROUNDS)]
+            yield row_name(case), [turns(targets, number, lambda name: measure(name, targets[name], case))
+                                   for number in range(ROUNDS)]
 
 
 def main():

@@ -183,6 +183,15 @@ def report(rounds, rate='ops_per_s', **labels):
     print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
 
 
+def turns(names, number, measure):
+    """A round's results by name. The first two swap turns in odd rounds: what one defers slows the next."""
+    order = list(names)
+    if number % 2:
+        order[:2] = order[1::-1]
+    results = {name: measure(name) for name in order}
+    return {name: results[name] for name in names}
+
+
 def drop_page_cache():
     os.sync()
     Path('/proc/sys/vm/drop_caches').write_text('3')
@@ -222,16 +231,16 @@ def object_rows(systems, sizes, cold=True):
                 for size in sizes}
 
     for size in sizes:
-        rounds = [{name: put_then_get(system, names('warm', size, number)) for name, system in systems.items()}
+        rounds = [turns(systems, number, lambda name: put_then_get(systems[name], names('warm', size, number)))
                   for number in range(ROUNDS)]
         for op in 'put', 'get':
             yield 'warm', op, size, [{name: r[name][op] for name in systems} for r in rounds]
     if not cold:
         return
     for size in sizes:
-        yield 'dropped', 'get', size, [{name: drop_then_get(name, size, number) for name in systems}
+        yield 'dropped', 'get', size, [turns(systems, number, lambda name: drop_then_get(name, size, number))
                                        for number in range(ROUNDS)]
-    rounds = [{name: restart_then_get(name, number) for name in systems} for number in range(ROUNDS)]
+    rounds = [turns(systems, number, lambda name: restart_then_get(name, number)) for number in range(ROUNDS)]
     for size in sizes:
         yield 'cold', 'get', size, [{name: r[name][size] for name in systems} for r in rounds]
 
@@ -245,8 +254,8 @@ def against_previous(policy, https, mode, op, size, rounds):
 def stream_rounds(systems):
     """By operation: alternating rounds of one large PUT, and of its GET. Only 'mb_per_s' has enough digits."""
     options = f'--size={STREAM_SIZE}', '--prefix=one-', '--objects=1', '--count=1', '--concurrency=1', '--timeout=20m'
-    return {op: [{name: system.run(f'--op={op}', *options) for name, system in systems.items()} for _ in range(ROUNDS)]
-            for op in ('put', 'get')}
+    return {op: [turns(systems, number, lambda name: systems[name].run(f'--op={op}', *options))
+                 for number in range(ROUNDS)] for op in ('put', 'get')}
 
 
 def compare(systems, size, **labels):

@@ -60,12 +60,14 @@ class Results:
     def __init__(self, directory):
         self.directory = directory
 
-    def all(self, part, count, **labels):
+    def lines(self, part):
         path = Path(self.directory, part + '.jsonl')
-        lines = [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
-        found = [line for line in lines if labels.items() <= line.items()]
+        return [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
+
+    def all(self, part, count, **labels):
+        found = [line for line in self.lines(part) if labels.items() <= line.items()]
         if len(found) != count:
-            raise Missing(f'{path} has {len(found)} lines with {labels}, not {count}')
+            raise Missing(f'{self.directory}/{part}.jsonl has {len(found)} lines with {labels}, not {count}')
         return found
 
     def one(self, part, **labels):
