@@ -101,40 +101,120 @@ static uint64_t share_of(const struct nbd_connection *c)
     return share < most ? share : most;
 }
 
+/* A relay resumes a client whose connection ended for any other reason. Returns 'rc'. */
+static int blame_client(struct nbd_connection *c, int rc)
+{
+    if (c->loan && (rc == -E_SYNTAX || rc == -ETIMEDOUT))
+        nbd_loan_drop(c->loan);
+    return rc;
+}
+
+/* A time-out that is noticed late shows a stall of this process. The client may have done its part meanwhile. */
+static int excuse_own_stall(const struct nbd_connection *c, int rc, int64_t deadline)
+{
+    enum { STALL_MS = 2000 };
+
+    return c->loan && rc == -ETIMEDOUT && env_now(c->env) - deadline > STALL_MS * NS_PER_MS ? -E_CLOSED : rc;
+}
+
 /* With 'give' it does not wait for room. */
-WAITS static int large_room(struct nbd_server *server, uint32_t bytes, bool give)
+WAITS static int pool_room(struct nbd_server *server, struct credit *pool, uint32_t bytes, bool give)
 {
     struct task_visit visit;
     int               rc = 0;
 
     task_visit(&visit, server->large_env);
     if (give)
-        credit_give(&server->large, bytes);
+        credit_give(pool, bytes);
     else
-        rc = credit_take(&server->large, bytes, TASK_FOREVER);
+        rc = credit_take(pool, bytes, TASK_FOREVER);
     task_visit_end(&visit);
     return rc;
 }
 
+/* The same for a request that makes a journal grow beyond what each connection may keep. */
+WAITS static int journal_room(struct nbd_connection *c, uint32_t bytes, bool give)
+{
+    return c->loan && bytes > NBD_RELAYED_BYTES ? pool_room(c->server, &c->server->journals, bytes, give) : 0;
+}
+
+/* Waits until the journal has the whole payload. */
+WAITS static int await_payload(struct nbd_connection *c, uint32_t payload)
+{
+    size_t  there = nbd_input_unread(&c->in).size;
+    int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
+
+    if (!c->loan || payload <= there)
+        return 0;
+    return blame_client(c, excuse_own_stall(c, nbd_loan_read_ahead(c->loan, payload - there, deadline), deadline));
+}
+
+/* A lent connection never waits for its client while it holds room of server->large. The journal has the bytes meanwhile. */
+WAITS static int take_large_room(struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes)
+{
+    int rc = journal_room(c, bytes, false);
+
+    if (rc != 0)
+        return rc;
+    rc = await_payload(c, call->payload);
+    if (rc == 0)
+        rc = pool_room(c->server, &c->server->large, bytes, false);
+    if (rc != 0)
+        journal_room(c, bytes, true);
+    return rc;
+}
+
+/* A large read's reply must get into the journal at once. Behind another reply it would wait for the client. */
+static bool goes_alone(const struct nbd_connection *c, const struct nbd_call *call)
+{
+    return c->loan && call->payload == 0;
+}
+
+static bool has_room(const struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, uint64_t share)
+{
+    if (c->requests >= NBD_REQUESTS_MAX || c->exclusive)
+        return false;
+    if (bytes <= share)
+        return c->bytes + bytes <= share;
+    if (goes_alone(c, call))
+        return c->requests == 0 && !c->sends_backlog;
+    return !c->has_large;   /* One at a time, so that a disk that hangs does not take all of their room. */
+}
+
 /* Waits until the connection may have another request that holds so many bytes. */
-WAITS static int take_room(struct nbd_connection *c, uint32_t bytes, bool *ret_large)
+WAITS static int take_room(struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, bool *ret_large)
 {
     uint64_t share = share_of(c);
     int      rc = 0;
 
-    /* One large request at a time, so that a disk that hangs does not take all of their room. */
-    while (rc == 0 && (c->requests >= NBD_REQUESTS_MAX || (bytes > share ? c->has_large : c->bytes + bytes > share))) {
+    while (rc == 0 && !has_room(c, call, bytes, share)) {
         rc = waitq_wait(&c->room, TASK_FOREVER);
         share = share_of(c);
     }
     *ret_large = bytes > share;
-    return rc == 0 && *ret_large ? large_room(c->server, bytes, false) : rc;
+    return rc == 0 && *ret_large ? take_large_room(c, call, bytes) : rc;
+}
+
+/* Frees the payload, or what was read. A large request then needs no room of server->large any more. */
+WAITS static void drop_buffers(struct nbd_request *r)
+{
+    struct nbd_connection *c = r->connection;
+
+    for (uint32_t i = 0; i < r->part_count; i++)
+        buf_unref(r->parts[i].buf);
+    r->part_count = 0;
+    if (!r->pooled)
+        return;
+    r->pooled = false;
+    pool_room(c->server, &c->server->large, r->held, true);
+    c->exclusive = false;
+    waitq_wake_all(&c->room);
 }
 
 WAITS static void give_room(struct nbd_connection *c, uint32_t bytes, bool large)
 {
     if (large)
-        large_room(c->server, bytes, true);
+        journal_room(c, bytes, true);
     else
         c->bytes -= bytes;
     c->has_large = c->has_large && !large;
@@ -145,27 +225,26 @@ WAITS static void give_room(struct nbd_connection *c, uint32_t bytes, bool large
 
 WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, struct nbd_request **ret_r)
 {
-    bool large;
-    int  rc = take_room(c, bytes, &large);
-
-    if (rc != 0)
-        return rc;
     struct nbd_request *r = malloc(sizeof *r);
+    bool                large;
+    int                 rc = r ? take_room(c, call, bytes, &large) : -ENOMEM;
+
+    if (rc != 0) {
+        free(r);
+        return rc;
+    }
     if (c->requests++ == 0)
         c->server->busy++;
     c->has_large = c->has_large || large;
+    c->exclusive = large && goes_alone(c, call);
     if (!large)
         c->bytes += bytes;
-    if (!r) {
-        give_room(c, bytes, large);
-        return -ENOMEM;
-    }
     /* The rest is written before it is read: 'pieces' and 'head' are not worth a memset() each time. */
     r->connection = c;
     r->next = NULL;
     r->call = *call;
     r->held = bytes;
-    r->large = large;
+    r->large = r->pooled = large;
     r->silent = false;
     r->started = env_now(c->env);
     r->parts = NULL;
@@ -178,8 +257,7 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
 
 WAITS static void request_free(struct nbd_request *r)
 {
-    for (uint32_t i = 0; i < r->part_count; i++)
-        buf_unref(r->parts[i].buf);
+    drop_buffers(r);
     arena_done(&r->arena);
     give_room(r->connection, r->held, r->large);
     free(r);
@@ -189,6 +267,8 @@ void nbd_request_done(struct nbd_request *r)
 {
     struct nbd_connection *c = r->connection;
 
+    if (r->large && r->call.payload > 0)   /* The reply may have to wait for the client. */
+        drop_buffers(r);
     if (c->done)
         c->done_last->next = r;
     else
@@ -212,6 +292,8 @@ WAITS static int receive_long(struct nbd_request *r, int64_t deadline)
             return -ENOMEM;
         r->parts[r->part_count++] = (struct buf_part) { .buf = buf, .size = size };
         int rc = nbd_input_read(&r->connection->in, buf->data, size, deadline);
+        if (rc == 0 && r->large && r->connection->loan)   /* Copying from the journal never waits. */
+            rc = task_yield();
         if (rc != 0)
             return rc;
         left -= size;
@@ -256,22 +338,6 @@ WAITS static int await_request(struct nbd_connection *c, uint32_t size)
             return rc;
     }
     return nbd_input_need(&c->in, size, TASK_FOREVER);
-}
-
-/* A relay resumes a client whose connection ended for any other reason. Returns 'rc'. */
-static int blame_client(struct nbd_connection *c, int rc)
-{
-    if (c->loan && (rc == -E_SYNTAX || rc == -ETIMEDOUT))
-        nbd_loan_drop(c->loan);
-    return rc;
-}
-
-/* A time-out that is noticed late shows a stall of this process. The client may have done its part meanwhile. */
-static int excuse_own_stall(const struct nbd_connection *c, int rc, int64_t deadline)
-{
-    enum { STALL_MS = 2000 };
-
-    return c->loan && rc == -ETIMEDOUT && env_now(c->env) - deadline > STALL_MS * NS_PER_MS ? -E_CLOSED : rc;
 }
 
 static uint32_t held_by(const struct nbd_connection *c, const struct nbd_call *call, enum nbd_error error)
@@ -381,8 +447,10 @@ WAITS static int send_lent(struct nbd_connection *c, uint32_t replies, int64_t d
 {
     int rc = 0;
 
-    for (const struct nbd_request *r = c->done; replies > 0 && rc == 0; r = r->next, replies--)
+    for (struct nbd_request *r = c->done; replies > 0 && rc == 0; r = r->next, replies--) {
         rc = nbd_loan_add_reply(c->loan, r->entry, r->reply, r->reply_count);
+        drop_buffers(r);
+    }
     return rc ? rc : nbd_loan_send(c->loan, deadline);
 }
 
@@ -453,12 +521,16 @@ WAITS static bool borrow(struct nbd_connection *c)
 
 WAITS static void begin_loan(struct nbd_connection *c)
 {
-    int rc = task_spawn(c->env->sched, &c->group, "nbd.loan", watch_relay, c);
+    int     rc = task_spawn(c->env->sched, &c->group, "nbd.loan", watch_relay, c);
+    int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
 
+    c->sends_backlog = true;
     if (rc == 0)
-        rc = nbd_loan_send(c->loan, deadline_in(c, c->server->options.transfer_ms));
+        rc = nbd_loan_send(c->loan, deadline);
+    c->sends_backlog = false;
+    waitq_wake_all(&c->room);
     if (rc != 0)
-        break_off(c, rc);
+        break_off(c, excuse_own_stall(c, rc, deadline));
 }
 
 /* --- Life. --- */

@@ -187,6 +187,24 @@ int nbd_loan_read(void *arg, void *data, size_t capacity, int64_t deadline, size
     return 0;
 }
 
+int nbd_loan_read_ahead(struct nbd_loan *loan, size_t size, int64_t deadline)
+{
+    uint64_t end = loan->given + size;
+
+    for (uint64_t at = conn_tally_total(&loan->head->received); at < end; at += size) {
+        uint64_t number = at / BLOCK, room = BLOCK - at % BLOCK;
+        int rc = number < loan->placed ? 0 : place_block(loan, deadline);
+
+        if (rc)
+            return rc;
+        uint8_t *place = loan->journal->blocks[loan->slot_of[number % BLOCKS]] + at % BLOCK;
+        rc = conn_read(loan->client, place, end - at < room ? end - at : room, deadline, &size);
+        if (rc || size == 0)
+            return rc ? rc : -E_CLOSED;
+    }
+    return 0;
+}
+
 int nbd_loan_note(struct nbd_loan *loan, uint64_t size, uint32_t *ret_entry)
 {
     struct nbd_journal_head *head = loan->head;

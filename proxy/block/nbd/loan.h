@@ -19,6 +19,8 @@ WAITS int nbd_loan_watch(struct nbd_loan *loan);
 
 WAITS int nbd_loan_read(void *loan, void *data, size_t capacity, int64_t deadline,
                         size_t *ret_size); /* As conn_read(). */
+/* Receives into the journal until the next 'size' bytes can be read without waiting. -E_CLOSED: the stream ended. */
+WAITS int nbd_loan_read_ahead(struct nbd_loan *loan, size_t size, int64_t deadline);
 /* The next 'size' bytes that were read are one request. -ECANCELED: too many were left without a reply. */
 int nbd_loan_note(struct nbd_loan *loan, uint64_t size, uint32_t *ret_entry);
 /* A whole reply, for the next nbd_loan_send(). After an error of either, nothing more may be sent. */

@@ -61,8 +61,9 @@ struct nbd_server {
     uint32_t              connection_count;
     _Atomic uint32_t      busy;    /* Those with requests in flight. */
     struct nbd_loop      *loops;
-    struct credit         large;   /* Bytes of requests that are more than their connection's share. ... */
-    struct env           *large_env;   /* ... It belongs to this loop, one of those that have disks. */
+    struct credit         large;   /* Bytes of requests that are more than their connection's share. */
+    struct credit         journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */
+    struct env           *large_env;   /* Both belong to this loop, one of those that have disks. */
     struct wait_group     live;    /* Doors and connections. */
 };
 
@@ -91,7 +92,9 @@ struct nbd_connection {
     struct nbd_disk       *shared;
     uint32_t               requests;   /* In flight: until their reply was sent. */
     uint64_t               bytes;      /* That they hold, ... */
-    bool                   has_large;  /* ... but for one that counts in server->large. */
+    bool                   has_large;  /* ... but for one that is more than the share. */
+    bool                   exclusive;  /* That one admits no other until its reply is in the journal. */
+    bool                   sends_backlog;   /* The replies that the previous server has left. */
     struct waitq           room;       /* The reader, until there are less. */
     struct nbd_request    *done, *done_last;   /* To be answered. */
     struct waitq           work;       /* The writer, until there is one. */
@@ -106,7 +109,8 @@ struct nbd_request {
     struct nbd_request    *next;
     struct nbd_call        call;
     uint32_t               held;         /* Bytes that count ... */
-    bool                   large;        /* ... in server->large, not in the connection's share. */
+    bool                   large;        /* ... in the server's pools, not in the connection's share. */
+    bool                   pooled;       /* It has room of server->large now. */
     bool                   silent;       /* It was cut short: the client shall ask again on another connection. */
     uint32_t               entry;        /* In the journal of a loan. */
     int64_t                started;
@@ -126,7 +130,7 @@ WAITS void nbd_connection_run(void *connection);
 void       nbd_connection_end(struct nbd_connection *c);   /* No more requests; what is in flight ends. */
 void       nbd_connection_cut(struct nbd_connection *c);   /* Makes its reading and writing fail. */
 /* The reply is ready; from then on the request is the connection's. */
-void       nbd_request_done(struct nbd_request *r);
+WAITS void nbd_request_done(struct nbd_request *r);
 
 /* The export's name for a log. */
 const char *nbd_logged_name(const struct nbd_connection *c, char out[NBD_EXPORT_NAME_MAX + 1]);

@@ -21,8 +21,7 @@ enum {
     HOLD_MS = 60 * 1000, /* Then a guest is better paused: its own time-outs would fail its requests. */
     RETRY_MS = 100,
     CLIENT_TRIES = 20,                 /* For a client that is no guest. */
-    SESSION_BYTES = NBD_RELAYED_BYTES, /* A larger request goes alone, */
-    LARGE_BYTES = 256 * 1024 * 1024,   /* and all sessions share so much for those. */
+    SESSION_BYTES = NBD_RELAYED_BYTES, /* A larger request goes alone. */
     REPLY_BYTES_MAX = DISK_REQUEST_MAX + 1024 * 1024,
     GATHER_REQUESTS = 32,
     GATHER_BYTES = 64 * 1024,
@@ -513,7 +512,7 @@ void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay
     struct credit large;
 
     task_group_init(&sessions, env->sched);
-    credit_init(&large, LARGE_BYTES, NBD_CONNECTIONS_MAX);
+    credit_init(&large, NBD_RELAYED_LARGE_BYTES, NBD_CONNECTIONS_MAX);
     for (;;) {
         struct relay_link link = {.env = env, .options = options};
         int rc = conn_take(channel, &link.hello, sizeof link.hello, &link.client.conn);

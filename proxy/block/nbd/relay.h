@@ -38,7 +38,10 @@ enum { NBD_GREETING_BORROWS = 0x8000, NBD_LOAN_DECLINED = 'n' };
 #define NBD_LOAN_MAGIC "rsloan01"
 #define NBD_NO_LOAN_MAGIC "rsnoloan"
 
-enum { NBD_RELAYED_BYTES = 8 * 1024 * 1024 }; /* In flight for a client, except for one larger request. */
+enum {
+    NBD_RELAYED_BYTES = 8 * 1024 * 1024,        /* In flight for a client, except for one larger request. */
+    NBD_RELAYED_LARGE_BYTES = 256 * 1024 * 1024 /* For all of those in a relay, or in a node's journals. */
+};
 
 /* A server that owes replies and sends none for so long loses its client. Far above a disk's own time-outs. */
 enum { NBD_RELAY_SILENCE_MS = 10 * 60 * 1000 };

@@ -7,6 +7,7 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
+#include "proxy/block/nbd/relay.h"
 
 GAUGE(nbd_connections_open, "NBD connections open now.");
 COUNTER(nbd_connections_refused, "NBD connections closed at once because there were too many.");
@@ -118,6 +119,7 @@ int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server,
     if (server->options.transfer_ms == 0)
         server->options.transfer_ms = NBD_TRANSFER_MS;
     credit_init(&server->large, budget_share(BUDGET_NBD) / 4 + DISK_REQUEST_MAX, NBD_CONNECTIONS_MAX);
+    credit_init(&server->journals, NBD_RELAYED_LARGE_BYTES, NBD_CONNECTIONS_MAX);
     server->large_env = disk_service_env(disk_service_for(options->disks, &(struct disk_id) { 0 }));
     if (options->unix_path) {
         snprintf(address, sizeof address, "unix:%s", options->unix_path);

@@ -22,6 +22,7 @@ struct disk {
     int            fail;            /* What every request answers; 0: does it. */
     struct event  *gate;            /* Requests wait for it; NULL: they don't. */
     struct wait_group hold;         /* Writes wait for it, even when they are cancelled: as when they are on their way to journals. */
+    struct wait_group closing;      /* disk_close() waits for it. */
     bool           is_snapshot;
     struct disk   *of;
 };
@@ -134,6 +135,7 @@ int disk_open_shared(struct disk_service *s, const struct disk_id *id, const str
 
 struct disk *disk_close(struct disk *disk)
 {
+    wait_group_wait_shielded(&disk->closing);
     (disk->of ? disk->of : disk)->opened--;
     return NULL;
 }
