@@ -205,6 +205,7 @@ WAITS static int renew(struct lease *l)
     if (fenced)
         log_info("host.unfenced", "host=%s", l->nova->host.name);
     l->extended_at = began;
+    witness_review_promises(l, began);
     struct terms next = choose_terms(l);
     next.stopped = l->stored.stopped && !l->serving_since; /* The start may yet be interrupted. */
     int64_t until = began + (next.stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
@@ -376,6 +377,7 @@ WAITS static void keep(void *arg)
 static void inherit_long_promises(struct lease *l)
 {
     l->inherits_long = true;
+    l->counts_renewals = false;
     l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
 }
 
@@ -470,6 +472,8 @@ static void adopt_terms(struct lease *l)
     if (!own || !l->proposed.count || !is_gate_open(l))
         l->proposed = l->stored;
     l->stored.stopped = l->proposed.stopped = own && LEASE_OF(own)->stopped;
+    /* Witnesses extended the gate for a stop. They take any other new revision for a tightened gate. */
+    l->proposed.stopped |= is_gate_open(l) && l->open_until - now_of(l) > LEASE_S * NS_PER_S;
     l->stored.closed = own && LEASE_OF(own)->closed;
 }
 

@@ -42,11 +42,13 @@ struct lease {
     int64_t forbidden_until;
     int64_t serving_since;   /* 0: the hypervisor has not started, or has stopped. */
     int64_t promised;        /* To any ward, by the note alone. */
+    int64_t long_promise_at; /* When this process made its last one. */
     uint64_t clean_revision; /* Of its lease when it last dropped what it had lost. */
     bool written;            /* By this process, so no write of an earlier one can still land. */
     bool counted;            /* This process is among the crashes, or has proved to be none. */
     bool booted;             /* It found no gate, and has opened none yet. */
     bool inherits_long;      /* An earlier process may have made a promise to a stopped host. */
+    bool counts_renewals;    /* The sightings count only those since that promise, or since the start. */
     bool holds_jobs;         /* The host was fenced at the last look. */
     bool failing;
     uint64_t expired[LEASE_EXPIRED_MAX]; /* The testimony of the write in progress. */
@@ -70,6 +72,7 @@ static inline bool lease_is_hidden(const struct lease *l)
 void witness_serve(struct rpc *rpc, struct lease *l); /* NULL: no more. */
 size_t witness_testimony(const struct lease *l, uint64_t out[LEASE_EXPIRED_MAX]);
 void witness_review_wards(struct lease *l);
+void witness_review_promises(struct lease *l, int64_t began); /* After a write that began then. */
 bool witness_is_last(const struct lease *l); /* Of a running host, whose others have stopped or failed. */
 
 /* lease_note.c */

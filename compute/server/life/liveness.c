@@ -91,6 +91,7 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         if (LEASE_OF(lease)->stopped && !(first && LEASE_OF(lease)->closed))
             seconds = LEASE_STOPPED_S;
         seen->found_at = first ? now : 0;
+        seen->renewals = LEASE_OF(lease)->stopped ? 0 : seen->renewals + 1;
         seen->lease_revision = lease->mod_revision;
         seen->renewed_at = now;
         seen->expires_at = now + seconds * NS_PER_S;

@@ -41,8 +41,36 @@ static bool has_idled_too_long(const struct lease *l, const struct sighting *see
 /* The note must tell the next process to wait for a long promise, before one is made. */
 WAITS static int allow_long_promise(struct lease *l)
 {
-    l->long_promises_until = env_now(l->options.env) + (LEASE_STOPPED_S + LEASE_S) * NS_PER_S;
+    l->long_promise_at = env_now(l->options.env);
+    l->long_promises_until = l->long_promise_at + (LEASE_STOPPED_S + LEASE_S) * NS_PER_S;
+    l->counts_renewals = false;
     return lease_note_save(l);
+}
+
+/* Has its gate been tightened since the promise? Of the revisions counted, the first may be older than the
+ * promise, and the second may be a late write of the process that got the promise. */
+static bool needs_no_promise(const struct lease *l, const Rs__NovaLease *lease)
+{
+    enum { RENEWALS_MIN = 3 };
+    const struct sighting *seen = liveness_of(l->nova, lease->host);
+
+    if (lease->node == l->options.env->node_id)
+        return true;
+    return seen && lease_of(l, seen) && (lease->fenced || seen->renewals >= RENEWALS_MIN);
+}
+
+/* Counting begins after a write, since the mirror then has all that was stored before the promise. */
+void witness_review_promises(struct lease *l, int64_t began)
+{
+    if (began >= l->long_promises_until || began <= l->long_promise_at || lease_is_hidden(l))
+        return;
+    for (struct sighting *seen = l->nova->life->sightings; seen && !l->counts_renewals; seen = seen->next)
+        seen->renewals = 0;
+    l->counts_renewals = true;
+    MIRROR_EACH_BY(r, &l->nova->rest.mirror, HOST_LEASE, NULL, NULL)
+        if (!needs_no_promise(l, LEASE_OF(r)))
+            return;
+    l->long_promises_until = 0;
 }
 
 WAITS static int hear(struct lease *l, const Rs__NovaPlea *plea, uint32_t from, struct error *err)

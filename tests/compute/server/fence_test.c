@@ -155,6 +155,25 @@ static void fence__a_long_promise_outlasts_the_witness(void **state)
     close_cloud(state);
 }
 
+/* Each restart of a witness within five minutes of the last would otherwise inherit the promise anew. */
+static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
+{
+    open_cloud(3, 1);
+    cut(1, STORE);
+    stop_node(1);
+    heal();
+    start_node(1);
+    pass_connected(30);
+    crash_node(1);
+    for (uint32_t n = 2; n <= 3; n++) {
+        crash_node(n);
+        start_node(n);
+    }
+    pass(LEASE_BOOT_S + 10);
+    assert_true(is_fenced(1));
+    close_cloud(state);
+}
+
 /* Release 0.2 may run without a trace in the store, and leaves the note's mark as it is. */
 static void fence__no_long_promise_by_an_older_release(void **state)
 {
@@ -487,6 +506,7 @@ int main(void)
         cmocka_unit_test(fence__a_host_that_stays_off_after_a_power_cut),
         cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
         cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
+        cmocka_unit_test(fence__a_long_promise_ends_when_its_host_is_back),
         cmocka_unit_test(fence__no_long_promise_by_an_older_release),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
         cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
