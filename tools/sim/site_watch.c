@@ -403,6 +403,9 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
         if (!has_guest(&site->node[id], server)) {
             runs |= guest->state == GUEST_RUNNING;
             found.named |= guest->state != GUEST_NONE && is_blind(site, id);
+            /* Its gate has closed for want of a node. */
+            found.named |=
+                guest->state == GUEST_RUNNING && !site->node[id].process && names_node(site, 0, id);
             /* After a power cut, its host waits for the drives. */
             found.named |= guest->state == GUEST_OFF && says(site, id, "data_unavailable", "");
             continue;
