@@ -26,6 +26,17 @@ static void lease__of_a_fenced_host(void **state)
     rs__nova_lease__free_unpacked(lease, NULL);
 }
 
+static void lease__with_a_tight_gate(void **state)
+{
+    static const uint8_t sample[] = "\x0a\x01h\x10\x01\x40\x01";
+    Rs__NovaLease *lease = rs__nova_lease__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(lease->tight);
+    assert_false(lease->stopped);
+    rs__nova_lease__free_unpacked(lease, NULL);
+}
+
 static void host__that_knows_leases(void **state)
 {
     static const uint8_t sample[] = "\x78\x07\xc0\x01\x07\xc8\x01\x05\xd0\x01\x03";
@@ -169,6 +180,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lease__of_a_fenced_host),
+        cmocka_unit_test(lease__with_a_tight_gate),
         cmocka_unit_test(host__that_knows_leases),
         cmocka_unit_test(host__with_trouble_and_without_a_link),
         cmocka_unit_test(host__with_a_report_of_a_gateway),

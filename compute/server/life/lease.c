@@ -103,6 +103,7 @@ WAITS static void write_task(void *arg)
     lease.n_witnesses = l->proposed.count;
     lease.stopped = l->proposed.stopped;
     lease.closed = l->proposed.closed;
+    lease.tight = l->open_until != TASK_FOREVER && l->open_until - now_of(l) <= LEASE_S * NS_PER_S;
     lease.expired = l->expired;
     lease.n_expired = l->expired_count;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);

@@ -90,8 +90,11 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         /* A host that has shut its guests down is awaited through its reboot, but not by a node that has just started. */
         if (LEASE_OF(lease)->stopped && !(first && LEASE_OF(lease)->closed))
             seconds = LEASE_STOPPED_S;
-        seen->found_at = first ? now : 0;
-        seen->renewals = LEASE_OF(lease)->stopped ? 0 : seen->renewals + 1;
+        /* The first change may be a late write of a process that has since got a long promise. */
+        if (first || seen->changed || lease_inherited_s(nova->life->lease) == LEASE_S)
+            seen->found_at = first ? now : 0;
+        seen->changed = !first;
+        seen->renewals = LEASE_OF(lease)->tight && !LEASE_OF(lease)->stopped ? seen->renewals + 1 : 0;
         seen->lease_revision = lease->mod_revision;
         seen->renewed_at = now;
         seen->expires_at = now + seconds * NS_PER_S;
