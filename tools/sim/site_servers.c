@@ -16,7 +16,8 @@ enum {
     BROKEN_S = 180, /* At most. After five minutes an evacuation ends in ERROR, as the manual says. */
     FAULTS_IN_A_ROW = 3,
     POWER_CUT_EVERY = 8, /* Seeds. */
-    CRASHES_MAX = 3      /* Of one server. After more it stays off, as the manual says. */
+    DEAF_HOST_EVERY = 16,
+    CRASHES_MAX = 3 /* Of one server. After more it stays off, as the manual says. */
 };
 
 struct servers_run {
@@ -385,6 +386,20 @@ static void check_link_loss(struct servers_run *run)
     revive(run, other);
 }
 
+/* A router's host loses both its networks, so no claim reaches it: only its own node can stop the old copy. */
+static void check_deaf_host(struct servers_run *run)
+{
+    uint32_t id = SITE_FIRST;
+
+    pass(run, 2 * (SITE_LEASE_S * UINT64_C(1000)));
+    while (id < run->site.shape.nodes && !run->site.node[id].machine.router[0])
+        id++;
+    isolate(run, id);
+    pull_cable(run, id);
+    pass(run, 2 * (uint64_t)LINK_MS);
+    mend_all(run);
+}
+
 static void run_faults(struct servers_run *run, uint32_t steps)
 {
     for (uint32_t step = 1; step <= steps && !sim_failed(&run->site.sim); step++) {
@@ -418,6 +433,8 @@ void site_servers_run(uint64_t seed, uint32_t steps, bool verbose, struct sim_re
     check_link_loss(run);
     if (seed % POWER_CUT_EVERY == 2 && !sim_failed(sim))
         check_power_cut(run);
+    if (seed % DEAF_HOST_EVERY == 3 && !sim_failed(sim))
+        check_deaf_host(run);
     run_faults(run, steps);
     run->watch.ended = true;
     *ret_result = (struct sim_result){.trace = sim->trace,
