@@ -62,7 +62,8 @@ static bool needs_no_promise(const struct lease *l, const Rs__NovaLease *lease)
 /* Counting begins after a write, since the mirror then has all that was stored before the promise. */
 void witness_review_promises(struct lease *l, int64_t began)
 {
-    if (began >= l->long_promises_until || began <= l->long_promise_at || lease_is_hidden(l))
+    if (began >= l->long_promises_until || began <= l->long_promise_at || lease_is_hidden(l) ||
+        compute_mutant("stop-promises-long"))
         return;
     for (struct sighting *seen = l->nova->life->sightings; seen && !l->counts_renewals; seen = seen->next)
         seen->renewals = 0;
