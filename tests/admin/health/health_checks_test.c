@@ -325,7 +325,9 @@ static void servers_stranded_and_failover_capacity(struct cloud_model *m)
           "servers_stranded ERROR", "back, or run 'openstack server evacuate ID'");
     judge(m, HOSTS("false", "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'suspended'}]}"),
           "servers_stranded ERROR", "or run 'openstack server set --state error ID' and");
-    judge(m, HOSTS("false", "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'error', 'launched': false}]}"),
+    judge(m,
+          HOSTS("false",
+                "{'name': 'a', 'state': 'fenced', 'stranded': [{'vm_state': 'error', 'launched': false}]}"),
           "servers_stranded ERROR", "or run 'openstack server delete ID'");
     judge(m, HOSTS("false", "{'name': 'a', 'stopped': true, 'stranded': [{'vm_state': 'active'}]}"),
           "servers_stranded ERROR", "run 'systemctl restart ringstack' there");
