@@ -33,6 +33,8 @@ struct pending {
     TAILQ_ENTRY(pending) in_session;
     struct nbd_call call;
     size_t size;
+    bool sending;    /* A write to the server has its bytes. Its reply may come before that write returns. */
+    bool forgotten;  /* Meanwhile, so the sender frees it. */
     uint8_t bytes[]; /* As the client sent it. */
 };
 
@@ -134,7 +136,9 @@ static void forget(struct session *s, struct pendings *list)
     for (struct pending *p = TAILQ_FIRST(list), *next; p; p = next) {
         next = TAILQ_NEXT(p, in_session);
         give_room(s, &p->call);
-        free(p);
+        p->forgotten = true;
+        if (!p->sending)
+            free(p);
     }
     TAILQ_INIT(list);
 }
@@ -177,6 +181,7 @@ WAITS static int queue_request(struct session *s)
         return rc;
     }
     p->call = call;
+    p->sending = p->forgotten = false;
     if (TAILQ_EMPTY(&s->pending))
         s->owed_since = in_ms(s, 0);
     TAILQ_INSERT_TAIL(&s->pending, p, in_session);
@@ -210,14 +215,23 @@ WAITS static void send_requests(void *session)
     int rc = 0;
 
     while (rc == 0) {
+        struct pending *batch[GATHER_REQUESTS];
         struct iovec iov[GATHER_REQUESTS];
         int count = 0;
 
-        for (; s->unsent && count < GATHER_REQUESTS; s->unsent = TAILQ_NEXT(s->unsent, in_session))
+        for (; s->unsent && count < GATHER_REQUESTS; s->unsent = TAILQ_NEXT(s->unsent, in_session)) {
+            s->unsent->sending = true;
+            batch[count] = s->unsent;
             iov[count++] = (struct iovec){s->unsent->bytes, s->unsent->size};
+        }
         /* The reader of replies gives up first. */
         rc = count ? conn_write(s->link.server.conn, iov, count, in_ms(s, silence_ms(s) + HOLD_MS))
                    : waitq_wait(&s->work, TASK_FOREVER);
+        for (int i = 0; i < count; i++) {
+            batch[i]->sending = false;
+            if (batch[i]->forgotten)
+                free(batch[i]);
+        }
     }
     conn_end(s->link.server.conn);
 }
