@@ -4,7 +4,8 @@
  * may have changed something: never "failed". Where the other nodes are gateways to etcd,
  * marker.c then finds out, through any of them. Reads are simply tried again until
  * CONTROL_CALL_MS is over. A watch is a sequence of long polls, each from the
- * revision reached: a lost connection loses nothing. */
+ * revision reached: a lost connection loses nothing. A poll that stays silent about a change which
+ * another call has shown is taken as lost, and is sent again. */
 #include <stdlib.h>
 
 #include "base/rpc.h"
@@ -13,7 +14,7 @@
 #include "control/internal.h"
 #include "storage/device/device.h"
 
-enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500, GATEWAY_GRACE_MS = 1000 };
+enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500, GATEWAY_GRACE_MS = 1000, WATCH_OVERDUE_MS = 1000 };
 
 struct remote {
     struct control base;
@@ -33,6 +34,8 @@ struct remote_watch {
     struct rpc_message  *reply;   /* Being delivered. */
     size_t               commit, change;
     bool                 unanswered;   /* The last poll. */
+    uint64_t             expected;     /* The revision of a change under its prefix, known from another call. */
+    int64_t              expected_by;  /* Counts while the position is below 'expected'. */
 };
 
 /* --- Calls. --- */
@@ -59,9 +62,29 @@ static void note_incarnation(struct remote *r, const struct rpc_message *reply)
         r->incarnation = *incarnation;
 }
 
-/* One call. The reply, if there is one, is the caller's to unref, also with an error. '*ret_sent': it may have run. */
+/* Tells the watches of 'key' that the store has a change for them. */
+static void expect_change(struct remote *r, struct slice key, uint64_t revision)
+{
+    for (struct control_watch *watch = r->base.watches; watch; watch = watch->next) {
+        struct remote_watch *w = (struct remote_watch *)watch;
+
+        if (revision <= watch->position || revision <= w->expected || !slice_starts(key, watch->prefix))
+            continue;
+        if (w->expected <= watch->position)
+            w->expected_by = env_now(r->base.env) + WATCH_OVERDUE_MS * NS_PER_MS;
+        w->expected = revision;
+    }
+}
+
+static bool is_overdue(const struct remote *r, const struct remote_watch *w)
+{
+    return w->expected > w->base.position && env_now(r->base.env) >= w->expected_by;
+}
+
+/* One call. The reply, if there is one, is the caller's to unref, also with an error. '*ret_sent': it may have run.
+ * 'polling' is the watch whose long poll this is, or NULL. */
 WAITS static int call(struct remote *r, int method, struct rpc_message *message, int64_t deadline,
-                      struct rpc_message **ret_reply, bool *ret_sent)
+                      const struct remote_watch *polling, struct rpc_message **ret_reply, bool *ret_sent)
 {
     struct rpc_fan          fan;
     const struct rpc_reply *reply;
@@ -82,6 +105,10 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
         /* Nor wait for a node that has lost power while others serve. */
         if (rc == -ETIMEDOUT && may_leave && r->choose && r->choose(r->choose_ctx, node, false) != node)
             break;
+        if (rc == -ETIMEDOUT && polling && is_overdue(r, polling)) {
+            rpc_fan_close(&fan);
+            return rc;   /* The node has answered another call, so it is kept. */
+        }
     } while (rc == -ETIMEDOUT && !r->base.closing && env_now(r->base.env) < deadline);
     if (rc == -ETIMEDOUT && r->base.closing)
         rc = -E_CLOSED;
@@ -107,7 +134,7 @@ WAITS static int call_again(struct remote *r, int method, struct rpc_message *me
     for (;;) {
         bool    sent;
         int64_t now = env_now(r->base.env), one = now + CONTROL_CALL_MS * NS_PER_MS / 4;
-        int     rc = call(r, method, message, one < deadline ? one : deadline, ret_reply, &sent);
+        int     rc = call(r, method, message, one < deadline ? one : deadline, NULL, ret_reply, &sent);
         if (!transient(rc))
             return rc;
         rpc_message_unref(*ret_reply);
@@ -169,8 +196,10 @@ WAITS static int remote_get(struct control *control, struct slice key, struct ar
         const Rs__ControlRangeReply *head = (const Rs__ControlRangeReply *)reply->head;
         struct control_entry         entry;
         rc = head->n_entries == 1 ? copy_entry(arena, head->entries[0], &entry) : -E_CORRUPT;
-        if (rc == 0)
+        if (rc == 0) {
             *ret_entry = entry;
+            expect_change(r, key, entry.mod_revision);
+        }
     }
     rpc_message_unref(reply);
     return rc;
@@ -281,7 +310,7 @@ WAITS static int send_txn(struct remote *r, struct rpc_message *rq, Rs__ControlT
         head->client = r->client;
         head->sequence = ++r->sequence;
         head->incarnation = r->incarnation;
-        rc = call(r, CONTROL_METHOD_TXN, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, ret_reply, &sent);
+        rc = call(r, CONTROL_METHOD_TXN, rq, env_now(r->base.env) + CONTROL_CALL_MS * NS_PER_MS, NULL, ret_reply, &sent);
         if (rc == 0 && *ret_reply == NULL)
             rc = -E_CORRUPT;
         /* A restarted server refused it; but an earlier copy of the frame may have reached the run before. */
@@ -309,6 +338,8 @@ WAITS static int remote_txn(struct control *control, const struct control_compar
         const Rs__ControlTxnReply *head = (const Rs__ControlTxnReply *)reply->head;
         *ret_revision = head->revision;
         *ret_failed = head->failed;
+        for (uint32_t i = 0; rc == 0 && i < op_count; i++)
+            expect_change(r, ops[i].key, head->revision);
     }
     rpc_message_unref(rq);
     rpc_message_unref(reply);
@@ -345,7 +376,7 @@ static int write_marker(struct rpc_message *rq, const struct marker *marker, uin
 WAITS static int call_marked(struct remote *r, int method, struct rpc_message *rq, uint32_t patience_ms, struct rpc_message **ret_reply)
 {
     bool sent;
-    int  rc = call(r, method, rq, env_now(r->base.env) + (patience_ms + GATEWAY_GRACE_MS) * NS_PER_MS, ret_reply, &sent);
+    int  rc = call(r, method, rq, env_now(r->base.env) + (patience_ms + GATEWAY_GRACE_MS) * NS_PER_MS, NULL, ret_reply, &sent);
 
     if (rc == -E_STALE || rc == -ENOSYS)
         r->incarnation = 0;
@@ -393,6 +424,8 @@ WAITS static int marker_send(struct control *control, struct marker *marker, str
     if (rc == 0) {
         txn->revision = head->revision;
         marker->revision = head->marker_revision;
+        for (uint32_t i = 0; i < txn->op_count; i++)
+            expect_change(r, txn->ops[i].key, head->revision);
     } else if (rc == -E_CONDITION) {
         txn->failed = head->failed;
     }
@@ -440,7 +473,7 @@ WAITS static int lease_call(struct remote *r, int method, uint32_t ttl_s, uint64
     int rc;
     do {
         rpc_message_unref(reply);
-        rc = call(r, method, rq, deadline, &reply, &sent);
+        rc = call(r, method, rq, deadline, NULL, &reply, &sent);
         lost |= sent && transient(rc);
     } while (r->choose && transient(rc) && !r->base.closing && env_now(r->base.env) + RETRY_MS * NS_PER_MS < deadline &&
              task_sleep(RETRY_MS * NS_PER_MS) == 0);
@@ -509,6 +542,7 @@ static bool deliver(struct remote_watch *w, struct control_change *ret)
                        .create_revision = change->create_revision, .mod_revision = commit->revision,
                        .version = change->version, .lease = change->lease },
         };
+        expect_change((struct remote *)w->base.control, ret->entry.key, commit->revision);
         return true;
     }
     if (head && head->through > w->base.position)
@@ -527,11 +561,13 @@ WAITS static int poll_once(struct remote *r, struct remote_watch *w, int64_t dea
 
     if (deadline != TASK_FOREVER && left < wait_ms * NS_PER_MS)
         wait_ms = left > 0 ? (uint32_t)(left / NS_PER_MS) : 0;
+    w->expected_by = now + WATCH_OVERDUE_MS * NS_PER_MS;
     rq_head->after = w->base.position;
     rq_head->wait_ms = wait_ms;
     int rc = set_bytes(rq, &rq_head->prefix, w->base.prefix) ? 0 : -ENOMEM;
     if (rc == 0)
-        rc = call(r, CONTROL_METHOD_WATCH, rq, now + (wait_ms + WATCH_GRACE_MS) * NS_PER_MS, &w->reply, &sent);
+        rc = call(r, CONTROL_METHOD_WATCH, rq, now + (wait_ms + WATCH_GRACE_MS) * NS_PER_MS, wait_ms ? w : NULL,
+                  &w->reply, &sent);
     rpc_message_unref(rq);
     w->commit = w->change = 0;
     w->unanswered = transient(rc);

@@ -423,21 +423,12 @@ static void finish(struct world *w)
     sim_done(&w->sim);
 }
 
-/* True when nothing was wrong. */
-static bool run_seed(uint64_t seed, struct world *w)
+static void start_world(struct world *w)
 {
-    struct job   job[CLIENTS * 3 + 1];
     struct error err;
-    uint32_t     jobs = 0;
 
-    memset(w, 0, sizeof *w);
-    sim_init(&w->sim, seed);
     net_sim_init(&w->net, &w->sim);
     task_group_init(&w->group, w->sim.sched);
-    w->net.drop_ppm = chance(w, 1, 2) ? 20000 : 0;
-    w->net.duplicate_ppm = 100000;
-    w->net.late_ppm = 50000;
-    w->net.late_ms_max = 3000;
     w->server_disk = drive_new(rng_fork(&w->sim.rng), DISK_BYTES);
     drive_mount(w->server_disk, "srv");
     start_server(w);
@@ -446,6 +437,24 @@ static bool run_seed(uint64_t seed, struct world *w)
         w->client[i] = life_new(w, w->client_disk[i], 2 + i);
         net_sim_plug(&w->net, 2 + i, w->client[i]->rpc);
         assert_int_equal(control_open_remote(w->client[i]->rpc, SERVER, &w->client[i]->control, &err), 0);
+    }
+}
+
+/* True when nothing was wrong. */
+static bool run_seed(uint64_t seed, struct world *w)
+{
+    struct job   job[CLIENTS * 3 + 1];
+    uint32_t     jobs = 0;
+
+    memset(w, 0, sizeof *w);
+    sim_init(&w->sim, seed);
+    bool drops = chance(w, 1, 2);
+    start_world(w);
+    w->net.drop_ppm = drops ? 20000 : 0;
+    w->net.duplicate_ppm = 100000;
+    w->net.late_ppm = 50000;
+    w->net.late_ms_max = 3000;
+    for (uint32_t i = 0; i < CLIENTS; i++) {
         task_fn fn[3] = { increment_run, owner_run, lease_run };
         for (int k = 0; k < 3; k++) {
             job[jobs] = (struct job) { w, w->client[i], i };
@@ -495,9 +504,86 @@ static void store__keeps_its_promises_under_faults(void **state)
     assert_true(one || (unsure > 0 && crashes > 0 && leases > 0));
 }
 
+/* --- A long poll whose answer is lost. --- */
+
+enum evidence { OWN_WRITE, OWN_READ, OTHER_WATCH, EVIDENCES };
+
+WAITS static void follow_run(void *arg)
+{
+    struct world         *w = arg;
+    struct control_watch *watch;
+    struct control_change change;
+
+    assert_int_equal(control_watch(w->client[0]->control, SLICE("a/"), 0, &watch), 0);
+    while (!w->done)
+        if (control_watch_next(watch, env_now(&w->client[0]->env.env) + 60 * NS_PER_S, &change) == 0)
+            w->watch_revision = change.revision;
+    control_watch_free(watch);
+    w->running--;
+}
+
+WAITS static void learn_of_change(struct world *w, enum evidence evidence)
+{
+    struct control       *control = w->client[0]->control;
+    struct control_op     put = { .kind = CONTROL_PUT, .key = SLICE("a/own"), .value = SLICE("1") };
+    struct control_watch *watch;
+    struct control_change change;
+    struct control_entry  entry;
+    struct arena          arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (evidence == OWN_WRITE)
+        assert_int_equal(control_txn(control, NULL, 0, &put, 1, &w->acked, NULL), 0);
+    if (evidence == OWN_READ)
+        assert_int_equal(control_get(control, SLICE("a/key"), &arena, &entry), 0);
+    if (evidence == OTHER_WATCH) {
+        assert_int_equal(control_watch(control, SLICE("a"), w->acked - 1, &watch), 0);
+        assert_int_equal(control_watch_next(watch, TASK_FOREVER, &change), 0);
+        control_watch_free(watch);
+    }
+    arena_done(&arena);
+}
+
+WAITS static void lose_polls_run(void *arg)
+{
+    struct world     *w = arg;
+    struct control_op put = { .kind = CONTROL_PUT, .key = SLICE("a/key"), .value = SLICE("1") };
+
+    for (enum evidence evidence = 0; evidence < EVIDENCES; evidence++) {
+        sim_pause(&w->sim, NS_PER_S);
+        w->net.cut[SERVER][2] = true;
+        assert_int_equal(control_txn(w->client[1]->control, NULL, 0, &put, 1, &w->acked, NULL), 0);
+        sim_pause(&w->sim, NS_PER_S);
+        net_sim_heal(&w->net);
+        assert_in_range(w->watch_revision, 0, w->acked - 1);
+        learn_of_change(w, evidence);
+        sim_pause(&w->sim, 2 * NS_PER_S);
+        assert_int_equal(w->watch_revision, w->acked);
+    }
+    w->done = true;
+    w->running--;
+}
+
+static void watch__repeats_a_poll_that_hides_a_known_change(void **state)
+{
+    struct world *w = calloc(1, sizeof *w);
+
+    (void)state;
+    sim_init(&w->sim, 1);
+    start_world(w);
+    sim_run_until(&w->sim, w->sim.now + NS_PER_S);
+    spawn(w, &w->client[0]->env.env, "follow", follow_run, w);
+    spawn(w, &w->client[0]->env.env, "lose", lose_polls_run, w);
+    run_until_idle(w, "the watcher", 0, 120);
+    assert_string_equal(w->sim.failure, "");
+    finish(w);
+    free(w);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(store__keeps_its_promises_under_faults) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(store__keeps_its_promises_under_faults),
+                                        cmocka_unit_test(watch__repeats_a_poll_that_hides_a_known_change) };
 
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
