@@ -749,9 +749,12 @@ uint64_t drive_used_by(const struct drive *drive, const char *part)
 {
     uint64_t bytes = 0;
 
-    for (const struct name *n = drive->now; n; n = n->next)
-        for (uint32_t i = 0; n->inode && i < n->inode->count && strstr(n->path, part); i++)
+    for (const struct name *n = drive->now; n; n = n->next) {
+        if (!n->inode || !strstr(n->path, part))
+            continue;
+        for (uint32_t i = 0; i < n->inode->count; i++)
             bytes += n->inode->pages[i].allocated ? DRIVE_PAGE_BYTES : 0;
+    }
     return bytes;
 }
 
