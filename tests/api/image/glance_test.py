@@ -4,9 +4,9 @@ import hashlib
 import http.client
 import json
 import os
-import subprocess
 import uuid
 
+from testkit import stock
 from testkit.cloud import Cloud, Report, check, payload
 from testkit.glance import DATA, MIB, PATCH, Api, await_status
 from testkit.keystone import demo_password
@@ -316,7 +316,7 @@ def test_client(admin, demo):
     env = dict(os.environ, OS_CLIENT_CONFIG_FILE=os.path.join(cloud.data, 'clouds.yaml'), OS_CLOUD='ringstack', PATH='/usr/bin:/bin')
 
     def openstack(*args):
-        run = subprocess.run(('openstack',) + args, env=env, capture_output=True, cwd=cloud.dir)
+        run = stock.openstack(args, env, cwd=cloud.dir)
         check(run.returncode == 0, '%s: %s' % (args, run.stderr.decode()))
         return run.stdout.decode()
     data = payload(7, 5 * MIB + 7)

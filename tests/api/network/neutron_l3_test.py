@@ -1,10 +1,10 @@
 #!/usr/bin/env tests/python
 """Routers, their interfaces and routes; floating IPs and port forwardings; agents: plain requests, and the stock client."""
 import os
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+from testkit import stock
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import RouterApi as Api
@@ -257,7 +257,7 @@ def test_stock_client(admin, demo):
     env = dict(os.environ, OS_AUTH_URL='http://127.0.0.1:%d/v3' % (admin.port - 4), OS_USERNAME='admin', OS_PASSWORD=PASSWORD, OS_PROJECT_NAME='admin',
                OS_USER_DOMAIN_NAME='Default', OS_PROJECT_DOMAIN_NAME='Default', OS_IDENTITY_API_VERSION='3')
     def run(line):
-        done = subprocess.run(['/usr/bin/python3', '-W', 'ignore', '/usr/bin/openstack'] + line.split(), env=env, capture_output=True, text=True)
+        done = stock.openstack(line.split(), env, text=True)
         check(done.returncode == 0, '%s: %s' % (line, done.stderr))
         return done.stdout.strip()
     network, subnet = admin.net('10.66.0.0/24')

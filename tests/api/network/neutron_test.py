@@ -5,8 +5,8 @@ import http.client
 import json
 import os
 import random
-import subprocess
 
+from testkit import stock
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import Api
@@ -366,7 +366,7 @@ def test_client(admin, demo):
     env = dict(os.environ, OS_CLIENT_CONFIG_FILE=os.path.join(admin.cloud.data, 'clouds.yaml'), OS_CLOUD='ringstack-demo', PATH='/usr/bin:/bin')
 
     def openstack(*args):
-        run = subprocess.run(('openstack',) + args, env=env, capture_output=True, text=True)
+        run = stock.openstack(args, env, text=True)
         check(run.returncode == 0, '%s: %s' % (args, run.stderr))
         return run.stdout
     openstack('network', 'create', 'blue')

@@ -3,9 +3,9 @@
 import base64
 import json
 import os
-import subprocess
 import time
 
+from testkit import stock
 from testkit.cloud import Cloud, Report, check, until, until_seen
 from testkit.nova import Api, image
 
@@ -269,8 +269,8 @@ def test_old(demo, disk):
 def test_client(cloud, disk):
     with report.test('nova: the stock client makes, finds and deletes a server'):
         def run(*args):
-            done = subprocess.run(['/usr/bin/openstack', '--os-cloud', 'ringstack', *args], capture_output=True, text=True,
-                                  env={'PATH': '/usr/bin:/bin', 'HOME': cloud.dir, 'OS_CLIENT_CONFIG_FILE': os.path.join(cloud.data, 'clouds.yaml')})
+            done = stock.openstack(['--os-cloud', 'ringstack', *args], text=True,
+                                   env={'PATH': '/usr/bin:/bin', 'HOME': cloud.dir, 'OS_CLIENT_CONFIG_FILE': os.path.join(cloud.data, 'clouds.yaml')})
             check(done.returncode == 0, done.stderr)
             return json.loads(done.stdout) if done.stdout else None
         made = run('server', 'create', '--image', disk, '--flavor', 'small', '-f', 'json', 'by-client')

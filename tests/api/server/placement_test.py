@@ -2,9 +2,9 @@
 """The placement service: the rows of docs/api/placement.md, by plain HTTP and by the stock client."""
 import json
 import os
-import subprocess
 import uuid
 
+from testkit import stock
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.nova import Api, demo_of
 
@@ -200,7 +200,7 @@ def test_candidates(p, demo):
 
 
 def test_client(p, demo):
-    if subprocess.run(['openstack', 'resource', 'provider', '--help'], capture_output=True).returncode:
+    if stock.openstack(['resource', 'provider', '--help'], dict(os.environ)).returncode:
         report.skip('placement: the stock client', 'python3-osc-placement is not installed')
         return
     with report.test('placement: the stock client'):
@@ -208,7 +208,7 @@ def test_client(p, demo):
                    OS_USER_DOMAIN_NAME='Default', OS_PROJECT_DOMAIN_NAME='Default', OS_IDENTITY_API_VERSION='3', OS_PLACEMENT_API_VERSION='1.29')
 
         def run(*command):
-            done = subprocess.run(['openstack', *command, '-f', 'json'], env=env, capture_output=True, text=True, timeout=120)
+            done = stock.openstack([*command, '-f', 'json'], env, text=True)
             check(done.returncode == 0, '%s: %s%s' % (' '.join(command), done.stdout, done.stderr))
             return json.loads(done.stdout) if done.stdout.strip() else None
         host = run('resource', 'provider', 'create', 'host')['uuid']

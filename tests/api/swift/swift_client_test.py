@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 
+from testkit import stock
 from testkit.cloud import PASSWORD, Cloud, Report, check, payload
 
 POLICIES = ('replicated-3', 'ec-4-2')
@@ -22,7 +23,7 @@ class Shell:
         self.env['LC_ALL'] = 'C.UTF-8'
 
     def __call__(self, *args, want=0):
-        p = subprocess.run(args, cwd=self.cwd, env=self.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=300)
+        p = stock.run(args, self.env, cwd=self.cwd, timeout=300)
         check((p.returncode == 0) == (want == 0), '%s: exit %d\n%s\n%s' % (args, p.returncode, p.stdout.decode()[-2000:],
                                                                           p.stderr.decode()[-2000:]))
         return p.stdout.decode()

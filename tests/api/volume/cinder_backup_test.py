@@ -3,10 +3,10 @@
 import base64
 import json
 import os
-import subprocess
 import time
 import urllib.parse
 
+from testkit import stock
 from testkit.backup_reader import Backup
 from testkit.cinder import Api, fault
 from testkit.cloud import Cloud, Report, check, payload
@@ -255,7 +255,7 @@ def test_clients(cloud, admin, demo):
                 env[name] = value.strip().strip('"\'')
 
     def run(*command):
-        p = subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
+        p = stock.run(command, env, text=True)
         check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
         return p.stdout
 

@@ -5,6 +5,7 @@ import os
 import subprocess
 import time
 
+from testkit import stock
 from testkit.cinder import Api, fault
 from testkit.cloud import Cloud, Report, check
 
@@ -358,7 +359,7 @@ def test_clients(cloud, admin, demo):
                 env[name] = value.strip('"\'')
 
     def run(*command):
-        p = subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
+        p = stock.run(command, env, text=True)
         check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
         return p.stdout
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env tests/python
 """Who uses volumes: attachments in both APIs, transfers, groups and their snapshots, messages."""
 import os
-import subprocess
 
+from testkit import stock
 from testkit.cinder import Api, fault
 from testkit.cloud import Cloud, Report, check, payload
 from testkit.nbd_client import Disk
@@ -259,7 +259,7 @@ def test_clients(cloud, admin, demo):
                 env[name] = value.strip().strip('"\'')
 
     def run(*command):
-        p = subprocess.run(command, env=env, capture_output=True, text=True, timeout=120)
+        p = stock.run(command, env, text=True)
         check(p.returncode == 0, '%s: %s%s' % (' '.join(command), p.stdout, p.stderr))
         return p.stdout
 

@@ -1,4 +1,8 @@
-"""Runs the stock `openstack` client in a fork of this process: importing it anew takes most of a command's time."""
+"""Runs Debian's Python clients in a fork of this process: importing one anew takes most of a command's time."""
+import functools
+import gc
+import importlib
+import importlib.metadata
 import os
 import signal
 import subprocess
@@ -6,41 +10,72 @@ import sys
 import tempfile
 import traceback
 
-import keystoneclient.v3.client   # noqa: F401
-import openstackclient.shell
-
 TIMEOUT_S = 120
+SHELLS = {'openstack': 'openstackclient.shell', 'cinder': 'cinderclient.shell', 'swift': 'swiftclient.shell'}
+# What the shells import only once they run.
+LATE_IMPORTS = {'openstack': 'keystoneclient.v3.client', 'cinder': 'cinderclient.v3.shell'}
 
 
-def become(args, env, stdout, stderr):
+def load_openstack_commands():
+    """Each command would import all others, and read the file list of every installed package for its help."""
+    for distribution in importlib.metadata.distributions():
+        for entry in distribution.entry_points:
+            if entry.group.startswith(('openstack.', 'cliff.formatter.')):
+                importlib.import_module(entry.module)
+    importlib.import_module('cliff.command')._get_distributions_by_modules()
+
+
+@functools.cache
+def shell_of(program):
+    shell = importlib.import_module(SHELLS[program])
+    if program in LATE_IMPORTS:
+        importlib.import_module(LATE_IMPORTS[program])
+    if program == 'openstack':
+        load_openstack_commands()
+    return shell
+
+
+def become(shell, command, env, cwd, timeout, stdout, stderr):
     status = 1
     try:
+        gc.freeze()   # A collection would copy every page of the parent.
         os.environ.clear()
         os.environ.update(env)
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.dup2(stdout.fileno(), 1)
         os.dup2(stderr.fileno(), 2)
-        signal.alarm(TIMEOUT_S)
-        sys.argv = ['openstack', *args]
-        status = openstackclient.shell.main(list(args))
+        os.chdir(cwd)
+        signal.alarm(timeout)
+        sys.argv[:] = command   # In place, since swift has imported the list.
+        status = shell.main()
     except SystemExit as stop:
-        status = stop.code if isinstance(stop.code, int) else int(stop.code is not None)
+        status = stop.code
     except BaseException:
         traceback.print_exc()
     finally:
+        if not isinstance(status or 0, int):
+            print(status, file=sys.stderr)
+            status = 1
         sys.stdout.flush()
         sys.stderr.flush()
         os._exit(status or 0)
 
 
-def openstack(args, env, text=False):
-    """Like subprocess.run(['openstack', *args], env=env, capture_output=True)."""
+def run(command, env, text=False, cwd='.', timeout=TIMEOUT_S):
+    """Like subprocess.run(command, capture_output=True, ...), which runs the programs that SHELLS does not list."""
+    if command[0] not in SHELLS:
+        return subprocess.run(command, env=env, text=text, cwd=cwd, timeout=timeout, capture_output=True)
+    shell = shell_of(command[0])
     sys.stdout.flush()
     with tempfile.TemporaryFile('w+' if text else 'w+b') as stdout, tempfile.TemporaryFile(stdout.mode) as stderr:
         pid = os.fork()
         if pid == 0:
-            become(args, env, stdout, stderr)
+            become(shell, command, env, cwd, timeout, stdout, stderr)
         status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
         stdout.seek(0)
         stderr.seek(0)
-        return subprocess.CompletedProcess(['openstack', *args], status, stdout.read(), stderr.read())
+        return subprocess.CompletedProcess(command, status, stdout.read(), stderr.read())
+
+
+def openstack(args, env, **options):
+    return run(['openstack', *args], env, **options)
