@@ -36,10 +36,10 @@ struct sighting {
     int64_t renewed_at; /* Its lease changed. */
     int64_t expires_at; /* Of that lease. */
     int64_t promised;   /* This host has vouched for it until then. */
-    int64_t
-        found_at; /* This revision may predate this process, which first saw the lease then; 0: it is later. */
+    /* When this process first saw the lease. 0 once the revision is known to be later than this process's start. */
+    int64_t found_at;
     uint32_t renewals; /* New revisions in a row that had a tight gate. */
-    bool changed;      /* Its lease, since this process first saw it. */
+    bool changed;      /* The lease has changed since this process first saw it. */
     bool forced_down;
     bool expired; /* Both times have passed. Final for this revision of the lease. */
     bool silent;  /* No heartbeat for SERVER_DEAD_S, although the store works. */
