@@ -15,6 +15,7 @@
 #include "storage/device/device.h"
 
 enum { RETRY_MS = 100, WATCH_GRACE_MS = 5000, CLOSE_TICK_MS = 500, GATEWAY_GRACE_MS = 1000, WATCH_OVERDUE_MS = 1000 };
+enum { WATCH_ABANDONED_MAX = 2 };   /* A poll that was not lost occupies the server until its wait ends. */
 
 struct remote {
     struct control base;
@@ -36,6 +37,7 @@ struct remote_watch {
     bool                 unanswered;   /* The last poll. */
     uint64_t             expected;     /* The revision of a change under its prefix, known from another call. */
     int64_t              expected_by;  /* Counts while the position is below 'expected'. */
+    uint32_t             abandoned;    /* Overdue polls since the last change was delivered. */
 };
 
 /* --- Calls. --- */
@@ -76,15 +78,23 @@ static void expect_change(struct remote *r, struct slice key, uint64_t revision)
     }
 }
 
+/* A deletion may have found no key, and then no change follows. */
+static void expect_puts(struct remote *r, const struct control_op *ops, uint32_t count, uint64_t revision)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (ops[i].kind == CONTROL_PUT)
+            expect_change(r, ops[i].key, revision);
+}
+
 static bool is_overdue(const struct remote *r, const struct remote_watch *w)
 {
-    return w->expected > w->base.position && env_now(r->base.env) >= w->expected_by;
+    return w->expected > w->base.position && env_now(r->base.env) >= w->expected_by && w->abandoned < WATCH_ABANDONED_MAX;
 }
 
 /* One call. The reply, if there is one, is the caller's to unref, also with an error. '*ret_sent': it may have run.
  * 'polling' is the watch whose long poll this is, or NULL. */
 WAITS static int call(struct remote *r, int method, struct rpc_message *message, int64_t deadline,
-                      const struct remote_watch *polling, struct rpc_message **ret_reply, bool *ret_sent)
+                      struct remote_watch *polling, struct rpc_message **ret_reply, bool *ret_sent)
 {
     struct rpc_fan          fan;
     const struct rpc_reply *reply;
@@ -106,6 +116,7 @@ WAITS static int call(struct remote *r, int method, struct rpc_message *message,
         if (rc == -ETIMEDOUT && may_leave && r->choose && r->choose(r->choose_ctx, node, false) != node)
             break;
         if (rc == -ETIMEDOUT && polling && is_overdue(r, polling)) {
+            polling->abandoned++;
             rpc_fan_close(&fan);
             return rc;   /* The node has answered another call, so it is kept. */
         }
@@ -338,8 +349,8 @@ WAITS static int remote_txn(struct control *control, const struct control_compar
         const Rs__ControlTxnReply *head = (const Rs__ControlTxnReply *)reply->head;
         *ret_revision = head->revision;
         *ret_failed = head->failed;
-        for (uint32_t i = 0; rc == 0 && i < op_count; i++)
-            expect_change(r, ops[i].key, head->revision);
+        if (rc == 0)
+            expect_puts(r, ops, op_count, head->revision);
     }
     rpc_message_unref(rq);
     rpc_message_unref(reply);
@@ -424,8 +435,7 @@ WAITS static int marker_send(struct control *control, struct marker *marker, str
     if (rc == 0) {
         txn->revision = head->revision;
         marker->revision = head->marker_revision;
-        for (uint32_t i = 0; i < txn->op_count; i++)
-            expect_change(r, txn->ops[i].key, head->revision);
+        expect_puts(r, txn->ops, txn->op_count, head->revision);
     } else if (rc == -E_CONDITION) {
         txn->failed = head->failed;
     }
@@ -542,6 +552,7 @@ static bool deliver(struct remote_watch *w, struct control_change *ret)
                        .create_revision = change->create_revision, .mod_revision = commit->revision,
                        .version = change->version, .lease = change->lease },
         };
+        w->abandoned = 0;
         expect_change((struct remote *)w->base.control, ret->entry.key, commit->revision);
         return true;
     }
