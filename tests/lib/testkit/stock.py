@@ -32,6 +32,8 @@ def shell_of(program):
         importlib.import_module(LATE_IMPORTS[program])
     if program == 'openstack':
         load_openstack_commands()
+        # The SDK has chosen these by this process's HOME, and the developer's passwords must stay out of a test.
+        importlib.import_module('openstack.config.loader').SECURE_FILES.clear()
     return shell
 
 
@@ -72,6 +74,8 @@ def run(command, env, text=False, cwd='.', timeout=TIMEOUT_S):
         if pid == 0:
             become(shell, command, env, cwd, timeout, stdout, stderr)
         status = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+        if status == -signal.SIGALRM:
+            raise subprocess.TimeoutExpired(command, timeout)
         stdout.seek(0)
         stderr.seek(0)
         return subprocess.CompletedProcess(command, status, stdout.read(), stderr.read())
