@@ -39,7 +39,7 @@ struct sighting {
     /* When this process first saw the lease. 0 once the revision is known to be later than this process's start. */
     int64_t found_at;
     uint32_t renewals; /* New revisions in a row that had a tight gate. */
-    bool changed;      /* The lease has changed since this process first saw it. */
+    uint32_t changes;  /* New revisions since this process first saw the lease. */
     bool forced_down;
     bool expired; /* Both times have passed. Final for this revision of the lease. */
     bool silent;  /* No heartbeat for SERVER_DEAD_S, although the store works. */

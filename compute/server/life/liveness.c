@@ -61,6 +61,16 @@ static bool has_expired(const struct lease *own, const struct sighting *seen, in
            lease_excuses_until(own) < past;
 }
 
+/* The first change may be a late write of a process that has since got a long promise. The second may be from
+ * release 0.3, which tightens its gate only after that write. */
+static bool outdates_inherited_promises(const struct nova *nova, const struct sighting *seen,
+                                        const Rs__NovaLease *lease)
+{
+    if (lease_inherited_s(nova->life->lease) == LEASE_S)
+        return true;
+    return seen->changes > 2 || (seen->changes == 2 && lease->tight);
+}
+
 static void observe(struct nova *nova, const struct mirror_record *record, int64_t now, int64_t stall)
 {
     const Rs__NovaHost *host = SERVER_HOST_OF(record);
@@ -90,10 +100,11 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         /* A host that has shut its guests down is awaited through its reboot, but not by a node that has just started. */
         if (LEASE_OF(lease)->stopped && !(first && LEASE_OF(lease)->closed))
             seconds = LEASE_STOPPED_S;
-        /* The first change may be a late write of a process that has since got a long promise. */
-        if (first || seen->changed || lease_inherited_s(nova->life->lease) == LEASE_S)
-            seen->found_at = first ? now : 0;
-        seen->changed = !first;
+        seen->changes += !first;
+        if (first)
+            seen->found_at = now;
+        else if (outdates_inherited_promises(nova, seen, LEASE_OF(lease)))
+            seen->found_at = 0;
         seen->renewals = LEASE_OF(lease)->tight && !LEASE_OF(lease)->stopped ? seen->renewals + 1 : 0;
         seen->lease_revision = lease->mod_revision;
         seen->renewed_at = now;

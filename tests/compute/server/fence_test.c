@@ -155,6 +155,50 @@ static void fence__a_long_promise_outlasts_the_witness(void **state)
     close_cloud(state);
 }
 
+static void rewrite_lease_task(void *arg)
+{
+    struct request *r = arg;
+    struct arena arena;
+    struct txn txn;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    txn_begin(&txn, &nova()->rest.mirror, &arena);
+    Rs__NovaLease *lease = txn_edit(&txn, HOST_LEASE, r->id);
+    lease->tight = false;
+    txn_set(&txn, HOST_LEASE, r->id, &lease->base);
+    r->made = txn_commit(&txn) == 0;
+    r->done = true;
+    arena_done(&arena);
+}
+
+/* Release 0.3 writes its lease before it tightens its gate, and may die in between. */
+static void rewrite_lease(uint32_t n, int times)
+{
+    while (times--) {
+        pass(LEASE_RENEW_S + 1);
+        request(rewrite_lease_task, (struct request){.id = nodes[n].name});
+    }
+    pass(LEASE_RENEW_S + 1);
+}
+
+static void fence__a_long_promise_outlasts_writes_behind_an_open_gate(void **state)
+{
+    open_cloud(3, 1);
+    pass(LEASE_STOPPED_S);
+    cut(1, STORE);
+    stop_node(1);
+    rewrite_lease(1, 4);
+    for (uint32_t n = 2; n <= 3; n++) {
+        crash_node(n);
+        start_node(n);
+    }
+    rewrite_lease(1, 2);
+    pass_connected(LEASE_STOPPED_S - 70);
+    pass(90);
+    assert_true(is_fenced(1));
+    close_cloud(state);
+}
+
 /* Each restart of a witness within five minutes of the last would otherwise inherit the promise anew. */
 static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
 {
@@ -506,6 +550,7 @@ int main(void)
         cmocka_unit_test(fence__a_host_that_stays_off_after_a_power_cut),
         cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
         cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
+        cmocka_unit_test(fence__a_long_promise_outlasts_writes_behind_an_open_gate),
         cmocka_unit_test(fence__a_long_promise_ends_when_its_host_is_back),
         cmocka_unit_test(fence__no_long_promise_by_an_older_release),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
