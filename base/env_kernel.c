@@ -1,12 +1,13 @@
 /* base/env_kernel.c - the loop of a real process: tasks, workers, signals.
  *
  * Each turn of the loop runs tasks, and then makes one epoll_wait() for sockets, drives,
- * workers, signals and the next deadline. Events only make tasks runnable. */
+ * workers, signals and the next deadline. Events only make tasks runnable. After a small read it polls first (spin.h). */
 #include "base/env_kernel.h"
 
 #include <assert.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -202,6 +203,8 @@ int kernel_uring_move(struct file *file, bool write, bool sync, int fd, const st
         return rc;
     }
     k->jobs++;
+    if (file->queue)
+        spin_note_io(&k->spin, write, iov_total(iov, count), clock_read(CLOCK_MONOTONIC));
     wait_group_add(&call.finished, 1);
     /* The kernel uses 'call' and the buffers, so this waits whatever happens. */
     wait_group_wait_shielded(&call.finished);
@@ -291,6 +294,23 @@ static bool run_tasks(struct kernel *k, int64_t *ret_deadline)
     return ready;
 }
 
+/* False: no event came, and the loop may sleep. */
+static bool poll_briefly(struct kernel *k)
+{
+    int64_t began = clock_read(CLOCK_MONOTONIC), now = began;
+    bool    found = false;
+
+    if (!spin_is_due(&k->spin, now))
+        return false;
+    while (!found && now - began < SPIN_NS) {
+        sched_yield();   /* The drive's kernel thread, or the client, may be waiting for this core. */
+        found = poller_poll(&k->poller, 0);
+        now = clock_read(CLOCK_MONOTONIC);
+    }
+    spin_note_poll(&k->spin, began, now);
+    return found;
+}
+
 static void sleep_until(struct kernel *k, int64_t deadline)
 {
     int64_t left = (deadline < k->tick_at ? deadline : k->tick_at) - clock_read(CLOCK_MONOTONIC);
@@ -298,7 +318,10 @@ static void sleep_until(struct kernel *k, int64_t deadline)
     /* Announces the sleep, and looks once more for jobs that finished before that. */
     if (!worker_done_sleep(&k->done))
         left = 0;
-    poller_poll(&k->poller, left <= 0 ? 0 : (int)((left + NS_PER_MS - 1) / NS_PER_MS));
+    if (left <= 0)
+        poller_poll(&k->poller, 0);
+    else if (!poll_briefly(k))
+        poller_poll(&k->poller, (int)((left + NS_PER_MS - 1) / NS_PER_MS));
     worker_done_awake(&k->done);
 }
 

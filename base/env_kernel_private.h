@@ -6,6 +6,7 @@
 
 #include "base/env.h"
 #include "base/poller.h"
+#include "base/spin.h"
 #include "base/uring.h"
 #include "base/worker.h"
 
@@ -22,6 +23,7 @@ struct kernel_signal {
 struct kernel {
     struct env          env;            /* First: an env of ours is a kernel. */
     struct poller       poller;
+    struct spin         spin;
     struct poller_fd    wake_event;     /* Workers and io_uring end the poll with it; never read, since edges count. */
     uv_loop_t           signal_loop;    /* Made for the first signal. */
     struct poller_fd    signal_event;   /* Its epoll set. */
