@@ -20,7 +20,7 @@ enum {
     BYTES_PER_BUCKET = 64 * 1024,
     BUCKETS_MAX = 1 << 22,
     SPARED_MAX = 64,  /* For one eviction, which bounds how long the lock is held. */
-    GROWTH_TIMES = 16 /* Of an evicted segment's size, when it is read again: others will be too. */
+    GROWTH_TIMES = 16 /* Of a segment's size, when it is read again: others will be too. */
 };
 
 static_assert((uint64_t)POLICY_FRAGMENTS_MAX * BUF_SIZE_MAX <= BLOB_CACHE_FIRST_BYTES, "any segment fits");
@@ -132,12 +132,18 @@ static void shrink_to(struct blob_cache *cache, uint64_t bytes, struct entries *
     }
 }
 
+static void note_reread(struct blob_cache *cache, const struct entry *e)
+{
+    if (cache->allowance < cache->limit)
+        cache->allowance += (uint64_t)GROWTH_TIMES * e->bytes;
+}
+
 static void insert(struct blob_cache *cache, struct entry *e, struct entries *gone)
 {
     struct bucket *bucket = bucket_of(cache, &e->key);
 
-    if (bucket->evicted == hash_of(&e->key) && cache->allowance < cache->limit)
-        cache->allowance += (uint64_t)GROWTH_TIMES * e->bytes;
+    if (bucket->evicted == hash_of(&e->key))
+        note_reread(cache, e);
     uint64_t room = cache->allowance < cache->limit ? cache->allowance : cache->limit;
 
     assert(e->bytes <= room);
@@ -175,6 +181,8 @@ bool blob_cache_get(struct blob_cache *cache, const struct blob_cache_key *key, 
     pthread_mutex_lock(&cache->lock);
     struct entry *e = find(cache, key);
     if (e) {
+        if (!e->touched)
+            note_reread(cache, e);
         e->touched = true;
         ret->checksum = e->checksum;
         ret->length = e->length;
@@ -219,7 +227,10 @@ void blob_cache_put(struct blob_cache *cache, const struct blob_cache_key *key,
     if (!e)
         return;
     pthread_mutex_lock(&cache->lock);
-    if (e->bytes > cache->limit || find(cache, key)) {
+    if (e->bytes > cache->limit) {
+        LIST_INSERT_HEAD(&gone, e, in_bucket);
+    } else if (find(cache, key)) { /* Two readers have missed it at the same time. */
+        note_reread(cache, e);
         LIST_INSERT_HEAD(&gone, e, in_bucket);
     } else {
         insert(cache, e, &gone);

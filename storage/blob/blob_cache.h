@@ -4,7 +4,7 @@
  * delivered, and copies nothing. Readers verify a cached segment as they do one from the drives.
  * Eviction is CLOCK: a segment that was read again gets another round.
  *
- * The cache grows beyond BLOB_CACHE_FIRST_BYTES only as evicted segments are read again. The kernel has to
+ * The cache grows beyond BLOB_CACHE_FIRST_BYTES only as segments are read again. The kernel has to
  * fault in and clear new memory, which is wasted on segments that are read once: those reuse the same buffers. */
 #ifndef STORAGE_BLOB_CACHE_H
 #define STORAGE_BLOB_CACHE_H

@@ -192,6 +192,20 @@ static void blob_cache__grows_only_for_what_is_read_again(void **state)
     }
 }
 
+static void blob_cache__grows_before_it_evicts_once_clients_reread(void **state)
+{
+    uint32_t segments = 4 * (BLOB_CACHE_FIRST_BYTES / MIB);
+    struct blob_cache *cache = blob_cache_new(2 * MIB * segments);
+
+    (void)state;
+    blob_cache_set_limit(cache, 2 * MIB * segments);
+    pass(cache, 1, 16, MIB);
+    assert_int_equal(pass(cache, 1, 16, MIB), 16);
+    pass(cache, 2, segments, MIB);
+    assert_int_equal(pass(cache, 2, segments, MIB), segments);
+    blob_cache_free(cache);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +213,7 @@ int main(void)
         cmocka_unit_test(blob_cache__damaged_memory_is_read_again),
         cmocka_unit_test(blob_cache__keeps_its_limit_and_what_is_hot),
         cmocka_unit_test(blob_cache__grows_only_for_what_is_read_again),
+        cmocka_unit_test(blob_cache__grows_before_it_evicts_once_clients_reread),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
