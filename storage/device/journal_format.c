@@ -1,9 +1,9 @@
 /* storage/device/journal_format.c - see storage/device/journal_format.h. All integers are little-endian. */
 #include "storage/device/journal_format.h"
 
-#include <xxhash.h>
 
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "storage/device/journal.h"
 
 #define HEADER_MAGIC UINT64_C(0x314c4e524a475352)   /* "RSGJRNL1" */
