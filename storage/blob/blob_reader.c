@@ -8,6 +8,7 @@
  *   WHOLE - k whole fragments of any kind, decoded, the segment's checksum verified.
  *
  * A whole segment that is wanted is WHOLE from the start: this node's fragments, then data fragments.
+ * If it is large, the devices leave out their pass over its blocks, unless the segment's checksum has failed.
  * Devices that are slow (pace.h) are asked when the others are not enough, and a
  * call that is later than usual is hedged by another fragment or copy. */
 #include <assert.h>
@@ -36,6 +37,7 @@ enum {
     HANDOFFS_FIRST = 4,              /* Per fragment, after its usual places. The others come last. */
     PLACES_MAX = 4 + 3 * RING_SET_MAX + RING_HANDOFF_MAX,
     INLINE_BYTES = 256 * 1024,       /* Smaller segments are verified on the loop. */
+    ONE_PASS_BYTES = 256 * 1024,     /* Up to this size, the devices' pass costs little. */
     DEVICE_SHIFT = 8,                /* In a call's tag, above the fragment. */
     GENERATION_SHIFT = 24
 };
@@ -46,6 +48,7 @@ struct segment_read {
     uint32_t          number, length, chunk;   /* Of the segment: its bytes, and of each fragment. */
     uint32_t          from, to;                /* Wanted of it. */
     bool              whole;                   /* WHOLE; else EXACT. */
+    bool              one_pass;                /* Only the segment's checksum is verified. */
     bool              fan_open, ready;
     bool              cached;                  /* Its parts are the cache's; no device was asked. */
     bool              async;                   /* Its policy: fragments soon leave the places that the extent tells. */
@@ -53,6 +56,7 @@ struct segment_read {
     uint32_t          generation;
     uint32_t          wanted;                  /* EXACT: bit per fragment. */
     uint32_t          flying, good;
+    uint32_t          answered;                /* As 'good', which forgets the number of a copy. */
     uint8_t           tries[POLICY_FRAGMENTS_MAX];     /* Places tried of each fragment. */
     struct buf_part   part[POLICY_FRAGMENTS_MAX];      /* Answers; for copies in [0] only. */
     uint64_t          checksum;
@@ -202,6 +206,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     head->segment = s->number;
     head->offset = from;
     head->size = to - from;
+    head->checks_segment = s->one_pass;
     message->head = &head->base;
     s->flying |= UINT32_C(1) << fragment;
     s->sent_at[fragment] = env_now(r->client->env);
@@ -269,17 +274,22 @@ static bool ask_another(struct blob_reader *r, struct segment_read *s)
     return false;
 }
 
-static void go_whole(struct blob_reader *r, struct segment_read *s)
+static void forget_answers(struct segment_read *s)
 {
     for (uint32_t i = 0; i < fragments(s); i++) {
         buf_unref(s->part[i].buf);
         s->part[i] = (struct buf_part) { 0 };
         s->tries[i] = 0;
     }
-    s->whole = true;
     s->generation++;
     s->flying = 0;
     s->good = 0;
+}
+
+static void go_whole(struct blob_reader *r, struct segment_read *s)
+{
+    forget_answers(s);
+    s->whole = true;
     for (uint32_t i = 0; i < s->shape.k; i++)
         if (!ask_another(r, s))
             break;
@@ -399,6 +409,7 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->checksum = head->segment_checksum;
     s->checksum_known = true;
     s->good |= UINT32_C(1) << f;
+    s->answered = s->good;
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
     pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
 }
@@ -508,6 +519,7 @@ static bool is_degraded(struct blob_reader *r, const struct segment_read *s, uin
     return false;
 }
 
+/* -EAGAIN: a fragment is damaged, and only the devices can tell which. */
 WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, struct error *err)
 {
     struct decode_job job = { .s = s };
@@ -541,6 +553,8 @@ WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, s
     }
     if (s->length <= INLINE_BYTES || env_work(r->client->env, WORK_CPU, decode_work, &job))
         decode_work(&job);
+    if (job.rc && s->one_pass)
+        return -EAGAIN;
     if (job.rc) {
         counter_inc(blob_segments_corrupt);
         return error_set(err, job.rc, "segment %u of a blob: %s", s->number, error_text(job.rc));
@@ -625,15 +639,40 @@ static uint64_t window_limit(const struct blob_reader *r)
     return budget_window(share > AHEAD_BYTES_MIN ? share : AHEAD_BYTES_MIN);
 }
 
+WAITS static int segment_gather(struct blob_reader *r, struct segment_read *s, struct error *err)
+{
+    r->client->readers_waiting++;
+    int rc = segment_wait(r, s, err);
+    r->client->readers_waiting--;
+    return rc ? rc : segment_finish(r, s, err);
+}
+
+/* The fragments that answered are asked first, so that the device with the damage finds it and has it repaired. */
+static void ask_verified(struct blob_reader *r, struct segment_read *s)
+{
+    uint32_t suspects = s->answered;
+
+    assert(s->whole && s->one_pass);
+    s->one_pass = false;
+    forget_answers(s);
+    rpc_fan_close(&s->fan);
+    rpc_fan_open(&s->fan, r->client->rpc, r->deadline);
+    s->asked_at = env_now(r->client->env);
+    for (uint32_t f = 0; f < fragments(s); f++)
+        if (suspects >> f & 1)
+            ask(r, s, f);
+    s->hedge_at = s->asked_at + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
+}
+
 WAITS static int segment_complete(struct blob_reader *r, struct segment_read *s, struct error *err)
 {
     if (s->cached && verify_cached(r, s))
         return 0;
-    r->client->readers_waiting++;
-    int rc = segment_wait(r, s, err);
-    r->client->readers_waiting--;
-    if (rc == 0)
-        rc = segment_finish(r, s, err);
+    int rc = segment_gather(r, s, err);
+    if (rc == -EAGAIN && s->one_pass) {
+        ask_verified(r, s);
+        rc = segment_gather(r, s, err);
+    }
     if (rc)
         return rc;
     rpc_fan_close(&s->fan);
@@ -681,6 +720,7 @@ static int segment_start(struct blob_reader *r)
     s->from = (uint32_t)(r->skip - begin);
     s->to = r->left < s->length - s->from ? s->from + (uint32_t)r->left : s->length;
     s->whole = s->from == 0 && s->to == s->length;
+    s->one_pass = s->whole && s->length > ONE_PASS_BYTES;
     s->bytes = s->whole ? s->chunk * s->shape.k : s->to - s->from;
     r->left -= s->to - s->from;
     r->skip += s->to - s->from;

@@ -57,6 +57,9 @@ WAITS int blob_store_sync(struct blob_store *store, const uint8_t blob[16], uint
 /* -ENOENT, -E_CORRUPT, -EINVAL (range). The part's reference is the caller's. */
 WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                           struct buf_part *ret_part, struct volume_record *ret_record);
+/* Without 'verify_blocks' the caller must verify the segment, and read again with it if that fails: only then is the damage repaired. */
+WAITS int blob_store_read_as(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
+                             bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record);
 /* The same bytes without verifying them, or whose they are: for callers who know what they must be. */
 WAITS int blob_store_peek(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                           struct buf_part *ret_part);

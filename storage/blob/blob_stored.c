@@ -34,6 +34,12 @@ WAITS static int find_place(struct blob_store *store, const struct chunk_id *id,
 WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                           struct buf_part *ret_part, struct volume_record *ret_record)
 {
+    return blob_store_read_as(store, id, offset, size, true, ret_part, ret_record);
+}
+
+WAITS int blob_store_read_as(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
+                             bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record)
+{
     struct volume *v;
     struct place   place;
     int            rc = find_place(store, id, &v, &place);
@@ -41,7 +47,7 @@ WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, u
     if (rc)
         return rc;
     volume_ref(v);
-    rc = volume_read(v, place.position, place.bytes, id, offset, size, ret_part, ret_record);
+    rc = volume_read_as(v, place.position, place.bytes, id, offset, size, verify_blocks, ret_part, ret_record);
     if (rc == -EIO || rc == -E_CORRUPT)   /* Once more: a cable or a bus may have erred, not the disk. */
         rc = volume_read(v, place.position, place.bytes, id, offset, size, ret_part, ret_record);
     counter_inc(blob_chunks_read);

@@ -378,7 +378,7 @@ WAITS static int read_small(struct volume *v, uint64_t position, uint32_t bytes,
 /* Reads the header and whole blocks around [offset, offset + size) of the payload: in one go when
  * the range begins in the first block. '*ret_start': the payload offset where the buffer begins. */
 WAITS static int read_large(struct volume *v, uint64_t position, uint32_t bytes, const struct chunk_id *id,
-                            uint32_t offset, uint32_t size, struct buf **ret_buf, uint32_t *ret_start,
+                            uint32_t offset, uint32_t size, bool verify_blocks, struct buf **ret_buf, uint32_t *ret_start,
                             struct volume_record *ret_record)
 {
     uint32_t     padded = bytes - RECORD_HEADER_LARGE, start, end;
@@ -410,7 +410,7 @@ WAITS static int read_large(struct volume *v, uint64_t position, uint32_t bytes,
     }
     if (rc == 0)
         rc = check_identity(slice_of(header->data, RECORD_HEADER_LARGE), v->header.seed, bytes, id, ret_record);
-    if (rc == 0) {
+    if (rc == 0 && verify_blocks) {
         if (end > ret_record->length)
             end = ret_record->length;
         rc = start < end ? verify(v->env, ret_record, start / CHUNK_BLOCK_BYTES, buf->data, end - start) : -EINVAL;
@@ -429,6 +429,12 @@ out:
 WAITS int volume_read(struct volume *v, uint64_t position, uint32_t bytes, const struct chunk_id *id, uint32_t offset,
                       uint32_t size, struct buf_part *ret_part, struct volume_record *ret_record)
 {
+    return volume_read_as(v, position, bytes, id, offset, size, true, ret_part, ret_record);
+}
+
+WAITS int volume_read_as(struct volume *v, uint64_t position, uint32_t bytes, const struct chunk_id *id, uint32_t offset,
+                         uint32_t size, bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record)
+{
     struct volume_record record;
     struct buf          *buf = NULL;
     uint32_t             start = 0, skip = 0;
@@ -440,7 +446,7 @@ WAITS int volume_read(struct volume *v, uint64_t position, uint32_t bytes, const
         rc = read_small(v, position, bytes, id, &buf, &record);
         skip = RECORD_HEADER_SMALL;
     } else {
-        rc = read_large(v, position, bytes, id, offset, size, &buf, &start, &record);
+        rc = read_large(v, position, bytes, id, offset, size, verify_blocks, &buf, &start, &record);
     }
     if (rc)
         return rc;

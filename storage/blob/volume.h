@@ -77,6 +77,9 @@ struct chunk_id {
 };
 WAITS int volume_read(struct volume *volume, uint64_t position, uint32_t bytes, const struct chunk_id *id,
                       uint32_t offset, uint32_t size, struct buf_part *ret_part, struct volume_record *ret_record);
+/* As volume_read(). Without 'verify_blocks', only the header of a large record is verified. */
+WAITS int volume_read_as(struct volume *volume, uint64_t position, uint32_t bytes, const struct chunk_id *id, uint32_t offset,
+                         uint32_t size, bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record);
 
 /* Reads those bytes of the payload (size not 0) of the record that is expected at 'position', and looks neither at its header nor at
  * a checksum. The least that can be read: blocks of VOLUME_ALIGN around the range. -EINVAL: it reaches out of the record. */

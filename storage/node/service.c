@@ -222,7 +222,7 @@ WAITS static int handle_read(void *ctx, const struct rpc_request *request, struc
             buf_unref(part.buf);
         return rc;
     }
-    rc = blob_store_read(store, &id, head->offset, head->size, &part, &record);
+    rc = blob_store_read_as(store, &id, head->offset, head->size, !head->checks_segment, &part, &record);
     if (rc)
         return rc;
     rs__blob_read_reply__init(answer);

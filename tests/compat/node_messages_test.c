@@ -1,9 +1,10 @@
-/* Fixed samples of messages that release 0.3 added keep their meaning, since nodes of two releases exchange them. */
+/* Fixed samples of messages added since release 0.2 keep their meaning, since nodes of two releases exchange them. */
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
 #include "cluster/cluster.h"
 #include "cluster/credential_lease.h"
+#include "proto/blob.pb-c.h"
 #include "proto/cluster.pb-c.h"
 #include "proto/credentials.pb-c.h"
 #include "proto/disk.pb-c.h"
@@ -70,6 +71,17 @@ static void shared_disk__reply(void **state)
     rs__disk_told__free_unpacked(told, NULL);
 }
 
+static void blob_read__of_a_caller_that_checks_the_segment(void **state)
+{
+    static const uint8_t sample[] = "\x08\x02\x40\x01";
+    Rs__BlobRead *read = rs__blob_read__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(read->checks_segment);
+    assert_false(read->unverified);
+    rs__blob_read__free_unpacked(read, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -77,6 +89,7 @@ int main(void)
         cmocka_unit_test(credentials__revision),
         cmocka_unit_test(shared_disk__request),
         cmocka_unit_test(shared_disk__reply),
+        cmocka_unit_test(blob_read__of_a_caller_that_checks_the_segment),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
