@@ -7,8 +7,9 @@ from systems import SECONDS
 from testkit.cinder import Api
 
 GIB = int(os.environ.get('VOLUME_GIB', '2'))
+# Sequential writes come last: compacting what they overwrite moves gigabytes, which would slow the next case.
 CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
-         ('write', '1m', 8), ('randwrite', '4k', 1), ('randwrite', '4k', 32)]
+         ('randwrite', '4k', 1), ('randwrite', '4k', 32), ('write', '1m', 8)]
 # Only where one write waits for the other. The disk's other writes are direct, but not flushed.
 DURABLE = {'ringstack': ['--fsync=1'], 'previous': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'],
            'nbd': ['--fsync=1']}

@@ -30,7 +30,7 @@ POLICIES = {'minio': 'ec-4-2', 'seaweedfs': 'replicated-3'}
 FILE_COUNTS = (1, 3, 6)
 
 
-def objects(lab, part, sizes, previous):
+def objects(lab, part, sizes, previous, cold):
     """Returns the verdicts against the program 'previous', if there is one."""
     https = part == 'tls'
     peer = 'minio' if https else part
@@ -38,7 +38,7 @@ def objects(lab, part, sizes, previous):
     if previous:
         systems['previous'] = Cluster(lab.enter_context(Lab()), https, POLICIES[peer], previous)
     systems[peer] = Minio(lab, https) if peer == 'minio' else Seaweedfs(lab)
-    for mode, op, size, rounds in object_rows(systems, sizes, cold=not https):
+    for mode, op, size, rounds in object_rows(systems, sizes, warm=not cold, cold=cold):
         report(rounds, mode='tls' if https else mode, peer=peer, op=op, size=size)
         if previous:
             verdicts.append(print_verdict(*against_previous(POLICIES[peer], https, mode, op, size, rounds)))
@@ -125,7 +125,10 @@ def main():
             elif part == 'stream':
                 stream(lab)
             else:
-                verdicts += objects(lab, part, sizes, previous)
+                verdicts += objects(lab, part, sizes, previous, cold=False)
+        if part in POLICIES:
+            with Lab() as lab:   # New systems: the objects of all rows together can fill the disk.
+                verdicts += objects(lab, part, sizes, previous, cold=True)
     if previous:
         sys.exit(complaint(verdicts))
 

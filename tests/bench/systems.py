@@ -204,7 +204,7 @@ def read_once(system, names, count):
     return result
 
 
-def object_rows(systems, sizes, cold=True):
+def object_rows(systems, sizes, warm=True, cold=True):
     """Yields the mode, the operation, the size and the alternating rounds of each row.
 
     'warm' reads at random what it has just written. 'dropped' writes objects of its own, which no read has put into
@@ -230,7 +230,7 @@ def object_rows(systems, sizes, cold=True):
         return {size: read_once(systems[name], names('cold', size, number), stored[name, size, number])
                 for size in sizes}
 
-    for size in sizes:
+    for size in sizes if warm else ():
         rounds = [turns(systems, number, lambda name: put_then_get(systems[name], names('warm', size, number)))
                   for number in range(ROUNDS)]
         for op in 'put', 'get':
