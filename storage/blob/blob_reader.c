@@ -61,7 +61,7 @@ struct segment_read {
     struct buf_part   part[POLICY_FRAGMENTS_MAX];      /* Answers; for copies in [0] only. */
     uint64_t          checksum;
     bool              checksum_known;
-    int64_t           asked_at, hedge_at;
+    int64_t           asked_at, hedge_at, answered_at;
     bool              poor;                    /* A hedge was due, and the budget spent. */
     uint32_t          late;                    /* Fragments whose device kept us waiting. */
     uint16_t          device[POLICY_FRAGMENTS_MAX];    /* Asked last. */
@@ -85,6 +85,7 @@ struct blob_reader {
     struct segment_read *ahead[SEGMENTS_AHEAD];   /* Ring. */
     uint32_t             first, flights;
     size_t               window;      /* Bytes in flight. */
+    uint64_t             waited;      /* Bytes of the segments that were not there when the caller wanted them. */
     int                  failed;
 };
 
@@ -410,6 +411,7 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->checksum_known = true;
     s->good |= UINT32_C(1) << f;
     s->answered = s->good;
+    s->answered_at = reply->done_at;
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
     pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
 }
@@ -633,7 +635,10 @@ void blob_reader_use_cache(struct blob_reader *r)
 static uint64_t window_limit(const struct blob_reader *r)
 {
     uint64_t share = SHARED_AHEAD_BYTES / (r->client->readers_waiting + 1);
+    uint64_t earned = AHEAD_BYTES_MIN + r->waited;   /* Ahead of a caller that is slower than the devices, bytes only fill memory. */
 
+    if (share > earned)
+        share = earned;
     if (share > BLOB_WINDOW_BYTES)
         share = BLOB_WINDOW_BYTES;
     return budget_window(share > AHEAD_BYTES_MIN ? share : AHEAD_BYTES_MIN);
@@ -641,9 +646,13 @@ static uint64_t window_limit(const struct blob_reader *r)
 
 WAITS static int segment_gather(struct blob_reader *r, struct segment_read *s, struct error *err)
 {
+    int64_t wanted_at = env_now(r->client->env);
+
     r->client->readers_waiting++;
     int rc = segment_wait(r, s, err);
     r->client->readers_waiting--;
+    if (s->answered_at > wanted_at)
+        r->waited += s->bytes;
     return rc ? rc : segment_finish(r, s, err);
 }
 

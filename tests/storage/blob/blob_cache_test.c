@@ -120,6 +120,28 @@ WAITS static void limit_task(void *arg)
     end(w, cache);
 }
 
+/* The cache's misses count the segments that the reader has asked for. */
+WAITS static void ahead_task(void *arg)
+{
+    struct world *w = arg;
+    struct blob_cache *cache = begin(w, 16 * MIB);
+    struct blob blob = stored(w, 5 * MIB);
+    int64_t before = counter_value("object_cache_misses");
+    struct blob_reader *reader;
+    struct buf_part part;
+
+    assert_int_equal(blob_reader_new(w->client, blob.extents, blob.count, 0, 5 * MIB, soon(w), &reader, NULL),
+                     0);
+    blob_reader_use_cache(reader);
+    for (int64_t asked = 2; asked <= 3; asked++) { /* The first segment always makes the caller wait. */
+        assert_int_equal(blob_read(reader, &part, NULL), 0);
+        buf_unref(part.buf);
+        assert_in_range(counter_value("object_cache_misses") - before, asked, asked + 1);
+    }
+    blob_reader_free(reader);
+    end(w, cache);
+}
+
 static void run(void (*task)(void *))
 {
     static const char *const policies[] = {"replicated-3", "ec-4-2"};
@@ -148,6 +170,12 @@ static void blob_cache__keeps_its_limit_and_what_is_hot(void **state)
 {
     (void)state;
     run(limit_task);
+}
+
+static void blob_reader__reads_further_ahead_only_after_a_wait(void **state)
+{
+    (void)state;
+    run(ahead_task);
 }
 
 /* Reads segments of a blob in order, as a reader does. All share one buffer. Returns the hits. */
@@ -212,6 +240,7 @@ int main(void)
         cmocka_unit_test(blob_cache__a_second_read_needs_no_drive),
         cmocka_unit_test(blob_cache__damaged_memory_is_read_again),
         cmocka_unit_test(blob_cache__keeps_its_limit_and_what_is_hot),
+        cmocka_unit_test(blob_reader__reads_further_ahead_only_after_a_wait),
         cmocka_unit_test(blob_cache__grows_only_for_what_is_read_again),
         cmocka_unit_test(blob_cache__grows_before_it_evicts_once_clients_reread),
     };
