@@ -1,7 +1,6 @@
 /* storage/device/journal_format.c - see storage/device/journal_format.h. All integers are little-endian. */
 #include "storage/device/journal_format.h"
 
-
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "storage/device/journal.h"

@@ -414,6 +414,8 @@ static struct obstacle find_obstacle(const struct site *site, uint32_t server)
             return find_router_obstacle(site, server % SITE_ROUTERS, id);
         if (!site->node[id].process) /* It was stopped in order, or its gate would have closed. */
             return (struct obstacle){"its node is stopped", names_node(site, 0, id)};
+        if (site->node[id].loop->frozen) /* A host without witnesses has no gate. */
+            return (struct obstacle){"its node hangs", names_node(site, 0, id)};
         return (struct obstacle){"its disk stalls", is_blind(site, id) ||
                                                         says(site, id, "data_unavailable", "") ||
                                                         says(site, id, "probe_failing", "")};

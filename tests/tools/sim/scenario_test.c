@@ -40,6 +40,7 @@ static void scenario__seeds_that_failed_once(void **state)
         { "servers", 1081 },    /* A closed gate hid the claims of a router that had moved, and then opened again. */
         { "servers", 1126 },    /* Health named no server between the fencing of its host and its restart. */
         { "servers", 3189 },    /* A short cut lost a watch's long poll, and the host could not renew its lease. */
+        { "servers", 3515 },    /* The check asked a frozen node why its guest's disk stalls. */
         { "nodes-crash", 200340 },   /* The check of the rebuild's limit counted the drives of a starting node as down. */
         { "rows-r", 241 },      /* A row came to a shard while a device gave that up, and was not counted any more. */
     };
