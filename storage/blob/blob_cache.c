@@ -30,6 +30,7 @@ struct entry {
     TAILQ_ENTRY(entry) in_clock;
     struct blob_cache_key key;
     bool touched;
+    bool credited; /* A hit has grown the cache. A hot segment must not do that at each round of the clock. */
     uint64_t checksum;
     uint32_t length, chunk, parts;
     uint32_t bytes; /* Of its buffers. */
@@ -181,9 +182,9 @@ bool blob_cache_get(struct blob_cache *cache, const struct blob_cache_key *key, 
     pthread_mutex_lock(&cache->lock);
     struct entry *e = find(cache, key);
     if (e) {
-        if (!e->touched)
+        if (!e->credited)
             note_reread(cache, e);
-        e->touched = true;
+        e->touched = e->credited = true;
         ret->checksum = e->checksum;
         ret->length = e->length;
         ret->chunk = e->chunk;
