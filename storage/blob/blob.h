@@ -13,7 +13,7 @@
  * fragment i holds bytes [i * u, (i + 1) * u), u = ceil(length / k) rounded up
  * to BLOB_ROUND_BYTES (u = unit except in the last segment). Parity by ISA-L, Cauchy.
  * Every chunk (one fragment of one segment) has a header with checksums of its
- * 64 KiB blocks and of the whole segment; all are verified on the way out.
+ * 64 KiB blocks and of the whole segment; one of them covers every byte on the way out.
  *
  * Where to look for fragment i: extent.devices[i], else ring primary i, else
  * the first handoffs, the ring's and the extent's other devices, and the other handoffs.

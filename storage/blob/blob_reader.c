@@ -28,6 +28,7 @@ COUNTER(blob_reads_degraded, "Segments that were decoded because a data fragment
 COUNTER(blob_reads_hedged, "Chunk reads that were asked for again elsewhere because an answer was late.");
 COUNTER(blob_reads_retried, "Chunk reads that failed and were asked for elsewhere.");
 COUNTER(blob_reads_failed, "Segments that could not be read.");
+COUNTER(blob_segments_reread, "Segments whose checksum did not match, and which were read again with the checksums of their blocks.");
 COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all their blocks did.");
 
 enum {
@@ -662,6 +663,7 @@ static void ask_verified(struct blob_reader *r, struct segment_read *s)
     uint32_t suspects = s->answered;
 
     assert(s->whole && s->one_pass);
+    counter_inc(blob_segments_reread);
     s->one_pass = false;
     forget_answers(s);
     rpc_fan_close(&s->fan);

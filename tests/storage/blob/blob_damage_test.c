@@ -7,7 +7,7 @@
 #include "storage/blob/blob_store_private.h"
 #include "tests/storage/blob/blob_world.h"
 
-enum { SEGMENT_BYTES = 1024 * 1024 };
+enum { SEGMENT_BYTES = 1024 * 1024, READS_MAX = 1000 };
 
 WAITS static void damage(struct world *w, const Rs__Extent *extent, uint32_t fragment, uint32_t segment)
 {
@@ -39,15 +39,21 @@ WAITS static void damage_task(void *arg)
     assert(extents);
     damage(w, extents[0], 0, 0);
     damage(w, extents[0], 1, 0);
-    assert_int_equal(get(w, extents, count, 0, SEGMENT_BYTES), 0);
+    int64_t quarantined = counter_value("blob_chunks_quarantined");
+    /* A hedged read may be served by the sound fragments alone. */
+    for (int i = 0; i < READS_MAX && counter_value("blob_chunks_quarantined") == quarantined; i++)
+        assert_int_equal(get(w, extents, count, 0, SEGMENT_BYTES), 0);
+    assert_in_range(counter_value("blob_chunks_quarantined") - quarantined, 1, 2);
 
     /* One more than the policy survives. The reader gives up only when each device has reported its damage. */
     int64_t before = counter_value("blob_chunks_quarantined");
+    int64_t reread = counter_value("blob_segments_reread");
     for (uint32_t fragment = 0; fragment < 3; fragment++)
         damage(w, extents[0], fragment, 1);
     assert_int_equal(get(w, extents, count, SEGMENT_BYTES, SEGMENT_BYTES), -E_CORRUPT);
     assert_in_range(counter_value("blob_chunks_quarantined") - before, 3, 5);
     assert_int_equal(counter_value("blob_segments_corrupt"), 0);
+    assert_int_equal(counter_value("blob_segments_reread") - reread, 1);
     teardown(w);
 }
 
