@@ -213,6 +213,7 @@ static int take(struct rest_call *call)
     port->device_id = rest_str(call, want->server_id);
     port->device_owner = rest_str(call, arena_printf(call->arena, "compute:%s", want->zone && want->zone[0] ? want->zone : "nova"));
     port->host = rest_str(call, c->host);
+    port->migrating_to = "";   /* Or that host would keep a tap, and get the port's frames, after the next move. */
     port->status = "DOWN";
     if (port->dns_name[0] == '\0')
         port->dns_name = dns_name(call, want);

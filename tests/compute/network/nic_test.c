@@ -118,6 +118,15 @@ static void a_clients_port_moves_and_stays(struct ks *ks)
     assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "three", true, &err), 0);
     assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "", true, &err), 0);   /* It does not come after all. */
     assert_string_equal(port_of(&b, id)->migrating_to, "");
+    /* The server arrives where it was announced, or is evacuated to another host meanwhile. */
+    for (int evacuated = 0; evacuated < 2; evacuated++) {
+        assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "two", &err), 0);
+        assert_int_equal(neutron_nic_bind(b.neutron, NULL, id, "three", true, &err), 0);
+        assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "two", &err), 0);
+        assert_string_equal(port_of(&b, id)->migrating_to, "three");
+        assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, evacuated ? "one" : "three", &err), 0);
+        assert_string_equal(port_of(&b, id)->migrating_to, "");
+    }
     assert_int_equal(neutron_nic_leave(b.neutron, NULL, id, SERVER, false, &err), 0);
     assert_string_equal(port_of(&b, id)->device_id, "");
     assert_string_equal(port_of(&b, id)->host, "");
