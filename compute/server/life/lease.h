@@ -32,6 +32,7 @@ struct sighting {
     struct sighting *next;
     int64_t seen_at; /* Its last heartbeat, as in its record. Other changes of the record are none. */
     uint64_t lease_revision;
+    uint64_t counted_revision;
     int64_t signed_at;  /* Its host record changed. */
     int64_t renewed_at; /* Its lease changed. */
     int64_t expires_at; /* Of that lease. */

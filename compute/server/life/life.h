@@ -35,6 +35,7 @@ struct life {
     struct task_group watchers;          /* Of all hosts; they run without nova_host_start() too. */
     struct sighting  *sightings;         /* lease.h */
     struct lease     *lease;
+    struct mirror_listener leases;       /* liveness.c */
     struct mirror_listener abandoned;    /* On proxies: scheduler.c. */
     int64_t           started_at;
     bool              leaving;           /* leave.c: the machine is about to stop, */

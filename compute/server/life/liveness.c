@@ -71,6 +71,26 @@ static bool outdates_inherited_promises(const struct nova *nova, const struct si
     return seen->changes > 2 || (seen->changes == 2 && lease->tight);
 }
 
+static void count_change(struct sighting *seen, const struct mirror_record *lease)
+{
+    seen->changes += seen->counted_revision && seen->counted_revision != lease->mod_revision;
+    seen->counted_revision = lease->mod_revision;
+}
+
+/* A host takes a new witness by two writes in a row, which one tick would see as a single change. */
+static void on_record_changed(void *ctx, const char *key)
+{
+    const struct nova *nova = ctx;
+    const struct slice prefix = SLICE("lease/");
+
+    if (!key || !slice_starts(slice_str(key), prefix))
+        return;
+    const struct mirror_record *lease = mirror_get(&nova->rest.mirror, HOST_LEASE, key + prefix.size);
+    struct sighting *seen = liveness_of(nova, key + prefix.size);
+    if (lease && seen)
+        count_change(seen, lease);
+}
+
 static void observe(struct nova *nova, const struct mirror_record *record, int64_t now, int64_t stall)
 {
     const Rs__NovaHost *host = SERVER_HOST_OF(record);
@@ -100,7 +120,7 @@ static void observe(struct nova *nova, const struct mirror_record *record, int64
         /* A host that has shut its guests down is awaited through its reboot, but not by a node that has just started. */
         if (LEASE_OF(lease)->stopped && !(first && LEASE_OF(lease)->closed))
             seconds = LEASE_STOPPED_S;
-        seen->changes += !first;
+        count_change(seen, lease);
         if (first)
             seen->found_at = now;
         else if (outdates_inherited_promises(nova, seen, LEASE_OF(lease)))
@@ -243,6 +263,8 @@ static enum host_lease_state lease_state_of(void *nova, const char *host)
 
 int liveness_start(struct nova *nova)
 {
+    nova->life->leases = (struct mirror_listener){.changed = on_record_changed, .ctx = nova};
+    mirror_listen(&nova->rest.mirror, &nova->life->leases);
     int rc = task_spawn(nova->options.env->sched, &nova->life->watchers, "hosts.observe", observe_all, nova);
 
     if (rc || nova->options.proxy_for)
@@ -254,6 +276,7 @@ int liveness_start(struct nova *nova)
 void liveness_stop(struct nova *nova)
 {
     neutron_watch_leases(nova->options.neutron, NULL, NULL);
+    mirror_unlisten(&nova->rest.mirror, &nova->life->leases);
     task_group_close(&nova->life->watchers);
     while (nova->life->sightings) {
         struct sighting *seen = nova->life->sightings;

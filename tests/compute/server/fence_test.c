@@ -199,6 +199,27 @@ static void fence__a_long_promise_outlasts_writes_behind_an_open_gate(void **sta
     close_cloud(state);
 }
 
+/* The host names a returned witness by two writes in a row, and the witness must count both. */
+static void fence__soon_after_a_witness_has_inherited_a_long_promise(void **state)
+{
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        open_cloud(3, seed);
+        cut(1, STORE);
+        stop_node(1);
+        stop_node(3);
+        heal();
+        start_node(1);
+        pass(20 + (int)seed);
+        start_node(3);
+        pass(2);
+        assert_int_equal(LEASE_OF(host_lease(&nova()->rest.mirror, "host2"))->n_witnesses, 2);
+        isolate(2);
+        pass(LEASE_S + 10);
+        assert_true(is_fenced(2));
+        close_cloud(state);
+    }
+}
+
 /* Each restart of a witness within five minutes of the last would otherwise inherit the promise anew. */
 static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
 {
@@ -551,6 +572,7 @@ int main(void)
         cmocka_unit_test(fence__a_power_cut_after_an_orderly_restart),
         cmocka_unit_test(fence__a_long_promise_outlasts_the_witness),
         cmocka_unit_test(fence__a_long_promise_outlasts_writes_behind_an_open_gate),
+        cmocka_unit_test(fence__soon_after_a_witness_has_inherited_a_long_promise),
         cmocka_unit_test(fence__a_long_promise_ends_when_its_host_is_back),
         cmocka_unit_test(fence__no_long_promise_by_an_older_release),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
