@@ -7,6 +7,7 @@
 
 #include "compute/network/agent/gate.h"
 #include "compute/network/fence.h"
+#include "compute/network/way_out.h"
 
 struct fake_cloud fake;
 
@@ -437,6 +438,18 @@ json_t *neutron_links_blocked(struct neutron *neutron, const char *host)
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *host)
 {
     return neutron_links_down(neutron, host);
+}
+
+size_t neutron_ways_out(struct neutron *neutron, const char *network_id, const char *host, struct way_out out[WAYS_OUT_MAX])
+{
+    (void)neutron, (void)network_id, (void)host, (void)out;
+    return 0;
+}
+
+bool neutron_hosts_are_apart(struct neutron *neutron, const char *a, const char *b)
+{
+    (void)neutron, (void)a, (void)b;
+    return false;
 }
 
 json_t *neutron_routers_on(struct neutron *neutron, const char *host, size_t max)

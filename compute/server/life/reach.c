@@ -109,6 +109,10 @@ static bool is_cut_off(struct search *search, const Rs__NovaHost *host, const Rs
 
 static bool fails_its_servers(struct search *search, const Rs__NovaHost *host)
 {
+    const struct mirror_record *lease = host_lease(&search->nova->rest.mirror, host->name);
+
+    if (lease && LEASE_OF(lease)->closed)
+        return blame(search, REACH_NODE, "that host has shut its guests down");
     if (is_silent(search->nova, host->name))
         return blame(search, REACH_NODE, "the node of that host, which serves its disks, does not report");
     return search->sight->lacks_storage(search->sight->ctx, host->node) &&
