@@ -11,6 +11,7 @@
 COUNTER(server_crashes, "Guests that crashed, as counted by the proxy that dealt with them.");
 
 #define CRASH_ACTION "crash"
+#define STAYS_OFF "The guest crashed" /* Begins the message of each crash that no restart follows. */
 
 enum {
     SHOWN_S = 24 * 3600,
@@ -30,7 +31,8 @@ bool crash_is_reported(const Rs__NovaServer *s)
     return is_crashed(s) && s->wants_power;
 }
 
-static uint32_t count_crashes(const struct mirror *mirror, const Rs__NovaServer *s, int64_t seconds)
+static uint32_t count_crashes(const struct mirror *mirror, const Rs__NovaServer *s, int64_t seconds,
+                              bool restarted_only)
 {
     int64_t now_us = env_wall(mirror->env) / NS_PER_US;
     uint32_t times = 0;
@@ -38,6 +40,8 @@ static uint32_t count_crashes(const struct mirror *mirror, const Rs__NovaServer 
     for (const struct mirror_record *r = NULL; (r = mirror_owned(mirror, ACTION, s->id, r));) {
         const Rs__NovaAction *action = MIRROR_MESSAGE(r, Rs__NovaAction);
 
+        if (restarted_only && slice_starts(slice_str(action->message), SLICE(STAYS_OFF)))
+            continue;
         times += strcmp(action->action, CRASH_ACTION) == 0 &&
                  llabs(now_us - action->started_at) < seconds * (NS_PER_S / NS_PER_US);
     }
@@ -47,11 +51,11 @@ static uint32_t count_crashes(const struct mirror *mirror, const Rs__NovaServer 
 static const char *why_not(const struct mirror *mirror, const Rs__NovaServer *s)
 {
     if (!restart_is_wanted(s))
-        return "The guest crashed. The server has opted out of automatic restart.";
+        return STAYS_OFF ". The server has opted out of automatic restart.";
     if (s->rescue_disk[0])
-        return "The guest crashed while it was rescued.";
-    if (count_crashes(mirror, s, RESTART_WINDOW_S) >= RESTART_TIMES_MAX)
-        return "The guest crashed. It was restarted three times within an hour, and stays off.";
+        return STAYS_OFF " while it was rescued.";
+    if (count_crashes(mirror, s, RESTART_WINDOW_S, true) >= RESTART_TIMES_MAX)
+        return STAYS_OFF ". It was restarted three times within an hour, and stays off.";
     return NULL;
 }
 
@@ -163,7 +167,7 @@ const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct ar
         return NULL;
     if (s->wants_power)
         return is_older(mirror, s, UNDECIDED_S) ? "no proxy has restarted it" : NULL;
-    if (count_crashes(mirror, s, SHOWN_S) == 0)
+    if (count_crashes(mirror, s, SHOWN_S, false) == 0)
         return NULL;
     if (has_new_fault(s))
         return arena_printf(arena, "it did not start again: %s", s->fault->message);

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "base/typed.h"
 #include "compute/server/life/relocate.h"
 
@@ -34,11 +35,19 @@ int nova_set_auto_restart(struct nova *nova, bool on)
 
 bool restart_is_wanted(const Rs__NovaServer *s)
 {
-    bool wanted;
+    for (size_t i = 0; i < s->n_metadata; i++) {
+        if (strcasecmp(s->metadata[i]->name, OPT_OUT_KEY) != 0)
+            continue;
+        struct slice value = slice_trim(slice_str(s->metadata[i]->value));
+        char word[sizeof "false"] = "";
+        bool wanted;
 
-    for (size_t i = 0; i < s->n_metadata; i++)
-        if (strcasecmp(s->metadata[i]->name, OPT_OUT_KEY) == 0 && typed_bool(s->metadata[i]->value, &wanted))
+        if (value.size >= sizeof word)
+            continue;
+        memcpy(word, value.data, value.size);
+        if (typed_bool(word, &wanted))
             return wanted;
+    }
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include "compute/server/host_shutdown.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
+#include "compute/server/reach.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/fake_servers.h"
 #include "tests/lib/test.h"
@@ -98,7 +99,7 @@ static void opted_out(Rs__NovaServer *s)
     static Rs__RestPair pair = RS__REST_PAIR__INIT, *pairs[] = {&pair};
 
     pair.name = "HA_Enabled";
-    pair.value = "False";
+    pair.value = " False ";
     s->metadata = pairs;
     s->n_metadata = 1;
     on_host1(s);
@@ -602,6 +603,52 @@ static void crash__no_restart_after_a_shutdown_or_an_opt_out(void **state)
     close_cloud(state);
 }
 
+static void opted_in(Rs__NovaServer *s)
+{
+    s->n_metadata = 0;
+}
+
+static void crash__only_restarts_count_towards_the_limit(void **state)
+{
+    open_cloud(3, 1);
+    add_server(SERVER_ID(2), opted_out);
+    for (uint32_t time = 1; time <= RESTART_TIMES_MAX; time++) {
+        fake_guest_becomes(SERVER_ID(2), GUEST_CRASHED);
+        pass(3);
+        assert_state(SERVER_ID(2), "stopped", GUEST_CRASHED);
+        run_job(SERVER_ID(2), RS__NOVA_JOB__NOVA_START, time == RESTART_TIMES_MAX ? opted_in : NULL);
+    }
+    fake_guest_becomes(SERVER_ID(2), GUEST_CRASHED);
+    pass(3);
+    assert_state(SERVER_ID(2), "active", GUEST_RUNNING);
+    close_cloud(state);
+}
+
+static int64_t never_silent(const void *ctx, uint32_t node)
+{
+    (void)ctx, (void)node;
+    return TASK_FOREVER;
+}
+
+static bool lacks_nothing(const void *ctx, uint32_t node)
+{
+    (void)ctx, (void)node;
+    return false;
+}
+
+static void reach__names_a_halted_host_at_once(void **state)
+{
+    open_cloud(3, 1);
+    nodes[1].process->nova.host.keep = false;
+    stop_node(1);
+    json_t *list = nova_unreachable_servers(nova(), &(struct reach_sight){never_silent, lacks_nothing, NULL});
+    assert_int_equal(json_array_size(list), 1);
+    assert_string_equal(json_string_value(json_object_get(json_array_get(list, 0), "why")),
+                        "that host has shut its guests down");
+    json_decref(list);
+    close_cloud(state);
+}
+
 static void crash__a_paused_server_boots_when_its_guest_is_lost(void **state)
 {
     for (int rebooted = 0; rebooted < 2; rebooted++) {
@@ -756,6 +803,8 @@ int main(void)
         cmocka_unit_test(crash__and_a_shutdown_count_also_while_the_node_is_stopped),
         cmocka_unit_test(outage__of_the_store_strands_no_server),
         cmocka_unit_test(shutdown__a_host_that_stays_off_is_replaced_within_a_minute),
+        cmocka_unit_test(crash__only_restarts_count_towards_the_limit),
+        cmocka_unit_test(reach__names_a_halted_host_at_once),
         cmocka_unit_test(crash__a_paused_server_boots_when_its_guest_is_lost),
     };
 
