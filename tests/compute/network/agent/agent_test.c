@@ -161,6 +161,8 @@ static void agent__a_port_gets_its_tap_and_its_status(struct fixture *f)
 static void agent__what_is_there_is_taken_over(struct fixture *f)
 {
     static const char *const rules[] = { "egress", "ingress udp 53 0.0.0.0/0", NULL };
+    /* Not by `ip link`, which opens every named namespace, and complains of one that another test is making. */
+    static const char        inventory[] = "grep . /sys/class/net/*/ifindex /sys/class/net/*/iflink; pgrep -f dnsmas[q].*agent_test";
     char                     before[4096], sum[64];
 
     start_agent(f, true);
@@ -174,11 +176,12 @@ static void agent__what_is_there_is_taken_over(struct fixture *f)
     /* What came there by differences is the same as what is loaded whole after the next start. */
     snprintf(sum, sizeof sum, "%s", look(f, "nft list ruleset | tr -d \"\\t \" | sort | md5sum"));
     assert_non_null(strstr(look(f, "nft list ruleset"), "udp dport 53"));
-    snprintf(before, sizeof before, "%s", look(f, "ip -o link | cut -d: -f1,2; pgrep -f dnsmas[q].*agent_test"));
+    snprintf(before, sizeof before, "%s", look(f, inventory));
+    assert_non_null(strstr(before, "rst-a1a1a1a1-00/ifindex:"));
     f->agent = network_agent_stop(f->agent);
     start_agent(f, false);
     tap_of(f, ID(a1));
-    assert_string_equal(look(f, "ip -o link | cut -d: -f1,2; pgrep -f dnsmas[q].*agent_test"), before);
+    assert_string_equal(look(f, inventory), before);
     assert_string_equal(look(f, "nft list ruleset | tr -d \"\\t \" | sort | md5sum"), sum);
     f->agent = network_agent_stop(f->agent);
     assert_int_equal(spaces(f), 0);
