@@ -303,6 +303,16 @@ static void backup__incremental_ones_have_what_changed(void **state)
 
 static const uint8_t series_key[BACKUP_KEY_BYTES] = { 1, 2, 3 };
 
+/* A task that ran ahead would settle nothing while another still has the first part. So each waits to be cancelled. */
+WAITS static int end_after_one_each(void *ctx, const struct backup_progress *progress)
+{
+    int rc = moved(ctx, progress);
+
+    if (rc == 0 && progress->settled < BACKUP_AT_ONCE)
+        return task_sleep(60 * NS_PER_S);
+    return -ECANCELED;
+}
+
 static void resume_with(struct disk_cluster *f, const uint8_t *key)
 {
     struct fixture x;
@@ -329,12 +339,9 @@ static void resume_with(struct disk_cluster *f, const uint8_t *key)
 
     /* Reading back goes on, too. */
     struct backup_place place = place_of(&x, 1);
-    x.moves = 0;
-    x.moves_max = 3;
-    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, &(struct backup_watch) { moved, &x, 0 }, NULL), -ECANCELED);
+    assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, &(struct backup_watch) { end_after_one_each, &x, 0 }, NULL), -ECANCELED);
     uint32_t settled = x.settled;
-    assert_in_range(settled, 2, 4);
-    x.moves_max = 0;
+    assert_int_equal(settled, BACKUP_AT_ONCE);
     before = (uint64_t)counter_value("backup_restored_bytes");
     assert_int_equal(backup_restore(&x.b, &place, SLICE_NONE, NULL, &(struct backup_watch) { moved, &x, settled }, NULL), 0);
     assert_int_equal(counter_value("backup_restored_bytes") - (int64_t)before, (5 - settled) * MIB);
