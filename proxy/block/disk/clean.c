@@ -3,7 +3,8 @@
  * A disk may keep garbage in proportion to the data that is needed: more under load, less at rest, and less the
  * fuller the drives are. Between two scans, each changed block is taken to have replaced one. When that estimate
  * passes the allowance, a round scans the disk and frees garbage down to three quarters of it. Writers that get too
- * far ahead of a round wait for its steps. */
+ * far ahead of a round wait for its steps. A pause of the writers starts a round early, so that their next burst has
+ * the drives to itself. */
 #include <assert.h>
 
 #include "base/backoff.h"
@@ -22,6 +23,8 @@ enum {
     REST_DEAD_PART = 32, /* ... and this fraction of the garbage that is always allowed. */
     CALM_BLOCKS = 1024,  /* Written in one period; a guest that does nothing still writes its logs. */
     SCAN_REST_TIMES = 4, /* With room to spare, a scan's own time before the next. */
+    PAUSE_MS = 500,      /* So long without a change is a pause, which starts a round ... */
+    PAUSE_PART = 4,      /* ... after changes of this fraction of the allowance. */
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
     THROTTLE_MS = 250, /* The longest that one write waits, ... */
@@ -272,15 +275,34 @@ WAITS static void clean_task(void *arg)
     disk_task_ends(disk);
 }
 
-void clean_if_due(struct disk *disk)
+static bool may_start_round(const struct disk *disk)
 {
-    if (disk->cleaning || disk->state != DISK_OPEN || disk->failed || disk->background ||
-        disk->service->stopping)
-        return;
-    if (now_of(disk) < disk->cleaner.not_before || !clean_due(disk))
-        return;
+    return !disk->cleaning && !disk->failed && !disk->background && !disk->service->stopping &&
+           now_of(disk) >= disk->cleaner.not_before;
+}
+
+static void start_round(struct disk *disk)
+{
+    assert(!disk->cleaning);
     disk->cleaning = disk_task_begin(disk, "disk-clean", clean_task, disk) == 0;
     disk->cleaner.progress_at = now_of(disk);
+}
+
+/* When a round starts if no further change comes. Without bundles, a round costs too much to run early. */
+static int64_t early_round_at(const struct disk *disk)
+{
+    if (!disk->cleaner.changed_at || !disk->head.bundles || space_room(disk).share < SHARE_WHOLE ||
+        disk->usage.changed <= allowed_under_load(disk) / PAUSE_PART)
+        return TASK_FOREVER;
+    return disk->cleaner.changed_at + PAUSE_MS * NS_PER_MS;
+}
+
+void clean_if_due(struct disk *disk)
+{
+    if (disk->state != DISK_OPEN || !may_start_round(disk))
+        return;
+    if (clean_due(disk) || (!disk->cleaner.resting && now_of(disk) >= early_round_at(disk)))
+        start_round(disk);
 }
 
 /* Any process may delete a snapshot, and tells only the head. */
@@ -324,7 +346,9 @@ int64_t clean_tick(struct disk *disk)
         look_for_releases(disk);
     }
     clean_if_due(disk);
-    return (tight || c->not_before > now) && soon < c->period_ends ? soon : c->period_ends;
+    int64_t next = (tight || c->not_before > now) && soon < c->period_ends ? soon : c->period_ends;
+    int64_t early = early_round_at(disk);
+    return early > now && early < next ? early : next;
 }
 
 static bool is_stalled(const struct disk *disk)
@@ -338,6 +362,8 @@ void clean_before_close(struct disk *disk)
     int64_t deadline = now_of(disk) + CLOSE_PERIODS * NS_PER_MS * s->o.limits.settle_ms;
 
     disk->cleaner.resting = false;
+    if (!disk->wanted && may_start_round(disk) && early_round_at(disk) != TASK_FOREVER)
+        start_round(disk);
     while (disk->cleaning && !disk->cleaner.round_rests && !disk->failed && !disk->wanted && !s->stopping &&
            now_of(disk) < deadline && !is_stalled(disk))
         if (waitq_wait(&disk->cleaner.progress_q, now_of(disk) + THROTTLE_MS * NS_PER_MS) == -ECANCELED)
@@ -350,6 +376,7 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
 {
     struct cleaner *c = &disk->cleaner;
 
+    c->changed_at = now_of(disk);
     c->period_blocks += blocks;
     if (c->period_blocks > CALM_BLOCKS)
         c->resting = false;

@@ -184,6 +184,7 @@ struct disk_watch {
 struct cleaner {
     uint64_t period_blocks;                       /* Written or zeroed by clients in this period. */
     int64_t  period_ends;
+    int64_t  changed_at;                          /* A client's last write or discard; 0: none since the disk was opened. */
     bool     resting;                             /* The last period was calm, and so is this one. */
     bool     round_rests;                         /* That was so when this round began. */
     bool     all_scanned;                         /* The round has no further scan to make. */

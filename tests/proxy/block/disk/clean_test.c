@@ -166,6 +166,58 @@ static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(
     disk_cluster_run(abandoned);
 }
 
+/* Each burst overwrites two thirds of the allowance, so two bursts together would start the cleaner. */
+static void bursts(struct disk_cluster *f, bool closes)
+{
+    enum { DISK_MIB = 16, BURST_MIB = 4 };
+    struct model m;
+
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits){.dead_blocks = 256, .direct_blocks = 256};
+    f->service = disk_cluster_service(f);
+    model_start(&m, f, DISK_MIB * MIB, 0);
+    for (uint32_t i = 0; i < DISK_MIB; i++)
+        model_write(&m, i * MIB, MIB);
+    assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+    for (int burst = 0; burst < 5; burst++) {
+        int64_t scans = counter_value("disk_scans"), cleared = counter_value("disk_segments_cleared");
+
+        for (uint32_t i = 0; i < BURST_MIB; i++)
+            model_write(&m, i * MIB, MIB);
+        assert_compare(counter_value("disk_scans"), ==, scans);
+        if (closes)
+            disk_close(m.disk);
+        assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+        assert_compare(counter_value("disk_scans"), ==, scans + 1);
+        assert_compare(counter_value("disk_segments_cleared"), >=, cleared + BURST_MIB);
+        if (closes)
+            model_open(&m);
+    }
+    int64_t scans = counter_value("disk_scans");
+    model_write(&m, 0, BLOCK_BYTES);
+    assert_int_equal(task_sleep(NS_PER_S), 0);
+    assert_compare(counter_value("disk_scans"), ==, scans);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void bursts_and_pauses(struct disk_cluster *f)
+{
+    bursts(f, false);
+}
+
+static void bursts_and_closes(struct disk_cluster *f)
+{
+    bursts(f, true);
+}
+
+static void clean__works_between_bursts_of_writes(void **state)
+{
+    (void)state;
+    disk_cluster_run(bursts_and_pauses);
+    disk_cluster_run(bursts_and_closes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +225,7 @@ int main(void)
         cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
         cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
         cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
+        cmocka_unit_test(clean__works_between_bursts_of_writes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
