@@ -13,6 +13,7 @@ struct conn {
     struct kernel       *kernel;
     struct poller_fd     pfd;
     SSL                 *ssl;       /* NULL: plain. */
+    bool                 member;    /* TLS between two nodes of a cluster. */
     bool                 failed;    /* TLS: no close_notify may follow an error. */
     bool                 ended;     /* conn_end() was called. */
     bool                 borrowed;  /* Another process goes on with the socket. */

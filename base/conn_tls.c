@@ -21,6 +21,7 @@
 
 enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
 enum { MEMBER_READ_BYTES = 4 * (RECORD_BYTES + 256) };
+enum { MEMBER_WRITE_BYTES = 17 * (RECORD_BYTES + 256) };   /* A fragment of 256 KiB with its frame. */
 
 struct tls {
     pthread_mutex_t lock;                /* Of the contexts and stamps: connections begin on any loop. */
@@ -356,6 +357,7 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
         return rc;
     }
     conn->ssl = call.ssl;
+    conn->member = tls->options.members;
     conn->pfd.readable = conn->pfd.writable = true;
     return 0;
 }
@@ -446,6 +448,33 @@ WAITS static int write_records(struct conn *conn, const struct iovec *iov, int c
     return rc;
 }
 
+/* Sends many records by one system call. The buffer exists only during the write. An alert that the reading task causes meanwhile
+ * passes the same buffer, which keeps the records in order. */
+WAITS static int write_buffered(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
+{
+    BIO *socket = SSL_get_wbio(conn->ssl), *buffer = BIO_new(BIO_f_buffer());
+
+    assert(socket == SSL_get_rbio(conn->ssl));   /* One task writes at a time. */
+    if (!buffer || BIO_set_write_buffer_size(buffer, MEMBER_WRITE_BYTES) != 1) {
+        BIO_free(buffer);
+        return write_records(conn, iov, count, deadline);
+    }
+    BIO_up_ref(socket);   /* SSL_set0_wbio() releases the BIO that it replaces. */
+    BIO_set_next(buffer, socket);
+    SSL_set0_wbio(conn->ssl, buffer);
+    int rc = write_records(conn, iov, count, deadline);
+    while (rc == 0 && BIO_flush(buffer) <= 0) {
+        struct tls_call call = { .error = BIO_should_retry(socket) ? SSL_ERROR_WANT_WRITE : SSL_ERROR_SYSCALL };
+
+        rc = call_wait_here(conn, &call, deadline);
+    }
+    BIO_set_next(buffer, NULL);   /* Versions of OpenSSL differ in whether they would release the whole chain. */
+    SSL_set0_wbio(conn->ssl, socket);
+    if (rc != 0)
+        conn->failed = true;   /* Records went with the buffer. */
+    return rc;
+}
+
 /* OpenSSL writes each record by itself. Uncorked, each would also be a packet of its own, and wake the peer. */
 int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
 {
@@ -455,6 +484,9 @@ int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_
         size += iov[i].iov_len;
     if (size <= 2 * RECORD_BYTES)
         return write_records(conn, iov, count, deadline);
+    /* Requests of nodes gain nothing from the buffer, and thousands of stalled clients must not hold one each. */
+    if (conn->member && SSL_is_server(conn->ssl))
+        return write_buffered(conn, iov, count, deadline);
     setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 1 }, sizeof(int));
     int rc = write_records(conn, iov, count, deadline);
     if (!conn->pfd.closed)

@@ -86,7 +86,7 @@ struct pair {
     struct tls      *server_tls, *client_tls;
     const char      *name;            /* What the client expects of the certificate. */
     int              client_rc, server_rc;   /* Of the handshake. */
-    bool             no_ca, server_asks, has_named, trusts_named;
+    bool             no_ca, server_asks, has_named, trusts_named, members;
     struct conn     *other;           /* For the tests that share one. */
     int              done;
 };
@@ -149,6 +149,7 @@ static void pair_main(struct env *env, void *arg)
     if (p->tls) {
         struct tls_options server = { .cert_file = cert_file, .key_file = key_file };
         struct tls_options client = { .ca_file = p->no_ca ? NULL : cert_file };
+        server.members = client.members = p->members;
         if (p->server_asks)
             server.ca_file = cert_file;
         if (p->trusts_named)
@@ -411,6 +412,8 @@ static void conn__slow_reader_gets_everything(void **state)
     run_pair(&p);
     p = (struct pair) { .serve = serve_bulk, .use = use_bulk_slowly, .tls = true, .name = "node.test" };
     run_pair(&p);
+    p = (struct pair) { .serve = serve_bulk, .use = use_bulk_slowly, .tls = true, .members = true, .name = "node.test" };
+    run_pair(&p);
 }
 
 static void write_bulk_task(void *arg)
@@ -444,6 +447,8 @@ static void conn__reads_and_writes_at_once(void **state)
     (void)state;
     run_pair(&p);
     p = (struct pair) { .serve = serve_echo, .use = use_bulk_echo, .tls = true, .name = "node.test" };
+    run_pair(&p);
+    p = (struct pair) { .serve = use_bulk_echo, .use = serve_echo, .tls = true, .members = true, .name = "node.test" };
     run_pair(&p);
 }
 
@@ -497,6 +502,8 @@ static void conn__deadlines_hold(void **state)
     (void)state;
     run_pair(&p);
     p = (struct pair) { .serve = serve_after_write, .use = use_deadline, .tls = true, .name = "node.test" };
+    run_pair(&p);
+    p = (struct pair) { .serve = use_deadline, .use = serve_after_write, .tls = true, .members = true, .name = "node.test" };
     run_pair(&p);
 }
 
