@@ -1,5 +1,6 @@
 /* tests/base/http/server_limit_test.c - slow clients, too many of them, and the
  * end of the server. Time-outs are the server's own, shortened. */
+#include "base/conn_private.h"
 #include "tests/base/http/fixture.h"
 
 /* --- Time. --- */
@@ -88,6 +89,28 @@ static void server__slow_reader_times_out(void **state)
     struct fixture f = { .limits.send_timeout_ms = 20 };
     (void)state;
     run(&f, test_slow_reader);
+}
+
+/* What a stalled client finds afterwards is what a slow client must read before the server can see all of its progress. */
+static void test_unsent_bytes(struct fixture *f)
+{
+    struct client c;
+
+    open_client(f, &c);
+    assert_int_equal(setsockopt(c.conn->pfd.fd, SOL_SOCKET, SO_RCVBUF, &(int) { 128 * 1024 }, sizeof(int)), 0);
+    client_send(&c, GET("/endless"));
+    while (f->write_rc == 0)
+        task_sleep(NS_PER_MS);
+    client_read_to_end(&c);
+    assert_in_range(c.size, 1, 3 * HTTP_SEND_PIECE_BYTES);
+    client_close(&c);
+}
+
+static void server__stays_close_to_a_slow_reader(void **state)
+{
+    struct fixture f = { .limits.send_timeout_ms = 200 };
+    (void)state;
+    run(&f, test_unsent_bytes);
 }
 
 /* --- Overload and stopping. --- */
@@ -284,6 +307,7 @@ int main(void)
         cmocka_unit_test(server__idle_connections_are_closed),
         cmocka_unit_test(server__slow_body_times_out),
         cmocka_unit_test(server__slow_reader_times_out),
+        cmocka_unit_test(server__stays_close_to_a_slow_reader),
         cmocka_unit_test(limit__requests_being_handled),
         cmocka_unit_test(server__turns_are_for_work),
         cmocka_unit_test(limit__connections),
