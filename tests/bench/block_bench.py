@@ -15,7 +15,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from block_load import CASES, GIB, fio, measure, new_volume, over_nbd, row_name, settle
+from block_load import CASES, COMPACTION_DELAY_S, GIB, fio, measure, new_volume, over_nbd, row_name, settle
 from ceph import Ceph
 from postgres import CLIENTS, Postgres
 from rounds import complaint, print_verdict
@@ -59,7 +59,7 @@ def commits(uris):
         servers = {name: stack.enter_context(Postgres(uri)) for name, uri in uris.items()}
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(Postgres.start, servers.values()))
-        settle()
+        settle(COMPACTION_DELAY_S)
         for clients in CLIENTS:
             rounds = [{name: server.commits_per_s(clients) for name, server in servers.items()} for _ in range(ROUNDS)]
             print(json.dumps({'clients': clients, 'rounds': rounds}), flush=True)
