@@ -5,7 +5,7 @@
 
   fio       requests per second. 'disk' is a file, and 'nbd' is a file behind qemu-nbd, which shows what NBD costs
   postgres  commits per second, with all targets behind the same NBD client
-  previous  the previous release takes a turn in the rounds of fio, as in previous_bench.py
+  previous  the previous release takes a turn in the rounds, as in previous_bench.py
 
 Prints one JSON line per case, with the rates of three alternating rounds."""
 import concurrent.futures
@@ -18,8 +18,8 @@ from pathlib import Path
 from block_load import CASES, COMPACTION_DELAY_S, GIB, fio, measure, new_volume, over_nbd, row_name, settle
 from ceph import Ceph
 from postgres import CLIENTS, Postgres
-from rounds import complaint, print_verdict
-from systems import ROUNDS, Cluster, Lab, previous_program, turns
+from rounds import run_rows
+from systems import ROUNDS, Cluster, Lab, releases, turns
 from testkit.cloud import until
 
 PARTS = ('fio', 'postgres')
@@ -44,14 +44,10 @@ def plain_export(lab):
 
 
 def requests(targets):
-    """Returns the verdicts against the previous release, if that is a target."""
-    verdicts = []
     for case in CASES:
         rounds = [turns(targets, number, lambda name: measure(name, targets[name], case)) for number in range(ROUNDS)]
         print(json.dumps({'case': case, 'rounds': rounds}), flush=True)
-        if 'previous' in targets:
-            verdicts.append(print_verdict(row_name(case), rounds))
-    return verdicts
+        yield row_name(case), rounds
 
 
 def commits(uris):
@@ -61,20 +57,19 @@ def commits(uris):
             list(pool.map(Postgres.start, servers.values()))
         settle(COMPACTION_DELAY_S)
         for clients in CLIENTS:
-            rounds = [{name: server.commits_per_s(clients) for name, server in servers.items()} for _ in range(ROUNDS)]
+            rounds = [turns(servers, number, lambda name: servers[name].commits_per_s(clients))
+                      for number in range(ROUNDS)]
             print(json.dumps({'clients': clients, 'rounds': rounds}), flush=True)
+            yield f'PostgreSQL commits at concurrency {clients}', rounds
 
 
-def main():
-    words = sys.argv[1:]
-    if set(words) - {*PARTS, 'previous'}:
-        sys.exit(__doc__)
-    parts, verdicts = set(words) & set(PARTS) or PARTS, []
-    with Lab() as lab, Lab() as older:
-        uris = {'ringstack': new_volume(Cluster(lab, policy='replicated-3')), 'nbd': plain_export(lab)}
-        ours = {'ringstack': over_nbd(uris['ringstack'])}
-        if 'previous' in words:
-            ours['previous'] = over_nbd(new_volume(Cluster(older, policy='replicated-3', program=previous_program())))
+def rows(parts, programs):
+    with contextlib.ExitStack() as stack:
+        lab = stack.enter_context(Lab())
+        uris = {name: new_volume(Cluster(stack.enter_context(Lab()), policy='replicated-3', program=program))
+                for name, program in programs.items()}
+        ours = {name: over_nbd(uri) for name, uri in uris.items()}
+        uris['nbd'] = plain_export(lab)
         files = {'disk': ['--ioengine=io_uring', '--direct=1', f'--filename={lab.top}/file'],
                  'nbd': over_nbd(uris['nbd'])}
         with concurrent.futures.ThreadPoolExecutor() as pool:   # Ceph's start is mostly waiting.
@@ -84,12 +79,16 @@ def main():
         ceph = starting.result()
         fio(ceph.fio, 'write', '1m', 8)
         if 'fio' in parts:
-            verdicts = requests(ours | {'ceph': ceph.fio} | files)
-        older.close()
+            yield from requests(ours | {'ceph': ceph.fio} | files)
         if 'postgres' in parts:
-            commits(uris | {'ceph': export(lab, 'ceph', ceph.qemu)})
-    if 'previous' in words:
-        sys.exit(complaint(verdicts))
+            yield from commits(uris | {'ceph': export(lab, 'ceph', ceph.qemu)})
+
+
+def main():
+    words = sys.argv[1:]
+    if set(words) - {*PARTS, 'previous'}:
+        sys.exit(__doc__)
+    sys.exit(run_rows(rows(set(words) & set(PARTS) or PARTS, releases(words)), 'previous' in words))
 
 
 main()

@@ -1,20 +1,27 @@
 #!/usr/bin/env tests/python
 """Small objects beyond the caches: bytes written by a fill, GETs after a restart, listings after a mass delete.
 
-    tools/isolate tests/bench/cold_bench.py      OBJECTS: in the large cloud (1000000); the small one has a tenth
+    tools/isolate tests/bench/cold_bench.py [previous]
 
-Prints one JSON line per measurement. It needs 14 KiB of disk space per object. See docs/performance.md."""
+  previous  the previous release takes a turn in the rounds, as in previous_bench.py
+  OBJECTS   in the environment: how many the large cloud has (1000000); the small one has a tenth
+
+Prints one JSON line per measurement. Each release needs 14 KiB of disk space per object. See docs/performance.md."""
+import contextlib
 import json
 import os
 import statistics
 import subprocess
+import sys
 import time
 from pathlib import Path
 
+from rounds import rates, run_rows
+from systems import ROUNDS, SECONDS, releases, turns
 from testkit.cloud import PASSWORD, PROGRAM, Cloud, check
 
 OBJECTS = int(os.environ.get('OBJECTS', '1000000'))
-OBJECT_BYTES, GETS, ROUNDS, PAGE = 4096, 50000, 3, 1000
+OBJECT_BYTES, GETS, PAGE = 4096, 50000, 1000
 
 
 def report(case, **figures):
@@ -43,12 +50,24 @@ def wait_until_quiet(cloud):
         time.sleep(2)
 
 
-def fill(cloud, objects):
-    before = bytes_written(cloud)
-    result = bench(cloud, '--op=put', f'--count={objects}')
-    wait_until_quiet(cloud)
-    report('fill', objects=objects, ops_per_s=result['ops_per_s'], cpu_us=result['server_cpu_us_per_op'],
-           write_amplification=round((bytes_written(cloud) - before) / objects / OBJECT_BYTES, 2))
+def median(rounds, figure):
+    return statistics.median(r['ringstack'][figure] for r in rounds)
+
+
+def fill(clouds, objects):
+    """Each round stores its share of the objects."""
+    def put(cloud, number):
+        start, end = objects * number // ROUNDS, objects * (number + 1) // ROUNDS
+        result = bench(cloud, '--op=put', f'--start={start}', f'--count={end - start}')
+        wait_until_quiet(cloud)
+        return result
+
+    before = bytes_written(clouds['ringstack'])
+    rounds = [turns(clouds, number, lambda name: put(clouds[name], number)) for number in range(ROUNDS)]
+    report('fill', objects=objects, ops_per_s=median(rounds, 'ops_per_s'),
+           cpu_us=median(rounds, 'server_cpu_us_per_op'),
+           write_amplification=round((bytes_written(clouds['ringstack']) - before) / objects / OBJECT_BYTES, 2))
+    return f'PUT {objects} objects', rates(rounds, lambda result: result['ops_per_s'])
 
 
 def drop_page_cache(cloud):
@@ -58,7 +77,7 @@ def drop_page_cache(cloud):
 
 
 def get_after_restart(cloud, objects, page_cache, seed):
-    """Leaves the cloud stopped, so that it does not disturb the other."""
+    """Leaves the cloud stopped, so that it does not disturb the others."""
     if page_cache == 'dropped':
         drop_page_cache(cloud)
     cloud.start()
@@ -67,14 +86,20 @@ def get_after_restart(cloud, objects, page_cache, seed):
     return result
 
 
-def compare_gets(clouds, page_cache):
-    rounds = [[get_after_restart(cloud, objects, page_cache, seed + 1) for objects, cloud in clouds.items()]
-              for seed in range(ROUNDS)]
-    ratios = sorted(round(large['server_cpu_us_per_op'] / small['server_cpu_us_per_op'], 2) for small, large in rounds)
-    medians = {name: [statistics.median(r[i][figure] for r in rounds) for i in range(len(clouds))]
-               for name, figure in (('cpu_us', 'server_cpu_us_per_op'), ('ops_per_s', 'ops_per_s'))}
-    report('get', page_cache=page_cache, objects=list(clouds), **medians,
+def compare_gets(by_size, page_cache):
+    rounds, cpu = {objects: [] for objects in by_size}, 'server_cpu_us_per_op'
+    for number in range(ROUNDS):
+        for objects, clouds in by_size.items():
+            rounds[objects].append(
+                turns(clouds, number, lambda name: get_after_restart(clouds[name], objects, page_cache, number + 1)))
+    ratios = sorted(round(large['ringstack'][cpu] / small['ringstack'][cpu], 2)
+                    for small, large in zip(*rounds.values()))
+    medians = {name: [median(of_size, figure) for of_size in rounds.values()]
+               for name, figure in (('cpu_us', cpu), ('ops_per_s', 'ops_per_s'))}
+    report('get', page_cache=page_cache, objects=list(by_size), **medians,
            ratio=statistics.median(ratios), ratios=ratios)
+    for objects, of_size in rounds.items():
+        yield f'GET among {objects} objects, page cache {page_cache}', rates(of_size, lambda r: r['ops_per_s'])
 
 
 def read_limit(cloud, page_cache):
@@ -90,37 +115,64 @@ def read_limit(cloud, page_cache):
     report('limit', page_cache=page_cache, read_cpu_us=round(cpu_us / GETS, 1))
 
 
-def list_ms(client, query, names):
-    times = []
-    for _ in range(5):
-        began = time.monotonic()
-        status, _, body = client.query('GET', '/bench', f'limit={PAGE}&{query}')
-        times.append((time.monotonic() - began) * 1000)
-        check(status in (200, 204) and len(body.splitlines()) == names, (status, body[:200]))
-    return round(statistics.median(times), 1)
+def list_ms(client, query):
+    began = time.monotonic()
+    status, _, body = client.query('GET', '/bench', f'limit={PAGE}&{query}')
+    ms = (time.monotonic() - began) * 1000
+    check(status == 200 and len(body.splitlines()) == PAGE, (status, body[:200]))
+    return ms
 
 
-def list_after_delete(cloud, objects):
+def list_round(clouds, query):
+    """The median ms by release. The releases alternate with each request, so both meet the same noise."""
+    clients = {name: cloud.client() for name, cloud in clouds.items()}
+    times, end = [], time.monotonic() + int(SECONDS)
+    while time.monotonic() < end:
+        times.append(turns(clients, len(times), lambda name: list_ms(clients[name], query)))
+    return {name: statistics.median(turn[name] for turn in times) for name in clouds}
+
+
+def list_pages(clouds, objects, deleted):
+    queries = {'ahead': 'prefix=o0000000', 'across': f'marker=o{PAGE - 1:010}',
+               'behind': f'marker=o{objects - PAGE - 1:010}'}
+    figures = {}
+    for page, query in queries.items():
+        rounds = [list_round(clouds, query) for _ in range(ROUNDS)]
+        figures[f'page_{page}_ms'] = round(statistics.median(r['ringstack'] for r in rounds), 1)
+        yield f'listing, page {page}, {deleted} objects deleted', rates(rounds, lambda ms: 1000 / ms)
+    report('list', deleted=deleted, **figures)
+
+
+def list_after_delete(clouds, objects):
     """All objects are deleted but the first and the last page."""
-    pages = {'page_ahead_ms': ('prefix=o0000000', PAGE), 'page_across_ms': (f'marker=o{PAGE - 1:010}', PAGE),
-             'page_behind_ms': (f'marker=o{objects - PAGE - 1:010}', PAGE)}
-    cloud.start()
-    report('list', deleted=0, **{name: list_ms(cloud.client(), *page) for name, page in pages.items()})
-    bench(cloud, '--op=delete', f'--start={PAGE}', f'--objects={objects - 2 * PAGE}')
-    report('list', deleted=objects - 2 * PAGE, **{name: list_ms(cloud.client(), *page) for name, page in pages.items()})
+    for cloud in clouds.values():
+        cloud.start()
+    yield from list_pages(clouds, objects, 0)
+    for cloud in clouds.values():
+        bench(cloud, '--op=delete', f'--start={PAGE}', f'--objects={objects - 2 * PAGE}')
+    yield from list_pages(clouds, objects, objects - 2 * PAGE)
+
+
+def rows(programs):
+    small, by_size = OBJECTS // 10, {}
+    with contextlib.ExitStack() as stack:
+        for objects in small, OBJECTS:
+            by_size[objects] = {name: stack.enter_context(Cloud('--no-compute', '--no-access-log', program=program))
+                                for name, program in programs.items()}
+            yield fill(by_size[objects], objects)
+            for cloud in by_size[objects].values():
+                cloud.process.stop()
+        for page_cache in 'kept', 'dropped':
+            yield from compare_gets(by_size, page_cache)
+            read_limit(by_size[small]['ringstack'], page_cache)
+        yield from list_after_delete(by_size[small], small)
 
 
 def main():
-    options = '--no-compute', '--no-access-log'
-    with Cloud(*options) as small, Cloud(*options) as large:
-        clouds = {OBJECTS // 10: small, OBJECTS: large}
-        for objects, cloud in clouds.items():
-            fill(cloud, objects)
-            cloud.process.stop()
-        for page_cache in 'kept', 'dropped':
-            compare_gets(clouds, page_cache)
-            read_limit(small, page_cache)
-        list_after_delete(small, OBJECTS // 10)
+    words = sys.argv[1:]
+    if words not in ([], ['previous']):
+        sys.exit(__doc__)
+    sys.exit(run_rows(rows(releases(words)), 'previous' in words))
 
 
 main()

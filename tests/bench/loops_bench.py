@@ -1,7 +1,9 @@
 #!/usr/bin/env tests/python
 """Event loops and the path between nodes. See docs/performance.md.
 
-    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster]   (default: the first three)
+    tools/isolate tests/bench/loops_bench.py [spread] [volumes] [control] [gain] [cluster] [previous]
+
+The default is the first three. With `previous`, the previous release takes a turn in those, as in previous_bench.py.
 
   T        in the environment: seconds per measurement (3)
   spread   the busiest thread's share of the process's CPU, with eight loops under a mixed HTTPS load
@@ -17,7 +19,8 @@ import sys
 import time
 from pathlib import Path
 
-from systems import SECONDS, Cluster, Lab, OneProcess, check, compare
+from rounds import rates, run_rows
+from systems import ROUNDS, SECONDS, Cluster, Lab, OneProcess, check, compare, releases, turns
 from testkit import cinder, neutron
 
 SHARE_MAX, ADDED_MS_MAX = 0.25, 5
@@ -34,23 +37,37 @@ def process_time(pid):
     return (int(fields[11]) + int(fields[12])) * 10 ** 9 // os.sysconf('SC_CLK_TCK')
 
 
-def report_shares(mode, pid, commands):
+def run_loads(commands):
+    """Runs the commands at once, and returns their results."""
+    loads = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for command in commands]
+    outputs = [load.communicate()[0] for load in loads]
+    check(all(load.returncode == 0 for load in loads), outputs)
+    return [json.loads(out[out.index('{'):]) for out in outputs]
+
+
+def report_shares(mode, systems, commands):
+    """Returns the rounds. The shares are those of this release, over all rounds."""
+    pid = systems['ringstack'].pids()[0]
     before, began = thread_times(pid), process_time(pid)
-    loads = [subprocess.Popen(command, stdout=subprocess.DEVNULL) for command in commands]
-    check([load.wait() for load in loads] == [0] * len(loads), 'the load ran without errors')
+    rounds = [turns(systems, number, lambda name: run_loads(commands[name])) for number in range(ROUNDS)]
     total = process_time(pid) - began
     shares = sorted(((ns - before.get(tid, (name, 0))[1]) / total, name)
                     for tid, (name, ns) in thread_times(pid).items())[::-1]
     busiest = [[name, round(share, 3)] for share, name in shares[:9]]
     print(json.dumps({'mode': mode, 'busiest': busiest}), flush=True)
     check(shares[0][0] <= SHARE_MAX, f'a thread has more than {SHARE_MAX:.0%}')
+    return rounds
 
 
-def spread(lab):
-    system = OneProcess(lab, '--loops', '8', tls=True)
-    report_shares('spread', system.pids()[0],
-                  [system.command('--op=mixed', '--objects=200', f'--size={size}', f'--prefix={size}-',
-                                  f'--secs={3 * int(SECONDS)}') for size in ('4k', '64k', '1m')])
+def spread(lab, programs):
+    systems = {name: OneProcess(lab.enter_context(Lab()), '--loops', '8', tls=True, program=program)
+               for name, program in programs.items()}
+    commands = {name: [system.command('--op=mixed', '--objects=200', f'--size={size}', f'--prefix={size}-',
+                                      f'--secs={3 * int(SECONDS)}') for size in ('4k', '64k', '1m')]
+                for name, system in systems.items()}
+    rounds = report_shares('spread', systems, commands)
+    # In a sum of the rates, the smallest size would hide the others.
+    yield 'objects on eight loops', rates(rounds, lambda done: statistics.geometric_mean(r['ops_per_s'] for r in done))
 
 
 def fio(cloud, count, *options):
@@ -64,9 +81,12 @@ def fio(cloud, count, *options):
     return command
 
 
-def volumes(lab):
-    system = OneProcess(lab, '--loops', '8')
-    report_shares('volumes', system.pids()[0], [fio(system.cloud, 32, '--rw=randrw', '--iodepth=4')])
+def volumes(lab, programs):
+    systems = {name: OneProcess(lab, '--loops', '8', program=program) for name, program in programs.items()}
+    commands = {name: [fio(system.cloud, 32, '--rw=randrw', '--iodepth=4')] for name, system in systems.items()}
+    rounds = report_shares('volumes', systems, commands)
+    yield '32 volumes on eight loops', rates(
+        rounds, lambda done: sum(job['read']['iops'] + job['write']['iops'] for job in done[0]['jobs']))
 
 
 def write_latency(command, beside):
@@ -81,23 +101,30 @@ def write_latency(command, beside):
             'p99.9': done['percentile']['99.900000'] / 1e6}
 
 
-def added_latency(cloud):
+def latency_turn(cloud):
+    """Returns a function that measures the writes alone, and then beside bulk requests."""
     command, api = fio(cloud, 1, '--rw=randwrite'), neutron.Api(cloud)
     api.ok(200, 'PUT', f'/v2.0/quotas/{api.project}', {'quota': {'network': -1}})
 
     def bulk():
         api.ok(201, 'POST', '/v2.0/networks', {'networks': [{'name': f'bulk-{n}'} for n in range(1000)]})
         time.sleep(0.3)
-    rounds = [(write_latency(command, lambda: time.sleep(0.1)), write_latency(command, bulk)) for _ in range(3)]
-    return {name: [round(statistics.median(r[loaded][name] for r in rounds), 2) for loaded in (0, 1)]
-            for name in rounds[0][0]}
+    return lambda: (write_latency(command, lambda: time.sleep(0.1)), write_latency(command, bulk))
 
 
-def control(lab):
-    single = added_latency(OneProcess(lab, '--loops', '1').cloud)
-    default = added_latency(OneProcess(lab).cloud)
-    print(json.dumps({'mode': 'control', 'ms_alone_and_beside': {'default': default, 'single': single}}), flush=True)
-    alone, beside = default['p99.9']
+def control(lab, programs):
+    medians = {}
+    for loops, options in ('default', []), ('single', ['--loops', '1']):
+        turn = {name: latency_turn(OneProcess(lab, *options, program=program).cloud)
+                for name, program in programs.items()}
+        rounds = [turns(turn, number, lambda name: turn[name]()) for number in range(ROUNDS)]
+        ours = [r['ringstack'] for r in rounds]
+        medians[loops] = {figure: [round(statistics.median(r[loaded][figure] for r in ours), 2) for loaded in (0, 1)]
+                          for figure in ours[0][0]}
+        for loaded, how in enumerate(('alone', 'beside bulk requests')):
+            yield f'volume writes {how}, loops: {loops}', rates(rounds, lambda r: 1000 / r[loaded]['mean'])
+    print(json.dumps({'mode': 'control', 'ms_alone_and_beside': medians}), flush=True)
+    alone, beside = medians['default']['p99.9']
     check(beside - alone < ADDED_MS_MAX, f'the control plane adds {ADDED_MS_MAX} ms or more to a write')
 
 
@@ -111,11 +138,25 @@ def cluster(lab):
     compare({'cluster': Cluster(lab), 'process': OneProcess(lab)}, '1m', mode='cluster')
 
 
-def main():
-    modes = {'spread': spread, 'volumes': volumes, 'control': control, 'gain': gain, 'cluster': cluster}
-    for mode in sys.argv[1:] or ('spread', 'volumes', 'control'):
+COMPARED = {'spread': spread, 'volumes': volumes, 'control': control}
+OTHERS = {'gain': gain, 'cluster': cluster}
+
+
+def rows(modes, programs):
+    for mode in modes:
         with Lab() as lab:
-            modes[mode](lab)
+            if mode in COMPARED:
+                yield from COMPARED[mode](lab, programs)
+            else:
+                OTHERS[mode](lab)
+
+
+def main():
+    words = sys.argv[1:]
+    if set(words) - {*COMPARED, *OTHERS, 'previous'}:
+        sys.exit(__doc__)
+    modes = [word for word in words if word != 'previous'] or COMPARED
+    sys.exit(run_rows(rows(modes, releases(words)), 'previous' in words))
 
 
 main()

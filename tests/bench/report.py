@@ -17,7 +17,7 @@ from rounds import complaint
 from tables import BLOCK_CASES, FAILOVER_TABLES, PAGE, SIZES, TABLES, Missing, Results, number, rewrite
 
 CHART = PAGE.parent / 'pictures/performance.svg'
-COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous')   # With the previous release.
+COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous', 'loops', 'cold')   # With the previous release.
 
 
 def chart(results):

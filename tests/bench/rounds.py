@@ -48,3 +48,14 @@ def print_verdict(row, rounds):
     result = judge(row, rounds)
     print(json.dumps(result), flush=True)
     return result
+
+
+def run_rows(rows, compared):
+    """Runs a generator of names and rounds to its end. Returns the complaint, if the previous release is compared."""
+    results = [print_verdict(row, rounds) for row, rounds in rows if compared]
+    return complaint(results) if compared else None
+
+
+def rates(rounds, rate):
+    """The rounds with rate(result) in place of each result."""
+    return [{name: rate(result) for name, result in r.items()} for r in rounds]

@@ -24,6 +24,13 @@ def previous_program():
     return os.path.abspath(os.environ.get('PREVIOUS') or older.build(older.PREVIOUS_RELEASE))
 
 
+def releases(words):
+    """The programs to measure, by name. The word 'previous' among a benchmark's arguments adds that release."""
+    if 'previous' in words:
+        return {'ringstack': PROGRAM, 'previous': previous_program()}
+    return {'ringstack': PROGRAM}
+
+
 def certificate(directory):
     """public.crt and private.key for both addresses, by the CA in CAs/ca.pem: as MinIO wants them."""
     Path(directory, 'CAs').mkdir()
@@ -62,13 +69,13 @@ class System:
 
 
 class OneProcess(System):
-    def __init__(self, lab, *options, tls=False):
+    def __init__(self, lab, *options, tls=False, program=PROGRAM):
         self.ca = None
         if tls:
             directory = certificate(lab.drive('certificate'))
             self.ca = f'{directory}/ca.pem'
             options += ('--tls-cert', f'{directory}/public.crt', '--tls-key', f'{directory}/private.key')
-        self.cloud = lab.enter_context(Cloud('--no-compute', '--policy', 'ec-4-2', *options))
+        self.cloud = lab.enter_context(Cloud('--no-compute', '--policy', 'ec-4-2', *options, program=program))
         self.port = self.cloud.base + 1
         self.take_keys(self.cloud.data)
         self.await_writes()

@@ -55,6 +55,22 @@ def test_nothing_measured():
         check('no rate of the previous release' in result, pairs)
 
 
+def test_run_rows():
+    """every row is measured, also after a slower one and without the previous release"""
+    def run(compared, *rounds):
+        rows = iter([(f'row {number}', [r]) for number, r in enumerate(rounds)])
+        with contextlib.redirect_stdout(io.StringIO()) as printed:
+            result = ROUNDS['run_rows'](rows, compared)
+        check(next(rows, None) is None)
+        return result, [json.loads(line)['slower'] for line in printed.getvalue().splitlines()]
+    slow, level = {'ringstack': 50, 'previous': 100}, {'ringstack': 100, 'previous': 100}
+    result, verdicts = run(True, slow, level)
+    check('row 0: 0.5' in result and verdicts == [True, False], result)
+    check(run(True, level) == (None, [False]))
+    check(run(True) == ('no row was measured', []))
+    check(run(False, {'ringstack': 1}, {'ringstack': 2}) == (None, []))
+
+
 def page_from(tables, **parts):
     """The real page with these results, and the names of the tables that lack theirs."""
     with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()):

@@ -177,12 +177,13 @@ class Client:
 class Cloud:
     """`ringstack dev` in a temporary directory."""
 
-    def __init__(self, *args):
+    def __init__(self, *args, program=None):
         self.dir = tempfile.mkdtemp(prefix='ringstack-test-')
         self.data = os.path.join(self.dir, 'data')
         self.base = free_base()
         self.process = Process(['dev', '--data', self.data, '--port-base', str(self.base), '--admin-password', PASSWORD] + list(args),
                                os.path.join(self.dir, 'log'))
+        self.process.program = program or PROGRAM
 
     def start(self):
         self.process.start()
