@@ -372,9 +372,17 @@ void clean_before_close(struct disk *disk)
 
 /* --- Writers. --- */
 
+static bool awaits_pause(const struct disk *disk)
+{
+    int64_t at = early_round_at(disk);
+
+    return at != TASK_FOREVER && at > now_of(disk);
+}
+
 void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
 {
     struct cleaner *c = &disk->cleaner;
+    bool awaited = awaits_pause(disk);
 
     c->changed_at = now_of(disk);
     c->period_blocks += blocks;
@@ -385,6 +393,8 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
     else if (disk->usage.measured && blocks > disk->usage.needed) /* Discarding holes frees nothing. */
         blocks = disk->usage.needed;
     disk->usage.changed += blocks;
+    if (!awaited && awaits_pause(disk))
+        waitq_wake_all(&disk->commit_q); /* The commit task set its timer before this change counted. */
     if (!written) /* After a discard no write need follow that would start the cleaner. */
         clean_if_due(disk);
 }

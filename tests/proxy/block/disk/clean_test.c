@@ -166,19 +166,25 @@ static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(
     disk_cluster_run(abandoned);
 }
 
-/* Each burst overwrites two thirds of the allowance, so two bursts together would start the cleaner. */
-static void bursts(struct disk_cluster *f, bool closes)
-{
-    enum { DISK_MIB = 16, BURST_MIB = 4 };
-    struct model m;
+/* A burst changes two thirds of the allowance, so two bursts together would start the cleaner. */
+enum { BURST_DISK_MIB = 16, BURST_MIB = 4 };
 
+static void fill_for_bursts(struct disk_cluster *f, struct model *m)
+{
     disk_service_free(f->service);
     f->limits = (struct disk_limits){.dead_blocks = 256, .direct_blocks = 256};
     f->service = disk_cluster_service(f);
-    model_start(&m, f, DISK_MIB * MIB, 0);
-    for (uint32_t i = 0; i < DISK_MIB; i++)
-        model_write(&m, i * MIB, MIB);
+    model_start(m, f, BURST_DISK_MIB * MIB, 0);
+    for (uint32_t i = 0; i < BURST_DISK_MIB; i++)
+        model_write(m, i * MIB, MIB);
     assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+}
+
+static void bursts(struct disk_cluster *f, bool closes)
+{
+    struct model m;
+
+    fill_for_bursts(f, &m);
     for (int burst = 0; burst < 5; burst++) {
         int64_t scans = counter_value("disk_scans"), cleared = counter_value("disk_segments_cleared");
 
@@ -218,6 +224,25 @@ static void clean__works_between_bursts_of_writes(void **state)
     disk_cluster_run(bursts_and_closes);
 }
 
+static void one_discard(struct disk_cluster *f)
+{
+    struct model m;
+
+    fill_for_bursts(f, &m);
+    int64_t cleared = counter_value("disk_segments_cleared");
+    model_zero(&m, 0, BURST_MIB * MIB);
+    assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+    assert_compare(counter_value("disk_segments_cleared"), >=, cleared + BURST_MIB);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void clean__works_in_the_pause_after_a_single_change(void **state)
+{
+    (void)state;
+    disk_cluster_run(one_discard);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -226,6 +251,7 @@ int main(void)
         cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
         cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
         cmocka_unit_test(clean__works_between_bursts_of_writes),
+        cmocka_unit_test(clean__works_in_the_pause_after_a_single_change),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
