@@ -150,6 +150,7 @@ def list_after_delete(clouds, objects):
     yield from list_pages(clouds, objects, 0)
     for cloud in clouds.values():
         bench(cloud, '--op=delete', f'--start={PAGE}', f'--objects={objects - 2 * PAGE}')
+        wait_until_quiet(cloud)
     yield from list_pages(clouds, objects, objects - 2 * PAGE)
 
 

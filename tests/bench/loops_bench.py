@@ -19,6 +19,7 @@ import sys
 import time
 from pathlib import Path
 
+from block_load import settle
 from rounds import rates, run_rows
 from systems import ROUNDS, SECONDS, Cluster, Lab, OneProcess, check, compare, releases, turns
 from testkit import cinder, neutron
@@ -39,6 +40,7 @@ def process_time(pid):
 
 def run_loads(commands):
     """Runs the commands at once, and returns their results."""
+    settle()
     loads = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for command in commands]
     outputs = [load.communicate()[0] for load in loads]
     check(all(load.returncode == 0 for load in loads), outputs)
@@ -91,6 +93,7 @@ def volumes(lab, programs):
 
 def write_latency(command, beside):
     """In ms. 'beside' is called again and again meanwhile."""
+    settle()
     load = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
     while load.poll() is None:
         beside()
