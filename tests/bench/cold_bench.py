@@ -70,16 +70,20 @@ def fill(clouds, objects):
     return f'PUT {objects} objects', rates(rounds, lambda result: result['ops_per_s'])
 
 
-def drop_page_cache(cloud):
+def prepare_page_cache(cloud, page_cache):
+    """'kept' reads the index again, because the turns of other clouds may have pushed it out."""
     for path in Path(cloud.data).rglob('index/*'):
         with path.open('rb') as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            if page_cache == 'dropped':
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                continue
+            while file.read(1 << 20):
+                pass
 
 
 def get_after_restart(cloud, objects, page_cache, seed):
     """Leaves the cloud stopped, so that it does not disturb the others."""
-    if page_cache == 'dropped':
-        drop_page_cache(cloud)
+    prepare_page_cache(cloud, page_cache)
     cloud.start()
     result = bench(cloud, '--op=get', f'--objects={objects}', f'--count={GETS}', f'--seed={seed}')
     cloud.process.stop()
