@@ -50,6 +50,11 @@ def requests(targets):
         yield row_name(case), rounds
 
 
+def commit_turn(server, clients):
+    settle()
+    return server.commits_per_s(clients)
+
+
 def commits(uris):
     with contextlib.ExitStack() as stack:
         servers = {name: stack.enter_context(Postgres(uri)) for name, uri in uris.items()}
@@ -57,7 +62,7 @@ def commits(uris):
             list(pool.map(Postgres.start, servers.values()))
         settle(COMPACTION_DELAY_S)
         for clients in CLIENTS:
-            rounds = [turns(servers, number, lambda name: servers[name].commits_per_s(clients))
+            rounds = [turns(servers, number, lambda name: commit_turn(servers[name], clients))
                       for number in range(ROUNDS)]
             print(json.dumps({'clients': clients, 'rounds': rounds}), flush=True)
             yield f'PostgreSQL commits at concurrency {clients}', rounds

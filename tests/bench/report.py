@@ -7,17 +7,17 @@ With 'failover' it writes only the tables of `tools/bench failover`, which it ot
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table that lacks results says so on
 the page, and fails the command once the others are written.
-A row that is slower than in the previous release fails the command too."""
+A row that is slower than in the previous release fails the command too, and so does a part without that comparison."""
 import statistics
 import sys
 from pathlib import Path
 
 from chart import draw
-from rounds import complaint
+from rounds import complaints
 from tables import BLOCK_CASES, FAILOVER_TABLES, PAGE, SIZES, TABLES, Missing, Results, number, rewrite
 
 CHART = PAGE.parent / 'pictures/performance.svg'
-COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous', 'loops', 'cold')   # With the previous release.
+COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous-stream', 'loops', 'cold')   # With the previous release.
 
 
 def chart(results):
@@ -44,8 +44,8 @@ def main():
     except Missing as error:
         missing.append(f'{CHART} is of an earlier run: {error}')
     if not failover:
-        missing.append(complaint([line for part in COMPARED for line in results.lines(part) if 'slower' in line]))
-    sys.exit('\n'.join(filter(None, missing)) or None)
+        missing += complaints({part: results.lines(part) for part in COMPARED})
+    sys.exit('\n'.join(missing) or None)
 
 
 main()

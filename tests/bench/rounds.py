@@ -44,6 +44,12 @@ def complaint(results):
                       'previous release:', *slower])
 
 
+def complaints(parts):
+    """From the JSON lines of each part, by name. One part's verdicts do not stand in for another's."""
+    found = {part: complaint([line for line in lines if 'slower' in line]) for part, lines in parts.items()}
+    return [f'{part}: {text}' for part, text in found.items() if text]
+
+
 def print_verdict(row, rounds):
     result = judge(row, rounds)
     print(json.dumps(result), flush=True)

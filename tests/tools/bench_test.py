@@ -55,6 +55,12 @@ def test_nothing_measured():
         check('no rate of the previous release' in result, pairs)
 
 
+def test_every_part():
+    """a part without verdicts fails the report, although the others pass"""
+    parts = {'block': [{'case': 'a table'}, judge((100, 100))], 'tls': [{'mode': 'tls'}], 'cold': []}
+    check(ROUNDS['complaints'](parts) == ['tls: no row was measured', 'cold: no row was measured'])
+
+
 def test_run_rows():
     """every row is measured, also after a slower one and without the previous release"""
     def run(compared, *rounds):
