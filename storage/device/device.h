@@ -18,7 +18,8 @@
  * nothing is retried on dirty pages.
  *
  * As free space falls, writes stop in stages, so that deletes always have room:
- *   below the reserve   'full': no new blobs, and no rows with inline data
+ *   below the reserve   'full': no new blobs, and no rows with inline data; the journal of virtual
+ *                       disks grows only for discards, and for the batches before them
  *   below a half of it  blobs that were begun stop, too
  *   below a quarter     'exhausted': only tombstones, and rows without data that other replicas have */
 #ifndef STORAGE_DEVICE_H

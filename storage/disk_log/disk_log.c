@@ -70,7 +70,7 @@ WAITS int disk_log_append(struct disk_log *log, const uint8_t disk[DISK_ID_BYTES
 {
     struct dlog_op op = { .kind = DLOG_OP_APPEND, .id = disk, .epoch = batch->epoch, .previous = batch->previous,
                           .last = batch->last, .trimmed = batch->trimmed, .parts = batch->parts,
-                          .part_count = batch->part_count };
+                          .part_count = batch->part_count, .use_reserve = batch->use_reserve };
     uint64_t       from = batch->previous == DISK_LOG_ANEW ? batch->trimmed : batch->previous, bytes = 0;
 
     for (uint32_t i = 0; i < batch->part_count; i++)
@@ -186,10 +186,25 @@ static int judge_drop(struct dlog_op *op, struct dlog_judged *j)
     return decide(op, DISK_RECORD_DROP, 0, 0, 0);
 }
 
-/* A batch too short to hold a block discards data, so it may use the drive's reserve. */
+/* A batch too short to hold a block discards data. A batch that stands before a discard must not make the journal grow until
+ * the drive is exhausted, because the discard would then be refused. */
+static bool may_use_reserve(const struct disk_log *log, const struct dlog_op *op)
+{
+    const struct device *device = log->device;
+
+    if (device->exhausted)
+        return false;
+    if (op->bytes < BUF_ALIGN)
+        return true;
+    if (!op->use_reserve)
+        return false;
+    return journal_segments_left(log->journal, false) > 0 ||
+           device->free_bytes >= device->reserve_bytes / 4 + SEGMENTS_KEPT * journal_segment_bytes(log->journal);
+}
+
 static bool has_room_for(const struct disk_log *log, const struct dlog_op *op)
 {
-    if (op->bytes < BUF_ALIGN && log->device->full && !log->device->exhausted)
+    if (log->device->full && may_use_reserve(log, op))
         return journal_segments_left(log->journal, true) >= SEGMENTS_KEPT;
     return journal_segments_left(log->journal, !log->device->full) >= SEGMENTS_KEPT;
 }

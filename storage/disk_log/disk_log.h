@@ -54,6 +54,7 @@ struct disk_batch {
     uint64_t               trimmed;                 /* Up to this one nobody needs them any more. */
     const struct buf_part *parts;                   /* Borrowed for the call. */
     uint32_t               part_count;
+    bool                   use_reserve;             /* A discard waits for it: a full drive takes it, unless that could exhaust it. */
 };
 /* Durable on return. -E_FENCED; -E_STALE: 'previous' is not the last one here; -E_OVERLOAD, -E_LIMIT; -ENOSPC: nothing was written. */
 WAITS int disk_log_append(struct disk_log *log, const uint8_t disk[DISK_ID_BYTES], const struct disk_batch *batch);

@@ -123,6 +123,7 @@ struct dlog_op {
     uint64_t               epoch, previous, last, trimmed;
     const struct buf_part *parts;
     uint32_t               part_count, bytes;
+    bool                   use_reserve;
     struct journal_place   place;
     struct dlog           *disk;                /* While the commit lasts. */
     struct disk_record     record;              /* What is to be written, if 'write'. */

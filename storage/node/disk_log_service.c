@@ -44,7 +44,8 @@ WAITS static int on_append(void *ctx, const struct rpc_request *request, struct 
 {
     const Rs__DiskLogAppend *q = (const Rs__DiskLogAppend *)request->message->head;
     struct disk_batch        batch = { .epoch = q->epoch, .previous = q->previous, .last = q->last, .trimmed = q->trimmed,
-                                       .parts = request->message->parts, .part_count = request->message->parts_count };
+                                       .parts = request->message->parts, .part_count = request->message->parts_count,
+                                       .use_reserve = q->use_reserve };
     struct disk_log         *log = NULL;
     int                      rc = find(ctx, q->device, &q->disk, &log, err);
 

@@ -8,6 +8,7 @@
 #include "proto/cluster.pb-c.h"
 #include "proto/credentials.pb-c.h"
 #include "proto/disk.pb-c.h"
+#include "proto/storage.pb-c.h"
 
 static void status__of_a_proxy_that_reaches_the_store(void **state)
 {
@@ -82,6 +83,17 @@ static void blob_read__of_a_caller_that_checks_the_segment(void **state)
     rs__blob_read__free_unpacked(read, NULL);
 }
 
+static void disk_log_append__before_a_discard(void **state)
+{
+    static const uint8_t sample[] = "\x08\x02\x38\x01";
+    Rs__DiskLogAppend *append = rs__disk_log_append__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_compare(append->device, ==, 2);
+    assert_true(append->use_reserve);
+    rs__disk_log_append__free_unpacked(append, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -90,6 +102,7 @@ int main(void)
         cmocka_unit_test(shared_disk__request),
         cmocka_unit_test(shared_disk__reply),
         cmocka_unit_test(blob_read__of_a_caller_that_checks_the_segment),
+        cmocka_unit_test(disk_log_append__before_a_discard),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -244,7 +244,9 @@ static WAITS void boot(void *arg)
         .journal_segment_bytes = cluster->options.journal_segment_bytes,
         .journal_segments = cluster->options.journal_segments, .volume_bytes = cluster->options.volume_bytes,
         .reserve_bytes = cluster->options.disk_bytes / 64, .row_memory = &life->row_memory,
-        .disk_segment_bytes = 512 * 1024, .disk_segments = 4,
+        /* Aged drives fill up. As on a real drive, a segment is then a quarter of the reserve, and few are spare. */
+        .disk_segment_bytes = cluster->options.aged ? 192 * 1024 : 512 * 1024,
+        .disk_segments = cluster->options.aged ? 2 : 4,
     };
     if (cluster->options.cluster_time)
         clocks_start(life);

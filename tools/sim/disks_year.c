@@ -463,8 +463,12 @@ WAITS static void fill_and_discard(struct run *run, struct life *life, struct an
             version[block] = 1;
     }
     expect(w, "writing", rc, -ENOSPC);
-    disk = disk_close(disk);
-    expect(w, "opening again", disk_open(life->disks, &id, NULL, 0, disks_deadline(life), &disk, NULL), 0);
+    /* A close forgets the refused write. A guest keeps its disk open, with that write before the discard. */
+    if (rng_chance(run_rng(run), 1, 2)) {
+        disk = disk_close(disk);
+        expect(w, "opening again", disk_open(life->disks, &id, NULL, 0, disks_deadline(life), &disk, NULL),
+               0);
+    }
     if (!disk)
         return;
     for (uint32_t first = 0; first < end; first += BLOCKS)

@@ -119,6 +119,8 @@ void commit_note_no_space(struct disk *disk)
     waitq_wake_all(&disk->committed_q);
     if (!space_waited_enough(disk))
         return;
+    if (space_journal_may_use_reserve(disk) && !disk->space.journal_uses_reserve)
+        return;   /* A discard came since the last try began. */
     for (struct batch *b = disk->batch_first; b; b = b->next) {
         if (b->abandoned)
             continue;
@@ -148,6 +150,8 @@ WAITS int batch_wait(struct disk *disk, struct batch *b, struct error *err)
     wait_group_wait_shielded(&b->done);
     rc = b->rc;
     batch_unref(b);
+    if (rc == -ENOSPC)
+        return space_refuse(err);
     return rc ? error_set(err, rc, "the write did not reach the journals: %s", error_text(rc)) : 0;
 }
 

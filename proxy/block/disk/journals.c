@@ -161,6 +161,7 @@ static int append_send(struct disk *disk, struct rpc_fan *fan, uint32_t i, uint6
     head->epoch = disk->head.epoch;
     head->previous = j->anew ? DISK_LOG_ANEW : seq - 1;
     head->last = seq;
+    head->use_reserve = disk->space.journal_uses_reserve;
     head->trimmed = mutant(MUTANT_DISK_TRIM_EARLY) ? seq - 1 : disk->head.view.seq;
     for (uint32_t p = 0; p < count && rc == 0; p++)
         rc = rpc_message_add(call.message, parts[p].buf, parts[p].offset, parts[p].size);
@@ -370,7 +371,7 @@ WAITS int journals_renew(struct disk *disk, uint32_t lost, int why)
     for (uint32_t i = 0; i < disk->journals.count; i++)
         if (lost >> i & 1)
             not[not_count++] = disk->journals.device[i];
-    if (disk->space.pack_refused && disk->space.journal_refused_at)
+    if (disk->space.journal_refused_at && (disk->space.pack_refused || why == -ENOSPC))
         ;   /* It was said at the first try. */
     else if (not_count && why == 0)
         log_info("disk.journal_leaves", "disk=%s device=%u devices=%u", disk_name(&disk->id, name), not[0], not_count);
@@ -487,6 +488,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
             return rc;
     }
     for (;;) {
+        disk->space.journal_uses_reserve = space_journal_may_use_reserve(disk);
         uint32_t lost = disk->journals.lost;
         int      why = -E_UNAVAILABLE, rc = disk->journals.must_renew ? -EAGAIN : append(disk, b, seq, &lost, &why);
 

@@ -208,6 +208,9 @@ struct space {
     int64_t  journal_refused_at;                  /* Since then the first batch waits for space; 0: it does not. */
     uint32_t direct_blocks;                       /* On their way into segments of their own. */
     uint32_t abandoned;                           /* Batches. */
+    uint32_t discards;                            /* Requests under way. */
+    int64_t  discarded_at;                        /* On full drives; 0: never. */
+    bool     journal_uses_reserve;                /* In the latest try to append the first batch. */
     int64_t  full_since, full_seen_at;
 };
 
@@ -643,11 +646,14 @@ WAITS int rewrite_sparse_segments(struct disk *disk, struct error *err);
 struct room space_room_of(struct disk_service *s, uint16_t policy);
 struct room space_room(const struct disk *disk);
 bool        space_is_tight(const struct disk *disk);
+bool        space_is_full(const struct disk *disk);
+void        space_note_discard(struct disk *disk);
 WAITS int   space_admit(struct disk *disk, uint32_t blocks, struct error *err);   /* Before a client's write. -ENOSPC. */
 WAITS int   space_await_room(struct disk *disk, struct error *err);               /* A part of that. */
 bool        space_waited_enough(struct disk *disk);   /* Notes that there is no room now. */
 int         space_refuse(struct error *err);          /* -ENOSPC. */
 bool        space_pack_may_use_reserve(const struct disk *disk);
+bool        space_journal_may_use_reserve(const struct disk *disk);
 
 /* --- group_recover.c --- */
 WAITS int group_recover(struct disk *disk, const struct passage *index, struct error *err);   /* Adds the index's group to the table. */

@@ -13,6 +13,7 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 enum {
     MEASURE_MS = 50,
     FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
+    DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often. */
     HORIZON_S = 2,                /* News of a drive's free space is up to this old. */
     BURST_MS = 20,                /* Shorter delays add up first. */
     DELAY_MS = 500,               /* The longest for one request. */
@@ -146,7 +147,7 @@ static uint64_t unstored_bytes(const struct disk *disk)
     return blocks * BLOCK_BYTES;
 }
 
-static bool is_full(const struct disk *disk)
+bool space_is_full(const struct disk *disk)
 {
     return disk->space.pack_refused || disk->space.journal_refused_at || disk->space.abandoned ||
            space_room(disk).writable <= unstored_bytes(disk);
@@ -164,10 +165,38 @@ bool space_pack_may_use_reserve(const struct disk *disk)
     return disk->pack_now && !disk->cleaning && !clean_due(disk);
 }
 
+/* Batches commit in order, and a refused one cannot be withdrawn. A discard therefore makes room only after those
+ * before it are in the journals. */
+bool space_journal_may_use_reserve(const struct disk *disk)
+{
+    const struct space *space = &disk->space;
+
+    if (space->discards == 0 || mutant(MUTANT_DISK_DISCARD_STUCK))
+        return false;
+    return space->journal_refused_at || space->abandoned || space->journal_uses_reserve;
+}
+
+/* The discard may make room, so the next writes are not refused at once. */
+void space_note_discard(struct disk *disk)
+{
+    int64_t now = env_now(disk->service->env), last = disk->space.discarded_at;
+
+    if (last == 0 || now >= last + DISCARD_WAIT_EVERY_S * NS_PER_S)
+        disk->space.discarded_at = now;
+}
+
 int space_refuse(struct error *err)
 {
     counter_inc(disk_writes_no_space);
     return error_set(err, -ENOSPC, "the drives are full; delete or discard data, or add drives");
+}
+
+static bool wait_is_over(const struct disk *disk, int64_t began)
+{
+    int64_t now = env_now(disk->service->env);
+    bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
+
+    return now - began >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS;
 }
 
 bool space_waited_enough(struct disk *disk)
@@ -178,17 +207,17 @@ bool space_waited_enough(struct disk *disk)
     if (now - space->full_seen_at > FULL_MS * NS_PER_MS || space->full_since == 0)
         space->full_since = now;
     space->full_seen_at = now;
-    bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
-    return now - space->full_since >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS &&
-           !mutant(MUTANT_DISK_FULL_HANGS);
+    return wait_is_over(disk, space->full_since) && !mutant(MUTANT_DISK_FULL_HANGS);
 }
 
 int space_await_room(struct disk *disk, struct error *err)
 {
-    while (is_full(disk)) {
+    int64_t discarded_at = disk->space.discarded_at; /* Later discards must not prolong this wait. */
+
+    while (space_is_full(disk)) {
         draft_seal(disk);
         (void)clean_tick(disk);
-        if (space_waited_enough(disk))
+        if (space_waited_enough(disk) && wait_is_over(disk, discarded_at))
             return space_refuse(err);
         int rc = disk->failed ? disk->failed : task_sleep(MEASURE_MS * NS_PER_MS);
         if (rc)

@@ -282,6 +282,24 @@ WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, s
     return rc;
 }
 
+/* The ends of an unaligned range are writes. On full drives they come last, so that they cannot hold up the blocks that make room. */
+WAITS static int zero_range(struct disk *disk, uint64_t offset, uint64_t end, uint64_t place, struct error *err)
+{
+    uint64_t from = (offset + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES, to = end / BLOCK_BYTES * BLOCK_BYTES;
+
+    if (from >= to || !space_is_full(disk))
+        return change(disk, offset, end - offset, NULL, zero_whole, &place, err);
+    int rc = change(disk, from, to - from, NULL, zero_whole, &place, err);
+    if (rc)
+        return rc;
+    space_note_discard(disk);
+    if (offset < from)
+        rc = change(disk, offset, from - offset, NULL, zero_whole, &place, err);
+    if (rc == 0 && to < end)
+        rc = change(disk, to, end - to, NULL, zero_whole, &place, err);
+    return rc;
+}
+
 WAITS static int zero_here(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)
 {
     uint64_t place = keep_allocated ? PLACE_ZERO : PLACE_HOLE;
@@ -289,7 +307,12 @@ WAITS static int zero_here(struct disk *disk, uint64_t offset, uint64_t size, bo
 
     if (rc == 0 && disk->share)
         return shared_zero(disk, offset, size, keep_allocated, err);
-    return rc ? rc : change(disk, offset, size, NULL, zero_whole, &place, err);
+    if (rc)
+        return rc;
+    disk->space.discards++;
+    rc = zero_range(disk, offset, offset + size, place, err);
+    disk->space.discards--;
+    return rc;
 }
 
 WAITS int disk_zero(struct disk *disk, uint64_t offset, uint64_t size, bool keep_allocated, struct error *err)

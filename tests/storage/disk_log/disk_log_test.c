@@ -16,6 +16,7 @@ struct world {
     struct disk_log *log;
     char             path[128];
     uint64_t         segment_bytes;   /* 0: SEGMENT. */
+    bool             use_reserve;     /* Of the batches. */
 };
 
 WAITS static int reopen_code(struct world *w)
@@ -60,7 +61,7 @@ WAITS static int append(struct world *w, uint32_t disk, uint64_t epoch, uint64_t
     struct buf       *buf = buf_new(size + 1);
     struct buf_part   parts[2] = { { buf, 0, size / 3 }, { buf, size / 3, size - size / 3 } };
     struct disk_batch batch = { .epoch = epoch, .previous = previous, .last = last, .trimmed = trimmed, .parts = parts,
-                                .part_count = 2 };
+                                .part_count = 2, .use_reserve = w->use_reserve };
     int               rc;
 
     fill(buf->data, disk, last, size);
@@ -505,6 +506,33 @@ CASE(disk_log__full_device_refuses_before_it_writes)
     device_close(w->device);
 }
 
+CASE(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it)
+{
+    struct world *w = arg;
+
+    reopen(w);
+    open_disk(w, 1, 1);
+    assert_int_equal(append(w, 1, 1, 0, 1, 0, 4096), 0);
+    w->t->space_free = w->device->reserve_bytes / 4 + SEGMENT;
+    assert_int_equal(device_space_refresh(w->device), 0);
+    assert_int_equal(append(w, 1, 1, 1, 2, 0, 4096), -ENOSPC);
+
+    uint64_t i = 1;
+    int      rc;
+    w->use_reserve = true;
+    while ((rc = append(w, 1, 1, i, i + 1, 0, 4096)) == 0 && i < 1000)
+        i++;
+    assert_int_equal(rc, -ENOSPC);
+    assert_in_range(i * 4096, SEGMENT / 4, 2 * SEGMENT);
+    assert_int_equal(append(w, 1, 1, i, i + 1, 0, 64), 0);
+    w->t->space_free += SEGMENT;
+    assert_int_equal(device_space_refresh(w->device), 0);
+    assert_int_equal(append(w, 1, 1, i + 1, i + 2, 0, 4096), 0);
+    assert_int_equal(check(w, 1, 1, 0, NULL), i + 2);
+    w->t->space_free = 0;
+    device_close(w->device);
+}
+
 CASE(disk_log__growth_of_the_journal_shows_that_the_device_is_full)
 {
     struct world *w = arg;
@@ -728,6 +756,7 @@ int main(void)
         cmocka_unit_test(disk_log__limit_of_the_journal),
         cmocka_unit_test(disk_log__limit_of_the_queue),
         cmocka_unit_test(disk_log__full_device_refuses_before_it_writes),
+        cmocka_unit_test(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it),
         cmocka_unit_test(disk_log__growth_of_the_journal_shows_that_the_device_is_full),
         cmocka_unit_test(disk_log__a_failed_write_fails_the_device),
         cmocka_unit_test(disk_log__rot_is_not_handed_out),
