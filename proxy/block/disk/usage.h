@@ -22,7 +22,7 @@ WAITS int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t d
 
 /* Recovers, cleans and defragments a disk that no process has open and that is still in that epoch. Whoever opens,
  * reverts or deletes the disk meanwhile takes it over. After 'until' it stops as soon as it has made progress.
- * -EBUSY: the disk is in use. -EAGAIN: work is left. */
+ * The scans of a round that has begun put that stop off. -EBUSY: the disk is in use. -EAGAIN: work is left. */
 WAITS int disk_maintain(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t until,
                         struct error *err);
 
