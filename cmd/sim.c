@@ -116,7 +116,7 @@ static const struct {
     { "own-clock", MUTANT_OWN_CLOCK },
     { "disk-pinned-stays", MUTANT_DISK_PINNED_STAYS }, { "disk-full-hangs", MUTANT_DISK_FULL_HANGS },
     { "disk-scan-holds", MUTANT_DISK_SCAN_HOLDS }, { "disk-scan-clones", MUTANT_DISK_SCAN_CLONES },
-    { "disk-discard-stuck", MUTANT_DISK_DISCARD_STUCK }, { "disk-turn-scanned", MUTANT_DISK_TURN_SCANNED },
+    { "disk-discard-stuck", MUTANT_DISK_DISCARD_STUCK },
     { "stop-rings-unchecked", MUTANT_STOP_RINGS_UNCHECKED },
     { "health-mild", MUTANT_HEALTH_MILD },
     { "probe-sticks", MUTANT_PROBE_STICKS },

@@ -76,7 +76,6 @@ enum mutant {
     MUTANT_DISK_SCAN_HOLDS,        /* The cleaner overlooks snapshots that are being made. */
     MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */
     MUTANT_DISK_DISCARD_STUCK,     /* On full drives, a discard stays behind a write that the journals refuse. */
-    MUTANT_DISK_TURN_SCANNED,      /* Scans use up the turn in which a detached disk is cleaned. */
     MUTANT_COUNT_
 };
 

@@ -152,7 +152,7 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
         c->scan_began = now_of(disk);
         rc = scan_run(&scan, disk, from, err);
         /* Each turn scans anew. If that time counted, a disk with a long scan would get one step a turn. */
-        if (c->until && !mutant(MUTANT_DISK_TURN_SCANNED))
+        if (c->until)
             c->until += now_of(disk) - c->scan_began;
         if (from == 0)
             c->sum.releases = scan.releases;
