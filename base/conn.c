@@ -431,7 +431,7 @@ WAITS static ssize_t send_some(struct conn *conn, const struct msghdr *message, 
     return job.sent;
 }
 
-int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
+int conn_write_at_least(struct conn *conn, const struct iovec *iov, int count, size_t least, int64_t deadline, size_t *ret_sent)
 {
     size_t       total = iov_total(iov, count), sent = 0;
     struct iovec rest[ENV_IOV_MAX];
@@ -439,9 +439,11 @@ int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t de
     int rc = conn_breathe(conn, deadline);
     if (rc != 0)
         return rc;
-    if (conn->ssl)
+    if (conn->ssl) {
+        *ret_sent = total;
         return conn_tls_write(conn, iov, count, deadline);
-    while (sent < total) {
+    }
+    while (sent < total && sent < least) {
         struct msghdr message = { .msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (size_t)count };
 
         rc = poller_wait_writable(&conn->pfd, deadline);
@@ -459,7 +461,15 @@ int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t de
         else if (n != -EINTR)
             return socket_error((int)-n);
     }
+    *ret_sent = sent;
     return 0;
+}
+
+int conn_write(struct conn *conn, const struct iovec *iov, int count, int64_t deadline)
+{
+    size_t sent;
+
+    return conn_write_at_least(conn, iov, count, SIZE_MAX, deadline, &sent);
 }
 
 int conn_wait_readable(struct conn *conn, int64_t deadline)

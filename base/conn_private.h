@@ -44,6 +44,8 @@ int conn_of_socket(struct kernel *kernel, int fd, const struct sockaddr_storage 
 
 /* Lets other tasks run now and then where a fast peer leaves nothing to wait for. */
 WAITS int conn_breathe(struct conn *conn, int64_t deadline);
+/* As conn_write(), but without TLS it does not wait for room once 'least' bytes have gone. */
+WAITS int conn_write_at_least(struct conn *conn, const struct iovec *iov, int count, size_t least, int64_t deadline, size_t *ret_sent);
 
 /* conn_address.c. Parses a numeric "ADDR:PORT" or "[V6]:PORT"; -EINVAL. */
 int  address_parse(const char *text, struct sockaddr_storage *ret_address, socklen_t *ret_size);

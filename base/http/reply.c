@@ -9,6 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/conn_paced.h"
 #include "base/http/private.h"
 
 enum { TEXT_FIRST_BYTES = 1024, TURN_SEND_BYTES = 64 * 1024, GATHER_BELOW_BYTES = 4096, IOV_MAX_HERE = 6 };
@@ -258,33 +259,15 @@ static int reply_fail(struct http_connection *c, int rc)
  * it goes on reading. */
 WAITS static int send_all(struct http_connection *c, struct iovec *iov, int count)
 {
-    while (count > 0) {
-        struct iovec piece[IOV_MAX_HERE];
-        size_t       room = HTTP_SEND_PIECE_BYTES;
-        int          n = 0;
+    size_t size = 0;
 
-        while (count > 0 && room > 0) {
-            size_t size = iov->iov_len < room ? iov->iov_len : room;
-            if (size > 0)
-                piece[n++] = (struct iovec) { iov->iov_base, size };
-            room -= size;
-            iov->iov_base = (uint8_t *)iov->iov_base + size;
-            iov->iov_len -= size;
-            if (iov->iov_len == 0) {
-                iov++;
-                count--;
-            }
-        }
-        if (n == 0)
-            continue;
-        if (HTTP_SEND_PIECE_BYTES - room >= TURN_SEND_BYTES)
-            http_pause(c);   /* Until there is more to send. */
-        int rc = conn_write(c->conn, piece, n, http_deadline(c, c->server->limits.send_timeout_ms));
-        if (rc)
-            return reply_fail(c, rc);
-        c->reply.sent += HTTP_SEND_PIECE_BYTES - room;
-    }
-    return 0;
+    for (int i = 0; i < count; i++)
+        size += iov[i].iov_len;
+    if (size >= TURN_SEND_BYTES)
+        http_pause(c);   /* Until there is more to send. */
+    int rc = conn_write_paced(c->conn, iov, count, HTTP_SEND_PIECE_BYTES, (int64_t)c->server->limits.send_timeout_ms * NS_PER_MS,
+                              &c->reply.sent);
+    return rc ? reply_fail(c, rc) : 0;
 }
 
 static struct iovec iov_of(struct slice s)

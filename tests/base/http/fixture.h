@@ -25,6 +25,8 @@ struct fixture {
     struct http_outcome outcome;        /* Of the last request that was handled. */
 };
 
+enum { ONE_WRITE_BYTES = 3 * 1024 * 1024 };
+
 static inline struct slice echo_body(struct fixture *f, struct http_request *rq)
 {
     struct slice body = SLICE_NONE;
@@ -101,6 +103,10 @@ static inline void handle(void *ctx, struct http_request *rq)
     }
     if (slice_equal(path, SLICE("/endless"))) {
         stream(f, rq, UINT64_MAX - 1, UINT64_MAX - 1, 65536);
+        return;
+    }
+    if (slice_equal(path, SLICE("/one-write"))) {
+        stream(f, rq, ONE_WRITE_BYTES, ONE_WRITE_BYTES, ONE_WRITE_BYTES);
         return;
     }
     if (slice_equal(path, SLICE("/short"))) {

@@ -113,6 +113,36 @@ static void server__stays_close_to_a_slow_reader(void **state)
     run(&f, test_unsent_bytes);
 }
 
+enum { STEADY_TIMEOUT_MS = 1000, STEADY_READ_BYTES = 32 * 1024, STEADY_PAUSE_MS = 30 };
+
+/* The client takes a piece in a quarter of the timeout, and the handler's one write in three timeouts. */
+static void test_steady_reader(struct fixture *f)
+{
+    struct client c;
+    size_t        size;
+
+    open_client(f, &c);
+    assert_int_equal(setsockopt(c.conn->pfd.fd, SOL_SOCKET, SO_RCVBUF, &(int) { 64 * 1024 }, sizeof(int)), 0);
+    client_send(&c, GET("/one-write"));
+    assert_int_equal(client_head(&c, NULL), 200);
+    while (c.size < c.taken + ONE_WRITE_BYTES) {
+        assert_int_equal(conn_read(c.conn, c.text + c.size, STEADY_READ_BYTES, client_deadline(&c), &size), 0);
+        assert_int_not_equal(size, 0);
+        c.size += size;
+        task_sleep((int64_t)size * STEADY_PAUSE_MS * NS_PER_MS / STEADY_READ_BYTES);
+    }
+    assert_int_equal(strspn(c.text + c.taken, "x"), ONE_WRITE_BYTES);
+    assert_int_equal(f->write_rc, 0);
+    client_close(&c);
+}
+
+static void server__a_steady_reader_has_a_timeout_for_each_piece(void **state)
+{
+    struct fixture f = { .limits.send_timeout_ms = STEADY_TIMEOUT_MS };
+    (void)state;
+    run(&f, test_steady_reader);
+}
+
 /* --- Overload and stopping. --- */
 
 static void test_overload(struct fixture *f)
@@ -308,6 +338,7 @@ int main(void)
         cmocka_unit_test(server__slow_body_times_out),
         cmocka_unit_test(server__slow_reader_times_out),
         cmocka_unit_test(server__stays_close_to_a_slow_reader),
+        cmocka_unit_test(server__a_steady_reader_has_a_timeout_for_each_piece),
         cmocka_unit_test(limit__requests_being_handled),
         cmocka_unit_test(server__turns_are_for_work),
         cmocka_unit_test(limit__connections),
