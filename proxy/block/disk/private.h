@@ -209,6 +209,7 @@ struct space {
     uint32_t direct_blocks;                       /* On their way into segments of their own. */
     uint32_t abandoned;                           /* Batches. */
     uint32_t discards;                            /* Requests under way. */
+    uint32_t zeroed_parts;                        /* Blocks that discards have written since the drives became full. */
     int64_t  discarded_at;                        /* On full drives; 0: never. */
     bool     journal_uses_reserve;                /* In the latest try to append the first batch. */
     int64_t  full_since, full_seen_at;
@@ -650,6 +651,7 @@ bool        space_is_full(const struct disk *disk);
 void        space_note_discard(struct disk *disk);
 WAITS int   space_admit(struct disk *disk, uint32_t blocks, struct error *err);   /* Before a client's write. -ENOSPC. */
 WAITS int   space_await_room(struct disk *disk, struct error *err);               /* A part of that. */
+WAITS int   space_admit_zeroed_part(struct disk *disk, struct error *err);        /* Before a discard rewrites one block. */
 bool        space_waited_enough(struct disk *disk);   /* Notes that there is no room now. */
 int         space_refuse(struct error *err);          /* -ENOSPC. */
 bool        space_pack_may_use_reserve(const struct disk *disk);
@@ -815,7 +817,7 @@ WAITS int blocks_read(struct disk *disk, uint64_t first, uint32_t count, enum ke
 struct cursor {                                   /* What comes, part by part. */
     const struct buf_part *part;
     uint32_t               at;                    /* In it. */
-    bool                   discards;              /* What is left of a block that is partly zeroed: it waits for no space. */
+    bool                   discards;              /* What is left of a block that is partly zeroed. */
 };
 void      cursor_take(struct cursor *c, uint8_t *to, uint32_t size);
 WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, const struct buf_part *parts, struct error *err);

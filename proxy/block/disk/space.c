@@ -14,6 +14,7 @@ enum {
     MEASURE_MS = 50,
     FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
     DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often. */
+    ZEROED_PARTS_MAX = 256,       /* Blocks that a disk's discards may write while the drives are full. */
     HORIZON_S = 2,                /* News of a drive's free space is up to this old. */
     BURST_MS = 20,                /* Shorter delays add up first. */
     DELAY_MS = 500,               /* The longest for one request. */
@@ -224,6 +225,7 @@ int space_await_room(struct disk *disk, struct error *err)
             return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
     }
     disk->space.full_since = 0;
+    disk->space.zeroed_parts = 0;
     return 0;
 }
 
@@ -266,4 +268,14 @@ int space_admit(struct disk *disk, uint32_t blocks, struct error *err)
     if (rc)
         return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
     return space_await_room(disk, err); /* Other writes may have taken it meanwhile. */
+}
+
+/* The ends of unaligned discards must not stop a guest that is making room. But they are writes, and without
+ * a limit they would fill the reserve that the journals and the cleaner need. */
+int space_admit_zeroed_part(struct disk *disk, struct error *err)
+{
+    if (!space_is_full(disk) || disk->space.zeroed_parts == ZEROED_PARTS_MAX)
+        return space_await_room(disk, err);
+    disk->space.zeroed_parts++;
+    return 0;
 }

@@ -72,7 +72,7 @@ WAITS static int write_some(struct disk *disk, uint64_t first, uint32_t count, s
     uint8_t       sums[BATCH_BLOCKS * sizeof(uint32_t)];
     uint32_t      block;
     struct batch *b;
-    int           rc = data->discards ? 0 : space_admit(disk, count, err);
+    int           rc = data->discards ? space_admit_zeroed_part(disk, err) : space_admit(disk, count, err);
 
     if (rc == 0)
         rc = disk_room(disk, ROOM_ALL, err);

@@ -525,7 +525,10 @@ CASE(disk_log__batches_before_a_discard_use_the_reserve_but_do_not_exhaust_it)
     assert_int_equal(rc, -ENOSPC);
     assert_in_range(i * 4096, SEGMENT / 4, 2 * SEGMENT);
     assert_int_equal(append(w, 1, 1, i, i + 1, 0, 64), 0);
-    w->t->space_free += SEGMENT;
+    w->t->space_free = w->device->reserve_bytes / 8 * 3;   /* What is left above 5/16 is the cleaner's. */
+    assert_int_equal(device_space_refresh(w->device), 0);
+    assert_int_equal(append(w, 1, 1, i + 1, i + 2, 0, 4096), -ENOSPC);
+    w->t->space_free = w->device->reserve_bytes / 2;   /* Other blobs stop here. */
     assert_int_equal(device_space_refresh(w->device), 0);
     assert_int_equal(append(w, 1, 1, i + 1, i + 2, 0, 4096), 0);
     assert_int_equal(check(w, 1, 1, 0, NULL), i + 2);

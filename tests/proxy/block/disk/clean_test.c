@@ -83,6 +83,30 @@ static void clean__takes_a_disk_only_from_a_writer_that_is_gone(void **state)
     disk_cluster_run(in_use);
 }
 
+static void turn(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_scattered(&m, f, 0);
+    m.disk->cleaner.not_before = f->soon;
+    while (m.disk->cleaning)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    m.disk->cleaner.not_before = m.disk->cleaner.until = f->soon;
+    m.disk->cleaner.resting = false;
+    int64_t scans = counter_value("disk_scans"), began = env_now(f->service->env);
+    assert_int_equal(clean_once(m.disk, NULL), 0);
+    assert_compare(counter_value("disk_scans"), >, scans);
+    assert_in_range(m.disk->cleaner.until - f->soon, 1, env_now(f->service->env) - began);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void clean__a_scan_does_not_use_up_the_turn(void **state)
+{
+    (void)state;
+    disk_cluster_run(turn);
+}
+
 static void check_snapshot(struct model *m, const struct disk_id *snapshot, uint8_t *bytes)
 {
     struct model then = *m;
@@ -248,6 +272,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clean__a_reader_outlives_the_defragmentation_of_its_disk),
         cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
+        cmocka_unit_test(clean__a_scan_does_not_use_up_the_turn),
         cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
         cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
         cmocka_unit_test(clean__works_between_bursts_of_writes),

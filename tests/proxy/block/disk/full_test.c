@@ -9,6 +9,7 @@ enum { SIZE = 8 * MIB, WRITERS = 4, WRITE_BYTES = 128 * 1024, REFUSED_AT = SIZE 
 struct writers {
     struct disk *disk;
     uint32_t next;
+    int expected;
     struct wait_group done;
 };
 
@@ -25,48 +26,63 @@ static void set_full(struct disk_cluster *f, bool full)
     }
 }
 
-static void refused_write(void *arg)
+static void writer(void *arg)
 {
     struct writers *w = arg;
     struct buf_part part = {buf_new(WRITE_BYTES), 0, WRITE_BYTES};
     uint64_t offset = REFUSED_AT + (uint64_t)w->next++ * WRITE_BYTES;
 
     memset(part.buf->data, 1, WRITE_BYTES);
-    assert_int_equal(disk_write(w->disk, offset, &part, 1, NULL), -ENOSPC);
+    assert_int_equal(disk_write(w->disk, offset, &part, 1, NULL), w->expected);
     buf_unref(part.buf);
     wait_group_done(&w->done);
+}
+
+static void start_writers(struct model *m, struct writers *w, int count, int expected)
+{
+    *w = (struct writers){.disk = m->disk, .expected = expected};
+    memset(m->bytes + REFUSED_AT, 1, (size_t)count * WRITE_BYTES); /* Also refused writes commit later. */
+    wait_group_add(&w->done, (uint32_t)count);
+    for (int i = 0; i < count; i++)
+        assert_int_equal(env_spawn(m->f->rows->env, "writer", writer, w), 0);
+}
+
+static void start_written(struct model *m, struct disk_cluster *f)
+{
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits){.batch_blocks = WRITE_BYTES / BLOCK_BYTES};
+    f->service = disk_cluster_service(f);
+    model_start(m, f, SIZE, 0);
+    for (uint32_t at = 0; at < SIZE; at += MIB)
+        model_write(m, at, MIB);
+    model_write(m, 0, BLOCK_BYTES);
+}
+
+static void end_after_a_kill(struct model *m)
+{
+    model_check_all(m);
+    disk_cluster_kill(m->f);
+    set_full(m->f, false);
+    model_open(m);
+    model_check_all(m);
+    model_end(m);
 }
 
 static void discard(struct disk_cluster *f, uint64_t offset, uint64_t end)
 {
     int64_t refusals = counter_value("disk_writes_no_space");
+    struct writers w;
     struct model m;
 
-    disk_service_free(f->service);
-    f->limits = (struct disk_limits){.batch_blocks = WRITE_BYTES / BLOCK_BYTES};
-    f->service = disk_cluster_service(f);
-    model_start(&m, f, SIZE, 0);
-    for (uint32_t at = 0; at < SIZE; at += MIB)
-        model_write(&m, at, MIB);
-    model_write(&m, 0, BLOCK_BYTES);
-
-    struct writers w = {.disk = m.disk};
+    start_written(&m, f);
     set_full(f, true);
-    wait_group_add(&w.done, WRITERS);
-    for (int i = 0; i < WRITERS; i++)
-        assert_int_equal(env_spawn(f->rows->env, "writer", refused_write, &w), 0);
+    start_writers(&m, &w, WRITERS, -ENOSPC);
     wait_group_wait_shielded(&w.done);
     assert_compare(m.disk->space.abandoned, ==, WRITERS);
     assert_compare(counter_value("disk_writes_no_space"), ==, refusals + WRITERS);
 
-    memset(m.bytes + REFUSED_AT, 1, (size_t)WRITERS * WRITE_BYTES); /* They commit before the discard. */
     model_zero(&m, offset, end - offset);
-    model_check_all(&m);
-    disk_cluster_kill(f);
-    set_full(f, false);
-    model_open(&m);
-    model_check_all(&m);
-    model_end(&m);
+    end_after_a_kill(&m);
 }
 
 static void whole_blocks(struct disk_cluster *f)
@@ -79,6 +95,89 @@ static void part_of_a_block(struct disk_cluster *f)
     discard(f, REFUSED_AT + DISK_SECTOR, SIZE - DISK_SECTOR);
 }
 
+static void early_discard(struct disk_cluster *f)
+{
+    struct writers w;
+    struct model m;
+
+    start_written(&m, f);
+    set_full(f, true);
+    start_writers(&m, &w, WRITERS, 0);
+    while (!m.disk->space.journal_refused_at)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    model_zero(&m, 0, REFUSED_AT);
+    wait_group_wait_shielded(&w.done);
+    end_after_a_kill(&m);
+}
+
+static bool no_room(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    (void)ctx;
+    (void)device;
+    *ret_room = 0;
+    *ret_total = (uint64_t)1024 * MIB;
+    return true;
+}
+
+/* As if the nodes reported full drives, and writers had long waited in vain; or as if they reported room. */
+static void report_full(struct model *m, bool full)
+{
+    int64_t now = env_now(m->f->service->env);
+
+    m->f->service->o.directory.device_room = full ? no_room : NULL;
+    m->f->service->room[0].until = 0;
+    m->disk->space.full_since = now - 60 * NS_PER_S;
+    m->disk->space.full_seen_at = now;
+}
+
+static void endless_ends(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_written(&m, f);
+    for (int episode = 0; episode < 2; episode++) {
+        uint64_t block = 0;
+        int rc = 0;
+
+        for (; rc == 0 && block < SIZE / BLOCK_BYTES; block++) {
+            uint64_t at = block * BLOCK_BYTES + (uint64_t)episode * DISK_SECTOR;
+
+            report_full(&m, true);
+            rc = disk_zero(m.disk, at, DISK_SECTOR, false, NULL);
+            if (rc == 0)
+                memset(m.bytes + at, 0, DISK_SECTOR);
+        }
+        assert_int_equal(rc, -ENOSPC);
+        assert_compare(block - 1, ==, 256);
+        model_zero(&m, SIZE - MIB, MIB);
+        report_full(&m, false);
+        model_write(&m, SIZE - MIB, BLOCK_BYTES);
+    }
+    end_after_a_kill(&m);
+}
+
+static void renewed_wait(struct disk_cluster *f)
+{
+    struct writers w;
+    struct model m;
+
+    start_written(&m, f);
+    report_full(&m, true);
+    int64_t recently = m.disk->space.discarded_at = env_now(f->service->env) - 10 * NS_PER_S;
+    model_zero(&m, 0, BLOCK_BYTES);
+    assert_compare(m.disk->space.discarded_at, ==, recently);
+
+    m.disk->space.discarded_at -= 11 * NS_PER_S;
+    model_zero(&m, BLOCK_BYTES, BLOCK_BYTES);
+    report_full(&m, true);
+    start_writers(&m, &w, 1, 0);
+    assert_int_equal(task_sleep(200 * NS_PER_MS), 0);
+    assert_compare(w.done.count, ==, 1);
+    report_full(&m, false);
+    wait_group_wait_shielded(&w.done);
+    end_after_a_kill(&m);
+}
+
 static void run(void **state)
 {
     disk_cluster_run((void (*)(struct disk_cluster *)) * state);
@@ -89,6 +188,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         {"full__a_discard_passes_refused_writes", run, NULL, NULL, whole_blocks},
         {"full__so_does_one_that_begins_and_ends_inside_blocks", run, NULL, NULL, part_of_a_block},
+        {"full__a_discard_saves_the_writes_that_still_wait", run, NULL, NULL, early_discard},
+        {"full__zeroing_parts_of_blocks_has_a_limit", run, NULL, NULL, endless_ends},
+        {"full__a_discard_renews_the_wait_of_writers_once_in_20_seconds", run, NULL, NULL, renewed_wait},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
