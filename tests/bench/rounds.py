@@ -1,5 +1,6 @@
 """Rounds of `ringstack bench` beside other work, and the verdict on rounds against the previous release."""
 import json
+import math
 import statistics
 import subprocess
 
@@ -31,6 +32,20 @@ def judge(row, rounds):
     ratios = [r['ringstack'] / r['previous'] for r in rounds]
     ratio = statistics.median(ratios)
     return {'row': row, 'slower': ratio < RATIO_MIN, 'ratio': round(ratio, 3), 'rounds': rounds}
+
+
+def confirm(row, pairs):
+    """A row's result from many pairs of rates: their geometric mean ratio, and about its 95% interval."""
+    logs = [math.log(pair['ringstack'] / pair['previous']) for pair in pairs]
+    mean, error = statistics.mean(logs), 2 * statistics.stdev(logs) / math.sqrt(len(logs))
+    low, high = math.exp(mean - error), math.exp(mean + error)
+    verdict = 'undecided; raise TURNS'
+    if low >= RATIO_MIN:
+        verdict = 'passes'
+    if high < RATIO_MIN:
+        verdict = 'slower'
+    return {'row': row, 'ratio': round(math.exp(mean), 3), 'interval': [round(low, 3), round(high, 3)],
+            'verdict': verdict}
 
 
 def complaint(results):

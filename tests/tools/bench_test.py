@@ -36,6 +36,16 @@ def test_drift():
     check(judge((40, 50), (100, 100), (160, 200))['slower'])
 
 
+def test_confirm():
+    """many turns decide a row only if their whole interval is on one side of the limit"""
+    def confirm(*rates):
+        return ROUNDS['confirm']('a row', [{'ringstack': rate, 'previous': 100} for rate in rates])
+    check(confirm(*[80, 125] * 5)['verdict'].startswith('undecided'))
+    check(confirm(*[80, 125] * 20) == {'row': 'a row', 'ratio': 1, 'interval': [0.931, 1.074], 'verdict': 'passes'})
+    check(confirm(*[64, 100] * 5)['verdict'].startswith('undecided'))
+    check(confirm(*[64, 100] * 20)['verdict'] == 'slower')
+
+
 def test_complaint():
     """any slower row fails the run, and only those are named"""
     results = [judge((300, 100), row='fast'), judge((80, 100), row='PUT'), judge((50, 100), row='GET')]
