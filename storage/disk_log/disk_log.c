@@ -200,10 +200,9 @@ static bool may_use_reserve(const struct disk_log *log, const struct dlog_op *op
         return false;
     if (journal_segments_left(log->journal, false) > 0)
         return true;
-    /* The cleaner stops at 5/16 of the reserve (store_reserve()), and only its work lets the journal shrink again. */
-    uint64_t segment = journal_segment_bytes(log->journal);
-    return device->free_bytes >= device->reserve_bytes / 4 + SEGMENTS_KEPT * segment &&
-           device->free_bytes >= device->reserve_bytes / 16 * 7 + segment;
+    /* In store_reserve(), blobs stop at half of the reserve, and the cleaner at 5/16. Only the cleaner lets the journal shrink again. */
+    return device->free_bytes >= device->reserve_bytes / 32 * 15 &&
+           device->free_bytes >= device->reserve_bytes / 4 + SEGMENTS_KEPT * journal_segment_bytes(log->journal);
 }
 
 static bool has_room_for(const struct disk_log *log, const struct dlog_op *op)

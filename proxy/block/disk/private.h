@@ -209,7 +209,7 @@ struct space {
     uint32_t direct_blocks;                       /* On their way into segments of their own. */
     uint32_t abandoned;                           /* Batches. */
     uint32_t discards;                            /* Requests under way. */
-    uint32_t zeroed_parts;                        /* Blocks that discards have written since the drives became full. */
+    uint32_t zeroed_parts;                        /* Written by discards since a write last found room. */
     int64_t  discarded_at;                        /* On full drives; 0: never. */
     bool     journal_uses_reserve;                /* In the latest try to append the first batch. */
     int64_t  full_since, full_seen_at;
