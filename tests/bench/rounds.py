@@ -35,9 +35,10 @@ def judge(row, rounds):
 
 
 def confirm(row, pairs):
-    """A row's result from many pairs of rates: their geometric mean ratio, and about its 95% interval."""
+    """A row's result from many pairs of rates: their geometric mean ratio, and its 95% interval."""
     logs = [math.log(pair['ringstack'] / pair['previous']) for pair in pairs]
-    mean, error = statistics.mean(logs), 2 * statistics.stdev(logs) / math.sqrt(len(logs))
+    student_t = 1.96 + 2.7 / (len(logs) - 1)   # Within 1% from ten pairs on.
+    mean, error = statistics.mean(logs), student_t * statistics.stdev(logs) / math.sqrt(len(logs))
     low, high = math.exp(mean - error), math.exp(mean + error)
     verdict = 'undecided; raise TURNS'
     if low >= RATIO_MIN:

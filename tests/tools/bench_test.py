@@ -41,7 +41,7 @@ def test_confirm():
     def confirm(*rates):
         return ROUNDS['confirm']('a row', [{'ringstack': rate, 'previous': 100} for rate in rates])
     check(confirm(*[80, 125] * 5)['verdict'].startswith('undecided'))
-    check(confirm(*[80, 125] * 20) == {'row': 'a row', 'ratio': 1, 'interval': [0.931, 1.074], 'verdict': 'passes'})
+    check(confirm(*[80, 125] * 20) == {'row': 'a row', 'ratio': 1, 'interval': [0.93, 1.075], 'verdict': 'passes'})
     check(confirm(*[64, 100] * 5)['verdict'].startswith('undecided'))
     check(confirm(*[64, 100] * 20)['verdict'] == 'slower')
 
