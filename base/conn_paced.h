@@ -4,8 +4,8 @@
 
 #include "base/conn.h"
 
-/* As conn_write(), but the peer has 'timeout_ns' for each 'step_bytes'. Adds the progress to '*io_sent',
- * also before an error. */
+/* As conn_write(), but the peer has 'timeout_ns' for each 'step_bytes'. Adds each completed step to
+ * '*io_sent', also if a later step fails. */
 WAITS int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size_t step_bytes,
                            int64_t timeout_ns, uint64_t *io_sent);
 

@@ -11,8 +11,9 @@
 
 #include "base/conn_paced.h"
 #include "base/http/private.h"
+#include "base/http/reply_parts.h"
 
-enum { TEXT_FIRST_BYTES = 1024, TURN_SEND_BYTES = 64 * 1024, GATHER_BELOW_BYTES = 4096, IOV_MAX_HERE = 6 };
+enum { TEXT_FIRST_BYTES = 1024, TURN_SEND_BYTES = 64 * 1024, GATHER_BELOW_BYTES = 4096, IOV_MAX_HERE = 4 + HTTP_REPLY_PARTS_MAX };
 
 /* --- The head's text. --- */
 
@@ -275,12 +276,21 @@ static struct iovec iov_of(struct slice s)
     return (struct iovec) { (void *)(uintptr_t)s.data, s.size };
 }
 
-/* Sends the head if it is still here, what was gathered, 'bytes', and the end of a chunked body. */
-WAITS static int send_stream(struct http_connection *c, struct slice bytes, bool last)
+static size_t parts_size(const struct slice *parts, uint32_t count)
+{
+    size_t size = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        size += parts[i].size;
+    return size;
+}
+
+/* Sends the head if it is still here, what was gathered, the parts, and the end of a chunked body. */
+WAITS static int send_parts(struct http_connection *c, const struct slice *parts, uint32_t count, bool last)
 {
     struct http_reply *reply = &c->reply;
     struct iovec       iov[IOV_MAX_HERE];
-    size_t             data = reply->gather_size + bytes.size;
+    size_t             data = reply->gather_size + parts_size(parts, count);
     char               line[24];
     int                n = 0;
 
@@ -292,15 +302,20 @@ WAITS static int send_stream(struct http_connection *c, struct slice bytes, bool
         iov[n++] = (struct iovec) { line, (size_t)snprintf(line, sizeof line, "%zx\r\n", data) };
     if (reply->gather_size)
         iov[n++] = (struct iovec) { reply->gather->data, reply->gather_size };
-    if (bytes.size)
-        iov[n++] = iov_of(bytes);
+    for (uint32_t i = 0; i < count; i++)
+        iov[n++] = iov_of(parts[i]);
     if (reply->chunked && !c->rq.head && (data > 0 || last)) {
         struct slice tail = data > 0 && last ? SLICE("\r\n0\r\n\r\n") : data > 0 ? SLICE("\r\n") : SLICE("0\r\n\r\n");
         iov[n++] = iov_of(tail);
     }
     reply->head_sent = true;
     reply->gather_size = 0;
-    return n > 0 ? send_all(c, iov, n) : 0;
+    return send_all(c, iov, n);
+}
+
+WAITS static int send_stream(struct http_connection *c, struct slice bytes, bool last)
+{
+    return send_parts(c, &bytes, 1, last);
 }
 
 WAITS int http_reply_body(struct http_request *rq, const char *content_type, struct slice body)
@@ -357,32 +372,38 @@ WAITS int http_reply_stream(struct http_request *rq, uint64_t size)
     return 0;
 }
 
-WAITS int http_reply_write(struct http_request *rq, struct slice bytes)
+WAITS int http_reply_write_parts(struct http_request *rq, const struct slice *parts, uint32_t count)
 {
     struct http_connection *c = http_connection_of(rq);
     struct http_reply      *reply = &c->reply;
+    size_t                  size = parts_size(parts, count);
 
-    assert(reply->streaming && !reply->ended);
+    assert(reply->streaming && !reply->ended && count <= HTTP_REPLY_PARTS_MAX);
     if (reply->rc)
         return reply->rc;
-    if (bytes.size == 0)
+    if (size == 0)
         return 0;
     http_resume(c);
-    if (reply->size != UINT64_MAX && bytes.size > reply->size - reply->written)
+    if (reply->size != UINT64_MAX && size > reply->size - reply->written)
         return -E_LIMIT;   /* More than was announced would be taken for the next answer. */
-    reply->written += bytes.size;
+    reply->written += size;
     if (rq->head || reply->no_body)
         return 0;
 
     bool last = reply->written == reply->size;
-    if (bytes.size >= GATHER_BELOW_BYTES || reply->gather_size + bytes.size > HTTP_GATHER_BYTES ||
+    if (count > 1 || size >= GATHER_BELOW_BYTES || reply->gather_size + size > HTTP_GATHER_BYTES ||
         (last && reply->gather_size == 0))
-        return send_stream(c, bytes, false);
+        return send_parts(c, parts, count, false);
     if (!reply->gather && !(reply->gather = buf_new(HTTP_GATHER_BYTES)))
-        return send_stream(c, bytes, false);
-    memcpy(reply->gather->data + reply->gather_size, bytes.data, bytes.size);
-    reply->gather_size += (uint32_t)bytes.size;
+        return send_parts(c, parts, count, false);
+    memcpy(reply->gather->data + reply->gather_size, parts[0].data, size);
+    reply->gather_size += (uint32_t)size;
     return last ? send_stream(c, SLICE_NONE, false) : 0;
+}
+
+WAITS int http_reply_write(struct http_request *rq, struct slice bytes)
+{
+    return http_reply_write_parts(rq, &bytes, 1);
 }
 
 WAITS int http_reply_flush(struct http_request *rq)

@@ -1,10 +1,13 @@
 /* proxy/s3/object_get.c - GET and HEAD of objects: versions, conditions, ranges, parts. */
+#include <assert.h>
 #include <stdio.h>
 #include <strings.h>
 
 #include "base/http/failure.h"
+#include "base/http/reply_parts.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/event.h"
+#include "proxy/object/gather.h"
 #include "proxy/s3/large.h"
 #include "proxy/s3/replication.h"
 #include "proxy/s3/website.h"
@@ -305,15 +308,17 @@ WAITS static int stream_start(struct get *g)
     return http_reply_stream(g->c->rq, g->length);
 }
 
-WAITS static int send_stream(struct get *g, struct object_body *body, struct slice bytes)
+static_assert((int)OBJECT_GATHER_MAX <= (int)HTTP_REPLY_PARTS_MAX, "one write takes all parts");
+
+WAITS static int send_stream(struct get *g, struct object_body *body, struct object_gather *bytes)
 {
     struct s3_call *c = g->c;
     int             rc = stream_start(g);
 
-    while (rc == 0 && bytes.size) {
-        rc = http_reply_write(c->rq, bytes);
+    while (rc == 0 && bytes->count) {
+        rc = http_reply_write_parts(c->rq, bytes->part, bytes->count);
         if (rc == 0)
-            rc = object_body_next(body, &bytes, &c->err);
+            rc = object_gather_next(bytes, body, &c->err);
     }
     return rc ? rc : http_reply_end(c->rq);
 }
@@ -321,27 +326,28 @@ WAITS static int send_stream(struct get *g, struct object_body *body, struct sli
 /* The status is only sent when the first bytes are here. */
 WAITS static int send_body(struct get *g)
 {
-    struct s3_call    *c = g->c;
-    struct object_body body;
-    struct slice       bytes = SLICE_NONE;
+    struct s3_call      *c = g->c;
+    struct object_body   body;
+    struct object_gather bytes = { 0 };
 
     g->object.cacheable = true;
     int rc = object_body_open(c->os, &g->object, g->first, g->length, s3_body_deadline(c), &body, &c->err);
     if (rc)
         return rc;
-    rc = object_body_next(&body, &bytes, &c->err);
-    if (rc == 0 && bytes.size == g->length) {
+    rc = object_gather_next(&bytes, &body, &c->err);
+    if (rc == 0 && bytes.part[0].size == g->length) {
         char *type = arena_str(c->arena, type_of(g));
         object_reply(g, g->partial ? 206 : 200);
-        http_reply_body(c->rq, type ? type : "binary/octet-stream", bytes);
+        http_reply_body(c->rq, type ? type : "binary/octet-stream", bytes.part[0]);
     } else if (rc == 0) {
-        rc = send_stream(g, &body, bytes);
+        rc = send_stream(g, &body, &bytes);
         if (rc) {
             http_failure_cause(c->rq, rc);
             http_reply_abort(c->rq);   /* The client sees a short body. */
             rc = 0;
         }
     }
+    object_gather_done(&bytes);
     object_body_close(&body);
     return rc;
 }

@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
+#include "storage/blob/blob_ready.h"
 #include "storage/device/device.h"
 #include "base/hash.h"
 
@@ -832,6 +833,11 @@ WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct err
     }
     r->failed = rc;
     return rc;
+}
+
+bool blob_read_ready(struct blob_reader *r, struct buf_part *ret_part)
+{
+    return !r->failed && r->flights > 0 && r->ahead[r->first]->ready && deliver(r->ahead[r->first], ret_part);
 }
 
 WAITS struct blob_reader *blob_reader_free(struct blob_reader *r)

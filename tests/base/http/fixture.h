@@ -6,6 +6,7 @@
 #include "tests/base/http/client.h"
 
 #include "base/http/failure.h"
+#include "base/http/reply_parts.h"
 #include "base/log.h"
 
 /* What a test shares with its handler. */
@@ -24,8 +25,6 @@ struct fixture {
     char                trace[TASK_TRACE_MAX];
     struct http_outcome outcome;        /* Of the last request that was handled. */
 };
-
-enum { ONE_WRITE_BYTES = 3 * 1024 * 1024 };
 
 static inline struct slice echo_body(struct fixture *f, struct http_request *rq)
 {
@@ -47,6 +46,36 @@ static inline void stream(struct fixture *f, struct http_request *rq, uint64_t a
     if (f->write_rc == 0)
         f->write_rc = http_reply_end(rq);
     free(data);
+}
+
+enum { ONE_WRITE_BYTES = 3 * 1024 * 1024, ONE_WRITE_PERIOD = 251 };
+
+/* A few gathered bytes, and then all others in the most parts that a write takes. One part is empty. */
+static inline void one_write(struct fixture *f, struct http_request *rq, uint64_t announced)
+{
+    uint8_t     *data = malloc(ONE_WRITE_BYTES);
+    struct slice parts[HTTP_REPLY_PARTS_MAX];
+    size_t       at = 10;
+
+    for (size_t i = 0; i < ONE_WRITE_BYTES; i++)
+        data[i] = (uint8_t)(i % ONE_WRITE_PERIOD);
+    for (size_t i = 0; i < HTTP_REPLY_PARTS_MAX; i++) {
+        parts[i] = slice_of(data + at, i == HTTP_REPLY_PARTS_MAX - 1 ? ONE_WRITE_BYTES - at : i * 20011);
+        at += parts[i].size;
+    }
+    http_reply_begin(rq, 200);
+    assert_int_equal(http_reply_stream(rq, announced), 0);
+    assert_int_equal(http_reply_write(rq, slice_of(data, 10)), 0);
+    f->write_rc = http_reply_write_parts(rq, parts, HTTP_REPLY_PARTS_MAX);
+    if (f->write_rc == 0)
+        f->write_rc = http_reply_end(rq);
+    free(data);
+}
+
+static inline void assert_one_write(const char *bytes)
+{
+    for (size_t i = 0; i < ONE_WRITE_BYTES; i++)
+        assert_int_equal((uint8_t)bytes[i], i % ONE_WRITE_PERIOD);
 }
 
 /* The path says what to do. */
@@ -106,7 +135,11 @@ static inline void handle(void *ctx, struct http_request *rq)
         return;
     }
     if (slice_equal(path, SLICE("/one-write"))) {
-        stream(f, rq, ONE_WRITE_BYTES, ONE_WRITE_BYTES, ONE_WRITE_BYTES);
+        one_write(f, rq, ONE_WRITE_BYTES);
+        return;
+    }
+    if (slice_equal(path, SLICE("/one-chunk"))) {
+        one_write(f, rq, UINT64_MAX);
         return;
     }
     if (slice_equal(path, SLICE("/short"))) {

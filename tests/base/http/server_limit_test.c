@@ -131,7 +131,7 @@ static void test_steady_reader(struct fixture *f)
         c.size += size;
         task_sleep((int64_t)size * STEADY_PAUSE_MS * NS_PER_MS / STEADY_READ_BYTES);
     }
-    assert_int_equal(strspn(c.text + c.taken, "x"), ONE_WRITE_BYTES);
+    assert_one_write(c.text + c.taken);
     assert_int_equal(f->write_rc, 0);
     client_close(&c);
 }
@@ -141,6 +141,28 @@ static void server__a_steady_reader_has_a_timeout_for_each_piece(void **state)
     struct fixture f = { .limits.send_timeout_ms = STEADY_TIMEOUT_MS };
     (void)state;
     run(&f, test_steady_reader);
+}
+
+static void test_one_chunk(struct fixture *f)
+{
+    static const char line[] = "300000\r\n", tail[] = "\r\n0\r\n\r\n";
+    struct client     c;
+
+    open_client(f, &c);
+    client_send(&c, "GET /one-chunk HTTP/1.1\r\n" HOST "Connection: close\r\n\r\n");
+    assert_int_equal(client_head(&c, NULL), 200);
+    client_read_to_end(&c);
+    assert_memory_equal(c.text + c.taken, line, strlen(line));
+    assert_one_write(c.text + c.taken + strlen(line));
+    assert_string_equal(c.text + c.taken + strlen(line) + ONE_WRITE_BYTES, tail);
+    client_close(&c);
+}
+
+static void server__many_parts_are_one_chunk(void **state)
+{
+    struct fixture f = { 0 };
+    (void)state;
+    run(&f, test_one_chunk);
 }
 
 /* --- Overload and stopping. --- */
@@ -338,6 +360,7 @@ int main(void)
         cmocka_unit_test(server__slow_body_times_out),
         cmocka_unit_test(server__slow_reader_times_out),
         cmocka_unit_test(server__stays_close_to_a_slow_reader),
+        cmocka_unit_test(server__many_parts_are_one_chunk),
         cmocka_unit_test(server__a_steady_reader_has_a_timeout_for_each_piece),
         cmocka_unit_test(limit__requests_being_handled),
         cmocka_unit_test(server__turns_are_for_work),
