@@ -7,7 +7,6 @@ static void add(struct object_gather *gather, struct slice bytes, struct buf *he
 {
     gather->held[gather->count] = held;
     gather->part[gather->count++] = bytes;
-    gather->size += bytes.size;
 }
 
 int object_gather_next(struct object_gather *gather, struct object_body *body, struct error *err)
@@ -34,5 +33,4 @@ void object_gather_done(struct object_gather *gather)
     for (uint32_t i = 0; i < gather->count; i++)
         buf_unref(gather->held[i]);
     gather->count = 0;
-    gather->size = 0;
 }

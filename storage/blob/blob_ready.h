@@ -4,7 +4,7 @@
 
 #include "storage/blob/blob.h"
 
-/* As blob_read(), for the rest of the segment that blob_read() has verified. False: no rest is left. */
+/* As blob_read(), for the rest of the segment that blob_read() has begun to give. False: no rest is left. */
 bool blob_read_ready(struct blob_reader *reader, struct buf_part *ret_part);
 
 #endif
