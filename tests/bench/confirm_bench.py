@@ -58,6 +58,10 @@ def cold(systems, size):
     return alternate(systems, turn)
 
 
+def cluster_volume(lab, program):
+    return new_volume(Cluster(lab, policy='replicated-3', program=program))
+
+
 def one_loop_volume(lab, program):
     cloud = OneProcess(lab, '--loops', '1', program=program).cloud
     return f'nbd+unix:///{Api(cloud).volume(size=GIB)["id"]}?socket={cloud.data}/nbd.sock'
@@ -77,10 +81,8 @@ def rows(stack, words):
     match words:
         case ['volume' | 'one-loop' as where, pattern, size, depth] if depth.isdigit():
             case = pattern, size, int(depth)
-            if case in CASES and where == 'one-loop':
-                return volumes(each(one_loop_volume), case)
             if case in CASES:
-                return volumes(each(lambda lab, program: new_volume(Cluster(lab, False, 'replicated-3', program))), case)
+                return volumes(each(one_loop_volume if where == 'one-loop' else cluster_volume), case)
         case ['ec-4-2' | 'replicated-3' as policy, size, *more] if size in SIZES and set(more) <= {'https', 'cold'}:
             systems = each(lambda lab, program: Cluster(lab, 'https' in more, policy, program))
             return cold(systems, size) if 'cold' in more else objects(systems, size)
