@@ -171,6 +171,23 @@ static bool short_of_space(const struct blob_writer *w, const struct run *run, u
     return blob_place(&places, BLOB_UP) > placed;
 }
 
+/* The devices with room do not keep the promise, as when all are on one host. If the full ones would, that is a lack of space: it must
+ * not be retried like an outage. */
+static int place_on_full(struct blob_writer *w, struct run *run)
+{
+    struct blob_places places;
+
+    blob_places_init(&places, w->client, w->ring, &w->policy, run->id);
+    places.defers = run->at.defers;
+    blob_place(&places, BLOB_UP);
+    if (!blob_places_complete(&places))
+        return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
+    if (!w->use_reserve)
+        return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
+    run->at = places;
+    return 0;
+}
+
 /* Full devices get nothing; slow ones neither, if others can stand in at no cost in redundancy or space. A blob that its row names
  * beforehand is looked for by the ring alone, so nothing of it is deferred. */
 static int place(struct blob_writer *w, struct run *run)
@@ -195,8 +212,11 @@ static int place(struct blob_writer *w, struct run *run)
 
     if (full && (!possible || w->shape.erasure || !w->urgent))
         return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
-    if (!possible || !blob_places_complete(at))
+    if (!possible)
         return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
+    int rc = blob_places_complete(at) ? 0 : place_on_full(w, run);
+    if (rc)
+        return rc;
     run->deferred = at->defers ? blob_place_near(at) : 0;
     counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
     return 0;

@@ -399,6 +399,33 @@ static void full_task(void *arg)
 }
 static void blob__full_is_told_and_reads_go_on(void **s) { (void)s; run("ec-2-1", 3, full_task); }
 
+/* A virtual disk retries an outage without end, so a lack of space must never look like one. */
+static void partly_full_task(void *arg)
+{
+    struct world *w = arg;
+
+    w->zones = 3;
+    setup(w);
+    for (uint32_t full = 0; full < 1u << w->devices; full++) {
+        for (uint32_t d = 0; d < w->devices; d++)
+            w->full[d] = full >> d & 1;
+        for (int kind = 0; kind < 3; kind++) {
+            w->urgent = kind > 0;
+            w->use_reserve = kind > 1;
+            int rc = put(w, 1000, 0, &(Rs__Extent **) { NULL }, &(size_t) { 0 });
+            assert_true(rc == 0 || (rc == -ENOSPC && full && !w->use_reserve));
+        }
+    }
+    for (uint32_t d = 0; d < w->devices; d++) {
+        w->full[d] = false;
+        w->down[d] = d % w->zones != 0;
+    }
+    assert_int_equal(put(w, 1000, 0, NULL, NULL), -E_UNAVAILABLE);
+    teardown(w);
+}
+static void blob__full_zones_are_no_outage_replicated(void **s) { (void)s; run("replicated-3", 6, partly_full_task); }
+static void blob__full_zones_are_no_outage_ec(void **s) { (void)s; run("ec-4-2", 6, partly_full_task); }
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -407,6 +434,8 @@ int main(void)
         cmocka_unit_test(blob__edge_sizes_ec_4_2),
         cmocka_unit_test(blob__edge_sizes_ec_3_1),
         cmocka_unit_test(blob__longer_than_one_blob),
+        cmocka_unit_test(blob__full_zones_are_no_outage_replicated),
+        cmocka_unit_test(blob__full_zones_are_no_outage_ec),
         cmocka_unit_test(blob__every_loss_replicated),
         cmocka_unit_test(blob__every_loss_ec),
         cmocka_unit_test(blob__devices_lost_midway_replicated),

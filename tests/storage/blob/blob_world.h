@@ -32,6 +32,9 @@ struct world {
     bool                    paced;           /* The test says which devices are slow. */
     const char             *name;
     uint32_t                devices, tasks;
+    uint32_t                zones;           /* The devices are dealt to so many; 0: one. */
+    bool                    full[DEVICES];   /* As the client sees it. */
+    bool                    urgent, use_reserve;   /* Of put(). */
 };
 
 static const struct policy *get_policy(void *ctx, uint16_t index)
@@ -49,6 +52,11 @@ static bool is_up(void *ctx, uint16_t device)
     return !((struct world *)ctx)->down[device];
 }
 
+static bool is_full(void *ctx, uint16_t device)
+{
+    return ((struct world *)ctx)->full[device];
+}
+
 static void make_ring(struct world *w)
 {
     struct ring_device devices[DEVICES];
@@ -61,7 +69,8 @@ static void make_ring(struct world *w)
     if (w->devices == 0)
         abort();
     for (uint16_t i = 0; i < w->devices; i++)
-        devices[i] = (struct ring_device) { .id = i, .port = 1, .region = 1, .zone = 1, .node = 1, .weight = 1, .host = "h", .name = "d" };
+        devices[i] = (struct ring_device) { .id = i, .port = 1, .region = 1, .zone = (uint16_t)(1 + (w->zones ? i % w->zones : 0)), .node = 1,
+                                            .weight = 1, .host = "h", .name = "d" };
     for (uint32_t p = 0; p < 16; p++)
         for (uint32_t r = 0; r < replicas; r++)
             table[p * replicas + r] = (uint16_t)((p + r) % w->devices);
@@ -89,7 +98,7 @@ WAITS static void setup(struct world *w)
             fail_msg("device: %s", err.text);
         assert_int_equal(storage_service_add(w->service, w->device[i]), 0);
     }
-    w->directory = (struct blob_directory) { .ctx = w, .policy = get_policy, .ring = get_ring, .device_up = is_up };
+    w->directory = (struct blob_directory) { .ctx = w, .policy = get_policy, .ring = get_ring, .device_up = is_up, .device_full = is_full };
     w->client = blob_client_new(w->rpc, &w->hlc, &w->directory);
     w->tasks = sched_tasks(w->t->env.sched);
 }
@@ -156,6 +165,10 @@ WAITS static int put(struct world *w, uint64_t size, uint32_t piece, Rs__Extent 
         forget_paces(w);
     int rc = blob_writer_new(w->client, &w->policy, &shard, slice_str("an/object"), soon(w), &writer, &err);
 
+    if (rc == 0 && w->urgent)
+        blob_writer_urgent(writer);
+    if (rc == 0 && w->use_reserve)
+        blob_writer_use_reserve(writer);
     if (piece == 0)
         piece = 1 << 20;
     for (uint64_t at = 0; at < size && rc == 0; at += piece) {
