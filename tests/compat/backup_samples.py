@@ -1,10 +1,11 @@
-"""Samples of what release 0.3 added: targets, recovery points, replication and company logins.
+"""Samples of what releases 0.3 and 0.4 added: targets, recovery points, replication, company logins and protection.
 
 The cloud is its own target, so the archive also has what the release wrote there."""
 from probes import DISK_OFFSETS, TARGET
 from samples import content
-from testkit import replication
-from testkit.recovery import answer, command, reaches
+from testkit import nova, replication
+from testkit.cloud import until
+from testkit.recovery import answer, command, points, reaches, stored
 from testkit.targets import add_target, endpoint_of
 
 FEDERATION = '/v3/OS-FEDERATION/'
@@ -41,15 +42,15 @@ class BackupSamples:
         """One of each method, and one of a schedule. The schedule is disabled, so that it does not run in a test."""
         user, volume = self.probes.nova(), self.storage.volume()
         self.storage.write(volume, 512, 8192)
-        points = [answer(user, 'backup', 'create', '--volume', volume, *options)['id']
-                  for options in ([], ['--snapshot'])]
+        made = [answer(user, 'backup', 'create', '--volume', volume, *options)['id']
+                for options in ([], ['--snapshot'])]
         schedule = answer(user, 'schedule', 'create', '--volume', volume, '--target', TARGET, '--every', '52w',
                           '--keep-last', '1')['id']
-        points.append(answer(user, 'schedule', 'run', schedule)['id'])
-        reaches(user, '/recovery-points/' + points[-1], 'available')
+        made.append(answer(user, 'schedule', 'run', schedule)['id'])
+        reaches(user, '/recovery-points/' + made[-1], 'available')
         command(user, 'schedule', 'set', schedule, '--disable')
         self.read('get', 'compute', '/v2.1/backup-schedules/' + schedule)
-        for point in points:
+        for point in made:
             self.read('get', 'compute', '/v2.1/recovery-points/' + point)
             self.read('restored', point)
         self.read('disk', volume)
@@ -74,3 +75,36 @@ class BackupSamples:
         self.samples.put('identity', provider,
                          {'identity_provider': {'enabled': True, 'remote_ids': ['https://login.example.org']}})
         self.samples.put('identity', provider + '/protocols/openid', {'protocol': {'mapping_id': 'staff'}})
+
+    def store_0_4(self):
+        for sample in (self.website, self.restore_in_place, self.protection):
+            sample()
+
+    def website(self):
+        self.probes.client('s3').put_bucket_website(Bucket='origin',
+                                                    WebsiteConfiguration={'IndexDocument': {'Suffix': 'sent'}})
+        self.read('aws', 's3', 'get_bucket_website', {'Bucket': 'origin'})
+
+    def restore_in_place(self):
+        user = self.probes.nova()
+        point, = points(user, 'schedule_id=' + self.names['schedule'])
+        restore = answer(user, 'backup', 'restore', point['id'], '--in-place')['id']
+        self.read('get', 'compute', '/v2.1/restores/' + restore)
+
+    def protection(self):
+        """Of the project demo, since the admin's project has the target's bucket."""
+        probes, demo = self.probes, nova.demo_of(self.probes.cloud)
+        volume = demo.ok(202, 'POST', '//v3/volumes', {'volume': {'size': 1}}, service='volume')['volume']['id']
+        until('the volume is made', lambda: stored(demo, 'volumes')[0]['status'] == 'available')
+        self.storage.write(volume, 512, 8192)
+        image = nova.image(demo, visibility='private')
+        container = f'/v1/AUTH_{demo.project}/protected'
+        probes.call('swift', 'PUT', container)
+        probes.call('swift', 'PUT', container + '/object', content('protected', 5000))
+        probes.command('target', 'set', TARGET, '--all-projects')
+        probes.command('protect', 'start', TARGET, '--project', 'demo', '--every', '52w')
+        point, = points(demo)
+        self.read('get', 'compute', '/v2.1/recovery-points/' + point['id'])
+        self.read('swift', container + '/object')
+        self.read('disk', volume)
+        self.names.update(protected_volume=volume, protected_point=point['id'], protected_image=image)

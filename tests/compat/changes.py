@@ -174,4 +174,5 @@ SINCE_0_2 = (share_rows, blob_files, event_queue, page_log, encrypted_backup, la
              rings_in_pieces)
 SINCE_0_3 = backup_at_target, schedule, replication_rule
 # By the commit of each release, which names its archive.
-OF_RELEASE = {'3adf6de': SINCE_0_1, '016bfd92': SINCE_0_1 + SINCE_0_2, '6ceb09c3': SINCE_0_1 + SINCE_0_2 + SINCE_0_3}
+OF_RELEASE = {'3adf6de': SINCE_0_1, '016bfd92': SINCE_0_1 + SINCE_0_2, '6ceb09c3': SINCE_0_1 + SINCE_0_2 + SINCE_0_3,
+              'a145e6fa': SINCE_0_1 + SINCE_0_2 + SINCE_0_3}
