@@ -96,7 +96,7 @@ def outlast_lease_without_store(*restarting):
 if missing():
     report.skip('fencing in an upgrade', missing())
     report.exit()
-OLD = older.build(older.PREVIOUS_RELEASE)
+OLD = older.build('6ceb09c3')
 enclose()
 with Site() as site, concurrent.futures.ThreadPoolExecutor() as pool:
     one, two, three = hosts = form(site, OLD)

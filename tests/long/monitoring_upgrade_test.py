@@ -19,7 +19,7 @@ from testkit.keystone import request
 from testkit.network_lab import BASE, Site
 from testkit.receivers import serve, told, webhook_server
 
-OLD = older.build(older.PREVIOUS_RELEASE)
+OLD = older.build('6ceb09c3')
 report = Report()
 
 

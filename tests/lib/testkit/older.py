@@ -7,7 +7,7 @@ from pathlib import Path
 
 from testkit.hosts import TOP, check
 
-PREVIOUS_RELEASE = '6ceb09c3'
+PREVIOUS_RELEASE = 'a145e6fa'
 OWN_VERSION = re.search(r'RINGSTACK_VERSION "(.*)"', Path(TOP, 'base/version.h').read_text())[1]
 
 
