@@ -22,7 +22,7 @@
 enum {
     SOCKET_PATH_MAX = sizeof((struct sockaddr_un *)0)->sun_path,
     READ_BYTES = 64 * 1024,
-    OPTIONS_MAX = 16
+    OPTIONS_MAX = 24
 };
 
 /* --- One call. --- */

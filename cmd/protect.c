@@ -228,6 +228,102 @@ static int run_stop(int argc, char **argv)
                       json_pack("{s:s*, s:b}", "project", project, "all", all), print_status);
 }
 
+static void print_erasable(const json_t *backups)
+{
+    printf("%-36s  %-6s  %-20s  %-20s  NAME\n", "ID", "KIND", "TAKEN", "KEPT UNTIL");
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *backup = json_array_get(backups, i);
+        uint64_t taken_us = (uint64_t)number_of(backup, "taken_at") * 1000000;
+        uint64_t until_us = (uint64_t)number_of(backup, "keep_until") * 1000000;
+        char taken[32], until[32];
+
+        printf("%-36s  %-6s  %-20s  %-20s  ", string_of(backup, "id"), string_of(backup, "kind"),
+               taken_us ? backup_time_text(taken_us, taken) : "-",
+               until_us ? backup_time_text(until_us, until) : "-");
+        print_plain(stdout, string_of(backup, "name"));
+        putchar('\n');
+    }
+    fflush(stdout);
+}
+
+static int await_erasure(struct client *c, json_t *request)
+{
+    bool erasing = true;
+    int rc = 0;
+
+    while (rc == 0 && erasing) {
+        json_t *answer = NULL;
+
+        nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL);
+        rc = client_call(c, "GET", "/protection/erasable", json_incref(request), &answer);
+        const json_t *backups = json_object_get(answer, "backups");
+        erasing = false;
+        for (size_t i = 0; rc == 0 && i < json_array_size(backups); i++) {
+            const json_t *backup = json_array_get(backups, i);
+
+            erasing |= flag_of(backup, "erasing");
+            if (string_of(backup, "error")[0])
+                rc = error_set(&c->err, -E_UNAVAILABLE, "%s is not erased yet, so repeat the command: %s",
+                               string_of(backup, "id"), string_of(backup, "error"));
+        }
+        json_decref(answer);
+    }
+    return rc;
+}
+
+static int erase_backups(struct client *c, json_t *request, bool yes)
+{
+    json_t *answer = NULL;
+    int rc = yes ? client_call(c, "POST", "/protection/erase", json_incref(request), &answer)
+                 : client_call(c, "GET", "/protection/erasable", json_incref(request), &answer);
+    const json_t *backups = json_object_get(answer, "backups");
+
+    if (rc == 0 && json_array_size(backups) == 0)
+        rc = error_set(&c->err, -ENOENT,
+                       "no protected backup matches; see 'ringstack backup list --all-projects'");
+    if (rc == 0)
+        print_erasable(backups);
+    json_decref(answer);
+    if (rc == 0 && !yes)
+        return error_set(&c->err, -E_CONFLICT,
+                         "nothing was erased; add --yes to erase these backups for good");
+    return rc ? rc : await_erasure(c, request);
+}
+
+static int run_erase(int argc, char **argv)
+{
+    const char *id = NULL, *project = NULL, *bucket = NULL;
+    bool yes = false;
+    const struct cli_option options[] = {
+        {"id", CLI_STRING, "ID", "one recovery point, or all backups of a server, volume or image", &id, 0,
+         0},
+        {"project", CLI_STRING, "PROJECT", "all backups of a project, by name, DOMAIN/NAME or ID", &project,
+         0, 0},
+        {"bucket", CLI_STRING, "NAME", "with --project: only the backups of this bucket", &bucket, 0, 0},
+        {"yes", CLI_BOOL, NULL, "erase; without it, only show what would be erased", &yes, 0, 0},
+        CLI_END};
+    struct client c = {
+        .command = {"ringstack protect erase",
+                    "Delete protected backups before their keep-until dates. The erasure is logged, "
+                    "and raises an alert.",
+                    NULL, 0, 0, options}};
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    if (!id == !project || (bucket && !project))
+        return cli_usage(&c.command, "give --id, --project, or --project with --bucket");
+    json_t *request = json_pack("{s:s*, s:s*, s:s*}", "id", id, "project", project, "bucket", bucket);
+    int rc = json_object_size(request) == (bucket ? 2U : 1U)
+                 ? erase_backups(&c, request, yes)
+                 : error_set(&c.err, -E_SYNTAX, "a name is not valid text");
+    json_decref(request);
+    if (rc)
+        return client_failed(&c);
+    printf("These backups are erased.\n");
+    return 0;
+}
+
 int cmd_protect(int argc, char **argv)
 {
     static const struct subcommand commands[] = {
@@ -235,6 +331,7 @@ int cmd_protect(int argc, char **argv)
         {"status", "show what is protected, and what is not", run_status},
         {"now", "back up everything that is protected", run_now},
         {"stop", "leave a project out, or end all protection", run_stop},
+        {"erase", "delete protected backups before their keep-until dates", run_erase},
         {0}};
 
     return run_subcommand("ringstack protect", "Keep what 'ringstack cluster recover' needs at a target.",

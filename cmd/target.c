@@ -89,10 +89,18 @@ static int add_members(const struct change *change, json_t *request, struct erro
     return rc ? rc : target_options_request(&change->target, request, err);
 }
 
+#define FORCE_OPTION(force)                                                                                  \
+    {                                                                                                        \
+        "force", CLI_BOOL, NULL, "go on although the cloud can then no longer restore the backups there",    \
+            &(force), 0, 0                                                                                   \
+    }
+
 static int run_change(const char *name, const char *summary, bool adding, int argc, char **argv)
 {
     struct change change = {0};
     json_int_t rate = 0;
+    bool force = false;
+    const struct cli_option end = CLI_END, force_option = FORCE_OPTION(force);
     const struct cli_option options[] = {
         TARGET_CLI_OPTIONS(change.target),
         {"realm", CLI_STRING, "NAME",
@@ -106,6 +114,7 @@ static int run_change(const char *name, const char *summary, bool adding, int ar
         {"limit", CLI_STRING, "RATE", "bytes per second for each proxy and direction, such as 50M, or 'none'",
          &change.limit, 0, 0},
         {"skip-check", CLI_BOOL, NULL, "save the settings without trying them", &change.skip_check, 0, 0},
+        adding ? end : force_option,
         CLI_END};
     struct client c = {{name, summary, "NAME", 1, 1, options}, .has_json = true};
     int status = client_parse(&c, argc, argv);
@@ -120,6 +129,8 @@ static int run_change(const char *name, const char *summary, bool adding, int ar
     if (change.limit && !parse_rate(change.limit, &rate))
         return cli_usage(&c.command, "--limit takes " RATE_FORMS);
     json_t *request = json_pack("{s:b}", "check", !change.skip_check);
+    if (force)
+        json_object_set_new(request, "force", json_true());
     if (change.limit)
         json_object_set_new(request, "bytes_per_s", json_integer(rate > 0 ? rate : 0));
     if (request_set_text(request, "name", argv[1], &c.err) || add_members(&change, request, &c.err)) {
@@ -143,15 +154,18 @@ static int run_set(int argc, char **argv)
         argc, argv);
 }
 
-static int run_named(const char *name, const char *summary, const char *path, const char *done, int argc,
-                     char **argv)
+static int run_named(const char *name, const char *summary, const char *path, const char *done,
+                     bool has_force, int argc, char **argv)
 {
-    struct client c = {.command = {name, summary, "NAME", 1, 1, NULL}};
+    bool force = false;
+    const struct cli_option options[] = {FORCE_OPTION(force), CLI_END};
+    struct client c = {.command = {name, summary, "NAME", 1, 1, has_force ? options : NULL}};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)
         return status;
-    if (client_call(&c, "POST", path, json_pack("{s:s}", "name", argv[1]), NULL))
+    if (client_call(&c, "POST", path,
+                    json_pack("{s:s, s:o*}", "name", argv[1], "force", force ? json_true() : NULL), NULL))
         return client_failed(&c);
     printf("Target %s %s.\n", argv[1], done);
     return 0;
@@ -161,14 +175,14 @@ static int run_check(int argc, char **argv)
 {
     return run_named("ringstack target check",
                      "Try a target's endpoint, credentials and bucket from this node.", "/targets/check",
-                     "works", argc, argv);
+                     "works", false, argc, argv);
 }
 
 static int run_remove(int argc, char **argv)
 {
     return run_named("ringstack target remove",
                      "Forget a target. What it stores stays there; backups and replication to it fail.",
-                     "/targets/remove", "is removed. What it stores was not deleted", argc, argv);
+                     "/targets/remove", "is removed. What it stores was not deleted", true, argc, argv);
 }
 
 int cmd_target(int argc, char **argv)

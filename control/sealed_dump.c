@@ -174,6 +174,22 @@ int sealed_dumps_add(struct sealed_dumps *list, const char *name, uint64_t size)
     return 0;
 }
 
+void sealed_dumps_set_dates(struct sealed_dumps *list)
+{
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct sealed_dump *d = &list->item[i];
+        bool follows = i + 1 < list->count && d[1].cluster == d->cluster;
+        uint64_t hour = d->time_us / HOUR_US, hour_before = follows ? d[1].time_us / HOUR_US : UINT64_MAX;
+        uint64_t hours = SEALED_DUMPS_KEEP_HOURS;
+
+        if (hour / 24 != hour_before / 24)
+            hours = SEALED_DUMPS_KEEP_DAILY_HOURS;
+        else if (hour != hour_before)
+            hours = SEALED_DUMPS_KEEP_HOURLY_HOURS;
+        d->keep_until = (int64_t)(d->time_us + hours * HOUR_US);
+    }
+}
+
 /* Hours and days count only if they have a backup, so a pause or a leap of the clock expires nothing. */
 void sealed_dumps_expired(struct sealed_dumps *list, const struct sealed_dump *latest, uint32_t days,
                           uint64_t bytes_max)

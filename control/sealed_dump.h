@@ -12,13 +12,17 @@
 
 enum {
     SEALED_DUMP_BYTES_MAX = 1 << 30,
-    SEALED_DUMP_NAME_MAX = 51, /* With the NUL. */
-    SEALED_DUMPS_MAX = 100000, /* In a list. */
-    SEALED_DUMPS_LATEST = 5,   /* Those that are kept: the latest, */
-    SEALED_DUMPS_HOURS = 6     /* and the last one of so many hours, and of some days. */
+    SEALED_DUMP_NAME_MAX = 51,               /* With the NUL. */
+    SEALED_DUMPS_MAX = 100000,               /* In a list. */
+    SEALED_DUMPS_KEEP_HOURS = 2,             /* Keep-until dates: of every backup, */
+    SEALED_DUMPS_KEEP_HOURLY_HOURS = 4 * 24, /* of one in each hour, */
+    SEALED_DUMPS_KEEP_DAILY_HOURS = 30 * 24, /* and of one in each day. */
+    SEALED_DUMPS_LATEST = 5,                 /* Those that are kept: the latest, */
+    SEALED_DUMPS_HOURS = 6                   /* and the last one of so many hours, and of some days. */
 };
 
 struct sealed_dump {
+    int64_t keep_until;              /* Unix microseconds, after sealed_dumps_set_dates(). */
     char name[SEALED_DUMP_NAME_MAX]; /* "CLUSTER-20260131T120000Z-KEY" */
     uint64_t cluster, time_us, size;
     char key_id[RECOVERY_ID_MAX];
@@ -43,6 +47,8 @@ struct sealed_dumps {
 };
 /* Passes over other names, and those that it has. -ENOMEM, -E_LIMIT. */
 int sealed_dumps_add(struct sealed_dumps *list, const char *name, uint64_t size);
+/* The first backup of a day or an hour gets the longer date, so that no later backup changes a date. */
+void sealed_dumps_set_dates(struct sealed_dumps *list);
 /* Leaves those in the list that may be deleted now that 'latest' is stored. These are of its cluster. */
 void sealed_dumps_expired(struct sealed_dumps *list, const struct sealed_dump *latest, uint32_t days,
                           uint64_t bytes_max);

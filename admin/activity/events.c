@@ -36,6 +36,7 @@ static const struct kept_event {
     {"host.unfenced", "ok", "host", false},
     {"kms.deleted", "ok", "key", true},
     {"migration.done", "ok", NULL, false},
+    {"protection.erased", "ok", "backup", true},
     {"rebuild.held_back", "failed", "ring", false},
     {"rebuild.marked_in", "ok", "ring", false},
     {"rebuild.marked_out", "ok", "ring", false},

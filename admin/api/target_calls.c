@@ -2,6 +2,7 @@
 #include "admin/api/target_calls.h"
 
 #include "base/json.h"
+#include "admin/backup/protection.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "proxy/target/client.h"
@@ -149,6 +150,42 @@ static bool same_connection(const struct target_settings *a, const struct target
     return strcmp(a->secret, b->secret) == 0;
 }
 
+/* Only the node's socket takes 'force', so a stolen password cannot cut the cloud off from its backups. */
+static int refuse_to_strand(struct cloud *cloud, const json_t *request, struct error *err)
+{
+    const char *name = json_text_of(request, "name");
+    uint64_t backups =
+        target_find(cloud->services->targets, name) ? protection_count_backups(cloud, name) : 0;
+
+    if (backups == 0 || json_is_true(json_object_get(request, "force")))
+        return 0;
+    return error_set(err, -E_CONFLICT,
+                     "this cloud could no longer restore the %llu backups at target '%s'; to go on, run the "
+                     "'ringstack target' command on a node with --force",
+                     (unsigned long long)backups, name);
+}
+
+/* A server can get a new address and keep its data. The object that names the prefix's owner shows that. */
+WAITS static bool keeps_backups(struct cloud *cloud, const Rs__Target *old,
+                                const struct target_settings *settings, struct arena *arena)
+{
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    struct error ignored = {0};
+    uint64_t size;
+
+    if (strcmp(old->bucket, settings->record.bucket) != 0 ||
+        strcmp(old->prefix, settings->record.prefix) != 0)
+        return false;
+    if (strcmp(old->endpoint, settings->record.endpoint) == 0)
+        return true;
+    int rc = target_client_of(cloud->env, settings, &client, &ignored);
+    if (rc == 0)
+        rc = target_head(client, TARGET_OWNER_KEY, arena, &answer, &size, &ignored);
+    target_client_free(client);
+    return rc == 0;
+}
+
 WAITS static int change(struct cloud *cloud, const json_t *request, bool exists, struct arena *arena,
                         json_t **ret_answer, struct error *err)
 {
@@ -170,6 +207,9 @@ WAITS static int change(struct cloud *cloud, const json_t *request, bool exists,
         rc = target_check(&settings, err);
     if (rc == 0 && !json_is_false(json_object_get(request, "check")) && !same_connection(&old, &settings))
         rc = probe(cloud, &settings, err);
+    if (rc == 0 && refuse_to_strand(cloud, request, err) &&
+        !keeps_backups(cloud, &old.record, &settings, arena))
+        rc = -E_CONFLICT;
     if (rc == 0)
         rc = target_store(cloud->services->targets, &settings, revision, err);
     if (rc == 0)
@@ -225,5 +265,7 @@ int target_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_
     int rc = proxy_call_begin(cloud, err);
 
     (void)ret_answer;
+    if (rc == 0)
+        rc = refuse_to_strand(cloud, request, err);
     return rc ? rc : target_remove(cloud->services->targets, json_text_of(request, "name"), err);
 }

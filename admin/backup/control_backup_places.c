@@ -11,6 +11,7 @@
 #include "admin/services.h"
 #include "cluster/drives/drives.h"
 #include "proxy/target/client.h"
+#include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
 
 #define PART_SUFFIX ".part"
@@ -254,7 +255,10 @@ static int take_listed(void *ctx, const struct target_entry *entry, struct error
 
 int control_backups_of(struct target_client *client, struct sealed_dumps *list, struct error *err)
 {
-    return target_list(client, SEALED_DUMP_PREFIX, false, take_listed, list, err);
+    int rc = target_list(client, SEALED_DUMP_PREFIX, false, take_listed, list, err);
+
+    sealed_dumps_set_dates(list);
+    return rc;
 }
 
 /* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
@@ -280,8 +284,8 @@ WAITS static int read_back(struct target_client *client, const char *key, struct
 }
 
 /* A target may refuse to list or delete, for example under Object Lock. The backup is good all the same. */
-WAITS static int store_at_target(struct target_client *client, const struct sealed_dump *about,
-                                 struct slice file, struct error *err)
+WAITS static int store_at_target(struct env *env, struct target_client *client,
+                                 const struct sealed_dump *about, struct slice file, struct error *err)
 {
     char key[sizeof SEALED_DUMP_PREFIX + SEALED_DUMP_NAME_MAX];
     struct sealed_dumps list = {0};
@@ -297,6 +301,8 @@ WAITS static int store_at_target(struct target_client *client, const struct seal
     rc = control_backups_of(client, &list, err);
     sealed_dumps_expired(&list, about, TARGET_DAYS, UINT64_MAX);
     for (uint32_t i = 0; rc == 0 && i < list.count; i++) {
+        if (!keep_until_has_passed(env, list.item[i].keep_until))
+            continue;
         snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", list.item[i].name);
         rc = target_delete(client, key, err);
     }
@@ -320,7 +326,7 @@ int control_backup_store(struct cloud *cloud, const char *target, const struct s
     *err = (struct error){0};
     rc = target_client_open(cloud->services->targets, cloud->env, target, &client, err);
     if (rc == 0)
-        rc = store_at_target(client, about, file, err);
+        rc = store_at_target(cloud->env, client, about, file, err);
     target_client_free(client);
     return rc;
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "admin/backup/protection_private.h"
+#include "proxy/kms/project.h"
 
 enum {
     TICK_MS = 1000,
@@ -21,6 +22,7 @@ static const struct mirror_kind kinds[PROTECTION_KINDS] = {
     [PROTECTED_ACCOUNT] = {"account/", &rs__protected_account__descriptor, NULL, NULL},
     [PROTECTED_BUCKET] = {"bucket/", &rs__protected_bucket__descriptor, NULL, NULL},
     [PROTECTED_IMAGE] = {"image/", &rs__protected_image__descriptor, NULL, NULL},
+    [ERASURE] = {"erasure/", &rs__protection_erasure__descriptor, NULL, NULL},
 };
 
 /* --- Records. --- */
@@ -208,6 +210,7 @@ WAITS static int follow_plans(void *arg)
         return 0;
     note_failure("targets", follow_targets(pr));
     pr->plans_request = last_request(pr);
+    note_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
     note_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
     return 0;
 }
@@ -315,6 +318,7 @@ int protection_start(struct cloud *cloud, struct error *err)
     pr->cloud = cloud;
     cloud->services->protection = pr;
     task_group_init(&pr->tasks, sched);
+    kms_set_backups(cloud->services->kms, protection_has_bucket_backups, pr);
     rc = mirror_load(&pr->mirror);
     if (rc == 0)
         rc = task_spawn(sched, &pr->tasks, "protection.records", follow_records, &pr->mirror);
@@ -343,6 +347,7 @@ void protection_stop(struct cloud *cloud)
     for (int i = 0; i < PROTECTION_JOBS; i++)
         periodic_stop(&pr->job[i]);
     pr->agent = agent_stop(pr->agent);
+    kms_set_backups(cloud->services->kms, NULL, NULL);
     mirror_done(&pr->mirror);
     cloud->services->protection = NULL;
 }

@@ -15,6 +15,10 @@ WAITS void protection_stop(struct cloud *cloud); /* Accepts a missing start. */
 json_t *protection_troubles(struct cloud *cloud);
 /* Adds the buckets whose backups are damaged or unverified to a list of cinder_backup_troubles(). */
 void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles);
+/* Adds the recent uses of `ringstack protect erase` to that list. */
+void protection_add_erasures(struct cloud *cloud, json_t *troubles);
+/* What this cloud could no longer restore without the target: its volume backups, and the backups of its buckets. */
+uint64_t protection_count_backups(struct cloud *cloud, const char *target);
 
 /* Admin calls: the status; storing a plan; removing or emptying one; asking for a backup of everything. */
 WAITS int protection_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer,
@@ -25,5 +29,10 @@ WAITS int protection_call_stop(struct cloud *cloud, const json_t *request, json_
                                struct error *err);
 WAITS int protection_call_now(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                               struct error *err);
+/* Admin calls, only by the node's socket: the protected backups that a request names; erasing those. */
+WAITS int protection_call_erasable(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                   struct error *err);
+WAITS int protection_call_erase(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                struct error *err);
 
 #endif

@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "admin/backup/control_backups.h"
 #include "admin/backup/protection_private.h"
-#include "compute/backup/retention.h"
 #include "control/recovery_key.h"
 #include "proxy/bucket_backup/bucket_backup.h"
 
@@ -19,7 +18,6 @@ enum {
     APART_SHARE = 5,     /* The pause is also this many times as long as the backup. */
     BEHIND_S = 6 * 3600, /* Changes that wait so long count as a failure. */
     SWEEP_AGE_DAYS = 2,  /* Before the last good backup. It covers a target whose clock is behind. */
-    KEEP_DAYS = 30       /* As the backups of the control store, which lead to them. */
 };
 
 static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
@@ -69,7 +67,7 @@ static bool note_sighting(struct protection *pr, void *record, const void *arg, 
     bool changed = b->mark != s->mark && (protection_now_us(pr) >= b->next_at || is_older(pr, b->next_at, 1));
 
     (void)arena;
-    if (b->absent)
+    if (b->absent || b->erased)
         return true;
     b->id = (char *)s->series;
     b->project_id = (char *)s->project;
@@ -80,6 +78,7 @@ static bool note_sighting(struct protection *pr, void *record, const void *arg, 
     b->service = s->service;
     b->superseded = false;
     b->gone_at = 0;
+    protection_date_snapshots(pr, b);
     if (b->wanted_at == 0 && (requested || changed || is_older(pr, b->current_at, 1)))
         b->wanted_at = protection_now_us(pr);
     if (s->requested_at != s->scanned_at) /* The operator waits for the result of a new attempt. */
@@ -241,6 +240,7 @@ static bool set_gone(struct protection *pr, void *record, const void *arg, struc
         b->gone_at = protection_now_us(pr);
         b->wanted_at = 0;
     }
+    protection_date_snapshots(pr, b);
     if (b->wanted_at == 0 && protection_has_expired(pr->cloud->services->targets, b->gone_at, pr->cloud->env))
         b->wanted_at = protection_now_us(pr);
     return b->id[0];
@@ -279,7 +279,7 @@ WAITS static int scan_unseen(struct protection *pr, struct scan *scan, const cha
     return protection_edit(pr, PROTECTED_BUCKET, series, gone ? set_gone : set_superseded, NULL);
 }
 
-static bool is_deleted(struct protection *pr, const char *project)
+bool protection_project_is_deleted(struct protection *pr, const char *project)
 {
     struct identity_project found;
 
@@ -289,7 +289,7 @@ static bool is_deleted(struct protection *pr, const char *project)
 WAITS static int forget_deleted_project(struct protection *pr, struct scan *scan, const char *project)
 {
     (void)scan;
-    if (strcmp(project, CLOUD_PLAN) == 0 || !is_deleted(pr, project))
+    if (strcmp(project, CLOUD_PLAN) == 0 || !protection_project_is_deleted(pr, project))
         return 0;
     int rc = protection_delete(pr, PROTECTED_ACCOUNT, project);
     return rc ? rc : protection_delete(pr, PLAN, project);
@@ -345,7 +345,7 @@ static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
 
     return !b->gone_at && !b->superseded && plan && strcmp(plan->target, b->target) == 0 &&
-           !is_deleted(pr, b->project_id);
+           !protection_project_is_deleted(pr, b->project_id);
 }
 
 bool protection_bucket_wants(void *ctx, const struct mirror_record *record)
@@ -353,40 +353,24 @@ bool protection_bucket_wants(void *ctx, const struct mirror_record *record)
     struct protection *pr = ctx;
     const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(record);
 
-    return b->wanted_at && !b->absent && (b->gone_at || is_covered(pr, b)) && !protection_is_paused(pr);
+    if (protection_is_paused(pr))
+        return false;
+    return b->erased || (b->wanted_at && !b->absent && (b->gone_at || is_covered(pr, b)));
 }
 
-/* The oldest snapshots that the rules let go leave the list; a later sweep deletes their objects. */
-static int add_snapshot(Rs__ProtectedBucket *b, const struct bucket_saved *saved, int64_t began_us,
-                        struct arena *arena)
+static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const struct bucket_saved *saved,
+                        int64_t began_us, struct arena *arena, struct error *err)
 {
-    static const int64_t keep[KEEP_RULES] = {
-        [KEEP_LAST] = SEALED_DUMPS_LATEST, [KEEP_HOURLY] = SEALED_DUMPS_HOURS, [KEEP_DAILY] = KEEP_DAYS};
     struct slice id = arena_dup(arena, slice_of(saved->id, sizeof saved->id));
     Rs__BucketSnapshotRef *ref = record_new(arena, &rs__bucket_snapshot_ref__descriptor);
-    Rs__BucketSnapshotRef **all = arena_array(arena, Rs__BucketSnapshotRef *, b->n_snapshots + 1);
-    struct retention_point *points = arena_array(arena, struct retention_point, b->n_snapshots + 1);
-    uint32_t count = (uint32_t)b->n_snapshots + 1;
 
-    if (!id.data || !ref || !all || !points)
+    if (!id.data || !ref)
         return -ENOMEM;
-    if (b->n_snapshots && slice_equal(pb_slice(b->snapshots[0]->id), id))
-        return 0;
     ref->id = pb_data(id);
     ref->taken_at = began_us;
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
-    for (uint32_t i = 0; i < count; i++) {
-        all[i] = i ? b->snapshots[i - 1] : ref;
-        points[i] = (struct retention_point){.time_s = all[i]->taken_at / PROTECTION_SECOND_US};
-    }
-    retention_mark(keep, points, count);
-    b->snapshots = all;
-    b->n_snapshots = 0;
-    for (uint32_t i = 0; i < count; i++)
-        if (points[i].keep)
-            all[b->n_snapshots++] = all[i];
-    return 0;
+    return protection_add_snapshot(pr, b, ref, arena, err);
 }
 
 static void warn(Rs__ProtectedBucket *b, struct arena *arena, const char *what, const char *why)
@@ -444,7 +428,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         rc = bucket_backup_save(&series, c,
                                 slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX) : SLICE_NONE,
                                 &saved, err);
-    if (rc || (rc = add_snapshot(b, &saved, began, arena)) != 0)
+    if (rc || (rc = add_snapshot(pr, b, &saved, began, arena, err)) != 0)
         return rc;
     if (saved.repaired)
         log_warn("protection.repaired", "series=%s objects=%llu", b->id, (unsigned long long)saved.repaired);
@@ -471,6 +455,8 @@ static bool set_backed_up(struct protection *pr, void *record, const void *arg, 
     const Rs__ProtectedBucket stored = *b;
 
     (void)arena;
+    if (stored.erased)
+        return true;
     *b = *(const Rs__ProtectedBucket *)arg;
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
     bool owes = !protection_keep_findings(pr, b, &stored) || (plan && plan->requested_at > b->current_at);
@@ -494,12 +480,16 @@ static bool set_failure(struct protection *pr, void *record, const void *why, st
 WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct error *err)
 {
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
-    int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);
+    uint64_t before_us = b->erased ? UINT64_MAX : (uint64_t)(b->gone_at + PROTECTION_DAY_US);
 
-    assert(b->gone_at && !b->absent);
+    assert(b->erased || (b->gone_at && !b->absent));
+    while (b->n_snapshots && !b->erased)
+        if (!bucket_snapshot_drop(pr->cloud->env, b, b->n_snapshots - 1))
+            return 0; /* Each scan wakes the agent again. */
     b->n_snapshots = 0;
+    int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);
     if (rc == 0)
-        rc = bucket_backup_sweep(&series, (uint64_t)(b->gone_at + PROTECTION_DAY_US), err);
+        rc = bucket_backup_sweep(&series, before_us, err);
     if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
         return rc;
     return protection_delete(pr, PROTECTED_BUCKET, b->id);
@@ -509,7 +499,7 @@ WAITS static int work(struct protection *pr, Rs__ProtectedBucket *b, struct aren
 {
     struct container *c = NULL;
 
-    if (b->gone_at)
+    if (b->gone_at || b->erased)
         return expire(pr, b, err);
     int rc = open_container(pr, b, arena, &c, err);
     if (rc == 0 && c == NULL)

@@ -170,6 +170,23 @@ json_t *protection_troubles(struct cloud *cloud)
     return troubles;
 }
 
+uint64_t protection_count_backups(struct cloud *cloud, const char *target)
+{
+    const struct mirror *cinder = &cinder_rest(cloud->services->cinder)->mirror;
+    uint64_t count = 0;
+
+    if (target_state(cloud->services->targets, target)->other_owner[0])
+        return 0; /* They are that cloud's now. */
+    MIRROR_EACH_BY(r, cinder, mirror_kind_of(cinder, "backup/"), "target", target) {
+        const Rs__CinderBackup *b = MIRROR_MESSAGE(r, Rs__CinderBackup);
+
+        count += !b->foreign && (b->keep_until || rest_is_word("available restoring", slice_str(b->status)));
+    }
+    MIRROR_EACH_BY(r, &cloud->services->protection->mirror, PROTECTED_BUCKET, "target", target)
+        count += PROTECTED_BUCKET_OF(r)->n_snapshots;
+    return count;
+}
+
 /* --- Plans. --- */
 
 WAITS static int begin_change(struct cloud *cloud, struct error *err)

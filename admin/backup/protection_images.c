@@ -11,6 +11,8 @@
 
 #define GIB (INT64_C(1) << 30)
 #define RETRY_US (600 * PROTECTION_SECOND_US) /* After a backup that failed. */
+#define KEEP_US (PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US)
+#define IMAGE_GROUP "image "
 #define BACKUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderBackup)
 
 enum { MAKING_MAX = 4 /* Backups of images at a time, so that those of servers get their turn. */ };
@@ -19,12 +21,38 @@ enum { MAKING_MAX = 4 /* Backups of images at a time, so that those of servers g
 struct image_backups {
     const Rs__CinderBackup *whole, *making, *failed; /* At the target. */
     const Rs__CinderBackup *spare;                   /* One that can go if there is a whole one. */
+    uint32_t count;
 };
 
 const char *protection_image_group(const char *image_id, char ret[IMAGE_GROUP_MAX])
 {
-    snprintf(ret, IMAGE_GROUP_MAX, "image %.36s", image_id);
+    snprintf(ret, IMAGE_GROUP_MAX, IMAGE_GROUP "%.36s", image_id);
     return ret;
+}
+
+const char *protection_image_of(const Rs__CinderBackup *backup)
+{
+    return slice_starts(slice_str(backup->group_id), SLICE(IMAGE_GROUP))
+               ? backup->group_id + strlen(IMAGE_GROUP)
+               : NULL;
+}
+
+bool protection_has_point(struct protection *pr, const Rs__CinderBackup *backup)
+{
+    const struct mirror *mirror = &recovery_rest(pr->cloud->services->recovery)->mirror;
+
+    return mirror_get(mirror, mirror_kind_of(mirror, "point/"), backup->group_id) != NULL;
+}
+
+static bool is_whole(const Rs__CinderBackup *b)
+{
+    return rest_is_word("available restoring", slice_str(b->status));
+}
+
+/* A whole backup without a date is about to get one. */
+static bool is_kept(struct protection *pr, const Rs__CinderBackup *b)
+{
+    return b->keep_until ? !keep_until_has_passed(pr->cloud->env, b->keep_until) : is_whole(b);
 }
 
 static struct image_backups backups_of(struct protection *pr, const char *image_id, const char *target)
@@ -40,13 +68,15 @@ static struct image_backups backups_of(struct protection *pr, const char *image_
 
         if (rest_is_word("deleting error_deleting", slice_str(b->status)))
             continue;
-        if (here && rest_is_word("available restoring", slice_str(b->status)))
+        found.count++;
+        if (here && is_whole(b))
             found.whole = b;
         else if (here && strcmp(b->status, "creating") == 0)
             found.making = b;
-        else
+        else if (!is_kept(pr, b))
             found.spare = b;
-        if (here && found.spare == b && (!found.failed || b->created_at > found.failed->created_at))
+        if (here && strcmp(b->status, "error") == 0 &&
+            (!found.failed || b->created_at > found.failed->created_at))
             found.failed = b;
     }
     return found;
@@ -113,11 +143,15 @@ WAITS static int begin_backup(struct protection *pr, const Rs__GlanceImage *imag
                               ? image->owner
                               : protection_text(arena, slice_str(identity_project_id(identity, "admin")));
 
+    const char *name = arena_printf(arena, "%s (%s)", image->name, protection_image_group(image->id, group));
+
+    if (name == NULL || !image->name[0] || rest_characters(slice_str(name)) > REST_TEXT_MAX)
+        name = group;
     uuid_new(pr->cloud->env, id);
     const struct cinder_backup_want want = {.id = id,
                                             .project = project,
                                             .user = "",
-                                            .name = protection_image_group(image->id, group),
+                                            .name = name,
                                             .description = "Made by the operator's protection",
                                             .volume_id = image->copies[0]->disk,
                                             .target = target,
@@ -221,18 +255,83 @@ WAITS static int follow_deleted(struct protection *pr, const char *id)
     if (!protection_has_expired(pr->cloud->services->targets, gone_at, pr->cloud->env))
         return 0;
     struct image_backups b = backups_of(pr, id, "");
-    return b.spare ? drop_backup(pr, b.spare) : protection_delete(pr, PROTECTED_IMAGE, id);
+    if (b.spare)
+        return drop_backup(pr, b.spare);
+    return b.count ? 0 : protection_delete(pr, PROTECTED_IMAGE, id);
+}
+
+/* --- The dates of the protected backups that belong to no recovery point. --- */
+
+/* The date of the backup that an image relies on moves on once a day. Returns the present date if none is due. */
+static int64_t due_date(struct protection *pr, const Rs__CinderBackup *b)
+{
+    const char *id = protection_image_of(b);
+    const Rs__GlanceImage *image = id ? find_image(pr, id) : NULL;
+    const Rs__ProtectionPlan *plan = image ? protection_plan(pr, image->owner) : NULL;
+    int64_t date = b->keep_until, full = protection_now_us(pr) + KEEP_US;
+    bool current = plan && strcmp(plan->target, b->target) == 0;
+
+    if (!is_whole(b))
+        return date;
+    if (date == 0 || (current && full - date > PROTECTION_DAY_US))
+        date = full;
+    if (id && !image && record_of(pr, id)->gone_at)
+        keep_until_extend(&date, record_of(pr, id)->gone_at + KEEP_US);
+    return date;
+}
+
+/* No record leads to such a backup. Its project has deleted it, or was removed. */
+static bool is_abandoned(struct protection *pr, const Rs__CinderBackup *b)
+{
+    const char *image = protection_image_of(b);
+
+    if (is_kept(pr, b) || !rest_is_word("available error", slice_str(b->status)) ||
+        (image && (record_of(pr, image)->id[0] || find_image(pr, image))))
+        return false;
+    return b->hidden || protection_project_is_deleted(pr, b->project_id);
+}
+
+static bool needs_dating(struct protection *pr, const Rs__CinderBackup *b)
+{
+    return (b->protection || protection_image_of(b)) && !protection_has_point(pr, b) &&
+           (due_date(pr, b) > b->keep_until || is_abandoned(pr, b));
+}
+
+WAITS static int follow_dates(struct protection *pr)
+{
+    struct cinder *cinder = pr->cloud->services->cinder;
+    const struct mirror *mirror = &cinder_rest(cinder)->mirror;
+    int kind = mirror_kind_of(mirror, "backup/"), rc = 0;
+    json_t *ids = json_array();
+
+    for (const struct mirror_record *r = mirror->first[kind]; r; r = r->after)
+        if (needs_dating(pr, BACKUP_OF(r)))
+            json_array_append_new(ids, json_string(BACKUP_OF(r)->id));
+    for (size_t i = 0; rc == 0 && i < json_array_size(ids); i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        const struct mirror_record *record = mirror_get(mirror, kind, id);
+
+        if (record == NULL || !needs_dating(pr, BACKUP_OF(record)))
+            continue;
+        if (is_abandoned(pr, BACKUP_OF(record)))
+            rc = drop_backup(pr, BACKUP_OF(record));
+        else
+            rc = cinder_backup_extend(cinder, id, due_date(pr, BACKUP_OF(record)));
+    }
+    json_decref(ids);
+    return rc;
 }
 
 int protection_follow_images(struct protection *pr, bool checks, bool *ret_failed)
 {
     *ret_failed = false;
-    if (pr->mirror.count == 0)
-        return 0;
+    int rc = follow_dates(pr);
+    if (rc || pr->mirror.count == 0)
+        return rc;
     json_t *images = protection_ids(&glance_rest(pr->cloud->services->glance)->mirror, "image/");
     json_t *known = protection_ids(&pr->mirror, "image/");
     struct round round = {.checks = checks, .silent = json_object()};
-    int rc = images && known && round.silent ? 0 : -ENOMEM;
+    rc = images && known && round.silent ? 0 : -ENOMEM;
 
     arena_init(&round.arena, PROTECTION_ARENA);
     for (size_t i = 0; rc == 0 && i < json_array_size(images); i++) {

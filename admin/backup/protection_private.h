@@ -11,6 +11,7 @@
 #include "control/mirror_kind.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/image.pb-c.h"
+#include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
 
 #define PROTECTION_PREFIX "protect/"
@@ -21,7 +22,14 @@
 #define PROTECTED_IMAGE_OF(record) MIRROR_MESSAGE(record, Rs__ProtectedImage)
 #define PROTECTION_SECOND_US INT64_C(1000000)
 
-enum protection_kind { PLAN, PROTECTED_ACCOUNT, PROTECTED_BUCKET, PROTECTED_IMAGE, PROTECTION_KINDS };
+enum protection_kind {
+    PLAN,
+    PROTECTED_ACCOUNT,
+    PROTECTED_BUCKET,
+    PROTECTED_IMAGE,
+    ERASURE,
+    PROTECTION_KINDS
+};
 enum { JOB_PLANS, JOB_IMAGES, JOB_SCAN, JOB_VERIFY, JOB_BRING_BACK, JOB_PROGRESS, PROTECTION_JOBS };
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
 
@@ -76,11 +84,20 @@ const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucke
 char *protection_text(struct arena *arena, struct slice text);
 
 /* protection_buckets.c */
+bool protection_project_is_deleted(struct protection *pr, const char *project);
 WAITS int protection_scan_buckets(struct protection *pr);
 bool protection_bucket_wants(void *ctx, const struct mirror_record *record);
 WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct arena *arena,
                                  struct error *err);
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
+
+/* protection_dates.c */
+/* Gives the snapshots the keep-until dates that they lack, and extends those of a deleted bucket. */
+void protection_date_snapshots(struct protection *pr, Rs__ProtectedBucket *b);
+/* Makes 'ref' the newest snapshot. Those that no date and no rule keeps leave the list. */
+int protection_add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, Rs__BucketSnapshotRef *ref,
+                            struct arena *arena, struct error *err);
+bool protection_has_bucket_backups(void *protection, const char *project); /* For kms_set_backups(). */
 
 /* protection_verify.c */
 /* Does one step of the verification that is most due. -ENOENT: none is due. */
@@ -97,5 +114,8 @@ void protection_each_image(struct protection *pr, protection_visit visit, void *
 /* The group of an image's backups. */
 #define IMAGE_GROUP_MAX (sizeof "image " + UUID_TEXT_MAX)
 const char *protection_image_group(const char *image_id, char ret[IMAGE_GROUP_MAX]);
+const char *protection_image_of(
+    const Rs__CinderBackup *backup); /* The image's ID; NULL: it is of no image. */
+bool protection_has_point(struct protection *pr, const Rs__CinderBackup *backup);
 
 #endif

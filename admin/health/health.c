@@ -133,6 +133,7 @@ WAITS static int gather_stored(void *arg)
     facts->protection = protection_troubles(cloud);
     facts->volume_backups = cinder_backup_troubles(cloud->services->cinder);
     protection_add_backup_troubles(cloud, facts->volume_backups);
+    protection_add_erasures(cloud, facts->volume_backups);
     facts->uncompared = replication_overdue(cloud->services->s3 ? cloud->services->s3->replicator : NULL);
     facts->orphans = orphans_found(cloud);
     facts->policy_keys = policy_keys_found(cloud);

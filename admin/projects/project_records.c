@@ -7,6 +7,7 @@
 #include "admin/services.h"
 #include "compute/backup/recovery.h"
 #include "compute/network/balancer/octavia.h"
+#include "proto/cinder_backup.pb-c.h"
 #include "proto/network.pb-c.h"
 #include "control/mirror_kind.h"
 #include "proxy/secret/barbican.h"
@@ -266,6 +267,13 @@ static bool is_implied(const struct kind *kind, const ProtobufCMessage *record)
                         slice_str(record_text(record, "device_owner")));
 }
 
+/* A protected backup is the operator's, and outlives its project until its keep-until date. */
+static bool is_protected_backup(const ProtobufCMessage *record)
+{
+    return record->descriptor == &rs__cinder_backup__descriptor &&
+           ((const Rs__CinderBackup *)record)->protection;
+}
+
 static const struct mirror_record *next_of(struct cloud *cloud, const struct kind *kind, const char *project,
                                            const struct mirror_record *record)
 {
@@ -274,7 +282,7 @@ static const struct mirror_record *next_of(struct cloud *cloud, const struct kin
 
     do
         record = mirror_by(mirror, number, owner_field(kind), project, record);
-    while (record && is_implied(kind, record->message));
+    while (record && (is_implied(kind, record->message) || is_protected_backup(record->message)));
     return record;
 }
 
@@ -323,7 +331,8 @@ void project_records_orphaned(struct cloud *cloud, json_t *owners)
         for (const struct mirror_record *r = mirror->first[mirror_kind_of(mirror, kind->prefix)]; r;
              r = r->after) {
             const char *owner = record_text(r->message, owner_field(kind));
-            if (owner[0] && identity_project(cloud->services->identity, slice_str(owner), &project) != 0)
+            if (owner[0] && !is_protected_backup(r->message) &&
+                identity_project(cloud->services->identity, slice_str(owner), &project) != 0)
                 json_object_set_new(owners, owner, json_false());
         }
     }

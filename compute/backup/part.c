@@ -190,7 +190,9 @@ int point_part_drop(struct attempt *a, const Rs__RecoveryPoint *point, const Rs_
         return -EAGAIN;
     if (text_is(part->type, "image"))
         return drop_image(a, part);
-    if (text_is(part->type, "backup")) {
+    if (point->erased) {
+        rc = cinder_backup_erase(a->services->cinder, part->id, a->err);
+    } else if (text_is(part->type, "backup")) {
         rc = cinder_backup_drop(a->services->cinder, part->id, a->err);
     } else {
         rc = cinder_snapshot_drop(a->services->cinder, point->project_id, part->id, a->err);

@@ -1,4 +1,5 @@
 /* /recovery-points. */
+#include "base/text.h"
 #include "compute/backup/private.h"
 #include "proxy/target/target.h"
 
@@ -14,6 +15,8 @@ static const struct rest_field fields[] = {
     {.name = "schedule_id", REST_TEXT, REST_NULL | REST_FILTER},
     {.name = "fail_reason", REST_TEXT, REST_NULL},
     {.name = "consistency", REST_TEXT, REST_NULL},
+    {.name = "protection", REST_BOOL},
+    {.name = "keep_until", REST_TIME},
     {.name = "taken_at", REST_TIME, REST_SORT},
     {.name = "created_at", REST_TIME, REST_SORT},
     {.name = "updated_at", REST_TIME, REST_SORT},
@@ -138,7 +141,8 @@ int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *p
 {
     char id[UUID_TEXT_MAX];
 
-    if (mirror_count(txn->mirror, POINT, point->project_id) >= POINTS_MAX)
+    if (mirror_count(txn->mirror, POINT, point->project_id) >=
+        (point->protection ? PROTECTED_POINTS_MAX : POINTS_MAX))
         return -E_LIMIT;
     uuid_new(recovery->rest.env, id);
     point->id = arena_str(txn->arena, slice_str(id));
@@ -164,7 +168,7 @@ static int create_point(struct rest_call *call)
     return rc ? rc : rest_answer_one(call, "recovery_point", point_json(call, &point.base));
 }
 
-int point_delete(struct txn *txn, const struct mirror_record *record)
+static int begin_deletion(struct txn *txn, const struct mirror_record *record, bool erases)
 {
     if (point_is_being_restored(txn->mirror, POINT_OF(record)->id))
         return -EBUSY;
@@ -175,7 +179,36 @@ int point_delete(struct txn *txn, const struct mirror_record *record)
     point->stage = STAGE(DELETING);
     point->fail_reason = "";
     point->attempts = 0;
+    point->erased |= erases;
     txn_replace(txn, record, &point->base);
+    return 0;
+}
+
+int point_delete(struct txn *txn, const struct mirror_record *record)
+{
+    return point_is_kept(txn->mirror->env, POINT_OF(record)) ? -EBUSY : begin_deletion(txn, record, false);
+}
+
+int point_erase(struct txn *txn, const struct mirror_record *record)
+{
+    return begin_deletion(txn, record, true);
+}
+
+/* Past its date, a point that retention still keeps may be the last good one. */
+static int refuse_if_protected(struct rest_call *call, const Rs__RecoveryPoint *point)
+{
+    bool kept = point_is_kept(call->rest->env, point);
+    char date[TIME_ISO_MAX];
+
+    time_iso((uint64_t)point->keep_until, date);
+    if (kept && point->keep_until)
+        return rest_fail(call, 409, "The operator's protection keeps this recovery point until %.19sZ.",
+                         date);
+    if (!point->protection || !rest_is_word("creating available", slice_str(point->status)))
+        return 0;
+    if (kept || mirror_get(call->mirror, SCHEDULE, point->schedule_id))
+        return rest_fail(call, 409,
+                         "The operator's protection deletes this recovery point when its retention ends.");
     return 0;
 }
 
@@ -188,6 +221,8 @@ static int delete_point(struct rest_call *call)
     const char *action = text_is(POINT_OF(record)->method, "backup") ? "backup:delete" : "snapshot:delete";
     if (!rest_may(call, action, POLICY_MEMBER))
         return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
+    if (refuse_if_protected(call, POINT_OF(record)))
+        return call->status;
     int rc = point_delete(call->txn, record);
     return rc == -EBUSY ? rest_fail(call, 409, "The recovery point is being restored.") : rc;
 }

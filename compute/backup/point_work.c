@@ -213,6 +213,12 @@ WAITS static int await_parts(struct attempt *a, Rs__RecoveryPoint *point)
     }
     if (making)
         return keep_waiting(a, point, reason);
+    if (point->keep_span) { /* From now, because a first backup can take longer than the span. */
+        point->keep_until = recovery_now_us(a->recovery) + point->keep_span;
+        int rc = point_date_backups(a->recovery, point);
+        if (rc)
+            return rc;
+    }
     struct txn *txn = attempt_txn(a);
     if (txn == NULL)
         return -ENOMEM;
@@ -257,6 +263,16 @@ WAITS static int remove_parts(struct attempt *a, Rs__RecoveryPoint *point)
     return attempt_commit(a, txn, failed ? &point->base : NULL);
 }
 
+/* A proxy of release 0.4 accepts the deletion of any point. */
+WAITS static int delete_unless_kept(struct attempt *a, Rs__RecoveryPoint *point)
+{
+    if (point->erased || !point_is_kept(a->services->env, point))
+        return remove_parts(a, point);
+    point->status = "available";
+    point->stage = STAGE(DONE);
+    return attempt_commit(a, NULL, &point->base);
+}
+
 WAITS static int run_stage(struct attempt *a, Rs__RecoveryPoint *point)
 {
     switch (point->stage) {
@@ -269,8 +285,9 @@ WAITS static int run_stage(struct attempt *a, Rs__RecoveryPoint *point)
     case STAGE(SAVING):
         return await_parts(a, point);
     case STAGE(CLEANING):
-    case STAGE(DELETING):
         return remove_parts(a, point);
+    case STAGE(DELETING):
+        return delete_unless_kept(a, point);
     case STAGE(DONE):
         return is_abandoned(a->recovery, point) ? remove_parts(a, point) : 0;
     default:

@@ -18,12 +18,19 @@ enum recovery_kind { SCHEDULE = REST_KINDS, POINT, RESTORE, RECOVERY_KINDS };
 #define RESTORE_OF(record) MIRROR_MESSAGE(record, Rs__RecoveryRestore)
 #define STAGE(name) RS__RECOVERY_STAGE__RECOVERY_##name
 #define IN_PLACE(name) RS__IN_PLACE_STEP__IN_PLACE_##name
+#define SCHEDULE_RULES(s)                                                                                    \
+    {                                                                                                        \
+        (s)->keep_last, (s)->keep_hourly, (s)->keep_daily, (s)->keep_weekly, (s)->keep_monthly,              \
+            (s)->keep_yearly                                                                                 \
+    }
 #define FIRMWARE_KEY "nova-firmware/%s"
 
 enum {
     /* Of one project. */
     SCHEDULES_MAX = 1000,
     POINTS_MAX = 10000,
+    PROTECTED_POINTS_MAX =
+        2 * POINTS_MAX, /* So that the points of members never keep protection from a run. */
     RESTORES_MAX = 100,
 
     /* Agents look at unfinished records this often, so their 'tries' count seconds, whatever the wall clock does. */
@@ -122,8 +129,9 @@ int point_authorize(struct rest_call *call, const char *source_type, const char 
 json_t *point_json(struct rest_call *call, const ProtobufCMessage *point);
 /* Gives it an ID and queues it. -E_LIMIT: POINTS_MAX. */
 int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *point);
-/* Starts the deletion. -EBUSY: it is being restored. */
+/* Starts the deletion. -EBUSY: it is being restored, or its keep-until date has not passed. */
 int point_delete(struct txn *txn, const struct mirror_record *record);
+int point_erase(struct txn *txn, const struct mirror_record *record); /* The same whatever its date. */
 /* The stored status, or "incomplete" for an available point that has lost a part. */
 const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point);
 /* 'use' ends the refusal "only an available one can be ...". NULL: the call has failed. */
@@ -132,6 +140,12 @@ const struct mirror_record *point_find_available(struct rest_call *call, const c
 bool point_is_damaged(const struct recovery *recovery, const Rs__RecoveryPoint *point, struct error *why);
 bool point_wants(void *recovery, const struct mirror_record *record);
 WAITS int point_work(void *recovery, const char *key, uint32_t tries, struct arena *arena, struct error *err);
+
+/* point_dates.c */
+int64_t schedule_keep_span_us(const Rs__RecoverySchedule *s); /* Of a new protected point. */
+bool point_is_kept(struct env *env, const Rs__RecoveryPoint *point);
+WAITS int point_date_backups(struct recovery *recovery,
+                             const Rs__RecoveryPoint *point); /* 'point' is a copy. */
 
 /* capture.c. The first names the parts; -EAGAIN: the source is busy. The second takes their disks' snapshots at one
  * instant and stores the document. The third lets the server go on, also after another process has died. */

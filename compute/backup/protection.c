@@ -159,7 +159,7 @@ static void take_settings(Rs__RecoverySchedule *s, const struct source *source,
     s->project_id = (char *)source->project;
     s->user_id = (char *)source->user;
     s->source_type = (char *)source->type;
-    s->name = "protection";
+    s->name = (char *)(source->name[0] ? source->name : source->id);
     s->method = "backup";
     s->target = plan->target;
     s->interval_s = plan->interval_s;

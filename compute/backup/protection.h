@@ -25,6 +25,12 @@ bool protection_has_expired(const struct targets *targets, int64_t gone_at, stru
 /* Makes the schedules agree with the plans, and begins the runs that are owed. */
 WAITS int recovery_follow_plans(struct recovery *recovery, struct protection_plans plans);
 
+/* Gives protected points the keep-until dates that they lack, extends those of deleted sources, and passes the dates on
+ * to their backups. Deletes the points of removed projects when their dates have passed. */
+WAITS int recovery_follow_dates(struct recovery *recovery);
+/* Starts the deletion of a point whatever its date. Only for `ringstack protect erase`. -EBUSY: it is being restored. */
+WAITS int recovery_erase_point(struct recovery *recovery, const char *id);
+
 struct protected_item {
     const char *kind, *id, *name, *project;
     int64_t saved_at; /* The time of its newest whole backup at the plan's target; 0: it has none. */

@@ -86,3 +86,33 @@ void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *poin
             points[i].keep = failures++ < RETENTION_FAILURES;
     }
 }
+
+static const int64_t period_s[KEEP_RULES] = {[KEEP_HOURLY] = CALENDAR_HOUR_S,
+                                             [KEEP_DAILY] = CALENDAR_DAY_S,
+                                             [KEEP_WEEKLY] = CALENDAR_WEEK_S,
+                                             [KEEP_MONTHLY] = INT64_C(30) * CALENDAR_DAY_S,
+                                             [KEEP_YEARLY] = INT64_C(365) * CALENDAR_DAY_S};
+
+/* A rule whose period is no longer than the interval keeps the point of every run. */
+int64_t retention_first_span_s(const int64_t keep[KEEP_RULES], int64_t interval_s)
+{
+    int64_t runs = 0;
+
+    for (int rule = 0; rule < KEEP_RULES; rule++)
+        if (period_s[rule] <= interval_s)
+            runs += keep[rule];
+    if (runs)
+        return runs * interval_s;
+    int64_t span_s = keep[KEEP_HOURLY] ? CALENDAR_HOUR_S : CALENDAR_DAY_S;
+    return interval_s > span_s ? interval_s : span_s;
+}
+
+int64_t retention_closing_span_s(const int64_t keep[KEEP_RULES], int64_t time_s, int64_t next_s)
+{
+    int64_t span_s = 0;
+
+    for (enum retention_rule rule = KEEP_HOURLY; rule < KEEP_RULES; rule++)
+        if (period_of(rule, time_s, 0) != period_of(rule, next_s, 0) && keep[rule] * period_s[rule] > span_s)
+            span_s = keep[rule] * period_s[rule];
+    return span_s;
+}

@@ -43,4 +43,9 @@ struct retention_point {
 /* 'points' has the newest first; their times need not be in order. At least one rule is above 0. */
 void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *points, uint32_t count);
 
+/* The rules as spans of time, for keep-until dates. The first is that of every new point of a schedule. */
+int64_t retention_first_span_s(const int64_t keep[KEEP_RULES], int64_t interval_s);
+/* That of a point whose successor, from 'next_s', shows it to be the newest of a period. 0: it is not. */
+int64_t retention_closing_span_s(const int64_t keep[KEEP_RULES], int64_t time_s, int64_t next_s);
+
 #endif

@@ -10,6 +10,8 @@
 #define KEEP_FIELDS                                                                                          \
     KEEP("last"), KEEP("hourly"), KEEP("daily"), KEEP("weekly"), KEEP("monthly"), KEEP("yearly")
 
+enum { EXTRA_RUNS_MAX = 24 };
+
 static const struct rest_field fields[] = {
     {.name = "id", REST_TEXT, REST_SORT},
     {.name = "name", REST_TEXT, REST_FILTER | REST_SORT},
@@ -166,6 +168,17 @@ static int delete_schedule(struct rest_call *call)
     return call->status;
 }
 
+/* Protected points count in no quota and cannot be deleted, so a project cannot ask for any number of them. */
+static bool has_room_for_run(struct rest_call *call, const Rs__RecoverySchedule *s)
+{
+    int64_t recent = 0, since_us = rest_now_us(call) - CALENDAR_DAY_S * INT64_C(1000000);
+
+    MIRROR_EACH_BY(r, call->mirror, POINT, "schedule_id", s->id)
+        recent += POINT_OF(r)->created_at > since_us;
+    return recent < CALENDAR_DAY_S / s->interval_s + EXTRA_RUNS_MAX &&
+           mirror_count(call->mirror, POINT, s->project_id) < POINTS_MAX;
+}
+
 static int run_schedule(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, SCHEDULE, call->param[0], "Schedule");
@@ -178,6 +191,11 @@ static int run_schedule(struct rest_call *call)
         return rest_fail(call, 409, "The cloud is being recovered.");
     if (s->running[0])
         return rest_fail(call, 409, "The schedule is making recovery point %s.", s->running);
+    if (s->protection && !has_room_for_run(call, s))
+        return rest_fail(call, 413,
+                         "The operator's protection takes %d extra runs a day, up to %d recovery points in a "
+                         "project. Create a backup instead.",
+                         EXTRA_RUNS_MAX, POINTS_MAX);
     int rc = schedule_begin_run(recovery_of(call), call->txn, s, &point);
     if (rc == -E_LIMIT)
         return rest_fail(call, 413, "A project has at most %d recovery points.", POINTS_MAX);

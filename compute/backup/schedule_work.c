@@ -6,6 +6,7 @@
 #include "base/counter.h"
 #include "compute/backup/private.h"
 #include "compute/backup/retention.h"
+#include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
 
 COUNTER(schedule_runs, "Runs that backup and snapshot schedules began at their time.");
@@ -110,6 +111,7 @@ int schedule_begin_run(struct recovery *recovery, struct txn *txn, Rs__RecoveryS
     point->target = s->target;
     point->schedule_id = s->id;
     point->protection = s->protection;
+    point->keep_span = s->protection ? schedule_keep_span_us(s) : 0;
     point->run = s->runs + 1;
     int rc = point_queue(recovery, txn, point);
     if (rc)
@@ -184,10 +186,32 @@ static enum retention_kind kind_of(const struct recovery *recovery, const Rs__Re
     return text_is(status, "error") && !holds_data ? RETENTION_FAILED : RETENTION_DAMAGED;
 }
 
+/* The newest point of a week, say, is known only when the next week has one. Returns how many dates it has extended. */
+static uint32_t extend_dates(struct txn *txn, const int64_t keep[KEEP_RULES],
+                             const struct mirror_record **records, const struct retention_point *points,
+                             uint32_t count)
+{
+    const struct retention_point *next = NULL;
+    uint32_t extended = 0;
+
+    for (uint32_t i = 0; i < count && extended < PRUNE_AT_ONCE; i++) {
+        Rs__RecoveryPoint point = *POINT_OF(records[i]);
+
+        if (points[i].kind != RETENTION_GOOD)
+            continue;
+        int64_t span_s = next ? retention_closing_span_s(keep, points[i].time_s, next->time_s) : 0;
+        next = &points[i];
+        if (point.keep_until && keep_until_extend(&point.keep_until, point.taken_at + span_s * 1000000)) {
+            txn_replace(txn, records[i], &point.base);
+            extended++;
+        }
+    }
+    return extended;
+}
+
 WAITS static int prune(struct attempt *a, struct txn *txn, Rs__RecoverySchedule *s)
 {
-    const int64_t keep[KEEP_RULES] = {s->keep_last,   s->keep_hourly,  s->keep_daily,
-                                      s->keep_weekly, s->keep_monthly, s->keep_yearly};
+    const int64_t keep[KEEP_RULES] = SCHEDULE_RULES(s);
     uint32_t room = mirror_count_by(txn->mirror, POINT, "schedule_id", s->id) + 1, count = 0, deleted = 0;
     const struct mirror_record **records = arena_array(a->arena, const struct mirror_record *, room);
     struct retention_point *points = arena_array(a->arena, struct retention_point, room);
@@ -201,6 +225,8 @@ WAITS static int prune(struct attempt *a, struct txn *txn, Rs__RecoverySchedule 
     for (uint32_t i = 0; i < count; i++)
         points[i] = (struct retention_point){.time_s = POINT_OF(records[i])->taken_at / 1000000,
                                              .kind = kind_of(a->recovery, POINT_OF(records[i]))};
+    if (extend_dates(txn, keep, records, points, count))
+        return attempt_commit(a, txn, &s->base);
     retention_mark(keep, points, count);
     bool anchored = false;
     for (uint32_t i = 0; i < count && deleted < PRUNE_AT_ONCE; i++) {

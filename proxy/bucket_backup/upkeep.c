@@ -2,6 +2,7 @@
 #include "proxy/aws/xml.h"
 #include "proxy/block/backup/lock.h"
 #include "proxy/bucket_backup/series.h"
+#include "proxy/target/keep_until.h"
 
 #define DAY_US (UINT64_C(86400) * 1000000)
 
@@ -55,6 +56,16 @@ WAITS static int mark_snapshot(struct series *s, const Rs__BucketSnapshotRef *re
 }
 
 /* --- Deleting. --- */
+
+bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t at)
+{
+    assert(at < record->n_snapshots);
+    if (!keep_until_has_passed(env, record->snapshots[at]->keep_until))
+        return false;
+    for (record->n_snapshots--; at < record->n_snapshots; at++)
+        record->snapshots[at] = record->snapshots[at + 1];
+    return true;
+}
 
 WAITS static void delete_unneeded(void *arg, uint32_t at)
 {

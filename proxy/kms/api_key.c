@@ -165,7 +165,7 @@ int kms_disable_key(struct kms_call *k)
 
 int kms_schedule_deletion(struct kms_call *k)
 {
-    uint64_t days = kms_number(k, KMS_F_PENDING_DAYS, 30);
+    uint64_t days = kms_waiting_days(k->kms, k->key.record->project, kms_number(k, KMS_F_PENDING_DAYS, 30));
     int      rc;
 
     k->key.record->deletion_s = kms_now_s(k->kms) + (int64_t)days * KMS_DAY_S;

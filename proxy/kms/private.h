@@ -33,9 +33,13 @@ struct kms {
     struct kms_options options;
     struct kms_slot    slots[KMS_CACHE_SLOTS];
     struct credit      turn[KMS_TURNS];
+    bool             (*has_backups)(void *ctx, const char *project);
+    void              *backups;
 };
 
 static inline int64_t kms_now_s(const struct kms *kms) { return env_wall(kms->options.env) / NS_PER_S; }
+/* project.c: the days before a key of the project is deleted. */
+uint64_t kms_waiting_days(const struct kms *kms, const char *project, uint64_t requested);
 /* A negative code with its sentence. */
 int kms_trouble(struct error *err, int code, const char *what);
 

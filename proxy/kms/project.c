@@ -66,3 +66,14 @@ int kms_project_delete(struct kms *kms, const char *project, struct error *err)
 
     return each_key(kms, project, true, &keys, err);
 }
+
+void kms_set_backups(struct kms *kms, bool (*has_backups)(void *ctx, const char *project), void *ctx)
+{
+    kms->has_backups = has_backups;
+    kms->backups = ctx;
+}
+
+uint64_t kms_waiting_days(const struct kms *kms, const char *project, uint64_t requested)
+{
+    return kms->has_backups && kms->has_backups(kms->backups, project) ? WAITING_DAYS : requested;
+}

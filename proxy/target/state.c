@@ -10,7 +10,6 @@
 #include "base/loops.h"
 #include "proxy/target/registry.h"
 
-#define OWNER_KEY "owner"
 #define OWNER_FORMAT "ringstack-owner"
 
 enum { OWNER_BYTES_MAX = 4096, CLUSTER_DIGITS = 16 };
@@ -103,10 +102,11 @@ WAITS static int read_owner(struct target_client *client, struct owner *ret, str
     struct arena arena;
 
     arena_init(&arena, TARGET_ARENA_BYTES);
-    int rc = target_get(client, OWNER_KEY, OWNER_BYTES_MAX, &arena, &text, err);
+    int rc = target_get(client, TARGET_OWNER_KEY, OWNER_BYTES_MAX, &arena, &text, err);
     if (rc == -E_LIMIT || (rc == 0 && !parse_owner(text, ret)))
         rc = error_set(err, -E_UNAVAILABLE,
-                       "the object '" OWNER_KEY "' at target '%s' names no cluster; if no other cloud uses "
+                       "the object '" TARGET_OWNER_KEY
+                       "' at target '%s' names no cluster; if no other cloud uses "
                        "the prefix, delete that object",
                        target_client_record(client)->name);
     arena_done(&arena);
@@ -122,7 +122,7 @@ WAITS static int write_owner(struct target_client *client, const struct owner *o
     snprintf(text, sizeof text,
              "{\"format\":\"" OWNER_FORMAT "\",\"cluster\":\"%s\",\"restored_at\":%" PRId64 "}\n",
              owner->cluster, owner->restored_at);
-    int rc = target_put(client, OWNER_KEY, slice_str(text), err);
+    int rc = target_put(client, TARGET_OWNER_KEY, slice_str(text), err);
     if (rc == 0)
         rc = read_owner(client, ret_now, err);
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;

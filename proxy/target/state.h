@@ -8,6 +8,7 @@
 #include "proxy/target/target.h"
 
 #define TARGET_RESTORE_KEY "target/restore/last"
+#define TARGET_OWNER_KEY "owner" /* Below the prefix. */
 
 /* Once, after targets_open(). */
 void targets_set_cluster(struct targets *targets, uint64_t cluster);

@@ -169,10 +169,23 @@ def replication_rule(probes, recorded):
     return verify
 
 
+def protection(probes, recorded):
+    """The release's protected point gets a keep-until date, so a further run leaves it."""
+    volume, point = recorded['names']['protected_volume'], recorded['names']['protected_point']
+    had, = (seen for read, seen in recorded['reads'] if read == ['disk', volume])
+    probes.command('protect', 'now')
+
+    def verify():
+        check('keeps this recovery point until' in recovery.command(probes.nova(), 'backup', 'delete', point, status=1))
+        check(probes.observe('restored', point) == had)
+    return verify
+
+
 SINCE_0_1 = volumes, sharded_container, unfinished_upload
 SINCE_0_2 = (share_rows, blob_files, event_queue, page_log, encrypted_backup, large_transaction, degraded_blobs,
              rings_in_pieces)
 SINCE_0_3 = backup_at_target, schedule, replication_rule
+SINCE_0_4 = (protection,)
 # By the commit of each release, which names its archive.
 OF_RELEASE = {'3adf6de': SINCE_0_1, '016bfd92': SINCE_0_1 + SINCE_0_2, '6ceb09c3': SINCE_0_1 + SINCE_0_2 + SINCE_0_3,
-              'a145e6fa': SINCE_0_1 + SINCE_0_2 + SINCE_0_3}
+              'a145e6fa': SINCE_0_1 + SINCE_0_2 + SINCE_0_3 + SINCE_0_4}

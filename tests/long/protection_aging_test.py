@@ -166,7 +166,7 @@ def test_deleted(site, s3, vault):
 
 
 def test_removal(site, s3, vault):
-    """A protected project can be removed, and leaves no schedule, backup or warning"""
+    """A protected project can be removed, and after 30 days leaves no schedule, backup or warning"""
     demo = demo_of(site.cloud)
     site.run('target', 'set', 'far', '--all-projects')
     demo.ok(202, 'POST', '//v3/volumes', {'volume': {'size': 1}}, service='volume')
@@ -176,6 +176,7 @@ def test_removal(site, s3, vault):
     check(len(stored(demo, 'backups')) == 2)
     site.run('project', 'remove', 'demo', '--yes')
     site.run('protect', 'start', 'far', '--all')
+    next_day(site, 31)
     until_seen('what is left', lambda: json.dumps([
         site.nova.ok(200, 'GET', '/backup-schedules?all_tenants=1'), points(site.nova, 'all_tenants=1'),
         site.api.ok(200, 'GET', '/backups/detail?all_tenants=1'), site.run('protect', 'status', '--json'),

@@ -84,7 +84,7 @@ with tempfile.TemporaryDirectory() as safe, Site() as old:
         check(rehearse() == [])
     with report.test('a target that leads elsewhere gets everything without a command'):
         far.refuse = lambda method, key, query: 'bucket-backups/' in key and (503, 'SlowDown')
-        old.run('target', 'set', 'far', '--prefix', 'moved')
+        old.run('target', 'set', 'far', '--prefix', 'moved', '--force')
         check(any("bucket 'bucket'" in cause for cause in old.health('unprotected')))
         until('the move is noted, and a backup has failed', lambda: gap_of_bucket()['error'])
         old.run('protect', 'start', 'far', '--project', 'demo', '--keep-daily', '1', '--detach')
@@ -111,7 +111,8 @@ with tempfile.TemporaryDirectory() as safe, Site() as old:
         name, known = newest_records().split('/')[-1], {backup['id'] for backup in stored(shop.api, 'backups')}
         shop.write(volume, 'newer')
         old.run('protect', 'now')
-        until('retention has deleted the older points', lambda: len(points(shop.api)) == 1)
+        for older in points(shop.api)[1:]:
+            old.run('protect', 'erase', '--id', older['id'], '--yes')
         check(points(shop.api)[0]['disks'][0]['id'] not in known)
         with Site() as stage:
             stage.run(*recover, name, '--rehearsal')
@@ -124,7 +125,7 @@ with tempfile.TemporaryDirectory() as safe, Site() as old:
         finally:
             far.buckets['second'] = second
     with report.test('health names what a removed target has left without protection'):
-        old.run('target', 'remove', 'other')
+        old.run('target', 'remove', 'other', '--force')
         until_seen('health', lambda: sorted({cause.split()[0] for cause in old.health('unprotected')
                                              if 'first backup' not in cause}), ['bucket', 'image', 'volume'].__eq__)
 report.exit()

@@ -52,6 +52,8 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
         json_object_set_new(object, "ringstack:verified_at", rest_time(backup->verified_at));
     if (!brief && shows_checks(call, backup) && backup_checked_at(backup))
         json_object_set_new(object, "ringstack:checked_at", rest_time(backup_checked_at(backup)));
+    if (!brief && backup->keep_until)
+        json_object_set_new(object, "ringstack:keep_until", rest_time(backup->keep_until));
     if (!brief && backup->lock_failure[0])
         json_object_set_new(object, "ringstack:lock_failure", json_string(backup->lock_failure));
     if (!brief && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
@@ -62,23 +64,41 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
 static json_t *show_brief(struct rest_call *call, const ProtobufCMessage *r) { return backup_json(call, (const Rs__CinderBackup *)r, true); }
 static json_t *show_full(struct rest_call *call, const ProtobufCMessage *r) { return backup_json(call, (const Rs__CinderBackup *)r, false); }
 
+/* Other services still reach a hidden backup, since its recovery point restores from it. */
+static const struct mirror_record *find_backup(struct rest_call *call, const char *id)
+{
+    const struct mirror_record *record = rest_find(call, BACKUP, id, "Backup");
+
+    if (record == NULL || call->inside || !BACKUP_OF(record)->hidden)
+        return record;
+    call->noun = "Backup";
+    rest_fail(call, 404, "Backup %s could not be found.", id);
+    return NULL;
+}
+
+static bool is_listed(struct rest_call *call, const ProtobufCMessage *record)
+{
+    (void)call;
+    return !((const Rs__CinderBackup *)record)->hidden;
+}
+
 static int list(struct rest_call *call)
 {
     const struct rest_list l = { .kind = BACKUP, .collection = "backups", .path = call->route->path + 1, .fields = fields,
-                                 .field_count = REST_COUNT(fields), .show = cinder_wants_detail(call) ? show_full : show_brief };
+                                 .field_count = REST_COUNT(fields), .listed = is_listed, .show = cinder_wants_detail(call) ? show_full : show_brief };
     return rest_list(call, &l);
 }
 
 static int show(struct rest_call *call)
 {
-    const struct mirror_record *record = rest_find(call, BACKUP, call->param[0], "Backup");
+    const struct mirror_record *record = find_backup(call, call->param[0]);
     return record ? rest_answer_one(call, "backup", backup_json(call, BACKUP_OF(record), false)) : call->status;
 }
 
 /* A copy of the path's backup to change; NULL: call->status is set. */
 static Rs__CinderBackup *copy(struct rest_call *call, const struct mirror_record **ret_record)
 {
-    *ret_record = rest_find(call, BACKUP, call->param[0], "Backup");
+    *ret_record = find_backup(call, call->param[0]);
     return *ret_record ? rest_copy(call, *ret_record) : NULL;
 }
 
@@ -269,11 +289,20 @@ static int erase(struct rest_call *call, bool force)
 
     if (backup == NULL)
         return call->status;
+    if (backup->protection) {   /* A refusal would stop cleanup tools, so the backup only leaves this API. */
+        backup->hidden = true;
+        return rest_put(call, record, &backup->base);
+    }
     bool stuck = backup->failing_since && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;   /* Its owner may give up. */
     if (!force && !stuck && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))
         return rest_fail(call, 400, "Invalid backup: Incremental backups exist for this backup.");
+    return backup_begin_deletion(call, record, backup);
+}
+
+int backup_begin_deletion(struct rest_call *call, const struct mirror_record *record, Rs__CinderBackup *backup)
+{
     rest_gate(call, backup->project_id);   /* An incremental one may just be begun. */
     backup->status = "deleting";
     backup->fail_reason = "";
@@ -283,7 +312,7 @@ static int erase(struct rest_call *call, bool force)
 }
 
 static int delete(struct rest_call *call) { return erase(call, false); }
-int backup_api_force_delete(struct rest_call *call) { return erase(call, true); }
+static int force_delete(struct rest_call *call) { return erase(call, true); }
 
 int backup_api_verify(struct rest_call *call)
 {
@@ -311,6 +340,8 @@ static int reset(struct rest_call *call)
 
     if (backup == NULL)
         return call->status;
+    if (backup->protection && backup_is_whole(backup) != (strcmp(rest_text(call, "status"), "available") == 0))
+        return rest_fail(call, 400, "Invalid backup: Only a verification changes whether a protected backup can be restored.");
     if (backup_job_of(backup) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && backup_let_go(call->txn, backup, false, SLICE_NONE))
         return rest_no_memory(call);
     backup->status = rest_text(call, "status");
@@ -343,7 +374,7 @@ static int begin_restore(struct rest_call *call, const struct mirror_record *rec
 
 const struct mirror_record *cinder_backup_source(struct rest_call *call, const char *id, int64_t *ret_size)
 {
-    const struct mirror_record *record = rest_find(call, BACKUP, id, "Backup");
+    const struct mirror_record *record = find_backup(call, id);
 
     if (record == NULL || cinder_service_check_backup(call))
         return NULL;
@@ -468,7 +499,7 @@ static const struct rest_route routes[] = {
     { "backup:restore", "POST", "/backups/{id}/restore", POLICY_MEMBER, backup_api_restore, 202, "restore", &restore_body, 0, 0 },
     { "backup:export", "GET", "/backups/{id}/export_record", POLICY_ADMIN, backup_export, .status = 200 },
     { "backup:reset_status", "POST", "/backups/{id}/action", POLICY_ADMIN, reset, 202, "os-reset_status", &reset_body, 0, 0 },
-    { "backup:force_delete", "POST", "/backups/{id}/action", POLICY_ADMIN, backup_api_force_delete, 202, "os-force_delete", NULL, 0, 0 },
+    { "backup:force_delete", "POST", "/backups/{id}/action", POLICY_ADMIN, force_delete, 202, "os-force_delete", NULL, 0, 0 },
     { "backup:verify", "POST", "/backups/{id}/action", POLICY_MEMBER, backup_api_verify, 202, "ringstack-verify", NULL, 0, 0 },
     { "backup:get_targets", "GET", "/backup-targets", POLICY_READER, backup_target_list, .status = 200 },
 };

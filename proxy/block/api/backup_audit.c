@@ -179,8 +179,10 @@ struct troubles {
 static void add_trouble(struct troubles *t, enum backup_trouble kind, json_t *cause)
 {
     static const char *const fixes[BACKUP_TROUBLES] = {
-        [BACKUP_DAMAGED] = "make a new backup; then delete this one, or bring its objects back and run "
-                           "'ringstack cluster volume-backup verify ID'",
+        [BACKUP_DAMAGED] =
+            "make a new backup; then delete this one, or bring its objects back and run "
+            "'ringstack cluster volume-backup verify ID'. A protected backup goes at its keep-until date, or "
+            "by 'ringstack protect erase --id ID'",
         [BACKUP_UNVERIFIED] = "see 'ringstack target check NAME', then run 'ringstack cluster volume-backup "
                               "verify --target NAME'",
         [BACKUP_UNLOCKED] =
@@ -220,6 +222,17 @@ static bool has_later(const struct mirror *mirror, const Rs__CinderBackup *b)
     return false;
 }
 
+/* All backups of an image hold the same bytes, so nothing is lost while the damaged one waits for its date. */
+static bool has_whole_twin(const struct mirror *mirror, const Rs__CinderBackup *b)
+{
+    if (!b->protection)
+        return false;
+    MIRROR_EACH_BY(r, mirror, BACKUP, "group_id", b->group_id)
+        if (backup_is_whole(BACKUP_OF(r)) && strcmp(BACKUP_OF(r)->volume_id, b->volume_id) == 0)
+            return true;
+    return false;
+}
+
 static void add_target_troubles(struct troubles *t, const struct targets *targets, const char *name)
 {
     const Rs__TargetState *state = target_state(targets, name);
@@ -253,7 +266,7 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
     for (const struct mirror_record *r = mirror->first[BACKUP]; r; r = r->after) {
         const Rs__CinderBackup *b = BACKUP_OF(r);
 
-        if (backup_is_damaged(b))
+        if (backup_is_damaged(b) && !has_whole_twin(mirror, b))
             add_backup_trouble(&t, BACKUP_DAMAGED, b, "cannot be restored: ", b->fail_reason);
         if (!backup_is_whole(b))
             continue;

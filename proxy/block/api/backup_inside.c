@@ -3,6 +3,7 @@
 
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
 
 _Static_assert((int)CINDER_DOCUMENT_MAX == (int)BACKUP_DOCUMENT_MAX,
@@ -34,6 +35,7 @@ void backup_view(const Rs__CinderBackup *b, struct cinder_backup *ret)
         .time_us = b->data_timestamp,
         .stored_bytes = b->stored_bytes,
         .verified_at = b->verified_at,
+        .keep_until = b->keep_until,
         .has_document = b->has_document,
         .encrypted = backup_is_encrypted(b),
         .finished = rest_is_word("available restoring", slice_str(b->status)) ||
@@ -158,10 +160,10 @@ int cinder_backup_begin(struct cinder *cinder, const struct cinder_backup_want *
 
 /* Runs a handler of /backups/ID in the name of the backup's project. */
 WAITS static int act(struct cinder *cinder, const struct mirror_record *record, rest_handler handler,
-                     struct error *err)
+                     const void *arg, struct error *err)
 {
     char project[IDENTITY_ID_MAX], id[UUID_TEXT_MAX]; /* The record may go while this waits. */
-    struct rest_inside inside = {.project = project, .param = id};
+    struct rest_inside inside = {.project = project, .param = id, .arg = arg};
 
     snprintf(project, sizeof project, "%s", BACKUP_OF(record)->project_id);
     snprintf(id, sizeof id, "%s", BACKUP_OF(record)->id);
@@ -171,20 +173,60 @@ WAITS static int act(struct cinder *cinder, const struct mirror_record *record, 
 static int drop(struct rest_call *call)
 {
     const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
+    Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
+    bool erases = *(const bool *)call->inside->arg;
 
-    if (record == NULL || backup_job_of(BACKUP_OF(record)) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE)
-        return 0;
-    if (backup_job_of(BACKUP_OF(record)) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE)
-        return rest_fail(call, 409, "Backup %s is being restored.", call->param[0]);
-    return backup_api_force_delete(call);
+    if (b == NULL || (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE && !erases))
+        return call->status;
+    if (!b->sealed) /* An admin has imported a record under the ID. */
+        return rest_fail(call, 400, "Backup %s belongs to no service.", b->id);
+    if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE)
+        return rest_fail(call, 409, "Backup %s is being restored.", b->id);
+    if (erases)
+        b->keep_until = 0;
+    if (!keep_until_has_passed(call->rest->env, b->keep_until))
+        return rest_fail(call, 400, "The keep-until date of backup %s has not passed.", b->id);
+    return backup_begin_deletion(call, record, b);
+}
+
+WAITS static int drop_or_erase(struct cinder *cinder, const char *id, bool erases, struct error *err)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+    int rc = record ? act(cinder, record, drop, &erases, err) : 0;
+
+    return rc == -E_CONFLICT ? -EAGAIN : rc;
 }
 
 int cinder_backup_drop(struct cinder *cinder, const char *id, struct error *err)
 {
-    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
-    int rc = record ? act(cinder, record, drop, err) : 0;
+    return drop_or_erase(cinder, id, false, err);
+}
 
-    return rc == -E_CONFLICT ? -EAGAIN : rc;
+int cinder_backup_erase(struct cinder *cinder, const char *id, struct error *err)
+{
+    return drop_or_erase(cinder, id, true, err);
+}
+
+static int extend(struct rest_call *call)
+{
+    const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
+    Rs__CinderBackup *b = record ? rest_copy(call, record) : NULL;
+
+    if (b == NULL || rest_is_word("deleting error_deleting", slice_str(b->status)) ||
+        !keep_until_extend(&b->keep_until, *(const int64_t *)call->inside->arg))
+        return call->status;
+    b->protection = true; /* The manifests of release 0.4 do not say so. */
+    txn_replace(call->txn, record, &b->base);
+    return 0;
+}
+
+int cinder_backup_extend(struct cinder *cinder, const char *id, int64_t keep_until)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+
+    if (record == NULL || BACKUP_OF(record)->keep_until >= keep_until)
+        return 0;
+    return act(cinder, record, extend, &keep_until, NULL);
 }
 
 /* Fails with 409 if waiting would help. */
@@ -206,8 +248,8 @@ static int verify(struct rest_call *call)
 int cinder_backup_verify(struct cinder *cinder, const char *id, struct error *err)
 {
     const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
-    int rc =
-        record ? act(cinder, record, verify, err) : error_set(err, -ENOENT, "there is no backup %.40s", id);
+    int rc = record ? act(cinder, record, verify, NULL, err)
+                    : error_set(err, -ENOENT, "there is no backup %.40s", id);
 
     return rc == -E_CONFLICT ? -EAGAIN : rc;
 }

@@ -50,7 +50,7 @@ json_t *backup_json(struct rest_call *call, const Rs__CinderBackup *backup, bool
 int     backup_claim(struct rest_call *call, int64_t gigabytes);   /* One more backup of that size. */
 /* What every new backup has. 'volume' NULL: of a server's disk. 'target' "": in the cluster. */
 void    backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__CinderVolume *volume, const char *target);
-HANDLER(backup_api_force_delete);
+int     backup_begin_deletion(struct rest_call *call, const struct mirror_record *record, Rs__CinderBackup *backup);   /* 'backup': its copy. */
 HANDLER(backup_api_restore);
 HANDLER(backup_api_verify);
 

@@ -6,6 +6,7 @@
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/target/keep_until.h"
 #include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 
@@ -443,8 +444,26 @@ WAITS static int prune(struct backup_job *j, struct error *err)
     return rc == -ENODEV ? 0 : rc; /* The operator removed the target, and keeps what is there. */
 }
 
+/* An earlier attempt by a proxy of release 0.4 may have deleted objects, so a verification follows. */
+static int call_off_deletion(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg)
+{
+    (void)txn, (void)arg;
+    if (b->keep_until != j->b->keep_until)
+        return -EAGAIN;
+    b->status = b->damaged ? "error" : "available";
+    b->hidden = true;
+    b->done_bytes = 0;
+    backup_set_job(b, RS__CINDER_BACKUP_JOB__BACKUP_VERIFY);
+    return 0;
+}
+
+/* Every deletion of a sealed backup's objects begins here, whoever has asked for it. */
 int backup_sealed_erase(struct backup_job *j, struct error *err)
 {
+    if (!keep_until_has_passed(j->cinder->options.env, j->b->keep_until)) {
+        int rc = backup_job_change(j, call_off_deletion, NULL);
+        return rc ? rc : -E_GONE;
+    }
     int rc = j->b->prefix[0] && !j->b->foreign ? prune(j, err) : 0;
 
     if (rc == 0 && j->b->has_document)

@@ -27,7 +27,7 @@ struct cinder_backup_want {
     const char *group_id; /* Any text up to 255 bytes. It comes back after an import. */
     int64_t time_us;      /* Of the contents; 0: now. */
     struct slice document;
-    bool protection;      /* The operator wants it, so it counts in no quota. */
+    bool protection;      /* The operator wants it, so it counts in no quota and no client can delete it. */
     int64_t own_disk_gib; /* Not 0: 'volume_id' is a disk of at most this size that has no volume record. */
     struct rest_pairs image_metadata; /* Of such a disk. With any, it is bootable. */
 };
@@ -46,7 +46,7 @@ struct cinder_backup {
     const char *status;      /* creating, available, restoring, deleting, error, error_deleting */
     const char *fail_reason; /* Also while it is being retried. */
     int64_t size;            /* GiB. */
-    int64_t time_us, stored_bytes;
+    int64_t time_us, stored_bytes, keep_until;
     int64_t verified_at; /* Unix microseconds; 0: the last verification, if any, has not passed. */
     bool has_document, encrypted, verifying;
     bool finished; /* It can be restored, or could until a verification found damage. */
@@ -61,8 +61,13 @@ int cinder_backup_next(struct cinder *cinder, const void **cursor, struct arena 
 int cinder_backup_next_grouped(struct cinder *cinder, const void **cursor, struct arena *arena,
                                struct cinder_backup *ret);
 
-/* Starts the deletion, also of one that is being made. 0 also when it is gone. -EAGAIN: it is being restored. */
+/* Starts the deletion, also of one that is being made. 0 also when it is gone. -EAGAIN: it is being restored.
+ * -EINVAL: its keep-until date (proxy/target/keep_until.h) has not passed. */
 WAITS int cinder_backup_drop(struct cinder *cinder, const char *id, struct error *err);
+/* The same whatever its date. Only for `ringstack protect erase`. */
+WAITS int cinder_backup_erase(struct cinder *cinder, const char *id, struct error *err);
+/* Keeps the backup at least until then. 0 also when it is gone or going. */
+WAITS int cinder_backup_extend(struct cinder *cinder, const char *id, int64_t keep_until);
 
 /* Starts a restore to the new volume want->id, in want->project, which must own the backup. Of 'want', only id, project, user,
  * name and trace count. The volume is "restoring-backup" in cinder_volume_get(), then "available" or "error_restoring".
@@ -109,6 +114,7 @@ enum backup_trouble {
     BACKUP_UNLOCKED,
     BACKUP_NOT_OWNED,
     BACKUP_UNKNOWN,
+    BACKUP_ERASED,
     BACKUP_TROUBLES
 };
 json_t *cinder_backup_troubles(const struct cinder *cinder);

@@ -172,10 +172,24 @@ static void daily_weekly_monthly__by_example(void **state)
     }
 }
 
+static void spans__follow_the_rules(void **state)
+{
+    const int64_t keep[KEEP_RULES] = {[KEEP_DAILY] = 7, [KEEP_MONTHLY] = 2}, day = CALENDAR_DAY_S;
+
+    (void)state;
+    assert_int_equal(retention_first_span_s(keep, day), 7 * day);
+    assert_int_equal(retention_first_span_s(keep, 7 * day), 49 * day);
+    assert_int_equal(retention_first_span_s(keep, CALENDAR_HOUR_S), day);
+    assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027, NEW_YEAR_2027 + 1), 0);
+    assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027, NEW_YEAR_2027 + day), 7 * day);
+    assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027 - day, NEW_YEAR_2027), 60 * day);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(daily_weekly_monthly__by_example),
+        cmocka_unit_test(spans__follow_the_rules),
         cmocka_unit_test(history__matches_the_model_after_each_run),
     };
 

@@ -147,8 +147,11 @@ def tidy_up(site, s3):
     s3.outage = s3.refuse = None
     s3.denied = set()
     s3.catch_up()
-    for point in site.points():
-        command(site.nova, 'backup', 'delete', point)
+    for point in site.points().values():
+        if point['protection']:
+            site.run('protect', 'erase', '--id', point['id'], '--yes')
+        else:
+            command(site.nova, 'backup', 'delete', point['id'])
     until('the points are gone', lambda: not site.points())
     for backup in site.api.ok(200, 'GET', '/backups')['backups']:
         site.api.delete('/backups/' + backup['id'])

@@ -1,0 +1,177 @@
+/* The keep-until dates of protected points (proxy/target/keep_until.h).
+ *
+ * A point's backups have its date too, because the volume service deletes their bytes and checks the date there. */
+#include "base/loops.h"
+#include "compute/backup/private.h"
+#include "compute/backup/protection.h"
+#include "compute/backup/retention.h"
+#include "control/mirror_kind.h"
+#include "proto/cinder_backup.pb-c.h"
+#include "proxy/block/api/backups.h"
+#include "proxy/target/keep_until.h"
+
+enum { DATES_ARENA = 16 * 1024 * 1024 };
+
+int64_t schedule_keep_span_us(const Rs__RecoverySchedule *s)
+{
+    const int64_t keep[KEEP_RULES] = SCHEDULE_RULES(s);
+
+    return retention_first_span_s(keep, s->interval_s) * 1000000;
+}
+
+/* A point of release 0.4, or one that was found at a target, has no date until recovery_follow_dates() has seen it. */
+static bool lacks_date(const Rs__RecoveryPoint *point)
+{
+    return point->protection && point->keep_until == 0 && text_is(point->status, "available");
+}
+
+bool point_is_kept(struct env *env, const Rs__RecoveryPoint *point)
+{
+    return lacks_date(point) || !keep_until_has_passed(env, point->keep_until);
+}
+
+int point_date_backups(struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    int rc = 0;
+
+    assert(point->protection);
+    for (size_t i = 0; i < point->n_parts && rc == 0; i++)
+        rc = cinder_backup_extend(recovery->nova->options.cinder, point->parts[i]->id, point->keep_until);
+    return rc;
+}
+
+static const struct mirror_record *find_in_cinder(const struct recovery *recovery, const char *prefix,
+                                                  const char *id)
+{
+    const struct mirror *mirror = &cinder_rest(recovery->nova->options.cinder)->mirror;
+
+    return mirror_get(mirror, mirror_kind_of(mirror, prefix), id);
+}
+
+static bool source_exists(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    if (text_is(point->source_type, "server"))
+        return mirror_get(&recovery->nova->rest.mirror, SERVER, point->source_id) != NULL;
+    return find_in_cinder(recovery, "volume/", point->source_id) != NULL;
+}
+
+/* A volume of a server can be deleted alone, and the server's points are then its only backups. */
+static uint32_t count_deleted_sources(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    uint32_t count = text_is(point->source_type, "server") && !source_exists(recovery, point);
+
+    for (size_t i = 0; i < point->n_parts; i++)
+        count += !point->parts[i]->own && !find_in_cinder(recovery, "volume/", point->parts[i]->disk_id);
+    return count;
+}
+
+/* True: the point has changed. */
+static bool update_date(const struct recovery *recovery, Rs__RecoveryPoint *point)
+{
+    const struct mirror_record *schedule = mirror_get(&recovery->rest.mirror, SCHEDULE, point->schedule_id);
+    int64_t now_us = recovery_now_us(recovery), grace_us = PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US;
+    uint32_t deleted = count_deleted_sources(recovery, point);
+    bool changes = lacks_date(point) || deleted != point->deleted_sources;
+
+    if (lacks_date(point)) {
+        point->keep_until = now_us + (schedule ? schedule_keep_span_us(SCHEDULE_OF(schedule)) : grace_us);
+        keep_until_extend(&point->keep_until, now_us + point->keep_span);
+    }
+    if (deleted > point->deleted_sources)
+        keep_until_extend(&point->keep_until, now_us + grace_us);
+    point->deleted_sources = deleted;
+    return changes;
+}
+
+/* No schedule and no member is left to delete the point of a removed project. */
+static bool has_outlived_project(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    return point->deleted_sources && !point_is_kept(recovery->rest.env, point) &&
+           !source_exists(recovery, point) && project_is_gone(recovery, point->project_id) &&
+           protection_has_expired(recovery->targets, 0, recovery->rest.env);
+}
+
+static bool has_backup_behind(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    for (size_t i = 0; i < point->n_parts; i++) {
+        const struct mirror_record *backup = find_in_cinder(recovery, "backup/", point->parts[i]->id);
+
+        if (backup && MIRROR_MESSAGE(backup, Rs__CinderBackup)->keep_until < point->keep_until)
+            return true;
+    }
+    return false;
+}
+
+static bool needs_work(const struct recovery *recovery, const struct mirror_record *record)
+{
+    Rs__RecoveryPoint point = *POINT_OF(record);
+
+    if (!point.protection || point.stage != STAGE(DONE) || text_is(point.status, "error_deleting"))
+        return false;
+    if (point.n_parts == 0)
+        return false;
+    return update_date(recovery, &point) || has_backup_behind(recovery, &point) ||
+           has_outlived_project(recovery, &point);
+}
+
+WAITS static int follow_date(struct recovery *recovery, const char *id, struct arena *arena)
+{
+    const struct mirror_record *record = mirror_get(&recovery->rest.mirror, POINT, id);
+    struct txn txn;
+
+    if (record == NULL || !needs_work(recovery, record))
+        return 0;
+    Rs__RecoveryPoint *point = record_copy(arena, record->message);
+    if (point == NULL)
+        return -ENOMEM;
+    txn_begin(&txn, &recovery->rest.mirror, arena);
+    if (update_date(recovery, point)) {
+        txn_replace(&txn, record, &point->base);
+        int rc = txn_commit(&txn);
+        if (rc)
+            return rc;
+    } else if (has_outlived_project(recovery, point)) {
+        return point_delete(&txn, record) == 0 ? txn_commit(&txn) : 0;
+    }
+    return point_date_backups(recovery, point);
+}
+
+int recovery_follow_dates(struct recovery *recovery)
+{
+    json_t *ids = json_array();
+    struct arena arena;
+    int rc = ids ? 0 : -ENOMEM;
+
+    assert(task_loop() == 0);
+    for (const struct mirror_record *r = recovery->rest.mirror.first[POINT]; r; r = r->after)
+        if (needs_work(recovery, r))
+            json_array_append_new(ids, json_string(POINT_OF(r)->id));
+    arena_init(&arena, DATES_ARENA);
+    for (size_t i = 0; i < json_array_size(ids) && (rc == 0 || rc == -E_CONDITION); i++) {
+        rc = follow_date(recovery, json_string_value(json_array_get(ids, i)), &arena);
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    json_decref(ids);
+    return rc;
+}
+
+int recovery_erase_point(struct recovery *recovery, const char *id)
+{
+    struct arena arena;
+    struct txn txn;
+    int rc = -E_CONDITION;
+
+    arena_init(&arena, DATES_ARENA);
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
+        const struct mirror_record *record = mirror_get(&recovery->rest.mirror, POINT, id);
+
+        arena_reset(&arena);
+        txn_begin(&txn, &recovery->rest.mirror, &arena);
+        rc = record ? point_erase(&txn, record) : -ENOENT;
+        if (rc == 0)
+            rc = txn_commit(&txn);
+    }
+    arena_done(&arena);
+    return rc == -ENOENT ? 0 : rc;
+}
