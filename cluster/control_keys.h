@@ -6,6 +6,7 @@
 #include "base/slice.h"
 
 #define BACKUP_STATUS_PREFIX "backup-status/"
+#define ALERT_SETTINGS_KEY "alerts/settings"
 #define RESTORE_PREFIX "restore/"
 /* From a restore until the control nodes have compared their copies with the store. */
 #define LAYOUT_RESTORED "ring-restore/"

@@ -14,7 +14,6 @@
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
 #include "cmd/cluster_volume_backup.h"
-#include "cmd/recovery_file.h"
 #include "cmd/restore.h"
 
 enum {
@@ -27,6 +26,7 @@ enum {
 struct recovering {
     struct client client;
     struct restore restore;
+    struct restore_options given;
     bool give_up, steered; /* 'steered': the cluster has this command's target and options. */
     char line[512];        /* The last line of progress, without its bytes. */
     time_t said_at;
@@ -106,7 +106,7 @@ static int set_target(struct recovering *x, const char *name)
 {
     json_t *request = json_pack("{s:s, s:b, s:s, s:s, s:s}", "name", name, "check", false, "prefix", "", "ca",
                                 "", "region", "us-east-1");
-    int rc = target_options_request(&x->restore.target, request, &x->client.err);
+    int rc = target_options_request(&x->given.target, request, &x->client.err);
 
     if (rc == 0)
         rc = client_call(&x->client, "POST", "/targets/set", json_incref(request), NULL);
@@ -117,16 +117,12 @@ static int set_target(struct recovering *x, const char *name)
 static int import_backups(struct recovering *x, const char *target)
 {
     struct client *c = &x->client;
-    struct recovery_key key;
     char text[RECOVERY_TEXT_MAX];
-    int rc = recovery_file_read(x->restore.key_file, &key, &c->err);
+    int rc = x->restore.rehearsal ? 0 : client_call(c, "POST", "/recovery/take-over", NULL, NULL);
 
-    if (rc == 0 && !x->restore.rehearsal)
-        rc = client_call(c, "POST", "/recovery/take-over", NULL, NULL);
     if (rc)
         return rc;
-    recovery_key_text(&key, text);
-    recovery_key_wipe(&key);
+    recovery_key_text(x->restore.key, text);
     json_t *backups = json_array();
     json_t *request = json_pack("{s:s, s:s, s:b}", "target", target, "recovery_key", text, "take_over",
                                 !x->restore.rehearsal);
@@ -261,13 +257,13 @@ int cluster_run_recover(int argc, char **argv)
     struct restore *r = &x.restore;
     /* clang-format off */
     const struct cli_option options[] = {
-        {"recovery-key", CLI_STRING, "FILE", "a file with the lost cloud's recovery key", &r->key_file, 0, 0},
-        TARGET_CLI_OPTIONS(r->target),
+        {"recovery-key", CLI_STRING, "FILE", "a file with the lost cloud's recovery key", &x.given.key_file, 0, 0},
+        TARGET_CLI_OPTIONS(x.given.target),
         {"rehearsal", CLI_BOOL, NULL, "the cloud is not lost: this cluster never changes anything at a target", &r->rehearsal, 0, 0},
         {"give-up", CLI_BOOL, NULL, "report what keeps failing as not returned, instead of retrying it", &x.give_up, 0, 0},
         CLI_END};
     /* clang-format on */
-    const struct target_options *t = &r->target;
+    const struct target_options *t = &x.given.target;
 
     x.client = (struct client){
         {"ringstack cluster recover",
@@ -279,15 +275,20 @@ int cluster_run_recover(int argc, char **argv)
     int status = client_parse(&x.client, argc, argv);
     if (status >= 0)
         return status;
-    if (!r->key_file || !t->endpoint || !t->bucket || !t->access_key || !t->secret_file)
+    if (!x.given.key_file || !t->endpoint || !t->bucket || !t->access_key || !t->secret_file)
         return cli_usage(&x.client.command,
                          "give --recovery-key, --endpoint, --bucket, --access-key and --secret-key-file");
-    if (strcmp(r->key_file, "-") == 0 || strcmp(t->secret_file, "-") == 0)
+    if (strcmp(x.given.key_file, "-") == 0 || strcmp(t->secret_file, "-") == 0)
         return cli_usage(&x.client.command,
                          "the keys are read more than once, so give files and not standard input");
     r->backup = x.client.operands ? argv[1] : NULL;
     client_pin_node(&x.client);
-    int rc = follow(&x);
+    int rc = restore_options_load(&x.given, r);
+    if (rc)
+        x.client.err = r->err;
+    else
+        rc = follow(&x);
+    restore_options_done(&x.given);
     delete_file(&x);
     return rc ? client_failed(&x.client) : print_result(&x);
 }

@@ -1,14 +1,25 @@
 /* cmd/restore.c - `ringstack cluster restore` and `inspect --adopt`: a new control store for a stopped cluster. */
 #include "cmd/restore.h"
 
+#include <stdarg.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/config.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
+#include "base/record.h"
+#include "admin/api/target_calls.h"
+#include "admin/backup/reconcile.h"
 #include "cluster/cloud.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
+#include "cmd/recovery_file.h"
+#include "proto/identity.pb-c.h"
+
+#define USERS "identity/user/"
+
+enum { NAMES_SHOWN = 50 };
 
 /* clang-format off */
 #define STORE_OPTIONS(r) \
@@ -22,6 +33,138 @@
     {"etcd-key", CLI_STRING, "FILE", "private key for --etcd-cert (PEM)", &(r).etcd.key_file, 0, 0}
 /* clang-format on */
 
+/* --- Printing. --- */
+
+PRINTF_LIKE(1, 2) static void print_notice(const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    vfprintf(stdout, format, arguments);
+    va_end(arguments);
+    fputc('\n', stdout);
+}
+
+PRINTF_LIKE(1, 2) static void print_warning(const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    vfprintf(stderr, format, arguments);
+    va_end(arguments);
+    fputc('\n', stderr);
+}
+
+static void print_alerts(const struct keyset *records)
+{
+    if (keyset_find(records, SLICE(ALERT_SETTINGS_KEY)))
+        printf("the alert settings are as they were then; check them with 'ringstack alerts show' and "
+               "'ringstack alerts test'\n");
+    else
+        printf(
+            "the restored store has no alert settings, so no alerts are sent until 'ringstack alerts set'\n");
+}
+
+static uint32_t count_of(const struct keyset *set, const char *prefix)
+{
+    uint32_t count = 0;
+
+    KEYSET_EACH(e, set, prefix)
+        count++;
+    return count;
+}
+
+static void print_users(const struct keyset *records)
+{
+    uint32_t count = count_of(records, USERS), shown = 0;
+    struct arena arena;
+
+    if (count == 0)
+        return;
+    printf(
+        "users and keys are as they were then, also those that were deleted or disabled since:\n  %u users:",
+        count);
+    arena_init(&arena, DUMP_ARENA);
+    for (const struct control_entry *e = NULL; shown < NAMES_SHOWN && (e = keyset_next(records, USERS, e));
+         shown++) {
+        const Rs__IdentityUser *user = RECORD_UNPACK(&arena, rs__identity_user, e->value);
+
+        printf("%s ", shown ? "," : "");
+        print_plain(stdout, user ? user->name : "?");
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    printf("%s\n  %u access keys and other credentials, %u application credentials\n",
+           shown < count ? ", ..." : "", count_of(records, "identity/credential/"),
+           count_of(records, "identity/application_credential/"));
+}
+
+static void print_result(const struct restore *r)
+{
+    backup_print_summary("restored", &r->restored);
+    print_users(&r->records);
+    print_alerts(&r->records);
+    KEYSET_EACH(e, &r->records, RESTORE_FINDINGS) {
+        json_t *finding = json_loadb((const char *)e->value.data, e->value.size, 0, NULL);
+
+        backup_print_finding(finding);
+        json_decref(finding);
+    }
+    if (r->rehearsal)
+        printf("the backup is of a rehearsal, so this cluster changes nothing at its targets\n");
+    if (r->import && keyset_find(&r->records, SLICE(RECOVERY_SEALER_KEY)))
+        printf(
+            "this cluster now uses the recovery key of the backup, not the one that it was created with\n");
+    printf("next: start all nodes; 'ringstack cluster restore-report' then shows how the records differ from "
+           "the drives\n");
+}
+
+WAITS static int print_backups(struct restore *r)
+{
+    struct sealed_dumps list = {0};
+    char size[16];
+    int rc = restore_list(r, &list);
+
+    for (uint32_t i = 0; i < list.count; i++)
+        printf("%s  %s\n", list.item[i].name, size_text(size, (json_int_t)list.item[i].size));
+    free(list.item);
+    return rc;
+}
+
+/* --- Options. --- */
+
+static int load_target(struct restore_options *o, struct error *err)
+{
+    o->settings = (struct target_settings){.record = RS__TARGET__INIT, .secret = "", .read_only = true};
+    o->request = json_pack("{s:s}", "name", "restore");
+    int rc = target_options_request(&o->target, o->request, err);
+    if (rc == 0)
+        rc = target_settings_take(o->request, &o->arena, &o->settings, err);
+    return rc ? rc : target_check(&o->settings, err);
+}
+
+int restore_options_load(struct restore_options *o, struct restore *r)
+{
+    arena_init(&o->arena, ARENA_LIMIT_DEFAULT);
+    r->notify = r->recover ? print_warning : print_notice; /* The output of a recovery may be JSON. */
+    r->notify_copy = backup_print_summary;
+    r->key = o->key_file && !r->list ? &o->key : NULL;
+    r->target = o->target.endpoint ? &o->settings : NULL;
+    int rc = r->key ? recovery_file_read(o->key_file, &o->key, &r->err) : 0;
+    if (rc == 0 && r->target)
+        rc = load_target(o, &r->err);
+    return rc;
+}
+
+void restore_options_done(struct restore_options *o)
+{
+    recovery_key_wipe(&o->key);
+    json_decref(o->request);
+    arena_done(&o->arena);
+}
+
+/* --- Commands. --- */
+
 WAITS static void run_task(struct env *env, void *arg)
 {
     struct restore *r = arg;
@@ -29,7 +172,7 @@ WAITS static void run_task(struct env *env, void *arg)
     r->env = env;
     restore_find_places(r);
     if (r->list) {
-        r->rc = restore_list(r);
+        r->rc = print_backups(r);
         return;
     }
     r->rc = r->adopted_count ? 0 : restore_read_backup(r);
@@ -38,7 +181,7 @@ WAITS static void run_task(struct env *env, void *arg)
     if (r->rc == 0)
         r->rc = restore_write_store(r);
     if (r->rc == 0)
-        restore_print(r);
+        print_result(r);
 }
 
 static int require_stopped(struct restore *r)
@@ -53,13 +196,23 @@ static int require_stopped(struct restore *r)
                      r->data);
 }
 
-static int run(struct restore *r, const struct cli_command *command, const struct cli_list *drives)
+static int load_and_run(struct restore *r, struct restore_options *given)
 {
-    struct kernel_options options = {.cpu_threads = 1, .io_threads = 2, .no_uring = true};
+    const struct kernel_options options = {.cpu_threads = 1, .io_threads = 2, .no_uring = true};
+    int rc = restore_options_load(given, r);
 
+    if (rc == 0 && (rc = kernel_main(&options, run_task, r)) != 0)
+        error_set(&r->err, rc, "%s", error_text(rc));
+    restore_options_done(given);
+    return rc;
+}
+
+static int run(struct restore *r, struct restore_options *given, const struct cli_command *command,
+               const struct cli_list *drives)
+{
     log_set_level(LOG_ERROR);
     r->places = json_object();
-    int rc = restore_read_config(r);
+    int rc = restore_read_config(r, CLIENT_INSTALLED);
     for (uint32_t i = 0; rc == 0 && drives && i < drives->count; i++) {
         if (access(drives->value[i], R_OK) != 0)
             rc = error_set(&r->err, -errno, "--drive %.150s: %s", drives->value[i], strerror(errno));
@@ -67,8 +220,8 @@ static int run(struct restore *r, const struct cli_command *command, const struc
     }
     if (rc == 0 && !r->list)
         rc = require_stopped(r);
-    if (rc == 0 && (rc = kernel_main(&options, run_task, r)) != 0)
-        error_set(&r->err, rc, "%s", error_text(rc));
+    if (rc == 0)
+        rc = load_and_run(r, given);
     if (r->moved[0] && access(r->moved, F_OK) == 0)
         printf("the control store that was there before: %s\n", r->moved);
     keyset_done(&r->records);
@@ -81,36 +234,38 @@ int cluster_run_restore(int argc, char **argv)
 {
     static struct cli_list drives;
     struct restore r = {0};
+    struct restore_options given = {0};
     /* clang-format off */
     struct cli_option options[] = {
-        {"recovery-key", CLI_STRING, "FILE", "a file with the recovery key, for an automatic backup; '-' is standard input", &r.key_file, 0, 0},
+        {"recovery-key", CLI_STRING, "FILE", "a file with the recovery key, for an automatic backup; '-' is standard input", &given.key_file, 0, 0},
         {"list", CLI_BOOL, NULL, "only list the automatic backups on this machine's drives, or at the target", &r.list, 0, 0},
         {"drive", CLI_LIST, "PATH", "another directory with a control-copy or backups; may be repeated", &drives, 0, 0},
         {"import", CLI_BOOL, NULL, "the backup is of a lost cluster: take its users, keys and records, and keep this cluster's machines and rings", &r.import, 0, 0},
         {"reset-admin", CLI_BOOL, NULL, "give the user admin the password in this cluster's openrc file", &r.reset_admin, 0, 0},
         STORE_OPTIONS(r),
-        TARGET_CLI_OPTIONS(r.target),
+        TARGET_CLI_OPTIONS(given.target),
         CLI_END};
     struct cli_command command = {"ringstack cluster restore",
         "Restore the control store of a stopped cluster from a file, or from an automatic backup on this machine's drives or at a "
         "target: the one named, or else the newest.", "[FILE|NAME]", 0, 1, options};
     /* clang-format on */
-    const struct target_options *t = &r.target;
+    const struct target_options *t = &given.target;
     int count;
     int status = cli_parse(&command, argc, argv, &count);
 
     if (status >= 0)
         return status;
     r.backup = count ? argv[1] : NULL;
-    if (!r.backup && !r.key_file && !r.list)
+    if (!r.backup && !given.key_file && !r.list)
         return cli_usage(&command, "give the FILE of a backup, or --recovery-key for an automatic one");
     if ((t->endpoint || t->bucket || t->access_key || t->secret_file || t->prefix || t->region ||
          t->ca_file) &&
         !(t->endpoint && t->bucket && t->access_key && t->secret_file))
         return cli_usage(&command, "a target needs --endpoint, --bucket, --access-key and --secret-key-file");
-    if (r.key_file && t->secret_file && strcmp(r.key_file, "-") == 0 && strcmp(t->secret_file, "-") == 0)
+    if (given.key_file && t->secret_file && strcmp(given.key_file, "-") == 0 &&
+        strcmp(t->secret_file, "-") == 0)
         return cli_usage(&command, "only one of the keys can come from standard input");
-    return run(&r, &command, &drives);
+    return run(&r, &given, &command, &drives);
 }
 
 int cluster_run_adopt(int argc, char **argv)
@@ -126,5 +281,5 @@ int cluster_run_adopt(int argc, char **argv)
                                   options};
     int status = cli_parse(&command, argc, argv, &r.adopted_count);
 
-    return status >= 0 ? status : run(&r, &command, NULL);
+    return status >= 0 ? status : run(&r, &(struct restore_options){0}, &command, NULL);
 }

@@ -24,7 +24,7 @@ ORDER = '''
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
     compute/server/api compute/backup compute/import
     admin admin/acme
-    admin/backup admin/policies admin/projects admin/health admin/alerts
+    admin/backup admin/recover admin/policies admin/projects admin/health admin/alerts
     admin/activity admin/history admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()

@@ -3,9 +3,8 @@
 #define ADMIN_ALERTS_RECORDS_H
 
 #include "admin/call.h"
-
-#define ALERT_SETTINGS_KEY "alerts/settings"
-#define ALERT_COPY_FILE "alerts.json" /* In a proxy's data directory. */
+#include "admin/json_file.h"
+#include "cluster/control_keys.h"
 
 enum { ALERT_SET_TRIES = 5 /* Of a change that others get ahead of. */ };
 

@@ -1,4 +1,6 @@
-/* cmd/restore_source.c - see restore.h: finds a backup in a file, on this machine's drives or at a target. */
+/* admin/recover/restore_source.c - see restore.h: finds a backup in a file, on this machine's drives or at a target. */
+#include "admin/recover/restore.h"
+
 #include <glob.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -6,12 +8,8 @@
 #include "base/config.h"
 #include "base/json.h"
 #include "admin/backup/control_backups.h"
-#include "admin/api/target_calls.h"
 #include "cluster/drives/layout.h"
 #include "cluster/ring_file.h"
-#include "cmd/client.h"
-#include "cmd/recovery_file.h"
-#include "cmd/restore.h"
 #include "proxy/target/client.h"
 
 enum { CLOCKS_APART_S = 300 };
@@ -20,6 +18,15 @@ enum { CLOCKS_APART_S = 300 };
 #define EACH_PLACE(at, r)                                                                                    \
     for (void *at = json_object_iter((r)->places); at; at = json_object_iter_next((r)->places, at))
 /* NOLINTEND(bugprone-macro-parentheses) */
+
+const char *restore_time_text(uint64_t time_us, char ret[RESTORE_TIME_MAX])
+{
+    char precise[TIME_ISO_MAX];
+
+    time_iso(time_us, precise);
+    snprintf(ret, RESTORE_TIME_MAX, "%.19sZ", precise);
+    return ret;
+}
 
 /* --- This machine's drives. --- */
 
@@ -65,7 +72,6 @@ void restore_find_places(struct restore *r)
 
 struct source {
     struct restore *r;
-    struct recovery_key key;
     struct target_client *client; /* NULL: the drives. */
     struct sealed_dumps list;
 };
@@ -82,11 +88,11 @@ WAITS static int open_backup(struct source *s, struct slice file, const char *na
         return error_set(&r->err, -E_CORRUPT, "it is damaged, or is not the backup that its name says");
     if (!sealed)
         return keyset_load(&r->records, file, &r->err);
-    if (!r->key_file)
+    if (!r->key)
         return error_set(&r->err, -E_FORBIDDEN,
                          "the backup is encrypted; give --recovery-key (the key with the ID %s)",
                          about.key_id);
-    int rc = sealed_dump_open(&s->key, file, &plain, &r->err);
+    int rc = sealed_dump_open(r->key, file, &plain, &r->err);
     if (rc == 0)
         rc = keyset_load(&r->records, text_slice(&plain), &r->err);
     text_done(&plain);
@@ -119,7 +125,7 @@ WAITS static int open_on_drives(struct source *s, const char *name)
         int rc = open_file(s, path, name);
         if (rc == 0 || rc == -E_TOO_NEW || rc == -ENOMEM)
             return rc;
-        printf("%s: skipped: %s\n", path, s->r->err.text);
+        s->r->notify("%s: skipped: %s", path, s->r->err.text);
     }
     return -E_CORRUPT;
 }
@@ -134,46 +140,26 @@ WAITS static int open_at_target(struct source *s, const char *name)
     arena_init(&arena, SIZE_MAX);
     int rc = target_get(s->client, key, SEALED_DUMP_BYTES_MAX, &arena, &file, &s->r->err);
     if (rc == 0 && (rc = open_backup(s, file, name)) == -E_CORRUPT)
-        fprintf(s->r->recover ? stderr : stdout, "%s: skipped: %s\n", name, s->r->err.text);
+        s->r->notify("%s: skipped: %s", name, s->r->err.text);
     arena_done(&arena);
     return rc;
 }
 
 /* --- Choosing. --- */
 
-static int connect_target(struct source *s)
-{
-    struct target_settings settings = {.record = RS__TARGET__INIT, .secret = "", .read_only = true};
-    struct restore *r = s->r;
-    json_t *request = json_pack("{s:s}", "name", "restore");
-    struct arena arena;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = target_options_request(&r->target, request, &r->err);
-    if (rc == 0)
-        rc = target_settings_take(request, &arena, &settings, &r->err);
-    if (rc == 0)
-        rc = target_check(&settings, &r->err);
-    if (rc == 0)
-        rc = target_client_of(r->env, &settings, &s->client, &r->err);
-    arena_done(&arena);
-    json_decref(request);
-    return rc;
-}
-
 WAITS static int list_backups(struct source *s)
 {
     struct restore *r = s->r;
 
-    if (r->target.endpoint) {
-        int rc = connect_target(s);
+    if (r->target) {
+        int rc = target_client_of(r->env, r->target, &s->client, &r->err);
         return rc ? rc : control_backups_of(s->client, &s->list, &r->err);
     }
     EACH_PLACE(at, r) {
         int rc = control_backups_in(r->env, json_object_iter_key(at), &s->list);
 
         if (rc)
-            printf("%s: skipped: %s\n", json_object_iter_key(at), error_text(rc));
+            r->notify("%s: skipped: %s", json_object_iter_key(at), error_text(rc));
     }
     return 0;
 }
@@ -231,7 +217,7 @@ WAITS static int open_newest(struct source *s)
     char key_id[RECOVERY_ID_MAX];
     bool damaged = false;
 
-    recovery_sealer_id(&s->key.sealer, key_id);
+    recovery_sealer_id(&s->r->key->sealer, key_id);
     uint64_t cluster = wanted_cluster(s, key_id);
     for (uint32_t i = 0; i < s->list.count; i++) {
         const struct sealed_dump *d = &s->list.item[i];
@@ -259,7 +245,6 @@ WAITS static int open_newest(struct source *s)
 
 static void source_done(struct source *s)
 {
-    recovery_key_wipe(&s->key);
     target_client_free(s->client);
     free(s->list.item);
 }
@@ -268,30 +253,31 @@ int restore_read_backup(struct restore *r)
 {
     struct source s = {.r = r};
     struct sealed_dump named;
-    bool is_file = r->backup && !r->target.endpoint &&
+    bool is_file = r->backup && !r->target &&
                    (access(r->backup, F_OK) == 0 || !sealed_dump_parse_name(r->backup, &named));
-    int rc = r->key_file ? recovery_file_read(r->key_file, &s.key, &r->err) : 0;
+    int rc;
 
-    if (rc == 0 && is_file)
+    if (is_file)
         rc = open_file(&s, r->backup, NULL);
-    else if (rc == 0 && !r->key_file)
+    else if (!r->key)
         rc = error_set(&r->err, -E_FORBIDDEN, "automatic backups are encrypted; give --recovery-key");
-    else if (rc == 0 && (rc = list_backups(&s)) == 0)
+    else if ((rc = list_backups(&s)) == 0)
         rc = open_newest(&s);
     source_done(&s);
     return rc;
 }
 
-int restore_list(struct restore *r)
+int restore_list(struct restore *r, struct sealed_dumps *ret_list)
 {
     struct source s = {.r = r};
-    char size[16];
     int rc = list_backups(&s);
 
     if (rc == 0 && s.list.count == 0)
         rc = none_found(&s, false);
-    for (uint32_t i = 0; rc == 0 && i < s.list.count; i++)
-        printf("%s  %s\n", s.list.item[i].name, size_text(size, (json_int_t)s.list.item[i].size));
+    if (rc == 0) {
+        *ret_list = s.list;
+        s.list.item = NULL;
+    }
     source_done(&s);
     return rc;
 }

@@ -1,11 +1,12 @@
-/* cmd/restore_wanted.c - see restore.h: what `cluster recover` changes in the records of a lost cloud.
+/* admin/recover/restore_wanted.c - see restore.h: what `cluster recover` changes in the records of a lost cloud.
  *
  * Each thing with data gets a "wanted" record, and a state in which nobody uses it until its data is back. */
+#include "admin/recover/restore.h"
+
 #include <stdlib.h>
 
 #include "base/record.h"
 #include "admin/backup/disaster.h"
-#include "cmd/restore.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/image.pb-c.h"
@@ -223,9 +224,9 @@ static void edit_entry(struct wanting *w, size_t kind)
 }
 
 /* 2 if it has the given bucket and prefix, and one more for the endpoint. A copy of the bucket may have none of them. */
-static int likeness(const Rs__Target *t, const struct target_options *given)
+static int likeness(const Rs__Target *t, const Rs__Target *given)
 {
-    const char *prefix = given->prefix ? given->prefix : "";
+    const char *prefix = given->prefix;
     size_t size = strlen(prefix) - (prefix[0] && prefix[strlen(prefix) - 1] == '/');
     bool same_prefix = strncmp(t->prefix, prefix, size) == 0 && strlen(t->prefix) == (size ? size + 1 : 0);
 
@@ -262,7 +263,7 @@ static int find_target(struct wanting *w, const char **ret_name)
 
         if (t == NULL || t->bucket[0] == '\0')
             continue;
-        int lead = best ? likeness(t, &w->r->target) - likeness(best, &w->r->target) : 1;
+        int lead = best ? likeness(t, &w->r->target->record) - likeness(best, &w->r->target->record) : 1;
         bool same = target_is_same_place(best, t);
         if (lead > 0 || (same && plan_with(w, t->name)))
             best = t;
@@ -292,14 +293,15 @@ static int add_state(struct wanting *w)
 {
     struct restore *r = w->r;
     const char *target = "";
-    char time[32];
+    char time[RESTORE_TIME_MAX];
     int rc = find_target(w, &target);
 
     if (rc)
         return rc;
     want_other_targets(w, target);
     if (r->newer_damaged)
-        add_finding(w, &(struct finding){"records", backup_time_text(r->restored.time_us, time), "", "older"},
+        add_finding(w,
+                    &(struct finding){"records", restore_time_text(r->restored.time_us, time), "", "older"},
                     "newer backups of the records are damaged, so users, keys and buckets are of this time");
     json_t *state = json_pack("{s:s, s:s, s:b, s:I, s:I}", "phase", "backups", "target", target, "rehearsal",
                               r->rehearsal, "backup_time", (json_int_t)(r->restored.time_us / 1000000),

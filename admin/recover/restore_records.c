@@ -1,15 +1,14 @@
-/* cmd/restore_records.c - see restore.h: what a restore changes in the records of a backup. */
+/* admin/recover/restore_records.c - see restore.h: what a restore changes in the records of a backup. */
+#include "admin/recover/restore.h"
+
 #include <inttypes.h>
 
 #include "base/record.h"
-#include "admin/alerts/records.h"
 #include "admin/backup/recent_changes.h"
 #include "admin/backup/reconcile.h"
 #include "admin/json_file.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"
-#include "cmd/client.h"
-#include "cmd/restore.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/identity.pb-c.h"
@@ -20,8 +19,6 @@
 #include "proxy/target/state.h"
 
 #define USERS "identity/user/"
-
-enum { NAMES_SHOWN = 50 };
 
 struct editing {
     struct restore *r;
@@ -46,10 +43,10 @@ WAITS static int read_adopted(struct restore *r)
         struct keyset copy = {0};
 
         if (layout_load(r->env, r->adopted[i], &copy, &r->err) != 0) {
-            printf("%s: skipped: %s\n", r->adopted[i], r->err.text);
+            r->notify("%s: skipped: %s", r->adopted[i], r->err.text);
             continue;
         }
-        backup_print_summary(r->adopted[i], &copy.summary);
+        r->notify_copy(r->adopted[i], &copy.summary);
         bool foreign = r->records.count && r->records.summary.cluster != copy.summary.cluster;
         if (r->records.count)
             keyset_done(&copy);
@@ -75,12 +72,12 @@ WAITS static uint32_t merge_copies(struct restore *r, struct keyset *set, uint64
         int rc = layout_load(r->env, json_object_iter_key(at), &copy, &why);
 
         if (rc && rc != -ENOENT && !r->adopted_count)
-            printf("%s/" CLUSTER_COPY_NAME ": skipped: %s\n", json_object_iter_key(at), why.text);
+            r->notify("%s/" CLUSTER_COPY_NAME ": skipped: %s", json_object_iter_key(at), why.text);
         if (rc == 0 && copy.summary.cluster != cluster && !*ret_other)
             *ret_other = copy.summary.cluster;
         if (rc == 0 && copy.summary.cluster == cluster) {
             if (set->count && layout_ahead(set, &copy))
-                printf("%s: has newer rings or members, which are kept\n", json_object_iter_key(at));
+                r->notify("%s: has newer rings or members, which are kept", json_object_iter_key(at));
             layout_merge(set, &copy);
             merged++;
         }
@@ -101,9 +98,9 @@ WAITS static int keep_newest_layout(struct restore *r)
                          "; --import restores its users, keys and records into this cluster",
                          cluster, r->cluster ? r->cluster : other);
     if (!merged)
-        printf("warning: this machine has no " CLUSTER_COPY_NAME
-               ", so the rings are the backup's; if they have changed "
-               "since, restore again with --drive\n");
+        r->notify("warning: this machine has no " CLUSTER_COPY_NAME
+                  ", so the rings are the backup's; if they have changed "
+                  "since, restore again with --drive");
     return 0;
 }
 
@@ -360,16 +357,6 @@ WAITS static void compare_alerts(struct editing *e)
     json_decref(restored);
 }
 
-static void print_alerts(const struct keyset *records)
-{
-    if (keyset_find(records, SLICE(ALERT_SETTINGS_KEY)))
-        printf("the alert settings are as they were then; check them with 'ringstack alerts show' and "
-               "'ringstack alerts test'\n");
-    else
-        printf(
-            "the restored store has no alert settings, so no alerts are sent until 'ringstack alerts set'\n");
-}
-
 /* --- All of it. --- */
 
 static void add_state(struct restore *r)
@@ -458,58 +445,4 @@ int restore_prepare(struct restore *r)
     keyset_done(&e.findings);
     arena_done(&e.arena);
     return rc;
-}
-
-static uint32_t count_of(const struct keyset *set, const char *prefix)
-{
-    uint32_t count = 0;
-
-    KEYSET_EACH(e, set, prefix)
-        count++;
-    return count;
-}
-
-static void print_users(const struct keyset *records)
-{
-    uint32_t count = count_of(records, USERS), shown = 0;
-    struct arena arena;
-
-    if (count == 0)
-        return;
-    printf(
-        "users and keys are as they were then, also those that were deleted or disabled since:\n  %u users:",
-        count);
-    arena_init(&arena, DUMP_ARENA);
-    for (const struct control_entry *e = NULL; shown < NAMES_SHOWN && (e = keyset_next(records, USERS, e));
-         shown++) {
-        const Rs__IdentityUser *user = RECORD_UNPACK(&arena, rs__identity_user, e->value);
-
-        printf("%s ", shown ? "," : "");
-        print_plain(stdout, user ? user->name : "?");
-        arena_reset(&arena);
-    }
-    arena_done(&arena);
-    printf("%s\n  %u access keys and other credentials, %u application credentials\n",
-           shown < count ? ", ..." : "", count_of(records, "identity/credential/"),
-           count_of(records, "identity/application_credential/"));
-}
-
-void restore_print(const struct restore *r)
-{
-    backup_print_summary("restored", &r->restored);
-    print_users(&r->records);
-    print_alerts(&r->records);
-    KEYSET_EACH(e, &r->records, RESTORE_FINDINGS) {
-        json_t *finding = json_loadb((const char *)e->value.data, e->value.size, 0, NULL);
-
-        backup_print_finding(finding);
-        json_decref(finding);
-    }
-    if (r->rehearsal)
-        printf("the backup is of a rehearsal, so this cluster changes nothing at its targets\n");
-    if (r->import && keyset_find(&r->records, SLICE(RECOVERY_SEALER_KEY)))
-        printf(
-            "this cluster now uses the recovery key of the backup, not the one that it was created with\n");
-    printf("next: start all nodes; 'ringstack cluster restore-report' then shows how the records differ from "
-           "the drives\n");
 }

@@ -1,4 +1,6 @@
-/* cmd/restore_store.c - see restore.h: which kind of control store a node has, and writing a new one. */
+/* admin/recover/restore_store.c - see restore.h: which kind of control store a node has, and writing a new one. */
+#include "admin/recover/restore.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -7,8 +9,6 @@
 #include "cluster/drives/layout.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_revive.h"
-#include "cmd/client.h"
-#include "cmd/restore.h"
 
 #define DEFAULT_CONFIG "/etc/ringstack/node.conf"
 
@@ -99,15 +99,15 @@ static int with_config(struct restore *r)
     return 0;
 }
 
-int restore_read_config(struct restore *r)
+int restore_read_config(struct restore *r, const char *installed)
 {
     bool given = r->config_file != NULL, data_given = r->data != NULL;
     const char *data = "";
 
     r->data = data_given ? r->data : "data";
     bool data_known = data_given || is_of_a_cloud(r);
-    if (!data_known && access(CLIENT_INSTALLED, F_OK) == 0)
-        r->data = CLIENT_INSTALLED;
+    if (!data_known && access(installed, F_OK) == 0)
+        r->data = installed;
     r->config_file = given ? r->config_file : DEFAULT_CONFIG;
     if (!given && access(r->config_file, R_OK) != 0)
         return without_config(r);
@@ -147,12 +147,12 @@ static int may_replace(struct restore *r, const char *path)
 WAITS static int move_away(struct restore *r, const char *path)
 {
     uint64_t time_us = (uint64_t)env_wall(r->env) / NS_PER_US;
-    char time[32];
+    char time[RESTORE_TIME_MAX];
 
     if (access(path, F_OK) != 0)
         return 0;
     do {
-        if (snprintf(r->moved, sizeof r->moved, "%s.replaced-%s", path, backup_time_text(time_us, time)) >=
+        if (snprintf(r->moved, sizeof r->moved, "%s.replaced-%s", path, restore_time_text(time_us, time)) >=
             (int)sizeof r->moved)
             return error_set(&r->err, -ENAMETOOLONG, "%.150s: the name is too long", path);
         time_us += 1000000;
