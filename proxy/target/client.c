@@ -11,7 +11,7 @@
 #include "base/http/exchange.h"
 #include "base/record.h"
 #include "proxy/target/mutant.h"
-#include "proxy/target/private.h"
+#include "proxy/target/registry.h"
 #include "proxy/target/state.h"
 
 COUNTER(target_requests, "Requests to targets, retries included.");
@@ -39,6 +39,7 @@ struct target_client {
     struct target_settings settings;
     struct target_link *link, own_link;
     struct http_session *session;
+    struct target_found_version *versions; /* A cache; NULL until the past is read. */
     int64_t skew_s;
     uint32_t retry_quota;
     bool busy;
@@ -86,6 +87,7 @@ struct target_client *target_client_free(struct target_client *client)
         return NULL;
     assert(!client->busy);
     forget_settings(client);
+    free(client->versions);
     free(client);
     return NULL;
 }
@@ -112,6 +114,8 @@ WAITS static int load(struct target_client *client, const char *name, struct err
 int target_client_open(struct targets *targets, struct env *env, const char *name,
                        struct target_client **ret_client, struct error *err)
 {
+    if (targets && targets->sole)
+        return target_client_of(env, targets->sole, ret_client, err);
     struct target_client *client = client_new(env, name);
 
     if (!client)
@@ -140,7 +144,7 @@ int target_client_of(struct env *env, const struct target_settings *settings,
         target_client_free(client);
         return error_set(err, -ENOMEM, "no memory");
     }
-    client->settings = (struct target_settings){*copy, secret, settings->read_only};
+    client->settings = (struct target_settings){*copy, secret, settings->read_only, settings->as_of_us};
     *ret_client = client;
     return 0;
 }
@@ -153,6 +157,18 @@ const Rs__Target *target_client_record(const struct target_client *client)
 const char *target_client_secret(const struct target_client *client)
 {
     return client->settings.secret;
+}
+
+uint64_t target_client_as_of(const struct target_client *client)
+{
+    const Rs__TargetRestore *restore = target_last_restore(client->targets);
+
+    if (restore->as_of == 0)
+        return client->settings.as_of_us;
+    const Rs__Target *own = target_find(client->targets, client->name);
+    return own && target_is_same_place(target_find(client->targets, restore->as_of_target), own)
+               ? restore->as_of
+               : 0;
 }
 
 /* Follows a change of the target, and has a session for it. */
@@ -363,19 +379,24 @@ static bool is_vague_404(const struct target_call *call, const struct target_ans
            !slice_is_one_of(slice_str(answer->code), missing);
 }
 
+static bool is_read(const char *method)
+{
+    return strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0;
+}
+
 /* Every request to a target passes here, so a rehearsal cannot change one whichever service tries. */
 static int check_method(const struct target_client *client, const char *method, struct error *err)
 {
     bool read_only =
         client->targets ? target_last_restore(client->targets)->rehearsal : client->settings.read_only;
 
-    if (!read_only || strcmp(method, "GET") == 0 || strcmp(method, "HEAD") == 0)
+    if (!read_only || is_read(method))
         return 0;
     return error_set(err, -E_FORBIDDEN, "this cloud is a rehearsal, and changes nothing at target '%s'",
                      client->name);
 }
 
-int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
+int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
                 struct target_answer *ret_answer, struct error *err)
 {
     assert(!client->busy && !(call->source && call->body.size));
@@ -405,4 +426,24 @@ int target_call(struct target_client *client, const struct target_call *call, st
     if (rc == -E_UNAVAILABLE || rc == -E_FORBIDDEN)
         counter_inc(target_failures);
     return rc && task_cancelled() ? -ECANCELED : rc;
+}
+
+int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
+                struct target_answer *ret_answer, struct error *err)
+{
+    if (call->bucket || target_client_as_of(client) == 0 || target_folder_of(call->key) < 0)
+        return target_send(client, call, arena, ret_answer, err);
+    *ret_answer = (struct target_answer){.code = ""};
+    int rc = check_method(client, call->method, err);
+    if (rc)
+        return rc;
+    if (!is_read(call->method))
+        return error_set(err, -E_UNAVAILABLE,
+                         "target '%s' is read as of an earlier time until the recovery has ended",
+                         client->name);
+    if (client->versions == NULL)
+        client->versions = calloc(TARGET_VERSIONS_CACHED, sizeof *client->versions);
+    if (client->versions == NULL)
+        return error_set(err, -ENOMEM, "no memory");
+    return target_call_past(client, client->versions, call, arena, ret_answer, err);
 }

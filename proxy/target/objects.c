@@ -5,8 +5,6 @@
 #include "proxy/aws/xml.h"
 #include "proxy/target/private.h"
 
-enum { LIST_PAGES_MAX = 1000 * 1000 };
-
 #define PROBE_KEY "probe"
 
 /* A call whose answer has nothing but its outcome. */
@@ -193,6 +191,8 @@ int target_list(struct target_client *client, const char *prefix, bool delimited
     uint32_t pages = 0;
     int rc;
 
+    if (target_client_as_of(client) && target_folder_of(slice_str(prefix)) >= 0)
+        return target_list_past(client, prefix, delimited, visit, ctx, err);
     arena_init(&arenas[0], XML_ARENA_BYTES);
     arena_init(&arenas[1], XML_ARENA_BYTES);
     do {

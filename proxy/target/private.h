@@ -2,9 +2,9 @@
 #ifndef PROXY_TARGET_PRIVATE_H
 #define PROXY_TARGET_PRIVATE_H
 
-#include "proxy/target/client.h"
+#include "proxy/target/versions.h"
 
-enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024 };
+enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024, LIST_PAGES_MAX = 1000 * 1000, TARGET_VERSIONS_CACHED = 32 };
 
 /* When the link to a target is free again, by env_now(). Any loop. */
 struct target_link {
@@ -17,6 +17,12 @@ uint64_t target_revision(const struct targets *targets, const char *name); /* 0:
 WAITS int target_fetch(struct targets *targets, const char *name, struct arena *arena,
                        struct target_settings *ret_settings, uint64_t *ret_revision,
                        struct target_link **ret_link, struct error *err);
+
+/* client.c */
+uint64_t target_client_as_of(const struct target_client *client); /* 0: it reads the present. */
+/* As target_call(), but always in the present. */
+WAITS int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
+                      struct target_answer *ret_answer, struct error *err);
 
 /* request.c: a call as libcurl takes it. */
 struct target_request {
@@ -48,5 +54,34 @@ struct target_page {
 };
 int target_page_parse(struct slice xml, const char *prefix, struct arena *arena,
                       struct target_page *ret_page);
+
+/* versions.c: the folders below a prefix that hold backups. Whatever else is there may be somebody else's. */
+extern const char *const target_backup_folders[];
+int target_folder_of(struct slice key); /* Its index; -1: the key is in none. */
+/* One page of ListObjectVersions, by key. Keys lose 'prefix'. -E_SYNTAX, -ENOMEM. */
+struct target_version_page {
+    struct target_listed_version {
+        struct slice key;
+        uint32_t position; /* In the answer. */
+        struct target_version version;
+    } * entries;
+    uint32_t count;
+    struct slice next_key, next_id; /* An empty key: this is the last page. */
+};
+int target_versions_parse(struct slice xml, const char *prefix, struct arena *arena,
+                          struct target_version_page *ret_page);
+/* Of versions with the same time, the newer one has to be added first. */
+void target_history_add(struct target_history *history, const struct target_version *version,
+                        uint64_t time_us);
+/* target_list() and a reading target_call(), as of the client's time. 'cache' has TARGET_VERSIONS_CACHED entries. */
+typedef WAITS int target_visit(void *ctx, const struct target_entry *entry, struct error *err);
+WAITS int target_list_past(struct target_client *client, const char *prefix, bool delimited,
+                           target_visit *visit, void *ctx, struct error *err);
+struct target_found_version {
+    char key[TARGET_KEY_MAX + 1], id[TARGET_VERSION_ID_MAX + 1];
+};
+WAITS int target_call_past(struct target_client *client, struct target_found_version *cache,
+                           const struct target_call *call, struct arena *arena,
+                           struct target_answer *ret_answer, struct error *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* proxy/target/registry.h - the records of targets in memory. Only for target.c and state.c. */
+/* proxy/target/registry.h - the records of targets in memory. Only for this folder. */
 #ifndef PROXY_TARGET_REGISTRY_H
 #define PROXY_TARGET_REGISTRY_H
 
@@ -11,6 +11,7 @@ struct targets {
     struct mirror mirror;
     struct crypt_keys *keys;
     uint64_t cluster;
+    const struct target_settings *sole; /* Of targets_of(). */
     struct {
         char name[TARGET_NAME_MAX + 1];
         struct target_link link;

@@ -45,6 +45,21 @@ int targets_open(struct env *env, struct control *control, struct crypt_keys *ke
     return 0;
 }
 
+struct targets *targets_of(struct env *env, const struct target_settings *settings)
+{
+    struct targets *targets = calloc(1, sizeof *targets);
+
+    if (!targets || mirror_init(&targets->mirror, env, NULL, "target/", kinds, KINDS) != 0)
+        return targets_free(targets);
+    targets->sole = settings;
+    return targets;
+}
+
+struct env *targets_env(const struct targets *targets)
+{
+    return targets->mirror.env;
+}
+
 struct targets *targets_free(struct targets *targets)
 {
     if (targets)
@@ -62,6 +77,8 @@ const Rs__Target *target_find(const struct targets *targets, const char *name)
 {
     const struct mirror_record *record = record_of(targets, name);
 
+    if (targets && targets->sole)
+        return &targets->sole->record;
     return record ? MIRROR_MESSAGE(record, Rs__Target) : NULL;
 }
 

@@ -45,9 +45,13 @@ WAITS int target_claim_bucket(struct targets *targets, const char *name, const c
 struct target_settings {
     Rs__Target record; /* Without sealed_secret. */
     const char *secret;
-    bool read_only; /* Its clients refuse every request but GET and HEAD. */
+    bool read_only;    /* Its clients refuse every request but GET and HEAD. */
+    uint64_t as_of_us; /* Not 0: its clients read the backups as they were then; see versions.h. */
 };
 int target_check(const struct target_settings *settings, struct error *err); /* -E_SYNTAX, -E_LIMIT. */
+/* A registry without a store, in which every name leads to this target. Borrows its arguments. NULL: no memory. */
+struct targets *targets_of(struct env *env, const struct target_settings *settings);
+struct env *targets_env(const struct targets *targets);
 
 /* 'revision' is that of target_read(), or 0 for a new target. -E_CONFLICT: it exists, or was changed. */
 WAITS int target_store(struct targets *targets, const struct target_settings *settings, uint64_t revision,

@@ -12,6 +12,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const struct target_call call = {.method = "POST"};
     struct slice input = slice_of(data, size);
     struct target_page page = {0};
+    struct target_version_page versions = {0};
     struct arena arena;
 
     arena_init(&arena, XML_ARENA_BYTES);
@@ -29,6 +30,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (target_page_parse(input, "a/", &arena, &page) == 0)
         for (uint32_t i = 0; i < page.count; i++)
             assert(page.entries[i].key);
+    if (target_versions_parse(input, "a/", &arena, &versions) == 0)
+        for (uint32_t i = 0; i < versions.count; i++)
+            assert(versions.entries[i].key.size <= TARGET_KEY_MAX && versions.entries[i].version.id[0]);
     arena_done(&arena);
     return 0;
 }
