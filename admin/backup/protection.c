@@ -7,12 +7,15 @@
 
 enum {
     TICK_MS = 1000,
-    FOLLOW_S = 5,      /* Between looks at servers, volumes and images, which are in memory. */
-    RECHECK_S = 20,    /* After a failed check of an image's backup, at least. */
-    SCAN_S = 60,       /* Between looks at the buckets, at least. */
-    SCAN_SHARE = 5,    /* The pause after a look is also this many times as long as the look. */
-    AHEAD_S = 300,     /* A request that is further in the future is from before the clock was set back. */
-    VERIFY_LOOK_S = 2, /* Between looks for a verification that is due. */
+    FOLLOW_S = 5,         /* Between looks at servers, volumes and images, which are in memory. */
+    RECHECK_S = 20,       /* After a failed check of an image's backup, at least. */
+    SCAN_S = 60,          /* Between looks at the buckets, at least. */
+    SCAN_SHARE = 5,       /* The pause after a look is also this many times as long as the look. */
+    AHEAD_S = 300,        /* A request that is further in the future is from before the clock was set back. */
+    VERIFY_LOOK_S = 2,    /* Between looks for a verification that is due. */
+    FILLS_MS = 10 * 1000, /* Between looks for new disks that were filled, at least. */
+    FILLS_SHARE = 50,     /* As SCAN_SHARE. */
+    FILLS_PAUSE_MS_MAX = 300 * 1000,
     VERIFY_NEXT_MS = 1,
     BUCKETS_AT_ONCE = 2
 };
@@ -232,6 +235,18 @@ WAITS static int follow_images(void *arg)
     return 0;
 }
 
+/* Apart from the plans, which a disk that cannot be read must not hold up. */
+WAITS static int find_filled(void *arg)
+{
+    struct protection *pr = arg;
+    int64_t began = env_now(pr->cloud->env);
+
+    if (has_work(pr))
+        recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), TASK_FOREVER);
+    int64_t pause_ms = (env_now(pr->cloud->env) - began) / NS_PER_MS * FILLS_SHARE;
+    return FILLS_MS + (int)(pause_ms < FILLS_PAUSE_MS_MAX ? pause_ms : FILLS_PAUSE_MS_MAX);
+}
+
 static bool set_scanned(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectionPlan *plan = record;
@@ -328,6 +343,8 @@ int protection_start(struct cloud *cloud, struct error *err)
         rc = cloud_job(cloud, &pr->job[JOB_PLANS], "protection.plans", follow_plans, pr, TICK_MS, 0);
     if (rc == 0)
         rc = cloud_job(cloud, &pr->job[JOB_IMAGES], "protection.images", follow_images, pr, TICK_MS, 0);
+    if (rc == 0)
+        rc = cloud_job(cloud, &pr->job[JOB_FILLS], "protection.fills", find_filled, pr, FILLS_MS, 0);
     if (rc == 0)
         rc = cloud_job(cloud, &pr->job[JOB_SCAN], "protection.buckets", scan_buckets, pr, TICK_MS, 0);
     if (rc == 0)

@@ -107,12 +107,27 @@ static int answer_status(struct protection *pr, json_t **ret_answer, struct erro
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 
+/* A status has to know of a volume that was filled a moment ago. Those who poll it get a limited share of the time. */
+WAITS static void refresh_fills(struct protection *pr)
+{
+    enum { LOOK_S = 3, FREE_MS = 500, PAUSE_SHARE = 10 };
+    int64_t began = env_now(pr->cloud->env);
+
+    if (protection_is_paused(pr) || began < pr->status_fills_at)
+        return;
+    recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), began + LOOK_S * NS_PER_S);
+    int64_t now = env_now(pr->cloud->env);
+    pr->status_fills_at = now + (now - began - FREE_MS * NS_PER_MS) * PAUSE_SHARE;
+}
+
 int protection_call_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct protection *pr = cloud->services->protection;
     int rc = proxy_call_begin(cloud, err);
 
     (void)request;
+    if (rc == 0)
+        refresh_fills(pr);
     return rc ? rc : answer_status(pr, ret_answer, err);
 }
 

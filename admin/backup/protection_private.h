@@ -30,7 +30,16 @@ enum protection_kind {
     ERASURE,
     PROTECTION_KINDS
 };
-enum { JOB_PLANS, JOB_IMAGES, JOB_SCAN, JOB_VERIFY, JOB_BRING_BACK, JOB_PROGRESS, PROTECTION_JOBS };
+enum {
+    JOB_PLANS,
+    JOB_IMAGES,
+    JOB_SCAN,
+    JOB_VERIFY,
+    JOB_BRING_BACK,
+    JOB_PROGRESS,
+    JOB_FILLS,
+    PROTECTION_JOBS
+};
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
 
 struct protection {
@@ -41,6 +50,7 @@ struct protection {
     struct periodic job[PROTECTION_JOBS];  /* protection_stop() ends them. */
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
+    int64_t status_fills_at;               /* Likewise: no status looks for filled disks before this time. */
 
     /* Of a recovery, on the proxy that does its work. */
     struct {

@@ -93,8 +93,9 @@ static bool owes_run(const struct recovery *recovery, const struct source *sourc
                      const Rs__ProtectionPlan *plan, const Rs__RecoverySchedule *s)
 {
     int64_t saved = saved_at(recovery, source, plan->target);
+    bool filled = saved == s->outgrown_point && recovery_now_us(recovery) >= s->fill_run_at;
 
-    if (s->running[0] || (saved && saved >= plan->requested_at))
+    if (s->running[0] || (saved && saved >= plan->requested_at && !filled))
         return false;
     return !s->fail_reason[0] || s->extra_run_at < plan->requested_at ||
            llabs(recovery_now_us(recovery) - s->extra_run_at) > RETRY_US;
@@ -124,6 +125,10 @@ static void tell(void *ctx, const struct source *source)
         const struct mirror_record *running = mirror_get(&t->recovery->rest.mirror, POINT, s->running);
 
         item.working = s->running[0] || owes_run(t->recovery, source, plan, s);
+        if (item.saved_at && item.saved_at == s->outgrown_point) {
+            item.saved_at = 0;
+            item.working |= !s->fail_reason[0];
+        }
         schedule_state(t->recovery, s, &item.failure);
         if (item.working)
             item.failure = running ? POINT_OF(running)->fail_reason : "";

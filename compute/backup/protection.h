@@ -31,6 +31,10 @@ WAITS int recovery_follow_dates(struct recovery *recovery);
 /* Starts the deletion of a point whatever its date. Only for `ringstack protect erase`. -EBUSY: it is being restored. */
 WAITS int recovery_erase_point(struct recovery *recovery, const char *id);
 
+/* Notes which new or empty sources were filled after their newest point. Begins with no further source after 'until'.
+ * Any proxy may call it. */
+WAITS void recovery_find_filled(struct recovery *recovery, struct protection_plans plans, int64_t until);
+
 struct protected_item {
     const char *kind, *id, *name, *project;
     int64_t saved_at; /* The time of its newest whole backup at the plan's target; 0: it has none. */
@@ -47,6 +51,7 @@ void recovery_each_source(struct recovery *recovery, struct protection_plans pla
 bool recovery_is_adopting(
     const struct recovery *recovery); /* Imported backups have yet to get their points. */
 bool recovery_point_is_whole(const struct recovery *recovery, const char *point_id);
+bool recovery_point_is_outgrown(const struct recovery *recovery, const char *point_id);
 /* Gives the server the UEFI variables and TPM state of the point, if that has any. */
 WAITS int recovery_put_firmware(struct recovery *recovery, const char *point_id, const char *server_id,
                                 struct error *err);

@@ -8,7 +8,7 @@
 
 COUNTER(disk_maintenances, "Times that a virtual disk which nobody had open was recovered or cleaned.");
 
-enum { RECOVER_MS = 30 * 1000 };
+enum { RECOVER_MS = 30 * 1000, COUNT_EXTENTS = 256, COUNT_STEP_BYTES = 1 << 30 };
 
 void disk_service_allow_bundles(struct disk_service *s)
 {
@@ -48,6 +48,52 @@ int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadlin
                                          .urgent = space_room_of(s, head.policy).share < SHARE_WHOLE};
     head_done(&head);
     disk_shard_drop(&shard);
+    return rc;
+}
+
+WAITS static int count_extents(struct disk *disk, const struct disk_count *count, uint64_t *ret_bytes,
+                               struct error *err)
+{
+    struct disk_extent extents[COUNT_EXTENTS];
+    uint32_t data_flags = count->since ? DISK_DIRTY : 0, found = 0;
+    uint64_t size = disk_size(disk), bytes = 0;
+
+    for (uint64_t at = 0; at < size && bytes < count->enough_bytes;) {
+        int rc =
+            disk_extents(disk, count->since, at, size - at < COUNT_STEP_BYTES ? size - at : COUNT_STEP_BYTES,
+                         extents, COUNT_EXTENTS, &found, err);
+        if (rc)
+            return rc;
+        assert(found > 0);
+        for (uint32_t i = 0; i < found; i++) {
+            at += extents[i].size;
+            bytes += extents[i].flags == data_flags ? extents[i].size : 0;
+        }
+    }
+    *ret_bytes = bytes;
+    return 0;
+}
+
+int disk_count_data(struct disk_service *s, const struct disk_count *count, int64_t deadline,
+                    uint64_t *ret_bytes, struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, &count->disk);
+    struct disk *disk = NULL;
+    struct task_visit visit;
+
+    if (s->stopping)
+        return error_set(err, -ECANCELED, "the node is stopping");
+    wait_group_add(&s->asked, 1);
+    task_visit(&visit, home->env);
+    /* A handle of this process's writer would keep the disk busy after its user has closed it. */
+    int rc = count->snapshot
+                 ? disk_open(home, &count->disk, count->snapshot, DISK_READ_ONLY, deadline, &disk, err)
+                 : disk_open_reader(home, &count->disk, deadline, &disk, err);
+    if (rc == 0)
+        rc = count_extents(disk, count, ret_bytes, err);
+    disk_close(disk);
+    task_visit_end(&visit);
+    wait_group_done(&s->asked);
     return rc;
 }
 

@@ -20,6 +20,16 @@ struct disk_usage {
 WAITS int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadline,
                      struct disk_usage *ret_usage, struct error *err);
 
+struct disk_count {
+    struct disk_id disk;
+    const struct disk_id *snapshot; /* NULL: the disk as it is now, with all acknowledged writes. */
+    const struct disk_id *since;    /* Only what may have been written after this snapshot; NULL: all. */
+    uint64_t enough_bytes;          /* The count may end here. */
+};
+/* Counts the bytes that hold data, by the disk's map. The disk's writer is not disturbed. -ENOENT: no such disk or snapshot. */
+WAITS int disk_count_data(struct disk_service *s, const struct disk_count *count, int64_t deadline,
+                          uint64_t *ret_bytes, struct error *err);
+
 /* Recovers, cleans and defragments a disk that no process has open and that is still in that epoch. Whoever opens,
  * reverts or deletes the disk meanwhile takes it over. After 'until' it stops as soon as it has made progress.
  * The scans of a round that has begun put that stop off. -EBUSY: the disk is in use. -EAGAIN: work is left. */

@@ -1,0 +1,192 @@
+/* Finds the new and the empty sources that were filled after their newest point; see protection.h.
+ *
+ * Protection backs a source up as soon as it exists, which is before it has the data that it was made for. Such a point
+ * is "outgrown": it does not count as protection, and another run follows when the writes have paused. */
+#include "compute/backup/private.h"
+#include "compute/backup/protection.h"
+#include "control/mirror_kind.h"
+#include "proto/cinder.pb-c.h"
+#include "proto/cinder_backup.pb-c.h"
+#include "proxy/block/disk/usage.h"
+
+#define QUIET_US (INT64_C(20) * 1000000)     /* Without many writes; then the run begins. */
+#define WAIT_US_MAX (INT64_C(600) * 1000000) /* For that quiet. */
+
+enum {
+    FILLS_MAX = 12,               /* After so many extra runs, a source is no longer new. */
+    EMPTY_LINKS_MAX = 64,         /* Earlier backups that are looked at to see that one is empty. */
+    GROWTH_PART = 4,              /* A new disk outgrows a point by this fraction of the point's data, */
+    GROWTH_BYTES_MAX = 256 << 20, /* or by so many bytes. */
+    QUIET_BYTES = 1 << 20,
+    FILL_ARENA = 16 * 1024 * 1024
+};
+#define COUNTED_BYTES_MAX (UINT64_C(64) << 30) /* More is worth a run even while the writes go on. */
+
+struct comparison {
+    struct recovery *recovery;
+    bool is_new,
+        is_first; /* The source is in its first day; the point is the one that its creation brought. */
+    bool watched, outgrown; /* True of some disk. */
+    uint64_t written_bytes;
+};
+
+static const ProtobufCMessage *cinder_record(const struct recovery *recovery, const char *prefix,
+                                             const char *id)
+{
+    const struct mirror *mirror = &cinder_rest(recovery->nova->options.cinder)->mirror;
+    const struct mirror_record *record = mirror_get(mirror, mirror_kind_of(mirror, prefix), id);
+
+    return record ? record->message : NULL;
+}
+
+/* Each filling begins the day anew. An operator's request ends it: that backup has what the operator meant to save. */
+static bool is_new(const struct recovery *recovery, const Rs__RecoverySchedule *s,
+                   const Rs__ProtectionPlan *plan)
+{
+    const struct mirror_record *server = mirror_get(&recovery->nova->rest.mirror, SERVER, s->source_id);
+    const Rs__CinderVolume *volume =
+        (const Rs__CinderVolume *)cinder_record(recovery, "volume/", s->source_id);
+    int64_t since = s->filled_at;
+
+    if (since == 0 && server)
+        since = SERVER_OF(server)->created_at;
+    if (since == 0 && volume)
+        since = volume->created_at;
+    return since > plan->requested_at && recovery_now_us(recovery) - since < PROTECTION_DAY_US;
+}
+
+static const Rs__RecoveryPoint *newest_point(const struct recovery *recovery, const Rs__RecoverySchedule *s)
+{
+    const Rs__RecoveryPoint *newest = NULL;
+
+    MIRROR_EACH_BY(r, &recovery->rest.mirror, POINT, "source_id", s->source_id) {
+        const Rs__RecoveryPoint *point = POINT_OF(r);
+
+        if ((!newest || point->taken_at > newest->taken_at) && text_is(point->target, s->target) &&
+            text_is(point_status(recovery, point), "available"))
+            newest = point;
+    }
+    return newest;
+}
+
+/* For a backup whose snapshot the disk lacks, as after a recovery. */
+static bool is_known_empty(const struct recovery *recovery, const char *backup_id)
+{
+    for (int links = 0; links < EMPTY_LINKS_MAX; links++) {
+        const Rs__CinderBackup *b = (const Rs__CinderBackup *)cinder_record(recovery, "backup/", backup_id);
+
+        if (b == NULL || b->stored_bytes)
+            return false;
+        if (slice_starts(slice_str(b->prefix), slice_str(b->id))) /* The first of a series is a full one. */
+            return true;
+        backup_id = b->parent_id;
+    }
+    return false;
+}
+
+WAITS static int count_data(struct recovery *recovery, const struct disk_count *count, uint64_t *ret_bytes)
+{
+    return disk_count_data(recovery->nova->options.disks, count,
+                           env_now(recovery->rest.env) + STEP_MS * NS_PER_MS, ret_bytes, &(struct error){0});
+}
+
+/* A disk keeps the snapshot of its newest backup, under that backup's ID. */
+WAITS static int compare_disk(struct comparison *c, const Rs__RecoveryPart *part)
+{
+    const struct disk_id disk = disk_id_of(part->disk_id), snapshot = disk_id_of(part->id);
+    const struct disk_count held = {disk, &snapshot, NULL,
+                                    c->is_new ? (uint64_t)GROWTH_BYTES_MAX * GROWTH_PART : 1};
+    uint64_t held_bytes = 0, written_bytes = 0;
+    int rc = is_known_empty(c->recovery, part->id) ? 0 : count_data(c->recovery, &held, &held_bytes);
+
+    if (rc || (held_bytes && !c->is_new))
+        return rc == -ENOENT ? 0 : rc;
+    rc = count_data(c->recovery,
+                    &(struct disk_count){disk, NULL, held_bytes ? &snapshot : NULL, COUNTED_BYTES_MAX},
+                    &written_bytes);
+    c->watched = true;
+    c->written_bytes += written_bytes;
+    c->outgrown |=
+        written_bytes > (c->is_first ? 0 : held_bytes / GROWTH_PART) || written_bytes >= GROWTH_BYTES_MAX;
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* False: the schedule stays as it is. */
+static bool note_comparison(Rs__RecoverySchedule *s, const struct comparison *c, int64_t taken_at,
+                            int64_t now_us)
+{
+    if (!c->watched) {
+        s->settled_point = taken_at;
+        return true;
+    }
+    if (!c->outgrown)
+        return false;
+    if (s->outgrown_point != taken_at) {
+        s->outgrown_point = taken_at;
+        s->filled_at = now_us;
+        s->fills++;
+    } else if (c->written_bytes < s->filled_bytes + QUIET_BYTES || now_us - s->filled_at > WAIT_US_MAX) {
+        return false;
+    }
+    s->filled_bytes = c->written_bytes;
+    s->fill_run_at = now_us + QUIET_US;
+    return true;
+}
+
+/* A failure leaves the source to the next call. */
+WAITS static void compare_source(struct recovery *recovery, struct protection_plans plans, const char *id,
+                                 struct arena *arena)
+{
+    const struct mirror_record *record = mirror_get(&recovery->rest.mirror, SCHEDULE, id);
+    Rs__RecoverySchedule *s = record ? record_copy(arena, record->message) : NULL;
+    const Rs__ProtectionPlan *plan = s ? plans.of(plans.ctx, s->project_id) : NULL;
+    const Rs__RecoveryPoint *point = plan ? newest_point(recovery, s) : NULL;
+    struct txn txn;
+
+    if (point == NULL || point->taken_at == s->settled_point ||
+        (point = record_copy(arena, &point->base)) == NULL)
+        return;
+    struct comparison c = {.recovery = recovery,
+                           .is_new = s->fills < FILLS_MAX && is_new(recovery, s, plan),
+                           .is_first = point->run == 1};
+    for (size_t i = 0; i < point->n_parts; i++)
+        if (compare_disk(&c, point->parts[i]) != 0)
+            return;
+    txn_begin(&txn, &recovery->rest.mirror, arena);
+    s = txn_edit(&txn, SCHEDULE, id);
+    if (s == NULL || s->outgrown_point > point->taken_at ||
+        !note_comparison(s, &c, point->taken_at, recovery_now_us(recovery)))
+        return;
+    if (s->fills >
+        FILLS_MAX) /* A disk that is emptied and filled again and again gets one extra run a day. */
+        s->fill_run_at = s->extra_run_at + PROTECTION_DAY_US;
+    txn_set(&txn, SCHEDULE, id, &s->base);
+    (void)txn_commit(&txn);
+}
+
+void recovery_find_filled(struct recovery *recovery, struct protection_plans plans, int64_t until)
+{
+    json_t *ids = json_array();
+    struct arena arena;
+
+    for (const struct mirror_record *r = recovery->rest.mirror.first[SCHEDULE]; r; r = r->after)
+        if (SCHEDULE_OF(r)->protection && SCHEDULE_OF(r)->enabled)
+            json_array_append_new(ids, json_string(SCHEDULE_OF(r)->id));
+    arena_init(&arena, FILL_ARENA);
+    for (size_t i = 0; i < json_array_size(ids) && env_now(recovery->rest.env) < until && !task_cancelled();
+         i++) {
+        compare_source(recovery, plans, json_string_value(json_array_get(ids, i)), &arena);
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    json_decref(ids);
+}
+
+bool recovery_point_is_outgrown(const struct recovery *recovery, const char *point_id)
+{
+    const struct mirror_record *point = mirror_get(&recovery->rest.mirror, POINT, point_id);
+    const struct mirror_record *schedule =
+        point ? mirror_get(&recovery->rest.mirror, SCHEDULE, POINT_OF(point)->source_id) : NULL;
+
+    return schedule && SCHEDULE_OF(schedule)->outgrown_point == POINT_OF(point)->taken_at;
+}
