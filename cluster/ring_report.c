@@ -219,6 +219,17 @@ json_t *ring_report_tolerance(struct ring_tolerance t)
                      (int)t.domains[RING_REGION]);
 }
 
+bool ring_shares_drive(const struct ring *a, const struct ring *b)
+{
+    for (uint32_t id = 0; id < ring_device_end(a); id++) {
+        const struct ring_device *in_a = ring_device(a, (uint16_t)id), *in_b = ring_device(b, (uint16_t)id);
+
+        if (in_a && in_b && in_a->weight > 0 && in_b->weight > 0)
+            return true;
+    }
+    return false;
+}
+
 static json_int_t data_bytes(const struct policy *policy, const struct ring_capacity *capacity)
 {
     uint64_t bytes = capacity->usable_bytes / policy_fragments(policy) * policy->k;

@@ -15,6 +15,9 @@ struct text;
 /* The state and size of every drive. Borrows 'cloud'. */
 struct ring_drives cloud_ring_drives(const struct cloud *cloud);
 
+/* Does a drive take data of both rings? */
+bool ring_shares_drive(const struct ring *a, const struct ring *b);
+
 /* Brings cloud->detector->room up to date for this node's drives. */
 WAITS void cloud_ask_own_drives(struct cloud *cloud);
 /* All drives with their fill as it concerns a ring with this rule, by id, to free(). NULL without memory. */

@@ -27,6 +27,8 @@ struct recovering {
     struct client client;
     struct restore restore;
     struct restore_options given;
+    struct restore_needs needs;
+    bool checks_space;
     bool give_up, steered; /* 'steered': the cluster has this command's target and options. */
     char line[512];        /* The last line of progress, without its bytes. */
     time_t said_at;
@@ -37,12 +39,15 @@ struct recovering {
 
 WAITS static void read_records(struct env *env, void *arg)
 {
-    struct restore *r = arg;
+    struct recovering *x = arg;
+    struct restore *r = &x->restore;
 
     r->env = env;
     r->rc = restore_read_backup(r);
     if (r->rc == 0)
         r->rc = restore_prepare(r);
+    if (r->rc == 0 && x->checks_space && x->needs.bytes == NULL)
+        r->rc = restore_measure_needs(r, &x->needs);
 }
 
 /* The node may run as another user than the command. */
@@ -72,26 +77,72 @@ static void delete_file(struct recovering *x)
     x->file[0] = '\0';
 }
 
+static void print_room(FILE *out, const json_t *policies)
+{
+    char needed[16], raw[16], room[16];
+
+    for (size_t i = 0; i < json_array_size(policies); i++) {
+        const json_t *policy = json_array_get(policies, i);
+
+        fprintf(out,
+                "policy %s needs %s (%s with redundancy), and has room for %s; all data takes %lld%% of its "
+                "drives' free space\n",
+                string_of(policy, "name"), size_text(needed, number_of(policy, "needed_bytes")),
+                size_text(raw, number_of(policy, "raw_bytes")),
+                size_text(room, number_of(policy, "free_bytes")), number_of(policy, "percent"));
+    }
+}
+
+static int check_needs(struct recovering *x)
+{
+    struct client *c = &x->client;
+    json_t *answer = NULL;
+
+    if (x->needs.all_hidden && !x->give_up)
+        return error_set(&c->err, -E_CONFLICT,
+                         "the backups that the records name were deleted or overwritten; give --as-of with a "
+                         "time before that, or --give-up to recover without them");
+    int rc = client_call(c, "POST", "/recovery/room", json_pack("{s:[O]}", "needs", x->needs.bytes), &answer);
+    if (rc)
+        return rc;
+    bool fits = flag_of(answer, "fits");
+    if (!fits || !c->json)
+        print_room(fits ? stdout : stderr, json_object_get(answer, "policies"));
+    json_decref(answer);
+    if (fits)
+        return 0;
+    return error_set(
+        &c->err, -E_CONFLICT,
+        "the data does not fit: this cluster has too little space. Nothing was changed here or at the "
+        "target. Add drives and repeat the command, or give --no-space-check to bring back what fits");
+}
+
 static int import_records(struct recovering *x, const json_t *status)
 {
     const struct kernel_options options = {.cpu_threads = 1, .io_threads = 2, .no_uring = true};
     struct restore *r = &x->restore;
     struct client *c = &x->client;
 
+    x->checks_space &= !flag_of(status, "lacks_records"); /* That recovery has begun. */
     r->data = c->data;
     r->cluster = strtoull(string_of(status, "cluster"), NULL, 16);
-    int rc = kernel_main(&options, read_records, r);
+    int rc = kernel_main(&options, read_records, x);
     if (rc || r->rc) {
         keyset_done(&r->records);
         return error_set(&c->err, -E_CONFLICT, "%s",
                          r->err.text[0] ? r->err.text : error_text(rc ? rc : r->rc));
+    }
+    if (x->checks_space && (rc = check_needs(x)) != 0) {
+        keyset_done(&r->records);
+        return rc;
     }
     snprintf(x->file, sizeof x->file, "%.*s/" DISASTER_FILE, (int)(sizeof x->file - sizeof "/" DISASTER_FILE),
              r->data);
     rc = write_records(r, x->file, &c->err);
     keyset_done(&r->records);
     if (rc == 0 && !flag_of(status, "lacks_records"))
-        rc = client_call(c, "POST", "/recovery/import", NULL, NULL);
+        rc = client_call(c, "POST", "/recovery/import", json_pack("{s:b}", "as_of", x->given.as_of != NULL),
+                         NULL);
     if (rc)
         delete_file(x);
     if (rc == 0 && !c->json)
@@ -175,6 +226,10 @@ static void say_progress(struct recovering *x, const json_t *status)
                  obstacle[0] ? ": " : "", obstacle);
     else if (strcmp(phase, "backups") == 0)
         snprintf(line, sizeof line, "importing the backups of servers, volumes and images");
+    else if (strcmp(string_of(status, "kind"), DISASTER_VERSIONS) == 0)
+        snprintf(line, sizeof line,
+                 "the data is back; making the earlier versions at the target current again%s%s",
+                 obstacle[0] ? "; retrying " : "", obstacle);
     else if (strcmp(phase, "data") == 0)
         snprintf(line, sizeof line, "bringing back data: %lld of %lld done%s%s",
                  total - number_of(status, "left"), total, obstacle[0] ? "; retrying " : "", obstacle);
@@ -195,6 +250,11 @@ static int advance(struct recovering *x, const json_t *status)
             x->restore.rehearsal
                 ? "this cluster has begun a real recovery; leave out --rehearsal"
                 : "this cluster is a rehearsal; give --rehearsal, or form a new cluster for a real recovery");
+    if (x->given.as_of && json_object_get(status, "target") &&
+        (uint64_t)number_of(status, "as_of_us") != x->given.settings.as_of_us)
+        return error_set(&x->client.err, -E_CONFLICT,
+                         "this cluster has begun a recovery %s; form a new cluster for this --as-of",
+                         number_of(status, "as_of_us") ? "as of another time" : "without --as-of");
     say_progress(x, status);
     if (strcmp(phase, "done") == 0)
         return 0;
@@ -240,6 +300,8 @@ static int print_result(struct recovering *x)
         return client_failed(c);
     const json_t *findings = json_object_get(report, "findings");
     size_t count = json_array_size(findings);
+    if (!c->json)
+        backup_print_returned(report);
     if (c->json)
         print_json(report);
     else
@@ -253,12 +315,15 @@ static int print_result(struct recovering *x)
 
 int cluster_run_recover(int argc, char **argv)
 {
-    static struct recovering x = {.restore = {.import = true, .recover = true, .reset_admin = true}};
+    static struct recovering x = {.restore = {.import = true, .recover = true, .reset_admin = true},
+                                  .checks_space = true};
     struct restore *r = &x.restore;
     /* clang-format off */
     const struct cli_option options[] = {
         {"recovery-key", CLI_STRING, "FILE", "a file with the lost cloud's recovery key", &x.given.key_file, 0, 0},
         TARGET_CLI_OPTIONS(x.given.target),
+        AS_OF_CLI_OPTION(x.given),
+        {"space-check", CLI_BOOL, NULL, "refuse to begin if the data does not fit (default: yes; --no-space-check)", &x.checks_space, 0, 0},
         {"rehearsal", CLI_BOOL, NULL, "the cloud is not lost: this cluster never changes anything at a target", &r->rehearsal, 0, 0},
         {"give-up", CLI_BOOL, NULL, "report what keeps failing as not returned, instead of retrying it", &x.give_up, 0, 0},
         CLI_END};
@@ -289,6 +354,7 @@ int cluster_run_recover(int argc, char **argv)
     else
         rc = follow(&x);
     restore_options_done(&x.given);
+    json_decref(x.needs.bytes);
     delete_file(&x);
     return rc ? client_failed(&x.client) : print_result(&x);
 }

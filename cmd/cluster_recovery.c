@@ -133,6 +133,24 @@ void backup_print_finding(const json_t *finding)
     putchar('\n');
 }
 
+/* Ages count back from the start of the recovery. */
+void backup_print_returned(const json_t *report)
+{
+    const json_t *returned = json_object_get(report, "returned");
+    char time[32], age[32];
+
+    for (size_t i = 0; i < json_array_size(returned); i++) {
+        const json_t *one = json_array_get(returned, i);
+
+        printf("%-12s %-22s ", "returned", string_of(one, "kind"));
+        print_plain(stdout, string_of(one, "id"));
+        printf("%s", string_of(one, "name")[0] ? "  " : "");
+        print_plain(stdout, string_of(one, "name"));
+        printf(": from %s, %s old\n", time_of(one, "time", time),
+               duration_text(age, number_of(one, "age_seconds")));
+    }
+}
+
 static void print_report(const json_t *answer)
 {
     const json_t *restore = json_object_get(answer, "restore"),
@@ -145,6 +163,7 @@ static void print_report(const json_t *answer)
     }
     printf("restored at %s from a backup of %s\n", time_of(restore, "time", restored),
            time_of(restore, "backup_time", backup));
+    backup_print_returned(answer);
     for (size_t i = 0; i < json_array_size(findings); i++)
         backup_print_finding(json_array_get(findings, i));
     if (flag_of(restore, "pending"))

@@ -136,6 +136,9 @@ WAITS static int print_backups(struct restore *r)
 static int load_target(struct restore_options *o, struct error *err)
 {
     o->settings = (struct target_settings){.record = RS__TARGET__INIT, .secret = "", .read_only = true};
+    if (o->as_of && (!time_parse(slice_str(o->as_of), &o->settings.as_of_us) || o->settings.as_of_us == 0))
+        return error_set(err, -E_SYNTAX,
+                         "--as-of takes a time such as 2026-01-31T12:00:00Z or 2026-01-31T13:00:00+01:00");
     o->request = json_pack("{s:s}", "name", "restore");
     int rc = target_options_request(&o->target, o->request, err);
     if (rc == 0)
@@ -244,6 +247,7 @@ int cluster_run_restore(int argc, char **argv)
         {"reset-admin", CLI_BOOL, NULL, "give the user admin the password in this cluster's openrc file", &r.reset_admin, 0, 0},
         STORE_OPTIONS(r),
         TARGET_CLI_OPTIONS(given.target),
+        AS_OF_CLI_OPTION(given),
         CLI_END};
     struct cli_command command = {"ringstack cluster restore",
         "Restore the control store of a stopped cluster from a file, or from an automatic backup on this machine's drives or at a "
@@ -262,6 +266,10 @@ int cluster_run_restore(int argc, char **argv)
          t->ca_file) &&
         !(t->endpoint && t->bucket && t->access_key && t->secret_file))
         return cli_usage(&command, "a target needs --endpoint, --bucket, --access-key and --secret-key-file");
+    if (given.as_of && !(t->endpoint && r.list))
+        return cli_usage(
+            &command,
+            "--as-of needs --list and a target; 'ringstack cluster recover --as-of' restores from that time");
     if (given.key_file && t->secret_file && strcmp(given.key_file, "-") == 0 &&
         strcmp(t->secret_file, "-") == 0)
         return cli_usage(&command, "only one of the keys can come from standard input");

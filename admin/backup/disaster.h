@@ -17,6 +17,9 @@
 #define DISASTER_WANTED                                                                                      \
     RESTORE_PREFIX "wanted/" /* KIND/ID follow. The value is the record as the backup had it. */
 #define DISASTER_DISKS RESTORE_PREFIX "disk/"
+#define DISASTER_VERSIONS                                                                                    \
+    "earlier-versions"                 /* A kind that is wanted. The value is the last key that is done. */
+#define DISASTER_LOST "recovery-lost/" /* KIND/ID follow. These outlive the report. */
 #define DISASTER_SERVER_FAULT "The server is being recovered from its backup."
 #define NOT_RETURNED "not-returned"
 
@@ -36,6 +39,10 @@ WAITS int disaster_call_import(struct cloud *cloud, const json_t *request, json_
 WAITS int disaster_call_take_over(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                                   struct error *err);
 WAITS int disaster_call_data(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                             struct error *err);
+
+/* disaster_room.c: would the data fit? "needs" is a list of objects, each with bytes by the name of a storage policy. */
+WAITS int disaster_call_room(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);
 
 /* disaster_import.c: what the import waits for; "" if this node does not know. */

@@ -203,11 +203,11 @@ WAITS static int fill(struct bucket_return *br)
         rc = lifecycle_index_add(r->cloud->services->objects, c->account, c->name, protection_deadline(pr),
                                  &r->arena, &r->err);
     container_unref(c);
-    if (rc)
+    int64_t saved_at = br->snapshot ? b->snapshots[br->snapshot]->taken_at : b->current_at;
+    if (rc || (rc = disaster_report_returned(r, br->name, saved_at)) != 0)
         return rc;
-    return disaster_report_age(r, b->project_id, br->name,
-                               br->snapshot ? b->snapshots[br->snapshot]->taken_at : b->current_at,
-                               br->snapshot > 0 || br->newer_failed);
+    return disaster_report_age(r, b->project_id, br->name, saved_at,
+                               br->snapshot > 0 || br->newer_failed ? DISASTER_UNREADABLE : NULL);
 }
 
 static bool set_present(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -241,8 +241,7 @@ int disaster_bucket(struct returning *r)
     if (rc == 0)
         rc = fill(&br);
     if (rc == -EEXIST || disaster_is_final(r, rc)) {
-        rc = disaster_report(r, &(struct finding){"bucket", b->id, br.name, NOT_RETURNED},
-                             r->err.text[0] ? r->err.text : error_text(rc));
+        rc = disaster_report_lost(r, br.name, disaster_cause(r, rc));
         if (b->n_snapshots)
             return rc;
     }
@@ -276,7 +275,8 @@ int disaster_local_backup(struct returning *r)
         b->fail_reason = "";
         b->work = RS__CINDER_BACKUP_JOB__BACKUP_VERIFY;
         b->done_bytes = 0;
-        return disaster_write(r, &stored, &b->base);
+        rc = disaster_report_returned(r, b->name, b->data_timestamp);
+        return rc ? rc : disaster_write(r, &stored, &b->base);
     }
     rc = disaster_report(r, &(struct finding){r->kind, r->id, b->name, NOT_RETURNED},
                          "it was stored in the cluster, and its bucket has no backup that holds it");

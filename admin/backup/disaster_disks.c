@@ -11,6 +11,7 @@
 #include "compute/server/server.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/disk/reclaim.h"
+#include "proxy/block/disk/usage.h"
 
 #define ENCRYPTED "encrypted:" /* Before the policy in a volume's record. */
 #define GIB (UINT64_C(1) << 30)
@@ -172,11 +173,16 @@ WAITS static int read_note(struct returning *r, const char *disk_id, Rs__Recover
     return rc == 0 && *ret == NULL ? -ENOMEM : rc;
 }
 
-/* A backup that was given up, and not found damaged, may hold data that exists nowhere else. */
-WAITS static int pass_over(struct disk_return *d, bool damaged)
+/* A backup that was given up, and not found damaged, may hold data that exists nowhere else. No older one stands in
+ * for a backup that does not fit, so that a later recovery still finds the disk lost and brings all of it back. */
+WAITS static int pass_over(struct disk_return *d, int failure)
 {
-    int rc = damaged ? 0 : recovery_keep_points(d->r->cloud->services->recovery, d->note->backup_id);
+    int rc =
+        failure == -E_CORRUPT ? 0 : recovery_keep_points(d->r->cloud->services->recovery, d->note->backup_id);
 
+    d->note->no_space = failure == -ENOSPC;
+    if (d->note->failure[0] == '\0')
+        d->note->failure = protection_text(&d->r->arena, slice_str(disaster_cause(d->r, failure)));
     return rc ? rc : texts_add(&d->r->arena, &d->note->damaged, &d->note->n_damaged, d->note->backup_id);
 }
 
@@ -189,11 +195,11 @@ WAITS static int return_disk(struct disk_return *d)
 
     if (rc == 0)
         rc = read_note(r, d->id, &d->note);
-    while (rc == 0 && (backup = choose_backup(d)) != NULL && !d->note->done) {
+    while (rc == 0 && (backup = choose_backup(d)) != NULL && !d->note->done && !d->note->no_space) {
         rc = fill_from(d, backup);
         d->note->done = rc == 0;
         if (disaster_is_final(r, rc))
-            rc = pass_over(d, rc == -E_CORRUPT);
+            rc = pass_over(d, rc);
         if (rc == 0)
             rc = write_note(d);
     }
@@ -201,17 +207,20 @@ WAITS static int return_disk(struct disk_return *d)
         return rc;
     if (d->note->backup_id[0] && (rc = discard(r, d->id)) != 0)
         return rc;
+    if (d->note->no_space)
+        return error_set(&r->err, -ENODATA, DISASTER_NO_SPACE "; its backups stay at the target");
+    if (d->note->failure[0])
+        return error_set(&r->err, -ENODATA, "none of its backups could be restored: %s", d->note->failure);
     return error_set(&r->err, -ENODATA, "%s",
                      d->newer_failed || d->note->n_damaged ? "none of its backups can be read"
                                                            : "it has no backup at a target");
 }
 
-/* The default policy stands in for one that this cluster lacks. */
-static const struct policy *policy_named(struct returning *r, const char *name)
+const struct policy *disaster_policy(const struct cloud *cloud, const char *name)
 {
-    const struct policy *policy = object_service_policy(r->cloud->services->objects, slice_str(name));
+    const struct policy *policy = object_service_policy(cloud->services->objects, slice_str(name));
 
-    return policy_current(policy ? policy : object_service_policy(r->cloud->services->objects, SLICE_NONE));
+    return policy_current(policy ? policy : object_service_policy(cloud->services->objects, SLICE_NONE));
 }
 
 WAITS static int report(struct returning *r, const char *name, const char *outcome, const char *why)
@@ -219,14 +228,52 @@ WAITS static int report(struct returning *r, const char *name, const char *outco
     return disaster_report(r, &(struct finding){r->kind, r->id, name, outcome}, why);
 }
 
+/* Why the disk is known to lack newer data; NULL: it is not. */
+static const char *newer_failure(struct disk_return *d)
+{
+    struct returning *r = d->r;
+
+    if (d->note->failure[0]) {
+        const char *why =
+            arena_printf(&r->arena, "a newer backup could not be restored: %s", d->note->failure);
+        return why ? why : DISASTER_UNREADABLE;
+    }
+    if (d->newer_failed)
+        return DISASTER_UNREADABLE;
+    if (recovery_point_is_outgrown(r->cloud->services->recovery, d->note->point_id))
+        return "it was filled after that backup";
+    return NULL;
+}
+
+/* The records cannot tell whether an empty disk was filled in the cloud's last minutes, so each one is named. */
+WAITS static int report_contents(struct disk_return *d, const char *kind, const char *name)
+{
+    struct returning *r = d->r;
+    const struct disk_count count = {.disk = disk_id_of(d->id), .enough_bytes = 1};
+    char time[TIME_ISO_MAX];
+    uint64_t bytes = 0;
+    int rc = disk_count_data(r->cloud->services->disks, &count,
+                             protection_deadline(r->cloud->services->protection), &bytes, &r->err);
+
+    if (rc)
+        return rc;
+    if (bytes)
+        return disaster_report_age(r, d->project, name, d->saved_at, newer_failure(d));
+    time_iso((uint64_t)d->saved_at, time);
+    const char *more = newer_failure(d);
+    const char *why = arena_printf(&r->arena, "its backup of %.19sZ holds no data; %s", time,
+                                   more ? more : "whatever was written later is lost");
+    return why ? disaster_report(r, &(struct finding){kind, d->id, name, "empty"}, why) : -ENOMEM;
+}
+
 /* --- Images. --- */
 
 /* '*io_count' are the copies that are there. Two stores that this cluster lacks become one. */
 WAITS static int return_copy(struct returning *r, Rs__GlanceImage *saved, Rs__GlanceCopy *copy,
-                             size_t *io_count)
+                             size_t *io_count, int64_t *ret_saved_at)
 {
     struct protection *pr = r->cloud->services->protection;
-    const struct policy *policy = policy_named(r, copy->store);
+    const struct policy *policy = disaster_policy(r->cloud, copy->store);
     struct disk_id id = disk_id_of(copy->disk);
     char group[IMAGE_GROUP_MAX];
     struct disk_return d = {r,
@@ -246,6 +293,7 @@ WAITS static int return_copy(struct returning *r, Rs__GlanceImage *saved, Rs__Gl
         rc = report(r, saved->name, "changed", "this cluster lacks its store, so it is in the default one");
     copy->store = protection_text(&r->arena, slice_str(policy->name));
     saved->copies[(*io_count)++] = copy;
+    *ret_saved_at = d.saved_at;
     return rc;
 }
 
@@ -254,15 +302,16 @@ int disaster_image(struct returning *r)
     Rs__GlanceImage *saved = RECORD_UNPACK(&r->arena, rs__glance_image, r->saved), *image = NULL;
     struct stored_record stored;
     size_t count = 0;
+    int64_t saved_at = 0;
 
     if (saved == NULL)
         return -ENOMEM;
     int rc = saved->n_copies ? 0 : error_set(&r->err, -ENODATA, "it was still being saved");
     for (size_t i = 0; rc == 0 && i < saved->n_copies; i++)
-        rc = return_copy(r, saved, saved->copies[i], &count);
+        rc = return_copy(r, saved, saved->copies[i], &count, &saved_at);
     bool lost = rc == -ENODATA;
     if (lost)
-        rc = report(r, saved->name, NOT_RETURNED, r->err.text);
+        rc = disaster_report_lost(r, saved->name, r->err.text);
     if (rc == 0 && lost)
         rc = protection_delete(r->cloud->services->protection, PROTECTED_IMAGE, r->id);
     if (rc ||
@@ -271,6 +320,8 @@ int disaster_image(struct returning *r)
     for (size_t i = 0; rc == 0 && (lost || image == NULL) && i < count; i++)
         rc = discard(r, saved->copies[i]->disk);
     if (rc || image == NULL || image->n_copies)
+        return rc;
+    if (!lost && (rc = disaster_report_returned(r, saved->name, saved_at)) != 0)
         return rc;
     image->copies = saved->copies;
     image->n_copies = count;
@@ -304,7 +355,8 @@ WAITS static int revive_volume(struct disk_return *d, const Rs__CinderVolume *sa
     struct disk_info info;
     int rc = disk_info(r->cloud->services->disks, &id, protection_deadline(pr), &info, &r->err);
 
-    if (rc || (rc = disaster_report_age(r, v->project_id, v->name, d->saved_at, d->newer_failed)) != 0)
+    if (rc || (rc = report_contents(d, r->kind, v->name)) != 0 ||
+        (rc = disaster_report_returned(r, v->name, d->saved_at)) != 0)
         return rc;
     v->policy = arena_printf(&r->arena, "%s%s", info.key.size ? ENCRYPTED : "", policy->name);
     if (v->policy == NULL)
@@ -327,7 +379,8 @@ int disaster_volume(struct returning *r)
     if (saved == NULL)
         return -ENOMEM;
     bool encrypted = slice_starts(slice_str(saved->policy), SLICE(ENCRYPTED));
-    const struct policy *policy = policy_named(r, saved->policy + (encrypted ? strlen(ENCRYPTED) : 0));
+    const struct policy *policy =
+        disaster_policy(r->cloud, saved->policy + (encrypted ? strlen(ENCRYPTED) : 0));
     struct disk_return d = {
         r,     saved->project_id,
         r->id, "volume_id",
@@ -335,7 +388,7 @@ int disaster_volume(struct returning *r)
     int rc = return_disk(&d);
     bool lost = rc == -ENODATA;
     if (lost)
-        rc = report(r, saved->name, NOT_RETURNED, r->err.text);
+        rc = disaster_report_lost(r, saved->name, r->err.text);
     if (rc ||
         (rc = disaster_read(r, "cinder/volume/", r->id, &rs__cinder_volume__descriptor, &v, &stored)) != 0)
         return rc;
@@ -353,12 +406,19 @@ struct server_return {
     const Rs__NovaServer *saved;
     const char *point; /* That its first disk came from; NULL: none has yet. */
     bool mixed;        /* Another came from another. */
+    int64_t saved_at;  /* Of its oldest disk; 0: none has come back. */
     bool kept[SERVER_DISKS_MAX];
     bool root_lost;
 };
 
-static void note_point(struct server_return *s, const char *point)
+static void note_point(struct server_return *s, const Rs__RecoveredDisk *note)
 {
+    const char *point = note->point_id;
+    struct cinder_backup backup;
+
+    if (cinder_backup_get(s->r->cloud->services->cinder, note->backup_id, &s->r->arena, &backup) == 0 &&
+        (s->saved_at == 0 || backup.time_us < s->saved_at))
+        s->saved_at = backup.time_us;
     s->mixed |= s->point && (strcmp(s->point, point) != 0 || !point[0]);
     s->point = s->point ? s->point : point;
 }
@@ -381,9 +441,11 @@ WAITS static int check_volume(struct server_return *s, const char *id)
 
     if (rc || (rc = read_note(s->r, id, &note)) != 0)
         return rc;
+    if (note->no_space)
+        return error_set(&s->r->err, -ENODATA, "its volume did not return; " DISASTER_NO_SPACE);
     if (!note->done)
         return error_set(&s->r->err, -ENODATA, "its volume did not return");
-    note_point(s, note->point_id);
+    note_point(s, note);
     return 0;
 }
 
@@ -397,7 +459,7 @@ WAITS static int return_server_disk(struct server_return *s, const Rs__NovaDisk 
         disk->disk_id,
         "volume_id",
         disk->disk_id,
-        .shape = {.size = (uint64_t)disk->size * GIB, .policy = policy_named(r, "")->index}};
+        .shape = {.size = (uint64_t)disk->size * GIB, .policy = disaster_policy(r->cloud, "")->index}};
 
     if (disk->volume_id[0])
         return check_volume(s, disk->volume_id);
@@ -409,8 +471,8 @@ WAITS static int return_server_disk(struct server_return *s, const Rs__NovaDisk 
     int rc = return_disk(&d);
     if (rc)
         return rc;
-    note_point(s, d.note->point_id);
-    return disaster_report_age(r, s->saved->project_id, s->saved->name, d.saved_at, d.newer_failed);
+    note_point(s, d.note);
+    return report_contents(&d, "disk-of-server", s->saved->name);
 }
 
 WAITS static int return_server_disks(struct server_return *s)
@@ -426,7 +488,7 @@ WAITS static int return_server_disks(struct server_return *s)
         s->kept[i] = rc == 0;
         s->root_lost = rc == -ENODATA && disk == root;
         if (s->root_lost)
-            rc = report(r, s->saved->name, NOT_RETURNED, r->err.text);
+            rc = disaster_report_lost(r, s->saved->name, r->err.text);
         else if (rc == -ENODATA)
             rc = disaster_report(
                 r, &(struct finding){"disk-of-server", disk->disk_id, s->saved->name, NOT_RETURNED},
@@ -436,6 +498,8 @@ WAITS static int return_server_disks(struct server_return *s)
         return rc;
     if (s->root_lost)
         return recovery_keep_points(r->cloud->services->recovery, r->id);
+    if ((rc = disaster_report_returned(r, s->saved->name, s->saved_at ? s->saved_at : r->records_at)) != 0)
+        return rc;
     if (s->mixed)
         rc = report(r, s->saved->name, "changed", "its disks are from backups of different times");
     if (rc == 0 && s->point)
@@ -546,7 +610,7 @@ WAITS static int settle_backup(struct returning *r, const char *id)
         rc = disaster_write(r, &stored, NULL);
         return rc ? rc : mirror_refresh((struct mirror *)mirror, stored.key);
     }
-    if (view.damaged || (rc = read_note(r, b->volume_id, &note)) != 0 || note->done)
+    if (view.damaged || (rc = read_note(r, b->volume_id, &note)) != 0 || note->backup_id[0])
         return rc;
     return disaster_report(r, &(struct finding){r->kind, id, b->name, "unrecorded"},
                            "its server, volume or image is newer than the records; restore it as a new one");

@@ -63,14 +63,14 @@ bool disaster_lacks_records(const struct cloud *cloud)
 int disaster_call_held(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     (void)request, (void)err;
-    *ret_answer = json_pack("{s:b, s:b}", "held",
+    *ret_answer = json_pack("{s:b, s:b, s:b}", "upgraded", true, "held",
                             (cloud->services->hold && cloud->services->hold->held) ||
                                 !(cloud->plan->proxy || cloud->plan->compute),
                             "ready", cloud->ready);
     return 0;
 }
 
-/* 'state' is "held" or "ready". */
+/* 'state' is "held", "ready" or "upgraded". */
 WAITS static int require_of_all(struct cloud *cloud, const char *state, struct error *err)
 {
     int rc = 0;
@@ -317,7 +317,7 @@ int disaster_call_import(struct cloud *cloud, const json_t *request, json_t **re
     char node[16];
     int rc = proxy_call_begin(cloud, err);
 
-    (void)request, (void)ret_answer;
+    (void)ret_answer;
     if (rc)
         return rc;
     arena_init(&arena, PROTECTION_ARENA);
@@ -325,6 +325,8 @@ int disaster_call_import(struct cloud *cloud, const json_t *request, json_t **re
     arena_done(&arena);
     if (rc == 0)
         rc = require_of_all(cloud, "ready", err);
+    if (rc == 0 && json_is_true(json_object_get(request, "as_of"))) /* Release 0.4 would read the present. */
+        rc = require_of_all(cloud, "upgraded", err);
     if (rc == 0)
         rc = load_file(cloud, &records, err);
     keyset_done(&records);

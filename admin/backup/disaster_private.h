@@ -5,6 +5,9 @@
 #include "admin/backup/disaster.h"
 #include "admin/backup/protection_private.h"
 
+#define DISASTER_NO_SPACE "this cluster has no space left: its drives are full"
+#define DISASTER_UNREADABLE "newer backups cannot be read"
+
 enum { DISASTER_ADOPTING_S = 90 /* A backup whose point cannot be made holds the recovery up no longer. */ };
 
 /* One attempt at one thing that is wanted. */
@@ -13,8 +16,10 @@ struct returning {
     const char *kind, *id;
     struct slice saved; /* Its record in the backup. */
     int64_t records_at; /* The time of that backup. */
-    bool gives_up;      /* The operator does not want to wait for what keeps failing. */
-    uint64_t *bytes;    /* Of all that has come back, for the progress. */
+    const char *records_name;
+    bool gives_up;   /* The operator does not want to wait for what keeps failing. */
+    bool reported;   /* This attempt has written the one finding that stands for many. */
+    uint64_t *bytes; /* Of all that has come back, for the progress. */
     struct arena arena;
     struct error err;
 };
@@ -28,13 +33,24 @@ WAITS int disaster_target(struct returning *r);
 WAITS int disaster_image(struct returning *r);
 WAITS int disaster_volume(struct returning *r);
 WAITS int disaster_server(struct returning *r);
+WAITS int disaster_versions(struct returning *r);
 /* At the end: deletes the records of backups that retention had deleted, and reports those that nothing has claimed. */
 WAITS int disaster_settle_backups(struct returning *r);
 
+/* disaster_report.c */
 WAITS int disaster_report(struct returning *r, const struct finding *finding, const char *why);
-/* Reports data that is from an older backup than the project's plan promises. */
+/* Reports that the thing itself did not return, and keeps that for later recoveries. */
+WAITS int disaster_report_lost(struct returning *r, const char *name, const char *why);
+/* Reports that it has come back, with data of this time. */
+WAITS int disaster_report_returned(struct returning *r, const char *name, int64_t saved_at);
+/* Why the step failed with 'rc'. Never NULL. */
+const char *disaster_cause(struct returning *r, int rc);
+/* Reports data that is from an older backup than the project's plan promises. 'newer_failure' is why newer backups were passed over, or NULL. */
 WAITS int disaster_report_age(struct returning *r, const char *project, const char *name, int64_t saved_at,
-                              bool newer_failed);
+                              const char *newer_failure);
+
+/* The default policy stands in for one that this cluster lacks. */
+const struct policy *disaster_policy(const struct cloud *cloud, const char *name);
 /* Is it still to come back? */
 WAITS int disaster_is_wanted(struct returning *r, const char *kind, const char *id, bool *ret);
 /* Is the failure final? It is if the backup is damaged, or the operator gives up. */

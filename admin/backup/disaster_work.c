@@ -10,6 +10,7 @@
 #include "admin/json_record.h"
 #include "admin/proxy_call.h"
 #include "control/sealed_dump.h"
+#include "proxy/target/versions.h"
 
 enum {
     TICK_MS = 1000,
@@ -27,6 +28,9 @@ static const struct step {
              {"bucket", disaster_bucket, false},   {"volume-backup", disaster_local_backup, false},
              {"target", disaster_target, false},   {"image", disaster_image, false},
              {"volume", disaster_volume, false},   {"server", disaster_server, false}};
+
+/* After all of those, since it can take days and no guest needs it. */
+static const struct step last_step = {DISASTER_VERSIONS, disaster_versions, false};
 
 /* --- Records. --- */
 
@@ -73,34 +77,36 @@ bool disaster_is_final(const struct returning *r, int rc)
            (r->gives_up && rc && rc != -EAGAIN && rc != -ECANCELED && !task_cancelled());
 }
 
-int disaster_report(struct returning *r, const struct finding *finding, const char *why)
-{
-    struct arena arena; /* Its own, so that a step whose arena is full can still be given up. */
+/* --- Earlier versions at the target. --- */
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    struct control_entry entry = finding_entry_why(&arena, finding, protection_text(&arena, slice_str(why)));
-    int rc = entry.value.size ? control_put(r->cloud->control, entry.key, entry.value, NULL) : -ENOMEM;
-    arena_done(&arena);
-    return rc;
+WAITS static int note_reinstated(void *ctx, const char *key, uint64_t copied_bytes)
+{
+    struct returning *r = ctx;
+    char wanted[sizeof DISASTER_WANTED DISASTER_VERSIONS "/" + TARGET_NAME_MAX];
+
+    if (!agent_works(r->cloud->services->protection->agent))
+        return -EAGAIN;
+    *r->bytes += copied_bytes;
+    snprintf(wanted, sizeof wanted, DISASTER_WANTED DISASTER_VERSIONS "/%s", r->id);
+    return control_put(r->cloud->control, slice_str(wanted), slice_str(key), NULL);
 }
 
-int disaster_report_age(struct returning *r, const char *project, const char *name, int64_t saved_at,
-                        bool newer_failed)
+WAITS static int report_not_reinstated(void *ctx, const char *why)
 {
-    struct protection *pr = r->cloud->services->protection;
-    const Rs__ProtectionPlan *plan = protection_plan(pr, project);
-    int64_t interval_us = plan ? plan->interval_s * PROTECTION_SECOND_US : 0;
-    char time[TIME_ISO_MAX];
+    struct returning *r = ctx;
 
-    if (strcmp(r->kind, "bucket") == 0) /* One without changes is looked at daily. */
-        interval_us = PROTECTION_DAY_US;
-    if (plan && !newer_failed && saved_at >= r->records_at - 2 * interval_us)
+    if (r->reported)
         return 0;
-    time_iso((uint64_t)saved_at, time);
-    const char *why =
-        arena_printf(&r->arena, "its data is from %.19sZ; %s", time,
-                     newer_failed ? "newer backups cannot be read" : "there is no newer backup");
-    return why ? disaster_report(r, &(struct finding){r->kind, r->id, name, "older"}, why) : -ENOMEM;
+    r->reported = true;
+    return disaster_report(r, &(struct finding){r->kind, r->id, "", NOT_RETURNED}, why);
+}
+
+int disaster_versions(struct returning *r)
+{
+    const struct target_reinstatement how = {arena_str(&r->arena, r->saved), note_reinstated,
+                                             r->gives_up ? report_not_reinstated : NULL, r};
+
+    return how.after ? target_reinstate(r->cloud->services->targets, r->id, &how, &r->err) : -ENOMEM;
 }
 
 /* --- A pass. --- */
@@ -121,6 +127,7 @@ static struct returning begin_returning(const struct pass *p, const char *kind, 
                           .kind = kind,
                           .id = id,
                           .records_at = json_number_of(p->state, "backup_time") * PROTECTION_SECOND_US,
+                          .records_name = json_text_of(p->state, "backup"),
                           .gives_up = json_is_true(json_object_get(p->state, "give_up")),
                           .bytes = &pr->progress.bytes};
 
@@ -144,8 +151,7 @@ WAITS static void run_one(void *arg, uint32_t at)
         rc = control_delete(p->cloud->control, entry->key, NULL);
     p->left += rc != 0;
     if (rc && rc != -EAGAIN && rc != -ECANCELED) {
-        error_set(&p->obstacle, rc, "%s %s: %s", r.kind, r.id ? r.id : "",
-                  r.err.text[0] ? r.err.text : error_text(rc));
+        error_set(&p->obstacle, rc, "%s %s: %s", r.kind, r.id ? r.id : "", disaster_cause(&r, rc));
         log_warn("recovery.retrying", "kind=%s id=%s error=%s", r.kind, r.id ? r.id : "", error_name(rc));
         pr->progress.obstacle = p->obstacle;
     }
@@ -213,6 +219,10 @@ WAITS static int end_recovery(struct returning *r, const json_t *state)
     json_t *done = json_copy((json_t *)state);
 
     restore.recovering = false;
+    if (!restore.rehearsal) {
+        restore.as_of = 0;
+        restore.as_of_target = "";
+    }
     json_object_set_new(done, "phase", json_string("done"));
     char *text = json_dumps(done, JSON_COMPACT);
     const struct control_op ops[] = {
@@ -237,6 +247,10 @@ WAITS static int finish(const struct pass *p)
     int rc = disaster_settle_backups(&r);
     if (rc == 0)
         rc = recovery_forget_empty_points(p->cloud->services->recovery);
+    r.kind = "records";
+    r.id = r.records_name;
+    if (rc == 0)
+        rc = disaster_report_returned(&r, "", r.records_at);
     if (rc == 0)
         inherit_targets(p->cloud);
     pr->progress.working = false;
@@ -261,6 +275,9 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
         p.step = &steps[i];
         rc = run_step(&p);
     }
+    p.step = &last_step;
+    if (rc == 0 && p.left == 0)
+        rc = run_step(&p);
     pr->progress.obstacle = p.obstacle;
     if (rc || p.left)
         return rc ? rc : p.obstacle.code;

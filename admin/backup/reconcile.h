@@ -11,6 +11,7 @@
 
 #define RESTORE_STATE RESTORE_PREFIX "state"
 #define RESTORE_FINDINGS RESTORE_PREFIX "finding/"
+#define RESTORE_RETURNED RESTORE_PREFIX "returned/"
 #define RESTORE_RESET_ADMIN RESTORE_PREFIX "reset-admin"
 
 struct finding {

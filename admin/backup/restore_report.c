@@ -1,4 +1,5 @@
 /* admin/backup/restore_report.c - see reconcile.h: the state and the findings of a restore. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/json.h"
@@ -34,14 +35,17 @@ static json_t *parse(struct slice value)
     return json_loadb((const char *)value.data, value.size, 0, NULL);
 }
 
-WAITS static int first_findings(struct cloud *cloud, uint32_t limit, struct arena *arena,
-                                struct control_entry **ret, uint32_t *ret_count)
+/* 'folder' ends with a slash. */
+WAITS static int first_entries(struct cloud *cloud, const char *folder, uint32_t limit, struct arena *arena,
+                               struct control_entry **ret, uint32_t *ret_count)
 {
     uint64_t revision;
     bool more;
+    char end[64];
 
-    return control_range(cloud->control, SLICE(RESTORE_FINDINGS), SLICE(RESTORE_PREFIX "finding0"), limit,
-                         arena, ret, ret_count, &more, &revision);
+    snprintf(end, sizeof end, "%.*s0", (int)strlen(folder) - 1, folder);
+    return control_range(cloud->control, slice_str(folder), slice_str(end), limit, arena, ret, ret_count,
+                         &more, &revision);
 }
 
 WAITS static int add_behind(struct cloud *cloud, struct arena *arena, json_t *behind)
@@ -73,7 +77,7 @@ json_t *restore_status(struct cloud *cloud)
     if (rc == 0 && (cloud->plan->proxy || cloud->plan->control))
         rc = json_record_get(cloud->control, SLICE(RESTORE_STATE), &state, &revision);
     if (rc == 0 && state)
-        rc = first_findings(cloud, 1, &arena, &findings, &count);
+        rc = first_entries(cloud, RESTORE_FINDINGS, 1, &arena, &findings, &count);
     if (rc == 0)
         status =
             json_pack("{s:b, s:s, s:b, s:O}", "pending", json_is_true(json_object_get(state, "pending")),
@@ -92,34 +96,70 @@ WAITS static int need_state(struct cloud *cloud, json_t **ret, struct error *err
     return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
 }
 
-int restore_report(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+WAITS static int read_entries(struct cloud *cloud, const char *folder, json_t *list)
 {
     struct control_entry *entries;
     struct arena arena;
-    json_t *state = NULL;
     uint64_t revision;
     uint32_t count = 0;
+
+    arena_init(&arena, REPORT_BYTES_MAX);
+    int rc = control_prefix(cloud->control, slice_str(folder), &arena, &entries, &count, &revision);
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        json_array_append_new(list, parse(entries[i].value));
+    arena_done(&arena);
+    return rc;
+}
+
+int restore_report(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    json_t *state = NULL;
     int rc = need_state(cloud, &state, err);
 
     (void)request;
     if (rc)
         return rc;
-    arena_init(&arena, REPORT_BYTES_MAX);
-    rc = control_prefix(cloud->control, SLICE(RESTORE_FINDINGS), &arena, &entries, &count, &revision);
-    json_t *findings = json_array();
-    for (uint32_t i = 0; rc == 0 && i < count; i++)
-        json_array_append_new(findings, parse(entries[i].value));
+    json_t *findings = json_array(), *returned = json_array();
+    rc = read_entries(cloud, RESTORE_FINDINGS, findings);
     if (rc == 0)
-        *ret_answer = json_pack("{s:O?, s:O}", "restore", state, "findings", findings);
+        rc = read_entries(cloud, RESTORE_RETURNED, returned);
+    for (size_t i = 0; i < json_array_size(returned); i++) {
+        json_t *one = json_array_get(returned, i);
+        json_int_t age_s = json_number_of(state, "time") - json_number_of(one, "time");
+
+        json_object_set_new(one, "age_seconds", json_integer(age_s > 0 ? age_s : 0));
+    }
+    if (rc == 0)
+        *ret_answer =
+            json_pack("{s:O?, s:O, s:O}", "restore", state, "findings", findings, "returned", returned);
     json_decref(findings);
+    json_decref(returned);
     json_decref(state);
-    arena_done(&arena);
     return rc ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;
+}
+
+WAITS static int delete_entries(struct cloud *cloud, const char *folder)
+{
+    struct control_op ops[DELETES_AT_ONCE];
+    int rc = 0;
+
+    for (uint32_t count = 1; rc == 0 && count;) {
+        struct control_entry *entries;
+        struct arena arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        rc = first_entries(cloud, folder, DELETES_AT_ONCE, &arena, &entries, &count);
+        for (uint32_t i = 0; rc == 0 && i < count; i++)
+            ops[i] = (struct control_op){.kind = CONTROL_DELETE, .key = entries[i].key};
+        if (rc == 0 && count)
+            rc = control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL);
+        arena_done(&arena);
+    }
+    return rc;
 }
 
 int restore_dismiss(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    struct control_op ops[DELETES_AT_ONCE];
     json_t *state = NULL;
     int rc = need_state(cloud, &state, err);
     /* One that cannot end may be given up. */
@@ -134,18 +174,9 @@ int restore_dismiss(struct cloud *cloud, const json_t *request, json_t **ret_ans
         return error_set(err, -E_CONFLICT, "the cloud is still being recovered");
     if (pending)
         return error_set(err, -E_CONFLICT, "the restored records are still being compared with the drives");
-    for (uint32_t count = 1; rc == 0 && count;) {
-        struct control_entry *findings;
-        struct arena arena;
-
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = first_findings(cloud, DELETES_AT_ONCE, &arena, &findings, &count);
-        for (uint32_t i = 0; rc == 0 && i < count; i++)
-            ops[i] = (struct control_op){.kind = CONTROL_DELETE, .key = findings[i].key};
-        if (rc == 0 && count)
-            rc = control_txn(cloud->control, NULL, 0, ops, count, NULL, NULL);
-        arena_done(&arena);
-    }
+    rc = delete_entries(cloud, RESTORE_RETURNED);
+    if (rc == 0)
+        rc = delete_entries(cloud, RESTORE_FINDINGS);
     if (rc == 0)
         rc = control_delete(cloud->control, SLICE(RESTORE_STATE), NULL);
     return rc && rc != -ENOENT ? error_set(err, rc, "the control store: %s", error_text(rc)) : 0;

@@ -162,24 +162,13 @@ static struct policy_space measure(struct cloud *cloud, uint32_t index)
     return space;
 }
 
-static bool share_a_drive(const struct ring *a, const struct ring *b)
-{
-    for (uint32_t id = 0; id < ring_device_end(a); id++) {
-        const struct ring_device *in_a = ring_device(a, (uint16_t)id), *in_b = ring_device(b, (uint16_t)id);
-
-        if (in_a && in_b && in_a->weight > 0 && in_b->weight > 0)
-            return true;
-    }
-    return false;
-}
-
 /* Policies on the same drives take each other's room, so their shares add up. */
 static double overcommit(const struct cloud *cloud, const struct policy_space *spaces, uint32_t index)
 {
     double sum = 0;
 
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
-        if (spaces[i].capacity > 0 && share_a_drive(ring_of(cloud, index), ring_of(cloud, i)))
+        if (spaces[i].capacity > 0 && ring_shares_drive(ring_of(cloud, index), ring_of(cloud, i)))
             sum += (double)spaces[i].provisioned / (double)spaces[i].capacity;
     return sum;
 }

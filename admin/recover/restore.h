@@ -32,11 +32,13 @@ struct restore {
     uint64_t cluster;      /* 0: not known. */
 
     struct env *env;
-    json_t *places;               /* Keys: directories that may have a copy of the layout, and backups. */
-    struct keyset records;        /* What the store is to hold. */
-    struct dump_summary restored; /* Of the backup. */
-    bool newer_damaged;           /* It stands in for a newer one. */
-    char moved[ENV_PATH_MAX];     /* Where the store is that was there before; "": there was none. */
+    json_t *places;                  /* Keys: directories that may have a copy of the layout, and backups. */
+    struct keyset records;           /* What the store is to hold. */
+    struct dump_summary restored;    /* Of the backup. */
+    char name[SEALED_DUMP_NAME_MAX]; /* Of that backup, if it is an automatic one. */
+    char target_name[TARGET_NAME_MAX + 1]; /* In a recovery: what the records call 'target'. */
+    bool newer_damaged;                    /* It stands in for a newer one. */
+    char moved[ENV_PATH_MAX];              /* Where the store is that was there before; "": there was none. */
     struct error err;
     int rc;
 };
@@ -57,5 +59,17 @@ WAITS int restore_prepare(struct restore *r);
 
 /* restore_wanted.c: the part of that which only a recovery has. */
 int restore_want_data(struct restore *r);
+
+/* restore_losses.c: before that, takes up what an earlier recovery of these records did not bring back. Its findings go to
+ * 'findings'. Volumes and images that still have a backup get their records again. */
+void restore_inherit_losses(struct restore *r, struct keyset *findings);
+
+/* restore_needs.c: after restore_prepare(), how much data the recovery will write. Only reads at the target. */
+struct restore_needs {
+    json_t
+        *bytes; /* By the name of the storage policy, or "" for the default one. Before copies and parity. */
+    bool all_hidden; /* The bucket has versions, and every backup that was looked at is missing or damaged. */
+};
+WAITS int restore_measure_needs(struct restore *r, struct restore_needs *ret);
 
 #endif

@@ -2,6 +2,7 @@
 #include "admin/recover/restore.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "base/record.h"
 #include "admin/backup/recent_changes.h"
@@ -25,6 +26,7 @@ struct editing {
     struct keyset *records;
     struct keyset findings; /* Apart, since adding a key moves the entries that are being walked. */
     struct arena arena;
+    uint64_t as_of_us; /* For the restored cloud; see TargetRestore. */
 };
 
 static void delete_all(struct keyset *set, enum key_trait trait)
@@ -375,8 +377,9 @@ static void add_state(struct restore *r)
 
 /* A rehearsal has the real cloud's keys, so its records stay those of a rehearsal wherever they go. A recovery that was
  * under way can neither go on, which would overwrite what was written since it ended, nor pass for ended. */
-static int inherit_recovery(struct restore *r)
+static int inherit_recovery(struct editing *e)
 {
+    struct restore *r = e->r;
     const struct control_entry *entry = keyset_find(&r->records, SLICE(TARGET_RESTORE_KEY));
     struct arena arena;
     int rc = 0;
@@ -395,8 +398,11 @@ static int inherit_recovery(struct restore *r)
     else if (last->rehearsal && r->recover && !r->rehearsal)
         rc = error_set(&r->err, -E_CONFLICT,
                        "the backup is of a rehearsal, which cannot become the real cloud");
-    else
-        r->rehearsal |= last->rehearsal;
+    else if (last->rehearsal) {
+        r->rehearsal = true;
+        e->as_of_us = last->as_of;
+        snprintf(r->target_name, sizeof r->target_name, "%s", last->as_of_target);
+    }
     arena_done(&arena);
     return rc;
 }
@@ -410,13 +416,15 @@ static void note_for_targets(struct editing *e)
     restore.from_cluster = e->r->restored.cluster;
     restore.recovering = e->r->recover;
     restore.rehearsal = e->r->rehearsal;
+    restore.as_of = e->r->recover ? e->r->target->as_of_us : e->as_of_us;
+    restore.as_of_target = restore.as_of ? e->r->target_name : "";
     replace(e, SLICE(TARGET_RESTORE_KEY), &restore.base, NULL, NULL);
 }
 
 int restore_prepare(struct restore *r)
 {
     struct editing e = {.r = r, .records = &r->records};
-    int rc = r->adopted_count ? read_adopted(r) : inherit_recovery(r);
+    int rc = r->adopted_count ? read_adopted(r) : inherit_recovery(&e);
 
     if (rc)
         return rc;
@@ -425,6 +433,8 @@ int restore_prepare(struct restore *r)
         delete_all(&r->records, KEY_OF_MACHINES);
     else if ((rc = r->import ? take_own_layout(r) : keep_newest_layout(r)) != 0)
         return rc;
+    if (r->recover)
+        restore_inherit_losses(r, &e.findings);
     delete_all(&r->records, KEY_TRANSIENT);
     arena_init(&e.arena, DUMP_ARENA);
     if (r->recover)

@@ -10,7 +10,7 @@
 #include "admin/backup/control_backups.h"
 #include "cluster/drives/layout.h"
 #include "cluster/ring_file.h"
-#include "proxy/target/client.h"
+#include "proxy/target/versions.h"
 
 enum { CLOCKS_APART_S = 300 };
 
@@ -147,12 +147,71 @@ WAITS static int open_at_target(struct source *s, const char *name)
 
 /* --- Choosing. --- */
 
+WAITS static int check_as_of(struct source *s)
+{
+    struct restore *r = s->r;
+    char now[RESTORE_TIME_MAX];
+    uint64_t now_us = (uint64_t)(env_wall(r->env) / NS_PER_US);
+    bool versioned = false;
+
+    if (r->target->as_of_us > now_us)
+        return error_set(&r->err, -E_CONFLICT, "--as-of is in the future; this machine's clock says %s",
+                         restore_time_text(now_us, now));
+    int rc = target_has_versions(s->client, &versioned, &r->err);
+    if (rc || versioned)
+        return rc;
+    return error_set(&r->err, -E_CONFLICT,
+                     "--as-of needs a bucket with versioning or Object Lock, and '%s' keeps no versions",
+                     r->target->record.bucket);
+}
+
+/* The backup that was stored last, and when its key was changed; 0: never. */
+struct last_stored {
+    uint64_t stored_us, changed_us;
+};
+
+static int note_last_stored(void *ctx, const struct target_history *history, struct error *err)
+{
+    struct last_stored *last = ctx;
+    struct sealed_dump named;
+
+    (void)err;
+    if (!history->later.id[0] || history->later.modified_us < last->stored_us ||
+        !sealed_dump_parse_name(history->key + strlen(SEALED_DUMP_PREFIX), &named))
+        return 0;
+    last->stored_us = history->later.modified_us;
+    last->changed_us =
+        history->now.is_marker || target_version_to_reinstate(history) ? history->now.modified_us : 0;
+    return 0;
+}
+
+/* Retention never deletes the newest backup, so somebody else has. False: nothing shows that. */
+WAITS static bool suggest_as_of(const struct source *s, struct error *ret_advice)
+{
+    struct last_stored last = {0};
+    const struct target_history_walk walk = {
+        .prefix = SEALED_DUMP_PREFIX, .visit = note_last_stored, .ctx = &last};
+    char stored[TIME_ISO_MAX], changed[RESTORE_TIME_MAX];
+
+    if (!s->client || s->r->target->as_of_us ||
+        target_walk_histories(s->client, &walk, &(struct error){0}) != 0 || !last.changed_us)
+        return false;
+    time_iso(last.stored_us, stored);
+    error_set(ret_advice, -ENOENT,
+              "the newest backup of the records was deleted or overwritten at %s, but the bucket has earlier "
+              "versions; read them with --as-of %sZ",
+              restore_time_text(last.changed_us, changed), stored);
+    return true;
+}
+
 WAITS static int list_backups(struct source *s)
 {
     struct restore *r = s->r;
 
     if (r->target) {
         int rc = target_client_of(r->env, r->target, &s->client, &r->err);
+        if (rc == 0 && r->target->as_of_us)
+            rc = check_as_of(s);
         return rc ? rc : control_backups_of(s->client, &s->list, &r->err);
     }
     EACH_PLACE(at, r) {
@@ -188,11 +247,17 @@ static uint64_t wanted_cluster(const struct source *s, const char *key_id)
     return newest;
 }
 
-static int none_found(const struct source *s, bool damaged)
+WAITS static int none_found(const struct source *s, bool damaged)
 {
     struct restore *r = s->r;
     const char *where = s->client ? "the target has" : "this machine's drives have";
 
+    if (suggest_as_of(s, &r->err))
+        return r->err.code;
+    if (s->client && r->target->as_of_us && !r->backup)
+        return error_set(
+            &r->err, -ENOENT,
+            "the target has no intact backup as of that time; check --as-of, --bucket and --prefix");
     if (damaged)
         return error_set(&r->err, -E_CORRUPT, "%s no intact backup", where);
     if (r->backup)
@@ -236,6 +301,7 @@ WAITS static int open_newest(struct source *s)
                 d->key_id, key_id);
         int rc = s->client ? open_at_target(s, d->name) : open_on_drives(s, d->name);
         s->r->newer_damaged = damaged;
+        memcpy(s->r->name, d->name, sizeof s->r->name);
         if (rc != -E_CORRUPT)
             return rc;
         damaged = true;
@@ -263,6 +329,9 @@ int restore_read_backup(struct restore *r)
         rc = error_set(&r->err, -E_FORBIDDEN, "automatic backups are encrypted; give --recovery-key");
     else if ((rc = list_backups(&s)) == 0)
         rc = open_newest(&s);
+    struct error advice;
+    if (rc == 0 && !r->backup && suggest_as_of(&s, &advice)) /* An older backup would pass for the newest. */
+        rc = error_set(&r->err, -E_CONFLICT, "%.200s or name an older backup", advice.text);
     source_done(&s);
     return rc;
 }

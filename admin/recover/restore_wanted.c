@@ -3,6 +3,7 @@
  * Each thing with data gets a "wanted" record, and a state in which nobody uses it until its data is back. */
 #include "admin/recover/restore.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/record.h"
@@ -25,13 +26,18 @@ struct wanting {
 
 enum outcome { KEEP, REPLACE, DELETE };
 
-static void want(struct wanting *w, const char *kind, const char *id)
+static void want_with(struct wanting *w, const char *kind, const char *id, struct slice value)
 {
     const char *key = arena_printf(&w->arena, DISASTER_WANTED "%s/%s", kind, id);
 
     w->added.failed |= key == NULL;
-    keyset_set(&w->added, slice_str(key), w->entry->value);
+    keyset_set(&w->added, slice_str(key), value);
     w->wanted++;
+}
+
+static void want(struct wanting *w, const char *kind, const char *id)
+{
+    want_with(w, kind, id, w->entry->value);
 }
 
 static void add_finding(struct wanting *w, const struct finding *finding, const char *why)
@@ -45,6 +51,13 @@ static void add_finding(struct wanting *w, const struct finding *finding, const 
 static void report(struct wanting *w, const char *kind, const char *id, const char *name, const char *why)
 {
     add_finding(w, &(struct finding){kind, id, name, NOT_RETURNED}, why);
+}
+
+/* The copies that reinstate earlier versions have only the bucket's default retention. */
+static void forget_lock(const struct wanting *w, int64_t *locked_until)
+{
+    if (w->r->target->as_of_us)
+        *locked_until = 0;
 }
 
 /* --- Each kind. --- */
@@ -93,6 +106,7 @@ static enum outcome edit_backup(struct wanting *w, void *record)
     }
     b->job = b->work = RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
     b->restore_volume_id = b->undo_snapshot_id = "";
+    forget_lock(w, &b->locked_until);
     return REPLACE;
 }
 
@@ -182,11 +196,18 @@ static enum outcome edit_account(struct wanting *w, void *record)
 
 static enum outcome edit_bucket(struct wanting *w, void *record)
 {
-    const Rs__ProtectedBucket *b = record;
+    Rs__ProtectedBucket *b = record;
 
     if (b->gone_at == 0)
         want(w, "bucket", b->id);
-    return KEEP;
+    forget_lock(w, &b->locked_until);
+    return REPLACE;
+}
+
+static enum outcome edit_protected_image(struct wanting *w, void *record)
+{
+    forget_lock(w, &((Rs__ProtectedImage *)record)->locked_until);
+    return REPLACE;
 }
 
 /* --- All of them. --- */
@@ -205,6 +226,7 @@ static const struct {
              {"nova-firmware/", &rs__nova_firmware__descriptor, edit_firmware},
              {"glance/image/", &rs__glance_image__descriptor, edit_image},
              {"protect/account/", &rs__protected_account__descriptor, edit_account},
+             {"protect/image/", &rs__protected_image__descriptor, edit_protected_image},
              {"protect/bucket/", &rs__protected_bucket__descriptor, edit_bucket}};
 
 static void edit_entry(struct wanting *w, size_t kind)
@@ -299,13 +321,17 @@ static int add_state(struct wanting *w)
     if (rc)
         return rc;
     want_other_targets(w, target);
+    snprintf(r->target_name, sizeof r->target_name, "%s", target);
+    if (r->target->as_of_us && !r->rehearsal)
+        want_with(w, DISASTER_VERSIONS, target, SLICE("/"));
     if (r->newer_damaged)
         add_finding(w,
                     &(struct finding){"records", restore_time_text(r->restored.time_us, time), "", "older"},
                     "newer backups of the records are damaged, so users, keys and buckets are of this time");
-    json_t *state = json_pack("{s:s, s:s, s:b, s:I, s:I}", "phase", "backups", "target", target, "rehearsal",
-                              r->rehearsal, "backup_time", (json_int_t)(r->restored.time_us / 1000000),
-                              "total", (json_int_t)w->wanted);
+    json_t *state =
+        json_pack("{s:s, s:s, s:b, s:I, s:I, s:s, s:I}", "phase", "backups", "target", target, "rehearsal",
+                  r->rehearsal, "backup_time", (json_int_t)(r->restored.time_us / 1000000), "total",
+                  (json_int_t)w->wanted, "backup", r->name, "as_of_us", (json_int_t)r->target->as_of_us);
     char *text = json_dumps(state, JSON_COMPACT);
     r->records.failed |= text == NULL;
     keyset_set(&r->records, SLICE(DISASTER_STATE), slice_str(text));

@@ -82,6 +82,11 @@ WAITS int bucket_backup_verify(const struct bucket_series *series, struct arena 
 /* Takes a snapshot off the record's list, so that a sweep can delete its objects. False: the snapshot stays, because its
  * keep-until date has not passed. Apart from `ringstack protect erase`, nothing else shortens the list. */
 bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t at);
+
+/* The name of the snapshot's storage policy, in the arena. 'series->objects' may be NULL. */
+WAITS int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
+                               struct arena *arena, const char **ret_name, struct error *err);
+
 /* Deletes the objects from before 'before_us' that none of the record's snapshots needs. */
 WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, struct error *err);
 /* Under Object Lock, keeps all that the record's newest snapshot needs locked for as long as a new object would be.

@@ -72,7 +72,8 @@ void series_key(const struct series *s, const uint8_t id[BUCKET_ID_BYTES], char 
 
 int series_open(struct series *s, const struct bucket_series *of, struct error *err)
 {
-    *s = (struct series){.of = of, .env = object_service_env(of->objects)};
+    *s = (struct series){.of = of,
+                         .env = of->objects ? object_service_env(of->objects) : targets_env(of->targets)};
     if (of->record->key.len != BUCKET_KEY_BYTES || of->record->container.len != SHARD_ID_BYTES)
         return error_set(err, -E_CORRUPT, "the record of the bucket's backups is damaged");
     memcpy(s->key.bytes, of->record->key.data, BUCKET_KEY_BYTES);
@@ -228,6 +229,21 @@ int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCM
     void *record = record_unpack(arena, type, plain); /* It is authentic, so only memory can be lacking. */
     memcpy(ret_record, &record, sizeof record);
     return record ? 0 : error_set(err, -ENOMEM, "out of memory");
+}
+
+int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
+                         struct arena *arena, const char **ret_name, struct error *err)
+{
+    const Rs__BucketSnapshot *snapshot = NULL;
+    struct series s;
+    int rc = series_open(&s, series, err);
+
+    if (rc == 0)
+        rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, arena, &snapshot, err);
+    if (snapshot)
+        *ret_name = snapshot->policy;
+    series_close(&s);
+    return rc;
 }
 
 int series_pace(struct series *s, uint64_t bytes)

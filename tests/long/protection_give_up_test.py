@@ -140,7 +140,9 @@ def main():
         with timed_site() as new:
             first = give_up(new, shop, recover)
         with timed_site() as third, report.test('the newer of two series returns, and the older one stays'):
-            third.run(*recover, newest_records())
+            found = findings(third.run(*recover, newest_records(), '--json', status=3))
+            check([one[1:] for one in found if one[0] == 'not-returned' and one[1] != 'object'] == [
+                ('bucket', 'admin/bucket'), ('objects', 'admin/many')])
             check(third.client().call('GET', '/bucket/second')[2] == payload('second', 2 * SIZE))
             third.run('protect', 'now')
             pass_months(third)

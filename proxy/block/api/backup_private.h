@@ -17,7 +17,6 @@
 #define BACKUP_CONTAINER "volumebackups"     /* Unless the client names another one. */
 
 #define BACKUP_RESTORED_TEXT "auto-created_from_restore_from_backup"   /* Describes a new volume, unless the saved one had a description. */
-#define BACKUP_KEY_CONTEXT SLICE("volume-backup")   /* Of a series' key under the recovery key. */
 
 static inline Rs__CinderBackupJob backup_job_of(const Rs__CinderBackup *b) { return b->job ? b->job : b->work; }
 static inline void backup_set_job(Rs__CinderBackup *b, Rs__CinderBackupJob job)

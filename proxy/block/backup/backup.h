@@ -23,6 +23,7 @@ enum {
     BACKUP_PREFIX_MAX = 512          /* Bytes. */
 };
 
+#define BACKUP_KEY_CONTEXT SLICE("volume-backup")   /* Of a series' key under the recovery key. */
 #define BACKUP_STAGED "staged/"      /* Begins the prefix of a document that waits for its backup. It needs no room in a quota. */
 
 struct backups {                     /* What does the work; all borrowed. */
@@ -103,6 +104,10 @@ WAITS int backup_check(const struct backups *b, const struct backup_place *place
 WAITS int backup_delete(const struct backups *b, const struct backup_place *place, struct error *err);
 
 /* --- Sealed backups only. --- */
+
+/* How much data a restore writes, and how much that is when compressed. Of a large disk it reads a sample of the indexes. */
+WAITS int backup_measure(const struct backups *b, const struct backup_place *place, uint64_t *ret_plain_bytes, uint64_t *ret_packed_bytes,
+                         struct error *err);
 
 /* Reads ranges of the saved disk, checked as by a restore. For one task at a time. Borrows 'b' and 'place'. */
 struct backup_reader;

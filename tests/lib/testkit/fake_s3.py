@@ -75,6 +75,7 @@ class FakeS3:
         self.size_max = float('inf')  # A quota.
         self.denied = set()         # Subresources, such as 'retention'.
         self.refuse = None          # refuse(method, key, query) may return the (status, code) of that answer.
+        self.versions_page = 1000
         self.bytes_read = 0
         self.server = http.server.ThreadingHTTPServer((host, 0), Handler)
         self.server.s3, self.server.handle_error = self, self.handle_error
@@ -121,7 +122,27 @@ class FakeS3:
                 entries[key] = element('Contents', Key=key, Size=len(version.body), LastModified=iso(version.time))
         return element('ListBucketResult', *entries.values(), IsTruncated='false')
 
+    def versions(self, bucket, query):
+        """Like old releases of MinIO, it lists a page's delete markers after its versions."""
+        rows = [(key, version, version is versions[-1]) for key, versions in sorted(bucket.keys.items())
+                if key.startswith(query.get('prefix', '')) for version in reversed(versions) if version.listed]
+        marker = query.get('key-marker', ''), query.get('version-id-marker')
+        if marker[1]:
+            rows = rows[[(key, version.id) for key, version, _ in rows].index(marker) + 1:]
+        else:
+            rows = [row for row in rows if row[0] > marker[0]]
+        page, entries, end = rows[:self.versions_page], [], {'IsTruncated': 'false'}
+        for key, version, latest in sorted(page, key=lambda row: row[1].body is None):
+            data = {} if version.body is None else {'Size': len(version.body), 'ETag': version.etag()}
+            entries.append(element('Version' if data else 'DeleteMarker', Key=key, VersionId=version.id,
+                                   IsLatest=str(latest).lower(), LastModified=iso(version.time), **data))
+        if len(rows) > len(page):
+            end = {'IsTruncated': 'true', 'NextKeyMarker': page[-1][0], 'NextVersionIdMarker': page[-1][1].id}
+        return element('ListVersionsResult', *entries, **end)
+
     def on_bucket(self, bucket, query):
+        if 'versions' in query:
+            return 200, {}, self.versions(bucket, query)
         if 'versioning' in query:
             return 200, {}, element('VersioningConfiguration', Status=bucket.versioning)
         if 'uploads' in query:
@@ -204,6 +225,9 @@ class FakeS3:
             return 204, {}, b''
         if method == 'DELETE':
             return 204, self.store(bucket, key, None), b''
+        if method == 'PUT' and 'x-amz-copy-source' in asked:
+            source = self.answer('GET', asked['x-amz-copy-source'], {}, b'')[2]
+            return 200, self.store(bucket, key, source), element('CopyObjectResult', ETag=bucket.keys[key][-1].etag())
         if method == 'PUT' and not query:
             if len(body) > self.size_max:
                 raise Refusal(400, 'XMinioAdminBucketQuotaExceeded')

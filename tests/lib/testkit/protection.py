@@ -2,12 +2,13 @@
 import json
 import os
 import subprocess
+import time
 import urllib.request
 from pathlib import Path
 
 from testkit import nova
 from testkit.cloud import PROGRAM, Cloud, check, md5, payload, until
-from testkit.fake_s3 import KEYS
+from testkit.fake_s3 import KEYS, iso
 from testkit.nbd_client import Disk
 from testkit.recovery import stored
 from testkit.targets import add_target
@@ -17,8 +18,8 @@ DATA_AT = 300 << 20
 
 
 class Site(Cloud):
-    def __init__(self):
-        super().__init__('--no-compute', '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/')
+    def __init__(self, *args):
+        super().__init__('--no-compute', '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/', *args)
 
     def command(self, *args):
         return [PROGRAM, *args, '--data', self.data]
@@ -37,14 +38,14 @@ class Site(Cloud):
         client = self.client()
         return client.raw(method, '/v1/' + path, body, {'X-Auth-Token': client.token, **(headers or {})})
 
-    def add_target(self, far, safe):
+    def add_target(self, far, safe, keys=KEYS):
         """Returns the arguments of `cluster recover`, whose files are in the folder 'safe'."""
-        add_target(self.data, 'far', far.url, KEYS, '--bucket', 'vault', '--prefix', 'site', '--all-projects')
+        add_target(self.data, 'far', far.url, keys, '--bucket', 'vault', '--prefix', 'site', '--all-projects')
         key, secret = os.path.join(safe, 'key'), os.path.join(safe, 'secret')
         Path(key).write_text(Path(self.data, 'recovery-key').read_text())
-        Path(secret).write_text(KEYS['secret'])
+        Path(secret).write_text(keys['secret'])
         return ('cluster', 'recover', '--recovery-key', key, '--endpoint', far.url, '--bucket', 'vault',
-                '--prefix', 'site', '--access-key', KEYS['access'], '--secret-key-file', secret)
+                '--prefix', 'site', '--access-key', keys['access'], '--secret-key-file', secret)
 
 
 class Shop(Tenant):
@@ -97,3 +98,15 @@ class Shop(Tenant):
 def findings(report):
     """Of the JSON that a recovery prints."""
     return sorted((one['outcome'], one['kind'], one['name'] or one['id']) for one in json.loads(report)['findings'])
+
+
+def returned(report):
+    """The times of the data that came back, by kind and name."""
+    return {(one['kind'], one['name']): one['time'] for one in json.loads(report)['returned']}
+
+
+def moment():
+    """A time for --as-of between all earlier and all later writes, also at a target that counts whole seconds."""
+    second = int(time.time()) + 1
+    until('the second has passed', lambda: time.time() > second + 1)
+    return iso(second)
