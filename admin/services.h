@@ -54,7 +54,8 @@ struct services {
     struct disk_maintenance *disk_maintenance;
     struct control_backups *control_backups;
     struct protection *protection;
-    struct disaster_hold *hold; /* disaster_import.c */
+    struct backups_service *backups; /* backups_api.c */
+    struct disaster_hold *hold;      /* disaster_import.c */
     struct orphans *orphans;
     struct acme *acme;
     json_t *acme_problem; /* For health. May be NULL. */

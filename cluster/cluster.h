@@ -44,6 +44,7 @@ struct node_view {
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
 enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
+                    NODE_RESTORES_ALONE = 1 << 30 /* admin/backup/kinds.h */,
                     NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64, NODE_LONG_HISTORY = 1 << 12 /* members/census.c */,
                     NODE_NAMES_ROLES = 1024 /* access.h */, NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */,
                     NODE_VOTES_ADDRESS = 1 << 9 /* public_vote.h */, NODE_EXPIRES_USERS = 1 << 23 /* identity/external.h */,
@@ -57,7 +58,7 @@ enum { NODE_FEATURES = NODE_VOTES_ADDRESS | NODE_EXPIRES_USERS | NODE_KEEPS_REVI
                        NODE_LONG_HISTORY | NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_NAMES_ROLES | NODE_LARGE_CHANGES |
                        NODE_TELLS_HEALTH | NODE_RAISES_EVENTS | NODE_SHARES_BLOBS | NODE_SPREADS_HIDDEN | NODE_KNOWS_CLASSES |
                        NODE_REPLICATES | NODE_READS_BUNDLES |
-                       NODE_CHANGES_POLICIES };
+                       NODE_CHANGES_POLICIES | NODE_RESTORES_ALONE };
 /* Does every node of the plan have the feature? One that has not answered since this process began may not. */
 bool cluster_all_have(const struct cloud *cloud, enum node_feature feature);
 uint32_t cluster_first_proxy(const struct cloud *cloud);   /* The lowest ID of the proxies that are up; 0: there is none. */

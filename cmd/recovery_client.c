@@ -1,6 +1,7 @@
 /* See recovery_client.h. */
 #include "cmd/recovery_client.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -9,7 +10,7 @@
 #include "base/uuid.h"
 #include "cmd/client.h"
 
-enum { POLL_MS = 500, POLL_FAILURES_MAX = 60, COLUMNS_MAX = 10, PAGES_MAX = 1000 };
+enum { POLL_MS = 500, POLL_FAILURES_MAX = 60, FILTERS_MAX = 8, PAGES_MAX = 1000 };
 
 const struct recovery_kind recovery_points = {
     "/recovery-points",
@@ -22,7 +23,10 @@ const struct recovery_kind recovery_schedules = {
     "schedules",
     {"id", "status", "every", "at", "source_type", "method", "target", "name", "fail_reason"}};
 const struct recovery_kind recovery_restores = {
-    "/restores", "restore", "restores", {"id", "status", "created_at", "server_id", "name", "fail_reason"}};
+    "/restores",
+    "restore",
+    "restores",
+    {"id", "status", "created_at", "source_type", "server_id", "name", "fail_reason"}};
 
 /* --- Output. Names are users' text, and must not steer the terminal. --- */
 
@@ -58,7 +62,7 @@ static void print_members(json_t *thing)
 
 static void print_table(const struct recovery_kind *kind, const json_t *rows)
 {
-    int width[COLUMNS_MAX] = {0};
+    int width[RECOVERY_COLUMNS_MAX] = {0};
 
     for (int k = 0; kind->columns[k + 1]; k++) {
         size_t most = strlen(kind->columns[k]);
@@ -141,7 +145,9 @@ json_t *recovery_await(struct recovery_command *c, const struct recovery_kind *k
 {
     int failures = 0;
 
-    while (thing && !c->no_wait && strcmp(json_text_of(thing, "status"), status) == 0) {
+    while (thing && !c->no_wait &&
+           (strcmp(json_text_of(thing, "status"), status) == 0 ||
+            json_is_true(json_object_get(thing, status)))) {
         nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL);
         c->err = (struct error){0};
         json_t *now =
@@ -160,13 +166,20 @@ json_t *recovery_await(struct recovery_command *c, const struct recovery_kind *k
     return thing;
 }
 
-/* Appends all pages to 'rows'. 'filter' is a name and a value, which may be NULL. */
-static int fetch_all(struct api_client *api, const char *path, const char *many, const char *filter,
-                     const char *value, json_t *rows, struct error *err)
+int recovery_fetch_all(struct api_client *api, const char *path, const char *many, const char *const *filters,
+                       json_t *rows, struct error *err)
 {
+    const char *query[2 * (FILTERS_MAX + 1) + 1] = {"marker"};
+
+    for (int i = 0; filters && filters[i]; i += 2) {
+        assert(i < 2 * FILTERS_MAX);
+        query[i + 2] = filters[i];
+        query[i + 3] = filters[i + 1];
+    }
     for (int page = 0; page < PAGES_MAX; page++) {
         const json_t *last = json_array_get(rows, json_array_size(rows) - 1);
-        const char *const query[] = {filter, value, "marker", last ? json_text_of(last, "id") : NULL, NULL};
+
+        query[1] = last ? json_text_of(last, "id") : NULL;
         json_t *answer = api_client_call(api, &(struct api_request){"GET", path, .query = query}, err);
 
         if (answer == NULL)
@@ -189,7 +202,8 @@ static json_t *id_of(struct recovery_command *c, bool server, const char *name)
     const char *many = server ? "servers" : "volumes";
     json_t *rows = json_array(), *id = NULL;
     size_t matches = 0;
-    int rc = api ? fetch_all(api, server ? "/servers" : "/volumes", many, "name", NULL, rows, &c->err) : -EIO;
+    int rc =
+        api ? recovery_fetch_all(api, server ? "/servers" : "/volumes", many, NULL, rows, &c->err) : -EIO;
 
     for (size_t i = 0; i < json_array_size(rows); i++) {
         if (strcmp(json_text_of(json_array_get(rows, i), "name"), name) != 0)
@@ -237,7 +251,8 @@ int recovery_list(const struct recovery_kind *kind, const char *name, const char
     if (status >= 0)
         return status;
     json_t *rows = json_array();
-    if (fetch_all(c.api, kind->path, kind->many, "all_tenants", all ? "1" : NULL, rows, &c.err)) {
+    const char *const filters[] = {"all_tenants", all ? "1" : NULL, NULL};
+    if (recovery_fetch_all(c.api, kind->path, kind->many, filters, rows, &c.err)) {
         json_decref(rows);
         return recovery_finish(&c, NULL);
     }

@@ -7,9 +7,11 @@
 
 #define RECOVERY_LOGIN " Logs in with the OS_* variables."
 
+enum { RECOVERY_COLUMNS_MAX = 14 };
+
 struct recovery_kind {
-    const char *path, *one, *many; /* "/restores", "restore", "restores" */
-    const char *columns[10];       /* Members for a list, ended by NULL. */
+    const char *path, *one, *many;             /* "/restores", "restore", "restores" */
+    const char *columns[RECOVERY_COLUMNS_MAX]; /* Members for a list, ended by NULL. */
 };
 extern const struct recovery_kind recovery_points, recovery_schedules, recovery_restores;
 
@@ -35,9 +37,12 @@ int recovery_finish_list(struct recovery_command *c, const struct recovery_kind 
 /* These return NULL after a failure. The first takes 'fields', and returns what the answer has of the kind. */
 json_t *recovery_send(struct recovery_command *c, const struct recovery_kind *kind,
                       struct api_request request, json_t *fields);
-/* Takes 'thing', and follows it while it has this status, unless the user has asked not to wait. */
+/* Takes 'thing', and follows it while it has this status or flag, unless the user has asked not to wait. */
 json_t *recovery_await(struct recovery_command *c, const struct recovery_kind *kind, json_t *thing,
                        const char *status);
+/* Appends all pages to 'rows'. 'filters' is as the query of a request, or NULL. */
+int recovery_fetch_all(struct api_client *api, const char *path, const char *many, const char *const *filters,
+                       json_t *rows, struct error *err);
 
 struct recovery_source {
     const char *server, *volume, *target, *name;

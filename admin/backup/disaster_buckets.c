@@ -187,7 +187,7 @@ WAITS static int report_loss(void *ctx, struct slice name, const char *version, 
 WAITS static int fill(struct bucket_return *br)
 {
     struct protection *pr = br->r->cloud->services->protection;
-    const struct bucket_loader loader = {count_bytes, report_loss, br};
+    const struct bucket_loader loader = {.moved = count_bytes, .lost = report_loss, .ctx = br};
     const Rs__ProtectedBucket *b = br->series.record;
     struct returning *r = br->r;
     struct container *c = NULL;

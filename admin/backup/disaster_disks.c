@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "admin/backup/disaster_private.h"
+#include "admin/backup/kinds.h"
 #include "proto/cinder.pb-c.h"
 #include "compute/server/server.h"
 #include "proxy/block/api/backups.h"
@@ -612,8 +613,12 @@ WAITS static int settle_backup(struct returning *r, const char *id)
     }
     if (view.damaged || (rc = read_note(r, b->volume_id, &note)) != 0 || note->backup_id[0])
         return rc;
-    return disaster_report(r, &(struct finding){r->kind, id, b->name, "unrecorded"},
-                           "its server, volume or image is newer than the records; restore it as a new one");
+    struct backup_entry entry;
+    const char *why = "its server, volume or image is newer than the records; restore it as a new one";
+    if (backup_find(r->cloud, b->project_id, protection_image_of(b) ? id : b->group_id, &entry) == 0)
+        why = arena_printf(&r->arena, "its %s is newer than the records; run 'ringstack backup restore %s'",
+                           entry.kind->name, entry.id);
+    return why ? disaster_report(r, &(struct finding){r->kind, id, b->name, "unrecorded"}, why) : -ENOMEM;
 }
 
 int disaster_settle_backups(struct returning *r)

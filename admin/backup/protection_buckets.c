@@ -484,7 +484,8 @@ WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct er
 
     assert(b->erased || (b->gone_at && !b->absent));
     while (b->n_snapshots && !b->erased)
-        if (!bucket_snapshot_drop(pr->cloud->env, b, b->n_snapshots - 1))
+        if (protection_snapshot_is_being_restored(pr, b->snapshots[b->n_snapshots - 1]) ||
+            !bucket_snapshot_drop(pr->cloud->env, b, b->n_snapshots - 1))
             return 0; /* Each scan wakes the agent again. */
     b->n_snapshots = 0;
     int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);

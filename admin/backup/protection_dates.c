@@ -54,7 +54,7 @@ static int prune_snapshots(struct protection *pr, Rs__ProtectedBucket *b, struct
     retention_mark(keep, points, count);
     assert(points[0].keep);
     while (count-- > 0)
-        if (!points[count].keep)
+        if (!points[count].keep && !protection_snapshot_is_being_restored(pr, b->snapshots[count]))
             bucket_snapshot_drop(pr->cloud->env, b, count);
     return 0;
 }

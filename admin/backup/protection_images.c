@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "admin/backup/protection_private.h"
+#include "compute/backup/restore.h"
 #include "proxy/block/api/backups.h"
 
 #define GIB (INT64_C(1) << 30)
@@ -52,6 +53,8 @@ static bool is_whole(const Rs__CinderBackup *b)
 /* A whole backup without a date is about to get one. */
 static bool is_kept(struct protection *pr, const Rs__CinderBackup *b)
 {
+    if (point_is_being_restored(&recovery_rest(pr->cloud->services->recovery)->mirror, b->id))
+        return true;
     return b->keep_until ? !keep_until_has_passed(pr->cloud->env, b->keep_until) : is_whole(b);
 }
 
@@ -123,13 +126,36 @@ struct round {
     struct arena arena;
 };
 
+/* What a restore needs besides the bytes. An import's address may hold a password. NULL: no memory. */
+static Rs__GlanceImage *describe_image(const Rs__GlanceImage *image, struct arena *arena)
+{
+    Rs__GlanceImage description = *image;
+
+    description.n_members = 0;
+    description.import = NULL;
+    return record_copy(arena, &description.base);
+}
+
+static bool set_description(struct protection *pr, void *record, const void *id, struct arena *arena)
+{
+    const Rs__GlanceImage *live = find_image(pr, id);
+    Rs__GlanceImage *description = live && live->n_copies ? describe_image(live, arena) : NULL;
+    Rs__ProtectedImage *image = record;
+
+    image->id = (char *)id;
+    if (description)
+        image->description = description;
+    return true;
+}
+
 static bool set_image(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedImage *image = record;
+    Rs__GlanceImage *description = image->description;
 
-    (void)pr, (void)arena;
     *image = *(const Rs__ProtectedImage *)arg;
-    return true;
+    image->description = description;
+    return set_description(pr, record, image->id, arena);
 }
 
 /* An image whose owner is gone is still in use if it is public, so the admin's project gets its backup. */
@@ -147,6 +173,9 @@ WAITS static int begin_backup(struct protection *pr, const Rs__GlanceImage *imag
 
     if (name == NULL || !image->name[0] || rest_characters(slice_str(name)) > REST_TEXT_MAX)
         name = group;
+    const Rs__GlanceImage *description = describe_image(image, arena);
+    if (description == NULL)
+        return -ENOMEM;
     uuid_new(pr->cloud->env, id);
     const struct cinder_backup_want want = {.id = id,
                                             .project = project,
@@ -156,6 +185,7 @@ WAITS static int begin_backup(struct protection *pr, const Rs__GlanceImage *imag
                                             .volume_id = image->copies[0]->disk,
                                             .target = target,
                                             .group_id = group,
+                                            .document = record_pack(arena, &description->base),
                                             .protection = true,
                                             .own_disk_gib = image->size / GIB + 1};
     return cinder_backup_begin(pr->cloud->services->cinder, &want, err);
@@ -203,8 +233,10 @@ WAITS static int follow_whole(struct protection *pr, const char *id, const Rs__C
 {
     Rs__ProtectedImage record = *record_of(pr, id);
 
-    if (!round->checks || !owes_check(pr, &record, plan))
-        return 0;
+    if (!round->checks || !owes_check(pr, &record, plan)) {
+        bool current = record.description && record.description->updated_at == find_image(pr, id)->updated_at;
+        return current ? 0 : protection_edit(pr, PROTECTED_IMAGE, id, set_description, id);
+    }
     int rc = check_backup(pr, whole, round, &record);
     record.id = (char *)id;
     record.gone_at = 0;

@@ -93,6 +93,9 @@ const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucke
 /* For JSON and for records: the same if it is UTF-8, else without its other bytes. Never NULL. */
 char *protection_text(struct arena *arena, struct slice text);
 
+/* kind_bucket.c */
+bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__BucketSnapshotRef *ref);
+
 /* protection_buckets.c */
 bool protection_project_is_deleted(struct protection *pr, const char *project);
 WAITS int protection_scan_buckets(struct protection *pr);

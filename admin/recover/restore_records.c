@@ -241,6 +241,13 @@ static void edit_point_restore(struct editing *e, const struct control_entry *en
 {
     Rs__RecoveryRestore *restore = RECORD_UNPACK(&e->arena, rs__recovery_restore, entry->value);
 
+    if (restore && restore->job && strcmp(restore->status, "restoring") == 0) {
+        restore->status = "error"; /* Going on would bring back objects that were deleted since. */
+        restore->fail_reason =
+            "The control store was restored from a backup that was made during this restore.";
+        replace(e, entry->key, &restore->base, "restore", "interrupted");
+        return;
+    }
     if (restore && restore->in_place) {
         edit_in_place_restore(e, entry, restore);
         return;

@@ -33,6 +33,7 @@
 #include "cluster/members/cluster_etcd.h"
 #include "admin/health/disk_maintenance.h"
 #include "admin/api/cluster_join.h"
+#include "admin/backup/backups_api.h"
 #include "admin/backup/control_backups.h"
 #include "cluster/drives/drives.h"
 #include "cluster/members/gateway.h"
@@ -348,6 +349,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = protection_start(cloud, err);
     if (rc == 0)
+        rc = backups_api_start(cloud, err);
+    if (rc == 0)
         rc = disaster_start(cloud);
     if (rc == 0)
         rc = cloud_nbd_start(cloud, err);
@@ -521,6 +524,7 @@ WAITS static void stop(struct cloud *cloud)
     control_backups_stop(cloud);
     orphans_stop(cloud);
     policy_keys_stop(cloud);
+    backups_api_stop(cloud);
     protection_stop(cloud);
     if (cloud->process->http[RANK_OBJECT])
         http_server_stop(cloud->process->http[RANK_OBJECT], deadline);

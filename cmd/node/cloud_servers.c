@@ -1,4 +1,5 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
+#include "admin/backup/backups_api.h"
 #include "cluster/members/access.h"
 #include "cmd/node/assembly.h"
 #include "compute/backup/recovery.h"
@@ -10,6 +11,8 @@ WAITS static void handle(void *ctx, struct http_request *rq)
 
     if (recovery_claims(rq))
         recovery_handle(cloud->services->recovery, rq);
+    else if (backups_api_claims(rq))
+        backups_api_handle(cloud, rq);
     else if (machine_import_claims(rq))
         machine_import_handle(cloud->services->nova, rq);
     else
@@ -32,6 +35,8 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
         rc = nova_start(&options, &cloud->services->nova, err);
     if (rc == 0)
         rc = recovery_start(cloud->services->nova, cloud->services->targets, &cloud->services->recovery, err);
+    if (rc == 0)
+        rc = backups_api_init(cloud, err);
     if (rc == 0)
         rc = cloud_listen(cloud, RANK_COMPUTE, handle, cloud, err);
     return rc ? rc : cloud_consoles_start(cloud, err);

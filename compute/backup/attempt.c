@@ -50,6 +50,19 @@ int attempt_commit(struct attempt *a, struct txn *txn, ProtobufCMessage *copy)
     return 0;
 }
 
+int attempt_save(struct attempt *a, ProtobufCMessage *copy)
+{
+    struct attempt once = *a;
+    struct arena scratch;
+
+    arena_init(&scratch, a->arena->limit);
+    once.arena = &scratch;
+    int rc = attempt_commit(&once, NULL, copy);
+    a->revision = once.revision;
+    arena_done(&scratch);
+    return rc;
+}
+
 int64_t attempt_deadline(const struct attempt *a)
 {
     return env_now(a->services->env) + STEP_MS * NS_PER_MS;

@@ -7,15 +7,10 @@
 
 #include "base/log.h"
 #include "compute/backup/calendar.h"
-#include "compute/backup/recovery.h"
+#include "compute/backup/restore.h"
 #include "compute/server/server.h"
 #include "proto/recovery.pb-c.h"
 
-enum recovery_kind { SCHEDULE = REST_KINDS, POINT, RESTORE, RECOVERY_KINDS };
-
-#define SCHEDULE_OF(record) MIRROR_MESSAGE(record, Rs__RecoverySchedule)
-#define POINT_OF(record) MIRROR_MESSAGE(record, Rs__RecoveryPoint)
-#define RESTORE_OF(record) MIRROR_MESSAGE(record, Rs__RecoveryRestore)
 #define STAGE(name) RS__RECOVERY_STAGE__RECOVERY_##name
 #define IN_PLACE(name) RS__IN_PLACE_STEP__IN_PLACE_##name
 #define SCHEDULE_RULES(s)                                                                                    \
@@ -67,34 +62,6 @@ static inline int64_t recovery_now_us(const struct recovery *recovery)
     return env_wall(recovery->rest.env) / NS_PER_US;
 }
 
-/* --- One attempt of an agent at a record (attempt.c). --- */
-
-struct attempt {
-    struct recovery *recovery;
-    const struct nova_options *services;
-    struct agent *agent;
-    int kind;
-    const char *key;
-    const char *trace; /* A request ID, made of the record's. */
-    uint32_t tries;
-    struct arena *arena;
-    struct error *err;
-    uint64_t revision; /* Of the record that the copy follows. */
-};
-/* Fills in the rest of 'a'. Returns a copy of the record to change; NULL: it is gone, or there is no memory. */
-void *attempt_open(struct attempt *a);
-/* A transaction that holds only while the agent has its lock and the record is as it was. NULL: no memory. */
-struct txn *attempt_txn(struct attempt *a);
-/* Writes the copy in 'txn', or alone if that is NULL. A NULL copy deletes the record. -E_CONDITION: it was changed. */
-WAITS int attempt_commit(struct attempt *a, struct txn *txn, ProtobufCMessage *copy);
-int64_t attempt_deadline(const struct attempt *a);
-char *attempt_new_id(struct attempt *a); /* NULL: no memory. */
-/* a->err as text that JSON can hold, never empty or NULL. */
-char *attempt_reason(struct attempt *a, int rc);
-bool attempt_may_pass(int rc);
-int attempt_result(const struct attempt *a, int rc); /* For the agent. */
-bool project_is_gone(const struct recovery *recovery, const char *project);
-
 /* --- Schedules (schedule_api.c, schedule_work.c). --- */
 
 extern const struct rest_routes recovery_schedule_routes;
@@ -126,14 +93,11 @@ extern const struct rest_routes recovery_point_routes, recovery_file_routes;
 int point_read_source(struct rest_call *call, Rs__RecoveryPoint *point);
 /* Fails with 403 unless the caller may make what this method makes of this type of source. */
 int point_authorize(struct rest_call *call, const char *source_type, const char *method);
-json_t *point_json(struct rest_call *call, const ProtobufCMessage *point);
 /* Gives it an ID and queues it. -E_LIMIT: POINTS_MAX. */
 int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *point);
 /* Starts the deletion. -EBUSY: it is being restored, or its keep-until date has not passed. */
 int point_delete(struct txn *txn, const struct mirror_record *record);
 int point_erase(struct txn *txn, const struct mirror_record *record); /* The same whatever its date. */
-/* The stored status, or "incomplete" for an available point that has lost a part. */
-const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point);
 /* 'use' ends the refusal "only an available one can be ...". NULL: the call has failed. */
 const struct mirror_record *point_find_available(struct rest_call *call, const char *id, const char *use);
 /* A backup of an available point was whole, and no longer is. 'why' may be NULL. */
@@ -195,7 +159,6 @@ void adopt_notice(void *recovery, const char *key);
 /* --- Restores (restore_api.c, restore_map.c, restore_work.c). --- */
 
 extern const struct rest_routes recovery_restore_routes;
-bool point_is_being_restored(const struct mirror *mirror, const char *point_id);
 /* Each chooses, or makes with the caller's roles, what the server gets in this cloud. They fail the call. */
 WAITS int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *document,
                              Rs__RecoveryRestore *restore);
@@ -225,6 +188,5 @@ WAITS int in_place_release(struct attempt *a, const Rs__RecoveryRestore *restore
 bool in_place_wants(void *recovery, const struct mirror_record *record);
 WAITS int in_place_work(void *recovery, const char *key, uint32_t tries, struct arena *arena,
                         struct error *err);
-void restore_count_end(const Rs__RecoveryRestore *restore); /* In the metrics and the log. */
 
 #endif

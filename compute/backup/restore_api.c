@@ -1,11 +1,21 @@
 /* /restores: a recovery point becomes a new server or a new volume, or overwrites the one that it was made of. */
+#include <stdarg.h>
+
+#include "base/text.h"
 #include "compute/backup/private.h"
+
+enum { NOTES_MAX = 64, MISSING_SHOWN = 100, LINE_BYTES = 1400 /* An object's name, and a reason. */ };
 
 static const struct rest_field fields[] = {
     {.name = "id", REST_TEXT, REST_SORT},
     {.name = "name", REST_TEXT, REST_FILTER | REST_SORT},
     {.name = "project_id", REST_TEXT, REST_FILTER_ADMIN},
     {.name = "recovery_point_id", REST_TEXT, REST_FILTER, .at = "point_id"},
+    {.name = "backup_id", REST_TEXT, REST_NULL, .at = "point_id"},
+    {.name = "source_type", REST_TEXT, REST_NULL},
+    {.name = "source_name", REST_TEXT, REST_NULL},
+    {.name = "taken_at", REST_TIME},
+    {.name = "parent_id", REST_TEXT, REST_NULL | REST_FILTER},
     {.name = "status", REST_TEXT, REST_FILTER},
     {.name = "fail_reason", REST_TEXT, REST_NULL},
     {.name = "in_place", REST_BOOL},
@@ -16,9 +26,66 @@ static const struct rest_field fields[] = {
     {.name = "updated_at", REST_TIME, REST_SORT},
 };
 
-static json_t *restore_json(struct rest_call *call, const ProtobufCMessage *restore)
+static json_t *job_json(const Rs__RecoveryRestore *restore)
 {
-    return rest_show(call, fields, REST_COUNT(fields), restore, false);
+    const Rs__RestoreJob *job = restore->job;
+    json_t *json =
+        json_pack("{s:n, s:o, s:o, s:o, s:I, s:I, s:I, s:o}", "recovery_point_id", "image_id",
+                  json_text_or_null(job->image_id), "prefix", json_text_or_null(job->prefix), "object",
+                  json_text_or_null(job->object), "restored", (json_int_t)job->restored, "restored_bytes",
+                  (json_int_t)job->restored_bytes, "missing_count", (json_int_t)job->missing_count, "missing",
+                  json_texts(job->missing, job->n_missing));
+
+    if (restore->in_place)
+        json_object_update_new(json,
+                               json_pack("{s:I, s:I, s:I}", "unchanged", (json_int_t)job->unchanged, "newer",
+                                         (json_int_t)job->newer, "deleted", (json_int_t)job->deleted));
+    return json;
+}
+
+static json_t *restore_json(struct rest_call *call, const ProtobufCMessage *message)
+{
+    const Rs__RecoveryRestore *restore = (const Rs__RecoveryRestore *)message;
+    json_t *json = rest_show(call, fields, REST_COUNT(fields), message, false);
+
+    if (restore->job)
+        json_object_update_new(json, job_json(restore));
+    return json;
+}
+
+PRINTF_LIKE(4, 0)
+static void add_line(struct arena *arena, char ***lines, size_t *count, const char *format, va_list args)
+{
+    char line[LINE_BYTES];
+
+    vsnprintf(line, sizeof line, format, args);
+    bool valid = http_valid_utf8(slice_str(line));
+    for (char *c = line; *c && !valid; c++)
+        if (*c & 0x80)
+            *c = '?';
+    const char *copy = texts_have(*lines, *count, line) ? NULL : arena_str(arena, slice_str(line));
+    if (copy)
+        (void)texts_add(arena, lines, count, copy);
+}
+
+void restore_add_note(struct arena *arena, Rs__RecoveryRestore *restore, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    if (restore->n_notes < NOTES_MAX)
+        add_line(arena, &restore->notes, &restore->n_notes, format, args);
+    va_end(args);
+}
+
+void restore_add_missing(struct arena *arena, Rs__RestoreJob *job, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    if (job->missing_count++ < MISSING_SHOWN)
+        add_line(arena, &job->missing, &job->n_missing, format, args);
+    va_end(args);
 }
 
 static int list_restores(struct rest_call *call)
@@ -42,7 +109,14 @@ static int show_restore(struct rest_call *call)
 
 bool point_is_being_restored(const struct mirror *mirror, const char *point_id)
 {
-    return mirror_by_both(mirror, RESTORE, "point_id", point_id, "status", "restoring", NULL) != NULL;
+    MIRROR_EACH_BY(r, mirror, RESTORE, "status", "restoring") {
+        const Rs__RestoreJob *job = RESTORE_OF(r)->job;
+
+        if (text_is(RESTORE_OF(r)->point_id, point_id) ||
+            (job && texts_have(job->pending, job->n_pending, point_id)))
+            return true;
+    }
+    return false;
 }
 
 static int authorize_restore(struct rest_call *call, const Rs__RecoveryPoint *point)
@@ -59,6 +133,13 @@ static int authorize_restore(struct rest_call *call, const Rs__RecoveryPoint *po
     return 0;
 }
 
+/* The restore of a project would repeat a part whose record went before it was counted. */
+static bool is_finished(const struct mirror *mirror, const Rs__RecoveryRestore *restore)
+{
+    return restore->stage == STAGE(DONE) && restore->step == IN_PLACE(DONE) && !restore_is_running(restore) &&
+           !(restore->parent_id[0] && point_is_being_restored(mirror, restore->point_id));
+}
+
 /* The oldest finished restore makes room. */
 static int make_room(struct rest_call *call, const char *project)
 {
@@ -68,8 +149,7 @@ static int make_room(struct rest_call *call, const char *project)
     if (mirror_count(call->mirror, RESTORE, project) < RESTORES_MAX)
         return 0;
     MIRROR_EACH_BY(r, call->mirror, RESTORE, "project_id", project)
-        if (RESTORE_OF(r)->stage == STAGE(DONE) && RESTORE_OF(r)->step == IN_PLACE(DONE) &&
-            (!oldest || r->create_revision < oldest->create_revision))
+        if (is_finished(call->mirror, RESTORE_OF(r)) && (!oldest || r->mod_revision < oldest->mod_revision))
             oldest = r;
     if (oldest == NULL)
         return rest_fail(call, 413, "A project runs at most %d restores at a time.", RESTORES_MAX);
@@ -125,34 +205,76 @@ static int check_alone(struct rest_call *call, const Rs__RecoveryRestore *restor
     return 0;
 }
 
-WAITS static int create_restore(struct rest_call *call)
+void restore_init(struct rest_call *call, Rs__RecoveryRestore *restore)
 {
-    const struct mirror_record *record =
-        point_find_available(call, rest_text(call, "recovery_point_id"), "restored");
+    rs__recovery_restore__init(restore);
+    restore->id = rest_new_id(call);
+    restore->user_id = rest_str(call, call->who.user_id);
+    restore->status = "restoring";
+    restore->created_at = restore->updated_at = rest_now_us(call);
+}
+
+int restore_plan_point(struct rest_call *call, Rs__RecoveryRestore *restore)
+{
+    const struct mirror_record *record = point_find_available(call, restore->point_id, "restored");
     Rs__RecoveryPoint *point = record ? rest_copy(call, record) : NULL;
-    Rs__RecoveryRestore restore = RS__RECOVERY_RESTORE__INIT;
 
     if (point == NULL || authorize_restore(call, point))
         return call->status;
-    restore.id = rest_new_id(call);
-    restore.project_id = point->project_id;
-    restore.user_id = rest_str(call, call->who.user_id);
-    restore.point_id = point->id;
-    restore.name = rest_has(call, "name") ? rest_text(call, "name") : point->source_name;
-    restore.status = "restoring";
-    restore.created_at = restore.updated_at = rest_now_us(call);
-    int rc = rest_bool(call, "in_place", false) ? in_place_plan(call, point, &restore)
-                                                : plan_new(call, point, &restore);
+    if (restore->project_id[0] == '\0')
+        restore->project_id = point->project_id;
+    if (!text_is(restore->project_id, point->project_id) && !text_is(point->method, "backup"))
+        return rest_fail(call, 409, "A point of snapshots can be restored only in its own project.");
+    if (project_is_gone(recovery_of(call), restore->project_id))
+        return rest_fail(call, 409, "The project is deleted. Restore the backup into another project.");
+    restore->name = rest_has(call, "name") ? rest_text(call, "name") : point->source_name;
+    restore->source_type = point->source_type;
+    restore->source_name = point->source_name;
+    restore->taken_at = point->taken_at;
+    int rc = rest_bool(call, "in_place", false) ? in_place_plan(call, point, restore)
+                                                : plan_new(call, point, restore);
     if (rc)
         return rc;
     /* Found again after the waits, and rewritten so that a deletion at this moment is judged again. */
-    record = point_find_available(call, rest_text(call, "recovery_point_id"), "restored");
+    record = point_find_available(call, restore->point_id, "restored");
     point = record ? rest_copy(call, record) : NULL;
-    if (point == NULL || make_room(call, point->project_id) || check_alone(call, &restore))
+    if (point == NULL || check_alone(call, restore))
         return call->status;
-    rest_put(call, record, &point->base);
-    txn_put(call->txn, &restore.base, "restore/%s", restore.id);
-    return rest_answer_one(call, "restore", restore_json(call, &restore.base));
+    return rest_put(call, record, &point->base);
+}
+
+int restore_store(struct rest_call *call, const Rs__RecoveryRestore *restore)
+{
+    if (make_room(call, restore->project_id))
+        return call->status;
+    txn_require(call->txn, CONTROL_IF_MISSING, 0, "restore/%s", restore->id);
+    txn_put(call->txn, &restore->base, "restore/%s", restore->id);
+    return rest_answer_one(call, "restore", restore_json(call, &restore->base));
+}
+
+WAITS static int create_restore(struct rest_call *call)
+{
+    Rs__RecoveryRestore restore;
+
+    restore_init(call, &restore);
+    restore.point_id = rest_text(call, "recovery_point_id");
+    int rc = restore_plan_point(call, &restore);
+    return rc ? rc : restore_store(call, &restore);
+}
+
+static int cancel_restore(struct rest_call *call)
+{
+    const struct mirror_record *record = rest_find(call, RESTORE, call->param[0], "Restore");
+    Rs__RecoveryRestore *restore = record ? rest_copy(call, record) : NULL;
+
+    if (restore == NULL)
+        return call->status;
+    if (restore->job == NULL || !restore_is_running(restore))
+        return rest_fail(call, 409,
+                         "Only a running restore of a bucket, an image or a project can be cancelled.");
+    restore->job->cancelled = true;
+    rest_put(call, record, &restore->base);
+    return rest_answer_one(call, "restore", restore_json(call, &restore->base));
 }
 
 static const struct rest_field create_fields[] = {
@@ -169,5 +291,6 @@ static const struct rest_route routes[] = {
     {"restore:create", "POST", "/restores", POLICY_MEMBER, create_restore, 202, "restore", &create_body, 0,
      0},
     {"restore:get", "GET", "/restores/{id}", POLICY_READER, show_restore, .status = 200},
+    {"restore:cancel", "POST", "/restores/{id}/cancel", POLICY_MEMBER, cancel_restore, .status = 202},
 };
 const struct rest_routes recovery_restore_routes = {routes, REST_COUNT(routes)};

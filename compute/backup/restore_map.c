@@ -1,8 +1,6 @@
 /* Finds the flavor, networks and security groups that a restored server gets in this cloud.
  *
  * What is missing is made with the caller's roles. A handler that runs again finds what its first run made. */
-#include <stdarg.h>
-
 #include "base/text.h"
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
@@ -10,25 +8,6 @@
 #include "proxy/target/mutant.h"
 
 #define MADE_FROM "Restored from network "
-
-enum { NOTES_MAX = 64 };
-
-PRINTF_LIKE(3, 4)
-static void add_note(struct rest_call *call, Rs__RecoveryRestore *restore, const char *format, ...)
-{
-    va_list args;
-
-    if (restore->notes == NULL)
-        restore->notes = arena_array(call->arena, char *, NOTES_MAX);
-    if (restore->notes == NULL || restore->n_notes == NOTES_MAX)
-        return;
-    va_start(args, format);
-    json_t *text = json_vsprintf(format, args);
-    va_end(args);
-    if (text)
-        restore->notes[restore->n_notes++] = rest_str(call, json_string_value(text));
-    json_decref(text);
-}
 
 /* Takes 'body'. '*ret_id' is the ID of what was made. */
 WAITS static int post(struct rest *service, struct rest_call *call, const char *path, json_t *body,
@@ -102,7 +81,7 @@ WAITS static int make_flavor(struct rest_call *call, const Rs__NovaFlavorCopy *s
              json_pack("{s:o}", "extra_specs", rest_pairs_json(saved->extra_specs, saved->n_extra_specs)),
              &none))
         return call->status;
-    add_note(call, restore, "Flavor %s was made.", name);
+    restore_add_note(call->arena, restore, "Flavor %s was made.", name);
     return post(nova, call, arena_printf(call->arena, "/flavors/%s/action", id),
                 json_pack("{s:{s:s}}", "addTenantAccess", "tenant", restore->project_id), &none);
 }
@@ -147,7 +126,7 @@ int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *docum
         copy->machine_version = MACHINE_VERSION;
     restore->flavor = copy;
     if (!wanted[0] && !text_is(f->name, saved->name))
-        add_note(call, restore, "Flavor %s stands in for %s.", f->name, saved->name);
+        restore_add_note(call->arena, restore, "Flavor %s stands in for %s.", f->name, saved->name);
     return 0;
 }
 
@@ -182,7 +161,8 @@ WAITS static int find_network(struct rest_call *call, const char *project, const
         const json_t *network = json_array_get(networks, i);
         /* A member's list has only what the project may use, but an admin's has everybody's. */
         bool usable = !call->admin || json_is_true(json_object_get(network, "shared"));
-        if (!text_is(field, "id") && !text_is(json_text_of(network, "project_id"), project) &&
+        bool by_id = text_is(field, "id") && (named || usable || !rest_has(call, "to_project"));
+        if (!by_id && !text_is(json_text_of(network, "project_id"), project) &&
             !((named || target_mutant("shared-network-joined")) && usable))
             continue;
         *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
@@ -229,7 +209,8 @@ WAITS static int make_network(struct rest_call *call, const Rs__RecoveryPort *po
         rest_ask(neutron, call, "DELETE", arena_printf(call->arena, "/networks/%s", *ret_id), NULL, NULL);
         return call->status;
     }
-    add_note(call, restore, "Network %s (%s) was made. It has no router.", port->network_name, *ret_id);
+    restore_add_note(call->arena, restore, "Network %s (%s) was made. It has no router.", port->network_name,
+                     *ret_id);
     return 0;
 }
 
@@ -301,11 +282,13 @@ static void keep_known_groups(struct rest_call *call, Rs__RecoveryPort *port, Rs
         if (text_is(name, "default") || neutron_group_check(neutron, restore->project_id, name))
             port->security_groups[kept++] = name;
         else
-            add_note(call, restore, "Security group %s is missing here, and was left out.", name);
+            restore_add_note(call->arena, restore, "Security group %s is missing here, and was left out.",
+                             name);
     }
     port->n_security_groups = kept;
     if (kept == 0)
-        add_note(call, restore, "The port on network %s has the default security group.", port->network_name);
+        restore_add_note(call->arena, restore, "The port on network %s has the default security group.",
+                         port->network_name);
 }
 
 int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
@@ -325,8 +308,8 @@ int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *docume
         if (wanted && text_is(wanted, "none"))
             continue;
         if (!wanted && port->n_subnets == 0) {
-            add_note(call, restore, "The port on network %s had no address, and was left out.",
-                     port->network_name);
+            restore_add_note(call->arena, restore, "The port on network %s had no address, and was left out.",
+                             port->network_name);
             continue;
         }
         if (choose_network(call, document, port, restore, &want.network_id) ||

@@ -22,7 +22,8 @@ void restore_count_end(const Rs__RecoveryRestore *restore)
 
 bool restore_wants(void *recovery, const struct mirror_record *record)
 {
-    if (RESTORE_OF(record)->step != IN_PLACE(DONE))
+    if (RESTORE_OF(record)->step != IN_PLACE(DONE) ||
+        (RESTORE_OF(record)->job && restore_is_running(RESTORE_OF(record))))
         return false;
     return RESTORE_OF(record)->stage != STAGE(DONE) ||
            project_is_gone(recovery, RESTORE_OF(record)->project_id);

@@ -3,6 +3,7 @@
 #define COMPUTE_IMAGE_SAVING_H
 
 #include "compute/image/glance.h"
+#include "proto/image.pb-c.h"
 
 /* Borrowed until the next wait. */
 struct glance_saving {
@@ -12,5 +13,10 @@ struct glance_saving {
 };
 /* -ENOENT. */
 int glance_saving_get(const struct glance *glance, const char *image_id, struct glance_saving *ret);
+
+/* Do the project's quotas have room for an image of this size? -E_LIMIT. */
+WAITS int glance_check_room(struct glance *glance, const char *project, int64_t bytes, struct error *err);
+/* Adds a private image like 'saved', whose first copy names a filled disk and its snapshot. Can be repeated. -E_LIMIT. */
+WAITS int glance_add_restored(struct glance *glance, const Rs__GlanceImage *saved, struct error *err);
 
 #endif

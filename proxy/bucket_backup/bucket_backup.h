@@ -7,7 +7,7 @@
 #define PROXY_BUCKET_BACKUP_BUCKET_BACKUP_H
 
 #include "proto/protection.pb-c.h"
-#include "proxy/object/object.h"
+#include "proxy/object/stored.h"
 
 enum {
     BUCKET_ID_BYTES = 16,
@@ -26,6 +26,7 @@ struct bucket_series {
     struct targets *targets;
     const Rs__ProtectedBucket *record;
 };
+int64_t bucket_series_deadline(const struct bucket_series *series); /* Of one step in this cluster. */
 
 /* They follow from the recovery key, so that a restored control store continues the series that are newer than it.
  * 'generation' is 0 for the container's first series at the target. */
@@ -46,12 +47,34 @@ struct bucket_saved {
 WAITS int bucket_backup_save(const struct bucket_series *series, struct container *container,
                              struct slice left_out, struct bucket_saved *ret, struct error *err);
 
+/* The names with a prefix, or one name. */
+struct bucket_selection {
+    struct slice prefix;
+    bool exact;
+};
+bool bucket_selection_has(struct bucket_selection selection, struct slice name);
+
 struct bucket_loader {
     void (*moved)(void *ctx, uint64_t bytes);
     /* What cannot be read. An empty name stands for a page of versions. Its error ends the load. */
     WAITS int (*lost)(void *ctx, struct slice name, const char *version, const char *why);
     void *ctx;
+
+    /* The rest is optional. */
+    struct bucket_selection selection;
+    uint32_t first_page;    /* Where an earlier load has stopped, */
+    struct slice last_name; /* and the last name that it had read. */
+    /* Stands in for stored_version_place(), and may change the version. With it, the load's container may be NULL,
+     * and then no delete marker stands in for a lost version. -ENODATA makes the version a lost one. */
+    WAITS int (*place)(void *ctx, struct stored_version *version, bool newest, struct stored_source source,
+                       struct arena *arena, struct error *err);
+    /* 'page' is NULL if that page is lost. */
+    WAITS int (*page_done)(void *ctx, uint32_t number, const Rs__BucketPage *page, struct error *err);
 };
+/* The container's configuration, in the arena, and its storage policy: NULL if this cloud lacks that. */
+WAITS int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
+                                 struct arena *arena, Rs__ContainerConfig **ret_config,
+                                 const struct policy **ret_policy, struct error *err);
 /* Makes the container, empty. '*ret_policy_lost': this cloud lacks its storage policy, so it has the default one.
  * -EEXIST: another has its name. */
 WAITS int bucket_backup_recreate(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
@@ -59,6 +82,21 @@ WAITS int bucket_backup_recreate(const struct bucket_series *series, const Rs__B
 WAITS int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
                              struct container *container, const struct bucket_loader *loader,
                              struct error *err);
+
+/* Lists a snapshot's current objects. It reads only the pages that it needs. */
+struct bucket_browser {
+    struct slice prefix, from; /* Of at most OBJECT_NAME_MAX + 1 bytes. The list includes 'from'. */
+    bool folds;                /* Names that go on with a slash are one entry, whose 'meta' is NULL. */
+    uint32_t limit;
+    void (*visit)(void *ctx, struct slice name, const Rs__ObjectMeta *meta, uint64_t stored);
+    void *ctx;
+
+    uint8_t next[OBJECT_NAME_MAX + 1]; /* Results: 'from' of the next call, if there is 'more'. */
+    size_t next_size;
+    bool more, damaged;
+};
+WAITS int bucket_backup_browse(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
+                               struct bucket_browser *browser, struct error *err);
 
 struct bucket_progress {
     enum { BUCKET_STAYED, BUCKET_MOVED, BUCKET_ENDED } state;

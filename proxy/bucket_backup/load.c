@@ -41,7 +41,7 @@ WAITS static int next_bytes(void *ctx, struct slice *ret_bytes, struct error *er
     if (rc == 0 && ret_bytes->size == 0)
         rc = error_set(err, -E_CORRUPT, "its bytes end early");
     r->damaged = rc == -E_CORRUPT;
-    if (rc == 0)
+    if (rc == 0 && r->loading->loader->moved)
         r->loading->loader->moved(r->loading->loader->ctx, ret_bytes->size);
     return rc;
 }
@@ -52,7 +52,7 @@ WAITS static int place_marker(struct loading *l, const struct stored_version *lo
     Rs__ObjectMeta meta = RS__OBJECT_META__INIT;
     const struct stored_version marker = {.name = lost->name, .meta = &meta};
 
-    if (l->container->config->versioning == VERSIONING_OFF)
+    if (l->container == NULL || l->container->config->versioning == VERSIONING_OFF)
         return 0;
     meta.delete_marker = true;
     meta.version = lost->meta->version;
@@ -77,10 +77,12 @@ WAITS static int load_version(struct loading *l, const Rs__BucketVersion *entry,
     if (v.meta == NULL || (entry->parts.len && v.parts == NULL))
         return error_set(err, -ENOMEM, "out of memory");
     arena_init(&r.arena, SERIES_ARENA);
-    int rc = stored_version_place(l->series.of->objects, l->container, &v, newest,
-                                  (struct stored_source){next_bytes, &r}, err);
+    const struct stored_source source = {.next = next_bytes, .ctx = &r};
+    int rc = l->loader->place
+                 ? l->loader->place(l->loader->ctx, &v, newest, source, arena, err)
+                 : stored_version_place(l->series.of->objects, l->container, &v, newest, source, err);
     arena_done(&r.arena);
-    if (!r.damaged)
+    if (!r.damaged && !(l->loader->place && rc == -ENODATA))
         return rc;
     const char *id = arena_str(arena, version_text(v.meta, version));
     rc = id ? l->loader->lost(l->loader->ctx, v.name, id, err->text) : -ENOMEM;
@@ -117,7 +119,8 @@ WAITS static void load_name(void *arg, uint32_t at)
     struct loading *l = arg;
     struct slice name = name_at(l, at);
 
-    if (at > 0 && slice_equal(name_at(l, at - 1), name))
+    if ((at > 0 && slice_equal(name_at(l, at - 1), name)) ||
+        !bucket_selection_has(l->loader->selection, name))
         return;
     bool continued = at == 0 && slice_equal(name, slice_of(l->last, l->last_size));
     for (size_t i = at; i < l->page->n_versions && slice_equal(name_at(l, i), name) && l->series.rc == 0;
@@ -162,9 +165,19 @@ int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnaps
     int rc = series_open(&l.series, series, err);
     if (rc == 0)
         rc = series_get_record(&l.series, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
-    for (size_t i = 0; rc == 0 && i < snapshot->n_pages; i++) {
+    size_t at = loader->first_page;
+    l.last_size = loader->last_name.size <= sizeof l.last ? loader->last_name.size : 0;
+    slice_put(l.last, slice_of(loader->last_name.data, l.last_size));
+    if (rc == 0 && at == 0)
+        rc = series_seek(&l.series, snapshot, loader->selection.prefix, &at, err);
+    for (; rc == 0 && at < snapshot->n_pages; at++) {
+        if (bucket_selection_ends_before(loader->selection, slice_of(l.last, l.last_size)))
+            break;
         arena_reset(&page);
-        rc = load_page(&l, snapshot->pages[i], &page, err);
+        l.page = NULL;
+        rc = load_page(&l, snapshot->pages[at], &page, err);
+        if (rc == 0 && loader->page_done)
+            rc = loader->page_done(loader->ctx, (uint32_t)at, l.page, err);
     }
     series_close(&l.series);
     arena_done(&page);
@@ -174,37 +187,49 @@ int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnaps
 
 /* --- The container. --- */
 
-WAITS static int recreate(struct series *s, const Rs__BucketSnapshotRef *ref, struct arena *arena,
-                          bool *ret_policy_lost, struct error *err)
+int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
+                           struct arena *arena, Rs__ContainerConfig **ret_config,
+                           const struct policy **ret_policy, struct error *err)
 {
     const Rs__BucketSnapshot *snapshot = NULL;
-    int rc = series_get_record(s, ref->id, &rs__bucket_snapshot__descriptor, arena, &snapshot, err);
+    struct arena whole;
+    struct series s;
 
-    if (rc)
-        return rc;
-    const Rs__ContainerConfig *config =
-        RECORD_UNPACK(arena, rs__container_config, pb_slice(snapshot->config));
-    const struct policy *policy = object_service_policy(s->of->objects, slice_str(snapshot->policy));
-    if (config == NULL)
-        return error_set(err, -ENOMEM, "out of memory");
-    *ret_policy_lost = policy == NULL;
-    if (policy == NULL)
-        policy = object_service_policy(s->of->objects, SLICE_NONE);
-    return container_recreate(s->of->objects, s->of->record->container.data, config, policy_current(policy),
-                              series_deadline(s), err);
+    arena_init(&whole, SERIES_ARENA);
+    int rc = series_open(&s, series, err);
+    if (rc == 0)
+        rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
+    if (rc == 0) {
+        *ret_config = RECORD_UNPACK(arena, rs__container_config, pb_slice(snapshot->config));
+        *ret_policy = object_service_policy(series->objects, slice_str(snapshot->policy));
+        rc = *ret_config ? 0 : -ENOMEM;
+    }
+    series_close(&s);
+    arena_done(&whole);
+    return rc;
 }
 
 int bucket_backup_recreate(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
                            bool *ret_policy_lost, struct error *err)
 {
-    struct series s;
+    Rs__ContainerConfig *config = NULL;
+    const struct policy *policy = NULL;
     struct arena arena;
 
     arena_init(&arena, SERIES_ARENA);
-    int rc = series_open(&s, series, err);
-    if (rc == 0)
-        rc = recreate(&s, snapshot, &arena, ret_policy_lost, err);
-    series_close(&s);
+    int rc = bucket_backup_settings(series, snapshot, &arena, &config, &policy, err);
+    if (rc == 0) {
+        *ret_policy_lost = policy == NULL;
+        if (policy == NULL)
+            policy = object_service_policy(series->objects, SLICE_NONE);
+        rc = container_recreate(series->objects, series->record->container.data, config,
+                                policy_current(policy), bucket_series_deadline(series), err);
+    }
     arena_done(&arena);
     return rc;
+}
+
+int64_t bucket_series_deadline(const struct bucket_series *series)
+{
+    return env_now(object_service_env(series->objects)) + SERIES_STEP_MS * NS_PER_MS;
 }

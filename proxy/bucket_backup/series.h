@@ -78,4 +78,9 @@ WAITS int series_sort(struct series *s);
 struct listed *series_find(const struct series *s, const uint8_t id[BUCKET_ID_BYTES]); /* Or NULL. */
 uint64_t series_sealed_size(uint64_t plain);
 
+/* browse.c. Advances '*io_page' to the first page that may have names from 'name' on, by a binary search. */
+WAITS int series_seek(struct series *s, const Rs__BucketSnapshot *snapshot, struct slice name,
+                      size_t *io_page, struct error *err);
+bool bucket_selection_ends_before(struct bucket_selection selection, struct slice name);
+
 #endif

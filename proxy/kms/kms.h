@@ -117,6 +117,8 @@ WAITS int kms_data_key_new(struct kms *kms, const struct kms_caller *caller, str
                            struct slice context, struct arena *arena, struct kms_data_key *ret_key, struct error *err);
 WAITS int kms_data_key_open(struct kms *kms, const struct kms_caller *caller, struct slice blob, struct slice context,
                             struct arena *arena, struct crypt_key *ret_key, struct error *err);
+/* The project's own key for S3, which is made if it is missing. On the control loop. */
+WAITS int kms_s3_key(struct kms *kms, struct slice project, struct arena *arena, struct kms_key *ret_key, struct error *err);
 
 /* --- Encryption contexts. --- */
 struct kms_pair {

@@ -2,7 +2,7 @@
 #include "proxy/kms/objects.h"
 
 /* The client's pairs and the ARN; a pair of that name that the client gave is the client's business. */
-static int context_of(const struct container *container, struct slice name, struct slice given, bool bucket_key,
+static int context_of(struct slice bucket, struct slice name, struct slice given, bool bucket_key,
                       struct arena *arena, struct slice *ret, struct error *err)
 {
     const struct slice arn_name = SLICE("aws:s3:arn");
@@ -22,13 +22,21 @@ static int context_of(const struct container *container, struct slice name, stru
         pairs[count++] = pair;
     }
     if (!has_arn) {
-        const char *arn = arena_printf(arena, "arn:aws:s3:::%.*s%s%.*s", SLICE_ARG(container->name), bucket_key ? "" : "/",
+        const char *arn = arena_printf(arena, "arn:aws:s3:::%.*s%s%.*s", SLICE_ARG(bucket), bucket_key ? "" : "/",
                                        SLICE_ARG(bucket_key ? SLICE_NONE : name));
         if (!arn)
             return error_set(err, -ENOMEM, "out of memory");
         pairs[count++] = (struct kms_pair) { arn_name, slice_str(arn) };
     }
     return kms_context_pack(pairs, count, arena, ret, err);
+}
+
+static int context_of_record(const struct container *container, struct slice name, const Rs__Encryption *record,
+                             struct arena *arena, struct slice *ret, struct error *err)
+{
+    struct slice bucket = record->bound_bucket.len ? pb_slice(record->bound_bucket) : container->name;
+
+    return context_of(bucket, name, pb_slice(record->kms_context), record->bucket_key, arena, ret, err);
 }
 
 struct kms_wish kms_default_wish(const struct container *container)
@@ -52,7 +60,7 @@ int kms_object_new_key(struct kms *kms, const struct kms_caller *caller, const s
 
     if (!made)
         return error_set(err, -ENOMEM, "out of memory");
-    rc = context_of(container, name, wish->context, wish->bucket_key, arena, &context, err);
+    rc = context_of(container->name, name, wish->context, wish->bucket_key, arena, &context, err);
     if (rc == 0)
         rc = kms_data_key_new(kms, caller, wish->project, wish->key, context, arena, made, err);
     if (rc)
@@ -72,11 +80,43 @@ int kms_object_key(struct kms *kms, const struct kms_caller *caller, const struc
 
     if (!key)
         return error_set(err, -ENOMEM, "out of memory");
-    rc = context_of(container, name, slice_of(record->kms_context.data, record->kms_context.len), record->bucket_key, arena,
-                    &context, err);
+    rc = context_of_record(container, name, record, arena, &context, err);
     if (rc == 0)
         rc = kms_data_key_open(kms, caller, slice_of(record->kms_blob.data, record->kms_blob.len), context, arena, key, err);
     if (rc == 0)
         *ret_key = key;
+    return rc;
+}
+
+int kms_restored_object_key(struct kms *kms, const struct container *container, struct slice name, const Rs__Encryption *record,
+                            struct arena *arena, const struct crypt_key **ret_key, struct error *err)
+{
+    struct slice   context, plain = SLICE_NONE;
+    struct kms_key key;
+    int            rc = context_of_record(container, name, record, arena, &context, err);
+
+    if (rc == 0)
+        rc = kms_find_by_blob(kms, pb_slice(record->kms_blob), arena, &key, err);
+    if (rc == 0)
+        rc = kms_open(kms, &key, context, pb_slice(record->kms_blob), arena, &plain, err);
+    *ret_key = (const struct crypt_key *)plain.data;
+    return rc == 0 && plain.size != sizeof **ret_key ? -E_CORRUPT : rc;
+}
+
+int kms_object_hand_over(struct kms *kms, struct slice project, const struct container *container, struct slice name,
+                         Rs__Encryption *record, struct arena *arena, struct error *err)
+{
+    const struct crypt_key *data_key = NULL;
+    struct slice            context, blob = SLICE_NONE;
+    struct kms_key          key;
+    int                     rc = context_of_record(container, name, record, arena, &context, err);
+
+    if (rc == 0)
+        rc = kms_s3_key(kms, project, arena, &key, err);
+    if (rc || (rc = kms_restored_object_key(kms, container, name, record, arena, &data_key, err)) != 0)
+        return rc;
+    rc = kms_seal(kms, &key, context, slice_of(data_key->bytes, sizeof data_key->bytes), arena, &blob, err);
+    crypt_wipe((struct crypt_key *)(uintptr_t)data_key);
+    record->kms_blob = pb_data(blob);
     return rc;
 }

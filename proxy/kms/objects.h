@@ -26,4 +26,11 @@ WAITS int kms_object_key(struct kms *kms, const struct kms_caller *caller, const
                          struct slice name, const Rs__Encryption *record, struct arena *arena,
                          const struct crypt_key **ret_key, struct error *err);
 
+/* For restores, on the control loop. Nobody's rights are asked for. The second seals the data key anew, under the S3 key of
+ * another project. */
+WAITS int kms_restored_object_key(struct kms *kms, const struct container *container, struct slice name, const Rs__Encryption *record,
+                                  struct arena *arena, const struct crypt_key **ret_key, struct error *err);
+WAITS int kms_object_hand_over(struct kms *kms, struct slice project, const struct container *container, struct slice name,
+                               Rs__Encryption *record, struct arena *arena, struct error *err);
+
 #endif

@@ -246,7 +246,7 @@ int kms_data_key_new(struct kms *kms, const struct kms_caller *caller, struct sl
         return kms_fail(err, KMS_ACCESS_DENIED);
     task_visit(&visit, kms->options.env);   /* The records are the control loop's. */
     int rc = name.size ? kms_find(kms, project, name, false, arena, &key, err)
-                       : kms_managed_key(kms, project, "alias/" KMS_S3_ALIAS, S3_KEY_DESCRIPTION, arena, &key, err);
+                       : kms_s3_key(kms, project, arena, &key, err);
     task_visit_end(&visit);
     if (rc == 0)
         rc = kms_allowed(caller, &key, KMS_DO_GENERATE_DATA_KEY, context, err);
@@ -284,4 +284,9 @@ int kms_data_key_open(struct kms *kms, const struct kms_caller *caller, struct s
     memcpy(ret_key->bytes, plain.data, CRYPT_KEY_BYTES);
     explicit_bzero((void *)(uintptr_t)plain.data, plain.size);
     return 0;
+}
+
+int kms_s3_key(struct kms *kms, struct slice project, struct arena *arena, struct kms_key *ret_key, struct error *err)
+{
+    return kms_managed_key(kms, project, "alias/" KMS_S3_ALIAS, S3_KEY_DESCRIPTION, arena, ret_key, err);
 }

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "base/bytes.h"
+#include "proxy/object/event.h"
 #include "proxy/object/put_private.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/upload.h"
@@ -219,6 +220,21 @@ WAITS static int write_parts(struct placing *p, struct error *err)
     return rc;
 }
 
+WAITS static int write_bytes(struct placing *p, struct error *err)
+{
+    uint64_t room;
+    int rc = p->source.within_quota
+                 ? put_quota(p->service, &p->container, p->version->size, step_until(p), &room, err)
+                 : 0;
+
+    if (rc || p->version->parts == NULL)
+        return rc ? rc : write_plain(p, err);
+    rc = write_parts(p, err);
+    if (rc == -E_CORRUPT) /* No later attempt will end the upload. */
+        (void)close_group(p, NULL);
+    return rc;
+}
+
 /* --- Placing: rows. --- */
 
 struct spot {
@@ -309,7 +325,7 @@ WAITS static int place(struct placing *p, bool newest, struct error *err)
     int rc = visit_spot(p, newest, false, &wanted, err);
 
     if (rc == 0 && wanted)
-        rc = v->parts ? write_parts(p, err) : write_plain(p, err);
+        rc = write_bytes(p, err);
     if (rc == 0 && wanted && replication_is_owed(&p->meta)) /* The queues were lost with the cluster. */
         rc = replication_begin(p->service, &p->container, v->name, NULL, step_until(p), &p->arena, &change,
                                err);
@@ -318,36 +334,159 @@ WAITS static int place(struct placing *p, bool newest, struct error *err)
     return rc == 0 && v->parts ? close_group(p, err) : rc;
 }
 
+/* 'seed' tells apart the groups of parts that one version gets in one container. */
+static int open_placing(struct placing *p, struct object_service *s, struct container *c,
+                        const struct stored_version *v, struct stored_source source, uint64_t seed,
+                        struct error *err)
+{
+    *p = (struct placing){.service = s,
+                          .container = *c,
+                          .version = v,
+                          .source = source,
+                          .meta = *v->meta,
+                          .value = RS__ROW_VALUE__INIT};
+    if (!name_valid(v->name) || (v->parts != NULL) != (v->meta->first_upload.len == UPLOAD_ID_BYTES))
+        return error_set(err, -E_CORRUPT, "the record of a version is damaged");
+    if (object_class_policy(s, pb_slice(v->meta->storage_class), &p->policy) || p->policy == NULL)
+        p->policy = c->data_policy;
+    p->container.shard.config = (struct ballot){0, 0};
+    p->container.dirty = true; /* The statistics must keep no reference to this copy. */
+    p->value.size = v->size;
+    meta_key(v->meta, p->key);
+    /* Copies of a multipart object may have one upload ID, so each version gets a group of its own. */
+    XXH128_hash_t hash =
+        XXH3_128bits_withSeed(v->name.data, v->name.size, XXH3_64bits(p->key, VERSION_BYTES) ^ seed);
+    put_u64be(p->group, hash.high64);
+    put_u64be(p->group + 8, hash.low64);
+    int rc = held_container(s, c->shard.id, c->policy, p->container.shard.config, &p->held, err);
+    if (rc == 0)
+        arena_init(&p->arena, PARTS_ARENA);
+    return rc;
+}
+
+WAITS static void close_placing(struct placing *p, struct container *c)
+{
+    blob_writer_free(p->writer);
+    arena_done(&p->arena);
+    held_drop(&p->held);
+    stats_dirty(p->service, c);
+}
+
 int stored_version_place(struct object_service *s, struct container *c, const struct stored_version *v,
                          bool newest, struct stored_source source, struct error *err)
 {
-    struct placing p = {.service = s,
-                        .container = *c,
-                        .version = v,
-                        .source = source,
-                        .meta = *v->meta,
-                        .value = RS__ROW_VALUE__INIT};
+    struct placing p;
+    int rc = open_placing(&p, s, c, v, source, 0, err);
 
-    if (!name_valid(v->name) || (v->parts != NULL) != (v->meta->first_upload.len == UPLOAD_ID_BYTES))
-        return error_set(err, -E_CORRUPT, "the record of a version is damaged");
-    if (object_class_policy(s, pb_slice(v->meta->storage_class), &p.policy) || p.policy == NULL)
-        p.policy = c->data_policy;
-    p.container.shard.config = (struct ballot){0, 0};
-    p.value.size = v->size;
-    meta_key(v->meta, p.key);
-    /* Copies of a multipart object may have one upload ID, so each version gets a group of its own. */
-    XXH128_hash_t hash = XXH3_128bits_withSeed(v->name.data, v->name.size, XXH3_64bits(p.key, VERSION_BYTES));
-    put_u64be(p.group, hash.high64);
-    put_u64be(p.group + 8, hash.low64);
-    int rc = held_container(s, c->shard.id, c->policy, p.container.shard.config, &p.held, err);
     if (rc)
         return rc;
-    arena_init(&p.arena, PARTS_ARENA);
+    p.container.quota_bytes = p.container.quota_count = UINT64_MAX; /* The container held these versions. */
     rc = place(&p, newest, err);
-    blob_writer_free(p.writer);
-    arena_done(&p.arena);
-    held_drop(&p.held);
-    stats_dirty(s, c);
+    close_placing(&p, c);
+    return rc;
+}
+
+/* --- Putting. --- */
+
+WAITS static int replace_head(struct placing *p, struct name_work *w, uint64_t since_us, struct error *err)
+{
+    Rs__RowValue value = p->value;
+    struct head head;
+    int rc = head_settled(w, &head, err);
+
+    if (rc)
+        return rc;
+    if (head.meta && head.meta->modified_us >= since_us)
+        return error_set(err, -EEXIST, "a client has changed the object meanwhile");
+    value.counted = true;
+    value.expires_s = p->version->expires_s;
+    if (w->container->config->versioning == VERSIONING_OFF)
+        return head_swap(w, &head, &value, &p->meta, err);
+    version_stamp(w, &head, &p->meta, p->key);
+    return version_replace(w, &head, &value, &p->meta, err);
+}
+
+WAITS static int commit_head(struct placing *p, struct container *c, uint64_t since_us, int64_t deadline,
+                             struct error *err)
+{
+    struct name_work w;
+    int rc = work_begin(&w, p->service, c, p->version->name, deadline, err);
+
+    if (rc)
+        return rc;
+    for (int tries = 0; rc == 0 && (rc = replace_head(p, &w, since_us, err)) == -EAGAIN; tries++)
+        rc = work_again(&w, tries, err);
+    p->meta.null_key = pb_data(SLICE_NONE); /* That key was in the arena of the try. */
+    work_end(&w);
+    return gone_is_stale(rc);
+}
+
+WAITS static int commit_put(struct placing *p, struct container *c, uint64_t since_us, struct error *err)
+{
+    uint64_t now_us = service_now_us(p->service);
+    const struct event_subject subject = {.type = EVENT_PUT,
+                                          .modified_us = now_us > since_us ? now_us : since_us};
+    int64_t deadline = step_until(p);
+    struct replication_change change;
+    struct event_change *event;
+
+    p->meta.modified_us = subject.modified_us;
+    p->meta.version = pb_data(SLICE_NONE);
+    p->meta.null_version = false;
+    p->meta.replication = NULL;
+    lock_default(c, &p->meta);
+    int rc = event_begin(p->service, c, p->version->name, &subject, deadline, &event, err);
+    if (rc)
+        return rc;
+    rc = replication_begin(p->service, c, p->version->name, &p->meta, deadline, &p->arena, &change, err);
+    if (rc == 0)
+        rc = replication_mark_new(&change, &p->meta, &p->arena);
+    if (rc == 0)
+        rc = commit_head(p, c, since_us, deadline, err);
+    replication_end(&change, rc);
+    return event_end(event, rc, &p->meta, p->value.size, err);
+}
+
+int stored_version_put(struct object_service *s, struct container *c, const struct stored_version *v,
+                       uint64_t since_us, struct stored_source source, struct error *err)
+{
+    struct placing p;
+    int rc = open_placing(&p, s, c, v, source, since_us, err);
+
+    assert(!v->meta->delete_marker);
+    if (rc)
+        return rc;
+    rc = write_bytes(&p, err);
+    if (rc == 0)
+        rc = commit_put(&p, c, since_us, err);
+    if (v->parts && (rc == 0 || rc == -EEXIST))
+        (void)close_group(&p, NULL);
+    close_placing(&p, c);
+    return rc;
+}
+
+int stored_bytes_seal(struct object_service *s, const struct object *o, struct arena *arena,
+                      struct slice *io_bytes, struct error *err)
+{
+    const Rs__Encryption *old = o->meta->encryption;
+    const struct put_encryption same = {old->kind, o->given_key, pb_slice(old->kms_blob),
+                                        pb_slice(old->kms_context), old->bucket_key};
+    size_t size = crypt_stored_size(io_bytes->size);
+    uint8_t *sealed = arena_alloc(arena, size);
+    struct seal_context context;
+    struct seal *seal = NULL;
+    int rc = sealed
+                 ? seal_new(s, &same, seal_context(&context, o->shard, NULL, 0, o->name), arena, &seal, err)
+                 : -ENOMEM;
+
+    if (rc)
+        return rc;
+    rc = crypt_seal(&seal->key, 0, true, *io_bytes, sealed);
+    seal_done(seal);
+    seal->record.bound_bucket = old->bound_bucket;
+    o->meta->encryption = &seal->record;
+    o->meta->plain_size = io_bytes->size;
+    *io_bytes = slice_of(sealed, size);
     return rc;
 }
 

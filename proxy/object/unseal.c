@@ -34,6 +34,13 @@ static int part_check(const Rs__PartEntry *p, struct error *err)
     return 0;
 }
 
+static const uint8_t *bound_container(const struct object *object)
+{
+    ProtobufCBinaryData bound = object->meta->encryption->bound_container;
+
+    return bound.len == SHARD_ID_BYTES ? bound.data : object->shard;
+}
+
 WAITS static int part_open(struct unseal *u, struct error *err)
 {
     const Rs__PartEntry  *p = u->parts[u->at];
@@ -57,7 +64,7 @@ WAITS static int part_open(struct unseal *u, struct error *err)
     rc = crypt_derive(&by, pb_slice(e->salt), &wrapping);
     if (rc == 0)
         rc = crypt_unwrap(&wrapping,
-                          seal_context(&context, u->object->shard, meta->upload.len ? meta_first_upload(meta).data : NULL,
+                          seal_context(&context, bound_container(u->object), meta->upload.len ? meta_first_upload(meta).data : NULL,
                                        meta->upload.len ? p->number : 0, u->object->name),
                           pb_slice(e->wrapped_key), &u->key);
     crypt_wipe(&by);

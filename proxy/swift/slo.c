@@ -391,16 +391,24 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
 
 static int show_list(struct text *t, const Rs__SegmentList *list, bool raw);
 
-int slo_set_manifest_etag(struct upload *u, const Rs__SegmentList *list)
+int slo_manifest_md5(const Rs__SegmentList *list, uint8_t ret_md5[16])
 {
     struct text json;
     char        hex[33];
-    uint8_t     md5[16];
     int         rc = show_list(&json, list, false);
 
     md5_hex(text_slice(&json), hex);
     text_done(&json);
-    if (rc == 0 && hex_decode(md5, sizeof md5, slice_of(hex, 32)))
+    hex_decode(ret_md5, 16, slice_of(hex, 32));
+    return rc;
+}
+
+int slo_set_manifest_etag(struct upload *u, const Rs__SegmentList *list)
+{
+    uint8_t md5[16];
+    int     rc = slo_manifest_md5(list, md5);
+
+    if (rc == 0)
         object_put_manifest_md5(u->put, md5);
     return rc;
 }

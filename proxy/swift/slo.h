@@ -31,5 +31,7 @@ WAITS int slo_summary_reply(struct upload *upload, int rc);
 /* ?multipart-manifest=get: makes the source read as JSON, in the form of a listing or ('raw') as it can be put again. */
 WAITS int slo_render(struct source *source, bool raw);
 WAITS int slo_delete_call(struct call *c);                       /* DELETE ?multipart-manifest=delete */
+/* A manifest's own ETag: the MD5 of the JSON that clients are shown. */
+int slo_manifest_md5(const Rs__SegmentList *list, uint8_t ret_md5[16]);
 
 #endif

@@ -374,8 +374,11 @@ static int begin_restore(struct rest_call *call, const struct mirror_record *rec
 
 const struct mirror_record *cinder_backup_source(struct rest_call *call, const char *id, int64_t *ret_size)
 {
-    const struct mirror_record *record = find_backup(call, id);
+    /* cinder_backup_restore() names the backup in the path, and may restore it into another project. */
+    const struct mirror_record *record = call->inside && strcmp(id, call->param[0]) == 0 ? mirror_get(call->mirror, BACKUP, id) : NULL;
 
+    if (record == NULL)
+        record = find_backup(call, id);
     if (record == NULL || cinder_service_check_backup(call))
         return NULL;
     if (strcmp(BACKUP_OF(record)->status, "available") != 0) {

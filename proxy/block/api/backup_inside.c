@@ -232,7 +232,7 @@ int cinder_backup_extend(struct cinder *cinder, const char *id, int64_t keep_unt
 /* Fails with 409 if waiting would help. */
 static int check_idle(struct rest_call *call)
 {
-    const struct mirror_record *record = rest_find(call, BACKUP, call->param[0], "Backup");
+    const struct mirror_record *record = mirror_get(call->mirror, BACKUP, call->param[0]);
 
     if (record && rest_is_word("creating restoring", slice_str(BACKUP_OF(record)->status)))
         return rest_fail(call, 409, "Backup %s is busy: its status is %s.", call->param[0],

@@ -69,7 +69,7 @@ WAITS int cinder_backup_erase(struct cinder *cinder, const char *id, struct erro
 /* Keeps the backup at least until then. 0 also when it is gone or going. */
 WAITS int cinder_backup_extend(struct cinder *cinder, const char *id, int64_t keep_until);
 
-/* Starts a restore to the new volume want->id, in want->project, which must own the backup. Of 'want', only id, project, user,
+/* Starts a restore to the new volume want->id, in want->project, which need not own the backup. Of 'want', only id, project, user,
  * name and trace count. The volume is "restoring-backup" in cinder_volume_get(), then "available" or "error_restoring".
  * 0 also if the volume exists. -EAGAIN: the backup is busy. */
 WAITS int cinder_backup_restore(struct cinder *cinder, const char *id, const struct cinder_volume_want *want,

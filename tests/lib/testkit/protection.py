@@ -52,8 +52,8 @@ class Shop(Tenant):
     """The project demo, with volumes and images whose bytes are in its picture."""
     volume = None
 
-    def __init__(self, cloud, password, keys):
-        super().__init__(nova.Api(cloud, 'demo', password), keys)
+    def __init__(self, cloud, password, keys, user='demo'):
+        super().__init__(nova.Api(cloud, user, password), keys)
         self.password = password
 
     def at(self, cloud):

@@ -4,12 +4,14 @@ import os
 import subprocess
 
 from testkit.cloud import PROGRAM, check, until
+from testkit.keystone import host_of
 
 
 def command(api, *args, status=0):
     """`ringstack ARGS` as the user of a testkit.nova.Api: its output, or its errors if `status` is not 0."""
     env = {name: value for name, value in os.environ.items() if not name.startswith('OS_')}
-    env |= {'OS_AUTH_URL': f'http://127.0.0.1:{api.cloud.base}/v3', 'OS_TOKEN': api.token, 'OS_PROJECT_ID': api.project}
+    env |= {'OS_AUTH_URL': f'http://{host_of(api.cloud)}:{api.cloud.base}/v3', 'OS_TOKEN': api.token,
+            'OS_PROJECT_ID': api.project}
     done = subprocess.run([PROGRAM, *args], env=env, capture_output=True, text=True, timeout=600)
     check(done.returncode == status, (args, done.returncode, done.stdout, done.stderr))
     return done.stderr + done.stdout if status else done.stdout
