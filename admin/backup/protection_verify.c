@@ -11,12 +11,9 @@
 #include "proxy/bucket_backup/bucket_backup.h"
 #include "proxy/target/verification.h"
 
-#define MINUTE_US (60 * PROTECTION_SECOND_US)
-
 enum {
-    WARN_DAYS = 30,         /* No backup of the control store leads to a replaced snapshot for longer. */
-    SKIPPED_PAUSE_DAYS = 3, /* After a verification that has skipped objects. The next reads all again. */
-    TROUBLES_SHOWN = 10     /* Of each kind. */
+    WARN_DAYS = 30,     /* No backup of the control store leads to a replaced snapshot for longer. */
+    TROUBLES_SHOWN = 10 /* Of each kind. */
 };
 
 static bool has_passed(struct protection *pr, int64_t time_us, int64_t distance_us)
@@ -87,38 +84,27 @@ static bool is_requested(struct protection *pr, const Rs__ProtectedBucket *b)
     return false;
 }
 
-/* A backup may have sent the objects again, or the target may have got them back. The pauses double.
- * The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the matter. */
-static bool owes_recheck(struct protection *pr, const Rs__ProtectedBucket *b)
-{
-    struct damage damage = damage_of(pr, b);
-
-    if (!damage.warns && !b->suspected_since)
-        return false;
-    int64_t pause = llabs(b->check_tried_at - (b->suspected_since ? b->suspected_since : damage.found_at));
-    return is_requested(pr, b) || has_passed(pr, b->check_tried_at, MINUTE_US + pause) ||
-           has_passed(pr, b->check_tried_at, VERIFY_RECHECK_DAYS_MAX * PROTECTION_DAY_US);
-}
-
-static bool owes_retry(struct protection *pr, const Rs__ProtectedBucket *b)
-{
-    if (is_requested(pr, b))
-        return true;
-    if (b->check_began_at == 0)
-        return has_passed(pr, b->check_tried_at, SKIPPED_PAUSE_DAYS * PROTECTION_DAY_US);
-    /* A backup since then shows that the target answers again. */
-    return has_passed(pr, b->check_tried_at, VERIFY_RETRY_MINUTES * MINUTE_US) ||
-           (b->saved_at > b->check_tried_at && b->saved_at <= protection_now_us(pr));
-}
-
 static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
 {
-    if (!is_kept(pr, b))
-        return false;
+    struct damage damage = damage_of(pr, b);
+    int64_t now = protection_now_us(pr);
+    int64_t damaged_at = b->suspected_since ? b->suspected_since : damage.found_at;
+    struct verification v = {.verified_us = b->verified_at,
+                             .tried_us = b->check_tried_at,
+                             .damage_age_us = VERIFY_MINUTE_US + llabs(b->check_tried_at - damaged_at),
+                             .target_answered = b->saved_at > b->check_tried_at && b->saved_at <= now};
+
+    /* The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the suspicion. */
+    if (damage.warns || b->suspected_since)
+        verification_move(&v, VERIFY_ON_DAMAGE);
+    if (verification_has_expired(v.verified_us, now))
+        verification_move(&v, VERIFY_ON_EXPIRY);
+    if (b->check_began_at)
+        verification_move(&v, VERIFY_ON_PROGRESS);
     if (b->check_failure[0])
-        return owes_retry(pr, b);
-    return b->check_began_at || has_passed(pr, b->verified_at, VERIFY_DUE_DAYS * PROTECTION_DAY_US) ||
-           owes_recheck(pr, b);
+        verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
+    v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b);
+    return is_kept(pr, b) && verification_is_due(&v, now);
 }
 
 /* The series take turns, so one that never ends holds up no other. */

@@ -19,8 +19,6 @@
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
 
-#define MINUTE_US INT64_C(60000000)
-
 enum {
     FRESH_DAYS = 3, /* A check spares others their work for so long. */
     TICK_MS = 1000,
@@ -216,19 +214,22 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
 
 static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64_t now)
 {
-    int64_t since_try = llabs(now - b->check_tried_at);
+    struct verification v = {.verified_us = backup_checked_at(b),
+                             .tried_us = b->check_tried_at,
+                             .damage_age_us = llabs(b->check_tried_at - b->damaged_at)};
 
     if (backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
         return false;
     if (b->target[0] && (target_find(cinder->targets, b->target) == NULL ||
                          target_state(cinder->targets, b->target)->failure[0]))
         return false;
-    /* A target that had lost its data may get it back. The pauses double. */
+    if (verification_has_expired(v.verified_us, now))
+        verification_move(&v, VERIFY_ON_EXPIRY);
+    if (b->check_tried_at)
+        verification_move(&v, VERIFY_ON_ERROR);
     if (b->damaged && backup_is_damaged(b))
-        return since_try > MINUTE_US && (since_try > llabs(b->check_tried_at - b->damaged_at) ||
-                                         since_try > VERIFY_RECHECK_DAYS_MAX * BACKUP_DAY_US);
-    return backup_is_whole(b) && since_try > VERIFY_RETRY_MINUTES * MINUTE_US &&
-           llabs(now - backup_checked_at(b)) > VERIFY_DUE_DAYS * BACKUP_DAY_US;
+        verification_move(&v, VERIFY_ON_DAMAGE);
+    return (v.state == VERIFY_DAMAGED || backup_is_whole(b)) && verification_is_due(&v, now);
 }
 
 /* Damaged ones go last, and one that keeps failing holds up no other. */
@@ -276,7 +277,7 @@ static const struct mirror_record *find_checked(const struct cinder *cinder, con
 
 /* --- One verification. --- */
 
-struct verification {
+struct reading {
     struct cinder *cinder;
     const Rs__CinderBackup *b;
     int64_t began_at, noted;
@@ -284,7 +285,7 @@ struct verification {
 
 WAITS static int note_progress(void *ctx, const struct backup_progress *progress)
 {
-    struct verification *v = ctx;
+    struct reading *v = ctx;
     int64_t now = env_now(v->cinder->options.env);
 
     if (!agent_works(v->cinder->sealed_backups) || !mirror_get(&v->cinder->rest.mirror, BACKUP, v->b->id))
@@ -308,7 +309,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
 {
     const struct mirror_record *record = find_checked(cinder, b);
     const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
-    struct verification v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
+    struct reading v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
     struct backup_check check = {.watch = {note_progress, &v, 0}, .bytes_per_s = VERIFY_BYTES_PER_S};
     struct backup_access access;
     struct error err = {0};
@@ -318,7 +319,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     assert(backup_is_whole(b) || backup_is_damaged(b));
     /* What is skipped was checked by a backup that is whole, and a damaged one is read in full. */
     assert(checked == NULL || (backup_is_whole(checked) && checked->verified_at && !b->damaged));
-    if (b->checked_parts && llabs(v.began_at - b->check_began_at) < VERIFY_DUE_DAYS * BACKUP_DAY_US) {
+    if (b->checked_parts && !verification_has_expired(b->check_began_at, v.began_at)) {
         v.began_at = b->check_began_at;
         check.watch.settled = b->checked_parts;
     }
