@@ -13,6 +13,7 @@
 #include "proto/server.pb-c.h"
 #include "proxy/block/backup/backup.h"
 #include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/target/pool.h"
 #include "proxy/target/versions.h"
 
 enum {
@@ -267,7 +268,7 @@ int restore_measure_needs(struct restore *r, struct restore_needs *ret)
                           .recorded = json_object(),
                           .buckets = json_object()};
 
-    m.tools.target = m.targets ? backup_target_new(m.targets, r->env, r->target_name) : NULL;
+    m.tools.target = m.targets ? target_pool_new(m.targets, r->env, r->target_name) : NULL;
     int rc = m.tools.target && m.bytes ? measure_all(&m) : error_set(&r->err, -ENOMEM, "no memory");
     bool hidden = rc == 0 && m.unreadable && has_versions(r);
     if (rc == 0)
@@ -276,7 +277,7 @@ int restore_measure_needs(struct restore *r, struct restore_needs *ret)
         r->notify("warning: %u of %u newest backups are missing or damaged; if they were deleted or "
                   "overwritten, --as-of can read their earlier versions",
                   m.unreadable, m.read);
-    backup_target_free(m.tools.target);
+    target_pool_free(m.tools.target);
     targets_free(m.targets);
     json_decref(m.bytes);
     json_decref(m.disks);

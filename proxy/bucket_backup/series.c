@@ -77,13 +77,13 @@ int series_open(struct series *s, const struct bucket_series *of, struct error *
     if (of->record->key.len != BUCKET_KEY_BYTES || of->record->container.len != SHARD_ID_BYTES)
         return error_set(err, -E_CORRUPT, "the record of the bucket's backups is damaged");
     memcpy(s->key.bytes, of->record->key.data, BUCKET_KEY_BYTES);
-    return 0;
+    s->pool = target_pool_new(of->targets, s->env, of->record->target);
+    return s->pool ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
 
 void series_close(struct series *s)
 {
-    while (s->idle_count)
-        target_client_free(s->idle[--s->idle_count]);
+    s->pool = target_pool_free(s->pool);
     free(s->listed);
     crypt_wipe(&s->key);
 }
@@ -110,20 +110,13 @@ int series_each(struct series *s, uint32_t count, void (*job)(void *arg, uint32_
 
 int series_take(struct series *s, struct target_client **ret, struct error *err)
 {
-    if (s->idle_count) {
-        *ret = s->idle[--s->idle_count];
-        return 0;
-    }
-    int rc = target_client_open(s->of->targets, s->env, s->of->record->target, ret, err);
-    return rc == -ENOENT ? -ENODEV : rc;
+    return target_pool_take(s->pool, ret, err);
 }
 
 void series_give(struct series *s, struct target_client *client)
 {
-    if (client && s->idle_count < sizeof s->idle / sizeof s->idle[0])
-        s->idle[s->idle_count++] = client;
-    else
-        target_client_free(client);
+    if (client)
+        target_pool_give(s->pool, client, 0, NULL);
 }
 
 /* --- Objects. --- */

@@ -5,7 +5,7 @@
 #include <assert.h>
 
 #include "proxy/bucket_backup/bucket_backup.h"
-#include "proxy/target/client.h"
+#include "proxy/target/pool.h"
 
 #define SERIES_PREFIX "bucket-backups/"
 
@@ -31,8 +31,7 @@ struct series {
     const struct bucket_series *of;
     struct env *env;
     struct crypt_key key;
-    struct target_client *idle[SERIES_AT_ONCE + 1];
-    uint32_t idle_count;
+    struct target_pool *pool;
     struct listed *listed; /* By ID. */
     size_t listed_count, listed_room;
     size_t added_count; /* They follow the listed ones, in any order. */

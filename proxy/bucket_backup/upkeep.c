@@ -1,8 +1,8 @@
 /* proxy/bucket_backup/upkeep.c - finds what snapshots need, to lock that or to delete the rest. */
 #include "proxy/aws/xml.h"
-#include "proxy/block/backup/lock.h"
 #include "proxy/bucket_backup/series.h"
 #include "proxy/target/keep_until.h"
+#include "proxy/target/lock.h"
 
 #define DAY_US (UINT64_C(86400) * 1000000)
 
@@ -103,7 +103,6 @@ int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, 
 
 struct locking {
     struct series series;
-    struct backups tools;
     struct retention wanted;
 };
 
@@ -119,7 +118,7 @@ WAITS static void lock_needed(void *arg, uint32_t at)
         return;
     series_key(&l->series, listed->id, key);
     arena_init(&arena, XML_ARENA_BYTES);
-    series_note(&l->series, backup_retention_extend(&l->tools, slice_str(key), l->wanted, &arena, &err),
+    series_note(&l->series, target_retention_extend(l->series.pool, slice_str(key), l->wanted, &arena, &err),
                 &err);
     arena_done(&arena);
 }
@@ -129,14 +128,14 @@ WAITS static void lock_needed(void *arg, uint32_t at)
 WAITS static int lock_series(struct locking *l, uint64_t *io_until_us, struct error *err)
 {
     const Rs__ProtectedBucket *record = l->series.of->record;
-    int rc = backup_retention_needed(&l->tools, &l->wanted, err);
+    int rc = target_retention_needed(l->series.pool, &l->wanted, err);
 
     if (rc || l->wanted.until_us == 0) {
         *io_until_us = 0;
         return rc;
     }
     bool covered = *io_until_us >= l->wanted.until_us && (uint64_t)record->locked_at > DAY_US;
-    l->wanted.until_us = covered ? *io_until_us : backup_retention_slack(&l->tools, l->wanted);
+    l->wanted.until_us = covered ? *io_until_us : target_retention_slack(l->series.pool, l->wanted);
     rc = series_list(&l->series, covered ? (uint64_t)record->locked_at - DAY_US : 0, err);
     if (rc == 0)
         rc = mark_snapshot(&l->series, record->snapshots[0], err);
@@ -152,11 +151,8 @@ int bucket_backup_lock(const struct bucket_series *series, uint64_t *io_until_us
 
     assert(series->record->n_snapshots > 0 && series->record->snapshots[0]->id.len == BUCKET_ID_BYTES);
     int rc = series_open(&l.series, series, err);
-    l.tools.env = l.series.env;
-    l.tools.target = backup_target_new(series->targets, l.series.env, series->record->target);
     if (rc == 0)
-        rc = l.tools.target ? lock_series(&l, io_until_us, err) : error_set(err, -ENOMEM, "out of memory");
-    backup_target_free(l.tools.target);
+        rc = lock_series(&l, io_until_us, err);
     series_close(&l.series);
     return rc;
 }

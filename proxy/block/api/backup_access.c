@@ -7,6 +7,7 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/kms/wrap.h"
 #include "proxy/target/target.h"
+#include "proxy/target/pool.h"
 
 /* --- Keys. --- */
 
@@ -80,7 +81,7 @@ int backup_access_open(struct cinder *cinder, const Rs__CinderBackup *b, struct 
     if (b->series_key.len == 0)
         return error_set(err, -ENOENT, "the backup was never made");
     if (b->target[0]) {
-        ret->tools.target = backup_target_new(cinder->targets, cinder->options.env, b->target);
+        ret->tools.target = target_pool_new(cinder->targets, cinder->options.env, b->target);
         if (ret->tools.target == NULL)
             return error_set(err, -ENOMEM, "no memory to reach a target");
     }
@@ -89,7 +90,7 @@ int backup_access_open(struct cinder *cinder, const Rs__CinderBackup *b, struct 
 
 void backup_access_close(struct backup_access *access)
 {
-    access->tools.target = backup_target_free(access->tools.target);
+    access->tools.target = target_pool_free(access->tools.target);
     explicit_bzero(access->key, sizeof access->key);
 }
 

@@ -9,6 +9,7 @@
 #include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 #include "proxy/target/verification.h"
+#include "proxy/target/pool.h"
 
 enum {
     TICK_MS = 1000,
@@ -75,10 +76,10 @@ WAITS static void sweep(struct audit *a)
     assert(a->troubles == 0 && a->unknown == 0 && a->err.text[0] == '\0');
     if (llabs(now - a->swept_at) < BACKUP_DAY_US)
         return;
-    tools.target = backup_target_new(cinder->targets, tools.env, a->target);
+    tools.target = target_pool_new(cinder->targets, tools.env, a->target);
     if (tools.target && backup_sweep_leftovers(&tools, &records, (uint64_t)before, &err) != 0)
         log_info("backup.leftovers_stay", "target=%s why=\"%s\"", a->target, err.text);
-    backup_target_free(tools.target);
+    target_pool_free(tools.target);
     a->swept_at = now;
 }
 

@@ -10,6 +10,7 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/state.h"
+#include "proxy/target/pool.h"
 
 enum { READS_AT_ONCE = 4, AUDIT_ARENA = 64 * 1024 * 1024, ENTRY_ARENA = 4 * 1024 * 1024, PAGE_FULL = 1 };
 
@@ -414,12 +415,12 @@ int cinder_backup_catalog(struct cinder *cinder, const struct cinder_catalog_req
         return error_set(err, -ENOENT, "there is no project '%.100s'", request->project);
 
     p->tools.env = cinder->options.env;
-    p->tools.target = backup_target_new(cinder->targets, cinder->options.env, request->target);
+    p->tools.target = target_pool_new(cinder->targets, cinder->options.env, request->target);
     p->listed = json_object();
     int rc = p->tools.target ? recovery_key_parse(request->recovery_key, &p->key, err) : -ENOMEM;
     if (rc == 0)
         rc = read_page(p, ret, err);
-    backup_target_free(p->tools.target);
+    target_pool_free(p->tools.target);
     json_decref(p->listed);
     explicit_bzero(p, sizeof *p);
     return rc;
@@ -484,7 +485,7 @@ int backup_catalog_reconcile(struct cinder *cinder, const char *target, bool ado
     p->adopts = adopt;
     p->listed = json_object();
     p->tools.env = cinder->options.env;
-    p->tools.target = backup_target_new(cinder->targets, cinder->options.env, target);
+    p->tools.target = target_pool_new(cinder->targets, cinder->options.env, target);
     int rc = p->tools.target ? recovery_sealer_load(cinder->options.control, &p->key.sealer) : -ENOMEM;
     if (rc == -ENOENT) { /* A key that follows from no sealer would open what anybody wrote. */
         env_random(cinder->options.env, &p->key.sealer, sizeof p->key.sealer);
@@ -495,7 +496,7 @@ int backup_catalog_reconcile(struct cinder *cinder, const char *target, bool ado
     if (rc == 0)
         rc = find_missing(p, NULL, err);
     *ret_unknown = p->unknown;
-    backup_target_free(p->tools.target);
+    target_pool_free(p->tools.target);
     json_decref(p->listed);
     explicit_bzero(p, sizeof *p);
     free(p);

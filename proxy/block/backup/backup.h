@@ -30,19 +30,13 @@ struct backups {                     /* What does the work; all borrowed. */
     struct env            *env;
     struct disk_service   *disks;
     struct object_service *objects;
-    struct backup_target  *target;   /* Where the objects are; NULL: in the object service. */
+    struct target_pool    *target;   /* Where the objects are; NULL: in the object service. */
 };
 struct backup_place {
     struct slice   account, container;   /* Unused at a target. */
     struct slice   prefix;               /* Of a sealed backup: "SERIES/ID", two UUIDs. */
     const uint8_t *key;                  /* BACKUP_KEY_BYTES; NULL: it is not sealed. */
 };
-
-/* Connections to a target, opened on demand. Any number of tasks of one loop may share them. Borrows its arguments. NULL: no memory.
- * Calls fail with -ENODEV if the target is not registered, and with -E_UNAVAILABLE if it does not answer. */
-struct targets;
-struct backup_target *backup_target_new(struct targets *targets, struct env *env, const char *name);
-struct backup_target *backup_target_free(struct backup_target *target);   /* Accepts NULL. */
 
 struct backup_progress {
     uint64_t size, done;             /* Of the disk, and what of it is dealt with; bytes. */

@@ -103,10 +103,10 @@ int listing_check(const struct backups *b, uint64_t restore, struct error *err)
 {
     char name[sizeof RESTORE_PROBES "18446744073709551615"];
     struct target_client *client = NULL;
-    int rc = backup_target_take(b->target, &client, err);
+    int rc = target_pool_take(b->target, &client, err);
 
     snprintf(name, sizeof name, RESTORE_PROBES "%020llu", (unsigned long long)restore);
-    return rc ? rc : backup_target_give(b->target, client, find_probe(client, name, err), err);
+    return rc ? rc : target_pool_give(b->target, client, find_probe(client, name, err), err);
 }
 
 /* One page of them. The key need not be allowed to list or abort uploads. */
@@ -147,7 +147,7 @@ int backup_sweep_leftovers(const struct backups *b, const struct backup_records 
     int rc = records->restore ? listing_check(b, records->restore, err) : 0;
 
     if (rc == 0)
-        rc = backup_target_take(b->target, &s.client, err);
+        rc = target_pool_take(b->target, &s.client, err);
     if (rc)
         return rc;
     arena_init(&s.arena, XML_ARENA_BYTES);
@@ -157,5 +157,5 @@ int backup_sweep_leftovers(const struct backups *b, const struct backup_records 
     if (rc == 0)
         abort_old_uploads(&s);
     arena_done(&s.arena);
-    return backup_target_give(b->target, s.client, rc, err);
+    return target_pool_give(b->target, s.client, rc, err);
 }

@@ -7,6 +7,7 @@
 #include "proxy/block/backup/backup.h"
 #include "proxy/block/backup/format.h"
 #include "proxy/block/backup/seal.h"
+#include "proxy/target/pool.h"
 
 enum {
     BACKUP_CALL_MS = 60 * 1000,              /* One small call. */
@@ -46,11 +47,6 @@ struct backup_store {
 };
 extern const struct backup_store backup_container_store, backup_target_store;
 static inline const struct backup_store *store_of(const struct backups *b) { return b->target ? &backup_target_store : &backup_container_store; }
-
-/* A connection for one task. Giving it back returns the result of its last call, as this module names it. */
-struct target_client;
-WAITS int backup_target_take(struct backup_target *target, struct target_client **ret_client, struct error *err);
-int       backup_target_give(struct backup_target *target, struct target_client *client, int rc, struct error *err);
 
 /* What follows 'start' in a name that a listing of it gave. */
 static inline struct slice name_after(struct slice name, const char *start)

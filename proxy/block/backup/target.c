@@ -13,78 +13,15 @@
 enum {
     PIECE_BYTES = 5 * 1024 * 1024, /* The least that S3 takes. */
     PIECES_MAX = 64,
-    IDLE_MAX = 8, /* Connections. */
     ANSWER_ARENA = 16 * 1024 * 1024,
     ABORT_MS = 5000
 };
 _Static_assert((uint64_t)(PIECES_MAX - 2) * PIECE_BYTES > BACKUP_PART, "a part fits, with its index");
 
-struct backup_target {
-    struct targets *targets;
-    struct env *env;
-    const char *name;
-    struct target_client *idle[IDLE_MAX];
-    uint32_t idles;
-};
-
-struct backup_target *backup_target_new(struct targets *targets, struct env *env, const char *name)
-{
-    struct backup_target *t = malloc(sizeof *t);
-
-    if (t)
-        *t = (struct backup_target){.targets = targets, .env = env, .name = name};
-    return t;
-}
-
-struct backup_target *backup_target_free(struct backup_target *t)
-{
-    while (t && t->idles)
-        target_client_free(t->idle[--t->idles]);
-    free(t);
-    return NULL;
-}
-
-static int unregistered(const struct backup_target *t, struct error *err)
-{
-    return error_set(err, -ENODEV, "the target '%s' is not registered with a bucket for backups", t->name);
-}
-
-int backup_target_take(struct backup_target *t, struct target_client **ret_client, struct error *err)
-{
-    const Rs__Target *record = target_find(t->targets, t->name);
-
-    if (record == NULL || record->bucket[0] == '\0')
-        return unregistered(t, err);
-    if (t->idles) {
-        *ret_client = t->idle[--t->idles];
-        return 0;
-    }
-    int rc = target_client_open(t->targets, t->env, t->name, ret_client, err);
-    return rc == -ENOENT ? unregistered(t, err) : rc;
-}
-
-int backup_target_give(struct backup_target *t, struct target_client *client, int rc, struct error *err)
-{
-    if (t->idles < IDLE_MAX)
-        t->idle[t->idles++] = client;
-    else
-        target_client_free(client);
-    return rc == -E_GONE ? unregistered(t, err) : rc;
-}
-
-WAITS static int ask(struct backup_target *t, const struct target_call *call, struct arena *arena,
-                     struct target_answer *ret_answer, struct error *err)
-{
-    struct target_client *client = NULL;
-    int rc = backup_target_take(t, &client, err);
-
-    return rc ? rc : backup_target_give(t, client, target_call(client, call, arena, ret_answer, err), err);
-}
-
 /* --- Writing. --- */
 
 struct upload {
-    struct backup_target *target;
+    struct target_pool *target;
     struct slice name;
     struct arena *arena;
     uint8_t *piece;
@@ -119,7 +56,7 @@ WAITS static void abort_upload(struct upload *u, struct slice id)
                                .deadline = env_now(u->target->env) + ABORT_MS * NS_PER_MS};
     struct target_answer answer;
 
-    (void)ask(u->target, &call, u->arena, &answer, &(struct error){0});
+    (void)target_pool_call(u->target, &call, u->arena, &answer, &(struct error){0});
 }
 
 /* Uploads of this object by a process that died, or that lost its lock and must not finish. */
@@ -132,7 +69,7 @@ WAITS static void abort_earlier_uploads(struct upload *u)
     struct target_answer answer;
     struct slice id;
 
-    if (key == NULL || ask(u->target, &call, u->arena, &answer, &(struct error){0}))
+    if (key == NULL || target_pool_call(u->target, &call, u->arena, &answer, &(struct error){0}))
         return;
     while (next_element(&answer.body, SLICE("<UploadId>"), &id))
         abort_upload(u, id);
@@ -145,7 +82,7 @@ WAITS static int begin_upload(struct upload *u, struct error *err)
     struct target_answer answer;
 
     abort_earlier_uploads(u);
-    int rc = ask(u->target, &call, u->arena, &answer, err);
+    int rc = target_pool_call(u->target, &call, u->arena, &answer, err);
     if (rc == 0 && !next_element(&answer.body, SLICE("<UploadId>"), &u->id))
         return error_set(err, -E_SYNTAX, "the target started a multipart upload without an ID");
     return rc;
@@ -173,7 +110,7 @@ WAITS static int send_piece(struct upload *u, struct error *err)
                                .query_count = 2,
                                .body = slice_of(u->piece, u->size)};
     struct target_answer answer;
-    rc = ask(u->target, &call, u->arena, &answer, err);
+    rc = target_pool_call(u->target, &call, u->arena, &answer, err);
     if (rc)
         return upload_result(rc);
     const char *etag = target_answer_header(&answer, "etag");
@@ -201,7 +138,7 @@ WAITS static int complete_upload(struct upload *u, struct error *err)
     text_lit(&xml, "</CompleteMultipartUpload>");
     struct target_call call = {
         .method = "POST", .key = u->name, .query = &query, .query_count = 1, .body = text_slice(&xml)};
-    int rc = xml.failed ? -ENOMEM : ask(u->target, &call, u->arena, &answer, err);
+    int rc = xml.failed ? -ENOMEM : target_pool_call(u->target, &call, u->arena, &answer, err);
     text_done(&xml);
     if (rc == 0)
         u->id = SLICE_NONE;
@@ -254,16 +191,17 @@ WAITS static int put_finish(const struct backups *b, const struct backup_place *
     struct target_answer answer;
 
     (void)place, (void)type;
-    int rc = u->pieces ? send_piece(u, err) : upload_result(ask(b->target, &call, u->arena, &answer, err));
+    int rc = u->pieces ? send_piece(u, err)
+                       : upload_result(target_pool_call(b->target, &call, u->arena, &answer, err));
     if (rc == 0 && u->pieces)
         rc = complete_upload(u, err);
     if (rc == 0)
-        rc = backup_target_take(b->target, &client, err);
+        rc = target_pool_take(b->target, &client, err);
     if (rc)
         return rc;
     if (!target_mutant("put-trusted"))
         rc = target_confirm(client, (const char *)u->name.data, u->total, err);
-    return backup_target_give(b->target, client, rc, err);
+    return target_pool_give(b->target, client, rc, err);
 }
 
 WAITS static void put_free(void *put)
@@ -284,14 +222,14 @@ WAITS static int find(const struct backups *b, const struct backup_place *place,
 {
     struct target_client *client = NULL;
     struct target_answer answer;
-    int rc = backup_target_take(b->target, &client, err);
+    int rc = target_pool_take(b->target, &client, err);
 
     (void)place;
     if (rc)
         return rc;
     *ret = (struct stored){.name = name};
     rc = target_head(client, (const char *)name.data, arena, &answer, &ret->size, err);
-    return backup_target_give(b->target, client, rc, err);
+    return target_pool_give(b->target, client, rc, err);
 }
 
 WAITS static int read_range(const struct backups *b, const struct stored *object, uint64_t offset,
@@ -300,7 +238,7 @@ WAITS static int read_range(const struct backups *b, const struct stored *object
     struct target_client *client = NULL;
     struct slice body = SLICE_NONE;
     struct arena arena;
-    int rc = backup_target_take(b->target, &client, err);
+    int rc = target_pool_take(b->target, &client, err);
 
     if (rc)
         return rc;
@@ -312,7 +250,7 @@ WAITS static int read_range(const struct backups *b, const struct stored *object
     if (rc == 0)
         slice_put(to, body);
     arena_done(&arena);
-    return backup_target_give(b->target, client, rc, err);
+    return target_pool_give(b->target, client, rc, err);
 }
 
 /* --- Listing and deleting. --- */
@@ -336,12 +274,12 @@ WAITS static int each(const struct backups *b, const struct backup_place *place,
 {
     struct listing l = {slice_str(start), visit, ctx};
     struct target_client *client = NULL;
-    int rc = backup_target_take(b->target, &client, err);
+    int rc = target_pool_take(b->target, &client, err);
 
     (void)place;
     return rc ? rc
-              : backup_target_give(b->target, client, target_list(client, start, false, list_one, &l, err),
-                                   err);
+              : target_pool_give(b->target, client, target_list(client, start, false, list_one, &l, err),
+                                 err);
 }
 
 WAITS static int remove_object(const struct backups *b, const struct backup_place *place, struct slice name,
@@ -355,7 +293,7 @@ WAITS static int remove_object(const struct backups *b, const struct backup_plac
     if (name.size == 0)
         return -ENOMEM;
     arena_init(&arena, ANSWER_ARENA);
-    int rc = ask(b->target, &call, &arena, &answer, err);
+    int rc = target_pool_call(b->target, &call, &arena, &answer, err);
     arena_done(&arena);
     return rc == -ENOENT ? 0 : rc;
 }

@@ -1,0 +1,58 @@
+/* proxy/target/pool.c - see pool.h. */
+#include "proxy/target/pool.h"
+
+#include <stdlib.h>
+
+struct target_pool *target_pool_new(struct targets *targets, struct env *env, const char *name)
+{
+    struct target_pool *pool = malloc(sizeof *pool);
+
+    if (pool)
+        *pool = (struct target_pool){.targets = targets, .env = env, .name = name};
+    return pool;
+}
+
+struct target_pool *target_pool_free(struct target_pool *pool)
+{
+    while (pool && pool->idle_count)
+        target_client_free(pool->idle[--pool->idle_count]);
+    free(pool);
+    return NULL;
+}
+
+static int refuse_unregistered(const struct target_pool *pool, struct error *err)
+{
+    return error_set(err, -ENODEV, "the target '%s' is not registered with a bucket for backups", pool->name);
+}
+
+int target_pool_take(struct target_pool *pool, struct target_client **ret_client, struct error *err)
+{
+    const Rs__Target *record = target_find(pool->targets, pool->name);
+
+    if (record == NULL || record->bucket[0] == '\0')
+        return refuse_unregistered(pool, err);
+    if (pool->idle_count) {
+        *ret_client = pool->idle[--pool->idle_count];
+        return 0;
+    }
+    int rc = target_client_open(pool->targets, pool->env, pool->name, ret_client, err);
+    return rc == -ENOENT ? refuse_unregistered(pool, err) : rc;
+}
+
+int target_pool_give(struct target_pool *pool, struct target_client *client, int rc, struct error *err)
+{
+    if (pool->idle_count < TARGET_POOL_IDLE_MAX)
+        pool->idle[pool->idle_count++] = client;
+    else
+        target_client_free(client);
+    return rc == -E_GONE ? refuse_unregistered(pool, err) : rc;
+}
+
+int target_pool_call(struct target_pool *pool, const struct target_call *call, struct arena *arena,
+                     struct target_answer *ret_answer, struct error *err)
+{
+    struct target_client *client = NULL;
+    int rc = target_pool_take(pool, &client, err);
+
+    return rc ? rc : target_pool_give(pool, client, target_call(client, call, arena, ret_answer, err), err);
+}

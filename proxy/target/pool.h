@@ -1,0 +1,32 @@
+/* proxy/target/pool.h - connections to a target's bucket for backups, opened on demand and used again.
+ *
+ * Any number of tasks of one loop may share a pool. Calls fail with -ENODEV if the target is not registered with such
+ * a bucket. */
+#ifndef PROXY_TARGET_POOL_H
+#define PROXY_TARGET_POOL_H
+
+#include "proxy/target/client.h"
+
+enum { TARGET_POOL_IDLE_MAX = 9 /* Eight workers, and the task that started them. */ };
+
+struct target_pool {
+    struct targets *targets;
+    struct env *env;
+    const char *name;
+    struct target_client *idle[TARGET_POOL_IDLE_MAX];
+    uint32_t idle_count;
+};
+
+/* Borrows its arguments. NULL: no memory. */
+struct target_pool *target_pool_new(struct targets *targets, struct env *env, const char *name);
+struct target_pool *target_pool_free(struct target_pool *pool); /* Accepts NULL. */
+
+/* A connection for one task. */
+WAITS int target_pool_take(struct target_pool *pool, struct target_client **ret_client, struct error *err);
+/* Returns 'rc', the result of the connection's last call, with -ENODEV for a target that was removed meanwhile. */
+int target_pool_give(struct target_pool *pool, struct target_client *client, int rc, struct error *err);
+/* target_call() on any connection. */
+WAITS int target_pool_call(struct target_pool *pool, const struct target_call *call, struct arena *arena,
+                           struct target_answer *ret_answer, struct error *err);
+
+#endif
