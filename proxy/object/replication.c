@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/hex.h"
+#include "proxy/object/brought_back.h"
 #include "proxy/object/service.h"
 
 #define US_PER_S UINT64_C(1000000)
@@ -383,6 +384,12 @@ int replication_mark_edit(const struct replication_change *change, const Rs__Obj
             if (!state)
                 return -ENOMEM;
             state->same_id = true;
+        }
+        if (!state && may_be_brought_back(meta) &&
+            (rule || replication_rule_for(change->rules, destinations[i], change->name, before))) {
+            state = brought_back_presume(meta, destinations[i], arena);
+            if (!state)
+                return -ENOMEM;
         }
         if (!state)
             continue;

@@ -3,6 +3,7 @@
 #define PROXY_REPLICATION_LOOK_H
 
 #include "base/json.h"
+#include "proxy/object/brought_back.h"
 #include "proxy/replication/replicator.h"
 
 #define US_PER_S UINT64_C(1000000)
@@ -162,5 +163,9 @@ void s3_note_versioned(struct s3_copy *copy);
 int s3_refuse_unversioned(struct s3_copy *copy);
 /* '*ret_lost' only if the destination says that it lacks 'remote', or shows another size, ETag or checksum under that ID. */
 WAITS int s3_check_copy(struct s3_copy *copy, bool *ret_lost);
+
+enum copy_presence { COPY_ABSENT, COPY_PRESENT, COPY_UNKNOWN };
+/* Is 'remote' the copy from which the version was brought back? Sets 'other_etag'. */
+WAITS int s3_check_presumed(struct s3_copy *copy, enum copy_presence *ret_presence);
 
 #endif

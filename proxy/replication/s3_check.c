@@ -224,3 +224,51 @@ int s3_check_copy(struct s3_copy *copy, bool *ret_lost)
         BLAME_HERE; /* The bucket is there, so the copy is lost. Sending it will be refused. */
     return 0;
 }
+
+/* A replica's edits go to its original only by ReplicaModifications. What was brought back is a replica at both ends. */
+static enum copy_presence identify_replica(const struct target_answer *answer)
+{
+    const char *status = target_answer_header(answer, "x-amz-replication-status");
+
+    if (strcmp(status, "REPLICA") == 0)
+        return COPY_PRESENT;
+    return strcmp(status, "PENDING") == 0 || strcmp(status, "FAILED") == 0 ? COPY_UNKNOWN : COPY_ABSENT;
+}
+
+static enum copy_presence identify_migrated(const struct s3_copy *copy, const struct target_answer *answer)
+{
+    const char *shown = target_answer_header(answer, "etag");
+    struct migrated_from origin;
+    uint64_t size;
+
+    shown += shown[0] == '"';
+    if (!migrated_from_read(copy->object.meta, &origin) ||
+        !slice_equal(origin.etag, slice_of(shown, strcspn(shown, "\""))))
+        return COPY_ABSENT;
+    if (slice_u64(slice_str(target_answer_header(answer, "content-length")), &size) &&
+        size != copy->object.size)
+        return COPY_ABSENT;
+    return COPY_PRESENT;
+}
+
+int s3_check_presumed(struct s3_copy *copy, enum copy_presence *ret_presence)
+{
+    const Rs__ObjectMeta *meta = copy->object.meta;
+    struct look_request *request = head_of_copy(copy, false);
+    int rc = look_send(request);
+
+    if (!request)
+        return -ENOMEM;
+    const struct target_answer *answer = &request->answer;
+    if (rc == 0) {
+        copy->other_etag = !look_is_etag_of(meta, slice_str(target_answer_header(answer, "etag")));
+        *ret_presence = meta_is_replica(meta) ? identify_replica(answer) : identify_migrated(copy, answer);
+        return 0;
+    }
+    if (answer->status < 400 || answer->status > 405 || copy->look->blame != BLAME_REFUSED)
+        return rc;
+    copy->look->blame = BLAME_HERE;
+    *ret_presence = rc == -E_FORBIDDEN ? COPY_UNKNOWN : COPY_ABSENT;
+    /* The 404 of a HEAD may be that of a target that is up without its data. */
+    return answer->status == 404 ? s3_check_versioning(copy, true) : 0;
+}

@@ -76,7 +76,7 @@ static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
         due = state ? state->owed : look_is_existing(s->rules, s->destination, s->look->name, meta);
     if (due)
         s->due[s->count++ % DUE_MAX] = (struct due){replica_ref(meta), s->newest_sent.given};
-    if (state && state->remote_version.len && !s->newest_sent.given)
+    if (state && state->remote_version.len && !state->unconfirmed && !s->newest_sent.given)
         s->newest_sent = replica_ref(meta);
     s->quiet = due ? 0 : s->quiet + 1;
     bool first = meta->replication && meta->replication->first;
@@ -172,6 +172,7 @@ static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, 
     bool open = copy->upload && strlen(copy->upload) <= UPLOAD_ID_MAX;
     state->upload = pb_data(open ? slice_str(copy->upload) : SLICE_NONE);
     if (copy->remote) {
+        state->unconfirmed = false;
         state->other_etag = copy->other_etag;
         state->same_id = strcmp(copy->remote, copy->id) == 0;
         state->remote_version = pb_data(state->same_id ? SLICE_NONE : slice_str(copy->remote));
@@ -366,6 +367,64 @@ static void name_copy(struct s3_copy *copy, const struct survey *s)
         copy->remote = state->same_id ? copy->id : arena_str(&look->arena, pb_slice(state->remote_version));
 }
 
+struct presumption {
+    const struct s3_copy *copy;
+    enum copy_presence presence;
+};
+
+static int record_presence(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    const struct presumption *found = ctx;
+    Rs__ReplicaState *state = replica_state(meta, found->copy->rule);
+    size_t kept = 0;
+
+    (void)arena;
+    (void)expires_s;
+    if (!state || !state->unconfirmed)
+        return 0;
+    if (found->presence == COPY_PRESENT) {
+        state->unconfirmed = false;
+        state->other_etag = found->copy->other_etag;
+        return 0;
+    }
+    if (change_of(meta) != change_of(found->copy->object.meta)) /* The newer edit needs the state. */
+        return 0;
+    for (size_t i = 0; i < meta->replication->n_states; i++)
+        if (meta->replication->states[i] != state)
+            meta->replication->states[kept++] = meta->replication->states[i];
+    meta->replication->n_states = kept;
+    return 0;
+}
+
+/* For a destination that does not tell what it has, as with a key that only writes. Objects are brought back before
+ * their bucket gets its rules. The ID "null" may be that of any content. */
+WAITS static int send_edits_blindly(const struct survey *s, struct s3_copy *copy, uint32_t owed)
+{
+    const Rs__ObjectMeta *meta = copy->object.meta;
+    uint64_t arrived_us = meta_is_replica(meta) ? meta->replication->arrived_us : meta->modified_us;
+
+    if (arrived_us > s->rules->since_us || strcmp(copy->remote, "null") == 0)
+        return 0;
+    int rc = s3_copy_edit(copy, owed);
+    return rc == -E_SYNTAX ? 0 : rc; /* The ID is another server's. */
+}
+
+/* Confirms or drops the state of a version that may have been brought back. The next look sends what is still owed. */
+WAITS static int settle_presumption(struct survey *s, const struct due *due, struct s3_copy *copy,
+                                    uint32_t owed)
+{
+    struct presumption found = {.copy = copy};
+    int rc = s3_check_presumed(copy, &found.presence);
+
+    if (rc == 0 && found.presence == COPY_UNKNOWN)
+        rc = send_edits_blindly(s, copy, owed);
+    if (rc) /* Newer versions need not wait for an edit that is refused. */
+        return s->look->blame == BLAME_REFUSED ? -E_SYNTAX : rc;
+    s->look->blame = BLAME_HERE;
+    s->again = true;
+    return note(s->look, &due->version, NULL, record_presence, &found);
+}
+
 /* 'current': the version, if the survey has read it. */
 WAITS static int send_version(struct survey *s, const struct due *due, const struct object *current)
 {
@@ -389,6 +448,8 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     if (state && state->upload.len)
         copy.upload = arena_str(&look->arena, pb_slice(state->upload));
     name_copy(&copy, s);
+    if (state && state->unconfirmed && copy.remote)
+        return settle_presumption(s, due, &copy, state->owed);
 
     uint32_t owed = outcome.owed;
     rc = owed & REPLICA_OBJECT ? send_whole(s, due, &copy, state, &outcome.owed) : 0;
@@ -435,10 +496,11 @@ static bool add_settled(void *ctx, const Rs__ObjectMeta *meta)
     const Rs__ReplicationRule *rule = replication_rule_for(s->rules, s->destination, s->look->name, meta);
     struct version_ref version = replica_ref(meta);
 
-    if (!state || !rule || (state->owed & REPLICA_OBJECT) ||
-        (c->after.given && memcmp(version.id, c->after.id, VERSION_BYTES) >= 0))
+    if (!rule || (c->after.given && memcmp(version.id, c->after.id, VERSION_BYTES) >= 0))
         return true;
-    if (!meta_is_replica(meta) || (c->replicas && rule->existing))
+    bool sent = state && !state->unconfirmed && !(state->owed & REPLICA_OBJECT);
+    bool compared = sent && (!meta_is_replica(meta) || (c->replicas && rule->existing));
+    if (compared || (c->replicas && brought_back_unsent(meta, rule)))
         c->versions[c->count++] = version;
     return c->count < DUE_MAX;
 }
@@ -452,6 +514,22 @@ static int forget_copy(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uin
     return owe_again(ctx, arena, meta, expires_s);
 }
 
+/* Release 0.4 sent no edit of a version that was brought back. */
+static int owe_unsent_edits(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
+{
+    const struct survey *s = ctx;
+    uint32_t unsent = brought_back_unsent(meta, s->destination);
+
+    (void)expires_s;
+    if (!unsent)
+        return 0;
+    Rs__ReplicaState *state = brought_back_presume(meta, s->destination, arena);
+    if (!state)
+        return -ENOMEM;
+    state->owed = unsent;
+    return 0;
+}
+
 WAITS static int compare_version(struct survey *s, const struct version_ref *version)
 {
     struct look *look = s->look;
@@ -463,6 +541,8 @@ WAITS static int compare_version(struct survey *s, const struct version_ref *ver
                                  look_deadline(look), &look->arena, &copy.object, &look->err);
     if (rc && !(rc == -ENOENT && copy.object.meta))
         return rc == -ENOENT ? 0 : rc;
+    if (!replica_state(copy.object.meta, s->destination))
+        return note(look, version, NULL, owe_unsent_edits, s);
     name_copy(&copy, s);
     rc = copy.remote ? s3_check_copy(&copy, &lost) : 0;
     if (rc || !lost || target_mutant("replica-trusted"))
@@ -541,8 +621,10 @@ WAITS static int serve_destination(struct survey *s)
     uint32_t total = s->count;
 
     if (rc == 0 && s->destination && total == 1 && current.meta &&
-        version_is(current.meta, &s->due[0].version))
-        return send_version(s, &s->due[0], &current);
+        version_is(current.meta, &s->due[0].version)) {
+        rc = send_version(s, &s->due[0], &current);
+        return rc == 0 && s->again ? -EAGAIN : rc;
+    }
     for (uint32_t i = 0; rc == 0 && i < total && i < DUE_MAX; i++) {
         const struct due *due = &s->due[(total - 1 - i) % DUE_MAX];
         arena_reset(&look->arena);

@@ -61,8 +61,10 @@ static void choose_names(struct walk *walk, const Rs__ReplicationRules *rules,
         /* The page may end amid the versions of its last name. */
         bool wanted = rules->n_rules == 0 || (page->more && item + 1 == page->items + page->count);
         for (uint32_t i = 0; i < count && !wanted; i++)
-            wanted = replica_state(item->meta, destinations[i]) ||
-                     look_is_existing(rules, destinations[i], item->name, item->meta);
+            wanted =
+                replica_state(item->meta, destinations[i]) ||
+                (slice_is(walk->compare, COMPARE_NOW) && brought_back_unsent(item->meta, destinations[i])) ||
+                look_is_existing(rules, destinations[i], item->name, item->meta);
         if (wanted && !(walk->count && slice_equal(walk->names[walk->count - 1], item->name)))
             walk->names[walk->count++] = item->name;
     }

@@ -51,6 +51,14 @@ static void version__owes_what_it_did(void **state)
     meta =
         unpacked(&arena, &rs__object_meta__descriptor, "9a02160a1409f8c997fcbb0d1f83110d0b652385933e524001");
     assert_true(replica_state(meta, rule)->other_etag);
+    /* Its copy is presumed to have the same ID, and lacks its legal hold. */
+    meta = unpacked(&arena, &rs__object_meta__descriptor,
+                    "9a021b0a1909f8c997fcbb0d1f83110d0b652385933e5218082801f00601");
+    assert_true(replica_state(meta, rule)->unconfirmed && replica_state(meta, rule)->same_id);
+    struct migrated_from origin;
+    assert_true(migrated_from_parse(SLICE("2026-01-01T00:00:00.000Z a%2Bb 0f-2"), &origin));
+    assert_string_equal(origin.version, "a+b");
+    assert_true(slice_is(origin.etag, "0f-2"));
     /* The first version of its name, by the change 1. */
     meta = unpacked(&arena, &rs__object_meta__descriptor, "9a020b1101000000000000004801");
     assert_true(meta->replication->first);

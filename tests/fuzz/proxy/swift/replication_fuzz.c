@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "proxy/object/brought_back.h"
 #include "proxy/s3/replication.h"
 #include "proxy/swift/sync.h"
 
@@ -50,6 +51,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct slice text = slice_of(data, size);
     uint8_t version[VERSION_BYTES];
     struct arena arena;
+    struct migrated_from origin;
     struct sync_to to;
     uint64_t us;
 
@@ -57,6 +59,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_rules(&arena, text);
     check_manifest(&arena, text);
     (void)replica_header_parse(text, version, &us);
+    if (migrated_from_parse(text, &origin))
+        assert(origin.version[0] && strlen(origin.version) <= MIGRATED_VERSION_MAX && origin.etag.size);
     if (sync_timestamp_parse(text, &us))
         assert(us % 10 == 0);
     if (sync_to_parse(text, &to))
