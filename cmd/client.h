@@ -59,6 +59,12 @@ int subcommand_unknown(const char *name, const struct subcommand *table, const c
 int run_subcommand(const char *name, const char *summary, const struct subcommand *table, int argc,
                    char **argv);
 
+/* For "s:o*" of json_pack(): true, or no member, since an older node refuses a member that it does not know. */
+static inline json_t *flag_if_set(bool flag)
+{
+    return flag ? json_true() : NULL;
+}
+
 /* The operand of 'limit': bytes per second ("50M", "1.5 GiB/s"), "default" (also "0"), or "none". */
 #define RATE_FORMS "a rate in bytes per second, such as 50M, or 'default' or 'none'"
 #define RATE_MAX ((json_int_t)1 << 50) /* Higher rates are read as this one. */

@@ -140,7 +140,9 @@ static int run_status(int argc, char **argv) { return run_status_as("ringstack c
 
 static int run_remove(int argc, char **argv)
 {
-    struct client c = { .command = { "ringstack cluster remove", "Permanently remove a node that holds no data.", "NODE", 1, 1, NULL } };
+    bool          force = false;
+    const struct cli_option options[] = { { "force", CLI_BOOL, NULL, "remove the node although that strands servers", &force, 0, 0 }, CLI_END };
+    struct client c = { .command = { "ringstack cluster remove", "Permanently remove a node that holds no data.", "NODE", 1, 1, options } };
     uint64_t      node;
     int           status = client_parse(&c, argc, argv);
 
@@ -148,7 +150,7 @@ static int run_remove(int argc, char **argv)
         return status;
     if (!config_parse_u64(argv[1], &node) || node > UINT32_MAX)
         return cli_usage(&c.command, "'%s' is not a node id", argv[1]);
-    return client_run(&c, "POST", "/cluster/remove", json_pack("{s:I}", "node", (json_int_t)node), NULL);
+    return client_run(&c, "POST", "/cluster/remove", json_pack("{s:I, s:o*}", "node", (json_int_t)node, "force", flag_if_set(force)), NULL);
 }
 
 static int run_set_address(int argc, char **argv)

@@ -166,8 +166,21 @@ static int sync_parent(const char *path)
     return rc;
 }
 
+/* A forgotten --verify must not cost the backup of a lost cluster, nor a slip of the hand the recovery key. */
+static int check_replaceable(const char *path, uint64_t cluster, struct error *err)
+{
+    struct dump_summary old = { 0 };
+    struct stat         about;
+
+    if (stat(path, &about) != 0 || about.st_size == 0 || S_ISDIR(about.st_mode))
+        return 0;
+    if (check_path(path, &old, &(struct error) { 0 }) == 0 && old.cluster == cluster)
+        return 0;
+    return error_set(err, -EEXIST, "%.120s exists, and is no earlier 'cluster backup' of this cluster; choose another name, or give --force", path);
+}
+
 /* Written beside the name, read back, then renamed: what has the name is whole, and an older backup stays until then. */
-static int make_file(const char *path, const char *data, struct dump_summary *summary, struct error *err)
+static int make_file(const char *path, const char *data, bool force, struct dump_summary *summary, struct error *err)
 {
     char temporary[ENV_PATH_MAX];
     int  rc = -E_COMPACTED;
@@ -188,6 +201,8 @@ static int make_file(const char *path, const char *data, struct dump_summary *su
     if (rc == 0)
         rc = check_file(file, summary, err);
     fclose(file);
+    if (rc == 0 && !force)
+        rc = check_replaceable(path, summary->cluster, err);
     if (rc == 0 && (rename(temporary, path) != 0 || sync_parent(path) != 0))
         rc = error_set(err, -errno, "cannot rename the backup to %s: %s", path, strerror(errno));
     if (rc)
@@ -214,11 +229,12 @@ static void note_backup(struct client *c)
 
 int cluster_run_backup(int argc, char **argv)
 {
-    bool                  verify = false;
+    bool                  verify = false, force = false;
     const char           *key_file = NULL;
     struct cli_option     options[] = {
         { "verify", CLI_BOOL, NULL, "verify the existing backup FILE instead of writing one", &verify, 0, 0 },
         { "recovery-key", CLI_STRING, "FILE", "a file with the recovery key, to verify an automatic backup", &key_file, 0, 0 },
+        { "force", CLI_BOOL, NULL, "overwrite a FILE that is no earlier backup of this cluster", &force, 0, 0 },
         CLI_END
     };
     struct client         c = { .command = { "ringstack cluster backup",
@@ -229,9 +245,11 @@ int cluster_run_backup(int argc, char **argv)
     int status = client_parse(&c, argc, argv);
     if (status >= 0)
         return status;
+    if (force && verify)
+        return cli_usage(&c.command, "--force does not go with --verify, which writes nothing");
     if (key_file && !verify)
         return cli_usage(&c.command, "--recovery-key goes with --verify; this backup is not encrypted");
-    int rc = verify ? check_sealed(argv[1], key_file, &summary, &c.err) : make_file(argv[1], c.data, &summary, &c.err);
+    int rc = verify ? check_sealed(argv[1], key_file, &summary, &c.err) : make_file(argv[1], c.data, force, &summary, &c.err);
     if (rc)
         return client_failed(&c);
     backup_print_summary(verify ? "valid" : "written", &summary);

@@ -65,14 +65,14 @@ static int empty_drives(struct leaving *l)
 }
 
 /* Until nothing is left here that may be nowhere else, and the membership has ended. */
-static int leave(struct leaving *l, bool now)
+static int leave(struct leaving *l, bool now, bool force)
 {
     const struct error *err = &l->client.err;
     char                said[ERROR_TEXT_MAX] = "";
     int                 empty = 0;
 
     for (int looks = 0;; looks++) {
-        int rc = client_call(&l->client, "POST", "/cluster/remove", NULL, NULL);
+        int rc = client_call(&l->client, "POST", "/cluster/remove", json_pack("{s:o*}", "force", flag_if_set(force)), NULL);
         if (now || (rc != -EBUSY && rc != -EAGAIN))
             return rc;
         int failed = look(l);
@@ -97,10 +97,11 @@ static int leave(struct leaving *l, bool now)
 int cluster_run_leave(int argc, char **argv)
 {
     const char        *config = DEFAULT_CONFIG;
-    bool               now = false;
+    bool               now = false, force = false;
     struct cli_option  options[] = {
         { "config", CLI_STRING, "FILE", "node configuration, which is renamed to FILE.left (default: " DEFAULT_CONFIG ")", &config, 0, 0 },
         { "now", CLI_BOOL, NULL, "do not drain; fail if the node still holds data", &now, 0, 0 },
+        { "force", CLI_BOOL, NULL, "leave although that strands servers, or leaves no proxy", &force, 0, 0 },
         CLI_END
     };
     struct leaving     l = { .client = { { "ringstack cluster leave", "Drain this node's drives, then remove it from the cluster.", NULL, 0, 0, options },
@@ -119,7 +120,7 @@ int cluster_run_leave(int argc, char **argv)
     l.node = number_of(answer, "node");
     json_decref(answer);
     if (rc == 0)
-        rc = leave(&l, now);
+        rc = leave(&l, now, force);
     if (rc == 0 && rename(config, left) != 0)
         rc = error_set(&l.client.err, -errno, "the node has left the cluster, but %.150s cannot be renamed: %s", config, strerror(errno));
     if (rc)

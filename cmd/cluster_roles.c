@@ -21,7 +21,7 @@
 struct change {
     const char *config, *data, *token;
     uint64_t node;
-    bool has_join_listen;
+    bool has_join_listen, force;
     char roles[MEMBER_ROLES_TEXT_MAX];
     bool control;
     char join_listen[TOKEN_ADDRESS_MAX]; /* To add; "": none. */
@@ -34,8 +34,8 @@ static int ask_node(const struct change *c, bool check, json_t **ret_answer, str
 
     if (c->token && join_token_parse(c->token, &token, err) != 0)
         return -E_SYNTAX;
-    json_t *request = json_pack("{s:s, s:b, s:s*}", "roles", c->roles, "check", check, "token",
-                                c->token ? token.secret : NULL);
+    json_t *request = json_pack("{s:s, s:o*, s:b, s:s*}", "roles", c->roles, "force", flag_if_set(c->force),
+                                "check", check, "token", c->token ? token.secret : NULL);
     int rc = client_ask_local(c->data, "POST", "/cluster/roles", request, ret_answer, err);
 
     json_decref(request);
@@ -219,6 +219,7 @@ int cluster_run_set_roles(int argc, char **argv)
          &c.data, 0, 0},
         {"token", CLI_STRING, "TOKEN", "join token that grants the roles to gain; a control node needs none",
          &c.token, 0, 0},
+        {"force", CLI_BOOL, NULL, "give up the proxy role although no other node has it", &c.force, 0, 0},
         CLI_END};
     const struct cli_command command = {"ringstack cluster set-roles",
                                         "Set the roles of this running node: any of control, storage, proxy "

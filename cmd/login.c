@@ -271,14 +271,17 @@ static int run_test(int argc, char **argv)
     return status;
 }
 
-static int run_by_name(const char *command, const char *summary, const char *path, int argc, char **argv)
+static int run_by_name(const char *command, const char *summary, const char *path, const char *force_help,
+                       int argc, char **argv)
 {
-    struct client c = {{command, summary, "NAME", 1, 1, NULL}, .has_json = true};
+    bool force = false;
+    const struct cli_option options[] = {{"force", CLI_BOOL, NULL, force_help, &force, 0, 0}, CLI_END};
+    struct client c = {{command, summary, "NAME", 1, 1, force_help ? options : NULL}, .has_json = true};
     int status = client_parse(&c, argc, argv);
 
     if (status >= 0)
         return status;
-    json_t *request = json_object();
+    json_t *request = json_pack("{s:o*}", "force", flag_if_set(force));
     return send_request(&c, path, request, request_set_text(request, "name", argv[1], &c.err) != 0);
 }
 
@@ -287,14 +290,14 @@ static int run_confirm(int argc, char **argv)
     return run_by_name(
         "ringstack login confirm",
         "Read a directory now, and remove the users and memberships that it lacks, however many.",
-        "/logins/confirm", argc, argv);
+        "/logins/confirm", NULL, argc, argv);
 }
 
 static int run_remove(int argc, char **argv)
 {
     return run_by_name("ringstack login remove",
                        "End a login. A directory's users are locked out, and a provider's are deleted.",
-                       "/logins/remove", argc, argv);
+                       "/logins/remove", "end the login although it has users", argc, argv);
 }
 
 int cmd_login(int argc, char **argv)

@@ -140,9 +140,10 @@ int cmd_repair(int argc, char **argv)
         "  recover         rebuild metadata that has lost a majority of its replicas from those that are left\n"
         "  degraded-writes on|off\n"
         "                  whether erasure-coded objects are written with fewer drives in service than fragments (default: on)";
-    bool              yes = false;
+    bool              yes = false, force = false;
     const char       *drive_class = NULL;
     struct cli_option options[] = { { "yes", CLI_BOOL, NULL, "with 'recover': do not ask for confirmation", &yes, 0, 0 },
+                                    { "force", CLI_BOOL, NULL, "with 'replace': give the drive up although some data is unreadable without it", &force, 0, 0 },
                                     { "drive-class", CLI_STRING, "CLASS", "with 'replace': class of the new drive (default: the one given to the old drive, else detected)", &drive_class, 0, 0 },
                                     CLI_END };
     struct client     c = { { "ringstack repair", summary, "status|start|pause|resume|limit RATE|replace DRIVE|lost|recover|degraded-writes on|off", 0, 2, options },
@@ -154,6 +155,8 @@ int cmd_repair(int argc, char **argv)
     const char *verb = c.operands ? argv[1] : "", *value = c.operands == 2 ? argv[2] : "";
     if (yes && strcmp(verb, "recover") != 0)
         return cli_usage(&c.command, "--yes goes with 'recover' only");
+    if (force && strcmp(verb, "replace") != 0)
+        return cli_usage(&c.command, "--force goes with 'replace' only");
     if (drive_class && strcmp(verb, "replace") != 0)
         return cli_usage(&c.command, "--drive-class goes with 'replace' only");
     if (!strcmp(verb, "lost") || !strcmp(verb, "recover")) {
@@ -166,7 +169,8 @@ int cmd_repair(int argc, char **argv)
             return cli_usage(&c.command, "'replace' takes the id of the failed drive, from 'ringstack cluster status'");
         if (drive_class_supported(&c, drive_class) != 0)
             return client_failed(&c);
-        return client_run(&c, "POST", "/healing/replace", json_pack("{s:I, s:s*}", "device", parse_device(value), "class", drive_class), print_replaced);
+        return client_run(&c, "POST", "/healing/replace",
+                          json_pack("{s:I, s:s*, s:o*}", "device", parse_device(value), "class", drive_class, "force", flag_if_set(force)), print_replaced);
     }
     if (!strcmp(verb, "degraded-writes")) {
         if (strcmp(value, "on") != 0 && strcmp(value, "off") != 0)

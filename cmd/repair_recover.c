@@ -161,8 +161,8 @@ static void print_waiting(const json_t *plan)
     fprintf(stderr, "ringstack repair: %" JSON_INTEGER_FORMAT " metadata partitions wait for drives ",
             number_of(plan, "partitions_waiting"));
     print_ids(stderr, json_object_get(plan, "away"));
-    fputs(". Bring them back if you can. Otherwise give them up with 'ringstack repair replace' or "
-          "'ringstack ring remove' "
+    fputs(". Bring them back if you can. Otherwise give them up with 'ringstack repair replace --force' or "
+          "'ringstack ring remove --force' "
           "and 'ring apply', then run this again\n",
           stderr);
 }

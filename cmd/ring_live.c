@@ -115,7 +115,7 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
 {
     const char              *ring = NULL, *weight = NULL;
     uint64_t                 node = 0;
-    bool                     sets = !strcmp(action, "set-weight"), adds = !strcmp(action, "add");
+    bool                     sets = !strcmp(action, "set-weight"), adds = !strcmp(action, "add"), force = false;
     struct cli_option        options[] = {
         RING_NAME_OPTION(ring),
         { "node", CLI_U64, "N", "select all drives of node N", &node, 1, UINT32_MAX },
@@ -128,8 +128,10 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
     uint16_t                 id;
     int                      status;
 
-    if (!adds)
+    if (sets)
         options[2] = (struct cli_option)CLI_END;
+    else if (!adds)
+        options[2] = (struct cli_option) { "force", CLI_BOOL, NULL, "give up lost drives although some data is unreadable without them", &force, 0, 0 };
     if ((status = client_parse(&c, argc, argv)) >= 0)
         return status;
     int count = c.operands;
@@ -139,7 +141,7 @@ static int change(int argc, char **argv, const char *name, const char *summary, 
         return cli_usage(&c.command, "give either drive ids or --node");
     if (weight && !ring_number(weight, &value))
         return cli_usage(&c.command, "'%s' is not a valid weight", weight);
-    body = json_pack("{s:s, s:s*}", "action", action, "ring", ring);
+    body = json_pack("{s:s, s:s*, s:o*}", "action", action, "ring", ring, "force", flag_if_set(force));
     ids = json_array();
     for (int i = 1; i <= count; i++) {
         if (!ring_id(argv[i], &id)) {

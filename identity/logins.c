@@ -542,6 +542,24 @@ static int count_present(struct identity *identity, enum model_kind kind, const 
     return count;
 }
 
+int logins_check_unused(struct identity *identity, const char *name, struct error *err)
+{
+    const char *domain = model_id_of_name(&identity->model, "domain", "", name);
+    const char *loss = "delete the login's users, with their roles and keys";
+    int users = 0;
+
+    if (domain && model_directory(identity, domain)) {
+        users = count_present(identity, MODEL_USER, domain);
+        loss = "lock out the login's users, and delete its IAM groups";
+    } else if (model_provider(identity, name)) {
+        users = (int)mirror_count_by(&identity->model, MODEL_USER, "provider_id", name);
+    }
+    if (users == 0)
+        return 0;
+    return error_set(err, -E_CONFLICT, "'%.64s' has %d %s; give --force to %s", name, users,
+                     users == 1 ? "user" : "users", loss);
+}
+
 static json_t *describe_directory(struct identity *identity, const Rs__IdentityDirectory *d)
 {
     const Rs__IdentityDomain *domain = model_domain(&identity->model, d->id);

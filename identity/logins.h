@@ -26,5 +26,7 @@ WAITS int logins_test(struct identity *identity, const json_t *request, json_t *
 WAITS int logins_confirm(struct identity *identity, const char *name, struct error *err);
 /* The directory of the domain of this name, or the provider. -ENOENT. */
 WAITS int logins_remove(struct identity *identity, const char *name, struct error *err);
+/* -E_CONFLICT: that removal would lock out or delete users. */
+int logins_check_unused(struct identity *identity, const char *name, struct error *err);
 
 #endif

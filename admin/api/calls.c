@@ -13,6 +13,7 @@
 #include "admin/handlers.h"
 #include "admin/health/health.h"
 #include "admin/health/host_calls.h"
+#include "admin/api/departure.h"
 #include "admin/api/login_calls.h"
 #include "admin/api/node_calls.h"
 #include "admin/backup/disaster.h"
@@ -70,9 +71,9 @@ const struct admin_call admin_calls[] = {
     {GET("/cluster/stop-obstacles", NULL, stop_obstacles), .members = {M("node", COUNT, 0), M("max_age_ms", COUNT, 0)}},
     {ROW("POST", "/cluster/token", "/join-token", ACTION_CLUSTER_JOIN, cluster_token), .early = true,
      .members = {M("roles", TEXT, ADMIN_API_REQUIRED), M("seconds", COUNT, 0)}},
-    {POST("/cluster/remove", NULL, cluster_remove), .early = true, .members = {M("node", COUNT, 0)}},
+    {POST("/cluster/remove", NULL, departure_call), .early = true, .members = {M("node", COUNT, 0), M("force", FLAG, 0)}},
     {POST("/cluster/roles", NULL, cluster_set_roles),
-     .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0)}},
+     .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0), M("force", FLAG, 0)}},
     {POST("/cluster/public-address", "/public-address", cluster_set_public_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
@@ -127,14 +128,14 @@ const struct admin_call admin_calls[] = {
                  M("paths", LIST, ADMIN_SOCKET_ONLY), M("weight", COUNT, ADMIN_SOCKET_ONLY), M("class", TEXT, ADMIN_SOCKET_ONLY)}},
     {POST("/cluster/fail-drive", "/drives/fail", node_fail_drive), AT(DRIVE, "fail-drive"), .members = {DEVICE}},
     {POST("/cluster/remove-drive", "/drives/remove", cluster_remove_drive), AT(DRIVE_IF_UP, "remove-drive"), .members = {DEVICE}},
-    {POST("/healing/replace", NULL, healing_replace), .members = {DEVICE, M("what", TEXT, 0), M("class", TEXT, 0)}},
-    {POST(NULL, "/drives/replace", node_replace_drive), AT(DRIVE, "replace-drive"), .members = {DEVICE}},
+    {POST("/healing/replace", NULL, healing_replace), .members = {DEVICE, M("what", TEXT, 0), M("class", TEXT, 0), M("force", FLAG, 0)}},
+    {POST(NULL, "/drives/replace", node_replace_drive), AT(DRIVE, "replace-drive"), .members = {DEVICE, M("force", FLAG, 0)}},
 
     {GET("/rings", "/rings", ring_call_status), .members = {M("ring", TEXT, 0)}},
     {GET("/rings/files", NULL, ring_call_files), .members = {RING}},
     {GET("/rings/locate", NULL, ring_call_locate), .members = {M("object", TEXT, ADMIN_REQUIRED)}},
     {POST(NULL, "/rings/preview", ring_call_preview), .members = {RING_CHANGE}},
-    {POST("/rings/change", "/rings/change", ring_call_change), .members = {RING_CHANGE}},
+    {POST("/rings/change", "/rings/change", ring_call_change), .members = {RING_CHANGE, M("force", FLAG, 0)}},
     {POST("/rings/grow", NULL, ring_call_grow), .members = {M("part_power", COUNT, ADMIN_REQUIRED), RING}},
     {POST("/rings/overload", NULL, ring_call_overload), .members = {M("overload", NUMBER, ADMIN_REQUIRED), RING}},
     {POST("/rings/disperse", NULL, ring_call_disperse), .members = {M("force", FLAG, 0), RING}},
@@ -188,7 +189,7 @@ const struct admin_call admin_calls[] = {
                  M("s3_project", TEXT, 0)}},
     {POST("/logins/test", NULL, login_call_test), .members = {NAME, M("user", TEXT, 0), M("password", TEXT, 0), M("token", TEXT, 0)}},
     {POST("/logins/confirm", NULL, login_call_confirm), .members = {NAME}},
-    {POST("/logins/remove", NULL, login_call_remove), .members = {NAME}},
+    {POST("/logins/remove", NULL, login_call_remove), .members = {NAME, M("force", FLAG, 0)}},
 
     {GET("/targets", "/targets", target_call_list)},
     {POST("/targets/add", "/targets/add", target_call_add), .members = {TARGET}},

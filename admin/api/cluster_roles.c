@@ -5,6 +5,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_join.h"
+#include "admin/api/departure.h"
 #include "admin/handlers.h"
 #include "admin/services.h"
 #include "compute/server/architecture.h"
@@ -110,6 +111,10 @@ int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t **ret_a
         return rc;
     if (!cloud->plan->stored)
         return error_set(err, -E_CONFLICT, "this cluster has a static configuration; edit 'roles' there");
+    if (!json_is_true(json_object_get(request, "force")))
+        rc = departure_check(cloud, cloud->plan->node_id, NODE_PROXY & ~roles, err);
+    if (rc)
+        return rc;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     /* The node's own member of etcd, which it may just have removed, can take the answer with it. */
     rc = -E_UNSURE;

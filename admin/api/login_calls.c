@@ -73,6 +73,8 @@ int login_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_a
 {
     int rc = proxy_call_begin(cloud, err);
 
+    if (rc == 0 && !json_is_true(json_object_get(request, "force")))
+        rc = logins_check_unused(cloud->services->identity, json_text_of(request, "name"), err);
     if (rc == 0)
         rc = logins_remove(cloud->services->identity, json_text_of(request, "name"), err);
     return describe(cloud, rc, ret_answer, err);

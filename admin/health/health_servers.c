@@ -12,12 +12,19 @@ struct recipient {
     const void *arg;
 };
 
-/* After an interrupted shutdown of the cluster, the machine is on and only its compute role has stopped. */
+static bool has_left(const json_t *host)
+{
+    return json_is_true(json_object_get(host, "left"));
+}
+
+/* The start of an advice. After an interrupted shutdown of the cluster, the machine is on and only its compute role has stopped. */
 static const char *way_back(const json_t *host)
 {
+    if (has_left(host))
+        return "the host has left the cluster for good, so";
     if (json_is_true(json_object_get(host, "stopped")))
-        return "bring the host back (if it is on, run 'systemctl restart ringstack' there)";
-    return "bring the host back";
+        return "bring the host back (if it is on, run 'systemctl restart ringstack' there), or";
+    return "bring the host back, or";
 }
 
 static const char *way_out(const json_t *server)
@@ -44,7 +51,7 @@ static void check_stranded(const struct recipient *to, const json_t *host)
     for (size_t i = 0; i < json_array_size(servers) && i < SERVERS_SHOWN; i++) {
         const json_t *server = json_array_get(servers, i);
 
-        snprintf(fix, sizeof fix, "%s, or %s %s; 'ringstack cluster auto-restart' lists more", way_back(host),
+        snprintf(fix, sizeof fix, "%s %s %s; 'ringstack cluster auto-restart' lists more", way_back(host),
                  force, way_out(server));
         snprintf(cause, sizeof cause, "server %s is stranded on host %s: %s", json_text_of(server, "id"),
                  name, json_text_of(server, "why"));
@@ -62,8 +69,11 @@ static void check_routers(const struct recipient *to, const json_t *host)
 
     if (strcmp(json_text_of(host, "state"), "fenced") != 0)
         snprintf(fix, sizeof fix,
-                 "%s, or switch it off and run 'openstack compute service set --down %s nova-compute'",
+                 "%s switch it off and run 'openstack compute service set --down %s nova-compute'",
                  way_back(host), name);
+    else if (has_left(host))
+        snprintf(fix, sizeof fix, "%s add a compute host that reaches the external network of the router",
+                 way_back(host));
     for (size_t i = 0; i < json_array_size(routers) && i < SERVERS_SHOWN; i++) {
         snprintf(cause, sizeof cause, "router %s is stranded on host %s, with the servers behind that router",
                  json_string_value(json_array_get(routers, i)), name);

@@ -28,6 +28,14 @@ int host_call_status(struct cloud *cloud, const json_t *request, json_t **ret_an
     if (rc)
         return rc;
     *ret_answer = nova_hosts_report(cloud->services->nova);
+    const json_t *hosts = json_object_get(*ret_answer, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        json_t *host = json_array_get(hosts, i);
+        uint32_t node = (uint32_t)json_number_of(host, "node");
+
+        if (cloud->plan->stored && node && !cluster_is_member(cloud->plan, node))
+            json_object_set_new(host, "left", json_true());
+    }
     return *ret_answer ? 0 : -ENOMEM;
 }
 

@@ -35,4 +35,7 @@ bool cloud_ring_moves(const char *name); /* Can data follow when this ring chang
 /* cloud_copy.c: each drive has a copy of the records that lead to the data. */
 WAITS int cloud_copy_start(struct cloud *cloud);
 
+/* give_up.c. -E_CONFLICT: data that is unreadable now may need the drive. The refusal advises 'command' with --force. */
+WAITS int drive_check_give_up(struct cloud *cloud, uint16_t drive, const char *command, struct error *err);
+
 #endif

@@ -81,6 +81,8 @@ int healing_replace(struct cloud *cloud, const json_t *request, json_t **ret_ans
     if (cloud->drives->device[place] && cloud->drives->device[place]->state == DEVICE_IN_SERVICE)
         return error_set(err, -E_CONFLICT, "drive %u is in service; to replace it anyway, run 'ringstack cluster fail-drive' first", d->id);
     int rc = replace_check_empty(cloud, d->path, err);
+    if (rc == 0 && !json_is_true(json_object_get(request, "force")))
+        rc = drive_check_give_up(cloud, d->id, "repair replace", err);
     for (uint32_t i = 0; i < plan->device_count; i++)
         next = plan->devices[i].id >= next ? plan->devices[i].id + 1u : next;
     if (rc == 0)

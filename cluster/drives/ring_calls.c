@@ -474,7 +474,7 @@ WAITS static int save(struct cloud *cloud, const struct plans *plans, int what, 
 }
 
 /* '*ret_plans' is the caller's to free, also after a failure. */
-WAITS static int plans_change(struct cloud *cloud, const json_t *request, struct plans **ret_plans, struct error *err)
+WAITS static int plans_change(struct cloud *cloud, const json_t *request, bool may_lose, struct plans **ret_plans, struct error *err)
 {
     struct change *c = malloc(sizeof *c);
     struct plans  *plans = NULL;
@@ -483,6 +483,8 @@ WAITS static int plans_change(struct cloud *cloud, const json_t *request, struct
 
     for (uint32_t i = 0; rc == 0 && i < c->count; i++)
         c->lost[i] = c->action == CHANGE_REMOVE && is_lost(cloud, c->id[i]);
+    for (uint32_t i = 0; rc == 0 && !may_lose && i < c->count; i++)
+        rc = c->lost[i] ? drive_check_give_up(cloud, c->id[i], "ring remove", err) : 0;
     if (rc == 0)
         rc = plans_read(cloud, request, &plans, err);
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
@@ -497,7 +499,7 @@ WAITS static int plans_change(struct cloud *cloud, const json_t *request, struct
 WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct plans *plans;
-    int           rc = plans_change(cloud, request, &plans, err);
+    int           rc = plans_change(cloud, request, json_is_true(json_object_get(request, "force")), &plans, err);
 
     (void)ret_answer;
     if (rc == 0)
@@ -509,7 +511,7 @@ WAITS int ring_call_change(struct cloud *cloud, const json_t *request, json_t **
 WAITS int ring_try_change(struct cloud *cloud, const json_t *request, ring_trial_fn visit, void *ctx, struct error *err)
 {
     struct plans *plans;
-    int           rc = plans_change(cloud, request, &plans, err);
+    int           rc = plans_change(cloud, request, true, &plans, err);
 
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         const struct plan *p = &plans->at[i];

@@ -244,6 +244,6 @@ with Cloud('--no-compute') as cloud:
         check(send(away.root, 'keystone', 'DELETE', '/v3/users/' + away.user))
         check(send(away.root, 'keystone', 'PATCH', '/v3/domains/' + away.domain, {'domain': {'enabled': False}}))
         check(send(away.root, 'keystone', 'DELETE', '/v3/domains/' + away.domain))
-        check(command('login', 'remove', 'sso'))
+        check(command('login', 'remove', '--force', 'sso'))
         store.judge(1, 50)
 report.exit()

@@ -34,7 +34,7 @@ def replace(cloud, drives):
         os.mkdir('%s/drive%d' % (cloud.data, drive + 1))
     cloud.process.start()
     for drive in drives:
-        command(cloud.data, 'repair', 'replace', str(drive))
+        command(cloud.data, 'repair', 'replace', '--force', str(drive))
 
 
 def settled(cloud, drives):

@@ -132,7 +132,7 @@ with Cloud('--no-compute') as cloud:
         successor = Provider()
         check(successor.set_up(cloud.data, 'kc').returncode == 0)
         check(admin('GET', PROVIDERS + 'kc')['identity_provider']['remote_ids'] == [successor.issuer])
-        check(login_command(cloud.data, 'remove', 'kc').returncode == 0)
+        check(login_command(cloud.data, 'remove', '--force', 'kc').returncode == 0)
 
     with report.test('a trial shows claims, groups and roles, or the step that fails, and changes nothing'):
         def trial(claims, *options):
@@ -189,6 +189,7 @@ with Cloud('--no-compute') as cloud:
         provider.shutdown()
         provider.server_close()
         check(federated(cloud, 'corp', provider.jwt(ANN))[0] == 503 and Session(cloud).token)
-        check(login_command(cloud.data, 'remove', 'corp').returncode == 0)
+        check('give --force to delete' in login_command(cloud.data, 'remove', 'corp').stderr)
+        check(login_command(cloud.data, 'remove', '--force', 'corp').returncode == 0)
         check(status_of(admin, 'GET', '/users/' + anns.user) == 404)
 report.exit()

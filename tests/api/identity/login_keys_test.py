@@ -237,7 +237,7 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
     with report.test('the next login of a name inherits nothing'):
         check(provider.set_up(cloud.data, 'sso', '--grant', 'red=demo:member').returncode == 0)
         for name in 'sso', 'corp':
-            check(login_command(cloud.data, 'remove', name).returncode == 0)
+            check(login_command(cloud.data, 'remove', '--force', name).returncode == 0)
         check(demo.iam.list_groups(PathPrefix=PATH)['Groups'] == [])
         token = Session(cloud).token
         check(keystone(cloud, 'GET', '/OS-FEDERATION/mappings', token=token)[0]['mappings'] == [])

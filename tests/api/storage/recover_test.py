@@ -74,8 +74,12 @@ def main():
                   '%s, but %s fail' % (objects, failing))
         with report.test('recover__needs_the_drives_given_up_and_a_yes'):
             check('wait for drives 0, 2' in command(data, 'repair', 'recover', '--yes', status=1), 'not given up')
-            command(nodes.dir + '/node2', 'repair', 'replace', '0')
-            command(nodes.dir + '/node3', 'repair', 'replace', '2')
+            for words in ('repair', 'replace'), ('ring', 'remove'):
+                check('drive 0 may have the last copy' in command(nodes.dir + '/node2', *words, '0', status=1))
+            command(data, 'ring', 'remove', '--force', '0')
+            command(data, 'ring', 'discard')
+            command(nodes.dir + '/node2', 'repair', 'replace', '--force', '0')
+            command(nodes.dir + '/node3', 'repair', 'replace', '--force', '2')
             until('the new ones serve', lambda: in_service(data) == 6)
             for answer in ('', 'no\n'):
                 said = command(data, 'repair', 'recover', status=1, answer=answer)

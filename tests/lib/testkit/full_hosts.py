@@ -55,10 +55,10 @@ class FullHost(Machine):
         words = [*self.inside, self.process.program, 'cluster', *args, '--json', '--data', self.data]
         return json.loads(subprocess.check_output(words, timeout=120))
 
-    def enrol(self, *args: str) -> Any:
+    def enrol(self, *args: str, roles: str = 'control storage proxy compute', drives: int = 2) -> Any:
         answer = self.command(*args, '--config', self.config, '--port-base', str(BASE), '--listen', '127.0.0.1',
-                              '--roles', 'control storage proxy compute', '--virt-type', 'qemu',
-                              *(f'--drive={self.site.dir}/drive{self.number}-{i}' for i in range(2)))
+                              '--roles', roles, *(('--virt-type', 'qemu') if 'compute' in roles else ()),
+                              *(f'--drive={self.site.dir}/drive{self.number}-{i}' for i in range(drives)))
         configure(self, f'admin-password-file = {self.site.dir}/password', 'host-name = ' + self.name,
                   'nbd-listen = ' + self.ip)
         return answer

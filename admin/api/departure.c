@@ -1,0 +1,131 @@
+/* admin/api/departure.c - see departure.h.
+ *
+ * Servers are read from the control store, because a control node or a starting node has no mirror of them. */
+#include "admin/api/departure.h"
+
+#include <stdio.h>
+
+#include "base/record.h"
+#include "cluster/members/cluster_members.h"
+#include "proto/server.pb-c.h"
+
+enum { SERVERS_PAGE = 64 };
+
+struct residents {
+    uint32_t count;
+    char first_id[40];
+};
+
+/* A resize that awaits its confirmation can only be reverted to its source. */
+static bool needs_host(const Rs__NovaServer *server, const char *host)
+{
+    if (strcmp(server->host, host) == 0 || strcmp(server->target_host, host) == 0)
+        return true;
+    return strcmp(server->vm_state, "resized") == 0 && strcmp(server->source_host, host) == 0;
+}
+
+WAITS static int count_servers(struct cloud *cloud, const char *host, struct residents *found)
+{
+    char next[CONTROL_KEY_MAX + 1];
+    struct slice from = SLICE("nova/server/");
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, MEMBERS_ARENA);
+    for (bool more = true; more && rc == 0; arena_reset(&arena)) {
+        struct control_entry *entries;
+        uint32_t count;
+        uint64_t revision;
+
+        rc = control_range(cloud->control, from, SLICE("nova/server0"), SERVERS_PAGE, &arena, &entries,
+                           &count, &more, &revision);
+        for (uint32_t i = 0; rc == 0 && i < count; i++) {
+            const Rs__NovaServer *server = RECORD_UNPACK(&arena, rs__nova_server, entries[i].value);
+
+            if (!server)
+                rc = -E_CORRUPT;
+            else if (needs_host(server, host) && found->count++ == 0)
+                snprintf(found->first_id, sizeof found->first_id, "%s", server->id);
+            snprintf(next, sizeof next, "%.*s", SLICE_ARG(entries[i].key));
+            from = slice_of(next, entries[i].key.size + 1); /* With its NUL, it is the next possible key. */
+        }
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS static int check_host(struct cloud *cloud, const Rs__NovaHost *host, struct error *err)
+{
+    struct residents found = {0};
+    int rc = count_servers(cloud, host->name, &found);
+
+    if (rc)
+        return cloud_store_error(err, rc);
+    if (found.count == 0)
+        return 0;
+    const char *remedy =
+        host->node == cloud->plan->node_id ? "ringstack cluster drain HOST" : "openstack server evacuate ID";
+    return error_set(
+        err, -E_CONFLICT, "this would strand %u %s %s, on host %.64s; first run '%s', or give --force",
+        found.count, found.count == 1 ? "server," : "servers, such as", found.first_id, host->name, remedy);
+}
+
+WAITS static int check_servers(struct cloud *cloud, uint32_t node, struct arena *arena, struct error *err)
+{
+    struct control_entry *entries;
+    uint32_t count;
+    uint64_t revision;
+    int rc = control_prefix(cloud->control, SLICE("nova/host/"), arena, &entries, &count, &revision);
+
+    if (rc)
+        return cloud_store_error(err, rc);
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        const Rs__NovaHost *host = RECORD_UNPACK(arena, rs__nova_host, entries[i].value);
+
+        if (!host)
+            return cloud_store_error(err, -E_CORRUPT);
+        if (host->node == node)
+            rc = check_host(cloud, host, err);
+    }
+    return rc;
+}
+
+int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct error *err)
+{
+    uint32_t dropped = 0, remaining = 0;
+    struct arena arena;
+
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
+        const Rs__ClusterNode *record = cloud->plan->nodes[i].record;
+
+        if (!record || record->left)
+            continue;
+        if (record->id == node)
+            dropped = record->roles & roles;
+        else
+            remaining |= record->roles;
+    }
+    if (dropped & ~remaining & NODE_CONTROL) /* That is refused even with --force, and says why. */
+        return 0;
+    arena_init(&arena, MEMBERS_ARENA);
+    int rc = dropped & NODE_COMPUTE ? check_servers(cloud, node, &arena, err) : 0;
+    arena_done(&arena);
+    /* Another node is only removed while it is down, and then serves nobody. */
+    if (rc == 0 && node == cloud->plan->node_id && (dropped & ~remaining & NODE_PROXY))
+        return error_set(err, -E_CONFLICT,
+                         "node %u is the only proxy, so every API and the disks of all servers would stop; "
+                         "first give another node the proxy role, or give --force",
+                         node);
+    return rc;
+}
+
+int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const json_t *named = json_object_get(request, "node");
+    json_int_t node = named ? json_integer_value(named) : cloud->plan->node_id;
+    int rc = 0;
+
+    if (node <= UINT32_MAX && !json_is_true(json_object_get(request, "force")))
+        rc = departure_check(cloud, (uint32_t)node, NODE_CONTROL | NODE_PROXY | NODE_COMPUTE, err);
+    return rc ? rc : cluster_remove(cloud, request, ret_answer, err);
+}
