@@ -20,6 +20,10 @@ WAITS int cluster_set_roles(struct cloud *cloud, const json_t *request, json_t *
 WAITS int cluster_add_policy(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                              struct error *err);
 
+/* reset_admin.c: POST /cluster/reset-admin {"revoke", "disable_other_admins"}: the report of admin_reset(), and "openrc". */
+WAITS int cluster_reset_admin(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                              struct error *err);
+
 /* public_address.c: POST /cluster/public-address {"address": an IP address or "none"}; and its part of the status. */
 WAITS int cluster_set_public_address(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                                      struct error *err);

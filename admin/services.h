@@ -45,6 +45,8 @@ struct services {
     struct tls *join_tls;
     struct periodic policy_removals; /* growth.h */
     bool restarting;                 /* SIGUSR2 came. */
+    /* Writes the secrets of the last reset of admin to the credential files of this proxy. */
+    WAITS int (*write_credentials)(struct cloud *cloud, struct error *err);
 
     /* Each is private to the file of its name, and NULL until that has started it. */
     struct health *health;

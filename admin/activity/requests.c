@@ -177,10 +177,19 @@ void activity_note_request(struct cloud *cloud, struct http_request *rq)
 /* "device=3 on=true", of the members that never hold a secret. */
 static void set_members(json_t *entry, const json_t *request)
 {
-    static const char *const plain[] = {"name",    "action", "what",  "node",    "device", "devices",
-                                        "host",    "path",   "paths", "project", "all",    "bucket",
-                                        "policy",  "target", "class", "weight",  "roles",  "ring",
-                                        "address", "id",     "on",    "off",     "paused", "force"};
+    static const char *const plain[] = {"name",    "action",
+                                        "what",    "node",
+                                        "device",  "devices",
+                                        "host",    "path",
+                                        "paths",   "project",
+                                        "all",     "bucket",
+                                        "policy",  "target",
+                                        "class",   "weight",
+                                        "roles",   "ring",
+                                        "address", "id",
+                                        "on",      "off",
+                                        "paused",  "force",
+                                        "revoke",  "disable_other_admins"};
     struct text text = {.limit = ACTIVITY_BATCH_BYTES};
 
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {

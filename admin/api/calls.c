@@ -178,6 +178,7 @@ const struct admin_call admin_calls[] = {
     {POST(NULL, NULL, shutdown_stop_guests_here), AT(NODE, "stop-guests"), .members = {M("force", FLAG, 0)}},
     {POST(NULL, NULL, shutdown_power_off_here), AT(NODE, "power-off"), .early = true},
 
+    {POST("/cluster/reset-admin", NULL, cluster_reset_admin), .members = {M("revoke", FLAG, 0), M("disable_other_admins", FLAG, 0)}},
     {GET("/logins", NULL, login_call_list)},
     {POST("/logins/ldap", NULL, login_call_ldap),
      .members = {NAME, M("url", TEXT, 0), M("base_dn", TEXT, 0), M("bind_dn", TEXT, 0), M("bind_password", TEXT, 0), M("ca", TEXT, 0),

@@ -20,6 +20,7 @@ enum {
 };
 enum { MEMBER_WEIGHT = 100, MEMBER_WEIGHT_MAX = 1000000 };
 #define MEMBER_SETTINGS "cluster/settings"
+#define JOIN_TOKEN_PREFIX "cluster/token/"
 #define CREDENTIALS_NODE "cluster/credentials"   /* With stored members: which proxy makes the first users. */
 
 /* Reads settings, nodes and drives into the plan, and follows them from then on. The control role waits until the machines that the first

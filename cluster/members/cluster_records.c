@@ -319,12 +319,10 @@ int members_settings(struct control *control, const Rs__ClusterSettings *setting
 
 /* --- Tokens. Only the hash of a secret is kept: who reads the store learns none. --- */
 
-#define TOKEN_PREFIX "cluster/token/"
-
 static void token_key(const char *secret, char key[MEMBER_KEY_MAX])
 {
     uint8_t hash[SHA256_DIGEST_LENGTH];
-    int     n = snprintf(key, MEMBER_KEY_MAX, TOKEN_PREFIX);
+    int     n = snprintf(key, MEMBER_KEY_MAX, JOIN_TOKEN_PREFIX);
 
     SHA256((const uint8_t *)secret, strlen(secret), hash);
     hex_encode(key + n, hash, sizeof hash);
@@ -341,7 +339,7 @@ WAITS static void forget_expired_tokens(struct env *env, struct control *control
     uint64_t              revision;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_prefix(control, SLICE(TOKEN_PREFIX), &arena, &entries, &count, &revision);
+    int rc = control_prefix(control, SLICE(JOIN_TOKEN_PREFIX), &arena, &entries, &count, &revision);
     for (uint32_t i = 0; rc == 0 && i < count && expired < AT_ONCE; i++) {
         const Rs__ClusterToken *token = record_unpack(&arena, &rs__cluster_token__descriptor, entries[i].value);
 

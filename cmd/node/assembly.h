@@ -15,6 +15,8 @@ struct process {
     struct tls *rpc_server_tls, *rpc_client_tls; /* Between nodes; NULL: plain TCP. */
     struct blob_cache *object_cache;
     char *admin_password, *demo_password; /* Of a fresh cloud; NULL once users exist. */
+    uint64_t admin_reset;                 /* The admin_reset_revision() that the credential files have. */
+    bool admin_remembered, writes_credentials;
     const char *metadata_secret;
 
     struct network_agent *network_agent; /* NULL: this host makes no networks. */
@@ -145,5 +147,7 @@ WAITS int cloud_credentials_made(struct cloud *cloud, struct error *err);
 WAITS void cloud_credentials_readdress(struct cloud *cloud);
 /* s3.env: the admin's access key. */
 WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err);
+/* Keeps the files of any proxy up to date with `cluster reset-admin`. */
+int cloud_credentials_follow(struct cloud *cloud);
 
 #endif

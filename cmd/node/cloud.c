@@ -198,7 +198,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         rc = cloud_credentials_s3(cloud, err);
     if (rc == 0 && cloud_public_url(plan, RANK_IDENTITY))
         cloud_credentials_readdress(cloud);
-    return rc;
+    return rc ? rc : cloud_credentials_follow(cloud);
 }
 
 struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const struct http_server_options *options, http_handler handler,

@@ -16,6 +16,7 @@
 #include "cluster/cluster_ca.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/ring_file.h"
+#include "identity/admin_reset.h"
 
 enum { OPENRC_MAX = 4096, PASSWORD_LETTERS = 24, TURN_MS = 200 };
 
@@ -228,7 +229,7 @@ WAITS int cloud_credentials_prepare(struct cloud *cloud, struct error *err)
             log_warn("cloud.password_kept", "user=admin hint=\"the password given counts only at the first start; "
                                             "openrc has the one in force, unless it was changed through the API\"");
         if (!stored)
-            log_warn("cloud.no_credentials", "file=\"%s/openrc\" hint=\"it was removed; passwords are stored only as hashes\"",
+            log_warn("cloud.no_credentials", "file=\"%s/openrc\" hint=\"it was removed; 'ringstack cluster reset-admin' writes a new one\"",
                      plan->data);
         return 0;
     }
@@ -442,4 +443,85 @@ void cloud_credentials_readdress(struct cloud *cloud)
     readdress(cloud, "openrc-demo", "export OS_AUTH_URL=", RANK_IDENTITY, trust);
     readdress(cloud, "clouds.yaml", "auth_url: ", RANK_IDENTITY, trust_line(cloud, "    cacert: ", yaml_quote));
     readdress(cloud, "s3.env", "export AWS_ENDPOINT_URL=", RANK_OBJECT, trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
+}
+
+/* --- After `cluster reset-admin`. --- */
+
+enum { FOLLOW_MS = 1000 };
+
+/* 'create': also the files that this node lacks. What an operator has added to openrc stays, if its password can be found. */
+WAITS static int write_secrets(struct cloud *cloud, const struct admin_secrets *secrets, bool create, struct error *err)
+{
+    static const char in_yaml[] = "username: admin\n      password: ";
+    struct arena     *a = &cloud->arena;
+    const char       *old = read_password(cloud, "openrc"), *url = service_url(cloud, RANK_IDENTITY, "/v3");
+    int               rc = url ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    if (rc == 0 && secrets->access_key[0] && (create || read_value(cloud, "s3.env", "export AWS_ACCESS_KEY_ID=")))
+        rc = write_s3_env(cloud, slice_str(secrets->access_key), slice_str(secrets->secret_key), err);
+    if (rc || !secrets->password[0])
+        return rc;
+    const char *quoted = read_value(cloud, "clouds.yaml", in_yaml);
+    if (quoted && old && strchr(old, '\'') && strncmp(quoted, yaml_quote(a, old), strlen(quoted)) == 0)   /* read_value() ends at a quote. */
+        quoted = yaml_quote(a, old);
+    if (quoted)
+        replace_text(cloud, "clouds.yaml", arena_printf(a, "%s%s\n", in_yaml, quoted), arena_printf(a, "%s\"%s\"\n", in_yaml, secrets->password));
+    if (old)
+        replace_text(cloud, "openrc", arena_printf(a, "OS_PASSWORD=%s\n", shell_quote(a, old)), arena_printf(a, "OS_PASSWORD='%s'\n", secrets->password));
+    const char *stored = read_password(cloud, "openrc");
+    if (stored ? strcmp(stored, secrets->password) == 0 : !create)
+        return 0;
+    rc = write_user(cloud, "openrc", "admin", "admin", secrets->password, url, err);
+    if (rc == 0)
+        cloud_credentials_readdress(cloud);
+    return rc;
+}
+
+/* 'own': the reset was made on this node. */
+WAITS static int apply_reset(struct cloud *cloud, bool own, struct error *err)
+{
+    struct admin_secrets secrets;
+
+    while (cloud->process->writes_credentials)
+        if (task_sleep(TURN_MS * NS_PER_MS) != 0)
+            return -ECANCELED;
+    cloud->process->writes_credentials = true;
+    uint64_t revision = admin_reset_revision(cloud->services->identity);
+    int      rc = admin_read_secrets(cloud->services->identity, &secrets);
+    if (rc == 0 && own && secrets.access_key[0])
+        rc = control_put(cloud->control, made_s3_key, slice_str(secrets.access_key), NULL);
+    if (rc) {
+        error_set(err, rc, "%s", error_text(rc));
+    } else if (own && !secrets.password[0]) {
+        rc = error_set(err, -E_CONFLICT, "somebody has changed the new password; give --revoke and --disable-other-admins");
+    } else {
+        cloud->process->admin_reset = revision;   /* Files that cannot be written wait for the next start. */
+        rc = write_secrets(cloud, &secrets, own, err);
+    }
+    explicit_bzero(&secrets, sizeof secrets);
+    cloud->process->writes_credentials = false;
+    return rc;
+}
+
+WAITS static int apply_own_reset(struct cloud *cloud, struct error *err)
+{
+    return apply_reset(cloud, true, err);
+}
+
+WAITS static int follow_resets(void *arg)
+{
+    struct cloud *cloud = arg;
+    struct error  err = { 0 };
+
+    if (!cloud->process->admin_remembered)
+        cloud->process->admin_remembered = admin_remember(cloud->services->identity) == 0;
+    if (cloud->process->admin_reset != admin_reset_revision(cloud->services->identity) && apply_reset(cloud, false, &err) != 0)
+        log_warn("cloud.credentials_stale", "file=\"%s/openrc\" why=\"%s\"", cloud->plan->data, err.text);
+    return 0;
+}
+
+int cloud_credentials_follow(struct cloud *cloud)
+{
+    cloud->services->write_credentials = apply_own_reset;
+    return cloud_every(cloud, "credentials", follow_resets, FOLLOW_MS, RUN_AT_ONCE);
 }
