@@ -211,8 +211,8 @@ WAITS static int fetch(struct reading *r, enum row_want want, int64_t deadline)
         uint32_t left = r->query.holders & ~tried;
         int      rc;
 
-        if (!left)
-            return -E_UNAVAILABLE;
+        if (!left)   /* A tombstone may have been purged since its holders reported it. */
+            return r->query.highest.flags & ROW_FLAG_TOMBSTONE ? -EAGAIN : -E_UNAVAILABLE;
         r->want = want;
         ask(r, (uint8_t)__builtin_ctz(left), want);
         tried |= left & -left;
