@@ -17,6 +17,7 @@
 #include "proxy/object/service.h"
 #include "storage/blob/blob_share.h"
 #include "storage/gc/gc_private.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_damage.h"
 
 enum {
@@ -325,7 +326,7 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
             continue;
         }
         if (!name.data || name.size == 0 || !row_head_live(&head) || slice_starts(name, ROW_GROUP_PREFIX) ||
-            blob_share_parse(name, &owner))
+            row_kept_cut(name) || blob_share_parse(name, &owner))
             continue;
         batch->name[batch->rows] = name;
         batch->ballot[batch->rows++] = head.accepted;

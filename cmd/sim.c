@@ -78,6 +78,7 @@ static const struct {
     { "backlog-forgets", MUTANT_BACKLOG_FORGETS },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
+    { "cut-unasked", MUTANT_CUT_UNASKED },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },
     { "copy-undated", MUTANT_COPY_UNDATED },
     { "new-replicas-vote", MUTANT_NEW_REPLICAS_VOTE },

@@ -3,9 +3,11 @@
  * Objects, delete markers and noncurrent versions keep a container alive. What does not, goes with it: open multipart
  * uploads, their parts, parts of objects that are deleted already, archived null versions that no head names any more.
  * They are removed while the container is still live, since a sealed one takes no writes; if under the seal a row of
- * any kind is there again, the container is opened again. */
+ * any kind is there again, the container is opened again. The rows that a cut keeps sort before all those. They do not
+ * count, and go when the cut ends. */
 #include "base/counter.h"
 #include "proxy/object/service.h"
+#include "storage/row/row_cut.h"
 
 COUNTER(container_delete_uploads, "Multipart uploads aborted since their container was deleted.");
 
@@ -118,7 +120,7 @@ WAITS static int sealed_empty(struct object_service *s, struct container *c, str
 
     if (rc)
         return rc;
-    rc = first_row(s, &held.shard, SLICE_NONE, SLICE_NONE, deadline, &any, err);
+    rc = first_row(s, &held.shard, ROW_KEPT_END, SLICE_NONE, deadline, &any, err);
     held_drop(&held);
     if (rc == 0)
         *ret_empty = !any;
@@ -156,7 +158,7 @@ WAITS static int prepare(struct object_service *s, struct container *c, int64_t 
 
     if (rc)
         return rc;
-    rc = first_row(s, &held.shard, SLICE_NONE, SLICE_NONE, deadline, &any, err);
+    rc = first_row(s, &held.shard, ROW_KEPT_END, SLICE_NONE, deadline, &any, err);
     if (rc == 0 && any)
         rc = sweep(s, &held.shard, deadline, err);
     held_drop(&held);

@@ -2,9 +2,10 @@
  *
  * What a name's rows share moves between them, and the new one always names it before the old one stops: the upload's
  * row, then the head, then a version's row; and a version that comes back to the head keeps its row. So looking in that
- * order misses nothing. */
+ * order misses nothing. The rows that a cut keeps come last, for the same reason. */
 #include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_cut.h"
 
 static bool value_names(const Rs__RowValue *value, struct slice blob, bool group)
 {
@@ -31,7 +32,7 @@ WAITS static int row_names(struct row_client *rows, const struct shard *shard, s
     return rc;
 }
 
-WAITS static int versions_name(struct row_client *rows, const struct shard *shard, struct slice object,
+WAITS static int versions_name(struct row_client *rows, const struct shard *shard, uint64_t cut, struct slice object,
                                struct slice blob, bool group, int64_t deadline, bool *io_named)
 {
     struct row_range range = { .limit = UPLOAD_PAGE, .uncounted = true };
@@ -41,6 +42,8 @@ WAITS static int versions_name(struct row_client *rows, const struct shard *shar
     int              rc = 0;
 
     range.prefix = name_versions(&prefix, object);
+    if (cut)
+        range.prefix = row_kept_name(prefix.bytes, cut, range.prefix);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     while (rc == 0 && !*io_named && page.more) {
         arena_reset(&arena);
@@ -56,6 +59,21 @@ WAITS static int versions_name(struct row_client *rows, const struct shard *shar
     return rc;
 }
 
+WAITS static int object_names(struct row_client *rows, const struct shard *shard, struct slice object,
+                              struct slice blob, bool group, int64_t deadline, bool *io_named)
+{
+    struct row_name kept;
+    int             rc = row_names(rows, shard, object, blob, group, deadline, io_named);
+
+    if (rc == 0)
+        rc = versions_name(rows, shard, 0, object, blob, group, deadline, io_named);
+    uint64_t cut = row_cut_known(rows, shard);   /* Those reads have brought it up to date. */
+    if (rc || cut == 0 || !name_valid(object))
+        return rc;
+    rc = row_names(rows, shard, row_kept_name(kept.bytes, cut, object), blob, group, deadline, io_named);
+    return rc ? rc : versions_name(rows, shard, cut, object, blob, group, deadline, io_named);
+}
+
 WAITS int group_named(struct row_client *rows, const struct shard *shard, struct slice object,
                       const uint8_t id[UPLOAD_ID_BYTES], int64_t deadline, bool *ret_named)
 {
@@ -69,9 +87,7 @@ WAITS int group_named(struct row_client *rows, const struct shard *shard, struct
         return 0;
     }
     if (rc == 0)
-        rc = row_names(rows, shard, object, blob, true, deadline, &named);
-    if (rc == 0)
-        rc = versions_name(rows, shard, object, blob, true, deadline, &named);
+        rc = object_names(rows, shard, object, blob, true, deadline, &named);
     if (rc == 0)
         *ret_named = named;
     return rc;
@@ -95,9 +111,7 @@ WAITS int object_rows_name(struct row_client *rows, const struct shard *shard, s
     if (kind == ROW_PART || kind == ROW_UPLOAD || kind == ROW_UNKNOWN) {
         rc = row_names(rows, shard, name, blob, false, deadline, &named);
     } else {
-        rc = row_names(rows, shard, object, blob, false, deadline, &named);
-        if (rc == 0)
-            rc = versions_name(rows, shard, object, blob, false, deadline, &named);
+        rc = object_names(rows, shard, object, blob, false, deadline, &named);
     }
     if (rc == 0)
         *ret_named = named;

@@ -170,6 +170,7 @@ struct container {
     bool                 dirty;               /* Its statistics are to flow to the account. */
     bool                 flowed;              /* They did, as the next two say. */
     uint64_t             flowed_count, flowed_bytes;
+    uint64_t             cut;                 /* Not 0: it is a view of this cut (cut.h), and only for reading. */
 };
 struct container *container_ref(struct container *container);
 struct container *container_unref(struct container *container);   /* Accepts NULL; returns NULL. */

@@ -2,6 +2,7 @@
 #include "base/counter.h"
 #include "base/hex.h"
 #include "proxy/object/version.h"
+#include "storage/row/row_cut.h"
 
 COUNTER(object_expired_seen, "Reads that met an expired object.");
 
@@ -17,13 +18,13 @@ WAITS static int read_row(struct object_service *s, struct container *c, struct 
     ret_object->meta = NULL;
     if (rc)
         return rc;
-    rc = row_read(s->options.rows, &held.shard, name, want, deadline, arena, &row, err);
+    rc = row_cut_read(s->options.rows, &held.shard, c->cut, name, want, deadline, arena, &row, err);
     held_drop(&held);
     if (rc)
         return rc;
     if (!row.exists)
         return error_set(err, -ENOENT, "there is no such object");
-    if (value_expired(s, row.value)) {
+    if (!c->cut && value_expired(s, row.value)) {   /* No time passes in a cut. */
         counter_inc(object_expired_seen);
         return error_set(err, -ENOENT, "the object expired");
     }

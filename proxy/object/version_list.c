@@ -8,6 +8,7 @@
  * One thing moves the other way: a null version that is written while versioning is suspended takes the place of the
  * archived one, whose row goes. When a head's null version is missed and the head has changed, the window is read again. */
 #include "proxy/object/version.h"
+#include "storage/row/row_cut.h"
 
 enum { WINDOW = 1000, WINDOW_TRIES = 8, WINDOW_ARENA = 16 * 1024 * 1024 };
 
@@ -15,6 +16,7 @@ struct version_listing {
     struct object_service      *s;
     const struct version_range *range;
     struct shard               *shard;
+    uint64_t                    cut;
     int64_t                     deadline;
     struct arena               *arena;      /* The caller's: items. */
     struct version_item        *items;
@@ -124,7 +126,7 @@ WAITS static int leave_name(struct version_listing *l)
     if (!missed || l->stale || l->more)
         return 0;
     arena_init(&arena, CONTAINER_ARENA_MAX);
-    rc = row_read(l->s->options.rows, l->shard, l->name, ROW_META, l->deadline, &arena, &row, NULL);
+    rc = row_cut_read(l->s->options.rows, l->shard, l->cut, l->name, ROW_META, l->deadline, &arena, &row, NULL);
     if (rc == 0 && ballot_compare(row.ballot, l->head_ballot) != 0)
         l->stale = true;
     arena_done(&arena);
@@ -201,7 +203,7 @@ WAITS static int take_rows(struct version_listing *l, struct slice after, bool w
 {
     struct row_range r = { .limit = WINDOW, .uncounted = true };
     struct row_page  page = { .more = true };
-    struct row_name  prefix, begin;
+    struct row_name  prefix, begin, end;
     int              rc = 0;
 
     r.prefix = name_versions(&prefix, l->range->prefix);
@@ -212,11 +214,15 @@ WAITS static int take_rows(struct version_listing *l, struct slice after, bool w
         if (!with_after)
             begin.bytes[r.after.size - 1] = slice_equal(fold_of(l, after), after) ? 0xff : 1;
     }
+    if (l->cut && upto.size) {   /* Else each window would pass all versions that are newer than the cut. */
+        r.before = name_versions(&end, upto);
+        end.bytes[r.before.size - 1] = 1;
+    }
     while (rc == 0 && !l->more && page.more) {
         struct slice skip = SLICE_NONE;
 
         arena_reset(&l->rows_arena);
-        rc = row_list(l->s->options.rows, l->shard, &r, l->deadline, &l->rows_arena, &page, NULL);
+        rc = row_cut_list(l->s->options.rows, l->shard, l->cut, &r, l->deadline, &l->rows_arena, &page, NULL);
         for (uint32_t i = 0; rc == 0 && !l->more && i < page.count && !skip.size; i++) {
             const struct row_entry *e = &page.entries[i];
             struct slice            object;
@@ -253,7 +259,7 @@ WAITS static int take_window(struct version_listing *l, struct slice after, bool
     r.after = after.size ? after : HIDDEN_LAST;
     arena_reset(&l->heads_arena);
     l->at = 0;
-    rc = row_list(l->s->options.rows, l->shard, &r, l->deadline, &l->heads_arena, &l->heads, NULL);
+    rc = row_cut_list(l->s->options.rows, l->shard, l->cut, &r, l->deadline, &l->heads_arena, &l->heads, NULL);
     if (rc)
         return rc;
     if (l->heads.more && l->heads.count) {
@@ -272,7 +278,7 @@ WAITS static int take_first(struct version_listing *l, bool versions)
 {
     struct slice     after = l->range->after;
     struct row_state row;
-    int              rc = row_read(l->s->options.rows, l->shard, after, ROW_META, l->deadline, &l->heads_arena, &row, NULL);
+    int              rc = row_cut_read(l->s->options.rows, l->shard, l->cut, after, ROW_META, l->deadline, &l->heads_arena, &row, NULL);
 
     if (rc)
         return rc;
@@ -364,6 +370,7 @@ int object_list_versions(struct object_service *s, struct container *c, const st
     l->s = s;
     l->range = range;
     l->shard = &held.shard;
+    l->cut = c->cut;
     l->deadline = deadline;
     l->arena = arena;
     l->items = arena_array(arena, struct version_item, range->limit + 1);

@@ -76,6 +76,7 @@ enum mutant {
     MUTANT_DISK_SCAN_HOLDS,        /* The cleaner overlooks snapshots that are being made. */
     MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */
     MUTANT_DISK_DISCARD_STUCK,     /* On full drives, a discard stays behind a write that the journals refuse. */
+    MUTANT_CUT_UNASKED,            /* A writer does not ask whether an armed cut has been taken. */
     MUTANT_COUNT_
 };
 

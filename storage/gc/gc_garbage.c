@@ -2,7 +2,8 @@
  *
  * An entry is judged by linearizable reads, each begun after the one before has ended:
  *
- *   its row, which must show the fence -> the row that the blob was written for -> that row's heirs -> shares
+ *   its row, which must show the fence -> the row that the blob was written for -> that row's heirs
+ *     -> what a cut keeps of those two -> shares
  *
  * A batch takes these steps together. Entries that a step leaves undecided, groups and shares are judged one by
  * one, by the same rules. */
@@ -17,6 +18,7 @@
 #include "storage/device/mutant.h"
 #include "storage/gc/gc_private.h"
 #include "storage/row/row_bulk.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_store_private.h"
 
 COUNTER(gc_blobs_deleted, "Blobs deleted because no row names them any more.");
@@ -234,7 +236,24 @@ WAITS static int read_promises(struct batch *b)
     return rc ? rc : kv_scan_ranges(device->kv, ranges, count, note_promise);
 }
 
-enum step { OWN_ROW, OWNER_ROW, HEIRS, SHARES };
+enum step { OWN_ROW, OWNER_ROW, HEIRS, KEPT_OWNER, KEPT_HEIRS, SHARES };
+
+/* The steps before have brought the client's map up to date, so a shard without a cut costs no call. */
+static bool make_kept_probe(struct batch *b, const struct entry *e, bool heirs, struct row_probe *probe)
+{
+    const struct gc_options *o = &b->gc->o;
+    uint64_t cut = row_cut_known(o->rows, &e->shard);
+    uint8_t bytes[ROW_NAME_MAX];
+
+    if (cut == 0 || !o->named)
+        return false;
+    struct slice name = heirs ? slice_of(bytes, o->heirs(o->ctx, e->owner, bytes)) : e->owner;
+    if (!row_cut_covers(name))
+        return false;
+    probe->prefix = heirs;
+    probe->name = arena_dup(&b->arena, row_kept_name(bytes, cut, name));
+    return true;
+}
 
 /* False: the step does not apply to the entry. A probe without a name stays undecided. */
 static bool make_probe(struct batch *b, const struct entry *e, enum step step, struct row_probe *probe)
@@ -258,6 +277,9 @@ static bool make_probe(struct batch *b, const struct entry *e, enum step step, s
         if (size)
             probe->name = arena_dup(&b->arena, slice_of(prefix, size));
         return size > 0;
+    case KEPT_OWNER:
+    case KEPT_HEIRS:
+        return make_kept_probe(b, e, step == KEPT_HEIRS, probe);
     case SHARES:
         if (gc_shard(b->gc, e->item->shard, blob_share_replicas(e->extent), &shares)) {
             probe->shard = blob_share_range(shares.ring, e->owner, prefix);

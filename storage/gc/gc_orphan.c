@@ -35,6 +35,7 @@
 #include "storage/blob/blob_store.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_bulk.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(gc_orphans_deleted, "Blobs, on one device, deleted because no row names them and none can any more.");
@@ -261,7 +262,7 @@ WAITS static int search_heirs_at(struct search *s, const struct shard *place, st
 }
 
 /* In every piece that has some of their range by this map; NULL: in the shard itself. -EAGAIN: they are on their way. */
-WAITS static int search_heirs(struct search *s, const struct shard *shard, const Rs__ShardPieces *map)
+WAITS static int search_heirs(struct search *s, const struct shard *shard, const Rs__ShardPieces *map, uint64_t cut)
 {
     uint8_t        *bytes = arena_alloc(s->arena, ROW_NAME_MAX);
     struct row_key *after = arena_new(s->arena, struct row_key);
@@ -274,6 +275,8 @@ WAITS static int search_heirs(struct search *s, const struct shard *shard, const
     prefix = slice_of(bytes, s->gc->o.heirs(s->gc->o.ctx, s->name, bytes));
     if (prefix.size == 0)
         return 0;
+    if (cut)
+        prefix = row_kept_name(bytes, cut, prefix);
     to = row_key_after(after, prefix);
     if (!map || mutant(MUTANT_HEIRS_IN_ROOT))
         return search_heirs_at(s, shard, prefix, to);
@@ -298,6 +301,21 @@ WAITS static int ask_piece(struct search *s, const struct shard *shard, const Rs
         memcpy(place.id, map->pieces[pieces_find(map, s->name)]->id.data, SHARD_ID_BYTES);
     rc = row_target_init(&target, s->gc->o.rows, &place, s->name, NULL);
     return rc ? rc : ask_replicas(s, &target);
+}
+
+/* What a cut keeps of the row and of its heirs. */
+WAITS static int search_kept(struct search *s, const struct shard *shard, const Rs__ShardPieces *map)
+{
+    uint8_t       bytes[ROW_NAME_MAX];
+    uint64_t      cut = row_cut_of(map);
+    struct search kept = { .gc = s->gc, .blob = s->blob, .arena = s->arena };
+
+    if (cut == 0 || !row_cut_covers(s->name))
+        return 0;
+    kept.name = row_kept_name(bytes, cut, s->name);
+    int rc = pieces_closed(map, kept.name) ? -EAGAIN : ask_piece(&kept, shard, map);
+    s->named = kept.named;
+    return rc || s->named || !s->gc->o.heirs ? rc : search_heirs(s, shard, map, cut);
 }
 
 /* Where the shard's rows are. -EAGAIN: its replicas differ on that, or the row is on its way. */
@@ -347,8 +365,12 @@ WAITS static int search_ring(struct search *s, const struct shard *shard)
     rc = rc ? rc : ask_piece(s, shard, map);
     before = s->state;
     if (!s->named && s->gc->o.heirs) {
-        int heirs = search_heirs(s, shard, map);
+        int heirs = search_heirs(s, shard, map, 0);
         rc = rc ? rc : heirs;
+    }
+    if (!s->named) {
+        int kept = search_kept(s, shard, map);
+        rc = rc ? rc : kept;
     }
     s->state = 0;
     if (rc == 0 && !s->named)

@@ -5,6 +5,7 @@
  * their share of that. A small and quiet piece is given to its left neighbour in the same way. Every replica
  * forgets what another piece has by now. Whoever meets a range that stays closed finishes the move, as its mover may have died. */
 #include "base/counter.h"
+#include "storage/gc/gc_cut.h"
 #include "storage/gc/gc_private.h"
 #include "storage/row/row_pieces.h"
 #include "storage/row/row_store_private.h"
@@ -334,6 +335,8 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
     p->at = pieces_index(map, p->id);
     memcpy(p->root.id, map->root.data, SHARD_ID_BYTES);
     rc = catch_up(gc, p);
+    if (p->at == 0)
+        gc_cut_tend(gc, p->d->device, &p->root, p->division, p->slot);
     if (rc == 0 && pieces_moving(map) &&
         (hlc_ms(p->config.time) + (p->slot + 1u) * STALE_MS < gc_wall_ms(gc) || hlc_is_ahead(gc->env, p->config.time)))
         row_pieces_finish(gc->o.rows, &p->root, env_now(gc->env) + MOVE_MS * NS_PER_MS);
@@ -354,7 +357,7 @@ WAITS static bool look(struct gc *gc, struct gc_device *d, const uint8_t *id, ui
     p.config = p.here.config;   /* If that is not the newest, nothing moves. */
     if (p.slot == ROW_REPLICAS_MAX)
         return false;
-    if (!(p.here.config_flags & (ROW_FLAG_DIVIDED | ROW_FLAG_COPY)))
+    if (!(p.here.config_flags & (ROW_FLAG_DIVIDED | ROW_FLAG_COPY)) || gc_cut_left_map(d->device, id))
         return may_change(&p) && divide(gc, &p) == 0;
     more = row_division_read(gc->o.rows, &p.root, gc_deadline(gc), &p.division) == 0 && tend_piece(gc, &p) == 0;
     row_division_unref(p.division);

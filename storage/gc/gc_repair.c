@@ -8,6 +8,7 @@
 
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/gc/gc_cut.h"
 #include "storage/gc/gc_restore.h"
 #include "storage/row/row_pieces.h"
 #include "storage/row/row_walk.h"
@@ -210,13 +211,27 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     spare(d, shard, &sums, walk_shard(gc, &target, division, arena));
 }
 
+/* A bucket that was once backed up has a range map. Nobody need read that map while the replicas agree. */
+WAITS static bool is_whole_and_level(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
+{
+    struct row_target target;
+    struct shard      shard;
+    struct sums       sums;
+
+    if (!gc_cut_left_map(d->device, id) || !gc_shard(gc, id, replicas, &shard) ||
+        row_target_init(&target, gc->o.rows, &shard, SLICE_NONE, NULL))
+        return false;
+    fetch_sums(gc, &target, gc_deadline(gc), &sums);
+    return !sums_differ(&sums);
+}
+
 WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
 {
     struct row_division *division;
     struct shard         shard;
     struct arena         arena;
 
-    if (gc_place(gc, d, id, replicas, true, &shard, &division))
+    if (is_whole_and_level(gc, d, id, replicas) || gc_place(gc, d, id, replicas, true, &shard, &division))
         return false;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     repair_shard(gc, d, &shard, division, &arena);

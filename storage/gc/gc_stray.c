@@ -8,6 +8,7 @@
 
 #include "base/counter.h"
 #include "storage/blob/blob_share.h"
+#include "storage/row/row_cut.h"
 
 COUNTER(gc_strays_asked, "Hidden rows looked at by the walk for what writers that died have left.");
 COUNTER(gc_strays_failed, "Of these, rows that could not be judged now.");
@@ -54,6 +55,14 @@ static bool walk_row(void *arg, struct slice key, struct slice value)
     return !w->more;
 }
 
+/* A writer may have kept a row just when the cut ended. */
+WAITS static int judge_kept(struct gc *gc, const struct shard *root, uint64_t cut)
+{
+    int rc = row_cut_check(gc->o.rows, root, cut, gc_deadline(gc));
+
+    return rc == -ESTALE || rc == -E_CONFLICT ? row_cut_sweep(gc->o.rows, root, env_now(gc->env)) : rc;
+}
+
 WAITS static void judge(struct gc *gc, struct gc_device *d, const struct stray *stray)
 {
     struct shard_record record;
@@ -67,7 +76,9 @@ WAITS static void judge(struct gc *gc, struct gc_device *d, const struct stray *
     counter_inc(gc_strays_asked);
     if (blob_share_parse(stray->name, &owner))
         rc = gc_sweep_holders(gc, &shard, stray->name);
-    else if ((rc = gc_root(gc, d, stray->shard, record.replicas, &shard)) == 0)
+    else if ((rc = gc_root(gc, d, stray->shard, record.replicas, &shard)) == 0 && row_kept_cut(stray->name))
+        rc = judge_kept(gc, &shard, row_kept_cut(stray->name));
+    else if (rc == 0)
         rc = gc->o.stray(gc->o.ctx, &shard, stray->name, stray->ballot, gc_deadline(gc));
     if (rc)
         counter_inc(gc_strays_failed);   /* The next walk meets it again. */

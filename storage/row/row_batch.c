@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "storage/device/kv_rocks.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_store_private.h"
 
 enum { APPLIED_FORMAT = 1 };
@@ -109,21 +110,28 @@ static bool names_blob(const Rs__RowValue *value, const ProtobufCBinaryData *blo
     return false;
 }
 
+/* Kept rows lack the flag. After a downgrade, release 0.4 would take their blobs for garbage without asking their origins. */
+static bool may_have_extents(struct slice name, uint8_t flags)
+{
+    return (flags & ROW_FLAG_EXTENTS) || row_kept_cut(name);
+}
+
 /* The blobs of the value that goes, unless the one that comes names them too, become garbage
- * entries; whether they really are garbage is asked of a quorum before anything is deleted. */
+ * entries; whether they really are garbage is asked of a quorum before anything is deleted. The entries of a
+ * kept row name its origin, which may still have the same blobs. */
 static int note_garbage(struct row_batch *batch, const struct batch_row *row, const struct row_journal *next)
 {
     Rs__RowValue *old, *new_ = NULL;
 
     old = row_unpack(&rs__row_value__descriptor, row->head.meta, &batch->arena);
-    if (next->kind == ROW_JOURNAL_ACCEPT && (next->flags & ROW_FLAG_EXTENTS)) {
+    if (next->kind == ROW_JOURNAL_ACCEPT && may_have_extents(row->name, next->flags)) {
         new_ = row_unpack(&rs__row_value__descriptor, next->meta, &batch->arena);
         if (!new_)
             return 0;   /* Never collect what can't be judged. */
     }
     for (size_t i = 0; old && i < old->n_extents; i++) {
         const Rs__Extent     *extent = old->extents[i];
-        struct garbage_record record = { .replicas = row->shard->state.record.replicas, .name = row->name,
+        struct garbage_record record = { .replicas = row->shard->state.record.replicas, .name = row_kept_origin(row->name),
                                          .ballot = next->ballot };
         size_t                size = rs__extent__get_packed_size(extent);
         struct batch_garbage *g = arena_new(&batch->arena, struct batch_garbage);
@@ -213,7 +221,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
         mark_dirty(batch, row);
         return 0;
     }
-    if ((row->head.flags & ROW_FLAG_EXTENTS) && record->kind != ROW_JOURNAL_FORGET) {
+    if (may_have_extents(row->name, row->head.flags) && record->kind != ROW_JOURNAL_FORGET) {
         rc = note_garbage(batch, row, record);
         if (rc)
             return rc;
@@ -234,7 +242,8 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
         row->dropped = false;
         row->data_set = true;
         row->data = record->data;
-        shard->state.record.newest = ballot_max(shard->state.record.newest, record->ballot);
+        if (!(record->flags & ROW_FLAG_DIVIDED))   /* Else each backup's cut would look like a change. */
+            shard->state.record.newest = ballot_max(shard->state.record.newest, record->ballot);
     }
     if (row->damaged && record->kind != ROW_JOURNAL_FORGET) {
         row->head.promised = row_voted(batch->store, &shard->state);   /* At least the promise that was lost. */

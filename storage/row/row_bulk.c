@@ -6,6 +6,7 @@
 #include "base/counter.h"
 #include "proto/bulk.pb-c.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_probes, "Rows and prefixes that background work read in bulk.");
@@ -446,6 +447,13 @@ static bool same_site(const struct site *a, const struct site *b)
            ballot_compare(a->place.config, b->place.config) == 0;
 }
 
+/* A row that a cut may have to keep is left to the caller. */
+WAITS static bool site_find_erasable(struct site *site, struct row_client *client, const struct shard *shard,
+                                     struct slice name)
+{
+    return site_find(site, client, shard, name, false) && !(site->target.cut && row_cut_covers(name));
+}
+
 WAITS void row_erase_many(struct row_client *client, const struct shard *shard, struct row_at *rows,
                           uint32_t count, int64_t deadline)
 {
@@ -465,10 +473,10 @@ WAITS void row_erase_many(struct row_client *client, const struct shard *shard, 
                              .meta = slice_of(tombstone.buf->data, tombstone.meta_size)};
 
         s.row[s.count++] = &rows[at++];
-        if (!site_find(&site, client, shard, s.row[0]->name, false))
+        if (!site_find_erasable(&site, client, shard, s.row[0]->name))
             continue;
         while (at < count && s.count < ROW_STEP_MAX &&
-               site_find(&other, client, shard, rows[at].name, false) && same_site(&site, &other))
+               site_find_erasable(&other, client, shard, rows[at].name) && same_site(&site, &other))
             s.row[s.count++] = &rows[at++];
         erase(&s, deadline);
     }

@@ -163,6 +163,8 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->placed = true;
     target->asked = NULL;
     target->place = NULL;
+    target->moves = target->cut = 0;
+    target->unpromised = (struct ballot) { 0 };
     target->members = (struct row_members) { 0 };
     for (uint8_t i = 0; i < set.count && i < ROW_REPLICAS_MAX / 2; i++)
         add_member(target, ring, set.device[i]);
@@ -254,7 +256,7 @@ int row_proposal_pack(struct row_proposal *proposal, const Rs__RowValue *value, 
     if (p.data_size)
         memcpy(p.buf->data + p.meta_size, value->data.data, p.data_size);
     p.flags = (uint8_t)((value->tombstone ? ROW_FLAG_TOMBSTONE : 0) | (value->counted ? ROW_FLAG_COUNTED : 0) |
-                        (value->n_extents ? ROW_FLAG_EXTENTS : 0) | (value->pieces ? ROW_FLAG_DIVIDED : 0));
+                        (value->n_extents && !value->kept ? ROW_FLAG_EXTENTS : 0) | (value->pieces ? ROW_FLAG_DIVIDED : 0));
     for (size_t i = 0; i < value->n_extents; i++)
         p.blobs = p.blobs || !value->extents[i]->group;
     p.digest = row_digest_of(slice_of(p.buf->data, p.meta_size), slice_of(p.buf->data + p.meta_size, p.data_size));

@@ -60,6 +60,8 @@ struct row_target {
     bool                lift;                       /* A value that a quorum holds gets the new ballot all the same. */
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
     struct shard       *place;                      /* ... and where it may write what it found. */
+    uint64_t            moves, cut;                 /* Of the map that it was found by; see row_cut_of(). */
+    struct ballot       unpromised;                 /* Of a plain write, which no quorum has admitted beforehand. */
     uint32_t            replicas;                   /* Of the ring. */
     uint16_t            device[ROW_REPLICAS_MAX];   /* By bit; RING_NONE: unplaced. */
     uint32_t            node[ROW_REPLICAS_MAX];

@@ -217,7 +217,8 @@ static bool count_head(void *arg, struct slice key, struct slice value)
     /* Another damaged row is left out, and counted when it is restored in turn. */
     if (row_head_decode(key, value, &head) == 0) {
         shard_record_count(record, &head, slice_from(key, 1 + SHARD_ID_BYTES), 1);
-        record->newest = ballot_max(record->newest, head.accepted);
+        if (!(head.flags & ROW_FLAG_DIVIDED))
+            record->newest = ballot_max(record->newest, head.accepted);
     } else {
         toggle_damaged(record, key);
     }

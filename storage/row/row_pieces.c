@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
+#include "storage/row/row_cut.h"
 
 COUNTER(row_pieces_followed, "Times a client learned that a shard's rows are in other places than it had thought.");
 COUNTER(row_pieces_waited, "Operations that waited since the rows of their range were just being moved.");
@@ -63,8 +64,7 @@ bool pieces_valid(const Rs__ShardPieces *map)
     return valid;
 }
 
-/* Room for one more piece. The pieces themselves are copied, what they point to is borrowed. */
-static Rs__ShardPieces *copy(const Rs__ShardPieces *now, const uint8_t *root, struct arena *arena)
+Rs__ShardPieces *pieces_copy(const Rs__ShardPieces *now, const uint8_t *root, struct arena *arena)
 {
     Rs__ShardPieces *map = arena_new(arena, Rs__ShardPieces);
     size_t           count = now ? now->n_pieces : 1;
@@ -91,6 +91,21 @@ static Rs__ShardPieces *copy(const Rs__ShardPieces *now, const uint8_t *root, st
     return map;
 }
 
+Rs__RowValue *pieces_config(const struct row_state *now, Rs__ShardPieces *map, struct arena *arena)
+{
+    Rs__RowValue *value = arena_new(arena, Rs__RowValue);
+
+    if (!value)
+        return NULL;
+    if (map->since_time == 0) {
+        map->since_time = now->ballot.time;
+        map->since_node = now->ballot.node;
+    }
+    *value = *now->value;
+    value->pieces = map;
+    return value;
+}
+
 uint32_t pieces_index(const Rs__ShardPieces *map, const uint8_t *id)
 {
     uint32_t i = 0;
@@ -102,7 +117,7 @@ uint32_t pieces_index(const Rs__ShardPieces *map, const uint8_t *id)
 
 Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, const struct pieces_move *move, struct arena *arena)
 {
-    Rs__ShardPieces *map = copy(now, root, arena);
+    Rs__ShardPieces *map = pieces_copy(now, root, arena);
     uint32_t         source = map ? pieces_index(map, move->source) : 0, target;
 
     if (!map || source == map->n_pieces || pieces_moving(map))
@@ -121,7 +136,7 @@ Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, c
 
 Rs__ShardPieces *pieces_abandon(const Rs__ShardPieces *now, struct arena *arena)
 {
-    Rs__ShardPieces *map = copy(now, NULL, arena);
+    Rs__ShardPieces *map = pieces_copy(now, NULL, arena);
 
     if (map)
         map->moving_from = map->moving_to = map->moving_source = map->moving_target = (ProtobufCBinaryData) { 0 };
@@ -199,6 +214,13 @@ static struct known *find_known(const struct row_client *client, const uint8_t *
         if (set[i].division && memcmp(set[i].id, id, SHARD_ID_BYTES) == 0)
             return &set[i];
     return NULL;
+}
+
+const Rs__ShardPieces *row_division_peek(const struct row_client *client, const struct shard *shard)
+{
+    const struct known *known = find_known(client, shard->id);
+
+    return known ? known->division->map : NULL;
 }
 
 static struct row_division *division_new(struct ballot ballot, const Rs__ShardPieces *map)
@@ -358,7 +380,10 @@ int row_target_piece(struct row_target *target, struct row_client *client, const
                      uint32_t piece, struct shard *place, struct error *err)
 {
     *place = shard_piece(shard->ring, d->map->root.data, d->ballot, d->map->pieces[piece]->id.data);
-    return row_target_init(target, client, place, SLICE_NONE, err);
+    int rc = row_target_init(target, client, place, SLICE_NONE, err);
+    target->moves = d->map->moves;
+    target->cut = row_cut_of(d->map);
+    return rc;
 }
 
 /* Somebody moves the rows; who waits too long does it himself, lest the other one died. */
@@ -476,8 +501,16 @@ WAITS bool row_target_refresh(struct row_target *target, int64_t deadline)
     struct shard        place;
     struct row_target   now;
     uint8_t             id[SHARD_ID_BYTES];
+    struct ballot       found = { 0 };
 
-    if (!target->stale || !shard || renew(target->client, shard, deadline))
+    if (!target->stale || !shard)
+        return false;
+    int rc = read_config(target->client, shard, deadline, &found);
+    if (rc == -ENOENT && (ballot_is_zero(shard->config) || ballot_compare(found, shard->config) == 0)) {
+        target->stale = false;   /* Only a minority has the change so far, which may be the shard's first map. */
+        return task_sleep(ROW_PIECES_POLL_MS * NS_PER_MS) == 0;
+    }
+    if (rc)
         return false;
     known = find_known(target->client, shard->id);
     if (!known || !fits(known->division, shard->config) || pieces_closed(known->division->map, target->name))
@@ -488,6 +521,8 @@ WAITS bool row_target_refresh(struct row_target *target, int64_t deadline)
         return false;
     *target->place = place;
     target->shard = target->place;
+    target->moves = now.moves;
+    target->cut = now.cut;
     target->placed = true;
     target->stale = false;
     return true;

@@ -65,6 +65,10 @@ Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, c
 /* The map after the move, and with the range open where it was. NULL: no memory. */
 Rs__ShardPieces *pieces_open(const Rs__ShardPieces *now, struct arena *arena);
 Rs__ShardPieces *pieces_abandon(const Rs__ShardPieces *now, struct arena *arena);
+/* The same map, with room for one more piece. What the pieces point to is borrowed. */
+Rs__ShardPieces *pieces_copy(const Rs__ShardPieces *now, const uint8_t *root, struct arena *arena);
+/* The configuration with another map, which makes no caller stale. NULL: no memory. */
+Rs__RowValue *pieces_config(const struct row_state *now, Rs__ShardPieces *map, struct arena *arena);
 
 /* --- The client. --- */
 
@@ -82,6 +86,8 @@ void row_division_unref(struct row_division *division);
 /* Just the replicas of piece 'id', under that configuration of its root. */
 struct shard shard_piece(const struct ring *ring, const uint8_t *root, struct ballot config, const uint8_t *id);
 
+/* The map that the client has, until the next wait; or NULL. */
+const Rs__ShardPieces *row_division_peek(const struct row_client *client, const struct shard *shard);
 /* Takes note of a configuration row that was read or written. */
 void row_division_learn(struct row_client *client, const struct shard *shard, const struct row_state *config);
 

@@ -46,24 +46,15 @@ static int change_decide(void *ctx, const struct row_state *now, struct arena *a
 {
     const struct change *c = ctx;
     Rs__ShardPieces     *map = NULL;
-    Rs__RowValue        *value = arena_new(arena, Rs__RowValue);
-    struct ballot        since;
     int                  rc;
 
     if (!now->exists)
         return error_set(err, -E_STALE, "the shard has no configuration");
-    rc = value ? 0 : error_set(err, -ENOMEM, "out of memory");
-    rc = rc ? rc : c->moving ? open_pieces(c, now, arena, &map, err) : close_pieces(c, now, arena, &map, err);
+    rc = c->moving ? open_pieces(c, now, arena, &map, err) : close_pieces(c, now, arena, &map, err);
     if (rc)
         return rc;
-    since = now->value->pieces && now->value->pieces->since_time
-                ? (struct ballot) { now->value->pieces->since_time, now->value->pieces->since_node } : now->ballot;
-    map->since_time = since.time;
-    map->since_node = since.node;
-    *value = *now->value;
-    value->pieces = map;
-    *ret_value = value;
-    return 0;
+    *ret_value = pieces_config(now, map, arena);
+    return *ret_value ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
 
 /* Pieces that have no part in the move may go on by the configuration before: it is not announced. */

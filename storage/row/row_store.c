@@ -395,8 +395,8 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
         (shard->state.config_flags & (ROW_FLAG_SEALED | ROW_FLAG_TOMBSTONE)))
         return -E_GONE;
     /* A full device still takes deletions, which make room, and what reads need to settle. Rows without data may use some
-     * of the reserve: deleting a volume, a version or an upload writes one first. */
-    if ((op->data.size ? device->full : device->exhausted) && !op->repair && !(op->flags & ROW_FLAG_TOMBSTONE))
+     * of the reserve: deleting a volume, a version or an upload writes one first. A deletion may also have to end a cut. */
+    if ((op->data.size ? device->full : device->exhausted) && !op->repair && !(op->flags & (ROW_FLAG_TOMBSTONE | ROW_FLAG_DIVIDED)))
         return -ENOSPC;
     if (device->exhausted && op->data.size)
         return -ENOSPC;

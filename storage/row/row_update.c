@@ -5,6 +5,7 @@
 #include "base/backoff.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_updates, "Conditional writes.");
@@ -399,6 +400,17 @@ WAITS static int back_off(struct row_client *client, int tries, int64_t deadline
     return until >= deadline ? -E_UNAVAILABLE : task_sleep_until(until);
 }
 
+/* A writer that needs the histories cannot start over. The histories still hold if no range has moved. */
+WAITS static bool follow_map(struct proposer *p)
+{
+    uint64_t moves = p->target->moves;
+
+    if (ballot_is_zero(p->history_since))
+        return false;
+    p->target->stale = true;
+    return row_target_refresh_writable(p->target, p->deadline) && p->target->moves == moves;
+}
+
 WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
 {
     for (int tries = 0; tries < ROW_TRIES_MAX; tries++) {
@@ -413,7 +425,7 @@ WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
             return rc;
         rc = try_ballot(p);
         p->meta_only = false; /* A later one may have to propose what it finds. */
-        if (rc == -E_OUTBID)
+        if (rc == -E_OUTBID || (rc == -E_STALE && follow_map(p)))
             continue;
         if (rc != -E_EPOCH || !ballot_is_zero(p->history_since))
             return rc;
@@ -498,7 +510,7 @@ WAITS static int update(struct row_client *client, const struct shard *shard, st
             err->code = 0;
         p = *fresh;
         p.target = &target;
-        rc = row_target_find(&target, client, shard, name, &place, p.deadline, err);
+        rc = row_target_find_writable(&target, client, shard, name, &place, p.deadline, err);
         if (rc == 0)
             rc = run(&p);
     } while (row_division_again(client, shard, rc, &tries, p.deadline));

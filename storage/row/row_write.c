@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "storage/row/row_cut.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_writes, "Rows written unconditionally.");
@@ -36,6 +37,22 @@ WAITS static int vote_behind(struct row_target *target, const struct row_proposa
     if (rc == 0)
         rc = row_send_accept(fan, target, replica, proposal) ? 0 : -ENOMEM;
     return rc;
+}
+
+/* Where only the range map has changed, the same ballot can be sent again, so a silent replica need not be awaited. After any other
+ * change its refusal is needed, or the outcome is unknown. */
+WAITS static int await_vote(const struct row_target *target, struct rpc_fan *fan, int64_t deadline, const struct rpc_reply **ret_reply)
+{
+    if (!target->stale || !target->asked)
+        return rpc_fan_next(fan, deadline, ret_reply);
+    int64_t soon = env_now(target->client->env) + ROW_MOVED_MS * NS_PER_MS;
+    int     rc = rpc_fan_next(fan, soon < deadline ? soon : deadline, ret_reply);
+    if (rc != -ETIMEDOUT || soon >= deadline)
+        return rc;
+    struct row_target trial = *target;
+    struct shard      place;
+    trial.place = &place;
+    return row_target_refresh(&trial, deadline) && trial.placed ? rc : rpc_fan_next(fan, deadline, ret_reply);
 }
 
 static int vote_result(const struct row_vote *vote, int refusal)
@@ -74,7 +91,7 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
         struct ballot             highest = { 0 };
         uint8_t                   replica;
 
-        if (rpc_fan_next(&fan, patience, &reply)) {
+        if (await_vote(target, &fan, patience, &reply)) {
             row_vote_deadline(&vote);   /* Or cancelled: as unknown. */
             break;
         }
@@ -117,8 +134,13 @@ WAITS int row_vote_here(struct row_target *target, const struct row_proposal *pr
 {
     int rc = row_vote_collect(target, proposal, 0, deadline, ret_highest, ret_existed);
 
-    for (int tries = 0; rc == -E_UNSURE && tries < ROW_TRIES_MAX && row_target_refresh(target, deadline); tries++)
-        rc = row_vote_collect(target, proposal, 0, deadline, NULL, NULL) ? -E_UNSURE : 0;
+    for (int tries = 0; rc == -E_UNSURE && tries < ROW_TRIES_MAX && row_target_refresh_writable(target, deadline); tries++) {
+        bool existed = false;
+
+        rc = row_vote_collect(target, proposal, 0, deadline, NULL, &existed) ? -E_UNSURE : 0;
+        if (ret_existed)
+            *ret_existed |= existed;
+    }
     return rc;
 }
 
@@ -154,7 +176,7 @@ WAITS static int write_there(struct row_target *target, struct row_proposal *pro
         if (row_turn_contended(target->client, target->shard, target->name) &&
             (rc = row_target_turn(target, &turn, ROW_TURN_CLUSTER, deadline)))
             break;
-        proposal->ballot = row_next_ballot(target->client, highest);
+        proposal->ballot = target->unpromised = row_next_ballot(target->client, highest);
         rc = row_vote_here(target, proposal, deadline, &highest, ret_existed);
         if (rc == -E_EPOCH) {
             rc = row_target_renew(target, deadline);
@@ -184,7 +206,7 @@ WAITS int row_write(struct row_client *client, const struct shard *shard, struct
         return rc;
     counter_inc(row_writes);
     do {
-        rc = row_target_find(&target, client, shard, name, &place, deadline, err);
+        rc = row_target_find_writable(&target, client, shard, name, &place, deadline, err);
         rc = rc ? rc : write_there(&target, &proposal, deadline, &existed);
     } while (row_division_again(client, shard, rc, &tries, deadline));
     row_proposal_done(&proposal);

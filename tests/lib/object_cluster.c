@@ -57,6 +57,12 @@ static struct slice owner(void *ctx, struct slice name)
     return object_row_owner(name);
 }
 
+static struct gc_piece_limits never_divide(void *ctx)
+{
+    (void)ctx;
+    return (struct gc_piece_limits) { .rows = 0 };
+}
+
 static void open_all(struct object_cluster *f)
 {
     struct blob_directory directory = { .ctx = f, .policy = find_policy, .ring = find_ring, .device_up = device_up };
@@ -65,7 +71,7 @@ static void open_all(struct object_cluster *f)
                                               .directory = directory };
     struct gc_options gc = { .rpc = f->rows->rpc, .hlc = &f->rows->hlc, .rows = f->rows->client, .ctx = f,
                              .index_ring = gc_ring, .named = named, .owner = owner, .heirs = heirs, .stray = stray, .grace_ms = 1, .purge_age_ms = 60000,
-                             .repair_ms = 1, .stray_age_ms = 1, .stray_pass_ms = 1, .manual = true };
+                             .repair_ms = 1, .stray_age_ms = 1, .stray_pass_ms = 1, .piece_limits = never_divide, .manual = true };
 
     assert_int_equal(policy_parse("replicated-3", 0, &f->policies[0], NULL), 0);
     assert_int_equal(policy_parse("ec-4-2", 1, &f->policies[1], NULL), 0);

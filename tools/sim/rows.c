@@ -13,7 +13,7 @@ COUNTER(sim_rows_damaged, "Simulator: rows read whose bytes were not those of th
 
 enum { ID_BYTES = 8, STEP_MS = 3000, SET_ADDS_A_LISTING = 50 };
 
-static void shard_of(struct run *run, struct shard *ret_shard)
+void rows_shard(struct run *run, struct shard *ret_shard)
 {
     *ret_shard = (struct shard) {
         .ring = run->scenario->options.row_replicas == 5 ? run->cluster.index5 : run->cluster.index3,
@@ -104,7 +104,7 @@ static WAITS int do_read(struct run *run, struct life *life, uint32_t client, ui
     uint32_t         op = run_begin(run, client, key, HISTORY_READ, 0, 0);
     int              rc;
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = row_read(life->rows, &shard, key_name(key, name), want, deadline, &arena, &state, &err);
     if (rc == -E_CORRUPT)
@@ -123,7 +123,7 @@ static WAITS void do_write(struct run *run, struct life *life, uint32_t client, 
     uint32_t     op = run_begin(run, client, key, HISTORY_WRITE, id, 0);
     int          rc;
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = row_write(life->rows, &shard, key_name(key, name), make_value(run, &arena, id), deadline_of(life), NULL, NULL, NULL);
     run_end(run, op, outcome_of(rc), 0, rc);
@@ -141,7 +141,7 @@ WAITS int rows_write_unrecorded(struct run *run, struct life *life, uint32_t key
     struct arena arena;
     char         name[16];
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = row_write(life->rows, &shard, key_name(key, name), make_value(run, &arena, history_value(&run->history)),
                        deadline_of(life), NULL, NULL, NULL);
@@ -177,7 +177,7 @@ static WAITS void do_swap(struct run *run, struct life *life, uint32_t client, u
     uint32_t         op = run_begin(run, client, key, HISTORY_SWAP, value, expected);
     int              rc;
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = row_update(life->rows, &shard, key_name(key, name), swap_decide, &swap, deadline_of(life), &arena, &before,
                     NULL, NULL);
@@ -209,7 +209,7 @@ static WAITS int list_page(struct run *run, struct life *life, uint32_t client, 
     struct arena     arena;
     int              rc;
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (first > 0)
         range.after = key_name(first - 1, after);
@@ -259,7 +259,7 @@ WAITS int rows_prepare(struct run *run, struct life *life)
     Rs__RowValue config = RS__ROW_VALUE__INIT;
     struct shard shard;
 
-    shard_of(run, &shard);
+    rows_shard(run, &shard);
     config.meta = (ProtobufCBinaryData) { .len = 1, .data = (uint8_t *)(uintptr_t)"c" };
     return row_write(life->rows, &shard, SLICE_NONE, &config, deadline_of(life), NULL, NULL, NULL);
 }

@@ -4,6 +4,7 @@
 
 #include "tools/sim/scenario.h"
 
+void rows_shard(struct run *run, struct shard *ret_shard);
 WAITS void rows_step(struct run *run, struct life *life, uint32_t client);
 /* Jepsen's grow-only set: each key is written once, and all are listed now and then. So no later write hides one that was lost, and few reads
  * repair it. Wants as many keys as steps. */

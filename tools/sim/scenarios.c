@@ -11,6 +11,7 @@
 #include "tools/sim/motion.h"
 #include "tools/sim/objects_workload.h"
 #include "tools/sim/rows.h"
+#include "tools/sim/rows_cuts.h"
 #include "tools/sim/rows_damage.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_migration.h"
@@ -169,6 +170,19 @@ const struct scenario scenarios[] = {
         .options = { ROW_NODES(6, 3), .moves_ms = 100, .grows = true },
         .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
         .calm = 2, .keys = 3, .clients = 1, .steps = 300, .think_ms = 300, .step = rows_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-cuts", .summary = "registers of a shard of which cuts are taken; no faults, so no write may fail",
+        .options = ROWS,
+        .keys = 12, .clients = 2, .steps = 400, .think_ms = 100, .step = rows_cuts_step, .prepare = rows_prepare, .verify = rows_verify,
+        .free_workload = rows_cuts_free,
+    },
+    {
+        .name = "rows-cuts-pieces", .summary = "the same in a shard that is divided; kills, power cuts, slow disks, partitions, clocks",
+        .options = { ROW_NODES(6, 3), .piece_rows = 6 },
+        .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK, .calm = 2,
+        .keys = 12, .clients = 2, .steps = 400, .think_ms = 100, .step = rows_cuts_step, .prepare = rows_prepare, .verify = rows_verify,
+        .free_workload = rows_cuts_free,
     },
     {
         .name = "rows-pieces", .summary = "registers of a shard that is divided and joined again; only the network misbehaves",

@@ -1,0 +1,77 @@
+/* proxy/object/cut.c - see cut.h. */
+#include "proxy/object/cut.h"
+
+#include "proxy/object/service.h"
+#include "storage/row/row_cut.h"
+
+static int64_t step_deadline(const struct object_service *s)
+{
+    return env_now(s->options.env) + ROW_CUT_STEP_MS * NS_PER_MS;
+}
+
+static int hold_root(struct object_service *s, const struct container *view, struct held *ret_held)
+{
+    return held_container(s, view->shard.id, view->policy, (struct ballot){0}, ret_held, NULL);
+}
+
+int container_cut_begin(struct object_service *s, struct container *view, int64_t pause_ms,
+                        struct arena *arena)
+{
+    struct slice packed = SLICE_NONE;
+    struct held held;
+    int rc = hold_root(s, view, &held);
+
+    if (rc)
+        return rc;
+    rc = row_cut_arm(s->options.rows, &held.shard, step_deadline(s), &view->cut);
+    if (rc == 0)
+        rc = task_sleep(pause_ms * NS_PER_MS);
+    if (rc == 0)
+        rc = row_cut_take(s->options.rows, &held.shard, view->cut, step_deadline(s), arena, &packed);
+    if (rc == 0) /* What a backup that died has left must not stay for as long as this one takes. */
+        (void)row_cut_sweep(s->options.rows, &held.shard, step_deadline(s));
+    held_drop(&held);
+    if (rc)
+        return rc;
+    Rs__ContainerConfig *config = RECORD_UNPACK(arena, rs__container_config, packed);
+    if (!config)
+        return -E_CORRUPT;
+    view->config = config;
+    view->shard.config = (struct ballot){0};
+    return 0;
+}
+
+int container_cut_renew(struct object_service *s, const struct container *view)
+{
+    struct held held;
+    int rc = hold_root(s, view, &held);
+
+    if (rc)
+        return rc;
+    rc = row_cut_renew(s->options.rows, &held.shard, view->cut, step_deadline(s));
+    held_drop(&held);
+    return rc;
+}
+
+int container_cut_check(struct object_service *s, const struct container *view)
+{
+    struct held held;
+    int rc = hold_root(s, view, &held);
+
+    if (rc)
+        return rc;
+    rc = row_cut_check(s->options.rows, &held.shard, view->cut, step_deadline(s));
+    held_drop(&held);
+    return rc;
+}
+
+void container_cut_end(struct object_service *s, const struct container *view)
+{
+    struct held held;
+
+    if (view->cut == 0 || hold_root(s, view, &held))
+        return;
+    if (row_cut_end(s->options.rows, &held.shard, view->cut, step_deadline(s)) == 0)
+        (void)row_cut_sweep(s->options.rows, &held.shard, step_deadline(s));
+    held_drop(&held);
+}

@@ -1,0 +1,85 @@
+/* storage/gc/gc_cut.c - see gc_cut.h. A wrong clock can end a cut early, which only repeats a backup. */
+#include "storage/gc/gc_cut.h"
+
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "storage/row/row_cut.h"
+#include "storage/row/row_pieces.h"
+#include "storage/row/row_store_private.h"
+
+enum {
+    SWEEP_MS = 2000,                   /* In one visit: other shards wait meanwhile. */
+    FULL_KEPT_ROWS = 1000,             /* On a full drive, a cut may keep so many rows, */
+    FULL_KEPT_BYTES = 64 * 1024 * 1024 /* of so many bytes. */
+};
+
+/* Clients delete objects to make room, and must get it. */
+WAITS static bool holds_much(struct gc *gc, const struct shard *root)
+{
+    struct row_range range = {.prefix = ROW_KEPT_PREFIX, .uncounted = true, .limit = FULL_KEPT_ROWS};
+    struct row_page page = {0};
+    struct arena arena;
+    uint64_t bytes = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = row_list(gc->o.rows, root, &range, gc_deadline(gc), &arena, &page, NULL);
+    for (uint32_t i = 0; rc == 0 && i < page.count; i++)
+        bytes += page.entries[i].value->kept ? page.entries[i].value->kept->size : 0;
+    arena_done(&arena);
+    return rc == 0 && (page.more || bytes > FULL_KEPT_BYTES);
+}
+
+/* NULL: the cut may stay. */
+WAITS static const char *find_reason_to_end(struct gc *gc, const struct device *device,
+                                            const struct shard *root, const Rs__ShardPieces *map)
+{
+    uint64_t now_s = gc_wall_ms(gc) / 1000;
+
+    if (now_s > map->cut_until_s || map->cut_until_s - now_s > 2 * (uint64_t)ROW_CUT_LEASE_S)
+        return "its backup has not renewed it";
+    return device->full && holds_much(gc, root) ? "a drive is full" : NULL;
+}
+
+void gc_cut_tend(struct gc *gc, const struct device *device, const struct shard *root,
+                 const struct row_division *division, uint8_t slot)
+{
+    const Rs__ShardPieces *map = division->map;
+
+    if (row_cut_of(map)) {
+        const char *why = find_reason_to_end(gc, device, root, map);
+
+        if (!why || row_cut_end(gc->o.rows, root, map->cut, gc_deadline(gc)))
+            return;
+        log_info("row.cut_broken", "why=\"%s\"", why);
+    } else {
+        /* The cut's owner sweeps first, and then one replica after the other helps. */
+        int64_t age_ms = llabs((int64_t)(gc_wall_ms(gc) - hlc_ms(division->ballot.time)));
+
+        if (map->cut_state != RS__CUT_STATE__CUT_ENDED || age_ms < (slot + 1) * (int64_t)gc->o.repair_ms)
+            return;
+    }
+    (void)row_cut_sweep(gc->o.rows, root, env_now(gc->env) + SWEEP_MS * NS_PER_MS);
+}
+
+bool gc_cut_left_map(struct device *device, const uint8_t *id)
+{
+    struct row_key key;
+    struct slice bytes, name = row_key_make(&key, ROW_KEY_HEAD, id, SLICE_NONE);
+    const Rs__RowValue *value = NULL;
+    struct shard_state state;
+    struct row_head head;
+    struct arena arena;
+
+    if (!device->rows || shard_load(device->rows, id, &state) || !(state.config_flags & ROW_FLAG_DIVIDED) ||
+        (state.config_flags & ROW_FLAG_COPY))
+        return false;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    if (kv_get(device->kv, name, &arena, &bytes) == 0 && row_head_decode(name, bytes, &head) == 0)
+        value = row_unpack(&rs__row_value__descriptor, head.meta, &arena);
+    const Rs__ShardPieces *map = value ? value->pieces : NULL;
+    bool left =
+        map && map->cut && map->cut_state == RS__CUT_STATE__CUT_NONE && map->n_pieces == 1 && map->moves == 0;
+    arena_done(&arena);
+    return left;
+}
