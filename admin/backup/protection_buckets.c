@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "admin/backup/control_backups.h"
 #include "admin/backup/protection_private.h"
+#include "cluster/upgraded.h"
 #include "control/recovery_key.h"
 #include "proxy/bucket_backup/bucket_backup.h"
 
@@ -51,8 +52,13 @@ WAITS static int read_mark(struct protection *pr, struct container *c, uint64_t 
 
     if (rc)
         return rc;
-    const uint64_t words[] = {c->shard.config.time, c->shard.config.node, stats.newest.time,
-                              stats.newest.node,    stats.count,          stats.bytes,
+    /* Not the configuration's ballot, which each backup's cut changes. */
+    const uint64_t words[] = {c->config->modified_us,
+                              c->config->data_policy,
+                              stats.newest.time,
+                              stats.newest.node,
+                              stats.count,
+                              stats.bytes,
                               stats.uncounted};
     *ret = XXH3_64bits(words, sizeof words);
     return 0;
@@ -370,6 +376,7 @@ static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const str
     ref->taken_at = began_us;
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
+    ref->consistent = saved->consistent;
     return protection_add_snapshot(pr, b, ref, arena, err);
 }
 
@@ -410,10 +417,28 @@ WAITS static void sweep(struct protection *pr, const struct bucket_series *serie
         warn(b, arena, "its old backups cannot be deleted", why.text);
 }
 
+static bool may_cut(void *ctx)
+{
+    const struct protection *pr = ctx;
+
+    return upgraded_all_have(pr->cloud, NODE_KEEPS_CUTS);
+}
+
+static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
+{
+    struct protection *pr = ctx;
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, b->id);
+
+    return record && is_covered(pr, PROTECTED_BUCKET_OF(record));
+}
+
 WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct container *c,
                          struct arena *arena, struct error *err)
 {
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    const struct bucket_saver saver = {slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX)
+                                                                            : SLICE_NONE,
+                                       may_cut, is_still_covered, pr};
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
     int64_t began = protection_now_us(pr);
     struct bucket_saved saved;
@@ -425,9 +450,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         sweep(pr, &series, b, arena);
     int rc = read_mark(pr, c, &b->mark, err);
     if (rc == 0)
-        rc = bucket_backup_save(&series, c,
-                                slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX) : SLICE_NONE,
-                                &saved, err);
+        rc = bucket_backup_save(&series, c, &saver, &saved, err);
     if (rc || (rc = add_snapshot(pr, b, &saved, began, arena, err)) != 0)
         return rc;
     if (saved.repaired)

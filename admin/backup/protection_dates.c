@@ -70,6 +70,7 @@ int protection_add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, Rs__B
     protection_date_snapshots(pr, b);
     ref->keep_until = now_us + (lasting ? KEEP_DAYS_US : KEEP_EACH_US);
     if (b->n_snapshots && slice_equal(pb_slice(b->snapshots[0]->id), pb_slice(ref->id))) {
+        b->snapshots[0]->consistent |= ref->consistent;
         keep_until_extend(&b->snapshots[0]->keep_until, now_us + KEEP_DAYS_US);
         return prune_snapshots(pr, b, arena);
     }

@@ -41,11 +41,19 @@ struct bucket_saved {
     uint64_t versions, bytes;
     uint64_t repaired;  /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
+    bool consistent;    /* It is a state that the container had. */
 };
-/* Names that begin with 'left_out' are not saved, unless that is empty. What the record has marked as damaged
- * or suspect is read back before the snapshot shares it. */
+struct bucket_saver {
+    struct slice left_out; /* Names that begin so are not saved, unless it is empty. */
+    /* Does every node know cuts (proxy/object/cut.h)? If not, the live container is walked. */
+    bool (*may_cut)(void *ctx);
+    /* Asked every second. False ends the backup with -ECANCELED. */
+    bool (*is_wanted)(void *ctx, const Rs__ProtectedBucket *record);
+    void *ctx;
+};
+/* What the record has marked as damaged or suspect is read back before the snapshot shares it. */
 WAITS int bucket_backup_save(const struct bucket_series *series, struct container *container,
-                             struct slice left_out, struct bucket_saved *ret, struct error *err);
+                             const struct bucket_saver *saver, struct bucket_saved *ret, struct error *err);
 
 /* The names with a prefix, or one name. */
 struct bucket_selection {

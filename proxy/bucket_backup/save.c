@@ -1,4 +1,4 @@
-/* proxy/bucket_backup/save.c - walks the versions of a container, and sends what the target lacks of them.
+/* proxy/bucket_backup/save.c - walks the versions in a cut of a container, and sends what the target lacks of them.
  *
  * Pages end at names that their hash picks, so a change makes one new page and leaves the others as they are. */
 #include <stdlib.h>
@@ -6,8 +6,11 @@
 
 #include "base/text.h"
 #include "proxy/bucket_backup/series.h"
+#include "proxy/object/cut.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/stored.h"
+#include "proxy/target/mutant.h"
+#include "storage/row/row_cut.h"
 
 enum {
     NAME_SHOWN = 60,          /* Bytes of a name in an error. */
@@ -16,12 +19,21 @@ enum {
     PAGE_BYTES = 1024 * 1024, /* A page ends when it has more. */
     IN_PAGE_MAX = 2048        /* Larger versions have chunks. */
 };
+enum {
+    WATCH_MS = 1000,
+    RENEW_S = ROW_CUT_LEASE_S / 5,
+    CUT_TRIES = 4,
+    CUT_PAUSE_MS = 50,   /* For the writes that are under way when a cut is armed, */
+    CUT_PAUSE_GROWTH = 5 /* and so many times as long in each further try. */
+};
 
 struct saving {
     struct series series;
     struct container
         container; /* Without its configuration's ballot, so that no change of settings ends the walk. */
-    struct slice left_out;
+    const struct bucket_saver *saver;
+    struct arena cut_arena;
+    bool unwanted;
     bool any_damaged; /* Of the record's snapshots. */
     struct bucket_saved *saved;
     struct version_page batch;
@@ -215,7 +227,8 @@ WAITS static int save_version(struct saving *s, uint32_t at, struct arena *arena
     return s->entry[at] ? 0 : -ENOMEM;
 }
 
-/* The second attempt finds out whether the version was deleted or replaced while its bytes were read. */
+/* The second attempt finds out whether the version was deleted or replaced while its bytes were read. In a cut, only
+ * a write that was under way at the cut's moment can do that. */
 WAITS static void save_job(void *arg, uint32_t at)
 {
     struct saving *s = arg;
@@ -223,7 +236,7 @@ WAITS static void save_job(void *arg, uint32_t at)
     struct slice name = s->batch.items[at].name;
     int rc = -EAGAIN;
 
-    if (s->left_out.size && slice_starts(name, s->left_out))
+    if (s->saver->left_out.size && slice_starts(name, s->saver->left_out))
         return;
     for (int tries = 0; tries < 2 && rc && rc != -ENOENT && s->series.rc == 0; tries++) {
         struct arena arena;
@@ -289,6 +302,15 @@ WAITS static int save_batch(struct saving *s, struct error *err)
     return rc;
 }
 
+WAITS static int check_cut(struct saving *s)
+{
+    if (s->container.cut == 0)
+        return 0;
+    if (!s->saver->may_cut(s->saver->ctx)) /* An older node has joined, whose writes keep nothing. */
+        return -ESTALE;
+    return container_cut_check(s->series.of->objects, &s->container);
+}
+
 WAITS static int walk(struct saving *s, struct error *err)
 {
     struct version_range range = {.limit = BATCH};
@@ -297,8 +319,11 @@ WAITS static int walk(struct saving *s, struct error *err)
 
     do {
         arena_reset(&s->arena);
-        rc = object_list_versions(s->series.of->objects, &s->container, &range, series_deadline(&s->series),
-                                  &s->arena, &s->batch, err);
+        rc = object_list_versions(s->series.of->objects, &s->container, &range,
+                                  s->container.cut ? TASK_FOREVER : series_deadline(&s->series), &s->arena,
+                                  &s->batch, err);
+        if (rc == 0)
+            rc = check_cut(s);
         if (rc == 0)
             rc = save_batch(s, err);
         if (rc == 0 && s->batch.more && s->batch.count == 0)
@@ -333,11 +358,69 @@ WAITS static int save_snapshot(struct saving *s, struct error *err)
     return packed.data ? save_record(s, packed, s->saved->id, err) : error_set(err, -ENOMEM, "out of memory");
 }
 
-int bucket_backup_save(const struct bucket_series *series, struct container *container, struct slice left_out,
-                       struct bucket_saved *ret, struct error *err)
+/* --- The cut. --- */
+
+/* A task of its own, because the walk may wait for the target for longer than the cut's lease. */
+WAITS static void watch_walk(void *arg)
+{
+    struct saving *s = arg;
+    struct object_service *objects = s->series.of->objects;
+    int64_t renewed_at = env_wall(s->series.env);
+    struct error err = {0};
+    int rc = 0;
+
+    while (rc != -ESTALE && rc != -E_CONFLICT) {
+        if (task_sleep(WATCH_MS * NS_PER_MS))
+            return;
+        s->unwanted = !s->saver->is_wanted(s->saver->ctx, s->series.of->record);
+        if (s->unwanted)
+            break;
+        int64_t now = env_wall(s->series.env);
+        if (s->container.cut == 0 || llabs(now - renewed_at) < RENEW_S * NS_PER_S)
+            continue;
+        rc = container_cut_renew(objects, &s->container);
+        if (rc == 0)
+            renewed_at = now;
+    }
+    series_note(&s->series, error_set(&err, -ESTALE, "its cut has ended"), &err);
+    container_cut_end(objects, &s->container);
+}
+
+WAITS static int walk_watched(struct saving *s, struct error *err)
+{
+    struct task_group watcher;
+
+    task_group_init(&watcher, s->series.env->sched);
+    int rc = task_spawn(s->series.env->sched, &watcher, "bucket-cut", watch_walk, s);
+    if (rc == 0)
+        rc = walk(s, err);
+    task_group_close(&watcher);
+    if (s->unwanted)
+        return -ECANCELED;
+    int checked = check_cut(s); /* A cut that has ended also explains missing bytes. */
+    return rc == 0 || checked == -ESTALE || checked == -E_CONFLICT ? checked : rc;
+}
+
+WAITS static int walk_cut(struct saving *s, int64_t pause_ms, struct error *err)
+{
+    struct object_service *objects = s->series.of->objects;
+    int rc = 0;
+
+    s->saved->consistent = s->saver->may_cut(s->saver->ctx);
+    if (s->saved->consistent && !target_mutant("bucket-walked-live"))
+        rc = container_cut_begin(objects, &s->container, pause_ms, &s->cut_arena);
+    if (rc == 0)
+        rc = walk_watched(s, err);
+    container_cut_end(objects, &s->container);
+    return rc;
+}
+
+WAITS static int try_save(const struct bucket_series *series, struct container *container,
+                          const struct bucket_saver *saver, int64_t pause_ms, struct bucket_saved *ret,
+                          struct error *err)
 {
     struct saving s = {.container = *container,
-                       .left_out = left_out,
+                       .saver = saver,
                        .saved = ret,
                        .page.limit = SERIES_PLAIN_MAX,
                        .page_ids.limit = SERIES_PLAIN_MAX};
@@ -347,6 +430,7 @@ int bucket_backup_save(const struct bucket_series *series, struct container *con
         s.any_damaged |= series->record->snapshots[i]->damaged_at != 0;
     s.container.shard.config = (struct ballot){0, 0};
     arena_init(&s.arena, SERIES_ARENA);
+    arena_init(&s.cut_arena, ARENA_LIMIT_DEFAULT);
     int rc = series_open(&s.series, series, err);
     if (rc == 0)
         rc = series_list(&s.series, (uint64_t)series->record->saved_at, err);
@@ -354,12 +438,32 @@ int bucket_backup_save(const struct bucket_series *series, struct container *con
     if (rc == 0 && s.any_damaged)
         trust_newest(&s);
     if (rc == 0)
-        rc = walk(&s, err);
+        rc = walk_cut(&s, pause_ms, err);
     if (rc == 0)
         rc = save_snapshot(&s, err);
     series_close(&s.series);
     arena_done(&s.arena);
+    arena_done(&s.cut_arena);
     text_done(&s.page);
     text_done(&s.page_ids);
     return rc;
+}
+
+int bucket_backup_save(const struct bucket_series *series, struct container *container,
+                       const struct bucket_saver *saver, struct bucket_saved *ret, struct error *err)
+{
+    int64_t pause_ms = CUT_PAUSE_MS;
+
+    for (int tries = 0; tries < CUT_TRIES; tries++, pause_ms *= CUT_PAUSE_GROWTH) {
+        struct error why = {0};
+        int rc = try_save(series, container, saver, pause_ms, ret, &why);
+
+        if (rc == 0)
+            return 0;
+        if (rc != -ESTALE)
+            return error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc));
+    }
+    return error_set(
+        err, -E_UNAVAILABLE,
+        "the objects that changed during its backup could not be kept; see row.cut_broken in the logs");
 }

@@ -335,7 +335,9 @@ def run_year():
 
 
 def run_mutant(name):
-    done = subprocess.run([__file__], env=os.environ | {'RINGSTACK_MUTANT': name, 'SEED': os.environ.get('SEED', '1')},
+    of_buckets = [Path(__file__).with_name('protection_model_test.py'), '--busy']
+    command = of_buckets if name == 'bucket-walked-live' else [__file__]
+    done = subprocess.run(command, env=os.environ | {'RINGSTACK_MUTANT': name, 'SEED': os.environ.get('SEED', '1')},
                           capture_output=True, text=True)
     return re.findall(r'^not ok (.*)$', done.stdout, re.M)[:1] + re.findall(r'^# (AssertionError.{,100})', done.stdout,
                                                                             re.M)[:1]

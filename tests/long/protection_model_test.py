@@ -6,10 +6,13 @@ verifications passes. Then, without a command:
 - every chunk of a kept snapshot is at the target and has been read again, unless the step has damaged it;
 - all that the bucket and the image have now is whole again, and locked for the retention period;
 - health warns if a kept snapshot cannot be made whole, and only then.
-A rehearsal after each step must bring back the right bytes. SEED repeats the choices of a run."""
+A rehearsal after each step must bring back the right bytes. Every backup of a bucket that is written without pause must
+be a state that the bucket had; with --busy, only that step runs. SEED repeats the choices of a run."""
+import contextlib
 import itertools
 import os
 import random
+import sys
 import tempfile
 import time
 import urllib.request
@@ -17,7 +20,8 @@ from pathlib import Path
 
 from testkit import nova, protection
 from testkit.advice import following
-from testkit.cloud import Report, check, until, until_seen
+from testkit.bucket_cuts import Churn, during_backup
+from testkit.cloud import PROGRAM, Report, check, until, until_seen
 from testkit.fake_s3 import DAY_S, KEYS, Bucket, FakeS3
 from testkit.faulty_site import Clock, faulty_site, flip
 from testkit.recovery import stored
@@ -114,13 +118,18 @@ class Model:
         check(min(version.locked_until for version in needed) > self.s3.now() + (LOCK_DAYS - 1) * DAY_S)
         self.rehearse()
 
-    def rehearse(self):
+    @contextlib.contextmanager
+    def rehearsal(self):
         """The backup of the records is named, since it is from that cloud's future."""
         with tempfile.TemporaryDirectory() as safe, protection.Site() as stage:
             Path(safe, 'secret').write_text(KEYS['secret'])
             stage.run('cluster', 'recover', max(self.vault.current('control-store/')).split('/')[-1], '--rehearsal',
                       '--recovery-key', self.site.key, '--endpoint', self.s3.url, '--bucket', 'vault',
                       '--prefix', 'site', '--access-key', KEYS['access'], '--secret-key-file', safe + '/secret')
+            yield stage
+
+    def rehearse(self):
+        with self.rehearsal() as stage:
             client = stage.client()
             check(client.call('GET', '/bucket')[2].decode().split() == sorted(self.objects))
             check([name for name, body in self.objects.items() if client.call('GET', '/bucket/' + name)[2] != body]
@@ -272,6 +281,28 @@ class Model:
         check("'bucket'" in cause and 'verified for 30 days: ' in cause and "'other'" not in cause, cause)
         self.s3.refuse = self.note_read
 
+    def back_up_busy_bucket(self):
+        """A day passes in one of the backups, and the cloud is killed in another."""
+        cloud = self.site.cloud
+        churn = Churn([cloud.client()], 'busy', self.rng)
+        command = [PROGRAM, 'protect', 'now', '--data', cloud.data]
+        faults = {'day': lambda: self.site.pass_time(DAY_S), 'kill': self.site.restart}
+        for fault in self.rng.sample(('none', 'day', 'kill'), 3):
+            since = len(churn.states)
+            with contextlib.ExitStack() as writing:
+                await_writes = writing.enter_context(churn.running())
+                with during_backup(self.s3, command, succeeds=fault != 'kill'):
+                    await_writes(60)
+                    if fault != 'none':
+                        writing.close()
+                        faults[fault]()
+                        churn.clients = [cloud.client()]
+                        writing.enter_context(churn.running())(60)
+                if fault == 'kill':
+                    self.site.run('protect', 'now')
+            with self.rehearsal() as stage:
+                churn.check_restored(stage.client(), since)
+
     def damage_after_the_end(self):
         """Nothing replaces the newest snapshot, so its warning stays."""
         self.site.run('protect', 'stop', '--all')
@@ -298,7 +329,8 @@ def main():
         deck = [model.damage_shared_chunk, model.damage_page_or_snapshot, model.damage_older_chunk, model.damage_image,
                 model.outage, model.lose_data_for_a_while, model.lag, model.hollow_put, model.kill]
         rng.shuffle(deck)
-        for step in deck + [model.check_rate, model.damage_many, model.refuse_one_chunk]:
+        deck += [model.check_rate, model.damage_many, model.refuse_one_chunk, model.back_up_busy_bucket]
+        for step in deck[-1:] if '--busy' in sys.argv else deck:
             with report.test(f'day {clock.offset // DAY_S}: {step.__name__.replace("_", " ")}', essential=True):
                 site.pass_time(DAY_S)
                 step()

@@ -232,7 +232,8 @@ class Rack:
             else:
                 done = machine.command('cluster', 'init', '--machines', len(self.machines), '--policies', self.policies,
                                        *options, *self.init)
-                token, sign = json.loads(done.stdout)['token'], 'event=cloud.waiting for=machines'
+                self.made = json.loads(done.stdout)
+                token, sign = self.made['token'], 'event=cloud.waiting for=machines'
             machine.configure({'admin-password-file': ROOM + '/password', **settings})
             starts.append(machine.launch())
             until('machine %d is a member' % machine.node, lambda: starts[-1].done() or sign in machine.log())
