@@ -12,6 +12,7 @@ export interface Saved {
 
 export interface RecoveryPoint extends Saved {
     source_name: string
+    keep_until: string | null
     taken_at: string | null
     created_at: string
     disks: { size: number }[] // GiB
@@ -27,7 +28,36 @@ export interface Schedule extends Saved, Record<Keep, number> {
     succeeded_at: string | null
 }
 
+export type SourceType = 'server' | 'volume' | 'image' | 'bucket'
+export interface AnyBackup extends Omit<Saved, 'source_type'> {
+    source_type: SourceType
+    source_name: string
+    source_deleted_at: string | null
+    taken_at: string | null
+    keep_until: string | null
+    verified_at: string | null
+    verifying: boolean
+    restorable: boolean
+    bytes: number
+}
+
+export interface BackupObject {
+    name: string
+    type: 'object' | 'prefix'
+    size: number | null
+    modified_at: string | null
+}
+
+export interface BackupObjectPage {
+    objects: BackupObject[]
+    next: string | null
+    damaged: boolean
+}
+
 export interface Restore {
+    source_type: SourceType | 'project' | null
+    restored_bytes?: number // These two only of a bucket, an image or a project.
+    missing?: string[]
     id: string
     name: string
     status: string

@@ -2,6 +2,7 @@
 import type { Area, Page } from '../base/page'
 import { IamPolicies } from '../objects/iam-policies'
 import { Targets } from '../operator/targets'
+import { AllBackups } from '../pages/all-backups'
 import { Backups } from '../pages/backups'
 import { Objects } from '../pages/objects'
 import { RecoveryPoints, Restores } from '../pages/recovery'
@@ -10,6 +11,7 @@ import { Snapshots, Volumes } from '../pages/volumes'
 
 const backups: Page[] = [
     { path: 'recovery-points', word: 'recoveryPoints', icon: 'history', needs: 'compute', show: RecoveryPoints },
+    { path: 'all-backups', word: 'saved.page', icon: 'history', needs: 'compute', show: AllBackups },
     { path: 'schedules', word: 'schedules', icon: 'history', needs: 'compute', show: Schedules },
     { path: 'restores', word: 'restores', icon: 'history', needs: 'compute', show: Restores },
     { path: 'backups', word: 'volumeBackups', icon: 'history', needs: 'volume', show: Backups },

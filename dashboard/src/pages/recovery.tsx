@@ -1,8 +1,8 @@
 // Recovery points of servers and volumes, and their restores.
 import { call, list } from '../api/client'
 import type { Named } from '../api/common'
-import type { RecoveryPoint, Restore, Saved } from '../api/recovery'
-import { when } from '../base/format'
+import type { AnyBackup, RecoveryPoint, Restore, Saved } from '../api/recovery'
+import { bytes, when } from '../base/format'
 import { useLive } from '../base/live'
 import { go, link } from '../base/route'
 import { t } from '../base/words'
@@ -71,6 +71,12 @@ export const outcomeColumn: Column<{ status: string; fail_reason: string | null 
         </span>
     ),
 }
+export const keptColumn: Column<{ keep_until: string | null }> = {
+    word: 'saved.keptUntil',
+    value: b => b.keep_until,
+    show: b => when(b.keep_until),
+    minor: true,
+}
 export const methodColumn: Column<Saved> = { word: 'savedAs', value: methodText, minor: true }
 
 const savePoint = (v: Values) => call('compute', 'POST', '/recovery-points', { recovery_point: sourceBody(v) })
@@ -93,30 +99,36 @@ const serverFields: Field[] = [
     },
 ]
 
-const restoreForm = (p: RecoveryPoint): Form => ({
+export const kindWords = {
+    server: 'server',
+    volume: 'volume',
+    image: 'image',
+    bucket: 'saved.bucket',
+    project: 'project',
+} as const
+type Restorable = Pick<AnyBackup, 'id' | 'source_type' | 'source_name' | 'taken_at'>
+
+export async function startRestore(backup: string, restore: object) {
+    await call('compute', 'POST', `/backups/${encodeURIComponent(backup)}/restore`, { restore })
+    go('restores')
+}
+
+export const restoreForm = (p: Restorable): Form => ({
     button: 'restoreIt',
     fields: [nameField(p.source_name), ...(p.source_type === 'server' ? serverFields : [])],
-    submit: async v => {
-        await call('compute', 'POST', '/restores', {
-            restore: {
-                recovery_point_id: p.id,
-                name: v.name,
-                ...(v.flavor && { flavor: v.flavor }),
-                ...(v.network && { networks: { '*': v.network } }),
-            },
-        })
-        location.hash = link('restores')
-    },
+    submit: v =>
+        startRestore(p.id, {
+            name: v.name,
+            ...(v.flavor && { flavor: v.flavor }),
+            ...(v.network && { networks: { '*': v.network } }),
+        }),
 })
 
-const inPlaceForm = (p: RecoveryPoint): Form => ({
-    text: t('restoreInPlaceText', { time: when(timeOf(p)) }),
-    affects: [kindOf(p.source_type, p.source_name)],
+export const inPlaceForm = (p: Restorable): Form => ({
+    text: t('restoreInPlaceText', { time: when(p.taken_at) }),
+    affects: [kindOf(kindWords[p.source_type], p.source_name)],
     danger: true,
-    submit: async () => {
-        await call('compute', 'POST', '/restores', { restore: { recovery_point_id: p.id, in_place: true } })
-        location.hash = link('restores')
-    },
+    submit: () => startRestore(p.id, { in_place: true }),
 })
 
 const actions: Action<RecoveryPoint>[] = [
@@ -172,7 +184,7 @@ export function ServerPoints({ id, canSave }: { id: string; canSave: boolean }) 
                 rows={data}
                 title={titleOf}
                 actions={actions}
-                columns={[nameColumn(), outcomeColumn, takenColumn, methodColumn, sizeColumn]}
+                columns={[nameColumn(), outcomeColumn, takenColumn, keptColumn, methodColumn, sizeColumn]}
             >
                 {canSave && <Create action="@server.savePoint" word="backUp" form={form} />}
             </Section>
@@ -202,6 +214,7 @@ function PointList() {
                     { word: 'name', value: nameOf, wide: true },
                     outcomeColumn,
                     takenColumn,
+                    keptColumn,
                     { word: 'savedThing', value: p => kindOf(p.source_type, p.source_name), minor: true },
                     methodColumn,
                     sizeColumn,
@@ -212,8 +225,18 @@ function PointList() {
 }
 
 function restoredLink(r: Restore) {
-    if (r.status !== 'completed') return r.name
+    if (r.status !== 'completed' || r.source_type === 'project') return r.name
+    if (r.source_type === 'bucket') return <a href={link('objects', r.name)}>{r.name}</a>
+    if (r.source_type === 'image') return <a href={link('images')}>{nameOf(r)}</a>
     return <a href={r.server_id ? link('servers', r.server_id) : link('volumes', r.volume_ids[0])}>{nameOf(r)}</a>
+}
+
+const notesOf = (r: Restore): string[] => [...(r.missing ?? []).map(what => t('saved.missing', { what })), ...r.notes]
+const cancelRestore: Action<Restore> = {
+    id: '@restores.cancel',
+    word: 'saved.stop',
+    when: r => r.status === 'restoring' && r.missing !== undefined,
+    run: r => call('compute', 'POST', `/restores/${r.id}/cancel`),
 }
 
 export function Restores() {
@@ -226,14 +249,23 @@ export function Restores() {
                 live={live}
                 id={r => r.id}
                 title={nameOf}
+                actions={changing([cancelRestore])}
                 empty="noRestores"
                 columns={[
                     { word: 'name', value: nameOf, show: restoredLink, wide: true },
+                    { word: 'kind', value: r => r.source_type && t(kindWords[r.source_type]), minor: true },
                     outcomeColumn,
                     {
                         word: 'restoreNotes',
-                        value: r => r.notes.join(' '),
-                        show: r => <span title={r.notes.join('\n')}>{r.notes.join(' ')}</span>,
+                        value: r => notesOf(r).join(' '),
+                        show: r => <span title={notesOf(r).join('\n')}>{notesOf(r).join(' ')}</span>,
+                        minor: true,
+                    },
+                    {
+                        word: 'size',
+                        value: r => r.restored_bytes,
+                        show: r => bytes(r.restored_bytes),
+                        right: true,
                         minor: true,
                     },
                     { word: 'created', value: r => r.created_at, show: r => when(r.created_at), minor: true },
