@@ -8,6 +8,9 @@
 #include "proxy/object/manifest.h"
 #include "proxy/s3/call.h"
 
+#define INCONSISTENT                                                                                         \
+    "The backup was read from the live bucket, and may lack objects that were renamed meanwhile."
+
 enum {
     NAME_STEM_MAX = 45 /* With "-restored-" and a number, it is a valid name of a bucket. */,
     NAME_TRIES_MAX = 100
@@ -78,8 +81,8 @@ static json_t *describe_bucket(struct rest_call *call, const struct backup_entry
 {
     const Rs__BucketSnapshotRef *ref = entry->part;
 
-    return json_pack("{s:I, s:s}", "versions", (json_int_t)ref->versions, "name",
-                     protection_bucket_name(call->arena, entry->record));
+    return json_pack("{s:b, s:I, s:s}", "consistent", ref->consistent, "versions", (json_int_t)ref->versions,
+                     "name", protection_bucket_name(call->arena, entry->record));
 }
 
 /* The snapshots share their data, so all of the bucket's are verified. */
@@ -376,6 +379,10 @@ WAITS static int plan_restore(struct cloud *cloud, struct rest_call *call, const
         return rest_no_memory(call);
     if (authorize_owner(call) || read_options(call, restore) || check_selection(&p))
         return call->status;
+    if (!p.source.snapshot->consistent && restore->job->delete_extra)
+        return rest_fail(call, 409, INCONSISTENT " So it cannot tell which objects are extra.");
+    if (!p.source.snapshot->consistent)
+        restore_add_note(call->arena, restore, INCONSISTENT);
     return restore->in_place ? plan_in_place(&p) : plan_copy(&p);
 }
 

@@ -117,6 +117,7 @@ def test_table():
         def listed(*args):
             return [one['name'] for one in answer(api, 'backup', 'objects', *args)]
         check(listed(docs['id']) == ['a/', 'ab', 'z '] and listed(docs['id'], 'a/') == ['a/1', 'a/2', 'a/b/'])
+        check(docs['consistent'] and docs['versions'] == len(DOCS))
         check(listed(photos['id'], '--recursive') == names(shop, 'photos'))
         check(api.ok(200, 'GET', f'/backups/{docs["id"]}/objects?limit=1&delimiter=/')['next'] == 'a0')
 
