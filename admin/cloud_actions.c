@@ -2,6 +2,7 @@
 #include "admin/cloud_actions.h"
 
 #include "compute/backup/recovery.h"
+#include "compute/recycle/recycle_bin.h"
 #include "compute/image/glance.h"
 #include "compute/import/machine_import.h"
 #include "compute/network/balancer/octavia.h"
@@ -14,9 +15,9 @@
 
 const struct rest_api *cloud_api_at(uint32_t i)
 {
-    const struct rest_api *const apis[] = {&cinder_api,   &glance_api,    neutron_api(),
-                                           &nova_api,     &placement_api, &octavia_api,
-                                           &barbican_api, &recovery_api,  &machine_import_api};
+    const struct rest_api *const apis[] = {&cinder_api,         &glance_api,     neutron_api(), &nova_api,
+                                           &placement_api,      &octavia_api,    &barbican_api, &recovery_api,
+                                           &machine_import_api, &recycle_bin_api};
 
     return i < REST_COUNT(apis) ? apis[i] : NULL;
 }

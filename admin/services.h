@@ -35,6 +35,7 @@ struct services {
     struct neutron *neutron;
     struct nova *nova;
     struct recovery *recovery;
+    struct recycle_bin *recycle_bin;
     struct placement *placement;
     struct octavia *octavia;
     struct barbican *barbican;

@@ -20,6 +20,7 @@ int cmd_target(int argc, char **argv);
 int cmd_protect(int argc, char **argv);
 int cmd_replication(int argc, char **argv);
 int cmd_backup(int argc, char **argv);
+int cmd_bin(int argc, char **argv);
 int cmd_schedule(int argc, char **argv);
 int cmd_import(int argc, char **argv);
 int cmd_network(int argc, char **argv);

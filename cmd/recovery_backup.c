@@ -72,21 +72,6 @@ static int create_backup(int argc, char **argv)
     return recovery_finish(&c, recovery_await(&c, &recovery_points, point, "creating"));
 }
 
-/* "OLD=NEW", or "NEW" for all that are not named. */
-static json_t *network_map(const struct cli_list *networks)
-{
-    json_t *map = networks->count ? json_object() : NULL;
-
-    for (uint32_t i = 0; i < networks->count; i++) {
-        const char *text = networks->value[i], *equals = strchr(text, '=');
-        if (equals)
-            json_object_setn_new(map, text, (size_t)(equals - text), json_string(equals + 1));
-        else
-            json_object_set_new(map, "*", json_string(text));
-    }
-    return map;
-}
-
 /* Takes 'fields'. */
 static json_t *send_restore(struct recovery_command *c, const char *id, json_t *fields)
 {
@@ -141,7 +126,7 @@ static int restore_backup(int argc, char **argv)
         return status;
     json_t *fields = pack_options(&c);
     if (networks.count)
-        json_object_set_new(fields, "networks", network_map(&networks));
+        json_object_set_new(fields, "networks", recovery_network_map(&networks));
     json_t *restore = fields ? send_restore(&c, argv[1], fields) : NULL;
     return recovery_finish(&c, recovery_await(&c, &recovery_restores, restore, "restoring"));
 }

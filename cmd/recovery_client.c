@@ -193,6 +193,18 @@ int recovery_fetch_all(struct api_client *api, const char *path, const char *man
     return error_set(err, -E_LIMIT, "the list is too long");
 }
 
+json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *kind, const char *filter,
+                       const char *value)
+{
+    json_t *rows = json_array();
+    const char *const filters[] = {filter, value, NULL};
+
+    if (recovery_fetch_all(c->api, kind->path, kind->many, filters, rows, &c->err) == 0)
+        return rows;
+    json_decref(rows);
+    return NULL;
+}
+
 /* A JSON string. NULL: there is no such thing, or there are several. */
 static json_t *id_of(struct recovery_command *c, bool server, const char *name)
 {
@@ -234,6 +246,20 @@ json_t *recovery_source_fields(struct recovery_command *c, const struct recovery
                      source->name);
 }
 
+json_t *recovery_network_map(const struct cli_list *networks)
+{
+    json_t *map = networks->count ? json_object() : NULL;
+
+    for (uint32_t i = 0; i < networks->count; i++) {
+        const char *text = networks->value[i], *equals = strchr(text, '=');
+        if (equals)
+            json_object_setn_new(map, text, (size_t)(equals - text), json_string(equals + 1));
+        else
+            json_object_set_new(map, "*", json_string(text));
+    }
+    return map;
+}
+
 /* --- Subcommands. --- */
 
 int recovery_list(const struct recovery_kind *kind, const char *name, const char *summary, int argc,
@@ -250,13 +276,7 @@ int recovery_list(const struct recovery_kind *kind, const char *name, const char
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
         return status;
-    json_t *rows = json_array();
-    const char *const filters[] = {"all_tenants", all ? "1" : NULL, NULL};
-    if (recovery_fetch_all(c.api, kind->path, kind->many, filters, rows, &c.err)) {
-        json_decref(rows);
-        return recovery_finish(&c, NULL);
-    }
-    return recovery_finish_list(&c, kind, rows);
+    return recovery_finish_list(&c, kind, recovery_fetch(&c, kind, "all_tenants", all ? "1" : NULL));
 }
 
 int recovery_by_id(const struct recovery_kind *kind, const char *method, const char *name,

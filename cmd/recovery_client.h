@@ -43,6 +43,11 @@ json_t *recovery_await(struct recovery_command *c, const struct recovery_kind *k
 /* Appends all pages to 'rows'. 'filters' is as the query of a request, or NULL. */
 int recovery_fetch_all(struct api_client *api, const char *path, const char *many, const char *const *filters,
                        json_t *rows, struct error *err);
+/* All pages of a list. A NULL 'value' leaves the filter out. */
+json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *kind, const char *filter,
+                       const char *value);
+/* From "OLD=NEW", or "NEW" for all that are not named. NULL: the list is empty. */
+json_t *recovery_network_map(const struct cli_list *networks);
 
 struct recovery_source {
     const char *server, *volume, *target, *name;

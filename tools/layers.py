@@ -22,7 +22,7 @@ ORDER = '''
     proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api proxy/bucket_backup
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
-    compute/server/api compute/backup compute/import
+    compute/server/api compute/backup compute/recycle compute/import
     admin admin/acme
     admin/backup admin/recover admin/policies admin/projects admin/health admin/alerts
     admin/activity admin/history admin/api admin/node

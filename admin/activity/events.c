@@ -19,6 +19,7 @@ static const struct kept_event {
     {"backup.missing", "failed", "backup", false},
     {"backup.unusable", "failed", "backup", true},
     {"balancer.host", "ok", "balancer", false},
+    {"bin.evicted", "failed", "entry", true},
     {"certificate.renewed", "ok", NULL, false},
     {"cloud.policy_removed", "ok", "policy", false},
     {"cloud.power_off", "ok", NULL, false},

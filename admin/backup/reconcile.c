@@ -13,6 +13,7 @@
 #include "admin/backup/recent_changes.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
+#include "proto/bin.pb-c.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/image.pb-c.h"
 #include "proto/server.pb-c.h"
@@ -20,6 +21,7 @@
 
 #define VOLUMES "cinder/volume/"
 #define SNAPSHOTS "cinder/snapshot/"
+#define BIN_ENTRIES "cinder/bin/"
 #define TYPES "cinder/type/"
 #define IMAGES "glance/image/"
 #define SERVERS "nova/server/"
@@ -59,7 +61,7 @@ static int note_uuids(json_t *set, struct slice bytes)
 
 static int take_record(struct pass *p, const struct control_entry *entry)
 {
-    static const char *const kept[] = {VOLUMES, SNAPSHOTS, TYPES, IMAGES, SERVERS, PROJECTS};
+    static const char *const kept[] = {VOLUMES, SNAPSHOTS, TYPES, IMAGES, SERVERS, PROJECTS, BIN_ENTRIES};
 
     if (slice_starts(entry->key, SLICE(RESTORE_PREFIX)))
         return 0;
@@ -126,16 +128,6 @@ WAITS static int survey(struct pass *p, const char *uuid, struct disk_survey *re
 
     return disk_survey(p->cloud->services->disks, &id, cloud_deadline(p->cloud, CALL_MS), &p->arena, ret,
                        &p->err);
-}
-
-static bool has_snapshot(const struct disk_survey *disk, const char *uuid)
-{
-    struct disk_id id = disk_id_of(uuid);
-
-    for (uint32_t i = 0; i < disk->snapshots; i++)
-        if (memcmp(&disk->snapshot[i].id, &id, sizeof id) == 0)
-            return true;
-    return false;
 }
 
 /* Stores the record, if it is as it was read, with the finding. */
@@ -241,7 +233,7 @@ WAITS static int check_snapshot(struct pass *p, const struct control_entry *entr
     if (!s || s->job != RS__CINDER_JOB__CINDER_NOTHING || strcmp(s->status, "available") != 0)
         return 0;
     int rc = survey(p, s->volume_id, &disk);
-    if (rc != -ENOENT && (rc || has_snapshot(&disk, s->id)))
+    if (rc != -ENOENT && (rc || disk_survey_has_snapshot(&disk, s->id)))
         return rc;
     s->status = "error";
     s->updated_at = now_us(p);
@@ -309,6 +301,23 @@ WAITS static int check_server(struct pass *p, const struct control_entry *entry)
     s->job = RS__NOVA_JOB__NOVA_NOTHING;
     s->wants_power = false;
     return commit(p, SERVERS, &s->base, "server", "missing");
+}
+
+/* The entries of the backup are held, unless their disks were erased after it. */
+WAITS static int check_bin_entry(struct pass *p, const struct control_entry *stored)
+{
+    Rs__BinEntry *entry = RECORD_UNPACK(&p->arena, rs__bin_entry, stored->value);
+    struct disk_survey disk;
+
+    if (!entry || entry->erasing || entry->expires_at || find(p, &p->records, SERVERS, entry->id))
+        return 0;
+    int rc = entry->n_disks ? -ENOENT : 0;
+    for (size_t i = 0; rc == -ENOENT && i < entry->n_disks; i++)
+        rc = survey(p, entry->disks[i]->id, &disk);
+    if (rc && rc != -ENOENT)
+        return rc;
+    entry->erasing = rc == -ENOENT;
+    return commit(p, BIN_ENTRIES, &entry->base, "bin-entry", entry->erasing ? "missing" : "held");
 }
 
 /* --- Data without a record. --- */
@@ -389,7 +398,7 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
         v = &blank;
         v->id = arena_str(&p->arena, slice_str(id));
         v->name = arena_printf(&p->arena, "recovered-%s", id);
-        v->description = has_snapshot(&disk, id)
+        v->description = disk_survey_has_snapshot(&disk, id)
                              ? "The data of an image that is newer than the restored backup."
                              : "A volume or server disk that is newer than the restored backup.";
         v->availability_zone = "nova";
@@ -487,6 +496,8 @@ WAITS static int compare(struct pass *p)
         rc = each(p, &p->records, IMAGES, check_image);
     if (rc == 0)
         rc = each(p, &p->records, SERVERS, check_server);
+    if (rc == 0)
+        rc = each(p, &p->records, BIN_ENTRIES, check_bin_entry);
     if (rc)
         return rc;
     p->err = p->failure;

@@ -312,7 +312,8 @@ WAITS static int check_unused(struct cloud *cloud, const struct policy *policy, 
     if (check.use.objects)
         visit_buckets(cloud, check.use.buckets, false, err);
     else if (json_object_size(check.use.disks))
-        error_set(err, rc, "virtual disk %s, of a volume, image or server, has blobs in it",
+        error_set(err, rc,
+                  "virtual disk %s, of a volume, image, server or recycle bin entry, has blobs in it",
                   json_object_iter_key(json_object_iter(check.use.disks)));
     json_decref(check.use.disks);
     json_decref(check.use.buckets);

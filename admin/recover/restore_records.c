@@ -10,6 +10,7 @@
 #include "admin/json_file.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"
+#include "proto/bin.pb-c.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/identity.pb-c.h"
@@ -164,6 +165,24 @@ static void edit_volume(struct editing *e, const struct control_entry *entry)
     v->job = RS__CINDER_JOB__CINDER_NOTHING;
     v->status = "error";
     replace(e, entry->key, &v->base, "volume", e->r->import ? "missing" : "interrupted");
+}
+
+/* The entry may have been restored and used after the backup, so it must not expire. */
+static void edit_bin_entry(struct editing *e, const struct control_entry *stored)
+{
+    Rs__BinEntry *entry = RECORD_UNPACK(&e->arena, rs__bin_entry, stored->value);
+
+    if (!entry || entry->erasing)
+        return;
+    entry->erasing = e->r->import || e->r->recover; /* Its disks were lost with the cluster. */
+    entry->expires_at = 0;
+    /* The disks and the firmware state are still the server's, and the recovery may bring them back. */
+    if (entry->erasing &&
+        keyset_find(e->records, slice_str(arena_printf(&e->arena, "nova/server/%s", entry->id)))) {
+        entry->n_disks = 0;
+        entry->server = NULL;
+    }
+    replace(e, stored->key, &entry->base, NULL, NULL);
 }
 
 static void edit_backup(struct editing *e, const struct control_entry *entry)
@@ -448,6 +467,7 @@ int restore_prepare(struct restore *r)
         rc = restore_want_data(r);
     else
         edit_jobs(&e);
+    edit_each(&e, "cinder/bin/", edit_bin_entry);
     if (r->import)
         edit_each(&e, "protect/bucket/", edit_protected_bucket);
     note_for_targets(&e);

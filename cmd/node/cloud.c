@@ -50,6 +50,7 @@
 #include "admin/health/traffic.h"
 #include "cluster/members/access.h"
 #include "compute/backup/recovery.h"
+#include "compute/recycle/recycle_bin.h"
 #include "compute/network/balancer/octavia.h"
 #include "compute/placement/placement.h"
 #include "control/barrier.h"
@@ -542,6 +543,7 @@ WAITS static void stop(struct cloud *cloud)
     close_server(&cloud->process->http[RANK_COMPUTE], deadline);
     close_server(&cloud->process->http[RANK_CONSOLE], deadline);
     close_server(&cloud->process->http[RANK_METADATA], deadline);
+    cloud->services->recycle_bin = recycle_bin_stop(cloud->services->recycle_bin);
     cloud->services->recovery = recovery_stop(cloud->services->recovery);
     cloud->services->nova = nova_stop(cloud->services->nova);
     close_server(&cloud->process->http[RANK_PLACEMENT], deadline);

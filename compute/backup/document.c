@@ -16,10 +16,11 @@ static size_t count_texts(const char *const *texts)
     return count;
 }
 
-static int describe_port(struct attempt *a, const Rs__NovaNic *nic, Rs__RecoveryPort *port)
+int document_describe_port(struct neutron *neutron, struct arena *arena, const Rs__NovaNic *nic,
+                           Rs__RecoveryPort *port)
 {
     struct neutron_nic seen;
-    int rc = neutron_nic_get(a->services->neutron, nic->port_id, a->arena, &seen);
+    int rc = neutron_nic_get(neutron, nic->port_id, arena, &seen);
 
     if (rc)
         return rc;
@@ -28,10 +29,10 @@ static int describe_port(struct attempt *a, const Rs__NovaNic *nic, Rs__Recovery
     port->tag = nic->tag;
     port->security_groups = (char **)seen.groups;
     port->n_security_groups = count_texts(seen.groups);
-    port->subnets = arena_array(a->arena, Rs__RecoverySubnet *, SUBNETS_MAX);
+    port->subnets = arena_array(arena, Rs__RecoverySubnet *, SUBNETS_MAX);
     for (uint32_t i = 0; i < seen.addresses && i < SUBNETS_MAX; i++) {
         const struct neutron_address *address = &seen.address[i];
-        Rs__RecoverySubnet *subnet = record_new(a->arena, &rs__recovery_subnet__descriptor);
+        Rs__RecoverySubnet *subnet = record_new(arena, &rs__recovery_subnet__descriptor);
         if (subnet == NULL || port->subnets == NULL)
             return -ENOMEM;
         subnet->cidr = (char *)address->cidr;
@@ -52,7 +53,9 @@ static int describe_ports(struct attempt *a, const Rs__NovaServer *s, Rs__Recove
     document->ports = arena_array(a->arena, Rs__RecoveryPort *, s->n_nics + 1);
     for (size_t i = 0; i < s->n_nics; i++) {
         Rs__RecoveryPort *port = record_new(a->arena, &rs__recovery_port__descriptor);
-        int rc = port && document->ports ? describe_port(a, s->nics[i], port) : -ENOMEM;
+        int rc = port && document->ports
+                     ? document_describe_port(a->services->neutron, a->arena, s->nics[i], port)
+                     : -ENOMEM;
         if (rc == -ENOENT)
             continue; /* The port was deleted, or is yet to be made. */
         if (rc)

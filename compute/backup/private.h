@@ -150,6 +150,9 @@ WAITS int document_of_backup(struct recovery *recovery, const char *backup_id, s
 /* -E_CORRUPT, -E_TOO_NEW. */
 int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocument **ret_document,
                     struct error *err);
+/* -ENOENT: the port does not exist. */
+int document_describe_port(struct neutron *neutron, struct arena *arena, const Rs__NovaNic *nic,
+                           Rs__RecoveryPort *port);
 void document_drop(struct txn *txn, const char *point_id); /* The copy in the control store. */
 
 /* adopt.c: a task that makes points of imported backups, and the listener that wakes it. */
@@ -164,6 +167,9 @@ WAITS int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument 
                              Rs__RecoveryRestore *restore);
 WAITS int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
                             Rs__RecoveryRestore *restore);
+/* restore_map_ports() that leaves the security groups as they were saved. */
+WAITS int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *document,
+                               Rs__RecoveryRestore *restore);
 /* Would the server service take it? -E_LIMIT: quota. -EINVAL: flavor and image properties do not go together. */
 WAITS int restore_check_server(struct recovery *recovery, const Rs__RecoveryDocument *document,
                                const Rs__RecoveryRestore *restore, struct error *err);

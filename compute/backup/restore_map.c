@@ -291,8 +291,8 @@ static void keep_known_groups(struct rest_call *call, Rs__RecoveryPort *port, Rs
                          port->network_name);
 }
 
-int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
-                      Rs__RecoveryRestore *restore)
+int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *document,
+                         Rs__RecoveryRestore *restore)
 {
     restore->ports = arena_array(call->arena, Rs__RecoveryPort *, SERVER_NICS_MAX);
     if (check_mappings(call, document))
@@ -317,8 +317,17 @@ int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *docume
             return call->status;
         port->id = rest_new_id(call);
         port->network_id = (char *)want.network_id;
-        keep_known_groups(call, port, restore);
         restore->ports[restore->n_ports++] = port;
     }
+    return 0;
+}
+
+int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
+                      Rs__RecoveryRestore *restore)
+{
+    if (restore_map_networks(call, document, restore))
+        return call->status;
+    for (size_t i = 0; i < restore->n_ports; i++)
+        keep_known_groups(call, restore->ports[i], restore);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include "base/counter.h"
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
+#include "proxy/block/api/bin.h"
 
 COUNTER(restores_completed, "Restores of recovery points that were completed.");
 COUNTER(restores_failed, "Restores of recovery points that failed.");
@@ -289,7 +290,7 @@ WAITS static int clean_up(struct attempt *a, Rs__RecoveryRestore *restore)
         if (cinder_volume_get(a->services->cinder, restore->volume_ids[i], a->arena, &volume) == 0 &&
             rest_is_word("creating downloading restoring-backup", slice_str(volume.status)))
             return -EAGAIN;
-        rc = cinder_volume_drop(a->services->cinder, restore->volume_ids[i], a->err);
+        rc = cinder_volume_discard(a->services->cinder, restore->volume_ids[i], a->err);
         rc = rc == -EINVAL ? 0 : rc; /* Somebody uses it already. */
     }
     if (rc)

@@ -26,7 +26,7 @@ bool neutron_group_check(struct neutron *n, const char *project, const char *nam
     return strcmp(name, "default") == 0 || find_group(&n->rest.mirror, project, name) != NULL;
 }
 
-static int set_groups(struct rest_call *call, const struct neutron_nic_want *want, Rs__NeutronPort *port)
+int port_set_groups(struct rest_call *call, const struct neutron_nic_want *want, Rs__NeutronPort *port)
 {
     port->security_groups = arena_array(call->arena, char *, want->group_count + 1);
     if (port->security_groups == NULL)
@@ -189,7 +189,7 @@ static int make_port(struct rest_call *call, const struct change *c)
     port->host = rest_str(call, c->host);
     port->dns_name = dns_name(call, want);
     port->port_security = NETWORK_OF(network)->port_security;
-    int rc = port->port_security ? set_groups(call, want, port) : 0;
+    int rc = port->port_security ? port_set_groups(call, want, port) : 0;
     txn_set(call->txn, PORT, port->id, &port->base);
     return rc;
 }

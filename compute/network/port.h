@@ -12,5 +12,7 @@ int port_read_pairs(struct rest_call *call, Rs__NeutronPort *port);
 int port_read_options(struct rest_call *call, Rs__NeutronPort *port);
 /* 'fresh': the project's group "default" when none is named. Does port security suit them? */
 int port_read_groups(struct rest_call *call, Rs__NeutronPort *port, bool fresh);
+/* nic.c: the groups that a server's new port gets. */
+int port_set_groups(struct rest_call *call, const struct neutron_nic_want *want, Rs__NeutronPort *port);
 
 #endif

@@ -24,6 +24,7 @@ struct nova_options {
     struct cinder       *cinder;
     struct glance       *glance;
     struct disk_service *disks;
+    const struct life_bin *bin;          /* NULL: there is no recycle bin. */
     const struct policy *policies;       /* Storage policies; the default one is for servers' own disks. Borrowed. */
     uint32_t             policy_count;
     const char          *metadata_secret;   /* Shared with other metadata proxies; NULL: there are none. Borrowed. */

@@ -6,6 +6,7 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
 
+from testkit import recycle_bin
 from testkit.cinder import Api
 from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.nbd_client import Disk
@@ -144,6 +145,7 @@ def volume_deleted_from_full_drives():
     drives = dev_drives(cloud)
     with on_small_drives(cloud, drives, 192):
         api = Api(cloud)
+        recycle_bin.turn_off(cloud)
         volume = api.volume()['id']
         with Disk(cloud.base + 9, volume) as disk:
             for i in range(32):

@@ -12,7 +12,7 @@ import uuid
 
 import botocore.exceptions
 
-from testkit import aws, replication, s3_client
+from testkit import aws, nova, recycle_bin, replication, s3_client
 from testkit.cloud import PROGRAM, Cloud, Report, check
 from testkit.control_records import control_records, fields
 from testkit.openid import Provider
@@ -185,6 +185,9 @@ with Cloud('--no-compute') as cloud:
     admin = Keystone(cloud)
     home, away = Tenant(cloud, admin, 'home'), Tenant(cloud, admin, 'away')
     (home_s3, home_iam), (away_s3, away_iam) = s3_of(home), s3_of(away)
+    # An entry refers to what is gone, by design. The one of 'home' stays for the route that restores it.
+    recycle_bin.turn_off(cloud)
+    recycle_bin.erase(nova.Api(cloud), away.ids['nova/entries'])
     store = Store()
     store.settle()
 

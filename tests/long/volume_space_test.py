@@ -9,7 +9,7 @@ import socket
 import sys
 import time
 
-from testkit import older
+from testkit import older, recycle_bin
 from testkit.aged_volume import BLOCK, AgedVolume, needed_bytes, verify
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
@@ -57,6 +57,8 @@ def site_of(policy, mib, program=PROGRAM):
     cloud = Cloud('--no-compute', '--no-access-log')
     cloud.process.program = program
     with on_small_drives(cloud, dev_drives(cloud), mib):
+        if program == PROGRAM:
+            recycle_bin.turn_off(cloud)
         yield Site(cloud, policy)
 
 

@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/text.h"
+#include "proxy/block/api/bin.h"
 
 #define CANNOT(call) rest_no_memory(call)
 
@@ -315,6 +316,8 @@ static int count_them(struct rest_call *call, const Rs__NovaServer *s, int64_t *
             *ret = free / needs[i].each;
     }
     *ret = *ret < least ? least : *ret;   /* Then server_claim() says what there is too little of. */
+    if (bin_check_limits(&cinder_rest(nova_of(call)->options.cinder)->mirror, call, call->project))
+        return call->status;
     return server_claim(call, call->project, *ret, *ret * f->vcpus, *ret * f->ram, *ret * server_disk(s, f));
 }
 

@@ -4,7 +4,7 @@
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
-WAITS static int bury(struct work *w)
+WAITS static int bury(struct work *w, bool kept)
 {
     struct mirror *mirror = &w->nova->rest.mirror;
     struct txn    *txn = arena_new(w->arena, struct txn);
@@ -24,7 +24,7 @@ WAITS static int bury(struct work *w)
         rc = placement_give_back(txn, kinds, w->s->id, now_us);
         if (rc == 0 && w->s->migration_id[0])
             rc = placement_give_back(txn, kinds, w->s->migration_id, now_us);
-        if (rc == 0)
+        if (rc == 0 && !kept)
             rc = life_firmware_drop(txn, w->s->id);
         if (rc == 0)
             rc = nova_bury(txn, record, now_us);
@@ -34,12 +34,26 @@ WAITS static int bury(struct work *w)
     return rc;
 }
 
+/* The recycle bin needs the last firmware state. If that cannot be saved, the copy from a moment ago has to do. */
+WAITS static int end_guest(struct work *w)
+{
+    return life_guest_leaves(w) == 0 ? 0 : life_guest_gone(w);
+}
+
+int life_drop_shelved_disk(struct work *w)
+{
+    return w->nova->options.bin && w->s->shelved_image[0] ? life_disk_drop(w, w->s->shelved_image) : 0;
+}
+
 int life_delete(struct work *w)
 {
-    int rc = life_here(w) ? life_guest_gone(w) : 0;
+    bool kept = false;
+    int  rc = life_here(w) ? end_guest(w) : 0;
 
     if (rc == 0 && life_delegates(w))
         return life_delegate(w, STEP(DELETE), NULL, NULL, false);
+    if (rc == 0 && w->nova->options.bin)
+        rc = w->nova->options.bin->keep_server(w, &kept);
     if (rc == 0)
         rc = life_nics_leave(w);
     if (rc == 0 && life_host_is_dead(w->nova, w->s->host))
@@ -47,7 +61,9 @@ int life_delete(struct work *w)
     if (rc == 0)
         rc = life_disks_leave(w);
     if (rc == 0)
-        rc = bury(w);
+        rc = life_drop_shelved_disk(w);
+    if (rc == 0)
+        rc = bury(w, kept);
     if (rc == 0)
         log_info("server.deleted", "server=%s", w->s->id);
     return rc;

@@ -48,8 +48,9 @@ int life_image_step(struct work *w, Rs__NovaStep__What what)
 
     if (what == STEP(IMAGE_FILL) && root && (snapshot || shelve)) {
         struct disk_id disk = disk_id_of(root->disk_id);
+        int            rc = images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, life_deadline(w), w->err);
 
-        return images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, life_deadline(w), w->err);
+        return rc == 0 && shelve && w->nova->options.bin ? w->nova->options.bin->keep_shelved_disk(w) : rc;
     }
     if (what == STEP(IMAGE_ROTATE) && snapshot)
         return images->rotate(images->ctx, s->id, s->backup_type, s->backups_kept, w->err);
@@ -60,7 +61,7 @@ int life_image_step(struct work *w, Rs__NovaStep__What what)
     if (what == STEP(IMAGE_SHELF) && shelve)
         return create_shelved(w);
     if (what == STEP(IMAGE_UNSHELF) && s->job == RS__NOVA_JOB__NOVA_UNSHELVE)
-        return images->drop(images->ctx, s->shelved_image, w->err);
+        return life_drop_shelved_disk(w) ?: images->drop(images->ctx, s->shelved_image, w->err);
     if (what == STEP(ROOT_REFILL) && root && s->job == RS__NOVA_JOB__NOVA_REBUILD)
         return refill_volume(w, root);
     return -E_STALE;

@@ -166,6 +166,14 @@ void      life_parts_settle(const Rs__NovaServer *done, Rs__NovaServer *s);   /*
 void      life_uproot(Rs__NovaServer *s);                       /* It is somewhere else: volumes and ports are wanted there. */
 /* delete.c: everything goes, the record last. */
 WAITS int life_delete(struct work *w);
+/* The steps of the recycle bin, which is a higher module. They run on a proxy. */
+struct life_bin {
+    /* Before ports and disks go. If the bin keeps the server, this sets '*ret_kept' and takes the kept disks out of w->s. */
+    WAITS int (*keep_server)(struct work *w, bool *ret_kept);
+    /* After the shelved image is filled. It may make a disk with the image's id. */
+    WAITS int (*keep_shelved_disk)(struct work *w);
+};
+WAITS int life_drop_shelved_disk(struct work *w);               /* That disk. */
 /* image.c: images and own disks. */
 WAITS int life_image_step(struct work *w, Rs__NovaStep__What what);   /* Those that are called IMAGE_..., and ROOT_REFILL. */
 WAITS int life_snapshot(struct work *w);

@@ -83,7 +83,7 @@ static bool is_looping(const struct mirror *mirror, const Rs__NovaServer *s)
 
 static bool is_unbuilt(const Rs__NovaServer *s)
 {
-    return s->job == JOB(BUILD) || s->job == JOB(UNSHELVE);
+    return s->job == JOB(BUILD) || s->job == JOB(UNSHELVE) || s->job == JOB(RESTORE);
 }
 
 /* The others may have changed its disks halfway. */

@@ -30,7 +30,7 @@ static const struct life_rule rules[] = {
     ROW(OFFLOAD)        = { "compute_shelve_offload_instance",    "shelved_offloaded", GUEST_OFF,     OFF,   false },
     ROW(UNSHELVE)       = { "compute_unshelve_instance",          "active",            GUEST_RUNNING, ON,    false },
     ROW(EVACUATE)       = { "compute_rebuild_instance",           BY_POWER,            SAME,          SAME,  true },
-    ROW(RESTORE)        = { "compute_restore_instance",           "active",            GUEST_RUNNING, ON,    false },
+    ROW(RESTORE)        = { "compute_restore_instance",           BY_POWER,            SAME,          SAME,  false },
     ROW(CRASH)          = { "compute_trigger_crash_dump",         NULL,                SAME,          SAME,  false },
 };
 
@@ -80,6 +80,8 @@ void life_settle(Rs__NovaServer *s, int rc, const char *why, Rs__NovaFault *faul
         s->fault = fault;
         if (server_is_restarted(s))   /* Or it would be reported as crashed again. */
             s->wants_power = false;
+        if (s->job == RS__NOVA_JOB__NOVA_RESTORE)   /* It stays shelved. */
+            s->wants_power = false;
         bool given_up = s->job == RS__NOVA_JOB__NOVA_EVACUATE && s->n_tried_hosts;   /* Its host has no guest. */
         if (rule->breaks && (s->host[0] == '\0' || given_up || !life_needs_host(s)))   /* A move that found no host has changed nothing. */
             s->vm_state = "error";
@@ -113,7 +115,7 @@ static bool is_job(const Rs__NovaServer *s, uint32_t jobs)
 
 bool life_needs_host(const Rs__NovaServer *s)
 {
-    if (is_job(s, JOB(BUILD) | JOB(UNSHELVE)))
+    if (is_job(s, JOB(BUILD) | JOB(UNSHELVE) | JOB(RESTORE)))
         return s->host[0] == '\0';
     return is_job(s, JOB(RESIZE) | JOB(MIGRATE_LIVE) | JOB(EVACUATE)) && s->step == 0;   /* Also when an admin named it: it must fit. */
 }

@@ -73,7 +73,7 @@ static const step jobs[][STEPS_MAX] = {
     ROW(OFFLOAD) = { life_offload },
     ROW(UNSHELVE) = { ON, life_drop_shelved_image },
     ROW(EVACUATE) = { seize, AS_WANTED },
-    ROW(RESTORE) = { ON },
+    ROW(RESTORE) = { AS_WANTED },
     ROW(CRASH) = { crash },
 };
 
@@ -108,6 +108,7 @@ WAITS static int failed(struct work *w, int rc)
     switch (w->s->job) {
     case RS__NOVA_JOB__NOVA_BUILD: return life_build_failed(w, rc);
     case RS__NOVA_JOB__NOVA_SNAPSHOT: return life_snapshot_failed(w, rc);
+    case RS__NOVA_JOB__NOVA_RESTORE:
     case RS__NOVA_JOB__NOVA_UNSHELVE: return life_unshelve_failed(w, rc);
     case RS__NOVA_JOB__NOVA_MIGRATE_LIVE: return life_migrate_failed(w, rc);
     case RS__NOVA_JOB__NOVA_RESIZE:

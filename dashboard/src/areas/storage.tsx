@@ -6,6 +6,7 @@ import { AllBackups } from '../pages/all-backups'
 import { Backups } from '../pages/backups'
 import { Objects } from '../pages/objects'
 import { RecoveryPoints, Restores } from '../pages/recovery'
+import { RecycleBin } from '../pages/recycle-bin'
 import { Schedules } from '../pages/schedules'
 import { Snapshots, Volumes } from '../pages/volumes'
 
@@ -26,5 +27,6 @@ export const storage: Area = {
         { path: 'volumes', word: 'volumes', icon: 'volume', needs: 'volume', key: 'v', show: Volumes },
         { path: 'snapshots', word: 'snapshots', icon: 'snapshot', needs: 'volume', key: 'p', show: Snapshots },
         ...backups.map((page): Page => ({ ...page, tabOf: 'backups' })),
+        { path: 'recycle-bin', word: 'bin.page', icon: 'history', needs: 'compute', show: RecycleBin },
     ],
 }

@@ -9,6 +9,7 @@ const places: Record<string, string> = {
     iam: 'api/iam.html',
     volumes: 'api/volume.html',
     snapshots: 'api/volume.html',
+    'recycle-bin': 'operations/recycle-bin.html',
     backups: 'operations/volume-backups.html',
     'recovery-points': 'api/backups.html',
     schedules: 'api/backups.html#schedules',

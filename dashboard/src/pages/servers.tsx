@@ -119,7 +119,7 @@ export const serverActions: Action<Json>[] = [
     asking('@servers.resetState', 'resetState', s => ({
         fields: [pick('state', 'state', literal('active', 'error'))], submit: ({ state }) => act(s, 'os-resetState', { state }),
     }), administrator(s => !!task(s) || s.status === 'ERROR')),
-    { id: '@servers.delete', word: 'delete', sure: true, removes: lostWith, run: removeServer },
+    { id: '@servers.delete', word: 'delete', sure: true, undo: 'bin.deleteText', removes: lostWith, run: removeServer },
 ]
 
 function Power({ server }: { server: Json }) {

@@ -59,7 +59,7 @@ const volumeActions: Action<Json>[] = [
     }), v => free(v) && has('image')),
     renaming('@volumes.rename', (v, name) => call('volume', 'PUT', `/volumes/${v.id}`, { volume: { name } })),
     {
-        id: '@volumes.delete', word: 'delete', when: v => free(v) || v.status.startsWith('error'), sure: true,
+        id: '@volumes.delete', word: 'delete', when: v => free(v) || v.status.startsWith('error'), sure: true, undo: 'bin.deleteText',
         removes: async v => (await get('volume', '/snapshots?volume_id=' + v.id)).snapshots.map((s: Json) => kindOf('snapshot', nameOf(s))),
         run: v => call('volume', 'DELETE', `/volumes/${v.id}?cascade=true`),
     },

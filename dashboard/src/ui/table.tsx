@@ -34,6 +34,7 @@ export interface Action<T> {
     sure?: boolean                       // Asks first, and names the rows.
     removes?: (row: T) => string[] | Promise<string[]>   // With 'sure': what goes with the row.
     keeps?: Word                         // With 'sure': the row stays, and this text says what happens to it.
+    undo?: Word                          // With 'sure': says how it can be undone.
     button?: IconName                    // On the page of one thing, a button of its own beside the menu.
     form?: (row: T) => Question          // Or with a question.
     go?: (row: T) => void                // Or by leaving the page.
@@ -183,7 +184,7 @@ export function begin<T>(action: Action<T>, rows: T[], title: (row: T) => string
     const names = keeps ? { affects: rows.map(title) } : { removes: removes ? withParts : rows.map(title) }
     if (action.go) action.go(rows[0])
     else if (action.form) ask(action.form(rows[0]))
-    else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading)) })
+    else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? action.undo ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading)) })
     else perform(all, heading)
 }
 

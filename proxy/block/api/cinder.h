@@ -78,7 +78,7 @@ WAITS int cinder_volume_make(struct cinder *cinder, const struct cinder_volume_w
 /* Its disk gets what is in want->image_id, unless it has that already, and this waits for it; its snapshots stay. For a server that has it and is off. -EAGAIN:
  * that takes longer than 'deadline'. -EINVAL: it cannot be done. */
 WAITS int cinder_volume_refill(struct cinder *cinder, const struct cinder_volume_want *want, int64_t deadline, struct error *err);
-/* For good, with its attachments, unless it is in use elsewhere or has snapshots: -EINVAL. 0 when it is gone. */
+/* Deletes it with its attachments, unless it is in use elsewhere or has snapshots: -EINVAL. 0 when it is gone. */
 WAITS int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err);
 
 /* What becomes of a volume and its attachment, in this order. From the first on nobody else can have it. */

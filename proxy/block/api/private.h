@@ -6,6 +6,7 @@
  *   default-type/PROJECT     a project's own default
  *   service/BINARY           a service that an admin has switched off
  *   attachment/ID transfer/ID message/ID    who uses volumes (cinder_use.proto)
+ *   bin/ID bin-snapshot/ID bin-settings/cloud    (bin.proto)
  *   backup/ID                (cinder_backup.proto)
  *   group-type/ID group/ID group-snapshot/ID    (cinder_group.proto) */
 #ifndef PROXY_BLOCK_API_PRIVATE_H
@@ -13,11 +14,11 @@
 
 #include "control/agent.h"
 #include "proto/cinder.pb-c.h"
-#include "proxy/block/api/cinder.h"
+#include "proxy/block/api/bin.h"
 #include "proxy/rest/rest.h"
 #include "storage/device/policy.h"
 
-enum cinder_kind { VOLUME = REST_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVICE, ATTACHMENT, TRANSFER, MESSAGE, BACKUP, GROUP_TYPE,
+enum cinder_kind { VOLUME = BIN_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVICE, ATTACHMENT, TRANSFER, MESSAGE, BACKUP, GROUP_TYPE,
                    GROUP, GROUP_SNAPSHOT, CINDER_KINDS };
 
 #define GIB (UINT64_C(1) << 30)
@@ -105,6 +106,9 @@ bool cinder_may_pass(int rc);                                          /* Troubl
 WAITS void cinder_reclaim(struct cinder *cinder, const struct disk_id *disk);
 bool cinder_is_source(const struct mirror *mirror, const char *id);    /* A volume is just being made from it. */
 WAITS int cinder_disk_create(struct cinder *cinder, const Rs__CinderVolume *volume, int64_t deadline, struct error *err);
+/* bin.c: deletes the disk, or exchanges the volume for an entry of the recycle bin and returns CINDER_RECYCLED. */
+enum { CINDER_RECYCLED = 2 };
+WAITS int cinder_volume_dispose(struct cinder *cinder, const Rs__CinderVolume *volume, int64_t deadline, struct error *err);
 
 /* --- Views that others need. --- */
 enum view { VIEW_BRIEF, VIEW_PLAIN, VIEW_FULL };   /* In lists; after a change; alone and in detailed lists. */
@@ -133,6 +137,8 @@ WAITS int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *vol
 /* --- Quotas (service.c). --- */
 /* What a project needs more: volumes and GiB, of the type as well. Fails with 413 in Cinder's words. */
 int cinder_quota_claim(struct rest_call *call, const char *project, const char *type_id, int volumes, int snapshots, int64_t gigabytes);
+/* The same without the limits of the recycle bin. */
+int cinder_quota_take(struct rest_call *call, const char *project, const char *type_id, int volumes, int snapshots, int64_t gigabytes);
 
 /* --- Handlers. --- */
 #define HANDLER(name) WAITS int name(struct rest_call *call)
@@ -143,6 +149,7 @@ HANDLER(cinder_volume_create);
 HANDLER(cinder_volume_show);
 HANDLER(cinder_volume_update);
 HANDLER(cinder_volume_delete);
+HANDLER(cinder_volume_delete_unused);
 /* volume_action.c */
 HANDLER(cinder_volume_extend);
 HANDLER(cinder_volume_readonly);

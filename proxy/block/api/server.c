@@ -88,7 +88,7 @@ int cinder_volume_make(struct cinder *cinder, const struct cinder_volume_want *w
     }
 }
 
-int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err)
+WAITS static int drop(struct cinder *cinder, const char *id, rest_handler handler, struct error *err)
 {
     const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, id);
     char                        project[IDENTITY_ID_MAX];
@@ -97,8 +97,18 @@ int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err)
         return 0;
     snprintf(project, sizeof project, "%s", VOLUME_OF(record)->project_id);   /* The record may go while this waits. */
     struct rest_inside inside = { .project = project, .param = id };
-    int rc = rest_inside(&cinder->rest, &inside, cinder_volume_delete, err);
+    int rc = rest_inside(&cinder->rest, &inside, handler, err);
     return rc == -ENOENT ? 0 : rc;
+}
+
+int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err)
+{
+    return drop(cinder, id, cinder_volume_delete, err);
+}
+
+int cinder_volume_discard(struct cinder *cinder, const char *id, struct error *err)
+{
+    return drop(cinder, id, cinder_volume_delete_unused, err);
 }
 
 /* --- Attachments. --- */

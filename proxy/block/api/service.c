@@ -1,6 +1,7 @@
 /* proxy/block/api/service.c - the volume service's tables: routes, bodies, quotas; its beginning and end. */
 #include <stdlib.h>
 
+#include "proto/bin.pb-c.h"
 #include "proxy/block/api/attachment.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/group.h"
@@ -91,6 +92,13 @@ static void more_quotas(struct rest_call *call, void (*add)(void *arg, const cha
 }
 
 int cinder_quota_claim(struct rest_call *call, const char *project, const char *type_id, int volumes, int snapshots, int64_t gigabytes)
+{
+    if (volumes > 0 && bin_check_limits(call->mirror, call, project))
+        return call->status;
+    return cinder_quota_take(call, project, type_id, volumes, snapshots, gigabytes);
+}
+
+int cinder_quota_take(struct rest_call *call, const char *project, const char *type_id, int volumes, int snapshots, int64_t gigabytes)
 {
     const char            *type = cinder_type_name(call->mirror, type_id);
     const struct rest_need needs[] = {
@@ -254,6 +262,9 @@ static const struct rest_route routes[] = {
 
 static const struct mirror_kind kinds[CINDER_KINDS] = {
     REST_OWN_KINDS,
+    [BIN_ENTRY] = { "bin/", &rs__bin_entry__descriptor, "project_id", NULL },
+    [BIN_SNAPSHOT] = { "bin-snapshot/", &rs__cinder_snapshot__descriptor, "project_id", NULL },
+    [BIN_SETTINGS] = { "bin-settings/", &rs__bin_settings__descriptor, NULL, NULL },
     [VOLUME] = { "volume/", &rs__cinder_volume__descriptor, "project_id", NULL },
     [SNAPSHOT] = { "snapshot/", &rs__cinder_snapshot__descriptor, "project_id", NULL },
     [TYPE] = { "type/", &rs__cinder_type__descriptor, NULL, NULL },
@@ -316,6 +327,7 @@ WAITS static int make_default_type(struct cinder *cinder)
         txn_require(txn, CONTROL_IF_MISSING, 0, "gate/.types");   /* As who makes a type: one process is the first. */
         txn_put(txn, &gate.base, "gate/.types");
         txn_put(txn, &type.base, "type/%s", id);
+        bin_put_enabled(txn, true);   /* Only a new cloud comes here. */
         rc = txn_commit(txn);
     }
     arena_done(&arena);

@@ -332,6 +332,8 @@ int cinder_volume_put(struct rest_call *call, const struct mirror_record *record
         volume->previous_status = volume->status;
         volume->status = "retyping";
     }
+    if (!rest_is_word("error deleting", slice_str(volume->status)))
+        volume->never_used = false;
     return rest_put(call, record, &volume->base);
 }
 
@@ -389,7 +391,7 @@ static int delete_snapshots(struct rest_call *call, const Rs__CinderVolume *volu
     return 0;
 }
 
-static int delete(struct rest_call *call, bool force, bool cascade)
+static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
 {
     const struct mirror_record *record;
     Rs__CinderVolume           *volume = cinder_volume_copy(call, &record);
@@ -404,7 +406,9 @@ static int delete(struct rest_call *call, bool force, bool cascade)
     rest_gate(call, volume->project_id);
     if (cascade && delete_snapshots(call, volume, force))
         return call->status;
+    volume->never_used &= strcmp(volume->status, "error") == 0;
     cinder_volume_detach(call, volume);
+    volume->never_used |= unused || volume->job == RS__CINDER_JOB__CINDER_CREATE || volume->job == RS__CINDER_JOB__CINDER_COPY_IMAGE;
     volume->status = "deleting";
     volume->job = RS__CINDER_JOB__CINDER_DELETE;
     volume->request_id = rest_str(call, call->rq->trace);
@@ -420,10 +424,15 @@ int cinder_volume_delete(struct rest_call *call)
         rest_bool_parse(http_query(call->rq, "force"), &force);
     if (force && !rest_privileged(call, "volume:force_delete"))
         return rest_fail(call, 403, "Policy doesn't allow volume:force_delete to be performed.");
-    return delete(call, force, cascade);
+    return delete(call, force, cascade, false);
+}
+
+int cinder_volume_delete_unused(struct rest_call *call)
+{
+    return delete(call, false, false, true);
 }
 
 int cinder_volume_force_delete(struct rest_call *call)
 {
-    return delete(call, true, false);
+    return delete(call, true, false, false);
 }

@@ -25,6 +25,10 @@ static void finish_volume(Rs__CinderVolume *v, const struct result *r)
 {
     if (v->job == RS__CINDER_JOB__CINDER_EXTEND && r->status == NULL)
         v->size = v->new_size;
+    if (v->job == RS__CINDER_JOB__CINDER_CREATE || v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)
+        v->never_used = r->why != NULL;
+    else if (v->job == RS__CINDER_JOB__CINDER_DELETE)   /* It stays, perhaps because somebody has it open. */
+        v->never_used = false;
     cinder_retype_end(v, v->job == RS__CINDER_JOB__CINDER_RETYPE && r->why == NULL);
     v->status = r->status ? r->status : v->previous_status;
     v->previous_status = v->revert_to = "";
@@ -241,7 +245,7 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     default:
         if (cinder_is_source(&cinder->rest.mirror, v->id))
             return -EAGAIN;
-        rc = disk_delete(disks, &id, deadline, err);
+        rc = cinder_volume_dispose(cinder, v, deadline, err);
         return rc == -ENOENT ? 0 : rc;
     }
 }
@@ -281,6 +285,8 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     if (lane_of(v) != lane)   /* Its job changed while it was queued. */
         return 0;
     int rc = do_volume(cinder, v, err);
+    if (rc == CINDER_RECYCLED)
+        return 0;
     if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
         return report(cinder, cinder->volumes, key, v->job, &(struct result) { .next = RS__CINDER_JOB__CINDER_COPY_IMAGE, .status = v->status }, arena);
     if (rc && (rc == -ECANCELED || rc == -EAGAIN || (cinder_may_pass(rc) && tries < (rc == -EBUSY ? CINDER_BUSY_TRIES : CINDER_TRIES_MAX))))

@@ -140,7 +140,7 @@ struct erasure {
     const struct row_page *page;
     int64_t                deadline;
     uint32_t               next;
-    bool                   progress;
+    bool                   progress, purges;
     int                    rc;
 };
 
@@ -149,7 +149,8 @@ WAITS static void erase_task(void *arg)
     struct erasure *e = arg;
 
     while (e->rc == 0 && e->next < e->page->count) {
-        struct slice name = e->page->entries[e->next++].name;
+        const Rs__RowValue *value = e->page->entries[e->next].value;
+        struct slice        name = e->page->entries[e->next++].name;
 
         if (slice_equal(name, HEAD_ROW))
             continue;
@@ -158,16 +159,19 @@ WAITS static void erase_task(void *arg)
             e->rc = rc;
         else
             e->progress = true;
+        /* Garbage collection deletes what fails here. */
+        for (size_t i = 0; rc == 0 && e->purges && disk_cleaned_row(name) && i < value->n_extents; i++)
+            (void)blob_delete(e->service->o.blobs, value->extents[i], disk_call_deadline(e->service), NULL);
     }
 }
 
 /* All rows of the shard but the head; what their extents name becomes garbage. -EAGAIN: some have gone. */
-WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err)
+WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, bool purges, int64_t deadline, struct error *err)
 {
     struct row_range range = { .prefix = SLICE("\0b"), .uncounted = true, .limit = PAGE_ROWS };
     struct row_page  page = { .more = true };
     struct arena     arena;
-    struct erasure   e = { .service = s, .shard = shard, .page = &page, .deadline = deadline };
+    struct erasure   e = { .service = s, .shard = shard, .page = &page, .deadline = deadline, .purges = purges };
     uint8_t          after[64];
     int              rc = 0;
 
@@ -358,7 +362,7 @@ WAITS static int delete_snapshots(struct disk_service *s, const struct shard *sh
     return rc;
 }
 
-WAITS static int erase(struct disk_service *s, const struct disk_id *id, const struct shard *shard, int64_t deadline, struct error *err)
+WAITS static int erase(struct disk_service *s, const struct disk_id *id, const struct shard *shard, bool purges, int64_t deadline, struct error *err)
 {
     struct head before = { 0 }, head = { 0 };
     uint32_t    kept = 0;
@@ -374,7 +378,7 @@ WAITS static int erase(struct disk_service *s, const struct disk_id *id, const s
         if (head.cloned)
             rc = child_remove(s, &head.parent, &head.parent_snapshot, id, deadline, err);
         if (rc == 0)
-            rc = erase_rows(s, shard, deadline, err);
+            rc = erase_rows(s, shard, purges, deadline, err);
         if (rc == 0)
             rc = erase_row(s, shard, HEAD_ROW, deadline, err);
     }
@@ -382,23 +386,42 @@ WAITS static int erase(struct disk_service *s, const struct disk_id *id, const s
     return rc;
 }
 
-WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+WAITS int disk_check_closed(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
 {
-    struct shard shard;
     struct found found;
     int          rc = disk_find(s, id, deadline, &found, err);
 
     if (rc == 0 && (found.disk || found.node))
         rc = error_set(err, -EBUSY, "the disk is open");
     found_leave(&found);
+    return rc;
+}
+
+WAITS static int delete_disk(struct disk_service *s, const struct disk_id *id, bool purges, int64_t deadline, struct error *err)
+{
+    struct shard shard;
+    int          rc = disk_check_closed(s, id, deadline, err);
+
     if (rc && rc != -ENOENT)   /* One that is marked is not found, and may have to go now. */
         return rc;
     rc = disk_shard(s, id, &shard, err);
     if (rc)
         return rc;
-    rc = erase(s, id, &shard, deadline, err);
+    rc = erase(s, id, &shard, purges, deadline, err);
     disk_shard_drop(&shard);
     return rc == -ENOENT ? 0 : rc;
+}
+
+WAITS int disk_delete(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    return delete_disk(s, id, false, deadline, err);
+}
+
+WAITS int disk_purge(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    int rc = disk_reclaim(s, id, deadline, err);
+
+    return rc && rc != -ENOENT ? rc : delete_disk(s, id, true, deadline, err);
 }
 
 WAITS int disk_discard(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err)

@@ -9,5 +9,10 @@
 WAITS int disk_reclaim(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
 /* disk_delete(), after disk_reclaim(). */
 WAITS int disk_discard(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
+/* disk_discard() that frees the space at once, without the grace period of garbage collection. */
+WAITS int disk_purge(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct error *err);
+/* -EBUSY: the disk is open somewhere. -ENOENT. */
+WAITS int disk_check_closed(struct disk_service *s, const struct disk_id *id, int64_t deadline,
+                            struct error *err);
 
 #endif

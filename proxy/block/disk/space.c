@@ -3,8 +3,11 @@
  * Writes are admitted at a rate that would use up the room in two seconds, so they slow down smoothly to the pace at
  * which room is made, and stop before a drive is full. What is admitted stays in the journals until it can be
  * packed. After FULL_MS without room, writes fail with ENOSPC; discards, reads and the cleaner go on. */
+#include <math.h>
+
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
+#include "proxy/block/disk/usage.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes_slowed, "Writes to virtual disks that were delayed because the drives have little room.");
@@ -26,6 +29,9 @@ enum {
     FEW_BLOCKS_PART = 4, /* Of a draft. */
     SEARCH_STEPS = 16
 };
+#define MARGIN_PART 0.1
+#define MARGIN_PART_MAX 0.25
+#define MARGIN_BYTES_MIN (4.0 * 1024 * 1024 * 1024)
 #define ROOM_PLENTY (UINT64_C(1) << 50)
 
 /* --- Measuring. --- */
@@ -135,6 +141,34 @@ bool space_is_tight(const struct disk *disk)
 {
     return disk->space.pack_refused || disk->space.journal_refused_at ||
            space_room(disk).share < SHARE_WHOLE / 4;
+}
+
+struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t index)
+{
+    const struct blob_directory *d = &s->o.directory;
+    const struct policy *policy = policy_current(d->policy(d->ctx, index));
+    const struct ring *ring = policy && d->device_room ? d->ring(d->ctx, policy->index) : NULL;
+    struct disk_shortage shortage = {0};
+    double weights = 0, worst = 0; /* The most bytes that a drive lacks for each unit of its weight. */
+
+    if (!ring)
+        return shortage;
+    for (uint32_t id = 0; id < ring_device_end(ring); id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+        uint64_t room, total;
+
+        if (!device || device->weight <= 0)
+            continue;
+        weights += device->weight;
+        if (!d->device_up(d->ctx, (uint16_t)id) || !d->device_room(d->ctx, (uint16_t)id, &room, &total))
+            continue;
+        double margin =
+            fmax((double)total * MARGIN_PART, fmin((double)total * MARGIN_PART_MAX, MARGIN_BYTES_MIN));
+        worst = fmax(worst, (margin - (double)room) / device->weight);
+        shortage.urgent = shortage.urgent || (double)room < margin / 2;
+    }
+    shortage.bytes = (uint64_t)(worst * weights * policy->k / policy_fragments(policy));
+    return shortage;
 }
 
 /* --- Admitting writes. --- */

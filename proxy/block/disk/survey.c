@@ -55,3 +55,13 @@ int disk_survey(struct disk_service *s, const struct disk_id *id, int64_t deadli
     disk_shard_drop(&shard);
     return rc;
 }
+
+bool disk_survey_has_snapshot(const struct disk_survey *disk, const char *uuid)
+{
+    struct disk_id id = disk_id_of(uuid);
+
+    for (uint32_t i = 0; i < disk->snapshots; i++)
+        if (memcmp(&disk->snapshot[i].id, &id, sizeof id) == 0)
+            return true;
+    return false;
+}

@@ -24,5 +24,6 @@ struct disk_survey {
 /* -ENOENT: there is no such disk, or it was deleted. */
 WAITS int disk_survey(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct arena *arena,
                       struct disk_survey *ret, struct error *err);
+bool disk_survey_has_snapshot(const struct disk_survey *disk, const char *uuid);
 
 #endif

@@ -41,6 +41,7 @@ int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadlin
         *ret_usage = (struct disk_usage){.needed_bytes = head.usage.needed * BLOCK_BYTES,
                                          .snapshot_bytes = head.usage.snapshot * BLOCK_BYTES,
                                          .reclaimable_bytes = head.usage.garbage * BLOCK_BYTES,
+                                         .changed_bytes = head.usage.changed * BLOCK_BYTES,
                                          .policy = disk_policy_current(s, head.policy),
                                          .epoch = head.epoch,
                                          .owner = head.owner,

@@ -9,6 +9,7 @@ struct disk_usage {
     uint64_t needed_bytes;      /* What the disk, a snapshot or a clone can read. */
     uint64_t snapshot_bytes;    /* Of these, what the disk itself cannot. */
     uint64_t reclaimable_bytes; /* What nobody can. */
+    uint64_t changed_bytes;     /* Written or discarded since that scan. */
     uint16_t policy;
     uint64_t epoch;
     uint32_t owner; /* The node that opened it, unless it has closed it. */
@@ -35,6 +36,16 @@ WAITS int disk_count_data(struct disk_service *s, const struct disk_count *count
  * The scans of a round that has begun put that stop off. -EBUSY: the disk is in use. -EAGAIN: work is left. */
 WAITS int disk_maintain(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t until,
                         struct error *err);
+
+/* Data that may be given up should leave a margin free on each drive: a tenth of the drive. On a small drive the margin
+ * is 4 GiB, but at most a quarter. */
+struct disk_shortage {
+    uint64_t
+        bytes; /* To delete in the policy, before copies or parity, so that each of its drives has the margin. */
+    bool urgent; /* A drive has less than half of its margin. */
+};
+/* Only drives that are up and have told their free space count. */
+struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t index);
 
 /* With the option 'await_upgrade': every node reads bundles from now on. Any loop. */
 void disk_service_allow_bundles(struct disk_service *s);

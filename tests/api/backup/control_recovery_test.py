@@ -11,7 +11,7 @@ import time
 import urllib.request
 from pathlib import Path
 
-from testkit import glance, nova, recovery
+from testkit import glance, nova, recovery, recycle_bin
 from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, payload, until, until_seen
 from testkit.keystone import demo_password, keystone
@@ -99,6 +99,9 @@ def test_reconcile(cloud, key):
     demo = Api(cloud, 'demo', demo_password(cloud))
     admin, images = Api(cloud), glance.Api(cloud)
     grown, gone = demo.volume()['id'], demo.volume()['id']
+    reused, erased, bin_admin = demo.volume()['id'], demo.volume()['id'], nova.Api(cloud)
+    for volume in reused, erased:
+        demo.delete('/volumes/' + volume)
     old_snapshot, old_image = demo.snapshot(grown)['id'], images.image(BLOCK)['id']
     user = keystone(cloud, 'POST', '/users', {'user': {'name': 'dismissed'}}, admin.token)[0]['user']['id']
     slow, backups, copy = images.image(), [], Path(cloud.data, 'alerts.json')
@@ -113,6 +116,9 @@ def test_reconcile(cloud, key):
     backup = backups[0]['name']
     ringstack(cloud, 'alerts', 'set', '--delay', 71)
     demo.delete('/volumes/' + gone)
+    for volume in gone, erased:
+        recycle_bin.erase(bin_admin, volume)
+    recycle_bin.restore(bin_admin, reused)
     demo.delete('/snapshots/' + old_snapshot)
     images.ok(204, 'DELETE', '/v2/images/' + old_image)
     keystone(cloud, 'DELETE', '/users/' + user, token=admin.token)
@@ -133,9 +139,11 @@ def test_reconcile(cloud, key):
     cloud.start()
     wanted = {('came-back', 'user', user), ('missing', 'volume', gone), ('missing', 'snapshot', old_snapshot),
               ('reverted', 'alert-settings', 'cluster'),
+              ('held', 'bin-entry', reused), ('missing', 'bin-entry', erased),
               ('missing', 'image', old_image), ('resized', 'volume', grown), ('adopted', 'volume', new),
               ('adopted', 'snapshot', snapshot), ('adopted', 'image', image), ('adopted', 'image', slow['id'])}
     check(findings(cloud) == wanted, findings(cloud) ^ wanted)
+    check(recycle_bin.entries(bin_admin, '?all_tenants=1')[reused]['expires_at'] is None)
     until_seen('the volumes', lambda: {v['id']: (v['status'],
                                                  v['size']) for v in demo.ok(200, 'GET', '/volumes/detail')['volumes']},
                lambda seen: seen == {gone: ('error', 1), grown: ('available', 2), new: ('available', 1)})
@@ -231,6 +239,7 @@ def test_import(old, key, vault, new):
     check({('missing', 'volume', volume), ('missing', 'server', server)} <= findings(new), findings(new))
     Api(new, 'demo', password)
     servers = nova.Api(new, 'admin', PASSWORD + 'new')
+    until('the entries of the lost bin go', lambda: not recycle_bin.entries(servers, '?all_tenants=1'))
     servers.ok(200, 'GET', '/flavors/' + flavor)
     check(servers.ok(200, 'GET', '/servers/' + server)['server']['status'] == 'ERROR')
     servers.ok(204, 'DELETE', '/servers/' + server)

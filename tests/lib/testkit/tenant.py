@@ -109,6 +109,9 @@ class Tenant:
         return made
 
     def add_volumes(self):
+        deleted = self.volume_thing('volumes', 'volume', ['nova/entries'], size=1)
+        self.member.do('cinder', 'DELETE', '/v3/volumes/' + deleted)
+        until('it is in the bin', lambda: self.member.do('nova', 'GET', '/v2.1/recycle-bin/entries')['entries'])
         volume = self.volume_thing('volumes', 'volume', ['os-volumes'], size=1, metadata={'key': 'value'})
         self.volume_thing('snapshots', 'snapshot', ['os-snapshots'], volume_id=volume, metadata={'key': 'value'})
         self.volume_thing('backups', 'backup', volume_id=volume)

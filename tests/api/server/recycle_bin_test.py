@@ -1,0 +1,220 @@
+#!/usr/bin/env tests/python
+"""Deleted volumes and servers come back from the recycle bin, whatever else was deleted with them."""
+from datetime import datetime, timedelta
+from pathlib import Path
+
+from testkit import cinder, guest_vm, small_drives
+from testkit.cloud import Cloud, Report, check, payload, until
+from testkit.keystone import demo_password
+from testkit.nbd_client import Disk
+from testkit.nova import Api, demo_of
+from testkit.recovery import answer, command
+from testkit.recycle_bin import ENTRIES, entries, erase, restore
+from testkit.server_lab import Lab, missing
+from testkit.server_points import port_of
+
+LINE = 'a line of the console'  # What the guest of one sector says.
+LUKS = {'provider': 'luks', 'control_location': 'front-end', 'cipher': 'aes-xts-plain64', 'key_size': 256}
+report = Report()
+
+
+def written(api, **fields):
+    volume = api.volume(**fields)['id']
+    with Disk(api.cloud.base + 9, volume) as disk:
+        disk.write(0, payload(volume, 4096))
+    return volume
+
+
+def check_data(cloud, volume, origin=None):
+    with Disk(cloud.base + 9, volume) as disk:
+        check(disk.read(0, 4096) == payload(origin or volume, 4096))
+
+
+def network_thing(api, kind, **fields):
+    return api.ok(201, 'POST', f'//v2.0/{kind}s'.replace('_', '-'), {kind: fields}, service='network')[kind]['id']
+
+
+def test_volumes(cloud, admin, member, volumes):
+    root, quota = cinder.Api(cloud), '/os-quota-sets/' + member.project
+    with report.test('a deleted volume frees its quota, and a member gets it back with its snapshots', essential=True):
+        volume = written(volumes, name='ledger', metadata={'a': 'b'})
+        snapshot, path = volumes.snapshot(volume)['id'], '/volumes/' + volume
+        volumes.delete(path + '?cascade=true')
+        volumes.ok(404, 'GET', '/snapshots/' + snapshot)
+        check(volumes.ok(200, 'GET', quota + '?usage=true')['quota_set']['gigabytes']['in_use'] == 0)
+        entry, = answer(member, 'bin', 'list')
+        check((entry['id'], entry['type'], entry['status']) == (volume, 'volume', 'restorable'))
+        check(datetime.fromisoformat(entry['expires_at']) - datetime.fromisoformat(entry['deleted_at']) == timedelta(3))
+        root.ok(200, 'PUT', quota, {'quota_set': {'gigabytes': 1}})
+        check('quota' in command(member, 'bin', 'restore', 'ledger', status=1))
+        root.ok(200, 'PUT', quota, {'quota_set': {'gigabytes': 100}})
+        check(answer(member, 'bin', 'restore', 'ledger')['notes'] == [])
+        check(volumes.until(path, 'available')['metadata'] == {'a': 'b'} and not entries(member))
+        check_data(cloud, volume)
+        clone = volumes.volume(snapshot_id=snapshot)['id']
+        check_data(cloud, clone, volume)
+        restore(member, volume, 404)
+
+    with report.test('only an admin erases, switches the bin, or sees other projects'):
+        volumes.delete(path + '?cascade=true')
+        other = written(root)
+        root.action('/volumes/' + other, 'os-force_delete')
+        root.until('/volumes/' + other, None)
+        check(set(entries(member, '?all_tenants=1')) == {volume})
+        restore(member, other, 404)
+        restore(member, volume, 403, project_id=admin.project)
+        member.ok(403, 'DELETE', f'{ENTRIES}/{volume}')
+        check('403' in command(member, 'bin', 'off', status=1))
+        check('ledger' in command(admin, 'bin', 'empty', status=1))
+        check(set(entries(admin, '?all_tenants=1')) == {volume, other})
+        command(admin, 'bin', 'empty', '--project', member.project, '--yes')
+        check(set(entries(admin, '?all_tenants=1')) == {other})
+        check_data(cloud, clone, volume)
+
+    with report.test('a bin that is off takes nothing, and keeps what it has'):
+        check(not answer(admin, 'bin', 'off')['enabled'])
+        volumes.delete('/volumes/' + clone)
+        check(set(entries(admin, '?all_tenants=1')) == {other})
+        command(admin, 'bin', 'on')
+        check(answer(member, 'bin', 'status')['enabled'])
+
+    with report.test('an encrypted volume outlives its group and its type'):
+        kind = root.ok(200, 'POST', '/types', {'volume_type': {'name': 'secret'}})['volume_type']['id']
+        root.ok(200, 'POST', f'/types/{kind}/encryption', {'encryption': LUKS})
+        made = root.ok(202, 'POST', '/group_types', {'group_type': {'name': 'g'}}, '3.13')['group_type']['id']
+        group = root.ok(202, 'POST', '/groups', {'group': {'group_type': made, 'volume_types': [kind]}}, '3.13')
+        group, volume = '/groups/' + group['group']['id'], written(root, volume_type=kind)
+        root.until(group, 'available', version='3.13')
+        root.ok(202, 'PUT', group, {'group': {'add_volumes': volume}}, '3.13')
+        root.action(group, 'delete', {'delete-volumes': True}, version='3.13')
+        root.until(group, None, version='3.13')
+        root.ok(202, 'DELETE', '/types/' + kind)
+        check(len(restore(admin, volume)['notes']) == 2)
+        check(root.until('/volumes/' + volume, 'available')['encrypted'])
+        check_data(cloud, volume)
+
+    with report.test('a failed creation is not kept'):
+        root.ok(200, 'POST', '/types', {'volume_type': {'name': 'nowhere', 'extra_specs': {'vendor_name': 'none'}}})
+        volumes.delete('/volumes/' + volumes.volume('error', volume_type='nowhere')['id'])
+        check(not entries(member))
+
+
+def test_servers(lab, admin, volumes):
+    api, cloud = lab.api, lab.cloud
+    with report.test('a server comes back with its ID, port and volumes', essential=True):
+        group = network_thing(api, 'security_group', name='web')
+        doomed, lasting = written(volumes), written(volumes)
+        server = lab.create(name='shop', security_groups=[{'name': 'web'}], block_device_mapping_v2=[
+            {'source_type': 'volume', 'destination_type': 'volume', 'uuid': v, 'delete_on_termination': v == doomed}
+            for v in (doomed, lasting)])
+        lab.reach(server, 'ACTIVE')
+        port, same = port_of(api, server), ('id', 'mac_address', 'fixed_ips', 'security_groups')
+        outside = network_thing(admin, 'network', **{'router:external': True})
+        network_thing(admin, 'subnet', network_id=outside, cidr='192.0.2.0/24', ip_version=4)
+        router = '//v2.0/routers/' + network_thing(api, 'router', external_gateway_info={'network_id': outside})
+        api.ok(200, 'PUT', router + '/add_router_interface', {'subnet_id': lab.subnet}, service='network')
+        floating = network_thing(api, 'floatingip', floating_network_id=outside, port_id=port['id'])
+        api.ok(202, 'POST', f'/servers/{server}/action', {'forceDelete': None})
+        until('both are in the bin', lambda: set(entries(api)) == {server, doomed})
+        lab.check_clean()
+        check(api.ok(200, 'GET', '/limits')['limits']['absolute']['totalInstancesUsed'] == 0)
+        admin.ok(200, 'PUT', '/os-quota-sets/' + api.project, {'quota_set': {'instances': 0}})
+        check('Quota' in restore(api, server, 403)['message'] and set(entries(api)) == {server, doomed})
+        admin.ok(200, 'PUT', '/os-quota-sets/' + api.project, {'quota_set': {'instances': 10}})
+        done = answer(api, 'bin', 'restore', 'shop')
+        check((done['server_status'], done['notes'], entries(api)) == ('ACTIVE', [], {}))
+        lab.says(server, LINE)
+        check([port_of(api, server)[name] for name in same] == [port[name] for name in same])
+        check(api.ok(200, 'GET', '//v2.0/floatingips/' + floating, service='network')['floatingip']['port_id'])
+        check(all(lab.volume(v, 'in-use')['attachments'][0]['server_id'] == server for v in (doomed, lasting)))
+        check(len(api.ok(200, 'GET', '/servers?changes-since=2020-01-01T00:00:00Z')['servers']) == 1)
+
+    with report.test('a stopped server stays stopped, and the notes name what it has lost'):
+        lab.act(server, 'os-stop', 'SHUTOFF')
+        lab.delete(server)
+        volumes.delete('/volumes/' + lasting)
+        erase(admin, lasting)
+        taker = network_thing(api, 'port', network_id=lab.network, fixed_ips=port['fixed_ips'])
+        notes = ' '.join(restore(api, server)['notes'])
+        check(lasting in notes and port['fixed_ips'][0]['ip_address'] in notes)
+        lab.reach(server, 'SHUTOFF')
+        api.ok(204, 'DELETE', '//v2.0/ports/' + taker, service='network')
+
+    with report.test('a server that boots from a volume needs that volume'):
+        booted = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
+            {'source_type': 'image', 'destination_type': 'volume', 'uuid': lab.image, 'volume_size': 1, 'boot_index': 0,
+             'delete_on_termination': True}])
+        lab.reach(booted, 'ACTIVE')
+        lab.delete(booted)
+        check(answer(api, 'bin', 'restore', booted)['server_status'] == 'ACTIVE')
+        lab.says(booted, LINE)
+        lab.delete(booted)
+        root, = entries(api)[booted]['volume_ids']
+        volumes.until('/volumes/' + root, None)
+        erase(admin, root)
+        check(entries(api)[booted]['status'] == 'incomplete' and root in restore(api, booted, 409)['message'])
+        erase(admin, booted)
+
+    with report.test('without a host, a restored server is shelved, and a failed build is not kept'):
+        service, = admin.ok(200, 'GET', '/os-services?binary=nova-compute', version='2.53')['services']
+        admin.ok(200, 'PUT', '/os-services/' + service['id'], {'status': 'disabled'}, version='2.53')
+        lab.delete(lab.reach(lab.create(), 'ERROR')['id'])
+        lab.delete(server)
+        check(answer(api, 'bin', 'restore', server)['server_status'] == 'SHELVED_OFFLOADED' and not entries(api))
+        admin.ok(200, 'PUT', '/os-services/' + service['id'], {'status': 'enabled'}, version='2.53')
+        lab.act(server, 'unshelve', 'ACTIVE')
+
+    with report.test('a shelved server outlives its images, flavor, network and security group'):
+        lab.act(server, 'shelve', 'SHELVED_OFFLOADED')
+        port = port_of(api, server)
+        for image in api.ok(200, 'GET', '//v2/images', service='image')['images']:
+            api.ok(204, 'DELETE', '//v2/images/' + image['id'], service='image')
+        lab.delete(server)
+        admin.ok(202, 'DELETE', '/flavors/s')
+        api.ok(200, 'PUT', router + '/remove_router_interface', {'subnet_id': lab.subnet}, service='network')
+        for path in 'networks/' + lab.network, 'security-groups/' + group:
+            api.ok(204, 'DELETE', '//v2.0/' + path, service='network')
+        notes = ' '.join(restore(api, server)['notes'])
+        check('was made' in notes and 'named web' in notes and 'Floating IP' in notes)
+        lab.reach(server, 'SHELVED_OFFLOADED')
+        now = port_of(api, server)
+        check(now['mac_address'] == port['mac_address'])
+        check(now['fixed_ips'][0]['ip_address'] == port['fixed_ips'][0]['ip_address'])
+        lab.act(server, 'unshelve', 'ACTIVE')
+        lab.says(server, LINE)
+
+    with report.test('an admin gets the server of a removed project back'):
+        small_drives.command(cloud, 'project', 'remove', 'demo', '--yes')
+        check('--project' in command(admin, 'bin', 'restore', server, status=1))
+        check(answer(admin, 'bin', 'restore', server, '--project', admin.project)['server_status'] == 'ACTIVE')
+        lab.login()
+        lab.says(server, LINE)
+        check(lab.volume(doomed, 'in-use')['os-vol-tenant-attr:tenant_id'] == admin.project)
+        check_data(cloud, doomed)
+        lab.delete(server)
+
+
+def member_lab(cloud, member):
+    lab, image = Lab(cloud, None), Path(cloud.dir, 'small.raw')
+    lab.new_flavor('s')
+    lab.api = member
+    image.write_bytes(guest_vm.small_image())
+    lab.image = lab.new_image('small', image, os_shutdown_timeout='0')
+    lab.network = network_thing(member, 'network', name='n')
+    lab.subnet = network_thing(member, 'subnet', network_id=lab.network, cidr='10.9.0.0/24', ip_version=4)
+    return lab
+
+
+def main():
+    with Cloud() as cloud:
+        admin, member, volumes = Api(cloud), demo_of(cloud), cinder.Api(cloud, 'demo', demo_password(cloud))
+        test_volumes(cloud, admin, member, volumes)
+        if missing():
+            report.skip('servers in the recycle bin', missing())
+        else:
+            test_servers(member_lab(cloud, member), admin, volumes)
+    report.exit()
+
+
+if __name__ == '__main__':
+    main()
