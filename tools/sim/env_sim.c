@@ -80,6 +80,24 @@ static WAITS void delay(struct env_sim *e, uint64_t us_min, uint64_t us_max)
     env_sim_await_drive(e);
 }
 
+static WAITS void queue_on_drive(const struct file *file, const struct iovec *iov, int count, uint64_t offset)
+{
+    struct env_sim *e = sim_of(file->env);
+    uint64_t        size = 0;
+
+    if (e->faults.bytes_per_s == 0)
+        return;
+    for (int i = 0; i < count; i++)
+        size += iov[i].iov_len;
+    if (e->drive_free_at < e->sim->now)
+        e->drive_free_at = e->sim->now;
+    if (offset != e->head_offset)
+        e->drive_free_at += e->faults.seek_us * NS_PER_US;
+    e->drive_free_at += (int64_t)(size * NS_PER_S / e->faults.bytes_per_s);
+    e->head_offset = offset + size;
+    sim_pause(e->sim, e->drive_free_at - e->sim->now);
+}
+
 static struct file_sim *file_of(struct file *file)
 {
     return (struct file_sim *)file;
@@ -111,6 +129,7 @@ static WAITS int op_read(struct file *file, const struct iovec *iov, int count, 
     struct env_sim *e = sim_of(file->env);
     size_t          done = 0;
 
+    queue_on_drive(file, iov, count, offset);
     read_delay(e, 5, 300);
     if (file->env->dead)
         return -ECANCELED;
@@ -147,6 +166,7 @@ static WAITS int op_write(struct file *file, const struct iovec *iov, int count,
     bool            first = rng_chance(&e->sim->rng, 1, 2);
     int             rc = first ? write_now(file, iov, count, offset) : 0;
 
+    queue_on_drive(file, iov, count, offset);
     delay(e, 5, 100);
     if (file->env->dead)
         return -ECANCELED;
@@ -173,6 +193,7 @@ static WAITS int op_write_sync(struct file *file, const struct iovec *iov, int c
 
     for (int i = 0; i < count; i++)
         size += iov[i].iov_len;
+    queue_on_drive(file, iov, count, offset);
     delay(e, 100, 2000);
     if (file->env->dead)
         return -ECANCELED;

@@ -12,6 +12,8 @@ struct packet {
     uint32_t        from, to;
     uint64_t        life;          /* Of the receiver when it was sent. */
     uint64_t        tail;
+    int64_t         latency;
+    int64_t         left_at;       /* When its last byte has passed the sender's link. */
     size_t          head_size, payload_size;
     uint32_t        parts_count;
     struct buf_part parts[RPC_PARTS_MAX];
@@ -79,6 +81,49 @@ static void arrive(void *arg)
     packet_free(p);
 }
 
+/* Queues a frame on one direction of a link, from 'at' on. Returns when the frame's first byte passes. */
+static int64_t queue_on_link(const struct net_port *port, int64_t *io_free_at, int64_t at, size_t bytes)
+{
+    if (port->bytes_per_s == 0) {
+        *io_free_at = 0;
+        return at;
+    }
+    int64_t start = *io_free_at > at ? *io_free_at : at;
+    *io_free_at = start + (int64_t)(bytes * NS_PER_S / port->bytes_per_s);
+    return start;
+}
+
+/* The frame's first byte has reached the receiver's link. The last byte cannot arrive before it has left. */
+static void enter_link(void *arg)
+{
+    struct packet   *p = arg;
+    struct sim      *sim = p->net->sim;
+    struct net_port *port = &p->net->port[p->to];
+
+    queue_on_link(port, &port->in_free_at, sim->now, p->head_size + p->payload_size);
+    int64_t at = port->in_free_at > p->left_at ? port->in_free_at : p->left_at;
+    sim_after(sim, (at > sim->now ? at - sim->now : 0) + p->latency, arrive, p);
+}
+
+static void send_packet(struct packet *p)
+{
+    struct sim      *sim = p->net->sim;
+    struct net_port *from = &p->net->port[p->from], *to = &p->net->port[p->to];
+
+    if (to->loses_payloads && p->payload_size) {
+        packet_free(p);
+        return;
+    }
+    to->payload_in += p->payload_size;
+    if (from->bytes_per_s == 0 && to->bytes_per_s == 0) {
+        sim_after(sim, p->latency, arrive, p);
+        return;
+    }
+    int64_t start = queue_on_link(from, &from->out_free_at, sim->now, p->head_size + p->payload_size);
+    p->left_at = from->out_free_at;
+    sim_after(sim, start - sim->now, enter_link, p);
+}
+
 static void carry(struct net_sim *net, uint32_t from, uint32_t to, const struct rpc_frame *frame)
 {
     struct packet *p = calloc(1, sizeof *p + frame->head.size);
@@ -100,7 +145,8 @@ static void carry(struct net_sim *net, uint32_t from, uint32_t to, const struct 
     p->parts_count = frame->parts_count;
     if (rng_chance(&net->sim->rng, net->late_ppm, 1000000))
         delay += (int64_t)rng_below(&net->sim->rng, (uint64_t)net->late_ms_max * 1000 + 1) * NS_PER_US;
-    sim_after(net->sim, delay, arrive, p);
+    p->latency = delay;
+    send_packet(p);
 }
 
 static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *frame)
@@ -158,4 +204,8 @@ void net_sim_heal(struct net_sim *net)
 {
     memset(net->cut, 0, sizeof net->cut);
     net->drop_ppm = net->duplicate_ppm = net->late_ppm = 0;
+    for (uint32_t i = 0; i < NET_NODES_MAX; i++) {
+        net->port[i].bytes_per_s = 0;
+        net->port[i].loses_payloads = false;
+    }
 }
