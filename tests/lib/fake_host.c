@@ -360,9 +360,9 @@ int guest_expect(struct hypervisor *h, const struct guest *guest, struct error *
     DONE();
 }
 
-int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t deadline, struct error *err)
+int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t patience, struct error *err)
 {
-    (void)deadline;
+    (void)patience;
     CALL("guest_migrate");
     fake.move = fake.slow ? FAKE_MOVING : FAKE_GOES;
     while (fake.move == FAKE_MOVING && task_sleep(FAKE_PLUG_MS * NS_PER_MS) == 0)

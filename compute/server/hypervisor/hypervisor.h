@@ -160,8 +160,8 @@ WAITS int guest_firmware_write(struct hypervisor *h, const char *id, const struc
  * one place, durably, before it may run at the target. */
 const char *hypervisor_migrate_uri(const struct hypervisor *h);   /* For the source; a secret of the cluster. NULL: no guest can come. */
 WAITS int guest_expect(struct hypervisor *h, const struct guest *guest, struct error *err);   /* On the target. */
-/* On the source. -ETIMEDOUT: it changes its memory faster than that goes over; after any failure it runs on here. */
-WAITS int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t deadline, struct error *err);
+/* On the source. -ETIMEDOUT: it made no progress (migrate_progress.h) for 'patience' ns; after any failure it runs on here. */
+WAITS int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t patience, struct error *err);
 /* While it goes, on the source: how much of its memory is over, in bytes. -ENOENT: it does not move. */
 struct guest_progress { uint64_t total, done, left; };
 WAITS int guest_get_progress(struct hypervisor *h, const char *id, struct guest_progress *ret, struct error *err);

@@ -6,12 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "compute/server/hypervisor/migrate_progress.h"
+
 enum { DOWNTIME_MAX_MS = 2000 * 1000 };   /* QEMU's. */
 enum { SETTLE_S = 60, SETTLE_LOOK_MS = 200 };
+enum { LOOKS_PER_PATIENCE = 10 };
 
 struct move {
     struct relay_way  way;
-    int64_t           deadline;
+    int64_t           patience;
+    bool              timed_out;
     struct event      done;
     struct wait_group watcher;
     bool              begun, succeeded;   /* The one call of libvirt. */
@@ -41,7 +45,7 @@ static int move(struct hypervisor *h, struct virt_link *c, struct virt_domain *d
 
     if (state == GUEST_OFF && (reason == VIR_DOMAIN_SHUTOFF_MIGRATED || m->succeeded))
         return 0;
-    if (m->begun)   /* A repeated call begins no second migration: its deadline may have passed unwatched. */
+    if (m->begun)   /* A repeated call begins no second migration: its watcher may have given up. */
         return error_set(err, -E_UNAVAILABLE, "the connection to libvirt ended during the migration");
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
         return error_set(err, domain ? -E_CONFLICT : -ENOENT, "the server does not run");
@@ -62,12 +66,24 @@ static int abort_move(struct hypervisor *h, struct virt_link *c, struct virt_dom
     return 0;
 }
 
-/* Ends it when its time is up, and when the caller is cancelled: the job itself cannot be. */
+/* Ends it when it makes no progress, and when the caller is cancelled: the job itself cannot be. */
 WAITS static void watch_move(void *arg)
 {
-    struct move *m = arg;
+    struct move          *m = arg;
+    struct guest_progress seen = { 0 }, now;
+    int                   rc = -ETIMEDOUT;
 
-    if (event_wait(&m->done, m->deadline) != 0)
+    for (int idle = 0; rc == -ETIMEDOUT && idle < LOOKS_PER_PATIENCE;) {
+        rc = event_wait(&m->done, env_now(m->way.h->options.env) + m->patience / LOOKS_PER_PATIENCE);
+        idle++;
+        if (rc == -ETIMEDOUT && guest_get_progress(m->way.h, m->way.id, &now, NULL) == 0 && migration_has_advanced(&seen, &now)) {
+            seen = now;
+            idle = 0;
+            m->way.h->virt.advances++;
+        }
+    }
+    m->timed_out = rc == -ETIMEDOUT;
+    if (rc)
         guest_call(m->way.h, m->way.id, 0, abort_move, NULL, NULL);
     wait_group_done(&m->watcher);
 }
@@ -92,9 +108,9 @@ WAITS static void await_outcome(struct hypervisor *h, const char *id)
             return;
 }
 
-int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t deadline, struct error *err)
+int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, int64_t patience, struct error *err)
 {
-    struct move       m = { .deadline = deadline };
+    struct move       m = { .patience = patience };
     struct guest_busy busy;
 
     guest_busy_begin(h, &busy, id);
@@ -111,7 +127,7 @@ int guest_migrate(struct hypervisor *h, const char *id, const char *target_uri, 
     if (rc && m.begun)
         await_outcome(h, id);
     guest_busy_end(h, &busy);
-    return rc && env_now(h->options.env) >= deadline ? -ETIMEDOUT : rc;
+    return rc && m.timed_out ? -ETIMEDOUT : rc;
 }
 
 static int has_left(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)

@@ -231,10 +231,16 @@ static bool await_reply(const struct virt_link *link, enum virt_op op)
     bool copies = op == VIRT_CREATE || op == VIRT_SAVE || op == VIRT_MIGRATE;
     uint32_t seconds = link->virt->patience_s * (copies ? VIRT_LONG_TIMES : 1);
     struct pollfd reply = {.fd = link->fd, .events = POLLIN};
+    uint32_t advances = link->virt->advances;
 
-    for (uint32_t waited = 0; waited < seconds; waited++)
+    for (uint32_t waited = 0; waited < seconds; waited++) {
         if (TEMP_FAILURE_RETRY(poll(&reply, 1, SECOND_MS)) > 0)
             return true;
+        if (op == VIRT_MIGRATE && advances != link->virt->advances) {
+            advances = link->virt->advances;
+            waited = 0;
+        }
+    }
     log_warn("hypervisor.client_hangs", "pid=%d silent_s=%u", (int)link->helper, seconds);
     return false;
 }

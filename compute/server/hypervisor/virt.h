@@ -83,8 +83,9 @@ struct virt {
     int control;
     int news[2]; /* This process reads the first. Both write the second. */
     uint32_t patience_s;
-    struct virt_link *probe; /* Of virt_watch(): its open question, or NULL, */
-    uint32_t misses;         /* and how often it has looked for the answer. */
+    _Atomic uint32_t advances; /* Counts the times that a migration was seen to make progress. */
+    struct virt_link *probe;   /* Of virt_watch(): its open question, or NULL, */
+    uint32_t misses;           /* and how often it has looked for the answer. */
 };
 
 struct virt_link {

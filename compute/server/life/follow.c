@@ -5,6 +5,7 @@
 #include "compute/server/life/life.h"
 
 enum { FOLLOW_MS = 500, FOLLOW_LOOKS = 4 /* It is asked how far it is every so many times. */ };
+enum { MIGRATE_STALL_S = 1800 };
 
 struct follower {
     struct work      *work;
@@ -75,7 +76,7 @@ WAITS static void follow(void *arg)
     wait_group_done(&f->end);
 }
 
-int life_send_guest(struct work *w, const char *uri, int64_t deadline)
+int life_send_guest(struct work *w, const char *uri)
 {
     struct follower f = { .work = w };
 
@@ -87,7 +88,7 @@ int life_send_guest(struct work *w, const char *uri, int64_t deadline)
     if (rc)
         return error_set(w->err, rc, "no task for the migration: %s", error_text(rc));
     wait_group_add(&f.end, 1);
-    rc = guest_migrate(w->nova->hypervisor, w->s->id, uri, deadline, w->err);
+    rc = guest_migrate(w->nova->hypervisor, w->s->id, uri, MIGRATE_STALL_S * NS_PER_S, w->err);
     event_set(&f.over);
     wait_group_wait_shielded(&f.end);
     return rc;

@@ -194,7 +194,7 @@ WAITS int life_revert(struct work *w);
 WAITS int life_migrate(struct work *w);
 WAITS int life_migrate_failed(struct work *w, int rc);
 /* follow.c: guest_migrate() for this work; admins may end or hasten it. */
-WAITS int life_send_guest(struct work *w, const char *uri, int64_t deadline);
+WAITS int life_send_guest(struct work *w, const char *uri);
 bool      life_is_unwanted(const struct work *w);               /* An admin has ended its migration. */
 WAITS int life_build_failed(struct work *w, int rc);            /* Another host may try, when it was this one's fault. */
 bool      life_has_choice(struct work *w);                      /* Is another host left to try? */

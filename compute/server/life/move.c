@@ -15,8 +15,6 @@
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
-enum { MIGRATE_S = 1800 };
-
 static const Rs__NovaHost *find_host(const struct work *w, const char *name)
 {
     const struct mirror_record *r = mirror_get(&w->nova->rest.mirror, SERVER_HOST, name);
@@ -200,7 +198,7 @@ WAITS static int transfer(struct work *w, enum guest_state state, bool left)
         return error_set(w->err, -EIO, "The server stopped during its migration.");
     if (uri == NULL)
         return error_set(w->err, -ENOSYS, "The host %s takes no guests that run.", w->s->target_host);
-    return life_send_guest(w, uri, env_now(w->nova->options.env) + MIGRATE_S * NS_PER_S);
+    return life_send_guest(w, uri);
 }
 
 /* A job that fails makes the target discard its copy, which may be the only one. So passing trouble is waited out. */

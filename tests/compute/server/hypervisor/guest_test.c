@@ -333,6 +333,8 @@ static int set_speed(struct hypervisor *h, struct virt_link *c, struct virt_doma
     return rc == 0 ? 0 : -EIO;
 }
 
+enum { PATIENCE_S = 10 };
+
 static void watch(void *arg)
 {
     struct fixture       *f = arg;
@@ -342,6 +344,8 @@ static void watch(void *arg)
     for (int i = 0; i < 6000 && (guest_get_progress(f->h, f->id, &p, &e) != 0 || p.left == 0); i++)
         task_sleep(10 * NS_PER_MS);
     assert_true(p.total > 0 && p.left > 0);
+    task_sleep((PATIENCE_S + 2) * NS_PER_S);
+    OK(guest_get_progress(f->h, f->id, &p, &e));   /* It outlasts the time-out, because it makes progress. */
     OK(guest_hurry(f->h, f->id, GUEST_STAY, &e));
 }
 
@@ -355,7 +359,7 @@ static void check_stay(struct fixture *f, const char *uri)
     OK(guest_call(f->h, f->id, 0, set_speed, &slow, &e));
     task_group_init(&group, f->env->sched);
     OK(task_spawn(f->env->sched, &group, "watch", watch, f));
-    assert_int_not_equal(guest_migrate(f->h, f->id, uri, env_now(f->env) + 300 * NS_PER_S, &e), 0);
+    assert_int_not_equal(guest_migrate(f->h, f->id, uri, PATIENCE_S * NS_PER_S, &e), 0);
     task_group_wait(&group, TASK_FOREVER);
     wait_state(f, GUEST_RUNNING, 60);
     OK(guest_call(f->h, f->id, 0, set_speed, &fast, &e));
@@ -378,10 +382,10 @@ static void check_move(struct fixture *f, const struct hypervisor_options *here,
     OK(guest_expect(target, guest, &err));
     check_stay(f, hypervisor_migrate_uri(target));
     int64_t began = env_now(f->env);
-    OK(guest_migrate(f->h, f->id, hypervisor_migrate_uri(target), began + 300 * NS_PER_S, &err));
+    OK(guest_migrate(f->h, f->id, hypervisor_migrate_uri(target), 300 * NS_PER_S, &err));
     print_message("moved in %lld ms\n", (long long)((env_now(f->env) - began) / NS_PER_MS));
     wait_state(f, GUEST_OFF, 1);
-    OK(guest_migrate(f->h, f->id, hypervisor_migrate_uri(target), began + 300 * NS_PER_S, &err));   /* As after a lost reply. */
+    OK(guest_migrate(f->h, f->id, hypervisor_migrate_uri(target), 300 * NS_PER_S, &err));   /* As after a lost reply. */
     OK(guest_forget(f->h, f->id, &err));
     f->h = hypervisor_stop(f->h);
     f->h = target;
