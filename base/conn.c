@@ -446,7 +446,7 @@ int conn_write_at_least(struct conn *conn, const struct iovec *iov, int count, s
     while (sent < total && sent < least) {
         struct msghdr message = { .msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (size_t)count };
 
-        rc = poller_wait_writable(&conn->pfd, deadline);
+        rc = conn_wait_writable(conn, deadline);
         if (rc != 0)
             return rc;
         if (sent > 0 || count > ENV_IOV_MAX) {

@@ -4,8 +4,13 @@
 
 #include "base/conn.h"
 
-/* As conn_write(), but the peer has 'timeout_ns' for each 'step_bytes'. Adds each completed step to
- * '*io_sent', also if a later step fails. */
+/* As conn_write(), but it times out only if the peer's kernel takes no byte for 'timeout_ns'. */
+WAITS int conn_write_patiently(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns);
+
+/* The same for a peer that may read slowly from a large buffer. Its kernel takes nothing until megabytes are free again,
+ * so the peer gets 'timeout_ns' once more for each MiB of '*io_sent', up to CONN_TIMEOUTS_MAX in all.
+ * Adds each completed step of at least 'step_bytes' to '*io_sent', also if a later step fails. */
+enum { CONN_TIMEOUTS_MAX = 15 };
 WAITS int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size_t step_bytes,
                            int64_t timeout_ns, uint64_t *io_sent);
 

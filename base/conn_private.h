@@ -18,6 +18,7 @@ struct conn {
     bool                 ended;     /* conn_end() was called. */
     bool                 borrowed;  /* Another process goes on with the socket. */
     struct conn_tally   *received, *sent;   /* NULL: none is kept. */
+    int64_t              patience;  /* During a write of conn_paced.h: how long the peer may take nothing, in ns. Else 0. */
     uint32_t             calls;     /* Reads and writes since it last let others run. */
     struct sockaddr_storage peer;
 };
@@ -46,6 +47,9 @@ int conn_of_socket(struct kernel *kernel, int fd, const struct sockaddr_storage 
 WAITS int conn_breathe(struct conn *conn, int64_t deadline);
 /* As conn_write(), but without TLS it does not wait for room once 'least' bytes have gone. */
 WAITS int conn_write_at_least(struct conn *conn, const struct iovec *iov, int count, size_t least, int64_t deadline, size_t *ret_sent);
+
+/* conn_paced.c. Waits for room in the socket: until the deadline, or without one as 'patience' says. */
+WAITS int conn_wait_writable(struct conn *conn, int64_t deadline);
 
 /* conn_address.c. Parses a numeric "ADDR:PORT" or "[V6]:PORT"; -EINVAL. */
 int  address_parse(const char *text, struct sockaddr_storage *ret_address, socklen_t *ret_size);

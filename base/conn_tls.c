@@ -281,9 +281,11 @@ WAITS static int call_wait(struct conn *conn, const struct tls_call *call, int64
     conn->calls = 0;
     switch (call->error) {
     case SSL_ERROR_WANT_READ:
+        if (conn->patience && deadline == TASK_FOREVER)   /* A write that needs an answer. */
+            deadline = env_now(&conn->kernel->env) + conn->patience;
         return poller_wait_readable(&conn->pfd, deadline);
     case SSL_ERROR_WANT_WRITE:
-        return poller_wait_writable(&conn->pfd, deadline);
+        return conn_wait_writable(conn, deadline);
     case SSL_ERROR_SYSCALL:
         conn->failed = true;
         return -ECONNRESET;

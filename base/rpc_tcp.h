@@ -25,7 +25,7 @@ enum {
     RPC_TCP_CONNECT_MS = 5000,                  /* Connect, TLS and hello together. */
     RPC_TCP_PING_MS = 5000,                     /* A quiet connection says so. */
     RPC_TCP_SILENCE_MS = 15000,                 /* Without any byte: the peer is gone. */
-    RPC_TCP_WRITE_MS = 30000
+    RPC_TCP_WRITE_MS = 30000                    /* Without the peer taking any byte. */
 };
 
 struct rpc_tcp;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/conn_paced.h"
 #include "base/counter.h"
 #include "base/log.h"
 #include "base/rpc_tcp_private.h"
@@ -160,7 +161,7 @@ static WAITS int write_some(struct link *link)
         n += frame_iov(batch[count], iov + n);
         count++;
     }
-    rc = conn_write(link->conn, iov, n, tcp_in_ms(link->tcp, RPC_TCP_WRITE_MS));
+    rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     for (int i = 0; i < count; i++)
         frame_free(batch[i]);
     return rc;

@@ -37,7 +37,7 @@ enum {
     HTTP_LINGER_MS = 1000,              /* Gap after which a closing connection stops listening. */
     HTTP_REPLY_HEAD_MAX = 64 * 1024,
     HTTP_GATHER_BYTES = 16 * 1024,      /* Small writes of a stream are sent together. */
-    HTTP_SEND_PIECE_BYTES = 256 * 1024, /* What the client must take within one send timeout. */
+    HTTP_SEND_PIECE_BYTES = 256 * 1024, /* Sent bytes are counted in steps of at least this. */
     HTTP_RETRY_AFTER_S = 1,             /* Of our own 503. */
     HTTP_TRANS_ID_EXTRA_MAX = 28        /* X-Trans-Id-Extra; as much as fits into TASK_TRACE_MAX. */
 };

@@ -256,8 +256,7 @@ static int reply_fail(struct http_connection *c, int rc)
     return rc;
 }
 
-/* Writes it all, in pieces that the client must each take within the time-out: a slow client is served as long as
- * it goes on reading. */
+/* Writes it all. A slow client is served as long as it goes on reading. */
 WAITS static int send_all(struct http_connection *c, struct iovec *iov, int count)
 {
     size_t size = 0;

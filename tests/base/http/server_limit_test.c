@@ -143,6 +143,34 @@ static void server__a_steady_reader_has_a_timeout_for_each_piece(void **state)
     run(&f, test_steady_reader);
 }
 
+static void discard(struct client *c, size_t bytes)
+{
+    for (size_t size; bytes > 0; bytes -= size) {
+        assert_int_equal(conn_read(c->conn, c->text, bytes < STEADY_READ_BYTES ? bytes : STEADY_READ_BYTES, client_deadline(c), &size), 0);
+        assert_int_not_equal(size, 0);
+    }
+}
+
+/* To the server, a client that reads slowly from a large buffer takes nothing for a long time. */
+static void test_slowed_reader(struct fixture *f)
+{
+    struct client c;
+
+    open_client(f, &c);
+    client_send(&c, GET("/endless"));
+    discard(&c, 16 * 1024 * 1024);
+    task_sleep(2 * STEADY_TIMEOUT_MS * NS_PER_MS);
+    assert_int_equal(f->write_rc, 0);
+    client_close(&c);
+}
+
+static void server__a_reader_has_time_for_what_it_has_buffered(void **state)
+{
+    struct fixture f = { .limits.send_timeout_ms = STEADY_TIMEOUT_MS };
+    (void)state;
+    run(&f, test_slowed_reader);
+}
+
 static void test_one_chunk(struct fixture *f)
 {
     static const char line[] = "300000\r\n", tail[] = "\r\n0\r\n\r\n";
@@ -360,6 +388,7 @@ int main(void)
         cmocka_unit_test(server__slow_body_times_out),
         cmocka_unit_test(server__slow_reader_times_out),
         cmocka_unit_test(server__stays_close_to_a_slow_reader),
+        cmocka_unit_test(server__a_reader_has_time_for_what_it_has_buffered),
         cmocka_unit_test(server__many_parts_are_one_chunk),
         cmocka_unit_test(server__a_steady_reader_has_a_timeout_for_each_piece),
         cmocka_unit_test(limit__requests_being_handled),
