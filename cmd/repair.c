@@ -13,6 +13,8 @@ static const char *state_of(const json_t *node)
 {
     if (number_of(node, "blobs_lost") || number_of(node, "shards_unavailable"))
         return "BLOCKED";
+    if (number_of(node, "seconds_stalled"))
+        return "STALLED";
     if (flag_of(node, "walking"))
         return number_of(node, "blobs_queued") ? "repairing" : "checking";
     return number_of(node, "blobs_degraded") ? "waiting" : "idle";

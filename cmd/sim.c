@@ -44,7 +44,7 @@ static const char *const marks[] = {
     "object_copies_shared", "gc_holders_left", "gc_holders_orphaned", "gc_blobs_pinned",
     "row_shards_forgotten", "row_move_kept", "sim_class_rounds", "sim_class_borrowed",
     "mend_fragments_copied", "mend_fragments_rebuilt", "mend_fragments_dropped", "mend_drops_refused", "mend_blobs_failed",
-    "mend_blobs_short", "mend_blobs_unnamed", "blob_chunks_quarantined", "sim_rings_changed", "sim_rings_settled", "sim_blobs_lost",
+    "mend_transfers_resumed", "mend_claims_refused", "mend_blobs_short", "mend_blobs_unnamed", "blob_chunks_quarantined", "sim_rings_changed", "sim_rings_settled", "sim_blobs_lost",
     "gc_orphans_deleted", "gc_orphans_unsure", "stray_rows_erased", "stray_copies_mended", "sim_stale_reopened",
     "upload_resumed", "upload_ambiguous", "upload_part_late", "version_contended", "version_finished", "version_restored",
     "gc_groups_deleted", "sim_s3_recompleted", "sim_s3_aborted", "sim_s3_copied", "sim_s3_moved", "sim_s3_uploads_listed",
@@ -76,6 +76,9 @@ static const struct {
     { "outage-one-drive", MUTANT_OUTAGE_ONE_DRIVE },
     { "minority-gives-up", MUTANT_MINORITY_GIVES_UP },
     { "backlog-forgets", MUTANT_BACKLOG_FORGETS },
+    { "repair-one-step", MUTANT_REPAIR_ONE_STEP },
+    { "repair-restarts", MUTANT_REPAIR_RESTARTS },
+    { "repair-unclaimed", MUTANT_REPAIR_UNCLAIMED },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
     { "cut-unasked", MUTANT_CUT_UNASKED },
@@ -329,12 +332,14 @@ static void print_totals(const struct options *o, const struct totals *t, double
 /* The i-th run: seeds one after the other, over all scenarios unless one was named. */
 static const struct scenario *scenario_of(const struct options *o, uint64_t i)
 {
-    enum { SERVERS_EVERY = 100 };   /* That scenario is the last, and its runs are long. */
-    uint32_t last = scenarios_count - 1;
+    enum { LONG_EVERY = 100 };   /* The runs of the last two scenarios are long. */
+    uint32_t usual = scenarios_count - 2;
 
     if (o->scenario)
         return scenario_find(o->scenario);
-    return &scenarios[i % SERVERS_EVERY == SERVERS_EVERY - 1 ? last : i % last];
+    if (i % LONG_EVERY == LONG_EVERY / 2)
+        return &scenarios[usual];
+    return &scenarios[i % LONG_EVERY == LONG_EVERY - 1 ? usual + 1 : i % usual];
 }
 
 static int explore(const struct options *o)

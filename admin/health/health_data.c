@@ -200,6 +200,12 @@ static void check_repair(const struct judging *j)
         degraded += json_number_of(node, "blobs_degraded");
         endangered += json_number_of(node, "blobs_endangered");
         unreadable += json_number_of(node, "blobs_lost");
+        if (json_number_of(node, "seconds_stalled"))
+            found(j, CHECK_REPAIR_STALLED, HEALTH_WARN,
+                  "check the links between the nodes and their MTU, and look for failing drives in the logs",
+                  "repair on node %lld has made no progress for %lld minutes",
+                  (long long)json_number_of(node, "node"),
+                  (long long)json_number_of(node, "seconds_stalled") / 60);
     }
     if (unreadable)
         found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,

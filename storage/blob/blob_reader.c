@@ -22,6 +22,7 @@
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
 #include "storage/blob/blob_ready.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/device/device.h"
 #include "base/hash.h"
 
@@ -84,6 +85,7 @@ struct blob_reader {
     uint64_t             left;        /* Bytes not yet asked for. */
     size_t               at;
     int64_t              deadline;
+    int64_t              hedge_delay;
     struct segment_read *ahead[SEGMENTS_AHEAD];   /* Ring. */
     uint32_t             first, flights;
     size_t               window;      /* Bytes in flight. */
@@ -353,7 +355,7 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
     s->fan_open = true;
     s->asked_at = env_now(r->client->env);
     ask_first(r, s);
-    s->hedge_at = s->asked_at + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
+    s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
 }
 
 /* --- Answers. --- */
@@ -673,7 +675,7 @@ static void ask_verified(struct blob_reader *r, struct segment_read *s)
     for (uint32_t f = 0; f < fragments(s); f++)
         if (suspects >> f & 1)
             ask(r, s, f);
-    s->hedge_at = s->asked_at + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
+    s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
 }
 
 WAITS static int segment_complete(struct blob_reader *r, struct segment_read *s, struct error *err)
@@ -795,6 +797,11 @@ WAITS int blob_reader_new(struct blob_client *client, Rs__Extent *const *extents
         r->skip -= extents[r->at++]->size;
     *ret_reader = r;
     return 0;
+}
+
+void blob_reader_delay_hedges(struct blob_reader *r, int64_t delay_ns)
+{
+    r->hedge_delay = delay_ns;
 }
 
 WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct error *err)

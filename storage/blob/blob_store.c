@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
 
 COUNTER(blob_chunks_written, "Chunks that blob writers stored here.");
@@ -296,6 +297,20 @@ void open_blob_drop(struct blob_store *store, const uint8_t blob[16])
         if (o)
             open_forget(store, o);
     }
+}
+
+uint32_t blob_store_keep_unfinished(struct blob_store *store, const uint8_t blob[BLOB_ID_BYTES], uint8_t fragment)
+{
+    struct open_blob *o = *open_slot(store, blob, fragment);
+    uint32_t          chunks = 0;
+
+    if (!o)
+        return 0;
+    o->used_at = env_now(store->env);
+    /* A chunk that is being written counts: the sync waits for it, and fails without it. */
+    while (chunks < o->count && o->chunk[chunks].state != CHUNK_ABSENT)
+        chunks++;
+    return chunks;
 }
 
 void open_blobs_expire(struct blob_store *store)

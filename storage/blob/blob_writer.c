@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_segment.h"
 #include "storage/device/device.h"
 #include "storage/device/mutant.h"
@@ -669,6 +670,24 @@ void blob_writer_mend(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], ui
     w->mends = want;
     for (uint32_t i = 0; i < shape_fragments(&w->shape); i++)
         w->place[i] = want >> i & 1 ? device[i] : RING_NONE;
+}
+
+WAITS int blob_writer_resume(struct blob_writer *w, uint32_t segment)
+{
+    assert(w->mends && !w->first);
+    int rc = start_run(w);
+    if (rc == 0)
+        w->last->segments = segment;
+    return rc;
+}
+
+WAITS int blob_writer_drain(struct blob_writer *w)
+{
+    assert(w->stage.bytes == shape_segment(&w->shape));
+    int rc = segment_send(w, false);
+    while (rc == 0 && w->flights > 0)
+        rc = settle_one(w);
+    return rc;
 }
 
 void blob_writer_slots(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], struct blob_places *places, uint64_t slots)

@@ -73,6 +73,9 @@ enum mutant {
     MUTANT_REBUILD_IN_MAINTENANCE, /* Drives of a node in maintenance are marked out. */
     MUTANT_REBUILD_WIDE,           /* Drives are marked out however many are down. */
     MUTANT_VOTE_UNBOUND,           /* A node votes for a second holder of the public address. */
+    MUTANT_REPAIR_ONE_STEP,        /* Repair sends every fragment at once, under one deadline. */
+    MUTANT_REPAIR_RESTARTS,        /* An interrupted transfer begins again at the first chunk. */
+    MUTANT_REPAIR_UNCLAIMED,       /* Several drives may send the same fragment at once. */
     MUTANT_DISK_SCAN_HOLDS,        /* The cleaner overlooks snapshots that are being made. */
     MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */
     MUTANT_DISK_DISCARD_STUCK,     /* On full drives, a discard stays behind a write that the journals refuse. */

@@ -37,7 +37,7 @@ static void put(struct mend *m, struct mend_device *d, const struct mend_item *i
     assert(place);
     if (m->queued + m->working == 0) {
         m->busy_since = env_now(m->env);
-        m->busy_done = 0;
+        m->busy_done = m->busy_bytes = 0;
     }
     d->free_items = d->item[place - 1].next;
     d->item[place - 1] = *item;
@@ -82,6 +82,8 @@ void mend_enqueue(struct mend *m, struct mend_device *d, const struct mend_look 
     memcpy(item.blob, look->blob, 16);
     put(m, d, &item);
     d->queued++;
+    d->walk.enqueued++;
+    m->busy_bytes += look->bytes * k;
 }
 
 WAITS int mend_note(struct mend *m, struct mend_device *d, const uint8_t blob[16], int64_t within_ms)
@@ -206,6 +208,7 @@ WAITS static void worked(struct mend *m, struct mend_device *d, const struct men
         mend_forget(m, d, item->blob);
     if (item->walk == walk->number) {   /* Else a later walk meets it in the backlog. */
         walk->failed += outcome->failed;
+        walk->yielded += outcome->yielded;
         walk->repaired = walk->repaired || outcome->wrote || outcome->complete;
         walk->short_of[outcome->policy] += outcome->joins && !mend_is_young(m, outcome->policy, item->blob);
         if (item->counted != MEND_HEALTHY && (outcome->complete || outcome->unneeded))
@@ -240,11 +243,11 @@ WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_
         d->at_work[place] = NULL;
     }
     if (item->forward)
-        forwarded(m, d, item, outcome.failed);
+        forwarded(m, d, item, outcome.failed || outcome.yielded);
     else
         worked(m, d, item, &outcome);
     m->working--;
-    m->busy_done++;
+    m->busy_done += !outcome.failed && (outcome.wrote || outcome.complete);
     gauge_set(mend_queued, m->queued + m->working);
 }
 
@@ -335,6 +338,7 @@ WAITS static void walk_task(void *arg)
         } else {
             d->drives = 0;   /* Should it return, it catches up. */
             d->surveyed_at = 0;
+            d->trying_since = 0;
         }
         mend_count(m, &(struct mend_status) { 0 });   /* For the gauges. */
     }
@@ -461,6 +465,7 @@ void mend_pause(struct mend *m, bool pause)
     m->paused = pause;
     waitq_wake_all(&m->pace_q);
     for (uint32_t i = 0; i < m->count && resumed; i++) {
+        m->device[i]->trying_since = 0;
         mend_catch_up_within(m, m->device[i], 0);
         waitq_wake_all(&m->device[i]->work_q);
     }
@@ -498,6 +503,25 @@ static uint64_t looked_of(const struct mend_device *d)
     return (d->cursor.scanning ? d->scanned : 0) + d->walk.looked;
 }
 
+/* The share of the walk's fragments whose repairs have not ended well. Looking is quick, so it tells little about the time left. */
+static uint64_t unfinished_of(const struct mend_device *d)
+{
+    uint64_t open = d->queued + d->walk.failed + d->walk.yielded;
+
+    if (open == 0)
+        return 0;
+    return open >= d->walk.enqueued ? d->walk.looked : d->walk.looked * open / d->walk.enqueued;
+}
+
+static uint32_t seconds_stalled(const struct mend *m, const struct mend_device *d)
+{
+    int64_t seconds = (d->failed_at - d->trying_since) / NS_PER_S;
+
+    if (d->trying_since == 0 || m->paused || env_now(m->env) - d->failed_at > MEND_STALLED_S * NS_PER_S)
+        return 0;
+    return seconds >= MEND_STALLED_S ? (uint32_t)seconds : 0;
+}
+
 bool mend_whole(struct mend *m, uint16_t policy, uint64_t epoch, struct mend_progress *ret_progress)
 {
     struct mend_progress progress = { .bytes_done = m->bytes };
@@ -509,8 +533,8 @@ bool mend_whole(struct mend *m, uint16_t policy, uint64_t epoch, struct mend_pro
         if (d->device->state != DEVICE_IN_SERVICE)
             continue;
         whole = whole && d->whole[policy] >= epoch;
-        progress.items_done += looked_of(d);
-        progress.items_left += left_of(d);
+        progress.items_done += looked_of(d) - unfinished_of(d);
+        progress.items_left += left_of(d) + unfinished_of(d);
     }
     if (ret_progress)
         *ret_progress = progress;
@@ -536,9 +560,11 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
         s.fragments_left += left;
         longest = left > longest ? left : longest;
         s.blobs_failed += d->failed;
+        if (seconds_stalled(m, d) > s.seconds_stalled)
+            s.seconds_stalled = seconds_stalled(m, d);
     }
     s.seconds_left = (int64_t)(longest / MEND_BLOBS_PER_S);
-    if (s.blobs_queued && m->busy_done == 0)
+    if (s.seconds_stalled || (s.blobs_queued && m->busy_done == 0))
         s.seconds_left = -1;
     else if (s.blobs_queued)
         s.seconds_left += (int64_t)((double)(s.blobs_queued > s.blobs_degraded ? s.blobs_queued : s.blobs_degraded) *

@@ -38,6 +38,7 @@ enum {
     MEND_AGAIN_MS = 30 * 1000,               /* After a walk that left something undone. Twice this between two catch-ups. */
     MEND_SMALL_FRAGMENTS = 10000,            /* A device with fewer scans them all whenever another comes or goes: it takes 2 s. */
     MEND_LATER_MS = 30 * 1000,               /* How long the next device in order waits for the one before. */
+    MEND_STALLED_S = 300,                    /* A device whose transfers get nowhere for so long is reported. */
     MEND_DEVICES_MAX = 256
 };
 
@@ -113,6 +114,7 @@ struct mend_status {
     uint64_t bytes_written;
     uint64_t blobs_failed;             /* Of the last walks: could not be made whole. */
     int64_t  seconds_left;             /* Of the walks and what they found; -1: not known. */
+    uint32_t seconds_stalled;          /* The longest that a device has sent in vain; 0: less than MEND_STALLED_S. */
 };
 void mend_status(const struct mend *mend, struct mend_status *ret_status);
 

@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/repair/mend_private.h"
 #include "storage/device/mutant.h"
 
@@ -16,18 +17,11 @@ COUNTER(mend_blobs_unnamed, "Blobs with fragments missing that were left alone b
 COUNTER(mend_blobs_short, "Blobs that a row names, seen with too few fragments to compute the others.");
 COUNTER(mend_blobs_failed, "Tries to make a blob whole that failed and are repeated.");
 
-enum { PUSH_WINDOW = 4, ASK_WRITER_MS = 1000 };
+enum { PUSH_WINDOW = 4, ASK_WRITER_MS = 1000, HEDGE_DELAY_MS = 10000 };
 
-static int64_t blob_deadline(const struct mend *mend)
+static int64_t step_deadline(const struct mend *mend)
 {
-    return env_now(mend->env) + MEND_BLOB_MS * NS_PER_MS;
-}
-
-static const struct ring_device *device_of(const struct mend *mend, const struct mend_look *look, uint32_t fragment)
-{
-    const struct ring *ring = mend->o.directory.ring(mend->o.directory.ctx, look->policy);
-
-    return ring ? ring_device(ring, look->target[fragment]) : NULL;
+    return env_now(mend->env) + MEND_STEP_MS * NS_PER_MS;
 }
 
 /* --- As it is. --- */
@@ -84,7 +78,7 @@ WAITS static int sync_call(struct mend *mend, const struct mend_look *look, uint
         head->fragment = fragment;
         head->chunks = look->end;
         message->head = &head->base;
-        rc = rpc_call(mend->o.rpc, device->node, METHOD_BLOB_SYNC, look->epoch, message, blob_deadline(mend), NULL, NULL);
+        rc = rpc_call(mend->o.rpc, device->node, METHOD_BLOB_SYNC, look->epoch, message, step_deadline(mend), NULL, NULL);
     }
     rpc_message_unref(message);
     return rc;
@@ -103,34 +97,38 @@ WAITS static int push_settle(struct rpc_fan *fan)
     return rc;
 }
 
-/* Sends fragment 'from' of this device to where fragment 'to' belongs: the same one, or another copy. */
-WAITS static int push(struct mend *mend, struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
-                      uint8_t from, uint8_t to)
+/* A step of push(). The context is the number of the fragment here. */
+WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t end)
 {
-    const struct ring_device *known = device_of(mend, look, to);
+    struct mend              *mend = t->mend;
+    const struct mend_look   *look = t->look;
+    uint8_t                   to = (uint8_t)__builtin_ctz(t->want);
+    const struct ring_device *known = mend_target(mend, look, to);
     struct ring_device        device = known ? *known : (struct ring_device) { 0 };   /* The ring may go while we wait. */
-    struct chunk_id           id = { .fragment = from };
+    struct chunk_id           id = { .fragment = *(const uint8_t *)t->ctx };
     struct rpc_fan            fan;
     uint32_t                  flying = 0;
     uint64_t                  bytes = 0;
     int                       rc = known ? 0 : -EAGAIN;
 
     memcpy(id.blob, look->blob, 16);
-    rpc_fan_open(&fan, mend->o.rpc, blob_deadline(mend));
-    for (id.segment = 0; id.segment < look->end && rc == 0; id.segment++) {
+    rpc_fan_open(&fan, mend->o.rpc, step_deadline(mend));
+    for (id.segment = first; id.segment < end && rc == 0; id.segment++) {
         struct volume_record record;
         struct rpc_message  *message;
         struct buf_part      part;
 
-        rc = blob_store_read(d->device->blobs, &id, 0, 0, &part, &record);
+        rc = blob_store_read(t->d->device->blobs, &id, 0, 0, &part, &record);
         if (rc)
             break;
         record.fragment = to;
         record.policy = (uint8_t)(look->policy + 1);
-        record.owner_name = owner->name;
+        record.owner_name = t->owner->name;
         bytes += part.size;
         message = chunk_message(device.id, &record, &part, look->end == 1);
-        rc = message ? mend_pace(mend, d, part.size) : -ENOMEM;
+        rc = message ? 0 : -ENOMEM;
+        if (rc == 0 && !t->stepwise)
+            rc = mend_pace(mend, t->d, part.size);
         buf_unref(part.buf);
         if (rc == 0) {
             rpc_fan_send(&fan, id.segment, device.node, METHOD_BLOB_WRITE, look->epoch, message);
@@ -144,14 +142,24 @@ WAITS static int push(struct mend *mend, struct mend_device *d, const struct men
     for (; flying > 0 && rc == 0; flying--)
         rc = push_settle(&fan);
     rpc_fan_close(&fan);
-    if (rc == 0 && look->end > 1)
+    if (rc == 0 && end == look->end && end > 1)
         rc = sync_call(mend, look, to, &device);
     if (rc == 0) {
-        counter_inc(mend_fragments_copied);
+        counter_add(mend_fragments_copied, end == look->end);
         counter_add(mend_bytes, bytes);
         mend->bytes += bytes;
     }
     return rc;
+}
+
+/* Sends fragment 'from' of this device to where fragment 'to' belongs: the same one, or another copy. */
+WAITS static int push(struct mend *mend, struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
+                      uint8_t from, uint8_t to)
+{
+    struct mend_transfer transfer = { .mend = mend, .d = d, .look = look, .owner = owner, .want = UINT32_C(1) << to, .sources = 1,
+                                      .step = push_segments, .ctx = &from };
+
+    return mend_transfer_run(&transfer);
 }
 
 /* --- Anew. --- */
@@ -198,19 +206,31 @@ WAITS static int last_segment(struct mend *mend, const struct mend_device *d, co
     return rc;
 }
 
-/* Reads the blob and gives it to the writer. */
-WAITS static int pump(struct mend *mend, struct mend_device *d, Rs__Extent *extent, uint32_t want, struct blob_writer *writer)
+struct rebuild {
+    struct policy       policy;
+    Rs__Extent          extent;
+    uint32_t            devices[POLICY_FRAGMENTS_MAX];
+    struct blob_writer *writer;   /* From the first step on. */
+};
+
+/* Reads a range of the blob and gives it to the writer. */
+WAITS static int pump(struct mend_transfer *t, uint64_t offset, uint64_t size)
 {
+    struct rebuild     *job = t->ctx;
+    Rs__Extent         *extent = &job->extent;
     struct blob_reader *reader;
     struct buf_part     part;
-    int rc = blob_reader_new(mend->o.blobs, &extent, 1, 0, extent->size, blob_deadline(mend), &reader, NULL);
+    int rc = blob_reader_new(t->mend->o.blobs, &extent, 1, offset, size, step_deadline(t->mend), &reader, NULL);
 
     if (rc)
         return rc;
+    if (t->stepwise)
+        blob_reader_delay_hedges(reader, HEDGE_DELAY_MS * NS_PER_MS);
     while ((rc = blob_read(reader, &part, NULL)) == 0 && part.size > 0) {
-        rc = mend_pace(mend, d, part.size * (uint64_t)__builtin_popcount(want) / extent->k);
+        if (!t->stepwise)
+            rc = mend_pace(t->mend, t->d, part.size * (uint64_t)__builtin_popcount(t->want) / extent->k);
         if (rc == 0)
-            rc = blob_write(writer, part.buf, part.offset, part.size, NULL);
+            rc = blob_write(job->writer, part.buf, part.offset, part.size, NULL);
         buf_unref(part.buf);
         if (rc)
             break;
@@ -219,62 +239,94 @@ WAITS static int pump(struct mend *mend, struct mend_device *d, Rs__Extent *exte
     return rc;
 }
 
-/* Computes the fragments in 'want'; '*ret_done': those that are durable now. */
+/* The writer needs no deadline: it gives up a device that does not answer for a chunk. */
+WAITS static int open_writer(struct mend_transfer *t, uint32_t segment)
+{
+    struct rebuild *job = t->ctx;
+    struct shard    shard = { 0 };
+
+    memcpy(shard.id, t->owner->shard, SHARD_ID_BYTES);
+    int rc = blob_writer_new(t->mend->o.blobs, &job->policy, &shard, t->owner->name, TASK_FOREVER, &job->writer, NULL);
+    if (rc)
+        return rc;
+    blob_writer_mend(job->writer, t->look->blob, t->want, t->look->target);
+    return segment ? blob_writer_resume(job->writer, segment) : 0;
+}
+
+/* -EAGAIN: only some of the fragments are durable. */
+WAITS static int finish_writer(struct mend_transfer *t)
+{
+    struct rebuild *job = t->ctx;
+    Rs__Extent    **written;
+    struct arena    arena;
+    size_t          count = 0;
+    uint32_t        done = 0;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = blob_writer_finish(job->writer, &arena, &written, &count, NULL);
+    for (uint32_t f = 0; rc == 0 && count == 1 && f < t->look->fragments; f++)
+        done |= (uint32_t)(written[0]->devices[f] != RING_NONE) << f;
+    arena_done(&arena);
+    counter_add(mend_fragments_rebuilt, __builtin_popcount(done));
+    return rc == 0 && done != t->want ? -EAGAIN : rc;
+}
+
+/* A step of rebuild(). */
+WAITS static int rebuild_segments(struct mend_transfer *t, uint32_t first, uint32_t end)
+{
+    struct rebuild *job = t->ctx;
+    bool            last = end == t->look->end;
+    uint64_t        segment = (uint64_t)job->extent.k * job->extent.unit;
+    uint64_t        size = (last ? job->extent.size : end * segment) - first * segment;
+    uint64_t        room = size * 2 < MEND_ROOM_BYTES / 2 ? size * 2 : MEND_ROOM_BYTES / 2;
+    int             rc = mend_room_take(t->mend, room, step_deadline(t->mend));
+
+    if (rc)
+        return rc;
+    if (!job->writer)
+        rc = open_writer(t, first);
+    if (rc == 0)
+        rc = pump(t, first * segment, size);
+    if (rc == 0)
+        rc = last ? finish_writer(t) : blob_writer_drain(job->writer);
+    mend_room_give(t->mend, room);
+    if (rc == 0) {
+        uint64_t bytes = size / job->extent.k * (uint32_t)__builtin_popcount(t->want);
+
+        counter_add(mend_bytes, bytes);
+        t->mend->bytes += bytes;
+    }
+    return rc;
+}
+
+/* Computes the fragments in 'want'; 0 when all of them are durable. */
 WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct mend_look *look, const struct blob_owner *owner,
-                         uint32_t want, uint32_t *ret_done)
+                         uint32_t want)
 {
     const struct policy *known = mend->o.directory.policy(mend->o.directory.ctx, look->policy);
-    struct policy        policy = known ? *known : (struct policy) { 0 };
-    struct shard         shard = { 0 };
-    Rs__Extent           extent = RS__EXTENT__INIT, **written;
-    uint32_t             devices[POLICY_FRAGMENTS_MAX], last = 0;
-    struct blob_writer  *writer = NULL;
-    struct arena         arena;
-    size_t               count = 0;
-    uint64_t             room;
+    struct rebuild       job = { .policy = known ? *known : (struct policy) { 0 }, .extent = RS__EXTENT__INIT };
+    struct mend_transfer transfer = { .mend = mend, .d = d, .look = look, .owner = owner, .want = want, .sources = look->kind.k,
+                                      .step = rebuild_segments, .ctx = &job };
+    Rs__Extent          *extent = &job.extent;
+    uint32_t             last = 0;
     int                  rc = known && look->anywhere ? last_segment(mend, d, look, &last) : -EAGAIN;
 
     if (rc)
         return rc;
-    policy.k = look->kind.k;
-    memcpy(shard.id, owner->shard, SHARD_ID_BYTES);
-    extent.blob = (ProtobufCBinaryData) { 16, (uint8_t *)look->blob };
-    extent.policy = look->policy;
-    extent.k = look->kind.k;
-    extent.m = look->kind.m;
-    extent.erasure = true;
-    extent.unit = policy_unit(&policy);
-    extent.size = (uint64_t)(look->end - 1) * extent.k * extent.unit + last;
-    extent.devices = devices;
-    extent.n_devices = look->fragments;
+    job.policy.k = look->kind.k;
+    extent->blob = (ProtobufCBinaryData) { 16, (uint8_t *)look->blob };
+    extent->policy = look->policy;
+    extent->k = look->kind.k;
+    extent->m = look->kind.m;
+    extent->erasure = true;
+    extent->unit = policy_unit(&job.policy);
+    extent->size = (uint64_t)(look->end - 1) * extent->k * extent->unit + last;
+    extent->devices = job.devices;
+    extent->n_devices = look->fragments;
     for (uint32_t f = 0; f < look->fragments; f++)
-        devices[f] = holder_of(d, look, f);
-
-    room = extent.size * 2 < MEND_ROOM_BYTES / 2 ? extent.size * 2 : MEND_ROOM_BYTES / 2;
-    rc = mend_room_take(mend, room, blob_deadline(mend));
-    if (rc)
-        return rc;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = blob_writer_new(mend->o.blobs, &policy, &shard, owner->name, blob_deadline(mend), &writer, NULL);
-    if (rc == 0) {
-        blob_writer_mend(writer, look->blob, want, look->target);
-        rc = pump(mend, d, &extent, want, writer);
-    }
-    if (rc == 0)
-        rc = blob_writer_finish(writer, &arena, &written, &count, NULL);
-    *ret_done = 0;
-    for (uint32_t f = 0; rc == 0 && count == 1 && f < look->fragments; f++)
-        *ret_done |= (uint32_t)(written[0]->devices[f] != RING_NONE) << f;
-    blob_writer_free(writer);
-    arena_done(&arena);
-    mend_room_give(mend, room);
-    if (rc == 0) {
-        uint64_t bytes = extent.size / extent.k * (uint32_t)__builtin_popcount(*ret_done);
-
-        counter_add(mend_fragments_rebuilt, __builtin_popcount(*ret_done));
-        counter_add(mend_bytes, bytes);
-        mend->bytes += bytes;
-    }
+        job.devices[f] = holder_of(d, look, f);
+    rc = mend_transfer_run(&transfer);
+    blob_writer_free(job.writer);
     return rc;
 }
 
@@ -290,7 +342,7 @@ static uint32_t to_write(const struct mend_look *look, bool late)
 WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const struct mend_look *look,
                                 const struct blob_owner *owner, bool late)
 {
-    uint32_t want = to_write(look, late), done = 0;
+    uint32_t want = to_write(look, late);
     int      rc = want ? 0 : -ENOENT;
 
     for (uint8_t f = 0; f < look->fragments; f++) {
@@ -312,9 +364,9 @@ WAITS static int mend_fragments(struct mend *mend, struct mend_device *d, const 
         return rc ? rc : -E_GONE;
     }
     if (want) {
-        int one = rebuild(mend, d, look, owner, want, &done);
+        int one = rebuild(mend, d, look, owner, want);
 
-        rc = rc ? rc : one ? one : done == want ? 0 : -EAGAIN;
+        rc = rc ? rc : one;
     }
     return rc;
 }
@@ -444,7 +496,8 @@ WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, co
             break;
         }
     }
-    if (rc == 0 || rc == -ENOENT)   /* Gone meanwhile, or nothing that this device can do. */
+    outcome.yielded = rc == -EINPROGRESS;
+    if (rc == 0 || rc == -ENOENT || outcome.yielded)   /* Gone meanwhile, or nothing that this device can do. */
         return outcome;
     counter_inc(mend_blobs_failed);
     log_debug("mend.blob", "device=%u code=%s", d->device->id, error_name(rc));

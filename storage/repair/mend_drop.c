@@ -103,7 +103,8 @@ WAITS static int have(void *ctx, const struct rpc_request *request, struct rpc_m
     if (!device || device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_DEVICE, "device %u is not here, or out of service", head->device);
     if (head->blobs.len % 16 || count != head->n_ends || count == 0 || count > MEND_BATCH * POLICY_FRAGMENTS_MAX ||
-        head->policy >= POLICIES_MAX || (head->prove && count != 1))
+        head->policy >= POLICIES_MAX || ((head->prove || head->claim) && count != 1) ||
+        (head->claim && head->claim->fragment >= POLICY_FRAGMENTS_MAX))
         return error_set(err, -E_SYNTAX, "a question that contradicts itself");
     if (!r)
         return -ENOMEM;
@@ -111,6 +112,13 @@ WAITS static int have(void *ctx, const struct rpc_request *request, struct rpc_m
     r->whole = arena_array(&reply->arena, uint32_t, count);
     if (!r->whole)
         return -ENOMEM;
+    struct mend_device *claimed = head->claim ? find_device(mend, device->id) : NULL;
+    if (claimed) {
+        r->claim = arena_new(&reply->arena, Rs__BlobClaimReply);
+        if (!r->claim)
+            return -ENOMEM;
+        mend_claim_answer(claimed, head->blobs.data, head->claim, r->claim);
+    }
     rc = answer(mend, device, head, r->whole);
     if (rc)
         return rc;
@@ -204,7 +212,9 @@ WAITS static int prove(struct mend *mend, const struct mend_look *look)
     const struct rpc_reply *reply;
     int                     rc = 0;
 
-    rpc_fan_open(&fan, mend->o.rpc, env_now(mend->env) + MEND_CALL_MS * NS_PER_MS);
+    /* The proof reads a whole fragment, perhaps beside hundreds of others on a hard disk. */
+    int64_t calls = (look->end + MEND_SHORT_SEGMENTS - 1) / MEND_SHORT_SEGMENTS;
+    rpc_fan_open(&fan, mend->o.rpc, env_now(mend->env) + calls * MEND_CALL_MS * NS_PER_MS);
     for (uint32_t f = 0; f < look->fragments && rc == 0; f++)
         rc = prove_send(mend, &fan, look, f);
     while (rc == 0 && rpc_fan_next(&fan, fan.deadline, &reply) == 0) {

@@ -94,6 +94,8 @@ WAITS bool mend_look_init(struct mend *mend, struct mend_device *d, const struct
     for (uint32_t i = 0; i < count; i++) {
         uint32_t bit = UINT32_C(1) << held[i].fragment;
 
+        if (held[i].bytes > look.bytes)
+            look.bytes = held[i].bytes;
         if (held[i].chunks == look.end)
             look.here |= bit;
         if (!belongs(&set, held[i].fragment, d->device->id))

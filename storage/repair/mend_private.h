@@ -1,5 +1,6 @@
 /* storage/repair/mend_private.h - inside of mend: mend.c (life, queues), mend_walk.c (finding work), mend_backlog.c (what is
- * durable), mend_count.c (damage), mend_survey.c (tolerance), mend_look.c (what is where), mend_blob.c (one blob's work), mend_drop.c (dropping, and the RPC methods). */
+ * durable), mend_count.c (damage), mend_survey.c (tolerance), mend_look.c (what is where), mend_blob.c (one blob's work),
+ * mend_transfer.c (sending in steps), mend_claim.c (one sender for each fragment), mend_drop.c (dropping, and the RPC methods). */
 #ifndef STORAGE_MEND_PRIVATE_H
 #define STORAGE_MEND_PRIVATE_H
 
@@ -8,7 +9,11 @@
 
 enum {
     MEND_CALL_MS = 10000,
-    MEND_BLOB_MS = 120000,       /* All of one blob. */
+    MEND_STEP_MS = 120000,       /* For one step of a transfer. On a slow link, a step is one segment. */
+    MEND_SHORT_SEGMENTS = 2,     /* A fragment of at most so many may go in one step, whatever the link. */
+    MEND_CLAIM_MS = 30000,       /* A claim that is not renewed ends. */
+    MEND_CLAIMS_MAX = 512,       /* At one device. Past that the oldest is forgotten, and its fragment may come twice. */
+    MEND_WINDOWS = 256,          /* Devices whose ids differ by a multiple share a window. */
     MEND_LEVELS = 2 * POLICY_FRAGMENTS_MAX,   /* Fragments to spare; those that another device should do come behind. */
     MEND_HANDOFFS_ASKED = 4,     /* About a blob that seems endangered or lost. */
     MEND_DROPPING_MAX = 32 * MEND_WORKERS
@@ -53,10 +58,24 @@ struct mend_walk {
     int64_t         began;
     int64_t         asked_at;    /* About the batch at hand. */
     uint64_t        since_ms;    /* The cursor's, once it has ended. */
-    uint64_t        looked, looked_bytes, failed, deferred;
+    uint64_t        looked, looked_bytes, incomplete, enqueued, failed, yielded, deferred;
     uint64_t        tally[MEND_HEALTHS];
     uint64_t        epoch[POLICIES_MAX];     /* Of the rings when it began. */
     uint32_t        short_of[POLICIES_MAX];  /* Blobs without a joining fragment. */
+};
+
+struct mend_claim {
+    uint8_t  blob[16];
+    uint32_t fragment, sender;
+    int64_t  until;
+};
+
+/* Limits what one loop has under way to one device. All zero: nothing is known of the way there. */
+struct mend_window {
+    uint64_t     flying, earned; /* Bytes: under way, and allowed above the minimum. */
+    uint32_t     resuming;       /* Waiting transfers that have begun. They go first. */
+    bool         quick;          /* The last step met no queue. */
+    struct waitq q;
 };
 
 struct mend_device {
@@ -100,6 +119,9 @@ struct mend_device {
     struct waitq       work_q;
     _Atomic int64_t    pace_at;                /* At the default limit, nothing new is written before. */
     int64_t            look_at;                /* Of the last blob in the queue that another device should do. */
+    int64_t            trying_since;           /* No step of a transfer has succeeded since (0: the last one did), ... */
+    int64_t            failed_at;              /* ... and when one failed last. */
+    struct mend_claim  claim[MEND_CLAIMS_MAX]; /* Of those that send to this device. */
 };
 
 struct mend_dropping {
@@ -115,7 +137,9 @@ struct mend {
     uint32_t             count;
     uint32_t             queued, working;
     int64_t              busy_since;              /* When the queue was last empty, ... */
-    uint64_t             busy_done;               /* ... and blobs done since. */
+    uint64_t             busy_done;               /* ... the blobs repaired since, ... */
+    uint64_t             busy_bytes;              /* ... and the size of the blobs queued since. */
+    struct mend_window   window[MEND_WINDOWS];
     struct waitq         pace_q;
     struct credit        room;
     _Atomic int64_t      pace_at;                 /* Of the first: under a limit for the process, nothing new is written before. */
@@ -138,6 +162,7 @@ struct mend_look {
     uint16_t          policy;                          /* Index. */
     uint64_t          epoch;
     uint32_t          fragments, end;
+    uint64_t          bytes;                           /* Of one fragment on a drive. */
     uint16_t          target[POLICY_FRAGMENTS_MAX];    /* Where each belongs: who joins, or who holds it. Behind them others that may have some, ... */
     uint32_t          slots;                           /* ... so many in all, ... */
     uint32_t          held[POLICY_FRAGMENTS_MAX];      /* ... and what each has whole. */
@@ -177,6 +202,7 @@ WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_
 struct mend_outcome {
     bool     failed;     /* Worth another try. */
     bool     wrote;
+    bool     yielded;    /* Another device is sending what is missing. */
     bool     complete;   /* Nothing is left to do. */
     bool     unneeded;   /* No row names it, or it is gone. */
     bool     joins;      /* A fragment that joins is still missing. */
@@ -198,6 +224,35 @@ WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uin
 WAITS bool mend_forget(struct mend *mend, struct mend_device *d, const uint8_t blob[16]);
 /* Written since the ring began to move. */
 bool mend_is_young(const struct mend *mend, uint16_t policy, const uint8_t blob[16]);
+
+/* --- Transfers. --- */
+
+struct mend_transfer {
+    struct mend             *mend;
+    struct mend_device      *d;
+    const struct mend_look  *look;
+    const struct blob_owner *owner;
+    uint32_t                 want;      /* Bit per fragment. Before the first step, those that others send are taken out. */
+    uint32_t                 sources;   /* Fragments that are read for it. */
+    /* Sends the segments [from, to). The step that ends the fragment also makes it durable. */
+    WAITS int              (*step)(struct mend_transfer *transfer, uint32_t from, uint32_t to);
+    void                    *ctx;
+    /* The rest is zero at first. */
+    bool                     stepwise;  /* Else there is one step, which calls mend_pace() itself. */
+    bool                     begun, yielded;
+    uint32_t                 next;      /* Segment. */
+    uint32_t                 claimed;   /* Bit per fragment. */
+    int64_t                  renew_at;
+};
+/* -EINPROGRESS: another device is sending some of the fragments. */
+WAITS int mend_transfer_run(struct mend_transfer *transfer);
+/* Where a fragment belongs. Borrowed until the next wait. NULL: not in the ring. */
+const struct ring_device *mend_target(const struct mend *mend, const struct mend_look *look, uint32_t fragment);
+
+/* Makes or renews the claims, if that is due. Before the first step, it sets 'next' and may reduce 'want'. */
+WAITS int mend_claim_renew(struct mend_transfer *transfer);
+void      mend_claim_release(struct mend_transfer *transfer);
+void      mend_claim_answer(struct mend_device *d, const uint8_t blob[16], const Rs__BlobClaim *claim, Rs__BlobClaimReply *ret_reply);
 
 /* --- The queue. --- */
 

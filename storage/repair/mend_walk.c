@@ -190,6 +190,7 @@ WAITS static void judge(struct mend *mend, struct mend_device *d, const struct m
     uint32_t missing = mend_all(look) & ~look->have, todo = missing & look->reach, rank = 0;
     bool possible = missing ? todo && (look->here || look->kind.erasure) : true;
 
+    walk->incomplete += missing != 0;
     if (todo && !(todo & look->here)) {
         uint32_t turn = walk->phase == MEND_SCAN && !d->cursor.all ? d->scans : 0;
 
@@ -458,6 +459,8 @@ WAITS void mend_walk_end(struct mend *mend, struct mend_device *d)
         d->unchecked = 0;
         d->cursor.since_ms = walk->since_ms;
         d->failed = walk->failed;
+        if (walk->incomplete == 0)
+            d->trying_since = 0;
         d->rested_at =
             env_now(mend->env) + (walk->phase == MEND_SCAN
                                       ? 0
@@ -466,7 +469,7 @@ WAITS void mend_walk_end(struct mend *mend, struct mend_device *d)
     }
     if (walk->repaired || walk->deferred || walk->urgent || !walk->sees_all)
         mend_catch_up_within(mend, d, 0);
-    else if (walk->unsettled)
+    else if (walk->unsettled || walk->yielded)
         mend_catch_up_within(mend, d, mend_soon_ms(mend));
     else if (walk->failed)
         mend_catch_up_within(mend, d, mend->o.again_ms);

@@ -82,8 +82,6 @@ void motion_change(struct run *run)
     uint16_t             id = (uint16_t)rng_between(rng, 1, cluster->options.nodes);
     uint32_t             with_weight = 0;
     double               weight = builder_device(m->builder, id)->weight > 0 ? 0 : 100;
-    struct error         err = { 0 };
-    int                  rc;
 
     for (uint16_t i = 1; i <= cluster->options.nodes; i++)
         with_weight += builder_device(m->builder, i)->weight > 0;
@@ -95,7 +93,17 @@ void motion_change(struct run *run)
             publish(cluster, policy, ring);
         return;
     }
-    rc = builder_set_weight(m->builder, id, weight, &err);
+    motion_set_weight(cluster, policy, id, weight);
+}
+
+void motion_set_weight(struct cluster *cluster, uint32_t policy, uint16_t id, double weight)
+{
+    struct rng    *rng = &cluster->sim.rng;
+    struct motion *m = &cluster->motion[policy];
+    struct ring   *last = m->ring[m->rings - 1], *ring;
+    struct error   err = { 0 };
+    int            rc = builder_set_weight(m->builder, id, weight, &err);
+
     if (rc == 0 && cluster->options.grows && m->rings < 8)
         rc = builder_set_part_power(m->builder, (uint8_t)(ring_part_power(last) + 1), &err);
     if (rc == 0)

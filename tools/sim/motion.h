@@ -21,5 +21,7 @@ void motion_lose_blobs(struct cluster *cluster, uint32_t node);
 
 /* For struct scenario: fragments of named blobs that are missing, incomplete, or elsewhere, and rings in motion. Drives the steward. */
 WAITS int motion_unwhole(struct run *run, struct life *life);
+/* Publishes a ring in which the device has this weight. The policy's ring must be at rest. */
+void motion_set_weight(struct cluster *cluster, uint32_t policy, uint16_t id, double weight);
 
 #endif

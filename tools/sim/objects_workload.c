@@ -222,10 +222,10 @@ static WAITS int commit(struct run *run, struct life *life, struct object_put *p
 
 /* kind: WRITE, or SWAP with what is expected. */
 static WAITS void do_put(struct run *run, struct life *life, uint32_t client, uint32_t key, enum history_kind kind,
-                         uint64_t expected, uint64_t (*draw_size)(struct run *, const struct policy *))
+                         uint64_t expected, uint64_t size)
 {
     int64_t                 deadline = deadline_of(life);
-    uint64_t                id = history_value(&run->history), size = draw_size(run, policy_of(run, key));
+    uint64_t                id = history_value(&run->history);
     struct object_condition condition = { 0 };
     struct container       *container = NULL;
     struct object_put      *put = NULL;
@@ -354,13 +354,13 @@ WAITS void objects_step(struct run *run, struct life *life, uint32_t client)
 
     switch (rng_below(run_rng(run), 12)) {
     case 0: case 1: case 2:
-        do_put(run, life, client, key, HISTORY_WRITE, 0, random_size);
+        do_put(run, life, client, key, HISTORY_WRITE, 0, random_size(run, policy_of(run, key)));
         break;
     case 3:
-        do_put(run, life, client, key, HISTORY_SWAP, 0, random_size);
+        do_put(run, life, client, key, HISTORY_SWAP, 0, random_size(run, policy_of(run, key)));
         break;
     case 4:
-        do_put(run, life, client, key, HISTORY_SWAP, last_seen(run, key), random_size);
+        do_put(run, life, client, key, HISTORY_SWAP, last_seen(run, key), random_size(run, policy_of(run, key)));
         break;
     case 5: case 6:
         do_delete(run, life, client, key);
@@ -383,7 +383,14 @@ static uint64_t blob_size(struct run *run, const struct policy *policy)
 
 WAITS void objects_step_blobs(struct run *run, struct life *life, uint32_t client)
 {
-    do_put(run, life, client, (uint32_t)rng_below(run_rng(run), run->scenario->keys), HISTORY_WRITE, 0, blob_size);
+    uint32_t key = (uint32_t)rng_below(run_rng(run), run->scenario->keys);
+
+    do_put(run, life, client, key, HISTORY_WRITE, 0, blob_size(run, policy_of(run, key)));
+}
+
+WAITS void objects_put(struct run *run, struct life *life, uint32_t key, uint64_t size)
+{
+    do_put(run, life, 0, key, HISTORY_WRITE, 0, size);
 }
 
 WAITS int objects_verify(struct run *run, struct life *life, uint32_t key)

@@ -17,6 +17,7 @@
 #include "tools/sim/s3_migration.h"
 #include "tools/sim/s3_uploads.h"
 #include "tools/sim/s3_versions.h"
+#include "tools/sim/slow_repair.h"
 
 #define ROW_NODES(n, replicas)                                                                     \
     .nodes = (n), .row_replicas = (replicas), .disk_bytes = 64 * 1024 * 1024,                      \
@@ -524,7 +525,13 @@ const struct scenario scenarios[] = {
         .name = "nodes", .summary = "the same; also frozen nodes, uneven partitions and wrong clocks",
         .whole_nodes = true, .faults = FAULT_KILL | FAULT_POWER | FAULT_FREEZE | FAULT_PARTITION | FAULT_CLOCK, .steps = 12,
     },
-    {   /* The last: see scenario_of() in cmd/sim.c. */
+    {   /* The last two: see scenario_of() in cmd/sim.c. */
+        .name = "repair-slow", .summary = "a drive is refilled, returns or joins behind a slow link, or is slow itself; a step is 1 MiB of objects",
+        .options = { OBJECT_NODES(5), .gc_ms = 1000, .policies = { "replicated-3", "ec-2-2" } },
+        .faults = FAULT_BREAK, .script = slow_repair_run, .keys = SLOW_REPAIR_KEYS, .steps = 40, .prepare = objects_prepare,
+        .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
+    },
+    {
         .name = "servers", .summary = "whole nodes with guests and routers: leases, fencing, restarts and failover",
         .servers = true, .steps = 9,
     },

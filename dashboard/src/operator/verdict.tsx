@@ -33,6 +33,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     drives_filling: ['ops.check.drivesFilling', DRIVES],
     dispersion: ['ops.check.dispersion'],
     repair_paused: ['ops.check.repairPaused', REPAIR],
+    repair_stalled: ['ops.check.repairStalled', REPAIR],
     class_too_small: ['ops.check.classTooSmall', DRIVES],
     rebuild_held_back: ['ops.check.rebuildHeldBack', DRIVES],
     maintenance: ['ops.check.maintenance', MACHINES],

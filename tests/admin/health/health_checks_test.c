@@ -491,6 +491,13 @@ static void repair_paused(struct cloud_model *m)
           "repair resume");
 }
 
+static void repair_stalled(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.repair = model_json("{'nodes': [{'node': 2, 'seconds_stalled': 0}]}")));
+    judge(m, FACTS(.repair = model_json("{'nodes': [{'node': 2, 'seconds_stalled': 400}]}")),
+          "repair_stalled WARN", "node 2 has made no progress for 6 minutes");
+}
+
 static void rebuild_held_back_and_maintenance(struct cloud_model *m)
 {
     quiet_with(m,
@@ -828,6 +835,7 @@ int main(void)
         CLOUD_MODEL_TEST(single_copy__before_the_new_drives_are_in_a_ring, "aaabc"),
         CLOUD_MODEL_TEST(dispersion, "aaaabc"),
         ON_THREE_MACHINES(repair_paused),
+        ON_THREE_MACHINES(repair_stalled),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),
         ON_THREE_MACHINES(class_too_small),
         ON_THREE_MACHINES(scrub_overdue),

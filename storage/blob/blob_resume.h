@@ -1,0 +1,21 @@
+/* storage/blob/blob_resume.h - what repair needs to move a fragment in steps, and to resume an interrupted one. */
+#ifndef STORAGE_BLOB_RESUME_H
+#define STORAGE_BLOB_RESUME_H
+
+#include "storage/blob/blob.h"
+
+struct blob_store;
+
+/* How many chunks of an unfinished fragment have arrived, from the first on. They are kept for another BLOB_IDLE_MS. */
+uint32_t blob_store_keep_unfinished(struct blob_store *store, const uint8_t blob[BLOB_ID_BYTES],
+                                    uint8_t fragment);
+
+/* After blob_writer_mend(): the devices have the segments before this one, and the writer's bytes begin here. */
+WAITS int blob_writer_resume(struct blob_writer *writer, uint32_t segment);
+/* Waits until the devices have answered for all that was written. That must be whole segments, and more must follow. */
+WAITS int blob_writer_drain(struct blob_writer *writer);
+
+/* The reader waits so much longer before it asks another device. On a full link, a hedge only adds to the queue. */
+void blob_reader_delay_hedges(struct blob_reader *reader, int64_t delay_ns);
+
+#endif
