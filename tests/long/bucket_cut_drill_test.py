@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from testkit import older, s3_client
+from testkit import nova, older, s3_client
 from testkit.bucket_cuts import Churn, differing, during_backup, picture
 from testkit.cloud import PASSWORD, PROGRAM, Report, check, until
 from testkit.fake_s3 import KEYS, FakeS3
@@ -74,18 +74,22 @@ class Drill:
         check(done.returncode == 0, (args, done.stdout, done.stderr))
         return done.stdout
 
+    def consistency(self):
+        backups = nova.Api(self.first, 'admin', PASSWORD).ok(200, 'GET', '/backups')['backups']
+        return [one['consistent'] for one in backups if one['source_type'] == 'bucket']
+
     def upgrade(self):
-        """While a node runs 0.4, backups go on without a cut"""
+        """While a node runs 0.4, backups go on without a cut, and say so"""
         *upgraded, last = self.rack.machines
         for machine in upgraded:
             self.restart(machine, PROGRAM)
         self.restart(last)   # An upgraded proxy takes up the work.
         Churn([last.client()], 'mixed', self.rng, 5)
         self.first.command('protect', 'start', 'far', '--all')
-        check(self.far.buckets['vault'].current('bucket-backups/') and self.total('row_cuts_taken', upgraded) == 0)
+        check(self.consistency() == [False] and self.total('row_cuts_taken', upgraded) == 0)
         self.restart(last, PROGRAM)
         self.rest()
-        check(self.total('row_cuts_taken') > 0)
+        check(self.consistency() == [True] and self.total('row_cuts_taken') > 0)
 
     def prune(self):
         """restic prunes its repository during the backup, and the restored repository passes check --read-data"""
