@@ -145,7 +145,7 @@ static void add_gap(json_t *troubles, const json_t *gap)
                 json_sprintf("%s '%s'%s%s of project %s is not protected: %s", json_text_of(gap, "kind"),
                              json_text_of(gap, "name"), id[0] ? " " : "", id,
                              json_text_of(gap, "project_name"),
-                             error[0] ? error : "its first backup has not ended"),
+                             error[0] ? error : "the first backup of its data has not ended"),
                 error[0] ? "remove the cause, then run 'ringstack protect now'"
                          : "wait; 'ringstack protect status' shows the progress");
 }

@@ -165,36 +165,42 @@ WAITS static int check_as_of(struct source *s)
                      r->target->record.bucket);
 }
 
-/* The backup that was stored last, and when its key was changed; 0: never. */
-struct last_stored {
+/* Of the backups that were deleted or overwritten, the one that was stored last. */
+struct last_hidden {
     uint64_t stored_us, changed_us;
+    const char *opened; /* The name of a backup that is intact; "": none. */
+    uint64_t opened_us; /* When that one was stored. */
 };
 
-static int note_last_stored(void *ctx, const struct target_history *history, struct error *err)
+static int note_hidden(void *ctx, const struct target_history *history, struct error *err)
 {
-    struct last_stored *last = ctx;
+    const char *name = history->key + strlen(SEALED_DUMP_PREFIX);
+    struct last_hidden *last = ctx;
     struct sealed_dump named;
 
     (void)err;
-    if (!history->later.id[0] || history->later.modified_us < last->stored_us ||
-        !sealed_dump_parse_name(history->key + strlen(SEALED_DUMP_PREFIX), &named))
+    if (strcmp(name, last->opened) == 0) {
+        last->opened_us = history->later.modified_us;
         return 0;
-    last->stored_us = history->later.modified_us;
-    last->changed_us =
-        history->now.is_marker || target_version_to_reinstate(history) ? history->now.modified_us : 0;
+    }
+    bool hidden = history->now.is_marker || target_version_to_reinstate(history);
+    if (hidden && history->later.modified_us > last->stored_us && sealed_dump_parse_name(name, &named)) {
+        last->stored_us = history->later.modified_us;
+        last->changed_us = history->now.modified_us;
+    }
     return 0;
 }
 
-/* Retention never deletes the newest backup, so somebody else has. False: nothing shows that. */
-WAITS static bool suggest_as_of(const struct source *s, struct error *ret_advice)
+/* Retention never deletes the newest backup. False: none that is newer than 'opened' was deleted or overwritten. */
+WAITS static bool suggest_as_of(const struct source *s, const char *opened, struct error *ret_advice)
 {
-    struct last_stored last = {0};
+    struct last_hidden last = {.opened = opened};
     const struct target_history_walk walk = {
-        .prefix = SEALED_DUMP_PREFIX, .visit = note_last_stored, .ctx = &last};
+        .prefix = SEALED_DUMP_PREFIX, .visit = note_hidden, .ctx = &last};
     char stored[TIME_ISO_MAX], changed[RESTORE_TIME_MAX];
 
     if (!s->client || s->r->target->as_of_us ||
-        target_walk_histories(s->client, &walk, &(struct error){0}) != 0 || !last.changed_us)
+        target_walk_histories(s->client, &walk, &(struct error){0}) != 0 || last.stored_us <= last.opened_us)
         return false;
     time_iso(last.stored_us, stored);
     error_set(ret_advice, -ENOENT,
@@ -252,7 +258,7 @@ WAITS static int none_found(const struct source *s, bool damaged)
     struct restore *r = s->r;
     const char *where = s->client ? "the target has" : "this machine's drives have";
 
-    if (suggest_as_of(s, &r->err))
+    if (suggest_as_of(s, "", &r->err))
         return r->err.code;
     if (s->client && r->target->as_of_us && !r->backup)
         return error_set(
@@ -330,7 +336,8 @@ int restore_read_backup(struct restore *r)
     else if ((rc = list_backups(&s)) == 0)
         rc = open_newest(&s);
     struct error advice;
-    if (rc == 0 && !r->backup && suggest_as_of(&s, &advice)) /* An older backup would pass for the newest. */
+    if (rc == 0 && !r->backup &&
+        suggest_as_of(&s, r->name, &advice)) /* An older backup would pass for the newest. */
         rc = error_set(&r->err, -E_CONFLICT, "%.200s or name an older backup", advice.text);
     source_done(&s);
     return rc;

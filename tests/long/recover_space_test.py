@@ -87,6 +87,26 @@ def overfill(small, recover, records):
         check(set(vault.current('control-store/')) > before)
 
 
+def lose_bucket(safe):
+    vault.keys.clear()
+    with Site() as old:
+        check(old.client().call('PUT', '/films')[0] == 201)
+        for i in range(VOLUME_MIB // BUCKET_MIB):
+            check(old.client().call('PUT', f'/films/{i}', PATTERN * BUCKET_MIB)[0] == 201)
+        recover = old.add_target(far, safe)
+        old.run('protect', 'start', 'far', '--all')
+    with small_site() as small:
+        check('does not fit' in small.run(*recover, status=1))
+        check('films: this cluster has no space' in small.run(*recover, '--no-space-check', '--give-up', status=3))
+        small.run('cluster', 'restore-report', '--dismiss')
+        small.run('protect', 'now')
+    with Site() as stage:
+        records = re.search(r'not-returned .*admin/films: .* (\S+)', stage.run(*recover, '--rehearsal', status=3))[1]
+    with Site() as large:
+        large.run(*recover, records)
+        check(len(large.client().call('GET', '/films')[2].split()) == VOLUME_MIB // BUCKET_MIB)
+
+
 def main():
     with tempfile.TemporaryDirectory() as safe:
         with Site() as old:
@@ -99,6 +119,8 @@ def main():
             with Disk(large.base + 9, shop.volume) as disk:
                 check(all(disk.read(i * 64 * MIB, MIB) == PATTERN for i in range(VOLUME_MIB)))
             large.run('protect', 'now')
+        with report.test('a bucket that was cut short is named again, with the records that have all of it'):
+            lose_bucket(safe)
     report.exit()
 
 

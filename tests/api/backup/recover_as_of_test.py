@@ -62,11 +62,15 @@ def refuse(new, recover, then):
         for far.denied in set(), {'versioning'}:
             check('keeps no versions' in new.run(*elsewhere, '--as-of', then, status=1))
     with report.test('without the option, a recovery changes nothing and points to it', essential=True):
+        newest = max(vault.current('control-store/'))
+        far.opaque_etags = True   # A repeated upload is no damage.
+        far.store(vault, newest, vault.bodies(newest)[-1])
         names = new.run('cluster', 'restore', '--list', *recover[4:])
         wreck('-backups/')
         check('give --as-of' in new.run(*recover, status=1))
-        far.store(vault, max(vault.current('control-store/')), None)
-        check('--as-of' in new.run(*recover, status=1))
+        for key in sorted(vault.current('control-store/'))[1:]:
+            far.store(vault, key, None)
+        check('name an older backup' in new.run(*recover, status=1))
         wreck('site/')
         far.store(vault, 'site/owner', b'garbage')
         advised = re.search(r'--as-of (\S+)', new.run(*recover, status=1))[1]

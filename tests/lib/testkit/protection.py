@@ -18,8 +18,9 @@ DATA_AT = 300 << 20
 
 
 class Site(Cloud):
-    def __init__(self, *args):
-        super().__init__('--no-compute', '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/', *args)
+    def __init__(self, compute=False):
+        options = () if compute else ('--no-compute',)
+        super().__init__(*options, '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/')
 
     def command(self, *args):
         return [PROGRAM, *args, '--data', self.data]
