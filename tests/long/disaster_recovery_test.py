@@ -514,9 +514,9 @@ def recover(report, new, far, safe, kept, had):
     with report.test('replication and protection go on, and all backups are intact'):
         new.first.shell('ringstack target set offsite --limit none')
         replicate(shop, 'after')
-        until_seen('a point with the attached volumes replaces the old one', lambda: [
+        until_seen('a point with the attached volumes joins the old ones', lambda: [
             (point['status'], len(point['disks'])) for point in points(shop.api, 'source_id=' + had.server)],
-            [('available', 5)].__eq__, SLOW_S, pause=2)
+            lambda found: set(found) == {('available', 5), ('available', 3)}, SLOW_S, pause=2)
         operator.run('volume-backup verify')
     with report.test('the new cloud is healthy'):
         until_seen('health', lambda: new.first.run('ringstack', 'health', '--json').stdout,

@@ -83,8 +83,8 @@ def rehearse(shop, recover, had):
                    if 'ledger' not in path and not path[-1].startswith('x-account-')] == [])
         with report.test('nothing that a rehearsal is asked to do changes the target'):
             point = points(there.api)[0]
-            there.api.ok(202, 'DELETE', '/recovery-points/' + point['id'])
-            until('the point is gone', lambda: point['id'] not in [one['id'] for one in points(there.api)])
+            there.api.ok(409, 'DELETE', '/recovery-points/' + point['id'])
+            there.api.ok(202, 'DELETE', '//v3/backups/' + point['disks'][0]['id'], service='volume')
             made = there.api.ok(202, 'POST', '/recovery-points',
                                 {'recovery_point': {'volume_id': shop.volume, 'target': 'far'}})['recovery_point']
             check('rehearsal' in reaches(there.api, '/recovery-points/' + made['id'], 'error')['fail_reason'])
