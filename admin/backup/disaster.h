@@ -23,6 +23,16 @@
 #define DISASTER_SERVER_FAULT "The server is being recovered from its backup."
 #define NOT_RETURNED "not-returned"
 
+/* For the table of kinds. Each list ends with a NULL 'kind'. */
+struct returning;
+struct disaster_step {
+    const char *kind; /* Of the "wanted" records that it works on. */
+    WAITS int (*run)(struct returning *r);
+    bool prepares; /* The thing is still wanted afterwards. */
+};
+extern const struct disaster_step disaster_bucket_steps[], disaster_image_steps[], disaster_volume_steps[],
+    disaster_server_steps[];
+
 /* Before a node starts its services: waits while the records are replaced, and restarts the node when that begins. */
 WAITS int disaster_hold(struct cloud *cloud, struct error *err);
 bool disaster_is_importing(const struct cloud *cloud);

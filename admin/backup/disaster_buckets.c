@@ -25,7 +25,7 @@ WAITS static int recreate_account(struct returning *r, const Rs__ProtectedAccoun
                             config, protection_deadline(r->cloud->services->protection), &r->err);
 }
 
-int disaster_account(struct returning *r)
+WAITS static int disaster_account(struct returning *r)
 {
     const Rs__ProtectedAccount *a = RECORD_UNPACK(&r->arena, rs__protected_account, r->saved);
     int rc = a ? recreate_account(r, a, false) : -ENOMEM;
@@ -147,7 +147,7 @@ WAITS static int recreate(struct bucket_return *br)
 }
 
 /* All buckets are there before any is filled, so that no client takes a name or finds a setting missing. */
-int disaster_bucket_settings(struct returning *r)
+WAITS static int disaster_bucket_settings(struct returning *r)
 {
     struct bucket_return br;
     struct fates newer;
@@ -222,7 +222,7 @@ static bool set_present(struct protection *pr, void *record, const void *arg, st
 
 /* The series of a name are tried from the newest on, until one returns. One that has snapshots and did not return stays
  * absent, so that they are never deleted. */
-int disaster_bucket(struct returning *r)
+WAITS static int disaster_bucket(struct returning *r)
 {
     struct protection *pr = r->cloud->services->protection;
     struct bucket_return br;
@@ -251,7 +251,7 @@ int disaster_bucket(struct returning *r)
 /* --- Volume backups in the cluster. --- */
 
 /* The bucket's backup may have caught it unfinished, so it is verified. */
-int disaster_local_backup(struct returning *r)
+WAITS static int disaster_local_backup(struct returning *r)
 {
     struct protection *pr = r->cloud->services->protection;
     const Rs__CinderBackup *saved = RECORD_UNPACK(&r->arena, rs__cinder_backup, r->saved);
@@ -282,3 +282,9 @@ int disaster_local_backup(struct returning *r)
                          "it was stored in the cluster, and its bucket has no backup that holds it");
     return rc ? rc : disaster_write(r, &stored, NULL);
 }
+
+const struct disaster_step disaster_bucket_steps[] = {{"account", disaster_account, false},
+                                                      {"bucket", disaster_bucket_settings, true},
+                                                      {"bucket", disaster_bucket, false},
+                                                      {"volume-backup", disaster_local_backup, false},
+                                                      {0}};

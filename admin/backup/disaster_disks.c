@@ -298,7 +298,7 @@ WAITS static int return_copy(struct returning *r, Rs__GlanceImage *saved, Rs__Gl
     return rc;
 }
 
-int disaster_image(struct returning *r)
+WAITS static int disaster_image(struct returning *r)
 {
     Rs__GlanceImage *saved = RECORD_UNPACK(&r->arena, rs__glance_image, r->saved), *image = NULL;
     struct stored_record stored;
@@ -329,6 +329,8 @@ int disaster_image(struct returning *r)
     image->status = strcmp(saved->status, "deactivated") == 0 ? saved->status : "active";
     return disaster_write(r, &stored, lost ? NULL : &image->base);
 }
+
+const struct disaster_step disaster_image_steps[] = {{"image", disaster_image, false}, {0}};
 
 /* --- Volumes. --- */
 
@@ -372,7 +374,7 @@ WAITS static int revive_volume(struct disk_return *d, const Rs__CinderVolume *sa
     return rc ? rc : disaster_write(r, stored, &v->base);
 }
 
-int disaster_volume(struct returning *r)
+WAITS static int disaster_volume(struct returning *r)
 {
     Rs__CinderVolume *saved = RECORD_UNPACK(&r->arena, rs__cinder_volume, r->saved), *v = NULL;
     struct stored_record stored;
@@ -399,6 +401,8 @@ int disaster_volume(struct returning *r)
         return r->gives_up && strcmp(v->status, "error_deleting") == 0 ? 0 : delete_volume(r, v, &stored);
     return strcmp(v->status, "restoring-backup") == 0 ? revive_volume(&d, saved, v, &stored, policy) : 0;
 }
+
+const struct disaster_step disaster_volume_steps[] = {{"volume", disaster_volume, false}, {0}};
 
 /* --- Servers. --- */
 
@@ -564,7 +568,7 @@ WAITS static int await_start(struct returning *r, Rs__NovaServer *server, const 
     return disaster_write(r, stored, &server->base);
 }
 
-int disaster_server(struct returning *r)
+WAITS static int disaster_server(struct returning *r)
 {
     struct server_return s = {.r = r, .saved = RECORD_UNPACK(&r->arena, rs__nova_server, r->saved)};
     Rs__NovaServer *server = NULL;
@@ -589,6 +593,8 @@ int disaster_server(struct returning *r)
     rc = disaster_write(r, &stored, &server->base);
     return rc ? rc : -EAGAIN;
 }
+
+const struct disaster_step disaster_server_steps[] = {{"server", disaster_server, false}, {0}};
 
 /* --- Backups. --- */
 

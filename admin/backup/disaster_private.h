@@ -25,15 +25,7 @@ struct returning {
 };
 
 /* A step returns 0 when the thing has come back or has a finding. -EAGAIN: it waits for other work. */
-WAITS int disaster_account(struct returning *r);
-WAITS int disaster_bucket_settings(struct returning *r);
-WAITS int disaster_bucket(struct returning *r);
-WAITS int disaster_local_backup(struct returning *r);
 WAITS int disaster_target(struct returning *r);
-WAITS int disaster_image(struct returning *r);
-WAITS int disaster_volume(struct returning *r);
-WAITS int disaster_server(struct returning *r);
-WAITS int disaster_versions(struct returning *r);
 /* At the end: deletes the records of backups that retention had deleted, and reports those that nothing has claimed. */
 WAITS int disaster_settle_backups(struct returning *r);
 

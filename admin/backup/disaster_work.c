@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/task_each.h"
 #include "admin/backup/disaster_private.h"
+#include "admin/backup/kinds.h"
 #include "admin/json_record.h"
 #include "admin/proxy_call.h"
 #include "control/sealed_dump.h"
@@ -18,19 +19,6 @@ enum {
     AT_ONCE = 3,
     RETRY_TICKS = 5 /* After a pass with a failure. */
 };
-
-/* In the order of a pass. Guests start last, when what they use is there. */
-static const struct step {
-    const char *kind;
-    WAITS int (*run)(struct returning *r);
-    bool prepares; /* The thing is still wanted afterwards. */
-} steps[] = {{"account", disaster_account, false}, {"bucket", disaster_bucket_settings, true},
-             {"bucket", disaster_bucket, false},   {"volume-backup", disaster_local_backup, false},
-             {"target", disaster_target, false},   {"image", disaster_image, false},
-             {"volume", disaster_volume, false},   {"server", disaster_server, false}};
-
-/* After all of those, since it can take days and no guest needs it. */
-static const struct step last_step = {DISASTER_VERSIONS, disaster_versions, false};
 
 /* --- Records. --- */
 
@@ -101,7 +89,7 @@ WAITS static int report_not_reinstated(void *ctx, const char *why)
     return disaster_report(r, &(struct finding){r->kind, r->id, "", NOT_RETURNED}, why);
 }
 
-int disaster_versions(struct returning *r)
+WAITS static int disaster_versions(struct returning *r)
 {
     const struct target_reinstatement how = {arena_str(&r->arena, r->saved), note_reinstated,
                                              r->gives_up ? report_not_reinstated : NULL, r};
@@ -114,7 +102,7 @@ int disaster_versions(struct returning *r)
 struct pass {
     struct cloud *cloud;
     const json_t *state;
-    const struct step *step;
+    const struct disaster_step *step;
     struct control_entry *entries;
     uint32_t left; /* Things that are still wanted. */
     struct error obstacle;
@@ -158,8 +146,9 @@ WAITS static void run_one(void *arg, uint32_t at)
     arena_done(&r.arena);
 }
 
-WAITS static int run_step(struct pass *p)
+WAITS static int run_step(struct pass *p, const struct disaster_step *step)
 {
+    p->step = step;
     struct protection *pr = p->cloud->services->protection;
     char from[CONTROL_KEY_MAX + 2], to[64];
     size_t from_size = (size_t)snprintf(from, sizeof from, DISASTER_WANTED "%s/", p->step->kind);
@@ -268,16 +257,15 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 {
     struct protection *pr = cloud->services->protection;
     struct pass p = {.cloud = cloud, .state = state};
-    int rc = 0;
 
     pr->progress.working = true;
-    for (size_t i = 0; rc == 0 && i < sizeof steps / sizeof steps[0]; i++) {
-        p.step = &steps[i];
-        rc = run_step(&p);
-    }
-    p.step = &last_step;
-    if (rc == 0 && p.left == 0)
-        rc = run_step(&p);
+    int rc = run_step(&p, &(struct disaster_step){"target", disaster_target, false});
+    for (uint32_t i = 0; backup_kind_at(i); i++)
+        for (const struct disaster_step *step = backup_kind_at(i)->recovery_steps;
+             rc == 0 && step && step->kind; step++)
+            rc = run_step(&p, step);
+    if (rc == 0 && p.left == 0) /* It can take days, and no guest needs it. */
+        rc = run_step(&p, &(struct disaster_step){DISASTER_VERSIONS, disaster_versions, false});
     pr->progress.obstacle = p.obstacle;
     if (rc || p.left)
         return rc ? rc : p.obstacle.code;

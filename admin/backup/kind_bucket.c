@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "base/text.h"
+#include "admin/backup/disaster.h"
 #include "admin/backup/bucket_restore.h"
 #include "proxy/object/manifest.h"
 #include "proxy/s3/call.h"
@@ -396,4 +397,5 @@ const struct backup_kind backup_kind_bucket = {
     .restore_options = "name to_project in_place prefix object delete_extra all_settings bypass_policy",
     .run_job = bucket_restore_run,
     .may_delete = backup_refuse_deletion,
+    .recovery_steps = disaster_bucket_steps,
 };

@@ -3,6 +3,7 @@
  * A restore fills a disk that has the restore's ID. The new image appears only when that disk is whole. */
 #include <stdio.h>
 
+#include "admin/backup/disaster.h"
 #include "admin/backup/kinds.h"
 #include "admin/backup/protection_private.h"
 #include "compute/image/saving.h"
@@ -235,4 +236,5 @@ const struct backup_kind backup_kind_image = {
     .run_job = run_job,
     .undo_job = undo_job,
     .may_delete = backup_refuse_deletion,
+    .recovery_steps = disaster_image_steps,
 };

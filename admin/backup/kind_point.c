@@ -1,6 +1,7 @@
 /* admin/backup/kind_point.c - servers and volumes in the table of kinds. Their backups are recovery points. */
 #include <stdio.h>
 
+#include "admin/backup/disaster.h"
 #include "admin/backup/kinds.h"
 #include "control/mirror_kind.h"
 #include "proxy/block/api/backups.h"
@@ -113,6 +114,7 @@ const struct backup_kind backup_kind_server = {
     .restore = plan_restore,
     .restore_options = "name to_project in_place flavor networks",
     .may_delete = backup_is_released,
+    .recovery_steps = disaster_server_steps,
 };
 
 const struct backup_kind backup_kind_volume = {
@@ -124,4 +126,5 @@ const struct backup_kind backup_kind_volume = {
     .restore = plan_restore,
     .restore_options = "name to_project in_place",
     .may_delete = backup_is_released,
+    .recovery_steps = disaster_volume_steps,
 };

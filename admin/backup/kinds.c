@@ -9,6 +9,11 @@ static const struct backup_kind *const kinds[] = {&backup_kind_bucket, &backup_k
                                                   &backup_kind_volume, &backup_kind_server,
                                                   &backup_kind_control_store};
 
+const struct backup_kind *backup_kind_at(uint32_t index)
+{
+    return index < REST_COUNT(kinds) ? kinds[index] : NULL;
+}
+
 const struct backup_kind *backup_kind_named(const char *name)
 {
     for (uint32_t i = 0; i < REST_COUNT(kinds); i++)

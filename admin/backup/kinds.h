@@ -44,11 +44,15 @@ struct backup_kind {
                           Rs__RecoveryRestore *restore); /* Or NULL. */
     /* May a user delete the backup now? */
     bool (*may_delete)(struct cloud *cloud, const struct backup_entry *entry, struct error *why);
+    /* How `cluster recover` brings the kind back; see disaster.h. NULL: the command itself does. */
+    const struct disaster_step *recovery_steps;
 };
 
 extern const struct backup_kind backup_kind_server, backup_kind_volume, backup_kind_image, backup_kind_bucket,
     backup_kind_control_store;
 const struct backup_kind *backup_kind_named(const char *name); /* Or NULL. */
+/* A kind follows those that it uses. NULL: past the last. */
+const struct backup_kind *backup_kind_at(uint32_t index);
 
 /* The backups of every kind that projects have. A NULL 'project' stands for all. */
 WAITS void backups_each(struct cloud *cloud, const char *project, backup_visit visit, void *ctx);
