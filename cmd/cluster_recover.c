@@ -29,6 +29,7 @@ struct recovering {
     struct restore_options given;
     struct restore_needs needs;
     bool checks_space;
+    bool begun;            /* The cluster only lacks the file of the records. */
     bool give_up, steered; /* 'steered': the cluster has this command's target and options. */
     char line[512];        /* The last line of progress, without its bytes. */
     time_t said_at;
@@ -46,7 +47,7 @@ WAITS static void read_records(struct env *env, void *arg)
     r->rc = restore_read_backup(r);
     if (r->rc == 0)
         r->rc = restore_prepare(r);
-    if (r->rc == 0 && x->checks_space && x->needs.bytes == NULL)
+    if (r->rc == 0 && !x->begun && x->needs.bytes == NULL)
         r->rc = restore_measure_needs(r, &x->needs);
 }
 
@@ -98,11 +99,17 @@ static int check_needs(struct recovering *x)
     struct client *c = &x->client;
     json_t *answer = NULL;
 
-    if (x->needs.all_hidden && !x->give_up)
-        return error_set(&c->err, -E_CONFLICT,
-                         "the backups that the records name were deleted or overwritten; give --as-of with a "
-                         "time before that, or --give-up to recover without them");
+    if (x->needs.most_hidden && !x->give_up)
+        return error_set(
+            &c->err, -E_CONFLICT,
+            "most backups that the records name were deleted or overwritten; give --as-of with a "
+            "time before that, or --give-up to recover without them");
+    if (!x->checks_space)
+        return 0;
     int rc = client_call(c, "POST", "/recovery/room", json_pack("{s:[O]}", "needs", x->needs.bytes), &answer);
+    if (rc == -ENOSYS)
+        return error_set(&c->err, rc,
+                         "the node is too old to check the space; upgrade it, or give --no-space-check");
     if (rc)
         return rc;
     bool fits = flag_of(answer, "fits");
@@ -123,7 +130,7 @@ static int import_records(struct recovering *x, const json_t *status)
     struct restore *r = &x->restore;
     struct client *c = &x->client;
 
-    x->checks_space &= !flag_of(status, "lacks_records"); /* That recovery has begun. */
+    x->begun = flag_of(status, "lacks_records");
     r->data = c->data;
     r->cluster = strtoull(string_of(status, "cluster"), NULL, 16);
     int rc = kernel_main(&options, read_records, x);
@@ -132,7 +139,7 @@ static int import_records(struct recovering *x, const json_t *status)
         return error_set(&c->err, -E_CONFLICT, "%s",
                          r->err.text[0] ? r->err.text : error_text(rc ? rc : r->rc));
     }
-    if (x->checks_space && (rc = check_needs(x)) != 0) {
+    if (!x->begun && (rc = check_needs(x)) != 0) {
         keyset_done(&r->records);
         return rc;
     }
@@ -140,9 +147,9 @@ static int import_records(struct recovering *x, const json_t *status)
              r->data);
     rc = write_records(r, x->file, &c->err);
     keyset_done(&r->records);
-    if (rc == 0 && !flag_of(status, "lacks_records"))
-        rc = client_call(c, "POST", "/recovery/import", json_pack("{s:b}", "as_of", x->given.as_of != NULL),
-                         NULL);
+    if (rc == 0 && !x->begun)
+        rc = client_call(c, "POST", "/recovery/import",
+                         json_pack("{s:o*}", "as_of", flag_if_set(x->given.as_of != NULL)), NULL);
     if (rc)
         delete_file(x);
     if (rc == 0 && !c->json)
@@ -227,9 +234,10 @@ static void say_progress(struct recovering *x, const json_t *status)
     else if (strcmp(phase, "backups") == 0)
         snprintf(line, sizeof line, "importing the backups of servers, volumes and images");
     else if (strcmp(string_of(status, "kind"), DISASTER_VERSIONS) == 0)
-        snprintf(line, sizeof line,
-                 "the data is back; making the earlier versions at the target current again%s%s",
-                 obstacle[0] ? "; retrying " : "", obstacle);
+        snprintf(
+            line, sizeof line,
+            "the data is back; backups resume when the earlier versions at the target are current again%s%s",
+            obstacle[0] ? "; retrying " : "", obstacle);
     else if (strcmp(phase, "data") == 0)
         snprintf(line, sizeof line, "bringing back data: %lld of %lld done%s%s",
                  total - number_of(status, "left"), total, obstacle[0] ? "; retrying " : "", obstacle);

@@ -256,9 +256,9 @@ WAITS static int report_contents(struct disk_return *d, const char *kind, const 
     int rc = disk_count_data(r->cloud->services->disks, &count,
                              protection_deadline(r->cloud->services->protection), &bytes, &r->err);
 
-    if (rc)
+    if (rc && !disaster_is_final(r, rc))
         return rc;
-    if (bytes)
+    if (rc || bytes)
         return disaster_report_age(r, d->project, name, d->saved_at, newer_failure(d));
     time_iso((uint64_t)d->saved_at, time);
     const char *more = newer_failure(d);

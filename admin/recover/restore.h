@@ -68,7 +68,7 @@ void restore_inherit_losses(struct restore *r, struct keyset *findings);
 struct restore_needs {
     json_t
         *bytes; /* By the name of the storage policy, or "" for the default one. Before copies and parity. */
-    bool all_hidden; /* The bucket has versions, and every backup that was looked at is missing or damaged. */
+    bool most_hidden; /* The bucket has versions, and most of the newest backups are missing or damaged. */
 };
 WAITS int restore_measure_needs(struct restore *r, struct restore_needs *ret);
 

@@ -1,6 +1,6 @@
 /* admin/recover/restore_needs.c - see restore.h: how much data a recovery will write, by storage policy.
  *
- * A backup that cannot be read now, or is at another target, counts with what the records say of it. */
+ * A disk whose backup cannot be read now, or is at another target, counts with its full size. */
 #include "admin/recover/restore.h"
 
 #include "base/json.h"
@@ -15,6 +15,8 @@
 #include "proxy/bucket_backup/bucket_backup.h"
 #include "proxy/target/pool.h"
 #include "proxy/target/versions.h"
+
+#define GIB (INT64_C(1) << 30)
 
 enum {
     READS_AT_ONCE = 8,
@@ -32,6 +34,7 @@ struct measuring {
     json_t *recorded;          /* Keys: the prefixes of the backups that the records have. */
     json_t *buckets;           /* By container: {"id", "time"} of its newest series. */
     uint32_t read, unreadable; /* Backups that were measured, and those that are missing or damaged. */
+    uint32_t unmeasured;       /* Disks that count with their full size. */
     const struct control_entry *wanted; /* The first of the kind that is being measured. */
     const struct measured_kind *kind;
     bool failed; /* Memory ran out. */
@@ -145,8 +148,8 @@ WAITS static int note_listed(void *ctx, struct slice prefix, struct error *err)
 
 /* --- Each kind. --- */
 
-WAITS static uint64_t measure_disk(struct measuring *m, const char *source, bool compressed,
-                                   struct arena *arena)
+WAITS static uint64_t measure_disk(struct measuring *m, const char *source, int64_t full_bytes,
+                                   bool compressed, struct arena *arena)
 {
     const json_t *disk = json_object_get(m->disks, source);
     uint8_t key[BACKUP_KEY_BYTES] = {0};
@@ -154,12 +157,16 @@ WAITS static uint64_t measure_disk(struct measuring *m, const char *source, bool
     uint64_t plain_bytes = (uint64_t)json_number_of(disk, "recorded_bytes"), packed_bytes = plain_bytes;
     struct error why = {0};
 
-    if (place.prefix.size == 0)
-        return plain_bytes;
-    int rc = open_series_key(m, place.prefix, arena, key, &why);
+    if (disk == NULL)
+        return 0;
+    int rc = place.prefix.size ? open_series_key(m, place.prefix, arena, key, &why) : -ENODEV;
     if (rc == 0)
         rc = backup_measure(&m->tools, &place, &plain_bytes, &packed_bytes, &why);
     explicit_bzero(key, sizeof key);
+    if (rc && rc != -ENOENT && rc != -E_CORRUPT) {
+        m->unmeasured++;
+        return (uint64_t)full_bytes;
+    }
     count_result(m, rc);
     return compressed ? packed_bytes : plain_bytes;
 }
@@ -170,7 +177,7 @@ WAITS static void measure_volume(struct measuring *m, const void *record, struct
     const char *encrypted = strchr(v->policy, ':');
 
     add_bytes(m, encrypted ? encrypted + 1 : v->policy,
-              measure_disk(m, v->id, v->compress && !encrypted, arena));
+              measure_disk(m, v->id, v->size * GIB, v->compress && !encrypted, arena));
 }
 
 WAITS static void measure_server(struct measuring *m, const void *record, struct arena *arena)
@@ -179,13 +186,13 @@ WAITS static void measure_server(struct measuring *m, const void *record, struct
 
     for (size_t i = 0; i < s->n_disks; i++)
         if (s->disks[i]->volume_id[0] == '\0' && (s->host[0] || !s->shelved_image[0]))
-            add_bytes(m, "", measure_disk(m, s->disks[i]->disk_id, false, arena));
+            add_bytes(m, "", measure_disk(m, s->disks[i]->disk_id, s->disks[i]->size * GIB, false, arena));
 }
 
 WAITS static void measure_image(struct measuring *m, const void *record, struct arena *arena)
 {
     const Rs__GlanceImage *image = record;
-    uint64_t bytes = measure_disk(m, arena_printf(arena, "image %s", image->id), false, arena);
+    uint64_t bytes = measure_disk(m, arena_printf(arena, "image %s", image->id), image->size, false, arena);
 
     for (size_t i = 0; i < image->n_copies; i++)
         add_bytes(m, image->copies[i]->store, bytes);
@@ -272,8 +279,12 @@ int restore_measure_needs(struct restore *r, struct restore_needs *ret)
     int rc = m.tools.target && m.bytes ? measure_all(&m) : error_set(&r->err, -ENOMEM, "no memory");
     bool hidden = rc == 0 && m.unreadable && has_versions(r);
     if (rc == 0)
-        *ret = (struct restore_needs){json_incref(m.bytes), hidden && m.unreadable == m.read};
-    if (hidden && !ret->all_hidden)
+        *ret = (struct restore_needs){json_incref(m.bytes), hidden && 2 * m.unreadable > m.read};
+    if (m.unmeasured)
+        r->notify("warning: %u disks count with their full size, since their backups are at another target "
+                  "or cannot be read now",
+                  m.unmeasured);
+    if (hidden && !ret->most_hidden)
         r->notify("warning: %u of %u newest backups are missing or damaged; if they were deleted or "
                   "overwritten, --as-of can read their earlier versions",
                   m.unreadable, m.read);

@@ -13,10 +13,11 @@
 #define WAIT_US_MAX (INT64_C(600) * 1000000) /* For that quiet. */
 
 enum {
-    FILLS_MAX = 12,               /* After so many extra runs, a source is no longer new. */
-    EMPTY_LINKS_MAX = 64,         /* Earlier backups that are looked at to see that one is empty. */
-    GROWTH_PART = 4,              /* A new disk outgrows a point by this fraction of the point's data, */
-    GROWTH_BYTES_MAX = 256 << 20, /* or by so many bytes. */
+    FILLS_MAX = 12,                  /* After so many extra runs in a row, a source is no longer new. */
+    EMPTY_LINKS_MAX = 64,            /* Earlier backups that are looked at to see that one is empty. */
+    GROWTH_PART = 4,                 /* A new disk outgrows a point by this fraction of the point's data, */
+    GROWTH_BYTES_MAX = 256 << 20,    /* or by so many bytes. */
+    REQUESTED_GROWTH_MIN = 16 << 20, /* Fewer bytes do not outgrow a point that an operator asked for. */
     QUIET_BYTES = 1 << 20,
     FILL_ARENA = 16 * 1024 * 1024
 };
@@ -24,8 +25,9 @@ enum {
 
 struct comparison {
     struct recovery *recovery;
-    bool is_new,
-        is_first; /* The source is in its first day; the point is the one that its creation brought. */
+    const Rs__RecoverySchedule *schedule;
+    const Rs__RecoveryPoint *point;
+    int64_t requested_at;   /* Of the plan. */
     bool watched, outgrown; /* True of some disk. */
     uint64_t written_bytes;
 };
@@ -39,20 +41,36 @@ static const ProtobufCMessage *cinder_record(const struct recovery *recovery, co
     return record ? record->message : NULL;
 }
 
-/* Each filling begins the day anew. An operator's request ends it: that backup has what the operator meant to save. */
-static bool is_new(const struct recovery *recovery, const Rs__RecoverySchedule *s,
-                   const Rs__ProtectionPlan *plan)
+/* Since when the disk is new; 0: it is not. Each filling begins its day anew. */
+static int64_t new_since(const struct comparison *c, const char *disk_id)
 {
-    const struct mirror_record *server = mirror_get(&recovery->nova->rest.mirror, SERVER, s->source_id);
-    const Rs__CinderVolume *volume =
-        (const Rs__CinderVolume *)cinder_record(recovery, "volume/", s->source_id);
-    int64_t since = s->filled_at;
+    const Rs__RecoverySchedule *s = c->schedule;
+    const struct mirror_record *server = mirror_get(&c->recovery->nova->rest.mirror, SERVER, s->source_id);
+    const Rs__CinderVolume *volume = (const Rs__CinderVolume *)cinder_record(c->recovery, "volume/", disk_id);
+    int64_t day_ago = recovery_now_us(c->recovery) - PROTECTION_DAY_US,
+            since = server ? SERVER_OF(server)->created_at : 0;
 
-    if (since == 0 && server)
-        since = SERVER_OF(server)->created_at;
-    if (since == 0 && volume)
+    if (s->filled_at > day_ago && s->fills >= FILLS_MAX)
+        return 0;
+    if (volume)
         since = volume->created_at;
-    return since > plan->requested_at && recovery_now_us(recovery) - since < PROTECTION_DAY_US;
+    if (s->filled_at > since)
+        since = s->filled_at;
+    return since > day_ago ? since : 0;
+}
+
+/* How much a disk may get before it has outgrown a point that holds some of its data. */
+static uint64_t allowed_growth(const struct comparison *c, int64_t since, uint64_t held_bytes)
+{
+    uint64_t bytes =
+        held_bytes / GROWTH_PART < GROWTH_BYTES_MAX ? held_bytes / GROWTH_PART : GROWTH_BYTES_MAX;
+
+    if (since > c->requested_at)
+        return c->point->run == 1 ? 0 : bytes;
+    if (recovery_now_us(c->recovery) - c->point->updated_at <
+        QUIET_US) /* The operator's command has to see its point count. */
+        return UINT64_MAX;
+    return bytes > REQUESTED_GROWTH_MIN ? bytes : REQUESTED_GROWTH_MIN;
 }
 
 static const Rs__RecoveryPoint *newest_point(const struct recovery *recovery, const Rs__RecoverySchedule *s)
@@ -94,20 +112,20 @@ WAITS static int count_data(struct recovery *recovery, const struct disk_count *
 WAITS static int compare_disk(struct comparison *c, const Rs__RecoveryPart *part)
 {
     const struct disk_id disk = disk_id_of(part->disk_id), snapshot = disk_id_of(part->id);
+    int64_t since = new_since(c, part->disk_id);
     const struct disk_count held = {disk, &snapshot, NULL,
-                                    c->is_new ? (uint64_t)GROWTH_BYTES_MAX * GROWTH_PART : 1};
+                                    since ? (uint64_t)GROWTH_BYTES_MAX * GROWTH_PART : 1};
     uint64_t held_bytes = 0, written_bytes = 0;
     int rc = is_known_empty(c->recovery, part->id) ? 0 : count_data(c->recovery, &held, &held_bytes);
 
-    if (rc || (held_bytes && !c->is_new))
+    if (rc || (held_bytes && !since))
         return rc == -ENOENT ? 0 : rc;
     rc = count_data(c->recovery,
                     &(struct disk_count){disk, NULL, held_bytes ? &snapshot : NULL, COUNTED_BYTES_MAX},
                     &written_bytes);
     c->watched = true;
     c->written_bytes += written_bytes;
-    c->outgrown |=
-        written_bytes > (c->is_first ? 0 : held_bytes / GROWTH_PART) || written_bytes >= GROWTH_BYTES_MAX;
+    c->outgrown |= written_bytes > (held_bytes ? allowed_growth(c, since, held_bytes) : 0);
     return rc == -ENOENT ? 0 : rc;
 }
 
@@ -123,8 +141,8 @@ static bool note_comparison(Rs__RecoverySchedule *s, const struct comparison *c,
         return false;
     if (s->outgrown_point != taken_at) {
         s->outgrown_point = taken_at;
+        s->fills = now_us - s->filled_at < PROTECTION_DAY_US ? s->fills + 1 : 1;
         s->filled_at = now_us;
-        s->fills++;
     } else if (c->written_bytes < s->filled_bytes + QUIET_BYTES || now_us - s->filled_at > WAIT_US_MAX) {
         return false;
     }
@@ -146,9 +164,8 @@ WAITS static void compare_source(struct recovery *recovery, struct protection_pl
     if (point == NULL || point->taken_at == s->settled_point ||
         (point = record_copy(arena, &point->base)) == NULL)
         return;
-    struct comparison c = {.recovery = recovery,
-                           .is_new = s->fills < FILLS_MAX && is_new(recovery, s, plan),
-                           .is_first = point->run == 1};
+    struct comparison c = {
+        .recovery = recovery, .schedule = s, .point = point, .requested_at = plan->requested_at};
     for (size_t i = 0; i < point->n_parts; i++)
         if (compare_disk(&c, point->parts[i]) != 0)
             return;

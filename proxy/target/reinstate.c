@@ -20,7 +20,7 @@ struct reinstating {
     struct error failure; /* The first of a worker. */
 };
 
-/* Backups never change an object. So of a key that is newer than the time, the first version is the genuine one. */
+/* Backups write a key again only to repair it. So of a key that is newer than the time, the first version counts. */
 const struct target_version *target_version_to_reinstate(const struct target_history *history)
 {
     const struct target_version *wanted = &history->then, *now = &history->now;
@@ -67,10 +67,11 @@ WAITS static int reinstate_key(struct reinstating *r, struct target_client *clie
     int rc = copy_version(client, history->key, version->id, arena, err);
     if (rc == 0)
         r->copied_bytes += version->size;
-    if (rc == 0 || rc == -ECANCELED || r->how->given_up == NULL)
+    if ((rc != -E_FORBIDDEN && rc != -E_SYNTAX && rc != -E_CONFLICT) || r->how->given_up == NULL)
         return rc;
     rc = r->how->given_up(r->how->ctx, err->text);
-    if (rc)
+    /* A delete marker would replace a null version for good. */
+    if (rc || history->now.is_marker || strcmp(history->now.id, "null") == 0)
         return rc;
     return target_send(client, &(struct target_call){.method = "DELETE", .key = slice_str(history->key)},
                        arena, &answer, err);

@@ -49,7 +49,7 @@ const struct target_version *target_version_to_reinstate(const struct target_his
 struct target_reinstatement {
     const char *after; /* What 'settled' was last told; any other text begins anew. */
     WAITS int (*settled)(void *ctx, const char *key, uint64_t copied_bytes);
-    /* Is told of a version that cannot be copied. The key then gets a delete marker, so that no backup builds on
+    /* Is told of a version whose copy is refused. The key then gets a delete marker, so that no backup builds on
      * other bytes. NULL: such a version is an error. */
     WAITS int (*given_up)(void *ctx, const char *why);
     void *ctx;

@@ -40,6 +40,10 @@ with tempfile.TemporaryDirectory() as safe:
         until('the status names the server', lambda: unprotected_servers(old) == [server], 15)
         until('the server has another backup', lambda: unprotected_servers(old) == [], 120)
         check(len(points(lab.api, 'source_id=' + server)) == 2)
+        old.run('protect', 'now')   # The volume is still new after that.
+        with Disk(old.base + 9, volume['id']) as disk:
+            disk.write(0, payload('more', 1 << 20) * 17)
+        until('the status names the server again', lambda: unprotected_servers(old) == [server], 60)
     with Site() as stage, report.test('a recovery from before the second backup names the empty volume'):
         result = stage.run(*recover, '--rehearsal', '--as-of', then, '--json', status=3)
         check(('empty', 'volume') in [one[:2] for one in findings(result)] and ('server', 'guest') in returned(result))

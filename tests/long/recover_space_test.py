@@ -73,6 +73,10 @@ def overfill(small, recover, records):
             needed, raw = map(float, re.search(r'needs (\S+) MiB \((\S+) MiB with redundancy', said).groups())
             check('does not fit' in said and 1 < needed / (VOLUME_MIB + BUCKET_MIB) < 1.1 and round(raw / needed) == 3)
         check(writes == [] and small.run('cluster', 'recovery-key', 'check', small.data + '/recovery-key') == users)
+    with report.test('a backup that cannot be read now does not pass for a small one', essential=True):
+        far.refuse = lambda method, key, query: '/part-' in key and (403, 'AccessDenied')
+        check('full size' in small.run(*recover, status=1))
+        far.refuse = None
     with report.test('when space runs out all the same, the progress and the report say so', essential=True):
         with subprocess.Popen(small.command(*recover, '--no-space-check'), stdout=subprocess.PIPE, text=True) as run:
             line = next(line for line in run.stdout if 'retrying' in line)

@@ -67,7 +67,7 @@ def refuse(new, recover, then):
         far.store(vault, newest, vault.bodies(newest)[-1])
         names = new.run('cluster', 'restore', '--list', *recover[4:])
         wreck('-backups/')
-        check('give --as-of' in new.run(*recover, status=1))
+        check('give --as-of' in new.run(*recover, '--no-space-check', status=1))
         for key in sorted(vault.current('control-store/'))[1:]:
             far.store(vault, key, None)
         check('name an older backup' in new.run(*recover, status=1))
