@@ -19,14 +19,15 @@ static const struct recovery_kind backups_of_all = {.columns = {COLUMNS, "projec
 static const struct recovery_kind restore_requests = {.path = "/backups", .one = "restore"};
 static const struct recovery_kind object_rows = {.columns = {"type", "size", "modified_at", "name"}};
 
-/* After a request has failed: is the proxy of a release before 0.5, which has only recovery points? */
+/* After a request has failed: is the proxy of a release before 0.5, which has only recovery points?
+ * The access rules of an application credential may also name only their routes. */
 static bool lacks_backups(struct recovery_command *c)
 {
     const char *const query[] = {"limit", "1", NULL};
     struct error err = {0};
 
     json_decref(api_client_call(c->api, &(struct api_request){"GET", backups.path, .query = query}, &err));
-    return strstr(err.text, "(HTTP 404)") != NULL;
+    return strstr(err.text, "(HTTP 404)") || strstr(err.text, "(HTTP 401)") || strstr(err.text, "(HTTP 403)");
 }
 
 /* The body has each option that was given, under the option's name. NULL: a text is not UTF-8. */
@@ -104,12 +105,12 @@ static int restore_backup(int argc, char **argv)
          "put the ports of network OLD, or all, on NEW; 'none' leaves them out", &networks, 0, 0},
         {"prefix", CLI_STRING, "PREFIX", "only the bucket's objects whose names begin so", &prefix, 0, 0},
         {"object", CLI_STRING, "NAME", "only this object of the bucket", &object, 0, 0},
-        {"all-settings", CLI_BOOL, NULL,
-         "give the new bucket the saved grants, website, expiry and Object Lock too", &settings, 0, 0},
+        {"all-settings", CLI_BOOL, NULL, "also restore a bucket's grants, website, expiry and Object Lock",
+         &settings, 0, 0},
         {"delete-extra", CLI_BOOL, NULL, "in place: delete the objects that the backup lacks", &deletes, 0,
          0},
-        {"bypass-policy", CLI_BOOL, NULL, "in place: write although the bucket's policy has Deny statements",
-         &bypass, 0, 0},
+        {"bypass-policy", CLI_BOOL, NULL,
+         "write into existing buckets although their policies have Deny statements", &bypass, 0, 0},
         RECOVERY_DETACH(c),
         RECOVERY_JSON(c),
         CLI_END};

@@ -26,7 +26,7 @@ const struct recovery_kind recovery_restores = {
     "/restores",
     "restore",
     "restores",
-    {"id", "status", "created_at", "source_type", "server_id", "name", "fail_reason"}};
+    {"id", "status", "created_at", "server_id", "name", "source_type", "fail_reason"}};
 
 /* --- Output. Names are users' text, and must not steer the terminal. --- */
 

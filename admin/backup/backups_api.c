@@ -159,10 +159,10 @@ WAITS static int collect_entries(struct listing *l, const char *project, int64_t
     if (l->kind && !l->kind->of_projects && (as_of || l->newest))
         return rest_fail(l->call, 400, "The list of these backups takes no time.");
     if (as_of || l->newest) {
-        int rc = backups_choose(cloud_of(l->call), project, as_of, &choices, &count);
+        int rc = backups_choose(cloud_of(l->call), project, as_of, false, &choices, &count);
 
         for (size_t i = 0; i < count; i++)
-            if (choices[i].outcome == CHOICE_FOUND || l->newest)
+            if (choices[i].outcome == CHOICE_FOUND || (l->newest && choices[i].outcome != CHOICE_IN_SERVER))
                 add_entry(l, &choices[i].entry);
         free(choices);
         return rc;

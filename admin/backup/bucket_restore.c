@@ -15,7 +15,7 @@ enum {
 /* --- One version. --- */
 
 /* What a client can tell of an object. The key counts, since an attacker's own SSE-C key leaves the ETag as it is. */
-static struct slice pack_contents(const Rs__ObjectMeta *meta, struct arena *arena)
+static struct slice pack_contents(const Rs__ObjectMeta *meta, bool grants, struct arena *arena)
 {
     Rs__ObjectMeta contents = RS__OBJECT_META__INIT;
 
@@ -30,7 +30,7 @@ static struct slice pack_contents(const Rs__ObjectMeta *meta, struct arena *aren
     contents.n_headers = meta->n_headers;
     contents.tags = meta->tags;
     contents.n_tags = meta->n_tags;
-    contents.acl = meta->acl && meta->acl->n_grants > 1 ? meta->acl : NULL;
+    contents.acl = grants && meta->acl && meta->acl->n_grants > 1 ? meta->acl : NULL;
     return record_pack(arena, &contents.base);
 }
 
@@ -47,9 +47,11 @@ WAITS static int overwrite_object(struct bucket_restore *br, const struct stored
     if (rc && rc != -ENOENT)
         return rc;
     bool is_new = live.meta && live.meta->modified_us >= since_us;
-    struct slice saved = pack_contents(v->meta, arena);
-    if (rc == 0 && live.meta && saved.data && live.value->expires_s == v->expires_s &&
-        slice_equal(saved, pack_contents(live.meta, arena)))
+    struct slice saved = pack_contents(v->meta, br->record->job->all_settings, arena);
+    /* An object that was asked for by name is always written, since the drives may have lost its bytes. */
+    if (rc == 0 && (is_new || !br->record->job->object[0]) && live.meta && saved.data &&
+        live.value->expires_s == v->expires_s &&
+        slice_equal(saved, pack_contents(live.meta, br->record->job->all_settings, arena)))
         return is_new ? 0 : -EALREADY; /* A new one is from an earlier attempt. */
     return is_new ? -EEXIST : stored_version_put(objects, br->container, v, since_us, source, err);
 }

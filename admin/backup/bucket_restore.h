@@ -52,6 +52,9 @@ WAITS int bucket_restore_run(struct cloud *cloud, struct attempt *a, Rs__Recover
 
 /* bucket_restore_settings.c: what the new bucket and its objects inherit. */
 bool bucket_policy_has_deny(struct slice policy);
+/* Rewrites the policy for this bucket. An empty result stands for no policy. */
+int bucket_restore_adapt_policy(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
+                                struct arena *arena);
 /* Turns the saved configuration into that of the bucket restore->name, and notes what is left out. */
 int bucket_restore_adapt_config(Rs__RecoveryRestore *restore, Rs__ContainerConfig *config,
                                 struct arena *arena);

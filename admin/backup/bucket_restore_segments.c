@@ -21,7 +21,7 @@ struct segments {
     json_t *wanted; /* Of a static manifest: the ETags of the segments that are still lacking, by name. */
     uint64_t found, failed;
     struct backup_entry before, after; /* The container's nearest backups; without a kind: there is none. */
-    struct bucket_source source;
+    struct bucket_source nearest[2], source; /* Those two, the likelier first; the one that is being read. */
     struct container *home;
 };
 
@@ -74,6 +74,18 @@ WAITS static int check_segment(struct segments *s, struct slice name, struct sli
     return rc == 0 && !has_etag(live.meta, etag) ? -EEXIST : rc;
 }
 
+/* As in a restore in place. A container that this restore, or that of its project, has made is exempt. */
+static bool is_guarded(const struct segments *s)
+{
+    const Rs__RecoveryRestore *restore = s->br->record;
+    const struct mirror_record *parent =
+        mirror_get(&recovery_rest(s->br->attempt->recovery)->mirror, RESTORE, restore->parent_id);
+
+    return !restore->job->bypass_policy &&
+           s->home->config->created_us < (uint64_t)(parent ? RESTORE_OF(parent) : restore)->created_at &&
+           bucket_policy_has_deny(container_document(s->home, SLICE("policy")));
+}
+
 WAITS static int restore_segment(void *ctx, struct stored_version *v, bool newest,
                                  struct stored_source source, struct arena *arena, struct error *err)
 {
@@ -94,6 +106,11 @@ WAITS static int restore_segment(void *ctx, struct stored_version *v, bool newes
     object_etag(v->meta, hex, &etag);
     source.within_quota = true;
     if (rc == 0 && (rc = check_segment(s, v->name, etag, arena, err)) == -ENOENT) {
+        if (is_guarded(s))
+            return error_set(err, -E_CONFLICT,
+                             "The policy of %.*s, which holds segments, has Deny statements. To write all "
+                             "the same, bypass the policy.",
+                             SLICE_ARG(s->home->name));
         rc = stored_version_put(br->cloud->services->objects, s->home, v, (uint64_t)br->record->created_at,
                                 source, err);
         br->record->job->restored_bytes += rc == 0 ? v->size : 0;
@@ -125,6 +142,36 @@ static void keep_nearest(void *ctx, const struct backup_entry *entry)
         s->after = *entry;
 }
 
+/* Of the saved container's settings, the new one gets only the policy. */
+WAITS static int create_home(struct segments *s, struct slice name, struct arena *arena, struct error *err)
+{
+    const struct bucket_source *source = &s->nearest[s->nearest[0].snapshot == NULL];
+    struct meta_change policy = {SLICE("policy"), SLICE_NONE};
+    struct bucket_restore *br = s->br;
+    const struct policy *storage = NULL;
+    Rs__ContainerConfig *saved = NULL;
+    bool created;
+
+    if (source->snapshot == NULL)
+        return -ENOENT;
+    int rc = bucket_backup_settings(&source->series, source->snapshot, arena, &saved, &storage, err);
+    for (size_t i = 0; rc == 0 && i < saved->n_documents; i++) {
+        if (!slice_equal(pb_slice(saved->documents[i]->name), policy.name))
+            continue;
+        rc = bucket_restore_adapt_policy(br->record, protection_text(arena, name), saved->documents[i],
+                                         br->attempt->arena);
+        policy.value = pb_slice(saved->documents[i]->value);
+    }
+    if (rc)
+        return rc == -E_CORRUPT ? -ENOENT : rc;
+    restore_add_note(br->attempt->arena, br->record,
+                     "Container %.*s was made for the segments of large objects.", SLICE_ARG(name));
+    const struct config_changes changes = {.documents = &policy, .document_count = policy.value.size > 0};
+    return container_create(br->cloud->services->objects, br->container->account, name,
+                            policy_current(br->container->data_policy), &changes,
+                            attempt_deadline(br->attempt), &created, err);
+}
+
 WAITS static int open_home(struct segments *s, struct arena *arena, struct error *err)
 {
     struct bucket_restore *br = s->br;
@@ -132,20 +179,15 @@ WAITS static int open_home(struct segments *s, struct arena *arena, struct error
     struct slice name = home_name(br, s->container, arena), account = br->container->account;
     const Rs__RecoveryRestore *other = bucket_restore_writing(br->cloud, br->record->project_id, name);
     int64_t deadline = attempt_deadline(br->attempt);
-    bool created;
 
     if (name.size == 0 || name.size > CONTAINER_NAME_MAX)
         return error_set(err, -ENODATA, "the container of its segments has no valid name");
     if (other && !other->job->created)
         return -EAGAIN;
     int rc = container_open(objects, account, name, true, deadline, &s->home, err);
-    if (rc != -ENOENT)
+    if (rc != -ENOENT || (rc = create_home(s, name, arena, err)) != 0)
         return rc;
-    restore_add_note(br->attempt->arena, br->record,
-                     "Container %.*s was made for the segments of large objects.", SLICE_ARG(name));
-    rc = container_create(objects, account, name, policy_current(br->container->data_policy),
-                          &(struct config_changes){0}, deadline, &created, err);
-    return rc ? rc : container_open(objects, account, name, true, deadline, &s->home, err);
+    return container_open(objects, account, name, true, attempt_deadline(br->attempt), &s->home, err);
 }
 
 static bool lacks_segments(const struct segments *s)
@@ -153,23 +195,29 @@ static bool lacks_segments(const struct segments *s)
     return s->wanted ? json_object_size(s->wanted) > 0 : s->found + s->failed == 0;
 }
 
-WAITS static int load_nearest(struct segments *s, struct arena *arena, struct error *err)
+WAITS static int find_nearest(struct segments *s, struct arena *arena, struct error *err)
 {
-    const struct bucket_loader loader = {
-        .lost = count_loss, .ctx = s, .selection.prefix = s->prefix, .place = restore_segment};
     struct bucket_restore *br = s->br;
-    struct bucket_source sources[2] = {0};
     int rc = backup_kind_bucket.list(br->cloud, br->record->job->source_project, keep_nearest, s, err);
     int64_t later_by = s->after.taken_at - br->record->taken_at;
     bool later_first = later_by < SAME_ROUND_S * PROTECTION_SECOND_US &&
                        later_by < br->record->taken_at - s->before.taken_at;
 
     if (rc == 0 && s->before.kind)
-        rc = bucket_source_open(br->cloud, &s->before, arena, &sources[later_first]);
+        rc = bucket_source_open(br->cloud, &s->before, arena, &s->nearest[later_first]);
     if (rc == 0 && s->after.kind)
-        rc = bucket_source_open(br->cloud, &s->after, arena, &sources[!later_first]);
-    for (uint32_t i = 0; rc == 0 && i < REST_COUNT(sources) && lacks_segments(s); i++) {
-        s->source = sources[i];
+        rc = bucket_source_open(br->cloud, &s->after, arena, &s->nearest[!later_first]);
+    return rc;
+}
+
+WAITS static int load_nearest(struct segments *s, struct error *err)
+{
+    const struct bucket_loader loader = {
+        .lost = count_loss, .ctx = s, .selection.prefix = s->prefix, .place = restore_segment};
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && i < REST_COUNT(s->nearest) && lacks_segments(s); i++) {
+        s->source = s->nearest[i];
         rc = s->source.snapshot
                  ? bucket_backup_load(&s->source.series, s->source.snapshot, NULL, &loader, err)
                  : 0;
@@ -182,16 +230,19 @@ WAITS static int load_nearest(struct segments *s, struct arena *arena, struct er
 /* -ENODATA, with a sentence: the large object would not be whole. */
 WAITS static int restore_container(struct segments *s, struct arena *arena, struct error *err)
 {
-    int rc = open_home(s, arena, err);
+    int rc = find_nearest(s, arena, err);
 
     if (rc == 0)
-        rc = load_nearest(s, arena, err);
+        rc = open_home(s, arena, err);
+    if (rc == 0)
+        rc = load_nearest(s, err);
     /* What no backup has may still be in the cloud. */
     for (void *at = json_object_iter(s->wanted); rc == 0 && at; at = json_object_iter_next(s->wanted, at))
         rc = check_segment(s, slice_str(json_object_iter_key(at)), json_slice(json_object_iter_value(at)),
                            arena, err);
     container_unref(s->home);
-    bool dynamic_failed = rc == 0 && !s->wanted && (s->failed || (!s->before.kind && !s->after.kind));
+    /* Nothing tells a dynamic large object without segments from one whose segments no backup has. */
+    bool dynamic_failed = rc == 0 && !s->wanted && (s->failed || s->found == 0);
     if (rc == -ENOENT || rc == -EEXIST || dynamic_failed)
         return error_set(err, -ENODATA,
                          "a segment in '%.*s' has no backup that can be read, or another object has its name",

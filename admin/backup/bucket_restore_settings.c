@@ -63,7 +63,8 @@ static void rename_resources(json_t *arns, const char *bucket)
 }
 
 /* Deny statements always stay, or the copy would show readers and IAM users what the original hides. */
-static int adapt_policy(Rs__RecoveryRestore *restore, Rs__MetaItem *document, struct arena *arena)
+int bucket_restore_adapt_policy(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
+                                struct arena *arena)
 {
     json_t *policy = json_loadb((const char *)document->value.data, document->value.len, 0, NULL);
     json_t *statements = member_as_list(policy, "Statement");
@@ -71,8 +72,8 @@ static int adapt_policy(Rs__RecoveryRestore *restore, Rs__MetaItem *document, st
     for (size_t i = json_array_size(statements); i-- > 0;) {
         json_t *statement = json_array_get(statements, i);
 
-        rename_resources(member_as_list(statement, "Resource"), restore->name);
-        rename_resources(member_as_list(statement, "NotResource"), restore->name);
+        rename_resources(member_as_list(statement, "Resource"), bucket);
+        rename_resources(member_as_list(statement, "NotResource"), bucket);
         if (is_allow(statement) && !restore->job->all_settings) {
             json_array_remove(statements, i);
             restore_add_note(arena, restore, "Left out: the Allow statements of the bucket policy.");
@@ -104,10 +105,14 @@ static int adapt_document(Rs__RecoveryRestore *restore, Rs__MetaItem *document, 
     struct slice name = pb_slice(document->name);
 
     if (slice_is(name, "policy"))
-        return adapt_policy(restore, document, arena);
+        return bucket_restore_adapt_policy(restore, restore->name, document, arena);
     if (slice_is(name, "encryption") && bucket_restore_changes_project(restore) &&
         memmem(document->value.data, document->value.len, "aws:kms", strlen("aws:kms")))
         document->value = pb_data(SLICE(DEFAULT_KMS_KEY));
+    if (slice_is(name, "lifecycle") && restore->job->all_settings)
+        restore_add_note(
+            arena, restore,
+            "The lifecycle rules count from the objects' old times, and may delete them at once.");
     if (rest_is_word(ALWAYS, name) || (restore->job->all_settings && rest_is_word(ON_REQUEST, name)))
         return 0;
     if (!rest_is_word(UNNAMED, name) && (!slice_is(name, "acl") || grants_to_others(document, arena)))
@@ -206,8 +211,12 @@ int bucket_restore_adapt_version(struct bucket_restore *br, const Rs__ProtectedB
     Rs__ObjectMeta *meta = v->meta;
 
     meta->replication = NULL;
-    if (!all && !(at_home && !guard_public_block(to->config).block_acls))
+    if (!all || (br->record->in_place && guard_public_block(to->config).block_acls)) {
+        if (meta->acl && meta->acl->n_grants > 1)
+            restore_add_note(br->attempt->arena, br->record,
+                             "Left out: the grants of the objects that are written.");
         drop_grants(meta, from->project_id);
+    }
     if (!(all || at_home) || (int64_t)v->expires_s <= env_wall(br->cloud->env) / NS_PER_S)
         v->expires_s = 0;
     if (!all || !to->config->lock) {

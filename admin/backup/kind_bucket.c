@@ -128,6 +128,10 @@ int bucket_source_open(struct cloud *cloud, const struct backup_entry *entry, st
 /* Only the bucket's owners, who can also change its policy: a policy may hide names and objects from everybody else. */
 static int authorize_owner(struct rest_call *call)
 {
+    if (call->who.limited)
+        return rest_fail(
+            call, 403,
+            "An application credential with access rules has no access to the backups of buckets.");
     if (identity_may(call->rest->identity, &call->who, "object_store:write"))
         return 0;
     return rest_fail(call, 403, "Policy doesn't allow object_store:write to be performed.");
@@ -337,8 +341,7 @@ WAITS static int plan_in_place(struct plan *p)
         rc = rest_fail(call, 409,
                        "The saved bucket was deleted, and another one has its name. To write into that one, "
                        "give its name.");
-    else if (!rest_bool(call, "bypass_policy", false) &&
-             bucket_policy_has_deny(container_document(c, SLICE("policy"))))
+    else if (!restore->job->bypass_policy && bucket_policy_has_deny(container_document(c, SLICE("policy"))))
         rc = rest_fail(call, 409,
                        "The bucket's policy has Deny statements, which a restore does not apply. "
                        "To write all the same, bypass the policy.");
@@ -359,13 +362,14 @@ static int read_options(struct rest_call *call, Rs__RecoveryRestore *restore)
     job->object = rest_str(call, json_text_of(call->body, "object"));
     restore->in_place = rest_bool(call, "in_place", false);
     job->delete_extra = rest_bool(call, "delete_extra", false);
+    job->bypass_policy = rest_bool(call, "bypass_policy", false);
     job->all_settings = rest_bool(call, "all_settings", false);
     if (job->object[0] && (job->prefix[0] || job->delete_extra))
         return rest_fail(call, 400, "'object' goes with neither 'prefix' nor 'delete_extra'.");
-    if (!restore->in_place && (job->delete_extra || rest_bool(call, "bypass_policy", false)))
-        return rest_fail(call, 400, "'delete_extra' and 'bypass_policy' need 'in_place'.");
-    if (job->all_settings && (restore->in_place || bucket_restore_changes_project(restore)))
-        return rest_fail(call, 400, "'all_settings' is only for a new bucket in the backup's own project.");
+    if (!restore->in_place && job->delete_extra)
+        return rest_fail(call, 400, "'delete_extra' needs 'in_place'.");
+    if (job->all_settings && bucket_restore_changes_project(restore))
+        return rest_fail(call, 400, "'all_settings' is only for the backup's own project.");
     return call->status;
 }
 

@@ -43,6 +43,7 @@ static int list_points(struct cloud *cloud, const struct backup_kind *kind, cons
                                      .taken_at = point->taken_at ? point->taken_at : point->created_at,
                                      .keep_until = point->keep_until,
                                      .gone_at = schedule ? SCHEDULE_OF(schedule)->gone_at : 0,
+                                     .bound = strcmp(point->method, "backup") != 0,
                                      .record = point};
         snprintf(entry.id, sizeof entry.id, "%s", point->id);
         snprintf(entry.source_id, sizeof entry.source_id, "%s", point->source_id);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "control/mirror_kind.h"
 #include "proxy/target/keep_until.h"
 
 static const struct backup_kind *const kinds[] = {&backup_kind_bucket, &backup_kind_image,
@@ -50,18 +51,31 @@ static void match_id(void *ctx, const struct backup_entry *entry)
         *search->found = *entry;
 }
 
+/* The kind that can have this ID. A record of that ID also tells the project, which spares a search of all. */
+static const struct backup_kind *guess_kind(struct cloud *cloud, const char *id, const char **io_project)
+{
+    const struct mirror *volumes = &cinder_rest(cloud->services->cinder)->mirror;
+    const struct mirror_record *point =
+        mirror_get(&recovery_rest(cloud->services->recovery)->mirror, POINT, id);
+    const struct mirror_record *disk = mirror_get(volumes, mirror_kind_of(volumes, "backup/"), id);
+    struct sealed_dump dump;
+
+    if (*io_project == NULL && sealed_dump_parse_name(id, &dump))
+        return &backup_kind_control_store;
+    if (point == NULL && disk == NULL)
+        return &backup_kind_bucket;
+    if (*io_project == NULL)
+        *io_project = record_text((point ? point : disk)->message, "project_id");
+    return point ? backup_kind_named(POINT_OF(point)->source_type) : &backup_kind_image;
+}
+
 int backup_find(struct cloud *cloud, const char *project, const char *id, struct backup_entry *ret)
 {
+    const struct backup_kind *kind = guess_kind(cloud, id, &project);
     struct search search = {id, ret};
-    struct sealed_dump dump;
-    int rc = 0;
 
     ret->kind = NULL;
-    if (project == NULL && sealed_dump_parse_name(id, &dump))
-        rc = backup_kind_control_store.list(cloud, NULL, match_id, &search, &(struct error){0});
-    else
-        backups_each(cloud, project, match_id, &search);
-    if (rc)
+    if (kind && kind->list(cloud, project, match_id, &search, &(struct error){0}) != 0)
         return -E_UNAVAILABLE;
     return ret->kind ? 0 : -ENOENT;
 }
@@ -73,7 +87,7 @@ struct choosing {
     json_t *places; /* In 'choices', by the source's ID. */
     struct backup_choice *choices;
     size_t count, room;
-    bool failed;
+    bool moves, failed;
 };
 
 static struct backup_choice *choice_for(struct choosing *c, const struct backup_entry *entry)
@@ -104,6 +118,8 @@ static void consider_backup(void *ctx, const struct backup_entry *entry)
     c->failed |= choice == NULL;
     if (choice == NULL || (c->as_of && entry->taken_at > c->as_of))
         return;
+    if (rest_is_word("creating deleting", slice_str(entry->status)) || (c->moves && entry->bound))
+        return;
     if (!entry->restorable && entry->taken_at > choice->damaged_at)
         choice->damaged_at = entry->taken_at;
     if (choice->outcome == CHOICE_FOUND && (!entry->restorable || entry->taken_at < choice->entry.taken_at))
@@ -112,20 +128,38 @@ static void consider_backup(void *ctx, const struct backup_entry *entry)
     choice->outcome = entry->restorable ? CHOICE_FOUND : CHOICE_DAMAGED;
 }
 
-int backups_choose(struct cloud *cloud, const char *project, int64_t as_of, struct backup_choice **ret,
-                   size_t *ret_count)
+/* A volume keeps its own points when it is attached, but only its server's are current from then on. */
+static void drop_attached_volumes(struct choosing *c, const struct backup_entry *server)
 {
-    struct choosing c = {.as_of = as_of, .places = json_object()};
+    const Rs__RecoveryPoint *point = server->record;
+
+    for (size_t i = 0; i < point->n_parts; i++) {
+        const json_t *place = json_object_get(c->places, point->parts[i]->disk_id);
+        struct backup_choice *volume = place ? &c->choices[json_integer_value(place)] : NULL;
+
+        if (volume && volume->entry.kind == &backup_kind_volume &&
+            (volume->outcome != CHOICE_FOUND || volume->entry.taken_at <= server->taken_at))
+            volume->outcome = CHOICE_IN_SERVER;
+    }
+}
+
+int backups_choose(struct cloud *cloud, const char *project, int64_t as_of, bool moves,
+                   struct backup_choice **ret, size_t *ret_count)
+{
+    struct choosing c = {.as_of = as_of, .moves = moves, .places = json_object()};
 
     backups_each(cloud, project, consider_backup, &c);
+    for (size_t i = 0; i < c.count; i++)
+        if (c.choices[i].entry.gone_at && c.choices[i].entry.gone_at <= as_of)
+            c.choices[i].outcome = CHOICE_DELETED;
+    for (size_t i = 0; i < c.count; i++)
+        if (c.choices[i].outcome == CHOICE_FOUND && c.choices[i].entry.kind == &backup_kind_server)
+            drop_attached_volumes(&c, &c.choices[i].entry);
     json_decref(c.places);
     if (c.failed) {
         free(c.choices);
         return -ENOMEM;
     }
-    for (size_t i = 0; i < c.count; i++)
-        if (c.choices[i].entry.gone_at && c.choices[i].entry.gone_at <= as_of)
-            c.choices[i].outcome = CHOICE_DELETED;
     *ret = c.choices;
     *ret_count = c.count;
     return 0;

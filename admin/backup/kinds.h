@@ -19,6 +19,7 @@ struct backup_entry {
     int64_t gone_at;                           /* When the protection found the source deleted. */
     uint64_t bytes;                            /* Of the source. */
     bool restorable, verifying, admins_only;
+    bool bound;                /* It can be restored only in its own project. */
     const void *record, *part; /* The kind's own. */
 };
 typedef void (*backup_visit)(void *ctx, const struct backup_entry *entry); /* Must not wait. */
@@ -62,13 +63,14 @@ WAITS int backup_find(struct cloud *cloud, const char *project, const char *id,
 /* What each source of a project was at a time. */
 struct backup_choice {
     struct backup_entry entry;
-    enum { CHOICE_FOUND, CHOICE_DAMAGED, CHOICE_TOO_NEW, CHOICE_DELETED } outcome;
+    enum { CHOICE_FOUND, CHOICE_DAMAGED, CHOICE_TOO_NEW, CHOICE_DELETED, CHOICE_IN_SERVER } outcome;
     int64_t
         damaged_at; /* The time of the newest backup up to then that cannot be restored; 0: there is none. */
 };
-/* An 'as_of' of 0 takes the newest backups, also of what was deleted. free() '*ret'. -ENOMEM. */
-WAITS int backups_choose(struct cloud *cloud, const char *project, int64_t as_of, struct backup_choice **ret,
-                         size_t *ret_count);
+/* An 'as_of' of 0 takes the newest backups, also of what was deleted. 'moves': they are for another project.
+ * free() '*ret'. -ENOMEM. */
+WAITS int backups_choose(struct cloud *cloud, const char *project, int64_t as_of, bool moves,
+                         struct backup_choice **ret, size_t *ret_count);
 
 /* --- For the kinds. --- */
 

@@ -9,17 +9,22 @@
 #include "admin/backup/kinds.h"
 #include "admin/backup/protection_private.h"
 
-enum { PARTS_MAX = 10000, PARTS_AT_ONCE = 8, NAME_SHOWN = 255 };
+enum { PARTS_MAX = 10000, PARTS_AT_ONCE = 8, NAME_SHOWN = 255, STALLED_S = 3600 };
 
 /* --- Choosing. --- */
 
-/* "x_segments" comes before "x", whose large objects would create that container. Of two buckets that have had one
+/* Backups that were found come first, so that their warnings are never the notes that are dropped.
+ * "x_segments" comes before "x", whose large objects would create that container. Of two buckets that have had one
  * name, the newer one comes first and gets the name. */
 static int compare_choices(const void *left, const void *right)
 {
     const struct backup_entry *a = &((const struct backup_choice *)left)->entry,
                               *b = &((const struct backup_choice *)right)->entry;
-    int order = strcmp(a->kind->name, b->kind->name);
+    int order = (int)((const struct backup_choice *)left)->outcome -
+                (int)((const struct backup_choice *)right)->outcome;
+
+    if (order == 0)
+        order = strcmp(a->kind->name, b->kind->name);
 
     if (order == 0)
         order = slice_compare(b->source_name, a->source_name);
@@ -34,14 +39,14 @@ static void add_choice(struct rest_call *call, const struct backup_choice *choic
     char what[sizeof "volume ''" + NAME_SHOWN];
 
     /* Only the records of the original's volume backups give that container a meaning. */
-    if ((e->admins_only && !call->admin) ||
+    if (choice->outcome == CHOICE_IN_SERVER || (e->admins_only && !call->admin) ||
         (e->kind == &backup_kind_bucket && slice_is(e->source_name, "volumebackups")))
         return;
     snprintf(what, sizeof what, "%s '%.*s'", e->kind->name, SLICE_ARG(e->source_name));
     if (choice->outcome == CHOICE_DELETED)
         restore_add_note(call->arena, restore, "Left out: %s, which was deleted by then.", what);
     else if (choice->outcome == CHOICE_TOO_NEW)
-        restore_add_note(call->arena, restore, "Left out: %s, which has only later backups.", what);
+        restore_add_note(call->arena, restore, "Left out: %s, which had no usable backup by then.", what);
     else if (choice->outcome == CHOICE_DAMAGED)
         restore_add_missing(call->arena, job, "%s: none of its backups is whole", what);
     else
@@ -49,6 +54,29 @@ static void add_choice(struct rest_call *call, const struct backup_choice *choic
     if (choice->outcome == CHOICE_FOUND && choice->damaged_at > e->taken_at)
         restore_add_note(call->arena, restore,
                          "The last backup of %s is not whole, so an older one is restored.", what);
+}
+
+struct unsaved {
+    struct rest_call *call;
+    Rs__RecoveryRestore *restore;
+    const struct backup_choice *choices;
+    size_t count;
+};
+
+static void note_unsaved(void *ctx, const struct protected_item *item)
+{
+    const struct unsaved *u = ctx;
+
+    if (item->saved_at || strcmp(item->project, u->restore->job->source_project) != 0)
+        return;
+    for (size_t i = 0; i < u->count; i++)
+        if (strcmp(u->choices[i].entry.source_id, item->id) == 0)
+            return;
+    if (strcmp(item->kind, "buckets") == 0)
+        restore_add_note(u->call->arena, u->restore, "Some buckets of the project may have no backup.");
+    else
+        restore_add_note(u->call->arena, u->restore, "Left out: %s '%s', which has no backup.", item->kind,
+                         item->name);
 }
 
 int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *project, int64_t as_of)
@@ -62,7 +90,8 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
     if (restore_set_destination(cloud, call, project, true, &restore))
         return call->status;
     Rs__RestoreJob *job = restore.job;
-    int rc = backups_choose(cloud, project, as_of, &choices, &count);
+    int rc =
+        backups_choose(cloud, project, as_of, strcmp(restore.project_id, project) != 0, &choices, &count);
     call->arena->limit = PROTECTION_ARENA;
     job->pending = arena_array(call->arena, char *, count + 1);
     job->roles = arena_array(call->arena, char *, IDENTITY_ROLES_MAX);
@@ -70,6 +99,11 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
         qsort(choices, count, sizeof *choices, compare_choices);
     for (size_t i = 0; job->pending && i < count; i++)
         add_choice(call, &choices[i], &restore);
+    struct protection *pr = cloud->services->protection;
+    struct unsaved unsaved = {call, &restore, choices, count};
+    recovery_each_source(cloud->services->recovery, protection_plans(pr), note_unsaved, &unsaved);
+    protection_each_image(pr, note_unsaved, &unsaved);
+    protection_each_bucket(pr, note_unsaved, &unsaved);
     free(choices);
     if (rc || job->pending == NULL || job->roles == NULL)
         return rest_no_memory(call);
@@ -150,7 +184,10 @@ WAITS static int begin_part(struct attempt *a, const struct part *part)
     struct backup_entry entry;
 
     json_decref(body);
-    if (rc == 0 || attempt_may_pass(rc))
+    bool stalled =
+        parent->fail_reason[0] && rc != -ECANCELED &&
+        env_wall(part->cloud->env) / NS_PER_US - parent->updated_at > STALLED_S * PROTECTION_SECOND_US;
+    if (rc == 0 || (attempt_may_pass(rc) && !stalled))
         return rc ? rc : -EINPROGRESS;
     if (backup_find(part->cloud, parent->job->source_project, part->backup_id, &entry) == 0)
         restore_add_missing(a->arena, parent->job, "%s '%.*s': %s", entry.kind->name,

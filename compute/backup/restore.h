@@ -61,7 +61,7 @@ static inline bool restore_is_running(const Rs__RecoveryRestore *restore)
 {
     return strcmp(restore->status, "restoring") == 0;
 }
-/* A note that the restore has already, or one too many, is dropped. */
+/* A note that the restore has already is dropped. The last one of a full list says that there are more. */
 void restore_add_note(struct arena *arena, Rs__RecoveryRestore *restore, const char *format, ...)
     PRINTF_LIKE(3, 4);
 /* Counts a thing that a job cannot restore, and names the first ones. */

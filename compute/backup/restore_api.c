@@ -4,7 +4,7 @@
 #include "base/text.h"
 #include "compute/backup/private.h"
 
-enum { NOTES_MAX = 64, MISSING_SHOWN = 100, LINE_BYTES = 1400 /* An object's name, and a reason. */ };
+enum { NOTES_MAX = 256, MISSING_SHOWN = 100, LINE_BYTES = 1400 /* An object's name, and a reason. */ };
 
 static const struct rest_field fields[] = {
     {.name = "id", REST_TEXT, REST_SORT},
@@ -75,6 +75,9 @@ void restore_add_note(struct arena *arena, Rs__RecoveryRestore *restore, const c
     va_start(args, format);
     if (restore->n_notes < NOTES_MAX)
         add_line(arena, &restore->notes, &restore->n_notes, format, args);
+    else if (restore->n_notes == NOTES_MAX)
+        (void)texts_add(arena, &restore->notes, &restore->n_notes,
+                        "There are more notes than this list can hold.");
     va_end(args);
 }
 

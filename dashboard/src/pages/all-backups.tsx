@@ -9,7 +9,7 @@ import type { Field, Values } from '../ui/form'
 import { Head } from '../ui/parts'
 import { type Action, type Column, Table } from '../ui/table'
 import { inTransition } from './cinder'
-import { inPlaceForm, keptColumn, kindWords, outcomeColumn, restoreForm, startRestore } from './recovery'
+import { inPlaceForm, keptColumn, kindWords, outcomeColumn, restoreForm } from './recovery'
 import { asking, changing, Create, type Form, kindOf } from './resource'
 
 const OBJECTS_MAX = 10000
@@ -20,6 +20,11 @@ const titleOf = (b: AnyBackup): string => `${sourceOf(b)}, ${when(b.taken_at)}`
 const isPoint = (b: AnyBackup): boolean => b.source_type === 'server' || b.source_type === 'volume'
 const given = (v: Values): object => Object.fromEntries(Object.entries(v).filter(([, value]) => value))
 const selectionOf = (o?: BackupObject): object => (o ? { [o.type]: o.name } : {})
+
+async function startRestore(backup: string, restore: object) {
+    await call('compute', 'POST', `/backups/${encodeURIComponent(backup)}/restore`, { restore })
+    go('restores')
+}
 
 const copyName: Field = { name: 'name', word: 'name', hint: 'saved.nameHint' }
 const allSettings: Field = { name: 'all_settings', word: 'saved.allSettings', kind: 'check' }
@@ -38,6 +43,7 @@ const overwriteForm = (b: AnyBackup, part?: BackupObject): Form => ({
     fields: [
         { name: 'name', word: 'saved.bucket', hint: 'saved.intoHint' },
         ...(part?.type === 'object' ? [] : [deleteExtra]),
+        allSettings,
         { name: 'bypass_policy', word: 'saved.bypassPolicy', kind: 'check' },
     ],
     submit: v => startRestore(b.id, { ...given(v), ...selectionOf(part), in_place: true }),

@@ -108,8 +108,8 @@ export const kindWords = {
 } as const
 type Restorable = Pick<AnyBackup, 'id' | 'source_type' | 'source_name' | 'taken_at'>
 
-export async function startRestore(backup: string, restore: object) {
-    await call('compute', 'POST', `/backups/${encodeURIComponent(backup)}/restore`, { restore })
+async function restorePoint(id: string, options: object) {
+    await call('compute', 'POST', '/restores', { restore: { recovery_point_id: id, ...options } })
     go('restores')
 }
 
@@ -117,7 +117,7 @@ export const restoreForm = (p: Restorable): Form => ({
     button: 'restoreIt',
     fields: [nameField(p.source_name), ...(p.source_type === 'server' ? serverFields : [])],
     submit: v =>
-        startRestore(p.id, {
+        restorePoint(p.id, {
             name: v.name,
             ...(v.flavor && { flavor: v.flavor }),
             ...(v.network && { networks: { '*': v.network } }),
@@ -128,7 +128,7 @@ export const inPlaceForm = (p: Restorable): Form => ({
     text: t('restoreInPlaceText', { time: when(p.taken_at) }),
     affects: [kindOf(kindWords[p.source_type], p.source_name)],
     danger: true,
-    submit: () => startRestore(p.id, { in_place: true }),
+    submit: () => restorePoint(p.id, { in_place: true }),
 })
 
 const actions: Action<RecoveryPoint>[] = [

@@ -66,6 +66,8 @@ def fill_demo():
     shop.ask('PUT', '/films')
     shop.ask('PUT', '/films/static', 'multipart-manifest=put', manifest)
     shop.ask('PUT', '/films/dynamic', headers={'X-Object-Manifest': 'films_segments/film/'}, body=b'')
+    shop.ask('PUT', '/early')
+    shop.ask('PUT', '/early/dynamic', headers={'X-Object-Manifest': 'films_segments/unsaved/'}, body=b'')
     for bucket, cipher in ('sealed', 'AES256'), ('keyed', 'aws:kms'):
         s3.create_bucket(Bucket=bucket)
         s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={'Rules': [
@@ -77,6 +79,7 @@ def fill_sales():
     sales.s3.create_bucket(Bucket='orders')
     sales.s3.put_object(Bucket='orders', Key='first', Body=b'an order', ServerSideEncryption='aws:kms')
     sales.add_volume('data')
+    sales.add_volume('extra')
     flavor = admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'min', 'vcpus': 1, 'ram': 64, 'disk': 1}})['flavor']
     network = sales.api.ok(201, 'POST', '//v2.0/networks', {'network': {'name': 'lan'}}, service='network')['network']
     subnet = {'network_id': network['id'], 'cidr': '10.7.0.0/24', 'ip_version': 4}
@@ -133,6 +136,7 @@ def test_refusals():
             user.ok(status, 'DELETE', path)
             user.ok(403, 'POST', '/backups/restore-project', {'restore': {'project': api.project}})
         sales.api.ok(404, 'GET', path)
+        api.ok(401, 'GET', path, headers={'X-Auth-Token': ''})
         sales.api.ok(403, 'GET', '/backups?project=demo')
         check(answer(sales.api, 'backup', 'list', '--all-projects', '--source', 'docs') == [])
     with report.test('bad requests are refused by name, and begin nothing'):
@@ -179,6 +183,7 @@ def test_copies():
             shop.ask('DELETE', f'/{copy}/static', 'multipart-manifest=delete')
             check(shop.ask('GET', f'/{bucket}/static')[1] == had)
         check(shop.ask('HEAD', '/films-restored/dynamic')[0]['x-object-manifest'] == 'films-restored_segments/film/')
+        check('dynamic: a segment' in refusal(api, newest(api, 'early')))
     with report.test('deleted large objects come back with their segments'):
         for name in 'dynamic', 'static':
             delete_bucket(shop, 'films_segments')
@@ -211,6 +216,11 @@ def test_in_place():
         s3.put_object(Bucket='photos', Key='deleted', Body=b'again')
         restore(api, photos, '--in-place', '--delete-extra')
         check(contents(shop, 'photos') == had)
+    with report.test('in place, grants return only on request, and a named object is always written'):
+        check('AllUsers' not in str(s3.get_object_acl(Bucket='photos', Key='public')))
+        check(restore(api, photos, '--in-place', '--all-settings')['restored'] == 1)
+        check('AllUsers' in str(s3.get_object_acl(Bucket='photos', Key='public')))
+        check(restore(api, docs, '--in-place', '--object', 'ab')['restored'] == 1)
 
 
 def test_deleted():
@@ -236,6 +246,10 @@ def test_deleted():
 
 def test_project():
     with report.test('an admin restores a removed project into a new one, as of a time'):
+        attach = f'/servers/{newest(sales.api, "web")["source_id"]}/os-volume_attachments'
+        sales.api.ok(200, 'POST', attach, {'volumeAttachment': {'volumeId': newest(sales.api, 'extra')['source_id']}})
+        until('it is attached', lambda: any(one['status'] == 'in-use' for one in stored(sales.api, 'volumes')))
+        site.run('protect', 'now')
         then = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec='microseconds')
         sales.s3.put_object(Bucket='orders', Key='first', Body=b'ruined')
         sales.s3.create_bucket(Bucket='later')
@@ -246,12 +260,22 @@ def test_project():
         done = answer(admin, *which, '--to-project', 'heir')
         check(done['restored'] == 4 and "'later'" in str(done['notes']), done)
         check(contents(heir, 'orders') == {'first': b'an order'})
+        check([one['status'] for one in stored(heir.api, 'volumes') if one['name'] == 'extra'] == ['in-use'])
         volume, = [one for one in stored(heir.api, 'volumes') if one['name'] == 'data']
         check(volume_data(volume['id']) == payload('data', 65536))
         image, = heir.api.ok(200, 'GET', '//v2/images?name=system', service='image')['images']
         check(image_data(heir.api, image['id']) == payload('system', 100001))
         server, = heir.api.ok(200, 'GET', '/servers/detail')['servers']
         check((server['name'], server['status'], list(server['addresses'])) == ('web', 'ACTIVE', ['lan']), server)
+    with report.test('snapshots are passed over for another project, and what has no backup is named'):
+        small = new_shop('small')
+        site.run('protect', 'stop', '--project', 'small')
+        small.add_volume('saved')
+        small.add_volume('unsaved')
+        for options in [], ['--snapshot']:
+            answer(small.api, 'backup', 'create', '--volume', 'saved', *options)
+        done = answer(admin, 'backup', 'restore-project', '--project', 'small', '--to-project', 'demo')
+        check(done['restored'] == 1 and "'unsaved'" in str(done['notes']), done)
     with report.test('the copy of a copy can still be decrypted'):
         check(history(shop, restore(api, newest(api, 'ledger-restored'))['name']) == history(shop, 'ledger-restored'))
 
