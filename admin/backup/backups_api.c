@@ -315,11 +315,11 @@ static const struct rest_route routes[] = {
      &restore_body, 0, 0},
 };
 
-static const struct rest_api backups_api = {.name = "nova",
-                                            .path = "/v2.1",
-                                            .short_times = true,
-                                            .routes = routes,
-                                            .route_count = REST_COUNT(routes)};
+const struct rest_api backups_api = {.name = "nova",
+                                     .path = "/v2.1",
+                                     .short_times = true,
+                                     .routes = routes,
+                                     .route_count = REST_COUNT(routes)};
 
 bool backups_api_claims(const struct http_request *rq)
 {

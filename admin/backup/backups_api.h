@@ -10,5 +10,6 @@ int backups_api_start(struct cloud *cloud, struct error *err);
 WAITS void backups_api_stop(struct cloud *cloud); /* Accepts a missing start. */
 bool backups_api_claims(const struct http_request *rq);
 WAITS void backups_api_handle(struct cloud *cloud, struct http_request *rq);
+extern const struct rest_api backups_api; /* Other APIs declare all its actions. */
 
 #endif

@@ -77,7 +77,7 @@ class Matrix:
         """a member reads its own resources, so that a refusal elsewhere means something"""
         for label, (status, text) in self.state(self.away).items():
             unmade = re.search(r'/(ips|os-volume_attachments|os-interface|access_tokens)/\{|virtual-interfaces|'
-                               r'/counters', label)
+                               r'/counters|/backups/\{id}/objects', label)
             if status >= 300 and not unmade and not (status == 403 and '(identity:' in label):
                 yield label, status, text
 

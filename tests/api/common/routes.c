@@ -1,6 +1,7 @@
 /* Prints the route tables of all OpenStack services as JSON, for route_matrix_test.py. */
 #include <stdio.h>
 
+#include "admin/backup/backups_api.h"
 #include "admin/cloud_actions.h"
 #include "proxy/rest/rest.h"
 
@@ -43,6 +44,8 @@ int main(void)
     for (uint32_t a = 0; cloud_api_at(a); a++)
         for (uint32_t i = 0; (r = rest_route_at(cloud_api_at(a), i)) != NULL; i++)
             json_array_append_new(routes, route_json(cloud_api_at(a), r));
+    for (uint32_t i = 0; (r = rest_route_at(&backups_api, i)) != NULL; i++)
+        json_array_append_new(routes, route_json(&backups_api, r));
     int rc = json_dumpf(routes, stdout, 0);
     json_decref(routes);
     return rc != 0;

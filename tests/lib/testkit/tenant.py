@@ -222,6 +222,7 @@ class Tenant:
         source = {'name': self.name, 'volume_id': self.ids['cinder/volumes'], 'method': 'snapshot'}
         self.make('nova', '/v2.1/backup-schedules', 'schedule', every='1d', keep_last=1, enabled=False, **source)
         point = self.make('nova', '/v2.1/recovery-points', 'recovery_point', **source)
+        self.ids['nova/backups'] = point
         self.await_status(f'/v2.1/recovery-points/{point}', 'recovery_point', 'available')
         restore = self.make('nova', '/v2.1/restores', 'restore', recovery_point_id=point)
         self.await_status(f'/v2.1/restores/{restore}', 'restore', 'completed')
