@@ -370,6 +370,7 @@ static void name_copy(struct s3_copy *copy, const struct survey *s)
 struct presumption {
     const struct s3_copy *copy;
     enum copy_presence presence;
+    bool refused;
 };
 
 static int record_presence(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -381,6 +382,9 @@ static int record_presence(void *ctx, struct arena *arena, Rs__ObjectMeta *meta,
     (void)arena;
     (void)expires_s;
     if (!state || !state->unconfirmed)
+        return 0;
+    state->failed = found->refused;
+    if (found->refused)
         return 0;
     if (found->presence == COPY_PRESENT) {
         state->unconfirmed = false;
@@ -404,7 +408,9 @@ WAITS static int send_edits_blindly(const struct survey *s, struct s3_copy *copy
     uint64_t arrived_us = meta_is_replica(meta) ? meta->replication->arrived_us : meta->modified_us;
 
     if (arrived_us > s->rules->since_us || strcmp(copy->remote, "null") == 0)
-        return 0;
+        return look_refuse(
+            s->look, -E_FORBIDDEN,
+            "the destination does not tell whether it has a changed version; check s3:GetObjectVersion");
     int rc = s3_copy_edit(copy, owed);
     return rc == -E_SYNTAX ? 0 : rc; /* The ID is another server's. */
 }
@@ -418,11 +424,15 @@ WAITS static int settle_presumption(struct survey *s, const struct due *due, str
 
     if (rc == 0 && found.presence == COPY_UNKNOWN)
         rc = send_edits_blindly(s, copy, owed);
-    if (rc) /* Newer versions need not wait for an edit that is refused. */
-        return s->look->blame == BLAME_REFUSED ? -E_SYNTAX : rc;
+    if (rc && s->look->blame != BLAME_REFUSED)
+        return rc;
+    struct error why = s->look->err;
+    found.refused = rc != 0;
     s->look->blame = BLAME_HERE;
-    s->again = true;
-    return note(s->look, &due->version, NULL, record_presence, &found);
+    s->again |= !found.refused;
+    rc = note(s->look, &due->version, NULL, record_presence, &found);
+    /* With -E_SYNTAX, newer versions do not wait for the edit. */
+    return rc == 0 && found.refused ? look_refuse(s->look, -E_SYNTAX, why.text) : rc;
 }
 
 /* 'current': the version, if the survey has read it. */

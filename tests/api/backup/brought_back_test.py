@@ -30,8 +30,8 @@ def make_replica():
     return replica
 
 
-def by_rule(replica):
-    bucket = locked(here)
+def by_rule(replica, bucket=None):
+    bucket = bucket or locked(here)
     replicate(there, replica, 'near', rule(bucket, ExistingObjectReplication=ON))
     agree(here, bucket, there, replica)
     there.delete_bucket_replication(Bucket=replica)
@@ -95,15 +95,32 @@ def test_elsewhere(way):
     arrive(replica)
 
 
+def deny_reads(replica):
+    there.put_bucket_policy(Bucket=replica, Policy=json.dumps({'Version': '2012-10-17', 'Statement': [
+        {'Effect': 'Deny', 'Principal': '*', 'Action': ['s3:GetObject', 's3:GetObjectVersion'],
+         'Resource': f'arn:aws:s3:::{replica}/*'}]}))
+    s3_client.fails(403, there.head_object, Bucket=replica, Key='k')
+
+
+def test_denied(way):
+    """in a bucket that has kept its rules, the edits are FAILED while HEAD is denied, and arrive afterwards"""
+    replica, bucket = make_replica(), locked(here)
+    replicate(here, bucket, 'far', rule(replica))
+    way(replica, bucket)
+    deny_reads(replica)
+    for version in edit(bucket):
+        reaches('FAILED', here, bucket, 'k', VersionId=version)
+    there.delete_bucket_policy(Bucket=replica)
+    arrive(replica)
+    reaches('REPLICA', here, bucket, 'k')
+
+
 def test_write_only(way):
     """the edits arrive by a key that may not read"""
     replica = make_replica()
     bucket = way(replica)
     replicate(here, bucket, 'far', rule(replica))
-    there.put_bucket_policy(Bucket=replica, Policy=json.dumps({'Version': '2012-10-17', 'Statement': [
-        {'Effect': 'Deny', 'Principal': '*', 'Action': ['s3:GetObject', 's3:GetObjectVersion'],
-         'Resource': f'arn:aws:s3:::{replica}/*'}]}))
-    s3_client.fails(403, there.head_object, Bucket=replica, Key='k')
+    deny_reads(replica)
     settle(bucket, edit(bucket), way)
     there.delete_bucket_policy(Bucket=replica)
     arrive(replica)
@@ -131,7 +148,7 @@ with (tempfile.TemporaryDirectory() as folder, Cloud('--no-compute') as near,
     else:
         there = s3_client.clients(far)[0]
         add_target(far.data, 'near', endpoint_of(near), here.keys, '--all-projects')
-        cases += [(case, by_rule) for case in (test_edits, test_elsewhere, test_write_only, test_original)]
+        cases += [(case, by_rule) for case in (test_edits, test_elsewhere, test_write_only, test_denied, test_original)]
     add_target(near.data, 'far', endpoint_of(far), there.keys, '--all-projects')
     for case, way in cases:
         with report.test(f'{way.__name__}: {case.__doc__}'):
