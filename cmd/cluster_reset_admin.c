@@ -21,7 +21,7 @@ static void print_list(const json_t *answer, const char *member, const char *hea
     }
 }
 
-static void print_report(const json_t *answer)
+static void print_report(const json_t *answer, bool after_theft)
 {
     printf("The tokens of admin have ended. The new password is OS_PASSWORD in %s\n",
            string_of(answer, "openrc"));
@@ -30,6 +30,11 @@ static void print_report(const json_t *answer)
     print_list(answer, "remaining", "These still give access");
     if (flag_of(answer, "truncated"))
         puts("\nThere are more than these lists show.");
+    if (after_theft)
+        puts("\nA thief may also have added a node, or replaced the recovery key. See 'ringstack cluster "
+             "status' and 'ringstack cluster recovery-key check FILE'.");
+    else
+        puts("\nIf the password was stolen, run the command again with --revoke --disable-other-admins.");
 }
 
 int cluster_run_reset_admin(int argc, char **argv)
@@ -51,10 +56,19 @@ int cluster_run_reset_admin(int argc, char **argv)
 
     if (status >= 0)
         return status;
-    status =
-        client_run(&c, "POST", "/cluster/reset-admin",
-                   json_pack("{s:b, s:b}", "revoke", revoke, "disable_other_admins", disable), print_report);
-    if (status == 0 && !c.json && !(revoke && disable))
-        puts("\nIf the password was stolen, run the command again with --revoke --disable-other-admins.");
-    return status;
+    json_t *request = json_pack("{s:b, s:b}", "revoke", revoke, "disable_other_admins", disable), *answer;
+    if (client_call(&c, "POST", "/cluster/reset-admin", request, &answer) != 0)
+        return client_failed(&c);
+    if (c.json)
+        print_json(answer);
+    else
+        print_report(answer, revoke && disable);
+    bool incomplete = flag_of(answer, "join_tokens_remain");
+    json_decref(answer);
+    if (!incomplete)
+        return 0;
+    error_set(
+        &c.err, -E_FORBIDDEN,
+        "a join token could not be deleted; run the command again on a proxy that has the control role");
+    return client_failed(&c);
 }

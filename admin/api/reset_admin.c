@@ -7,7 +7,7 @@
 #include "cluster/members/cluster_members.h"
 #include "identity/admin_reset.h"
 
-/* The admin API gives out join tokens. Only a control node may delete one, so another node just names them. */
+/* The admin API gives out join tokens. Only a control node may delete one. */
 WAITS static int review_join_tokens(struct cloud *cloud, bool revoke, json_t *report, struct error *err)
 {
     struct control_entry *entries;
@@ -24,6 +24,8 @@ WAITS static int review_join_tokens(struct cloud *cloud, bool revoke, json_t *re
         if (token && token->expires_ms <= (uint64_t)(env_wall(cloud->env) / NS_PER_MS))
             continue;
         bool deleted = revoke && control_delete(cloud->control, entries[i].key, NULL) == 0;
+        if (revoke && !deleted)
+            json_object_set_new(report, "join_tokens_remain", json_true());
         json_t *list = json_object_get(report, deleted ? "revoked" : "remaining");
         if (json_array_size(list) >= ADMIN_LISTED_MAX)
             json_object_set_new(report, "truncated", json_true());

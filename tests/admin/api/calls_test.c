@@ -62,6 +62,10 @@ static void table__each_path_leads_to_its_own_row(void **state)
     }
     assert_null(find(ADMIN_API, "POST", "/cluster/backup"));
     assert_null(find(ADMIN_RPC, "", "/cluster/token"));
+    assert_int_equal(check_with(find(ADMIN_API, "POST", "/rings/change"), ADMIN_API, "force", "true"),
+                     -E_SYNTAX);
+    assert_int_equal(check_with(find(ADMIN_API, "POST", "/drives/replace"), ADMIN_API, "force", "true"),
+                     -E_SYNTAX);
     assert_string_equal(find(ADMIN_API, "GET", "/drives/fail")->method, "POST");
 }
 

@@ -75,6 +75,8 @@ with Site() as site:
         until('the server moves', lambda: lab.show(stopped)['OS-EXT-SRV-ATTR:host'] == proxy.name)
         lab.reach(stopped, 'SHUTOFF')
         lab.delete(stopped)
+    with report.test('a reset of admin fails if its node may not delete a join token'):
+        check('control role' in on(proxy, 'cluster', 'reset-admin', '--revoke', status=1))
     with report.test('the only proxy gives up its role with --force, and an empty host leaves without'):
         on(proxy, 'cluster', 'set-roles', 'compute', '--config', proxy.config, '--force')
         check('has left' in leave(proxy))
