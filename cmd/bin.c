@@ -54,8 +54,8 @@ static int list_entries(int argc, char **argv)
 
 /* --- Restoring. --- */
 
-/* Waits until a host has taken the server, or none can, and adds the result to 'restore'. */
-static void await_server(struct recovery_command *c, json_t *restore)
+/* Waits until a host has taken the server, or none can, and adds the result to 'restore'. False: the result is unknown. */
+static bool await_server(struct recovery_command *c, json_t *restore)
 {
     const struct api_request show = {"GET", .id = json_text_of(restore, "id")};
     json_t *server;
@@ -65,7 +65,11 @@ static void await_server(struct recovery_command *c, json_t *restore)
         json_decref(server);
         pause_polling();
     }
-    const char *status = server ? json_text_of(server, "status") : "UNKNOWN";
+    if (server == NULL) {
+        fprintf(stderr, "The server has left the bin, but its state is unknown: %s\n", c->err.text);
+        return false;
+    }
+    const char *status = json_text_of(server, "status");
     json_object_set_new(restore, "server_status", json_string(status));
     if (strcmp(status, "SHELVED_OFFLOADED") == 0)
         json_array_append_new(
@@ -73,6 +77,7 @@ static void await_server(struct recovery_command *c, json_t *restore)
             json_string("The server was shelved before, or no host could take it. Start it with "
                         "'openstack server unshelve'."));
     json_decref(server);
+    return true;
 }
 
 static int restore_entry(int argc, char **argv)
@@ -106,9 +111,10 @@ static int restore_entry(int argc, char **argv)
         &c, &restores, (struct api_request){"POST", .id = json_text_of(entry, "id"), .suffix = "/restore"},
         json_pack("{s:s*, s:o*}", "project_id", project, "networks", recovery_network_map(&networks)));
     json_decref(entry);
+    bool known = true;
     if (restore && !c.no_wait && strcmp(json_text_of(restore, "type"), "server") == 0)
-        await_server(&c, restore);
-    return recovery_finish(&c, restore);
+        known = await_server(&c, restore);
+    return recovery_finish(&c, restore) || !known;
 }
 
 /* --- Emptying. --- */
@@ -149,16 +155,16 @@ static int call_entry(struct recovery_command *c, const char *method, const json
 
 static bool erase_entries(struct recovery_command *c, const json_t *rows)
 {
+    const char *done = c->no_wait ? "erasing" : "erased";
     int rc = 0;
 
-    for (size_t i = 0; rc != -EIO && i < json_array_size(rows); i++)
+    for (size_t i = 0; rc != -EIO && i < json_array_size(rows); i++) {
         rc = call_entry(c, "DELETE", json_array_get(rows, i));
+        json_object_set_new(json_array_get(rows, i), "status", json_string(rc ? "left the bin" : done));
+    }
     for (size_t i = 0; rc != -EIO && !c->no_wait && i < json_array_size(rows); i++)
         while ((rc = call_entry(c, "GET", json_array_get(rows, i))) == 0)
             pause_polling();
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        json_object_set_new(json_array_get(rows, i), "status",
-                            json_string(c->no_wait ? "erasing" : "erased"));
     return rc != -EIO;
 }
 

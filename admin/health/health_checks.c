@@ -91,8 +91,8 @@ static void check_control_store(const struct judging *j)
               "node %u is up, but its etcd member does not answer", facts->etcd_silent);
     if (percent >= ETCD_WARN_PERCENT)
         found(j, CHECK_ETCD_QUOTA, percent >= ETCD_ERROR_PERCENT ? HEALTH_ERROR : HEALTH_WARN,
-              "delete unused servers, volumes, snapshots and ports", "etcd's database uses %u%% of its quota",
-              percent);
+              "delete unused servers, volumes, snapshots and ports, and empty the recycle bin",
+              "etcd's database uses %u%% of its quota", percent);
     if (facts->backup_known && days >= BACKUP_OVERDUE_DAYS)
         found(j, CHECK_BACKUP_OVERDUE, HEALTH_WARN, "ringstack cluster backup FILE",
               "the control store has not been backed up to a file or a target for %lld days",

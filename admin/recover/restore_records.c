@@ -182,7 +182,7 @@ static void edit_bin_entry(struct editing *e, const struct control_entry *stored
         entry->n_disks = 0;
         entry->server = NULL;
     }
-    replace(e, stored->key, &entry->base, NULL, NULL);
+    replace(e, stored->key, &entry->base, "bin-entry", entry->erasing ? "deleted" : NULL);
 }
 
 static void edit_backup(struct editing *e, const struct control_entry *entry)

@@ -1,12 +1,22 @@
 /* /recycle-bin: its setting and its entries. */
 #include "compute/recycle/private.h"
+#include "proxy/block/disk/usage.h"
 
 /* --- The setting. --- */
+
+static bool is_space_short(const struct recycle_bin *bin)
+{
+    for (uint32_t i = 0; i < POLICIES_MAX; i++)
+        if (disk_measure_shortage(bin->nova->options.disks, (uint16_t)i).bytes)
+            return true;
+    return false;
+}
 
 static int answer_settings(struct rest_call *call, bool enabled)
 {
     return rest_answer_one(call, "recycle_bin",
-                           json_pack("{s:b, s:I}", "enabled", enabled, "keep_seconds",
+                           json_pack("{s:b, s:b, s:I}", "enabled", enabled, "space_short",
+                                     is_space_short(bin_of(call)), "keep_seconds",
                                      (json_int_t)(BIN_KEEP_US * NS_PER_US / NS_PER_S)));
 }
 
@@ -116,9 +126,9 @@ WAITS static int erase_entry(struct rest_call *call)
 
 static int check_restore(struct rest_call *call, const Rs__BinEntry *entry, const char *project)
 {
-    const char *action = entry->server ? "os_compute_api:servers:create" : "volume:create";
+    const char *action = "os_compute_api:servers:create";
 
-    if (!rest_may(call, action, POLICY_MEMBER))
+    if (entry->server && !rest_may(call, action, POLICY_MEMBER))
         return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
     if (entry->erasing)
         return rest_fail(call, 409, "The %s is being erased.", entry->type);

@@ -17,6 +17,7 @@ struct restoring {
     const char **volume_ids; /* Those that are in the bin. */
     size_t volume_count;
     json_t *notes;
+    bool begun; /* Volumes or ports may have come back. */
     struct error err;
 };
 
@@ -96,11 +97,13 @@ WAITS static int plan_disks(struct restoring *r)
     return 0;
 }
 
-WAITS static int restore_volumes(struct restoring *r)
+WAITS static int restore_volumes(struct restoring *r, bool only_check)
 {
-    const struct bin_volumes volumes = {r->volume_ids, r->volume_count, r->entry->project_id, r->project,
-                                        r->notes};
+    const struct bin_volumes volumes = {r->volume_ids, r->volume_count, r->entry->project_id,
+                                        r->project,    r->notes,        only_check};
 
+    if (r->volume_count && !rest_may(r->call, "volume:create", POLICY_MEMBER))
+        return rest_fail(r->call, 403, "Policy doesn't allow volume:create to be performed.");
     return bin_restore_volumes(r->nova->options.cinder, &volumes, &r->err);
 }
 
@@ -316,9 +319,12 @@ WAITS static int restore_server(struct restoring *r)
     if (rc == 0)
         rc = plan_disks(r);
     if (rc == 0)
+        rc = restore_volumes(r, true);
+    if (rc == 0)
         rc = plan_ports(r, &plan);
     if (rc == 0)
-        rc = restore_volumes(r);
+        rc = restore_volumes(r, false);
+    r->begun = rc == 0;
     if (rc == 0)
         rc = restore_ports(r, &plan);
     if (rc == 0)
@@ -342,10 +348,13 @@ int bin_restore(struct rest_call *call, Rs__BinEntry *entry, const char *project
     int rc = check_disks_exist(&r);
 
     if (rc == 0)
-        rc = entry->server ? restore_server(&r) : restore_volumes(&r);
+        rc = entry->server ? restore_server(&r) : restore_volumes(&r, false);
+    const char *partly =
+        r.begun ? " The server's volumes, and perhaps its ports, are back. Repeat the restore to finish it."
+                : "";
     if (rc == -E_LIMIT)
-        return rest_fail(call, 403, "%s", r.err.text);
+        return rest_fail(call, 403, "%s%s", r.err.text, partly);
     if (rc == -EBUSY || (rc < 0 && !attempt_may_pass(rc)))
-        return rest_fail(call, 409, "%s", r.err.text);
+        return rest_fail(call, 409, "%s%s", r.err.text, partly);
     return rc;
 }

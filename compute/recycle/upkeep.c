@@ -16,6 +16,9 @@ enum {
     UPKEEP_MS = 250,
     EXPIRIES_AT_ONCE = 16,
     EVICTIONS_AT_ONCE = 256,
+    UNREADABLE_MAX = 4,        /* Entries that one round passes over. */
+    STALL_MS = 10 * 60 * 1000, /* An erasure that takes longer holds up no further eviction. */
+    STALL_URGENT_MS = 30 * 1000,
     MEASURE_MS = 2000,      /* To read the size of a disk. */
     SETTLE_MS = 15 * 1000,  /* The drives show what an eviction has freed within this time. */
     SETTLE_URGENT_MS = 1500 /* The wait for that when half of the margin is used up. */
@@ -75,6 +78,8 @@ WAITS static int finish_erasure(void *ctx, const char *key, uint32_t tries, stru
     }
     if (rc)
         return rc;
+    if (env_wall_certain(bin->rest.env) / NS_PER_US < entry->expires_at)
+        bin->evicted_at = env_now(bin->rest.env);
     txn_begin(&txn, bin->mirror, arena);
     txn_set(&txn, BIN_ENTRY, entry->id, NULL);
     MIRROR_EACH_BY(snapshot, bin->mirror, BIN_SNAPSHOT, "volume_id", entry->id)
@@ -105,12 +110,22 @@ WAITS static void expire_entries(struct recycle_bin *bin)
 
 /* --- Eviction. --- */
 
-static void count_gigabytes(const ProtobufCMessage *record, struct mirror_adder *adder)
+static const char *quota_of(const Rs__BinEntry *entry)
+{
+    return entry->server ? "instances" : "gigabytes";
+}
+
+static void count_entry(const ProtobufCMessage *record, struct mirror_adder *adder)
 {
     const Rs__BinEntry *entry = (const Rs__BinEntry *)record;
 
-    mirror_add(adder, entry->erasing ? 0 : entry->size, "%s", entry->project_id);
+    if (entry->erasing)
+        mirror_add(adder, 1, "erasing");
+    else
+        mirror_add(adder, entry->server ? 1 : entry->size, "%s %s", quota_of(entry), entry->project_id);
 }
+
+static const struct mirror_counter entry_sums = {BIN_ENTRY, count_entry};
 
 static int64_t resource_created_at(const Rs__BinEntry *entry)
 {
@@ -123,12 +138,28 @@ static int64_t resource_created_at(const Rs__BinEntry *entry)
  * entries are short-lived, and add up to more than the quota. */
 static bool is_churn(const struct recycle_bin *bin, const Rs__BinEntry *entry)
 {
-    static const struct mirror_counter gigabytes = {BIN_ENTRY, count_gigabytes};
+    struct rest *service = entry->server ? &bin->nova->rest : cinder_rest(bin->nova->options.cinder);
 
     if (entry->created_at - resource_created_at(entry) >= BIN_KEEP_US)
         return false;
-    int64_t quota = cinder_gigabytes_limit(bin->nova->options.cinder, entry->project_id);
-    return quota >= 0 && mirror_sum(bin->mirror, &gigabytes, "%s", entry->project_id) > quota;
+    int64_t limit = rest_limit(&(struct rest_call){.rest = service, .mirror = &service->mirror},
+                               entry->project_id, quota_of(entry));
+    return limit >= 0 &&
+           mirror_sum(bin->mirror, &entry_sums, "%s %s", quota_of(entry), entry->project_id) > limit;
+}
+
+struct eviction_round {
+    struct disk_shortage shortages[POLICIES_MAX];
+    uint64_t unreadable[UNREADABLE_MAX]; /* The creation revisions of entries that could not be evicted. */
+    size_t unreadable_count;
+};
+
+static bool is_passed_over(const struct eviction_round *round, const struct mirror_record *record)
+{
+    for (size_t i = 0; i < round->unreadable_count; i++)
+        if (round->unreadable[i] == record->create_revision)
+            return true;
+    return false;
 }
 
 static bool is_on_short_drives(const Rs__BinEntry *entry, const struct disk_shortage *shortages)
@@ -141,14 +172,15 @@ static bool is_on_short_drives(const Rs__BinEntry *entry, const struct disk_shor
 
 /* The churn that was created last, or else the oldest entry. */
 static const struct mirror_record *choose_victim(const struct recycle_bin *bin,
-                                                 const struct disk_shortage *shortages)
+                                                 const struct eviction_round *round)
 {
     const struct mirror_record *oldest = NULL, *churn = NULL;
 
     for (const struct mirror_record *r = NULL; (r = index_next(bin->mirror, &oldest_first, r));) {
         const Rs__BinEntry *entry = BIN_ENTRY_OF(r);
 
-        if (!is_on_short_drives(entry, shortages) || !may_erase(bin, entry))
+        if (!is_on_short_drives(entry, round->shortages) || !may_erase(bin, entry) ||
+            is_passed_over(round, r))
             continue;
         if (oldest == NULL)
             oldest = r;
@@ -157,6 +189,16 @@ static const struct mirror_record *choose_victim(const struct recycle_bin *bin,
             churn = r;
     }
     return churn ? churn : oldest;
+}
+
+/* May the last evictions still free space? */
+static bool is_settling(const struct recycle_bin *bin, bool urgent)
+{
+    int64_t waited_ms = (env_now(bin->rest.env) - bin->evicted_at) / NS_PER_MS;
+
+    if (mirror_sum(bin->mirror, &entry_sums, "erasing") > 0)
+        return waited_ms < (urgent ? STALL_URGENT_MS : STALL_MS);
+    return waited_ms < (urgent ? SETTLE_URGENT_MS : SETTLE_MS);
 }
 
 /* Policies mostly share their drives, so the parts of their shortages that are covered add up. */
@@ -175,7 +217,7 @@ static bool needs_eviction(struct recycle_bin *bin, struct disk_shortage ret_sho
         urgent = urgent || ret_shortages[i].urgent;
         covered += (double)bin->evicted_bytes[i] / (double)ret_shortages[i].bytes;
     }
-    if (env_now(bin->rest.env) - bin->evicted_at < (urgent ? SETTLE_URGENT_MS : SETTLE_MS) * NS_PER_MS)
+    if (is_settling(bin, urgent))
         return any && covered < 1;
     memset(bin->evicted_bytes, 0, sizeof bin->evicted_bytes);
     return any;
@@ -216,15 +258,20 @@ WAITS static int evict_entry(struct recycle_bin *bin, const struct mirror_record
 
 WAITS static void evict_entries(struct recycle_bin *bin)
 {
-    struct disk_shortage shortages[POLICIES_MAX];
+    struct eviction_round round = {0};
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int i = 0; i < EVICTIONS_AT_ONCE && needs_eviction(bin, shortages); i++) {
-        const struct mirror_record *victim = choose_victim(bin, shortages);
+    for (int i = 0; i < EVICTIONS_AT_ONCE && round.unreadable_count < UNREADABLE_MAX &&
+                    needs_eviction(bin, round.shortages);
+         i++) {
+        const struct mirror_record *victim = choose_victim(bin, &round);
 
-        if (victim == NULL || evict_entry(bin, victim, &arena))
+        if (victim == NULL)
             break;
+        uint64_t revision = victim->create_revision;
+        if (evict_entry(bin, victim, &arena))
+            round.unreadable[round.unreadable_count++] = revision;
         arena_reset(&arena);
     }
     arena_done(&arena);

@@ -225,7 +225,7 @@ def test_etcd_quota(lab):
         ports.extend(each['id'] for each in made)
         return 'etcd_quota' in names(node)
     until('health does not warn', fill, 300, pause=0)
-    with following(node, etcd_quota='delete unused servers, volumes, snapshots and ports'):
+    with following(node, etcd_quota='delete unused servers, volumes, snapshots and ports, and empty the recycle bin'):
         for each in ports[:len(ports) // 3]:
             neutron.ok(204, 'DELETE', '/v2.0/ports/' + each)
     node.process.stop()

@@ -80,6 +80,7 @@ def test_space(rack):
         check(client.call('PUT', '/c')[0] == 201)
         check(all(client.call('PUT', f'/c/{i}', data)[0] == 201 for i in range(68)))
         check(sum(m.log().count('event=bin.evicted') for m in rack.machines) >= 10)
+        until('the shortage shows', lambda: api_of(b).ok(200, 'GET', '/recycle-bin')['recycle_bin']['space_short'], 30)
 
 
 def main():

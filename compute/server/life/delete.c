@@ -52,12 +52,12 @@ int life_delete(struct work *w)
 
     if (rc == 0 && life_delegates(w))
         return life_delegate(w, STEP(DELETE), NULL, NULL, false);
+    if (rc == 0 && life_host_is_dead(w->nova, w->s->host))
+        rc = life_disks_seize(w);
     if (rc == 0 && w->nova->options.bin)
         rc = w->nova->options.bin->keep_server(w, &kept);
     if (rc == 0)
         rc = life_nics_leave(w);
-    if (rc == 0 && life_host_is_dead(w->nova, w->s->host))
-        rc = life_disks_seize(w);
     if (rc == 0)
         rc = life_disks_leave(w);
     if (rc == 0)

@@ -73,7 +73,7 @@ static const step jobs[][STEPS_MAX] = {
     ROW(OFFLOAD) = { life_offload },
     ROW(UNSHELVE) = { ON, life_drop_shelved_image },
     ROW(EVACUATE) = { seize, AS_WANTED },
-    ROW(RESTORE) = { AS_WANTED },
+    ROW(RESTORE) = { seize, AS_WANTED },
     ROW(CRASH) = { crash },
 };
 

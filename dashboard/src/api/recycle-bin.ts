@@ -1,6 +1,7 @@
 // The responses of compute/recycle/api.c.
 export interface BinSettings {
     enabled: boolean
+    space_short: boolean
 }
 
 export interface BinEntry {

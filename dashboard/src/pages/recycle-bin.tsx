@@ -106,6 +106,7 @@ export function RecycleBin() {
             </Head>
             <Trouble error={settings.error} />
             {bin && <p>{t(bin.enabled ? 'bin.onText' : 'bin.offText')}</p>}
+            {bin?.space_short && <p>{t('bin.shortText')}</p>}
             <Table
                 name="recycle-bin"
                 live={live}

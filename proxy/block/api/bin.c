@@ -64,13 +64,6 @@ int bin_check_limits(const struct mirror *mirror, struct rest_call *call, const 
         BIN_ENTRIES_MAX, BIN_RECORD_MIB_MAX);
 }
 
-int64_t cinder_gigabytes_limit(struct cinder *cinder, const char *project)
-{
-    struct rest_call call = {.rest = &cinder->rest, .mirror = &cinder->rest.mirror};
-
-    return rest_limit(&call, project, "gigabytes");
-}
-
 /* --- Into the bin. --- */
 
 struct recycling {
@@ -260,7 +253,10 @@ static int restore_volumes(struct rest_call *call)
         if (restore_volume(call, want->ids[i], &shares[i]) ||
             claim_shares(call, shares, i + 1, shares[i].type_id))
             return call->status;
-    return claim_shares(call, shares, want->count, "");
+    int rc = claim_shares(call, shares, want->count, "");
+    if (want->only_check)
+        txn_begin(call->txn, call->mirror, call->arena);
+    return rc;
 }
 
 int bin_restore_volumes(struct cinder *cinder, const struct bin_volumes *volumes, struct error *err)
@@ -272,7 +268,7 @@ int bin_restore_volumes(struct cinder *cinder, const struct bin_volumes *volumes
     own.notes = json_array(); /* The handler may run several times. */
     int rc = rest_inside(&cinder->rest, &(struct rest_inside){.project = own.to_project, .arg = &own},
                          restore_volumes, err);
-    if (rc == 0)
+    if (rc == 0 && !own.only_check)
         json_array_extend(volumes->notes, own.notes);
     json_decref(own.notes);
     return rc;

@@ -27,14 +27,13 @@ void bin_put_entry(struct txn *txn, struct Rs__BinEntry *entry);
 /* A project whose bin is at its limits creates nothing. Refusing deletions would stop cleanup tools, and dropping
  * entries would let a member empty the bin. Fails with 413. */
 int bin_check_limits(const struct mirror *mirror, struct rest_call *call, const char *project);
-/* The project's quota; -1: it has none. */
-int64_t cinder_gigabytes_limit(struct cinder *cinder, const char *project);
 
 struct bin_volumes {
     const char *const *ids;
     size_t count;
     const char *from_project, *to_project;
     json_t *notes; /* An array that gets a sentence for each difference. */
+    bool only_check;
 };
 /* Restores all or none. -E_LIMIT: quota. -E_CONFLICT: an entry is gone or is being erased. */
 WAITS int bin_restore_volumes(struct cinder *cinder, const struct bin_volumes *volumes, struct error *err);

@@ -239,6 +239,7 @@ def test_import(old, key, vault, new):
     check({('missing', 'volume', volume), ('missing', 'server', server)} <= findings(new), findings(new))
     Api(new, 'demo', password)
     servers = nova.Api(new, 'admin', PASSWORD + 'new')
+    check(('deleted', 'bin-entry') in {finding[:2] for finding in findings(new)})
     until('the entries of the lost bin go', lambda: not recycle_bin.entries(servers, '?all_tenants=1'))
     servers.ok(200, 'GET', '/flavors/' + flavor)
     check(servers.ok(200, 'GET', '/servers/' + server)['server']['status'] == 'ERROR')

@@ -174,6 +174,12 @@ def test_servers(lab, admin, volumes):
         api.ok(200, 'PUT', router + '/remove_router_interface', {'subnet_id': lab.subnet}, service='network')
         for path in 'networks/' + lab.network, 'security-groups/' + group:
             api.ok(204, 'DELETE', '//v2.0/' + path, service='network')
+        quota, networks = '//v3/os-quota-sets/' + api.project, api.ok(200, 'GET', '//v2.0/networks', service='network')
+        volumes.until('/volumes/' + doomed, None)
+        admin.ok(200, 'PUT', quota, {'quota_set': {'volumes': 0}}, service='volume')
+        restore(api, server, 403)
+        check(api.ok(200, 'GET', '//v2.0/networks', service='network') == networks)
+        admin.ok(200, 'PUT', quota, {'quota_set': {'volumes': 10}}, service='volume')
         notes = ' '.join(restore(api, server)['notes'])
         check('was made' in notes and 'named web' in notes and 'Floating IP' in notes)
         lab.reach(server, 'SHELVED_OFFLOADED')
