@@ -7,6 +7,7 @@
 #include "admin/alerts/project_alerts.h"
 #include "admin/history/history.h"
 #include "admin/api/cluster_join.h"
+#include "admin/api/guarded_calls.h"
 #include "admin/backup/control_backups.h"
 #include "admin/health/disk_maintenance.h"
 #include "admin/policies/growth.h"
@@ -69,7 +70,8 @@ const struct admin_call admin_calls[] = {
     {GET(NULL, NULL, traffic_local), AT(NODE, "traffic"), .members = {M("step", COUNT, ADMIN_REQUIRED)}},
 
     {GET("/cluster/stop-obstacles", NULL, stop_obstacles), .members = {M("node", COUNT, 0), M("max_age_ms", COUNT, 0)}},
-    {ROW("POST", "/cluster/token", "/join-token", ACTION_CLUSTER_JOIN, cluster_token), .early = true,
+    {ROW("POST", "/cluster/token", NULL, ACTION_CLUSTER_JOIN, cluster_token), .early = true, .members = {M("roles", TEXT, 0), M("seconds", COUNT, 0)}},
+    {ROW("POST", NULL, "/join-token", ACTION_CLUSTER_JOIN, guarded_call_token), .early = true,
      .members = {M("roles", TEXT, ADMIN_API_REQUIRED), M("seconds", COUNT, 0)}},
     {POST("/cluster/remove", NULL, departure_call), .early = true, .members = {M("node", COUNT, 0), M("force", FLAG, 0)}},
     {POST("/cluster/roles", NULL, cluster_set_roles),
@@ -96,7 +98,8 @@ const struct admin_call admin_calls[] = {
                  M("records", INTEGER, 0), M("kind", COUNT, 0)}},
     {POST("/cluster/backup-written", NULL, health_note_backup), .early = true},
     {GET("/recovery-key", "/recovery-key", control_backups_key), .early = true},
-    {ROW("POST", "/recovery-key", "/recovery-key", ACTION_CLUSTER_JOIN, control_backups_new_key), .early = true, .members = {M("replace", FLAG, 0)}},
+    {ROW("POST", "/recovery-key", NULL, ACTION_CLUSTER_JOIN, control_backups_new_key), .early = true, .members = {M("replace", FLAG, 0)}},
+    {ROW("POST", NULL, "/recovery-key", ACTION_CLUSTER_JOIN, guarded_call_new_key), .early = true, .members = {M("replace", FLAG, 0)}},
     {GET("/control-backups", "/control-backups", control_backups_list)},
     {POST("/control-backups", "/control-backups", control_backups_now)},
     {GET(NULL, NULL, control_backups_here), AT(NODE, "backups")},
@@ -194,7 +197,8 @@ const struct admin_call admin_calls[] = {
 
     {GET("/targets", "/targets", target_call_list)},
     {POST("/targets/add", "/targets/add", target_call_add), .members = {TARGET}},
-    {POST("/targets/set", "/targets/set", target_call_set), .members = {TARGET, M("force", FLAG, ADMIN_SOCKET_ONLY)}},
+    {POST("/targets/set", NULL, target_call_set), .members = {TARGET, M("force", FLAG, 0)}},
+    {POST(NULL, "/targets/set", target_call_set_by_api), .members = {TARGET}},
     {POST("/replication/resync", "/replication/resync", replication_call_resync),
      .members = {M("project", TEXT, ADMIN_REQUIRED), M("bucket", TEXT, ADMIN_REQUIRED)}},
     {GET("/replication/failed", "/replication/failed", replication_call_failed),

@@ -241,6 +241,19 @@ int target_call_set(struct cloud *cloud, const json_t *request, json_t **ret_ans
     return add_or_set(cloud, request, true, ret_answer, err);
 }
 
+/* Any server can claim to have the backups, so keeps_backups() is a guard against slips only. */
+int target_call_set_by_api(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    int rc = proxy_call_begin(cloud, err);
+    const Rs__Target *old = rc ? NULL : target_find(cloud->services->targets, json_text_of(request, "name"));
+    const char *endpoint = json_string_value(json_object_get(request, "endpoint"));
+
+    if (old && ((endpoint && strcmp(endpoint, old->endpoint) != 0) ||
+                json_is_false(json_object_get(request, "check"))))
+        rc = refuse_to_strand(cloud, request, err);
+    return rc ? rc : target_call_set(cloud, request, ret_answer, err);
+}
+
 int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     struct target_settings settings;

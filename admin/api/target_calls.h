@@ -15,6 +15,9 @@ WAITS int target_call_list(struct cloud *cloud, const json_t *request, json_t **
                            struct error *err);
 WAITS int target_call_add(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 WAITS int target_call_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* The same, but a target with backups keeps its endpoint, and takes only credentials that were tried. */
+WAITS int target_call_set_by_api(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                 struct error *err);
 WAITS int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                             struct error *err);
 WAITS int target_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer,

@@ -185,6 +185,17 @@ json_t *protection_troubles(struct cloud *cloud)
     return troubles;
 }
 
+bool protection_is_in_use(struct cloud *cloud)
+{
+    const struct mirror *cinder = &cinder_rest(cloud->services->cinder)->mirror,
+                        *own = &cloud->services->protection->mirror;
+
+    for (const struct mirror_record *r = cinder->first[mirror_kind_of(cinder, "backup/")]; r; r = r->after)
+        if (MIRROR_MESSAGE(r, Rs__CinderBackup)->protection)
+            return true;
+    return own->first[PLAN] || own->first[PROTECTED_BUCKET];
+}
+
 uint64_t protection_count_backups(struct cloud *cloud, const char *target)
 {
     const struct mirror *cinder = &cinder_rest(cloud->services->cinder)->mirror;

@@ -50,7 +50,7 @@ static bool is_whole(const Rs__CinderBackup *b)
     return rest_is_word("available restoring", slice_str(b->status));
 }
 
-/* A whole backup without a date is about to get one. */
+/* A whole backup of release 0.4, or one that was found at a target, is about to get its date. */
 static bool is_kept(struct protection *pr, const Rs__CinderBackup *b)
 {
     if (point_is_being_restored(&recovery_rest(pr->cloud->services->recovery)->mirror, b->id))
@@ -187,6 +187,7 @@ WAITS static int begin_backup(struct protection *pr, const Rs__GlanceImage *imag
                                             .group_id = group,
                                             .document = record_pack(arena, &description->base),
                                             .protection = true,
+                                            .keep_span_us = KEEP_US,
                                             .own_disk_gib = image->size / GIB + 1};
     return cinder_backup_begin(pr->cloud->services->cinder, &want, err);
 }
@@ -325,7 +326,7 @@ static bool is_abandoned(struct protection *pr, const Rs__CinderBackup *b)
 
 static bool needs_dating(struct protection *pr, const Rs__CinderBackup *b)
 {
-    return (b->protection || protection_image_of(b)) && !protection_has_point(pr, b) &&
+    return !b->foreign && (b->protection || protection_image_of(b)) && !protection_has_point(pr, b) &&
            (due_date(pr, b) > b->keep_until || is_abandoned(pr, b));
 }
 

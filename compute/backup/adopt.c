@@ -60,6 +60,7 @@ WAITS static int adopt_backup(struct recovery *recovery, const char *id, struct 
     point->target = (char *)backup.target;
     /* A schedule here did not make it, or has forgotten it and reuses its number. */
     point->schedule_id = "";
+    point->protection &= !backup.foreign;
     point->status = "available";
     point->stage = STAGE(DONE);
     point->handed = true;

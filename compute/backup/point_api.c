@@ -137,12 +137,23 @@ int point_read_source(struct rest_call *call, Rs__RecoveryPoint *point)
 
 /* --- Making and deleting. --- */
 
+/* The project's own points and the protected ones count apart, so that neither kind keeps the other out. */
+static bool has_room(const struct mirror *mirror, const Rs__RecoveryPoint *point)
+{
+    uint32_t count = 0;
+
+    if (mirror_count(mirror, POINT, point->project_id) < POINTS_MAX)
+        return true;
+    for (const struct mirror_record *r = NULL; (r = mirror_owned(mirror, POINT, point->project_id, r));)
+        count += POINT_OF(r)->protection == point->protection;
+    return count < (point->protection ? PROTECTED_POINTS_MAX : POINTS_MAX);
+}
+
 int point_queue(struct recovery *recovery, struct txn *txn, Rs__RecoveryPoint *point)
 {
     char id[UUID_TEXT_MAX];
 
-    if (mirror_count(txn->mirror, POINT, point->project_id) >=
-        (point->protection ? PROTECTED_POINTS_MAX : POINTS_MAX))
+    if (!has_room(txn->mirror, point))
         return -E_LIMIT;
     uuid_new(recovery->rest.env, id);
     point->id = arena_str(txn->arena, slice_str(id));
@@ -206,7 +217,8 @@ static int refuse_if_protected(struct rest_call *call, const Rs__RecoveryPoint *
                          date);
     if (!point->protection || !rest_is_word("creating available", slice_str(point->status)))
         return 0;
-    if (kept || mirror_get(call->mirror, SCHEDULE, point->schedule_id))
+    const struct mirror_record *schedule = mirror_get(call->mirror, SCHEDULE, point->schedule_id);
+    if (kept || (schedule && SCHEDULE_OF(schedule)->enabled))
         return rest_fail(call, 409,
                          "The operator's protection deletes this recovery point when its retention ends.");
     return 0;

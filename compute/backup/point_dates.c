@@ -10,6 +10,8 @@
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"
 
+#define GRACE_US (PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US)
+
 enum { DATES_ARENA = 16 * 1024 * 1024 };
 
 int64_t schedule_keep_span_us(const Rs__RecoverySchedule *s)
@@ -65,38 +67,71 @@ static uint32_t count_deleted_sources(const struct recovery *recovery, const Rs_
     return count;
 }
 
+static const Rs__CinderBackup *find_backup(const struct recovery *recovery, const Rs__RecoveryPart *part)
+{
+    const struct mirror_record *record = find_in_cinder(recovery, "backup/", part->id);
+
+    return record ? MIRROR_MESSAGE(record, Rs__CinderBackup) : NULL;
+}
+
+/* For a point that lacks a date. The rules may be keeping an old one as the newest of its month or year. */
+static int64_t choose_first_date(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    const struct mirror_record *schedule = mirror_get(&recovery->rest.mirror, SCHEDULE, point->schedule_id);
+    int64_t now_us = recovery_now_us(recovery);
+
+    if (schedule == NULL)
+        return now_us + (point->keep_span > GRACE_US ? point->keep_span : GRACE_US);
+    const int64_t keep[KEEP_RULES] = SCHEDULE_RULES(SCHEDULE_OF(schedule));
+    int64_t span_s = retention_closing_span_s(keep, point->taken_at / 1000000, now_us / 1000000);
+    int64_t date = now_us + schedule_keep_span_us(SCHEDULE_OF(schedule));
+    keep_until_extend(&date, point->taken_at + span_s * 1000000);
+    return date;
+}
+
 /* True: the point has changed. */
 static bool update_date(const struct recovery *recovery, Rs__RecoveryPoint *point)
 {
-    const struct mirror_record *schedule = mirror_get(&recovery->rest.mirror, SCHEDULE, point->schedule_id);
-    int64_t now_us = recovery_now_us(recovery), grace_us = PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US;
     uint32_t deleted = count_deleted_sources(recovery, point);
-    bool changes = lacks_date(point) || deleted != point->deleted_sources;
+    bool changes = !point->protection || lacks_date(point) || deleted != point->deleted_sources;
 
-    if (lacks_date(point)) {
-        point->keep_until = now_us + (schedule ? schedule_keep_span_us(SCHEDULE_OF(schedule)) : grace_us);
-        keep_until_extend(&point->keep_until, now_us + point->keep_span);
-    }
+    point->protection = true;
+    if (lacks_date(point))
+        point->keep_until = choose_first_date(recovery, point);
     if (deleted > point->deleted_sources)
-        keep_until_extend(&point->keep_until, now_us + grace_us);
+        keep_until_extend(&point->keep_until, recovery_now_us(recovery) + GRACE_US);
     point->deleted_sources = deleted;
     return changes;
 }
 
-/* No schedule and no member is left to delete the point of a removed project. */
-static bool has_outlived_project(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+static bool has_only_hidden_backups(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
-    return point->deleted_sources && !point_is_kept(recovery->rest.env, point) &&
-           !source_exists(recovery, point) && project_is_gone(recovery, point->project_id) &&
-           protection_has_expired(recovery->targets, 0, recovery->rest.env);
+    for (size_t i = 0; i < point->n_parts; i++) {
+        const Rs__CinderBackup *backup = find_backup(recovery, point->parts[i]);
+
+        if (backup == NULL || !backup->hidden)
+            return false;
+    }
+    return true;
+}
+
+/* Past its date, with no schedule to delete it, and its project has deleted its backups or was removed. */
+static bool is_unwanted(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    if (point_is_kept(recovery->rest.env, point) ||
+        mirror_get(&recovery->rest.mirror, SCHEDULE, point->schedule_id) ||
+        !protection_has_expired(recovery->targets, 0, recovery->rest.env))
+        return false;
+    return has_only_hidden_backups(recovery, point) ||
+           (!source_exists(recovery, point) && project_is_gone(recovery, point->project_id));
 }
 
 static bool has_backup_behind(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
     for (size_t i = 0; i < point->n_parts; i++) {
-        const struct mirror_record *backup = find_in_cinder(recovery, "backup/", point->parts[i]->id);
+        const Rs__CinderBackup *backup = find_backup(recovery, point->parts[i]);
 
-        if (backup && MIRROR_MESSAGE(backup, Rs__CinderBackup)->keep_until < point->keep_until)
+        if (backup && backup->keep_until < point->keep_until)
             return true;
     }
     return false;
@@ -106,12 +141,14 @@ static bool needs_work(const struct recovery *recovery, const struct mirror_reco
 {
     Rs__RecoveryPoint point = *POINT_OF(record);
 
-    if (!point.protection || point.stage != STAGE(DONE) || text_is(point.status, "error_deleting"))
+    if (point.n_parts == 0 || point.stage != STAGE(DONE) || text_is(point.status, "error_deleting"))
         return false;
-    if (point.n_parts == 0)
+    /* An imported point becomes protected when this cloud takes its backups over. */
+    const Rs__CinderBackup *first = find_backup(recovery, point.parts[0]);
+    if (!point.protection && !(first && first->protection))
         return false;
     return update_date(recovery, &point) || has_backup_behind(recovery, &point) ||
-           has_outlived_project(recovery, &point);
+           is_unwanted(recovery, &point);
 }
 
 WAITS static int follow_date(struct recovery *recovery, const char *id, struct arena *arena)
@@ -130,7 +167,7 @@ WAITS static int follow_date(struct recovery *recovery, const char *id, struct a
         int rc = txn_commit(&txn);
         if (rc)
             return rc;
-    } else if (has_outlived_project(recovery, point)) {
+    } else if (is_unwanted(recovery, point)) {
         return point_delete(&txn, record) == 0 ? txn_commit(&txn) : 0;
     }
     return point_date_backups(recovery, point);

@@ -24,8 +24,7 @@ enum {
     /* Of one project. */
     SCHEDULES_MAX = 1000,
     POINTS_MAX = 10000,
-    PROTECTED_POINTS_MAX =
-        2 * POINTS_MAX, /* So that the points of members never keep protection from a run. */
+    PROTECTED_POINTS_MAX = 2 * POINTS_MAX, /* Above the limit of extra runs. */
     RESTORES_MAX = 100,
 
     /* Agents look at unfinished records this often, so their 'tries' count seconds, whatever the wall clock does. */

@@ -26,7 +26,7 @@ bool protection_has_expired(const struct targets *targets, int64_t gone_at, stru
 WAITS int recovery_follow_plans(struct recovery *recovery, struct protection_plans plans);
 
 /* Gives protected points the keep-until dates that they lack, extends those of deleted sources, and passes the dates on
- * to their backups. Deletes the points of removed projects when their dates have passed. */
+ * to their backups. Deletes the points that nobody wants when their dates have passed. */
 WAITS int recovery_follow_dates(struct recovery *recovery);
 /* Starts the deletion of a point whatever its date. Only for `ringstack protect erase`. -EBUSY: it is being restored. */
 WAITS int recovery_erase_point(struct recovery *recovery, const char *id);

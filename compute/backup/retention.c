@@ -87,6 +87,8 @@ void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *poin
     }
 }
 
+enum { UNKEPT_RUNS_MAX = 24 /* Points that only their dates keep. */ };
+
 static const int64_t period_s[KEEP_RULES] = {[KEEP_HOURLY] = CALENDAR_HOUR_S,
                                              [KEEP_DAILY] = CALENDAR_DAY_S,
                                              [KEEP_WEEKLY] = CALENDAR_WEEK_S,
@@ -104,6 +106,8 @@ int64_t retention_first_span_s(const int64_t keep[KEEP_RULES], int64_t interval_
     if (runs)
         return runs * interval_s;
     int64_t span_s = keep[KEEP_HOURLY] ? CALENDAR_HOUR_S : CALENDAR_DAY_S;
+    if (span_s > UNKEPT_RUNS_MAX * interval_s)
+        return UNKEPT_RUNS_MAX * interval_s;
     return interval_s > span_s ? interval_s : span_s;
 }
 

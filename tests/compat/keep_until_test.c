@@ -12,8 +12,9 @@ static void records__keep_their_dates(void **state)
 
     (void)state;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    const Rs__CinderBackup *backup = RECORD_UNPACK(&arena, rs__cinder_backup, SLICE("\xf0\3\7\xf8\3\1"));
-    assert_true(backup && backup->keep_until == 7 && backup->hidden);
+    const Rs__CinderBackup *backup =
+        RECORD_UNPACK(&arena, rs__cinder_backup, SLICE("\xf0\3\7\xf8\3\1\x80\4\6"));
+    assert_true(backup && backup->keep_until == 7 && backup->hidden && backup->keep_span == 6);
     const Rs__RecoveryPoint *point =
         RECORD_UNPACK(&arena, rs__recovery_point, SLICE("\xb8\1\7\xc0\1\6\xc8\1\2\xd0\1\1"));
     assert_true(point && point->keep_until == 7 && point->keep_span == 6 && point->deleted_sources == 2 &&

@@ -27,6 +27,7 @@ from testkit import guest_vm, s3_client
 from testkit.cloud import TOP, Cloud, Report, check, until, until_seen
 from testkit.fake_s3 import DAY_S, Bucket, FakeS3
 from testkit.faulty_site import SIZE, Clock, faulty_site, flip
+from testkit.kept_backups import seconds_of
 from testkit.recovery import answer, command, reaches
 from testkit.replication import ON, gauge, replicate, rule, status, versioned
 from testkit.server_lab import Lab
@@ -34,10 +35,6 @@ from testkit.server_points import check_foreign_network
 
 KEEP_LAST, KEEP_MONTHLY, PERIOD_S = 3, 2, 22 * DAY_S
 SEED = int(os.environ.get('SEED', random.randrange(1 << 32)))
-
-
-def seconds_of(text):
-    return datetime.datetime.fromisoformat(text.rstrip('Z') + 'Z').timestamp()
 
 
 def retained(points):
@@ -335,8 +332,8 @@ def run_year():
 
 
 def run_mutant(name):
-    of_buckets = [Path(__file__).with_name('protection_model_test.py'), '--busy']
-    command = of_buckets if name == 'bucket-walked-live' else [__file__]
+    command = {'bucket-walked-live': [Path(__file__).with_name('protection_model_test.py'), '--busy'],
+               'keep-until-ignored': [Path(__file__).with_name('mistakes_model_test.py')]}.get(name, [__file__])
     done = subprocess.run(command, env=os.environ | {'RINGSTACK_MUTANT': name, 'SEED': os.environ.get('SEED', '1')},
                           capture_output=True, text=True)
     return re.findall(r'^not ok (.*)$', done.stdout, re.M)[:1] + re.findall(r'^# (AssertionError.{,100})', done.stdout,

@@ -193,6 +193,8 @@ static int renew_record(struct rest_call *call, const struct import *import,
     }
     b->series_key = found->series_key;
     b->foreign &= !import->page->request->take_over;
+    b->protection |= found->protection && !b->foreign;
+    b->hidden &= !import->page->request->import;
     if (is_revivable(b, found)) {
         revive(b, found);
     } else if (b->damaged &&
@@ -220,6 +222,7 @@ static int put_record(struct rest_call *call)
     b.project_id = rest_str(call, owner);
     b.status = "available";
     b.foreign = !import->page->request->take_over;
+    b.protection &= !b.foreign; /* Deleting it here only removes its record. */
     if (b.foreign) /* Its own cloud verifies it, and a drill should download only what it restores. */
         b.checked_at = rest_now_us(call);
     else /* If it was made here, its disk may still have the snapshot. */

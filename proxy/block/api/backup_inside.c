@@ -36,6 +36,7 @@ void backup_view(const Rs__CinderBackup *b, struct cinder_backup *ret)
         .stored_bytes = b->stored_bytes,
         .verified_at = b->verified_at,
         .keep_until = b->keep_until,
+        .foreign = b->foreign,
         .has_document = b->has_document,
         .encrypted = backup_is_encrypted(b),
         .finished = rest_is_word("available restoring", slice_str(b->status)) ||
@@ -115,6 +116,7 @@ static int create(struct rest_call *call)
 
     b.sealed = b.wants_parent = b.detached = true;
     b.protection = want->protection;
+    b.keep_span = want->keep_span_us;
     b.has_document = want->document.size > 0;
     b.group_id = rest_str(call, or_empty(want->group_id));
     b.data_timestamp = want->time_us ? want->time_us : b.created_at;

@@ -366,6 +366,8 @@ static bool settle_made(const struct backup_job *j, const struct txn *txn, Rs__C
         b->checked_at = b->created_at;
     else if (parent)
         b->checked_at = backup_checked_at(BACKUP_OF(parent));
+    if (b->keep_span)
+        b->keep_until = backup_now_us(j->cinder) + b->keep_span;
     b->locked_until = (int64_t)j->locked_until_us;
     b->lock_failure = (char *)(uintptr_t)(j->lock_failure ? j->lock_failure : "");
     b->closed |= j->ends_series;

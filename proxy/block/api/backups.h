@@ -28,6 +28,7 @@ struct cinder_backup_want {
     int64_t time_us;      /* Of the contents; 0: now. */
     struct slice document;
     bool protection;      /* The operator wants it, so it counts in no quota and no client can delete it. */
+    int64_t keep_span_us; /* Not 0: when it is complete, it gets a keep-until date so far ahead. */
     int64_t own_disk_gib; /* Not 0: 'volume_id' is a disk of at most this size that has no volume record. */
     struct rest_pairs image_metadata; /* Of such a disk. With any, it is bootable. */
 };
@@ -49,6 +50,7 @@ struct cinder_backup {
     int64_t time_us, stored_bytes, keep_until;
     int64_t verified_at; /* Unix microseconds; 0: the last verification, if any, has not passed. */
     bool has_document, encrypted, verifying;
+    bool foreign;  /* It was imported, and another cloud owns its objects. */
     bool finished; /* It can be restored, or could until a verification found damage. */
     bool damaged;  /* It was whole once. Now it is damaged, or missing from its target. */
 };

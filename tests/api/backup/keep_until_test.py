@@ -57,9 +57,13 @@ with faulty_site(clock, s3) as site:
         site.api.ok(404, 'GET', path)
         site.run('target', 'remove', 'far', status=1)
         site.run('target', 'set', 'far', '--prefix', 'other', status=1)
-        check(admin_api(site, '/targets/remove', name='far') == 409)
-        check(admin_api(site, '/targets/remove', name='far', force=True) == 400)
-        check(admin_api(site, '/protection/erase', project='demo') == 404)
+        for path, members in (('/targets/remove', {'name': 'far'}), ('/recovery-key', {'replace': True}),
+                              ('/targets/set', {'name': 'far', 'endpoint': s3.url.replace('127.0.0.1', 'localhost')}),
+                              ('/join-token', {'roles': 'proxy'})):
+            status, text = admin_api(site, path, **members)
+            check(status == 409 and 'backups' in text, path)
+        check(admin_api(site, '/targets/remove', name='far', force=True)[0] == 400)
+        check(admin_api(site, '/protection/erase', project='demo')[0] == 404)
     with report.test('a KMS key waits as long as the backups of its objects'):
         kms = kms_of(site.cloud, member.keys)
         key = kms.create_key()['KeyMetadata']['KeyId']
@@ -86,7 +90,11 @@ with faulty_site(clock, s3) as site:
         check(chunks() == before)
     with report.test('the backups of a removed project stay until their dates, and then go'):
         site.run('project', 'remove', 'demo', '--yes')
+        new_volume(site.nova, 'left out')   # Its backup is hidden and has no schedule, so it goes with its date too.
         site.run('protect', 'now')
+        site.run('protect', 'stop', '--project', 'admin')
+        for backup in stored(site.nova, 'backups'):
+            site.api.delete('/backups/' + backup['id'])
         with following(site.cloud, backups_erased='the warning ends after a day'):
             site.pass_time(29 * DAY_S)
             site.run('protect', 'now')

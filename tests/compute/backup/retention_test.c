@@ -180,6 +180,7 @@ static void spans__follow_the_rules(void **state)
     assert_int_equal(retention_first_span_s(keep, day), 7 * day);
     assert_int_equal(retention_first_span_s(keep, 7 * day), 49 * day);
     assert_int_equal(retention_first_span_s(keep, CALENDAR_HOUR_S), day);
+    assert_int_equal(retention_first_span_s(keep, 300), 24 * 300);
     assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027, NEW_YEAR_2027 + 1), 0);
     assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027, NEW_YEAR_2027 + day), 7 * day);
     assert_int_equal(retention_closing_span_s(keep, NEW_YEAR_2027 - day, NEW_YEAR_2027), 60 * day);

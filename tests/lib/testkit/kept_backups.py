@@ -48,11 +48,11 @@ def kms_of(cloud, keys):
 
 
 def admin_api(site, path, **members):
-    """The status of a POST with the admin's token."""
+    """The status and the body of a POST with the admin's token."""
     request = urllib.request.Request(f'http://127.0.0.1:{site.cloud.base + 11}/api/cluster{path}',
                                      json.dumps(members).encode(), {'X-Auth-Token': site.nova.token})
     try:
         with urllib.request.urlopen(request) as response:
-            return response.status
+            return response.status, response.read().decode()
     except urllib.error.HTTPError as error:
-        return error.code
+        return error.code, error.read().decode()
