@@ -83,7 +83,7 @@ GEN_C    = $(PROTOS:proto/%.proto=$(B)/gen/proto/%.pb-c.c)
 GEN_H    = $(GEN_C:.c=.h)
 PAGES_C  = build/dashboard/files.c
 ROOM_C  := $(foreach r,$(filter-out cmd,$(ROOMS)),$(shell find $(r) -name '*.c' 2>/dev/null))
-CMD_C   := $(wildcard cmd/*.c cmd/node/*.c)
+CMD_C   := $(wildcard cmd/*.c cmd/backup/*.c cmd/node/*.c)
 CMD_O    = $(CMD_C:%.c=$(B)/obj/%.o) $(PAGES_C:%.c=$(B)/obj/%.o)
 LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(LLHTTP_O)
 LIB      = $(B)/libringstack.a

@@ -44,7 +44,7 @@ struct node_view {
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
 enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
-                    NODE_RESTORES_ALONE = 1 << 30 /* admin/backup/kinds.h */,
+                    NODE_RESTORES_ALONE = 1 << 30 /* admin/recover/kinds.h */,
                     NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64, NODE_LONG_HISTORY = 1 << 12 /* members/census.c */,
                     NODE_NAMES_ROLES = 1024 /* access.h */, NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */,
                     NODE_VOTES_ADDRESS = 1 << 9 /* public_vote.h */, NODE_EXPIRES_USERS = 1 << 23 /* identity/external.h */,

@@ -7,7 +7,7 @@
 #include "base/uuid.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"
-#include "cmd/recovery_client.h"
+#include "cmd/backup/client.h"
 
 #define ENTRIES_PATH "/recycle-bin/entries"
 

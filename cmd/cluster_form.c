@@ -25,7 +25,7 @@
 #include "cmd/client.h"
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
-#include "cmd/recovery_file.h"
+#include "cmd/backup/recovery_key_file.h"
 #include "admin/public_link.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"

@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "cmd/client.h"
-#include "cmd/recovery_file.h"
+#include "cmd/backup/recovery_key_file.h"
 
 enum { POLL_MS = 200 };
 

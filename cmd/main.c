@@ -4,7 +4,7 @@
 
 #include "base/periodic_grid.h"
 #include "cmd/commands.h"
-#include "cmd/file_reader.h"
+#include "compute/backup/files/file_reader_process.h"
 #include "cmd/node/cloud_relay.h"
 #include "cluster/release.h"
 #include "cmd/client.h"

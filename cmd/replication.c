@@ -4,7 +4,7 @@
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/request.h"
-#include "cmd/restore.h"
+#include "cmd/backup/cluster_restore.h"
 
 /* As client_parse(). With -1, '*ret_request' is the caller's. */
 static int parse_bucket(struct client *c, int argc, char **argv, json_t **ret_request)

@@ -24,13 +24,15 @@ ORDER = '''
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
     compute/server/api compute/backup compute/recycle compute/import
     admin admin/acme
-    admin/backup admin/recover admin/policies admin/projects admin/health admin/alerts
+    admin/control_backup admin/protect admin/recover admin/policies admin/projects admin/health admin/alerts
     admin/activity admin/history admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()
 STATELESS = ('cluster/', 'admin/')
 WRITABLE = re.compile(r'\.t?(data|bss)(?!\.rel\.ro)')
 RANK = {folder: rank for rank, folder in enumerate(ORDER)}
+# These subfolders are parts of their parents, which list their commands and routes.
+RANK |= {folder: RANK[os.path.dirname(folder)] for folder in ('cmd/backup', 'compute/backup/files')}
 ROOTS = list(dict.fromkeys(folder if folder.startswith('tools/') else folder.split('/')[0] for folder in ORDER))
 
 

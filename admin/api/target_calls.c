@@ -2,7 +2,7 @@
 #include "admin/api/target_calls.h"
 
 #include "base/json.h"
-#include "admin/backup/protection.h"
+#include "admin/protect/protection.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "proxy/target/client.h"

@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "admin/node_ask.h"
-#include "admin/backup/reconcile.h"
+#include "admin/control_backup/reconcile.h"
 #include "admin/services.h"
 #include "proxy/block/disk/usage.h"
 

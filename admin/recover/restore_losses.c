@@ -6,7 +6,7 @@
 
 #include "base/json.h"
 #include "base/record.h"
-#include "admin/backup/disaster.h"
+#include "admin/recover/disaster.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/image.pb-c.h"

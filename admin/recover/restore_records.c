@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/record.h"
-#include "admin/backup/recent_changes.h"
-#include "admin/backup/reconcile.h"
+#include "admin/control_backup/recent_changes.h"
+#include "admin/control_backup/reconcile.h"
 #include "admin/json_file.h"
 #include "cluster/control_keys.h"
 #include "cluster/drives/layout.h"

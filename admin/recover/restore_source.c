@@ -7,7 +7,7 @@
 
 #include "base/config.h"
 #include "base/json.h"
-#include "admin/backup/control_backups.h"
+#include "admin/control_backup/control_backups.h"
 #include "cluster/drives/layout.h"
 #include "cluster/ring_file.h"
 #include "proxy/target/versions.h"

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "admin/backup/reconcile.h"
+#include "admin/control_backup/reconcile.h"
 #include "cmd/node/assembly.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/members/cluster_members.h"

@@ -21,7 +21,7 @@
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
-#include "admin/backup/disaster.h"
+#include "admin/recover/disaster.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
 #include "admin/health/health_requests.h"

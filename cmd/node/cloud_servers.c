@@ -1,5 +1,5 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
-#include "admin/backup/backups_api.h"
+#include "admin/recover/backups_api.h"
 #include "cluster/members/access.h"
 #include "cmd/node/assembly.h"
 #include "compute/backup/recovery.h"

@@ -6,7 +6,7 @@
 
 #include "base/env_kernel.h"
 #include "base/record.h"
-#include "admin/backup/disaster.h"
+#include "admin/recover/disaster.h"
 #include "admin/recover/restore.h"
 #include "cluster/file_system.h"
 #include "proto/cinder.pb-c.h"

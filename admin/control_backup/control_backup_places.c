@@ -1,0 +1,345 @@
+/* admin/control_backup/control_backup_places.c - see control_backups.h: backups on drives and at targets. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/base64.h"
+#include "base/json.h"
+#include "base/log.h"
+#include "admin/control_backup/control_backups.h"
+#include "admin/handlers.h"
+#include "admin/node_ask.h"
+#include "admin/services.h"
+#include "cluster/drives/drives.h"
+#include "proxy/target/client.h"
+#include "proxy/target/keep_until.h"
+#include "proxy/target/state.h"
+
+#define PART_SUFFIX ".part"
+
+enum {
+    NODES_WITH_BACKUPS = 5,
+    PART_BYTES = 512 * 1024, /* In base 64 it fits the head of a call. */
+    CALL_MS = 20000,
+    DRIVE_DAYS = 7,
+    TARGET_DAYS = 30,
+    READ_BACK_BYTES = 4 * 1024 * 1024,
+    DRIVE_BYTES_MAX = 1 << 30,
+    PATH_BYTES = ENV_PATH_MAX + sizeof SEALED_DUMP_DIRECTORY + ENV_NAME_MAX + 2
+};
+
+/* --- This node's drives. --- */
+
+static const char *own_drive(const struct cloud *cloud, uint32_t place)
+{
+    const struct device *device = cloud->drives->device[place];
+
+    return device && device->state == DEVICE_IN_SERVICE ? cloud->plan->devices[place].path : NULL;
+}
+
+static const char *path_in(char path[PATH_BYTES], const char *drive, const char *name, const char *suffix)
+{
+    if (snprintf(path, PATH_BYTES, "%s/" SEALED_DUMP_DIRECTORY "%s%s%s", drive, name[0] ? "/" : "", name,
+                 suffix) < 0)
+        path[0] = '\0';
+    return path;
+}
+
+int control_backups_in(struct env *env, const char *drive, struct sealed_dumps *list)
+{
+    struct env_entry *entries = NULL;
+    char path[PATH_BYTES];
+    uint32_t count = 0;
+    int rc = env_list(env, path_in(path, drive, "", ""), &entries, &count);
+
+    for (uint32_t i = 0; rc == 0 && i < count; i++)
+        rc = sealed_dumps_add(list, entries[i].name, entries[i].size);
+    free(entries);
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* Also removes the parts of backups that were interrupted. */
+WAITS static void prune_drive(struct env *env, const char *drive, const struct sealed_dump *latest)
+{
+    struct sealed_dumps list = {0};
+    struct env_entry *entries = NULL;
+    char path[PATH_BYTES];
+    uint32_t count = 0;
+    int rc = env_list(env, path_in(path, drive, "", ""), &entries, &count);
+
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
+        if (strstr(entries[i].name, PART_SUFFIX) && strcmp(entries[i].name, latest->name) < 0)
+            env_unlink(env, path_in(path, drive, entries[i].name, ""));
+        else
+            rc = sealed_dumps_add(&list, entries[i].name, entries[i].size);
+    }
+    sealed_dumps_expired(&list, latest, DRIVE_DAYS, DRIVE_BYTES_MAX);
+    for (uint32_t i = 0; rc == 0 && i < list.count; i++)
+        env_unlink(env, path_in(path, drive, list.item[i].name, ""));
+    free(list.item);
+    free(entries);
+}
+
+WAITS static int append(struct env *env, const char *path, uint64_t offset, struct slice bytes, bool last)
+{
+    struct file *file;
+    uint64_t size = 0;
+    int rc = env_open(env, path, offset ? 0 : FILE_CREATE, &file);
+
+    if (rc)
+        return rc;
+    rc = offset ? file_size(file, &size) : file_truncate(file, 0);
+    if (rc == 0 && size != offset) /* The drive missed a part. */
+        rc = -E_CORRUPT;
+    if (rc == 0)
+        rc = file_write(file, bytes.data, bytes.size, offset);
+    if (rc == 0 && last)
+        rc = file_sync(file);
+    file_close(file);
+    return rc;
+}
+
+WAITS static int write_part(struct env *env, const char *drive, const struct sealed_dump *about,
+                            uint64_t offset, struct slice bytes)
+{
+    char directory[PATH_BYTES], part[PATH_BYTES], path[PATH_BYTES];
+    bool last = offset + bytes.size == about->size;
+
+    if (!cloud_is_device(env, drive)) /* An empty directory in its place has to stay empty. */
+        return -ENODEV;
+    int rc = env_mkdir(env, path_in(directory, drive, "", ""));
+    path_in(part, drive, about->name, PART_SUFFIX);
+    if (rc == 0)
+        rc = append(env, part, offset, bytes, last);
+    if (rc)
+        env_unlink(env, part);
+    if (rc || !last)
+        return rc;
+    rc = env_rename(env, part, path_in(path, drive, about->name, ""));
+    if (rc == 0)
+        rc = env_sync_dir(env, directory);
+    if (rc == 0)
+        rc = env_sync_dir(env, drive);
+    if (rc == 0)
+        prune_drive(env, drive, about);
+    return rc;
+}
+
+int control_backup_receive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    uint64_t offset = (uint64_t)json_number_of(request, "offset");
+    struct sealed_dump about;
+    struct slice bytes;
+    struct arena arena;
+    bool stored = false;
+
+    (void)ret_answer;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    bool good = sealed_dump_parse_name(json_text_of(request, "name"), &about) &&
+                about.cluster == cloud->cluster_id &&
+                cluster_backup_bytes(&arena, json_object_get(request, "bytes"), &bytes) == 0;
+    about.size = (uint64_t)json_number_of(request, "size");
+    good = good && about.size <= SEALED_DUMP_BYTES_MAX && offset + bytes.size <= about.size;
+    int rc = good ? error_set(err, -E_DEVICE, "node %u has no drive in service", cloud->plan->node_id)
+                  : error_set(err, -E_SYNTAX, "this is no part of a backup of this cluster");
+    for (uint32_t i = 0; good && i < cloud->plan->device_count; i++) {
+        const char *drive = own_drive(cloud, i);
+        int failed = drive ? write_part(cloud->env, drive, &about, offset, bytes) : 0;
+
+        stored |= drive && !failed;
+        if (failed)
+            rc = error_set(err, failed, "drive %u: %s", cloud->plan->devices[i].id, error_text(failed));
+    }
+    arena_done(&arena);
+    return stored ? 0 : rc;
+}
+
+int control_backups_here(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct sealed_dumps list = {0};
+    json_t *sizes = json_object();
+
+    (void)request;
+    for (uint32_t i = 0; i < cloud->plan->device_count; i++)
+        if (own_drive(cloud, i))
+            control_backups_in(cloud->env, own_drive(cloud, i), &list);
+    for (uint32_t i = 0; i < list.count; i++)
+        json_object_set_new(sizes, list.item[i].name, json_integer((json_int_t)list.item[i].size));
+    free(list.item);
+    *ret_answer = sizes;
+    return sizes ? 0 : error_set(err, -ENOMEM, "no memory");
+}
+
+/* --- The drives of the cluster. --- */
+
+static bool is_control(const struct cloud *cloud, uint32_t place)
+{
+    if (cloud->plan->nodes[place].id == cloud->plan->node_id)
+        return cloud->plan->control;
+    return cloud->detector->view[place].roles & NODE_CONTROL;
+}
+
+WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct sealed_dump *about,
+                              struct slice file, struct error *err)
+{
+    char *text = malloc(BASE64_SIZE((size_t)PART_BYTES));
+    int rc = text ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    for (size_t offset = 0; rc == 0 && offset < file.size; offset += PART_BYTES) {
+        size_t size = file.size - offset < PART_BYTES ? file.size - offset : PART_BYTES;
+        json_t *answer = NULL;
+        json_t *request =
+            json_pack("{s:s, s:I, s:I, s:s%}", "name", about->name, "size", (json_int_t)file.size, "offset",
+                      (json_int_t)offset, "bytes", text, base64_encode(text, file.data + offset, size));
+
+        rc = request ? node_ask(cloud, node, "store-backup", CALL_MS, request, &answer, err)
+                     : error_set(err, -ENOMEM, "no memory");
+        json_decref(request);
+        json_decref(answer);
+    }
+    free(text);
+    return rc;
+}
+
+/* Control nodes come first, since a restore runs there. */
+WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *about, struct slice file,
+                                 struct error *err)
+{
+    int rc = error_set(err, -E_UNAVAILABLE, "no node has drives");
+    uint32_t stored = 0;
+
+    for (int control = 1; control >= 0; control--) {
+        for (uint32_t i = 0; i < cloud->plan->node_count && stored < NODES_WITH_BACKUPS; i++) {
+            uint32_t node = cloud->plan->nodes[i].id;
+
+            if (!readiness_has_drives(cloud->plan, cloud->plan->nodes[i].id) ||
+                is_control(cloud, i) != control)
+                continue;
+            rc = send_to_node(cloud, node, about, file, err);
+            if (rc == -ECANCELED)
+                return rc;
+            if (rc)
+                log_info("control.backup_skipped", "node=%u why=\"%s\"", node, err->text);
+            stored += rc == 0;
+        }
+    }
+    return stored ? 0 : rc;
+}
+
+WAITS static int list_drives(struct cloud *cloud, struct sealed_dumps *list, struct error *err)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->node_count; i++) {
+        json_t *request = json_object(), *sizes = NULL;
+
+        if (readiness_has_drives(cloud->plan, cloud->plan->nodes[i].id))
+            node_ask(cloud, cloud->plan->nodes[i].id, "backups", CALL_MS, request, &sizes, err);
+        for (void *at = json_object_iter(sizes); rc == 0 && at; at = json_object_iter_next(sizes, at))
+            rc = sealed_dumps_add(list, json_object_iter_key(at),
+                                  (uint64_t)json_integer_value(json_object_iter_value(at)));
+        json_decref(request);
+        json_decref(sizes);
+    }
+    return rc ? error_set(err, rc, "%s", error_text(rc)) : 0;
+}
+
+/* --- Targets. --- */
+
+static int take_listed(void *ctx, const struct target_entry *entry, struct error *err)
+{
+    bool ours = slice_starts(slice_str(entry->key), SLICE(SEALED_DUMP_PREFIX));
+    int rc = ours ? sealed_dumps_add(ctx, entry->key + strlen(SEALED_DUMP_PREFIX), entry->size) : 0;
+
+    return rc ? error_set(err, rc, "the target has too many backups") : 0;
+}
+
+int control_backups_of(struct target_client *client, struct sealed_dumps *list, struct error *err)
+{
+    int rc = target_list(client, SEALED_DUMP_PREFIX, false, take_listed, list, err);
+
+    sealed_dumps_set_dates(list);
+    return rc;
+}
+
+/* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
+WAITS static int read_back(struct target_client *client, const char *key, struct slice file,
+                           struct error *err)
+{
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, 4 * (size_t)READ_BACK_BYTES);
+    for (size_t at = 0; at < file.size && rc == 0; at += READ_BACK_BYTES) {
+        struct slice sent = slice_of(file.data + at,
+                                     file.size - at < READ_BACK_BYTES ? file.size - at : READ_BACK_BYTES),
+                     got;
+
+        arena_reset(&arena);
+        rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
+        if (rc == 0 && !slice_equal(got, sent))
+            rc = error_set(err, -E_CORRUPT, "the target returns other bytes than it was sent for %s", key);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+/* A target may refuse to list or delete, for example under Object Lock. The backup is good all the same. */
+WAITS static int store_at_target(struct env *env, struct target_client *client,
+                                 const struct sealed_dump *about, struct slice file, struct error *err)
+{
+    char key[sizeof SEALED_DUMP_PREFIX + SEALED_DUMP_NAME_MAX];
+    struct sealed_dumps list = {0};
+
+    snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", about->name);
+    int rc = target_put(client, key, file, err);
+    if (rc == 0)
+        rc = target_confirm(client, key, file.size, err);
+    if (rc == 0)
+        rc = read_back(client, key, file, err);
+    if (rc)
+        return rc;
+    rc = control_backups_of(client, &list, err);
+    sealed_dumps_expired(&list, about, TARGET_DAYS, UINT64_MAX);
+    for (uint32_t i = 0; rc == 0 && i < list.count; i++) {
+        if (!keep_until_has_passed(env, list.item[i].keep_until))
+            continue;
+        snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", list.item[i].name);
+        rc = target_delete(client, key, err);
+    }
+    if (rc)
+        log_info("control.backups_not_pruned", "why=\"%s\"", err->text);
+    free(list.item);
+    return 0;
+}
+
+int control_backup_store(struct cloud *cloud, const char *target, const struct sealed_dump *about,
+                         struct slice file, struct error *err)
+{
+    struct target_client *client = NULL;
+
+    if (!target)
+        return store_on_drives(cloud, about, file, err);
+    /* A restore takes the newest backup, which must not be that of a cloud that was replaced, or a rehearsal's. */
+    int rc = target_own(cloud->services->targets, target, TARGET_TAKE_NEVER, err);
+    if (rc && rc != -ENOENT)
+        return rc;
+    *err = (struct error){0};
+    rc = target_client_open(cloud->services->targets, cloud->env, target, &client, err);
+    if (rc == 0)
+        rc = store_at_target(cloud->env, client, about, file, err);
+    target_client_free(client);
+    return rc;
+}
+
+int control_backups_at(struct cloud *cloud, const char *target, struct sealed_dumps *list, struct error *err)
+{
+    struct target_client *client = NULL;
+
+    if (!target)
+        return list_drives(cloud, list, err);
+    int rc = target_client_open(cloud->services->targets, cloud->env, target, &client, err);
+    if (rc == 0)
+        rc = control_backups_of(client, list, err);
+    target_client_free(client);
+    return rc;
+}

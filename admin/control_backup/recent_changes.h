@@ -1,0 +1,24 @@
+/* admin/control_backup/recent_changes.h - a proxy's notes of recent changes, kept outside the control store
+ * (docs/formats/control-dump.md).
+ *
+ * After a restore they tell whose a newer volume is, and which users and keys had been deleted. They are hints:
+ * a restore works without them. */
+#ifndef ADMIN_CONTROL_BACKUP_RECENT_CHANGES_H
+#define ADMIN_CONTROL_BACKUP_RECENT_CHANGES_H
+
+#include "cluster/cloud_private.h"
+#include "control/keyset.h"
+
+/* Kinds of records, by prefix. Of those with a secret only the key is noted. Ends with a NULL prefix. */
+struct recent_kind {
+    const char *prefix, *word;
+    bool secret;
+};
+extern const struct recent_kind recent_kinds[];
+
+WAITS void recent_changes_note(struct cloud *cloud, const struct control_change *change);
+/* Adds the last change of each key after that time. In an entry, 'version' is 0 if the key was deleted. */
+WAITS void recent_changes_load(struct env *env, const char *data, uint64_t cluster, uint64_t after_us,
+                               struct keyset *set);
+
+#endif

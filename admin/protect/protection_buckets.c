@@ -1,0 +1,592 @@
+/* admin/protect/protection_buckets.c - finds the buckets that have changed, backs them up, and lets old snapshots go. */
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "base/log.h"
+#include "admin/control_backup/control_backups.h"
+#include "admin/protect/protection_private.h"
+#include "cluster/upgraded.h"
+#include "control/recovery_key.h"
+#include "proxy/bucket_backup/bucket_backup.h"
+
+/* Where the document of a recovery point waits while the point is made. Nobody would delete one that came back. */
+#define STAGING_CONTAINER "volumebackups"
+#define STAGING_PREFIX "volume-backups/data/staged/"
+
+enum {
+    LIST_PAGE = 500,
+    APART_S = 120,       /* Between backups of a bucket that keeps changing, at least. */
+    APART_SHARE = 5,     /* The pause is also this many times as long as the backup. */
+    BEHIND_S = 6 * 3600, /* Changes that wait so long count as a failure. */
+    SWEEP_AGE_DAYS = 2,  /* Before the last good backup. It covers a target whose clock is behind. */
+};
+
+static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
+{
+    return llabs(protection_now_us(pr) - time_us) >= days * PROTECTION_DAY_US;
+}
+
+/* --- Finding what has changed. --- */
+
+struct scan {
+    struct recovery_sealer sealer;
+    json_t *seen; /* Keys: the series of the buckets that plans cover. */
+    bool service; /* The account that is being scanned is the project's SERVICE_ID. */
+    struct arena arena;
+    struct error err;
+};
+
+struct sighting {
+    const char *project, *series, *target;
+    const struct container *container;
+    bool service;
+    uint8_t key[BUCKET_KEY_BYTES];
+    uint64_t mark;
+    int64_t requested_at, scanned_at;
+};
+
+WAITS static int read_mark(struct protection *pr, struct container *c, uint64_t *ret, struct error *err)
+{
+    struct shard_stats stats;
+    int rc = container_stats(pr->cloud->services->objects, c, protection_deadline(pr), &stats, err);
+
+    if (rc)
+        return rc;
+    /* Not the configuration's ballot, which each backup's cut changes. */
+    const uint64_t words[] = {c->config->modified_us,
+                              c->config->data_policy,
+                              stats.newest.time,
+                              stats.newest.node,
+                              stats.count,
+                              stats.bytes,
+                              stats.uncounted};
+    *ret = XXH3_64bits(words, sizeof words);
+    return 0;
+}
+
+/* A write with an earlier ballot can land late and leave the mark as it is, so each bucket is walked daily anyway. */
+static bool note_sighting(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const struct sighting *s = arg;
+    bool requested = b->current_at < s->requested_at;
+    bool changed = b->mark != s->mark && (protection_now_us(pr) >= b->next_at || is_older(pr, b->next_at, 1));
+
+    (void)arena;
+    if (b->absent || b->erased)
+        return true;
+    b->id = (char *)s->series;
+    b->project_id = (char *)s->project;
+    b->target = (char *)s->target;
+    b->name = pb_data(s->container->name);
+    b->container = pb_data(slice_of(s->container->shard.id, SHARD_ID_BYTES));
+    b->key = pb_data(slice_of(s->key, sizeof s->key));
+    b->service = s->service;
+    b->superseded = false;
+    b->gone_at = 0;
+    protection_date_snapshots(pr, b);
+    if (b->wanted_at == 0 && (requested || changed || is_older(pr, b->current_at, 1)))
+        b->wanted_at = protection_now_us(pr);
+    if (s->requested_at != s->scanned_at) /* The operator waits for the result of a new attempt. */
+        b->failure = "";
+    return true;
+}
+
+/* A recovery that gave up can leave the container without its objects. Backups of that container would push the
+ * snapshots that have them off the list, so those backups go into the next series. */
+static void choose_series(struct protection *pr, const struct scan *scan, struct sighting *s,
+                          char ret_series[BUCKET_SERIES_TEXT_MAX])
+{
+    for (uint32_t generation = 0;; generation++) {
+        bucket_series_derive(&scan->sealer, s->container->shard.id, s->target, generation, s->key,
+                             ret_series);
+        const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, ret_series);
+        if (record == NULL || !PROTECTED_BUCKET_OF(record)->absent)
+            return;
+    }
+}
+
+WAITS static int scan_container(struct protection *pr, struct scan *scan, const char *project,
+                                struct slice account, struct slice name)
+{
+    char series[BUCKET_SERIES_TEXT_MAX];
+    struct sighting s = {.project = project, .series = series, .service = scan->service};
+    struct container *c = NULL;
+    int rc = container_open(pr->cloud->services->objects, account, name, true, protection_deadline(pr), &c,
+                            &scan->err);
+
+    if (rc == 0)
+        rc = read_mark(pr, c, &s.mark, &scan->err);
+    const Rs__ProtectionPlan *plan = protection_plan(pr, project);
+    if (rc == 0 && plan) {
+        s.container = c;
+        s.target = protection_text(&scan->arena, slice_str(plan->target));
+        s.requested_at = plan->requested_at;
+        s.scanned_at = plan->scanned_at;
+        choose_series(pr, scan, &s, series);
+        json_object_set_new(scan->seen, series, json_null());
+        rc = protection_edit(pr, PROTECTED_BUCKET, series, note_sighting, &s);
+    }
+    container_unref(c);
+    explicit_bzero(s.key, sizeof s.key);
+    return rc == -ENOENT ? 0 : rc;
+}
+
+/* One container that fails holds up no other. */
+WAITS static int scan_containers(struct protection *pr, struct scan *scan, const char *project,
+                                 struct slice account, bool *ret_any)
+{
+    struct row_range range = {.limit = protection_plan(pr, project) ? LIST_PAGE : 1};
+    struct error first = {0};
+
+    for (bool more = true; more && !task_cancelled();) {
+        struct container_item *items = NULL;
+        uint32_t count = 0;
+        int rc = account_list(pr->cloud->services->objects, account, &range, protection_deadline(pr),
+                              &scan->arena, &items, &count, &more, &scan->err);
+
+        if (rc)
+            return rc;
+        *ret_any |= count > 0;
+        if (count == 0 || protection_plan(pr, project) == NULL)
+            break;
+        for (uint32_t i = 0; i < count; i++) {
+            rc = scan_container(pr, scan, project, account, items[i].name);
+            if (rc && first.code == 0)
+                error_set(&first, rc, "%.*s: %s", SLICE_ARG(items[i].name), error_text(rc));
+        }
+        range.after = items[count - 1].name;
+    }
+    scan->err = first;
+    return task_cancelled() ? -ECANCELED : first.code;
+}
+
+static bool set_account(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedAccount *a = record;
+    const Rs__ProtectedAccount *found = arg;
+
+    (void)pr, (void)arena;
+    a->id = found->id;
+    a->failure = found->failure;
+    if (found->config.data)
+        a->config = found->config;
+    if (found->service_config.data)
+        a->service_config = found->service_config;
+    if (found->failure[0] == '\0')
+        a->unprotected = found->unprotected;
+    return a->config.len || a->service_config.len || a->unprotected || a->failure[0];
+}
+
+WAITS static int scan_account(struct protection *pr, struct scan *scan, bool service,
+                              Rs__ProtectedAccount *io_found)
+{
+    struct slice account = protection_account(&scan->arena, io_found->id, service);
+    Rs__AccountConfig *config = NULL;
+    bool any = false;
+    int rc = 0;
+
+    scan->service = service;
+    scan->err = (struct error){0};
+    if (protection_plan(pr, io_found->id))
+        rc = account_settings(pr->cloud->services->objects, account, protection_deadline(pr), &scan->arena,
+                              &config, &scan->err);
+    if (rc == 0 && config && config->created_us)
+        *(service ? &io_found->service_config : &io_found->config) =
+            pb_data(record_pack(&scan->arena, &config->base));
+    if (rc == 0)
+        rc = scan_containers(pr, scan, io_found->id, account, &any);
+    io_found->unprotected |= any && protection_plan(pr, io_found->id) == NULL;
+    if (rc && io_found->failure[0] == '\0')
+        io_found->failure =
+            protection_text(&scan->arena, slice_str(scan->err.text[0] ? scan->err.text : error_text(rc)));
+    return rc;
+}
+
+WAITS static int scan_project(struct protection *pr, struct scan *scan, const char *project)
+{
+    Rs__ProtectedAccount found = RS__PROTECTED_ACCOUNT__INIT;
+
+    found.id = (char *)project;
+    if (scan_account(pr, scan, false, &found) == -ECANCELED ||
+        scan_account(pr, scan, true, &found) == -ECANCELED)
+        return -ECANCELED;
+    return protection_edit(pr, PROTECTED_ACCOUNT, project, set_account, &found);
+}
+
+/* After a change of the target or the recovery key. NULL: it has none. Borrowed until the next wait. */
+static const Rs__ProtectedBucket *successor_of(struct protection *pr, const struct scan *scan,
+                                               const Rs__ProtectedBucket *old)
+{
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", old->project_id) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if (json_object_get(scan->seen, b->id) &&
+            slice_equal(pb_slice(b->container), pb_slice(old->container)))
+            return b;
+    }
+    return NULL;
+}
+
+static bool set_superseded(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)pr, (void)arg, (void)arena;
+    b->superseded = true;
+    return b->id[0];
+}
+
+static bool set_gone(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)arg, (void)arena;
+    if (b->gone_at == 0) {
+        b->gone_at = protection_now_us(pr);
+        b->wanted_at = 0;
+    }
+    protection_date_snapshots(pr, b);
+    if (b->wanted_at == 0 && protection_has_expired(pr->cloud->services->targets, b->gone_at, pr->cloud->env))
+        b->wanted_at = protection_now_us(pr);
+    return b->id[0];
+}
+
+/* '*ret_container' stays NULL if the container was deleted. Only its own rows can say so, and never a listing. */
+WAITS static int open_container(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena,
+                                struct container **ret_container, struct error *err)
+{
+    struct container *c = NULL;
+    int rc =
+        container_open(pr->cloud->services->objects, protection_account(arena, b->project_id, b->service),
+                       pb_slice(b->name), true, protection_deadline(pr), &c, err);
+
+    if (rc == 0 && !slice_equal(slice_of(c->shard.id, SHARD_ID_BYTES), pb_slice(b->container)))
+        c = container_unref(c);
+    *ret_container = c;
+    return rc == -ENOENT ? 0 : rc;
+}
+
+WAITS static int scan_unseen(struct protection *pr, struct scan *scan, const char *series)
+{
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, series);
+    const Rs__ProtectedBucket *b = record ? record_copy(&scan->arena, record->message) : NULL;
+    struct container *c = NULL;
+
+    if (b == NULL || b->absent || json_object_get(scan->seen, series))
+        return 0;
+    if (b->gone_at == 0 && open_container(pr, b, &scan->arena, &c, &scan->err) != 0)
+        return 0;
+    const Rs__ProtectedBucket *successor = successor_of(pr, scan, b);
+    bool gone = c == NULL || (successor && successor->n_snapshots);
+    container_unref(c);
+    if (!gone && !successor)
+        return 0;
+    return protection_edit(pr, PROTECTED_BUCKET, series, gone ? set_gone : set_superseded, NULL);
+}
+
+bool protection_project_is_deleted(struct protection *pr, const char *project)
+{
+    struct identity_project found;
+
+    return identity_project(pr->cloud->services->identity, slice_str(project), &found) == -ENOENT;
+}
+
+WAITS static int forget_deleted_project(struct protection *pr, struct scan *scan, const char *project)
+{
+    (void)scan;
+    if (strcmp(project, CLOUD_PLAN) == 0 || !protection_project_is_deleted(pr, project))
+        return 0;
+    int rc = protection_delete(pr, PROTECTED_ACCOUNT, project);
+    return rc ? rc : protection_delete(pr, PLAN, project);
+}
+
+static void add_project(void *ids, const struct identity_project *project)
+{
+    json_array_append_new(ids, json_string(project->id));
+}
+
+/* Takes 'ids'. */
+WAITS static int scan_each(struct protection *pr, struct scan *scan, json_t *ids,
+                           WAITS int (*step)(struct protection *pr, struct scan *scan, const char *id))
+{
+    int rc = ids ? 0 : -ENOMEM;
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(ids); i++) {
+        rc = step(pr, scan, json_string_value(json_array_get(ids, i)));
+        arena_reset(&scan->arena);
+    }
+    json_decref(ids);
+    return rc;
+}
+
+int protection_scan_buckets(struct protection *pr)
+{
+    struct scan scan = {.seen = json_object()};
+    json_t *projects = json_array();
+    int rc = scan.seen ? recovery_sealer_load(pr->cloud->control, &scan.sealer) : -ENOMEM;
+
+    arena_init(&scan.arena, PROTECTION_ARENA);
+    identity_each_project(pr->cloud->services->identity, add_project, projects);
+    if (rc == 0)
+        rc = scan_each(pr, &scan, json_incref(projects), scan_project);
+    if (rc == 0)
+        rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "bucket/"), scan_unseen);
+    if (rc == 0)
+        rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "account/"), forget_deleted_project);
+    if (rc == 0)
+        rc = scan_each(pr, &scan, protection_ids(&pr->mirror, "plan/"), forget_deleted_project);
+    json_decref(projects);
+    json_decref(scan.seen);
+    arena_done(&scan.arena);
+    explicit_bzero(&scan.sealer, sizeof scan.sealer);
+    return rc;
+}
+
+/* --- One bucket. --- */
+
+/* Only a series that scans still visit gets new backups. The buckets of a deleted project keep those that they have. */
+static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+
+    return !b->gone_at && !b->superseded && plan && strcmp(plan->target, b->target) == 0 &&
+           !protection_project_is_deleted(pr, b->project_id);
+}
+
+bool protection_bucket_wants(void *ctx, const struct mirror_record *record)
+{
+    struct protection *pr = ctx;
+    const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(record);
+
+    if (protection_is_paused(pr))
+        return false;
+    return b->erased || (b->wanted_at && !b->absent && (b->gone_at || is_covered(pr, b)));
+}
+
+static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const struct bucket_saved *saved,
+                        int64_t began_us, struct arena *arena, struct error *err)
+{
+    struct slice id = arena_dup(arena, slice_of(saved->id, sizeof saved->id));
+    Rs__BucketSnapshotRef *ref = record_new(arena, &rs__bucket_snapshot_ref__descriptor);
+
+    if (!id.data || !ref)
+        return -ENOMEM;
+    ref->id = pb_data(id);
+    ref->taken_at = began_us;
+    ref->versions = saved->versions;
+    ref->bytes = saved->bytes;
+    ref->consistent = saved->consistent;
+    return protection_add_snapshot(pr, b, ref, arena, err);
+}
+
+static void warn(Rs__ProtectedBucket *b, struct arena *arena, const char *what, const char *why)
+{
+    const char *text = arena_printf(arena, "%s: %s", what, why);
+
+    b->warning = protection_text(arena, slice_str(text ? text : what));
+    log_warn("protection.bucket_warning", "series=%s why=\"%s\"", b->id, what);
+}
+
+/* Until the target has a backup of the control store with the present list, an earlier list is what a recovery would use.
+ * And records that were restored know nothing of newer snapshots, so those get as long as a deleted bucket's.
+ * A backup that fails stores no 'swept_at', so its retries do not sweep. */
+WAITS static bool may_sweep(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    int64_t stored_s = 0;
+
+    return b->n_snapshots && !b->failure[0] && is_older(pr, b->swept_at, 1) &&
+           protection_has_expired(pr->cloud->services->targets, 0, pr->cloud->env) &&
+           control_backup_time(pr->cloud, b->target, &stored_s) == 0 &&
+           stored_s * PROTECTION_SECOND_US > b->saved_at;
+}
+
+/* A kept snapshot that cannot be read stops the sweeps until it leaves the list, since nobody knows what it needs.
+ * What was sent after the last good backup began is in no snapshot yet, and the next one may need it. */
+WAITS static void sweep(struct protection *pr, const struct bucket_series *series, Rs__ProtectedBucket *b,
+                        struct arena *arena)
+{
+    struct error why = {0};
+
+    b->swept_at = protection_now_us(pr);
+    int64_t judged_at = b->current_at < b->swept_at ? b->current_at : b->swept_at;
+    int rc = bucket_backup_sweep(series, (uint64_t)(judged_at - SWEEP_AGE_DAYS * PROTECTION_DAY_US), &why);
+    if (rc == -E_CORRUPT)
+        log_warn("protection.not_swept", "series=%s why=\"%s\"", b->id, why.text);
+    else if (rc)
+        warn(b, arena, "its old backups cannot be deleted", why.text);
+}
+
+static bool may_cut(void *ctx)
+{
+    const struct protection *pr = ctx;
+
+    return upgraded_all_have(pr->cloud, NODE_KEEPS_CUTS);
+}
+
+static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
+{
+    struct protection *pr = ctx;
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, b->id);
+
+    return record && is_covered(pr, PROTECTED_BUCKET_OF(record));
+}
+
+WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct container *c,
+                         struct arena *arena, struct error *err)
+{
+    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    const struct bucket_saver saver = {slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX)
+                                                                            : SLICE_NONE,
+                                       may_cut, is_still_covered, pr};
+    bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
+    int64_t began = protection_now_us(pr);
+    struct bucket_saved saved;
+    struct error why = {0};
+
+    b->swept_at = b->warning[0] ? 0 : b->swept_at; /* What has failed is tried again. */
+    b->warning = "";
+    if (may_sweep(pr, b))
+        sweep(pr, &series, b, arena);
+    int rc = read_mark(pr, c, &b->mark, err);
+    if (rc == 0)
+        rc = bucket_backup_save(&series, c, &saver, &saved, err);
+    if (rc || (rc = add_snapshot(pr, b, &saved, began, arena, err)) != 0)
+        return rc;
+    if (saved.repaired)
+        log_warn("protection.repaired", "series=%s objects=%llu", b->id, (unsigned long long)saved.repaired);
+    if (daily) {
+        uint64_t until_us = (uint64_t)b->locked_until;
+
+        if (bucket_backup_lock(&series, &until_us, &why) != 0)
+            warn(b, arena, "the Object Lock of its backup cannot be extended", why.text);
+        b->locked_until = (int64_t)until_us;
+        b->locked_at = began;
+    }
+    if (b->verified_at == 0) /* The first backup shares what the target has, without reading it. */
+        b->verified_at =
+            saved.oldest_us && saved.oldest_us < (uint64_t)began ? (int64_t)saved.oldest_us : began;
+    b->current_at = began;
+    b->saved_at = protection_now_us(pr);
+    b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
+    return task_cancelled() ? -ECANCELED : 0;
+}
+
+static bool set_backed_up(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const Rs__ProtectedBucket stored = *b;
+
+    (void)arena;
+    if (stored.erased)
+        return true;
+    *b = *(const Rs__ProtectedBucket *)arg;
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+    bool owes = !protection_keep_findings(pr, b, &stored) || (plan && plan->requested_at > b->current_at);
+    b->gone_at = stored.gone_at;
+    b->superseded = stored.superseded;
+    b->failure = "";
+    b->wanted_at = !b->gone_at && owes ? protection_now_us(pr) : 0;
+    return true;
+}
+
+static bool set_failure(struct protection *pr, void *record, const void *why, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)pr;
+    if (b->failure[0] == '\0') /* Any change of the record would end the agent's pause. */
+        b->failure = protection_text(arena, slice_str(why));
+    return b->id[0];
+}
+
+WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct error *err)
+{
+    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    uint64_t before_us = b->erased ? UINT64_MAX : (uint64_t)(b->gone_at + PROTECTION_DAY_US);
+
+    assert(b->erased || (b->gone_at && !b->absent));
+    while (b->n_snapshots && !b->erased)
+        if (protection_snapshot_is_being_restored(pr, b->snapshots[b->n_snapshots - 1]) ||
+            !bucket_snapshot_drop(pr->cloud->env, b, b->n_snapshots - 1))
+            return 0; /* Each scan wakes the agent again. */
+    b->n_snapshots = 0;
+    int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);
+    if (rc == 0)
+        rc = bucket_backup_sweep(&series, before_us, err);
+    if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
+        return rc;
+    return protection_delete(pr, PROTECTED_BUCKET, b->id);
+}
+
+WAITS static int work(struct protection *pr, Rs__ProtectedBucket *b, struct arena *arena, struct error *err)
+{
+    struct container *c = NULL;
+
+    if (b->gone_at || b->erased)
+        return expire(pr, b, err);
+    int rc = open_container(pr, b, arena, &c, err);
+    if (rc == 0 && c == NULL)
+        return protection_edit(pr, PROTECTED_BUCKET, b->id, set_gone, NULL);
+    if (rc == 0)
+        rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_FREE, err);
+    if (rc == 0)
+        rc = back_up(pr, b, c, arena, err);
+    container_unref(c);
+    return rc ? rc : protection_edit(pr, PROTECTED_BUCKET, b->id, set_backed_up, b);
+}
+
+int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    struct protection *pr = ctx;
+    const struct mirror_record *record = mirror_find(&pr->mirror, PROTECTED_BUCKET, key);
+
+    (void)tries;
+    if (record == NULL || !protection_bucket_wants(ctx, record))
+        return 0;
+    Rs__ProtectedBucket *b = record_copy(arena, record->message);
+    int rc = b ? work(pr, b, arena, err) : -ENOMEM;
+    if (rc && b && rc != -ECANCELED)
+        protection_edit(pr, PROTECTED_BUCKET, b->id, set_failure, err->text[0] ? err->text : error_text(rc));
+    return rc;
+}
+
+/* --- What operators are told. --- */
+
+static void visit_bucket(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena,
+                         protection_visit visit, void *ctx)
+{
+    struct protected_item item = {.kind = "bucket",
+                                  .id = "",
+                                  .name = protection_bucket_name(arena, b),
+                                  .project = b->project_id,
+                                  .saved_at = b->current_at,
+                                  .working = b->wanted_at != 0,
+                                  .failure = b->failure[0] ? b->failure : b->warning};
+
+    if (!item.failure[0] && b->n_snapshots && b->snapshots[0]->damaged_at)
+        item.failure = "its newest backup is damaged";
+    if (!b->failure[0] && b->wanted_at &&
+        protection_now_us(pr) - b->wanted_at > BEHIND_S * PROTECTION_SECOND_US)
+        item.failure = "its changes have waited for a backup for over 6 hours";
+    visit(ctx, &item);
+}
+
+void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx)
+{
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        if (is_covered(pr, PROTECTED_BUCKET_OF(r)) && !PROTECTED_BUCKET_OF(r)->absent)
+            visit_bucket(pr, PROTECTED_BUCKET_OF(r), &arena, visit, ctx);
+        arena_reset(&arena);
+    }
+    arena_done(&arena);
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_ACCOUNT]; r; r = r->after) {
+        const Rs__ProtectedAccount *a = PROTECTED_ACCOUNT_OF(r);
+
+        if (protection_plan(pr, a->id) ? a->failure[0] != '\0' : a->unprotected)
+            visit(ctx, &(struct protected_item){"buckets", "", "", a->id, 0, false, a->failure});
+    }
+}

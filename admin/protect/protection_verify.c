@@ -1,0 +1,344 @@
+/* admin/protect/protection_verify.c - verifies the kept snapshots of buckets without being asked, and marks damage.
+ *
+ * One series is verified at a time, in steps whose results the record keeps. Backups of the bucket go on meanwhile,
+ * so each of the two takes over what the other has stored. Distances in time are absolute, so that a clock that was set
+ * back holds nothing up. */
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "admin/protect/protection_private.h"
+#include "proxy/block/api/backups.h"
+#include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/target/verification.h"
+
+enum {
+    WARN_DAYS = 30,     /* No backup of the control store leads to a replaced snapshot for longer. */
+    TROUBLES_SHOWN = 10 /* Of each kind. */
+};
+
+static bool has_passed(struct protection *pr, int64_t time_us, int64_t distance_us)
+{
+    return llabs(protection_now_us(pr) - time_us) > distance_us;
+}
+
+/* NULL: the record has no such snapshot. */
+static const Rs__BucketSnapshotRef *find_snapshot(const Rs__ProtectedBucket *b, ProtobufCBinaryData id,
+                                                  size_t *ret_at)
+{
+    for (*ret_at = 0; *ret_at < b->n_snapshots; ++*ret_at)
+        if (slice_equal(pb_slice(b->snapshots[*ret_at]->id), pb_slice(id)))
+            return b->snapshots[*ret_at];
+    return NULL;
+}
+
+static void mark_damaged(Rs__BucketSnapshotRef *ref, int64_t now)
+{
+    if (ref->damaged_at == 0)
+        ref->damaged_at = now;
+    ref->damage_seen = true;
+}
+
+/* --- What is due. --- */
+
+/* The objects at a target that was removed, or that another cloud owns, are no longer this cloud's. */
+static bool is_kept(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const struct targets *targets = pr->cloud->services->targets;
+
+    return b->n_snapshots && !(b->gone_at && b->wanted_at) && target_find(targets, b->target) &&
+           !target_state(targets, b->target)->other_owner[0];
+}
+
+struct damage {
+    uint32_t snapshots;
+    int64_t found_at; /* The latest. */
+    bool warns;
+};
+
+/* Damage of the newest snapshot always warns. That of another warns from when it was found or replaced, whichever is
+ * later, and so for as long as a recovery can come upon it. */
+static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    struct damage damage = {0};
+
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        int64_t found_at = b->snapshots[i]->damaged_at;
+
+        if (found_at == 0)
+            continue;
+        damage.snapshots++;
+        if (found_at > damage.found_at)
+            damage.found_at = found_at;
+        damage.warns |= i == 0 || !has_passed(pr, found_at, WARN_DAYS * PROTECTION_DAY_US) ||
+                        !has_passed(pr, b->snapshots[i - 1]->taken_at, WARN_DAYS * PROTECTION_DAY_US);
+    }
+    return damage;
+}
+
+/* Any plan counts, since the bucket's project may have none. */
+static bool is_requested(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    for (const struct mirror_record *r = pr->mirror.first[PLAN]; r; r = r->after)
+        if (PLAN_OF(r)->requested_at > b->check_tried_at && PLAN_OF(r)->requested_at <= protection_now_us(pr))
+            return true;
+    return false;
+}
+
+static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    struct damage damage = damage_of(pr, b);
+    int64_t now = protection_now_us(pr);
+    int64_t damaged_at = b->suspected_since ? b->suspected_since : damage.found_at;
+    struct verification v = {.verified_us = b->verified_at,
+                             .tried_us = b->check_tried_at,
+                             .damage_age_us = VERIFY_MINUTE_US + llabs(b->check_tried_at - damaged_at),
+                             .target_answered = b->saved_at > b->check_tried_at && b->saved_at <= now};
+
+    /* The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the suspicion. */
+    if (damage.warns || b->suspected_since)
+        verification_move(&v, VERIFY_ON_DAMAGE);
+    if (verification_has_expired(v.verified_us, now))
+        verification_move(&v, VERIFY_ON_EXPIRY);
+    if (b->check_began_at)
+        verification_move(&v, VERIFY_ON_PROGRESS);
+    if (b->check_failure[0])
+        verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
+    v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b);
+    return is_kept(pr, b) && verification_is_due(&v, now);
+}
+
+/* The series take turns, so one that never ends holds up no other. */
+static const Rs__ProtectedBucket *next_due(struct protection *pr)
+{
+    const Rs__ProtectedBucket *next = NULL;
+
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if ((next == NULL || b->check_tried_at < next->check_tried_at) && is_due(pr, b))
+            next = b;
+    }
+    return next;
+}
+
+/* --- One step. --- */
+
+struct step {
+    const Rs__ProtectedBucket *read; /* The record as the step began. */
+    int64_t began_at;
+    const char *failure; /* NULL: every read had a result. */
+    struct bucket_verified found;
+};
+
+/* The next backup reads the suspects back, and sends those again that are still damaged. */
+static void add_suspects(Rs__ProtectedBucket *b, const struct bucket_verified *found, struct arena *arena)
+{
+    uint8_t *all = arena_alloc(arena, b->suspects.len + sizeof found->suspects);
+
+    if (all) {
+        slice_put(all, pb_slice(b->suspects));
+        b->suspects.data = all;
+    }
+    for (uint32_t i = 0; all && i < found->suspect_count; i++) {
+        if (bucket_suspects_have(b, found->suspects[i]))
+            continue;
+        memcpy(all + b->suspects.len, found->suspects[i], BUCKET_ID_BYTES);
+        b->suspects.len += BUCKET_ID_BYTES;
+    }
+    b->all_suspect |= found->all_suspect || all == NULL || b->suspects.len > sizeof found->suspects;
+    if (b->all_suspect)
+        b->suspects = pb_data(SLICE_NONE);
+}
+
+/* A snapshot that was made during the step may share the damage of the one that was the newest. */
+static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step,
+                        struct arena *arena)
+{
+    int64_t now = protection_now_us(pr);
+
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        size_t at = 0;
+        bool known = find_snapshot(step->read, b->snapshots[i]->id, &at) != NULL;
+
+        if (step->found.damaged[known ? at : 0])
+            mark_damaged(b->snapshots[i], now);
+    }
+    if (!step->found.damaged[0])
+        return;
+    add_suspects(b, &step->found, arena);
+    b->suspected_at = now;
+    if (b->suspected_since == 0)
+        b->suspected_since = now;
+    if (!b->gone_at && !b->wanted_at) /* A deleted bucket's 'wanted_at' would have its backups deleted. */
+        b->wanted_at = now;
+}
+
+/* One that has skipped objects has shown nothing to be whole. */
+static void end_verification(Rs__ProtectedBucket *b)
+{
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        if (!b->snapshots[i]->damage_seen && !b->check_skipped)
+            b->snapshots[i]->damaged_at = 0;
+        b->snapshots[i]->damage_seen = false;
+    }
+    if (!b->check_skipped)
+        b->verified_at = b->check_began_at;
+    if (b->suspected_at < b->verified_at)
+        b->suspected_since = 0;
+    b->check_began_at = 0;
+    b->check_from = pb_data(SLICE_NONE);
+    b->check_skipped = false;
+}
+
+static bool note_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const struct step *step = arg;
+    const struct bucket_progress *progress = &step->found.progress;
+
+    if (b->id[0] == '\0' || b->check_tried_at != step->read->check_tried_at) /* Another proxy was quicker. */
+        return b->id[0];
+    b->check_tried_at = step->began_at;
+    if (!is_requested(pr,
+                      b)) /* Pauses count from the end, but a request during the step is still to be met. */
+        b->check_tried_at = protection_now_us(pr);
+    b->check_skipped |= step->found.skipped;
+    if (step->failure || !b->check_skipped)
+        b->check_failure = step->failure ? (char *)step->failure : "";
+    if (b->check_from.len == 0)
+        b->check_began_at = step->began_at;
+    note_damage(pr, b, step, arena);
+    if (progress->state == BUCKET_MOVED)
+        b->check_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
+    if (progress->state == BUCKET_ENDED)
+        end_verification(b);
+    return true;
+}
+
+WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena)
+{
+    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    struct step *step = arena_new(arena, struct step);
+    struct error err = {0};
+    size_t damaged = 0;
+
+    if (step == NULL)
+        return -ENOMEM;
+    *step = (struct step){.read = b, .began_at = protection_now_us(pr)};
+    int rc = bucket_backup_verify(&series, arena, &step->found, &err);
+    if (task_cancelled())
+        return -ECANCELED;
+    if (step->found.damaged == NULL)
+        return rc;
+    if (rc) {
+        step->failure = protection_text(arena, slice_str(err.text[0] ? err.text : error_text(rc)));
+        log_warn("protection.not_verified", "series=%s error=%s", b->id, error_name(rc));
+    }
+    for (size_t i = 0; i < b->n_snapshots; i++)
+        damaged += step->found.damaged[i];
+    if (damaged)
+        log_warn("protection.damaged", "series=%s snapshots=%zu", b->id, damaged);
+    return protection_edit(pr, PROTECTED_BUCKET, b->id, note_step, step);
+}
+
+int protection_verify_next(struct protection *pr)
+{
+    const Rs__ProtectedBucket *due = next_due(pr);
+    struct arena arena;
+
+    assert(task_loop() == 0);
+    if (due == NULL)
+        return -ENOENT;
+    arena_init(&arena, PROTECTION_ARENA);
+    const Rs__ProtectedBucket *b = record_copy(&arena, &due->base);
+    int rc = b ? verify(pr, b, &arena) : -ENOMEM;
+    arena_done(&arena);
+    return rc;
+}
+
+/* --- After a backup. --- */
+
+bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
+                              const Rs__ProtectedBucket *stored)
+{
+    bool repaired = b->suspected_at == stored->suspected_at;
+
+    assert(b->n_snapshots > 0);
+    b->verified_at = stored->verified_at ? stored->verified_at : b->verified_at;
+    b->check_began_at = stored->check_began_at;
+    b->check_from = stored->check_from;
+    b->check_tried_at = stored->check_tried_at;
+    b->check_failure = stored->check_failure;
+    b->check_skipped = stored->check_skipped;
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        size_t at = 0;
+        const Rs__BucketSnapshotRef *old = find_snapshot(stored, b->snapshots[i]->id, &at);
+        bool whole = old == NULL || (i == 0 && repaired);
+
+        b->snapshots[i]->damaged_at = whole ? 0 : old->damaged_at;
+        b->snapshots[i]->damage_seen = !whole && old->damage_seen;
+    }
+    b->suspected_at = stored->suspected_at;
+    b->suspected_since = stored->suspected_since;
+    b->suspects = repaired ? pb_data(SLICE_NONE) : stored->suspects;
+    b->all_suspect = !repaired && stored->all_suspect;
+    if (!repaired)
+        mark_damaged(b->snapshots[0], protection_now_us(pr));
+    return repaired;
+}
+
+/* --- Health. --- */
+
+/* 'ringstack protect now' is refused while there is no plan. */
+static const char *advice(struct protection *pr, enum backup_trouble kind)
+{
+    bool planned = pr->mirror.first[PLAN] != NULL;
+
+    if (kind == BACKUP_DAMAGED)
+        return planned ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
+                       : "bring the objects of the target back if you can; they are read again within a week";
+    return planned ? "see 'ringstack target check NAME', then run 'ringstack protect now'"
+                   : "see 'ringstack target check NAME'; the backups are read again within a week";
+}
+
+/* Takes 'what'. */
+static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
+                        const Rs__ProtectedBucket *b, json_t *what)
+{
+    const char *fix = advice(pr, kind);
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    json_t *cause = json_sprintf("bucket '%s' of project %s has %s", protection_bucket_name(&arena, b),
+                                 b->project_id, what ? json_string_value(what) : "trouble with its backups");
+    json_array_append_new(troubles, json_pack("{s:i, s:o, s:s}", "kind", kind, "cause", cause, "fix", fix));
+    arena_done(&arena);
+    json_decref(what);
+}
+
+void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
+{
+    struct protection *pr = cloud->services->protection;
+    uint32_t damaged = 0, overdue = 0;
+
+    if (pr == NULL || !cloud->ready || protection_is_paused(pr))
+        return;
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+        struct damage damage = damage_of(pr, b);
+
+        if (!is_kept(pr, b))
+            continue;
+        if (damage.warns && damaged++ < TROUBLES_SHOWN)
+            add_trouble(
+                pr, troubles, BACKUP_DAMAGED, b,
+                json_sprintf("damage in %u of its %zu backups at target %s, %s", damage.snapshots,
+                             b->n_snapshots, b->target,
+                             b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest"));
+        if (has_passed(pr, b->verified_at, VERIFY_PERIOD_DAYS * PROTECTION_DAY_US) &&
+            overdue++ < TROUBLES_SHOWN)
+            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
+                        json_sprintf("backups at target %s that were not verified for %d days%s%s", b->target,
+                                     VERIFY_PERIOD_DAYS, b->check_failure[0] ? ": " : "", b->check_failure));
+    }
+}

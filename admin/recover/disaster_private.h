@@ -1,0 +1,63 @@
+/* admin/recover/disaster_private.h - what the steps that bring data back share. */
+#ifndef ADMIN_RECOVER_DISASTER_PRIVATE_H
+#define ADMIN_RECOVER_DISASTER_PRIVATE_H
+
+#include "admin/recover/disaster.h"
+#include "admin/protect/protection_private.h"
+
+#define DISASTER_NO_SPACE "this cluster has no space left: its drives are full"
+#define DISASTER_UNREADABLE "newer backups cannot be read"
+
+enum { DISASTER_ADOPTING_S = 90 /* A backup whose point cannot be made holds the recovery up no longer. */ };
+
+/* One attempt at one thing that is wanted. */
+struct returning {
+    struct cloud *cloud;
+    const char *kind, *id;
+    struct slice saved; /* Its record in the backup. */
+    int64_t records_at; /* The time of that backup. */
+    const char *records_name;
+    bool gives_up;   /* The operator does not want to wait for what keeps failing. */
+    bool reported;   /* This attempt has written the one finding that stands for many. */
+    uint64_t *bytes; /* Of all that has come back, for the progress. */
+    struct arena arena;
+    struct error err;
+};
+
+/* A step returns 0 when the thing has come back or has a finding. -EAGAIN: it waits for other work. */
+WAITS int disaster_target(struct returning *r);
+/* At the end: deletes the records of backups that retention had deleted, and reports those that nothing has claimed. */
+WAITS int disaster_settle_backups(struct returning *r);
+
+/* disaster_report.c */
+WAITS int disaster_report(struct returning *r, const struct finding *finding, const char *why);
+/* Reports that the thing itself did not return, and keeps that for later recoveries. */
+WAITS int disaster_report_lost(struct returning *r, const char *name, const char *why);
+/* Reports that it has come back, with data of this time. */
+WAITS int disaster_report_returned(struct returning *r, const char *name, int64_t saved_at);
+/* Why the step failed with 'rc'. Never NULL. */
+const char *disaster_cause(struct returning *r, int rc);
+/* Reports data that is from an older backup than the project's plan promises. 'newer_failure' is why newer backups were passed over, or NULL. */
+WAITS int disaster_report_age(struct returning *r, const char *project, const char *name, int64_t saved_at,
+                              const char *newer_failure);
+
+/* The default policy stands in for one that this cluster lacks. */
+const struct policy *disaster_policy(const struct cloud *cloud, const char *name);
+/* Is it still to come back? */
+WAITS int disaster_is_wanted(struct returning *r, const char *kind, const char *id, bool *ret);
+/* Is the failure final? It is if the backup is damaged, or the operator gives up. */
+bool disaster_is_final(const struct returning *r, int rc);
+
+/* Records of any service, in the store itself. '*ret_record' is NULL if there is none. */
+struct stored_record {
+    struct slice key;
+    uint64_t revision;
+};
+WAITS int disaster_read(struct returning *r, const char *prefix, const char *id,
+                        const ProtobufCMessageDescriptor *type, void *ret_record,
+                        struct stored_record *ret_stored);
+/* Replaces what was read, or with NULL deletes it. -EAGAIN: it has changed since. */
+WAITS int disaster_write(struct returning *r, const struct stored_record *stored,
+                         const ProtobufCMessage *record);
+
+#endif
