@@ -108,7 +108,8 @@ static int run_remove(int argc, char **argv)
     print_owned(answer);
     fflush(stdout);
     if (!yes)
-        fprintf(stderr, "Nothing was deleted. Add --yes to delete all of this, and the project, for good.\n");
+        fprintf(stderr, "Nothing was deleted. Add --yes to delete all of this, and the project. Only "
+                        "protected backups and the recycle bin bring data back.\n");
     status = yes ? remove_all(&c, string_of(answer, "id")) : 1;
     json_decref(answer);
     return status;

@@ -165,6 +165,12 @@ static int refuse_to_strand(struct cloud *cloud, const json_t *request, struct e
                      (unsigned long long)backups, name);
 }
 
+static int stop_at_first(void *ctx, const struct target_entry *entry, struct error *err)
+{
+    (void)ctx, (void)entry, (void)err;
+    return -EEXIST;
+}
+
 /* A server can get a new address and keep its data. The object that names the prefix's owner shows that. */
 WAITS static bool keeps_backups(struct cloud *cloud, const Rs__Target *old,
                                 const struct target_settings *settings, struct arena *arena)
@@ -182,6 +188,8 @@ WAITS static bool keeps_backups(struct cloud *cloud, const Rs__Target *old,
     int rc = target_client_of(cloud->env, settings, &client, &ignored);
     if (rc == 0)
         rc = target_head(client, TARGET_OWNER_KEY, arena, &answer, &size, &ignored);
+    if (rc == -ENOENT) /* Release 0.3 names no owner. */
+        rc = target_list(client, "volume-backups/", true, stop_at_first, NULL, &ignored) == -EEXIST ? 0 : rc;
     target_client_free(client);
     return rc == 0;
 }

@@ -7,6 +7,7 @@
 #include "admin/policies/growth.h"
 #include "admin/projects/orphans.h"
 #include "admin/projects/project_buckets.h"
+#include "admin/protect/protection.h"
 #include "admin/services.h"
 #include "admin/proxy_call.h"
 #include "identity/retire.h"
@@ -117,6 +118,24 @@ int project_call_show(struct cloud *cloud, const json_t *request, json_t **ret_a
     return 0;
 }
 
+/* Objects and images have no recycle bin, so nothing is deleted before a backup has their last writes. */
+WAITS static bool has_last_backup(struct project_round *round)
+{
+    struct error why = {0};
+    int rc = protection_back_up_last(round->cloud, round->project, &why);
+
+    if (rc == -E_CONFLICT) {
+        project_obstacle(round, "its last backup failed at %s", why.text);
+        project_obstacle(round,
+                         "to remove it without that backup, run 'ringstack protect stop --project %s' first",
+                         round->project);
+    } else if (rc) {
+        project_obstacle(round, "its last backup is being made; see 'ringstack protect status'");
+        round->unfinished = true;
+    }
+    return rc == 0;
+}
+
 /* Keys go last, because what Object Lock retains may be encrypted with them. */
 WAITS static int run_round(struct project_round *round, bool *ret_done, struct error *err)
 {
@@ -169,7 +188,7 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
     if (rc != 0)
         return rc;
     round.obstacles = json_array();
-    rc = run_round(&round, &done, err);
+    rc = has_last_backup(&round) ? run_round(&round, &done, err) : 0;
     log_info("project.removing", "project=%s removed=%ju obstacles=%zu done=%d", round.project,
              (uintmax_t)round.removed, json_array_size(round.obstacles), done);
     if (done)

@@ -24,7 +24,7 @@ struct selection {
     const char *id, *bucket; /* "": any. */
     char project[IDENTITY_ID_MAX];
     json_t *found;
-    bool failed;
+    bool failed, names_snapshot;
     struct arena arena;
 };
 
@@ -32,6 +32,7 @@ struct selected {
     const char *kind, *id, *name, *project, *target, *failure;
     int64_t taken_at, keep_until;
     bool erasing;
+    const char *series; /* Of a bucket. */
 };
 
 static void add_selected(struct selection *s, const struct selected *one)
@@ -43,6 +44,7 @@ static void add_selected(struct selection *s, const struct selected *one)
                              "taken_at", (json_int_t)(one->taken_at / PROTECTION_SECOND_US), "keep_until",
                              (json_int_t)(one->keep_until / PROTECTION_SECOND_US), "erasing", one->erasing,
                              "error", json_text_or_null(one->erasing ? one->failure : ""));
+    s->failed |= json_object_set_new(json, "series", json_string(one->series)) != 0;
     s->failed |= json_array_append_new(s->found, json) != 0;
 }
 
@@ -72,7 +74,7 @@ static void select_point(struct selection *s, const Rs__RecoveryPoint *p)
     }
     if (p->protection && wanted)
         add_selected(s, &(struct selected){p->source_type, p->id, p->source_name, p->project_id, p->target,
-                                           failure, p->taken_at, p->keep_until, is_deleting(p->status)});
+                                           failure, p->taken_at, p->keep_until, is_deleting(p->status), ""});
 }
 
 /* The backup of an image, or of a disk whose point is lost. */
@@ -85,19 +87,29 @@ static void select_backup(struct selection *s, const Rs__CinderBackup *b)
     if (is_selected_id(s, b->id) || is_selected_id(s, image ? image : b->volume_id))
         add_selected(s, &(struct selected){image ? "image" : "disk", b->id, b->name, b->project_id, b->target,
                                            b->fail_reason, b->data_timestamp, b->keep_until,
-                                           is_deleting(b->status)});
+                                           is_deleting(b->status), ""});
 }
 
+/* A series without snapshots may have objects at the target, so it gets an entry too. */
 static void select_series(struct selection *s, const Rs__ProtectedBucket *b)
 {
     const char *name = protection_bucket_name(&s->arena, b);
-    int64_t keep_until = 0;
+    struct selected one = {"bucket",   b->id, name, b->project_id, b->target,
+                           b->failure, 0,     0,    b->erased,     b->id};
+    bool wanted = !s->id[0] && (!s->bucket[0] || strcmp(s->bucket, name) == 0);
+    char id[UUID_TEXT_MAX];
 
-    for (size_t i = 0; i < b->n_snapshots; i++)
-        keep_until_extend(&keep_until, b->snapshots[i]->keep_until);
-    if (is_selected_id(s, b->id) && (!s->bucket[0] || strcmp(s->bucket, name) == 0))
-        add_selected(s, &(struct selected){"bucket", b->id, name, b->project_id, b->target, b->failure,
-                                           b->current_at, keep_until, b->erased});
+    if (wanted && b->n_snapshots == 0)
+        add_selected(s, &one);
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        protection_name_snapshot(b->snapshots[i], id);
+        s->names_snapshot |= strcmp(s->id, id) == 0;
+        one.id = id;
+        one.taken_at = b->snapshots[i]->taken_at;
+        one.keep_until = b->snapshots[i]->keep_until;
+        if (wanted)
+            add_selected(s, &one);
+    }
 }
 
 static void select_all(struct selection *s)
@@ -176,7 +188,8 @@ WAITS static int erase_series(struct selection *s, const char *id)
 
     for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
         const struct mirror_record *record = mirror_get(&s->pr->mirror, PROTECTED_BUCKET, id);
-        if (record == NULL)
+        if (record == NULL ||
+            (PROTECTED_BUCKET_OF(record)->erased && !PROTECTED_BUCKET_OF(record)->failure[0]))
             return 0;
         Rs__ProtectedBucket b = *PROTECTED_BUCKET_OF(record);
         b.erased = true;
@@ -197,7 +210,7 @@ WAITS static int erase_one(struct selection *s, const json_t *one, struct error 
     int rc;
 
     if (strcmp(kind, "bucket") == 0)
-        rc = erase_series(s, id);
+        rc = erase_series(s, json_text_of(one, "series"));
     else if (rest_is_word("image disk", slice_str(kind)))
         rc = cinder_backup_erase(s->pr->cloud->services->cinder, id, err);
     else
@@ -258,6 +271,10 @@ WAITS static int answer_selection(struct cloud *cloud, const json_t *request, bo
     select_all(&s);
     if (s.failed)
         rc = error_set(err, -ENOMEM, "no memory");
+    else if (s.names_snapshot)
+        rc = error_set(
+            err, -E_CONFLICT,
+            "the backups of a bucket share their objects; erase them all with --project and --bucket");
     else if (erases && json_array_size(s.found))
         rc = erase_selected(&s, err);
     if (rc == 0)

@@ -65,6 +65,14 @@ static struct image_backups backups_of(struct protection *pr, const char *image_
     char group[IMAGE_GROUP_MAX];
 
     protection_image_group(image_id, group);
+    /* A backup that was missing can come back after it was replaced. */
+    MIRROR_EACH_BY(r, mirror, mirror_kind_of(mirror, "backup/"), "group_id", group) {
+        const Rs__CinderBackup *b = BACKUP_OF(r);
+
+        if (strcmp(b->target, target) == 0 && is_whole(b) &&
+            (!found.whole || b->created_at > found.whole->created_at))
+            found.whole = b;
+    }
     MIRROR_EACH_BY(r, mirror, mirror_kind_of(mirror, "backup/"), "group_id", group) {
         const Rs__CinderBackup *b = BACKUP_OF(r);
         bool here = strcmp(b->target, target) == 0;
@@ -72,9 +80,9 @@ static struct image_backups backups_of(struct protection *pr, const char *image_
         if (rest_is_word("deleting error_deleting", slice_str(b->status)))
             continue;
         found.count++;
-        if (here && is_whole(b))
-            found.whole = b;
-        else if (here && strcmp(b->status, "creating") == 0)
+        if (b == found.whole)
+            continue;
+        if (here && strcmp(b->status, "creating") == 0)
             found.making = b;
         else if (!is_kept(pr, b))
             found.spare = b;
@@ -302,7 +310,7 @@ static int64_t due_date(struct protection *pr, const Rs__CinderBackup *b)
     const Rs__GlanceImage *image = id ? find_image(pr, id) : NULL;
     const Rs__ProtectionPlan *plan = image ? protection_plan(pr, image->owner) : NULL;
     int64_t date = b->keep_until, full = protection_now_us(pr) + KEEP_US;
-    bool current = plan && strcmp(plan->target, b->target) == 0;
+    bool current = plan && backups_of(pr, id, plan->target).whole == b;
 
     if (!is_whole(b))
         return date;

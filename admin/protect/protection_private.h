@@ -93,9 +93,6 @@ const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucke
 /* For JSON and for records: the same if it is UTF-8, else without its other bytes. Never NULL. */
 char *protection_text(struct arena *arena, struct slice text);
 
-/* kind_bucket.c */
-bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__BucketSnapshotRef *ref);
-
 /* protection_buckets.c */
 bool protection_project_is_deleted(struct protection *pr, const char *project);
 WAITS int protection_scan_buckets(struct protection *pr);
@@ -105,6 +102,7 @@ WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, str
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
 
 /* protection_dates.c */
+bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__BucketSnapshotRef *ref);
 void protection_name_snapshot(const Rs__BucketSnapshotRef *ref,
                               char ret[UUID_TEXT_MAX]); /* Its ID in lists. */
 /* Gives the snapshots the keep-until dates that they lack, and extends those of a deleted bucket. */

@@ -151,8 +151,8 @@ static int stage_close(struct stage *s, int rc)
     return rc;
 }
 
-int backup_stage_put(struct cinder *cinder, const char *project, const char *id, struct slice document,
-                     struct error *err)
+WAITS static int put_in_container(struct cinder *cinder, const char *project, const char *id,
+                                  struct slice document, struct error *err)
 {
     ProtobufCBinaryData wrapped = {0};
     struct stage s;
@@ -167,8 +167,8 @@ int backup_stage_put(struct cinder *cinder, const char *project, const char *id,
     return stage_close(&s, rc);
 }
 
-int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena, struct slice *ret,
-                     struct error *err)
+WAITS static int get_from_container(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena,
+                                    struct slice *ret, struct error *err)
 {
     struct slice wrapped = SLICE_NONE;
     struct stage s;
@@ -183,7 +183,8 @@ int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *b, struct ar
     return stage_close(&s, rc);
 }
 
-int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, struct error *err)
+WAITS static int drop_from_container(struct cinder *cinder, const char *project, const char *id,
+                                     struct error *err)
 {
     struct stage s;
     int rc = stage_open(cinder, project, id, &s);
@@ -191,4 +192,54 @@ int backup_stage_drop(struct cinder *cinder, const char *project, const char *id
     if (rc == 0)
         rc = backup_document_delete(&s.access.tools, &s.access.place, err);
     return stage_close(&s, rc);
+}
+
+/* Members can limit, lock or delete their container, so the document of a protected backup waits in the control store.
+ * The container gets a copy if it can, because a proxy of release 0.4 looks only there. */
+#define STAGED_KEY "cinder-document/"
+
+struct staged_key {
+    char text[sizeof STAGED_KEY + UUID_TEXT_MAX];
+};
+
+static struct slice name_staged(const char *id, struct staged_key *key)
+{
+    snprintf(key->text, sizeof key->text, STAGED_KEY "%.36s", id);
+    return slice_str(key->text);
+}
+
+int backup_stage_put(struct cinder *cinder, const char *project, const char *id, bool protection,
+                     struct slice document, struct error *err)
+{
+    struct staged_key key;
+
+    if (!protection)
+        return put_in_container(cinder, project, id, document, err);
+    put_in_container(cinder, project, id, document, &(struct error){0});
+    return control_put(cinder->options.control, name_staged(id, &key), document, NULL);
+}
+
+int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena, struct slice *ret,
+                     struct error *err)
+{
+    struct control_entry entry;
+    struct staged_key key;
+    int rc = b->protection ? control_get(cinder->options.control, name_staged(b->id, &key), arena, &entry)
+                           : -ENOENT;
+
+    if (rc == 0)
+        *ret = entry.value;
+    return rc == -ENOENT ? get_from_container(cinder, b, arena, ret, err) : rc;
+}
+
+int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, bool protection,
+                      struct error *err)
+{
+    struct staged_key key;
+
+    if (!protection)
+        return drop_from_container(cinder, project, id, err);
+    drop_from_container(cinder, project, id, &(struct error){0});
+    int rc = control_delete(cinder->options.control, name_staged(id, &key), NULL);
+    return rc == -ENOENT ? 0 : rc;
 }

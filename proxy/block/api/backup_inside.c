@@ -139,7 +139,7 @@ int cinder_backup_begin(struct cinder *cinder, const struct cinder_backup_want *
     if (or_empty(want->target)[0])
         rc = backup_check_target(cinder, want->target, want->project, NULL, err);
     if (rc == 0 && want->document.size)
-        rc = backup_stage_put(cinder, want->project, want->id, want->document, err);
+        rc = backup_stage_put(cinder, want->project, want->id, want->protection, want->document, err);
     if (rc)
         return rc;
 
@@ -154,7 +154,7 @@ int cinder_backup_begin(struct cinder *cinder, const struct cinder_backup_want *
     rc = body ? rest_inside(&cinder->rest, &inside, create, err) : -ENOMEM;
     json_decref(body);
     if (want->document.size && (rc == -ENOENT || rc == -EINVAL || rc == -E_LIMIT))
-        backup_stage_drop(cinder, want->project, want->id, NULL);
+        backup_stage_drop(cinder, want->project, want->id, want->protection, NULL);
     return rc;
 }
 

@@ -78,10 +78,10 @@ WAITS int backup_key_unwrap(struct cinder *cinder, struct slice wrapped, uint8_t
 /* May the project back up to it? -EINVAL. 'ret_sealer' may be NULL. */
 WAITS int backup_check_target(struct cinder *cinder, const char *target, const char *project, struct recovery_sealer *ret_sealer,
                               struct error *err);
-/* A document waits in the project's container until its backup is made. */
-WAITS int backup_stage_put(struct cinder *cinder, const char *project, const char *id, struct slice document, struct error *err);
+/* A document waits in the project's container, or in the control store, until its backup is made. */
+WAITS int backup_stage_put(struct cinder *cinder, const char *project, const char *id, bool protection, struct slice document, struct error *err);
 WAITS int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *backup, struct arena *arena, struct slice *ret, struct error *err);
-WAITS int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, struct error *err);
+WAITS int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, bool protection, struct error *err);
 
 /* backup_work.c: one attempt at a record's job. */
 struct backup_job {

@@ -342,7 +342,7 @@ int backup_sealed_save(struct backup_job *j, struct error *err)
             rc = save_planned(j, err);
     }
     if (rc == 0 && j->b->has_document)
-        rc = backup_stage_drop(j->cinder, j->b->project_id, j->b->id, err);
+        rc = backup_stage_drop(j->cinder, j->b->project_id, j->b->id, j->b->protection, err);
     if (rc == 0)
         rc = drop_old_basis(j, err);
     if (suspect) /* So that it does not stay available. If this fails, a restore or the operator finds out. */
@@ -467,6 +467,6 @@ int backup_sealed_erase(struct backup_job *j, struct error *err)
     int rc = j->b->prefix[0] && !j->b->foreign ? prune(j, err) : 0;
 
     if (rc == 0 && j->b->has_document)
-        rc = backup_stage_drop(j->cinder, j->b->project_id, j->b->id, err);
+        rc = backup_stage_drop(j->cinder, j->b->project_id, j->b->id, j->b->protection, err);
     return rc;
 }

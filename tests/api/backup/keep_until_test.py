@@ -8,7 +8,7 @@ from testkit.cloud import Report, check, payload, until, until_seen
 from testkit.fake_s3 import DAY_S, FakeS3
 from testkit.faulty_site import SIZE, Clock, faulty_site
 from testkit.kept_backups import admin_api, clean_up_project, kms_of, new_volume, restored, seconds_of
-from testkit.recovery import command, points, stored
+from testkit.recovery import answer, command, points, stored
 
 report, clock = Report(), Clock()
 s3 = FakeS3(clock.now)
@@ -40,7 +40,9 @@ with faulty_site(clock, s3) as site:
         good, = points(demo)
         check((good['name'], days_left(good)) == ('ledger', 7))
         had, records = backed_up(), set(vault.current('control-store/'))
-    with report.test('extra runs and a shorter retention delete nothing'):
+    with report.test("extra runs and a shorter retention delete nothing, and no member's quota stops a run"):
+        check(site.cloud.client().raw('POST', f'/v1/AUTH_{demo.project}/volumebackups', None,
+                                      {'X-Auth-Token': demo.token, 'X-Container-Meta-Quota-Count': '0'})[0] == 204)
         site.fill(volume, SIZE, seed=2)
         site.run('protect', 'now')
         site.run('protect', 'start', 'far', '--all', '--keep-daily', '0', '--keep-last', '1')
@@ -86,10 +88,19 @@ with faulty_site(clock, s3) as site:
         check(client.call('PUT', '/leak')[0] == client.call('PUT', '/leak/one', payload('leak', SIZE))[0] == 201)
         site.run('protect', 'now')
         check(client.call('DELETE', '/leak/one')[0] == 204 and chunks() > before)
-        site.run('protect', 'erase', '--project', 'admin', '--bucket', 'leak', '--yes')
-        check(chunks() == before)
-    with report.test('the backups of a removed project stay until their dates, and then go'):
+        site.run('protect', 'now')
+        listed = [one['id'] for one in answer(site.nova, 'backup', 'list', '--source', 'leak')]
+        said = site.run('protect', 'erase', '--project', 'admin', '--bucket', 'leak', '--yes')
+        check(chunks() == before and len(listed) == 2 and all(name in said for name in listed))
+    with report.test('a project is removed only after a last backup'):
+        member.create_bucket(Bucket='late')
+        member.put_object(Bucket='late', Key='last', Body=payload('last', SIZE))
+        s3.refuse = lambda method, key, query: method == 'PUT' and 'bucket-backups/' in key and (403, 'AccessDenied')
+        site.run('project', 'remove', 'demo', '--yes', status=1)
+        s3.refuse = None
         site.run('project', 'remove', 'demo', '--yes')
+        check(len(chunks() - before) == 1)
+    with report.test('the backups of a removed project stay until their dates, and then go'):
         new_volume(site.nova, 'left out')   # Its backup is hidden and has no schedule, so it goes with its date too.
         site.run('protect', 'now')
         site.run('protect', 'stop', '--project', 'admin')
