@@ -463,6 +463,9 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         b->locked_until = (int64_t)until_us;
         b->locked_at = began;
     }
+    if (saved.cuts_broke && !b->snapshots[0]->consistent) /* Last, so that no other warning replaces it. */
+        warn(b, arena, "its newest backup is not from one moment, and may lack renamed objects",
+             "see row.cut_broken in the logs");
     if (b->verified_at == 0) /* The first backup shares what the target has, without reading it. */
         b->verified_at =
             saved.oldest_us && saved.oldest_us < (uint64_t)began ? (int64_t)saved.oldest_us : began;

@@ -42,6 +42,7 @@ struct bucket_saved {
     uint64_t repaired;  /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
     bool consistent;    /* It is a state that the container had. */
+    bool cuts_broke;    /* No cut lasted, so the live container was walked. */
 };
 struct bucket_saver {
     struct slice left_out; /* Names that begin so are not saved, unless it is empty. */

@@ -22,7 +22,8 @@ enum {
 enum {
     WATCH_MS = 1000,
     RENEW_S = ROW_CUT_LEASE_S / 5,
-    CUT_TRIES = 4,
+    CHECK_TRIES = 10,    /* Of the check after the walk, WATCH_MS apart. */
+    CUT_TRIES = 4,       /* Then the live container is walked. */
     CUT_PAUSE_MS = 50,   /* For the writes that are under way when a cut is armed, */
     CUT_PAUSE_GROWTH = 5 /* and so many times as long in each further try. */
 };
@@ -311,6 +312,32 @@ WAITS static int check_cut(struct saving *s)
     return container_cut_check(s->series.of->objects, &s->container);
 }
 
+static bool ends_walk(int rc)
+{
+    return rc == -ESTALE || rc == -E_CONFLICT || rc == -ECANCELED;
+}
+
+/* A check during the walk only saves work, so it may stay without an answer. */
+WAITS static int poll_cut(struct saving *s)
+{
+    int rc = check_cut(s);
+
+    return ends_walk(rc) ? rc : 0;
+}
+
+/* The whole walk is lost unless this check succeeds. */
+WAITS static int confirm_cut(struct saving *s)
+{
+    for (int tries = 1;; tries++) {
+        int rc = check_cut(s);
+
+        if (rc == 0 || ends_walk(rc) || tries == CHECK_TRIES)
+            return rc;
+        if (task_sleep(WATCH_MS * NS_PER_MS))
+            return -ECANCELED;
+    }
+}
+
 WAITS static int walk(struct saving *s, struct error *err)
 {
     struct version_range range = {.limit = BATCH};
@@ -323,7 +350,7 @@ WAITS static int walk(struct saving *s, struct error *err)
                                   s->container.cut ? TASK_FOREVER : series_deadline(&s->series), &s->arena,
                                   &s->batch, err);
         if (rc == 0)
-            rc = check_cut(s);
+            rc = poll_cut(s);
         if (rc == 0)
             rc = save_batch(s, err);
         if (rc == 0 && s->batch.more && s->batch.count == 0)
@@ -397,16 +424,22 @@ WAITS static int walk_watched(struct saving *s, struct error *err)
     task_group_close(&watcher);
     if (s->unwanted)
         return -ECANCELED;
-    int checked = check_cut(s); /* A cut that has ended also explains missing bytes. */
-    return rc == 0 || checked == -ESTALE || checked == -E_CONFLICT ? checked : rc;
+    if (rc == 0)
+        return confirm_cut(s);
+    int ended = poll_cut(s); /* A cut that has ended also explains missing bytes. */
+    return ended ? ended : rc;
 }
 
-WAITS static int walk_cut(struct saving *s, int64_t pause_ms, struct error *err)
+WAITS static int walk_cut(struct saving *s, int broken_cuts, struct error *err)
 {
     struct object_service *objects = s->series.of->objects;
+    int64_t pause_ms = CUT_PAUSE_MS;
     int rc = 0;
 
-    s->saved->consistent = s->saver->may_cut(s->saver->ctx);
+    for (int i = 0; i < broken_cuts; i++)
+        pause_ms *= CUT_PAUSE_GROWTH;
+    s->saved->cuts_broke = broken_cuts == CUT_TRIES;
+    s->saved->consistent = !s->saved->cuts_broke && s->saver->may_cut(s->saver->ctx);
     if (s->saved->consistent && !target_mutant("bucket-walked-live"))
         rc = container_cut_begin(objects, &s->container, pause_ms, &s->cut_arena);
     if (rc == 0)
@@ -416,7 +449,7 @@ WAITS static int walk_cut(struct saving *s, int64_t pause_ms, struct error *err)
 }
 
 WAITS static int try_save(const struct bucket_series *series, struct container *container,
-                          const struct bucket_saver *saver, int64_t pause_ms, struct bucket_saved *ret,
+                          const struct bucket_saver *saver, int broken_cuts, struct bucket_saved *ret,
                           struct error *err)
 {
     struct saving s = {.container = *container,
@@ -438,7 +471,7 @@ WAITS static int try_save(const struct bucket_series *series, struct container *
     if (rc == 0 && s.any_damaged)
         trust_newest(&s);
     if (rc == 0)
-        rc = walk_cut(&s, pause_ms, err);
+        rc = walk_cut(&s, broken_cuts, err);
     if (rc == 0)
         rc = save_snapshot(&s, err);
     series_close(&s.series);
@@ -452,18 +485,13 @@ WAITS static int try_save(const struct bucket_series *series, struct container *
 int bucket_backup_save(const struct bucket_series *series, struct container *container,
                        const struct bucket_saver *saver, struct bucket_saved *ret, struct error *err)
 {
-    int64_t pause_ms = CUT_PAUSE_MS;
-
-    for (int tries = 0; tries < CUT_TRIES; tries++, pause_ms *= CUT_PAUSE_GROWTH) {
+    for (int broken_cuts = 0;; broken_cuts++) {
         struct error why = {0};
-        int rc = try_save(series, container, saver, pause_ms, ret, &why);
+        int rc = try_save(series, container, saver, broken_cuts, ret, &why);
 
         if (rc == 0)
             return 0;
-        if (rc != -ESTALE)
+        if (rc != -ESTALE || broken_cuts == CUT_TRIES)
             return error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc));
     }
-    return error_set(
-        err, -E_UNAVAILABLE,
-        "the objects that changed during its backup could not be kept; see row.cut_broken in the logs");
 }

@@ -6,6 +6,7 @@
  * any kind is there again, the container is opened again. The rows that a cut keeps sort before all those. They do not
  * count, and go when the cut ends. */
 #include "base/counter.h"
+#include "base/log.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_cut.h"
 
@@ -81,6 +82,21 @@ WAITS static int sweep_row(struct object_service *s, const struct shard *shard, 
     return rc == -E_CONDITION ? error_set(err, -E_CONFLICT, "a multipart upload is just being completed") : rc;
 }
 
+/* The rows that a cut keeps may name parts that nothing else names. No later cut can. */
+WAITS static int end_cut(struct object_service *s, const struct shard *shard, int64_t deadline, struct error *err)
+{
+    uint64_t cut = 0;
+    int      rc = row_cut_find(s->options.rows, shard, deadline, &cut);
+
+    if (rc == 0 && cut)
+        rc = row_cut_end(s->options.rows, shard, cut, deadline);
+    if (rc)
+        return error_set(err, rc, "the container's running backup could not be ended");
+    if (cut)
+        log_info("row.cut_broken", "why=\"%s\"", "its bucket is being deleted");
+    return 0;
+}
+
 /* Removes what a container without objects may still hold. -E_CONFLICT: it is not empty. */
 WAITS static int sweep(struct object_service *s, const struct shard *shard, int64_t deadline, struct error *err)
 {
@@ -101,6 +117,8 @@ WAITS static int sweep(struct object_service *s, const struct shard *shard, int6
             rc = row_list(s->options.rows, shard, &range, deadline, &arena, &page, err);
             if (rc == 0 && page.count > 0 && kind != 1)   /* An upload goes only if it is as it was listed. */
                 rc = must_be_unnamed(s, shard, kind == 2, deadline, err);
+            if (rc == 0 && page.count > 0 && kind == 2)
+                rc = end_cut(s, shard, deadline, err);
             for (uint32_t i = 0; rc == 0 && i < page.count; i++)
                 rc = sweep_row(s, shard, &page.entries[i], deadline, &arena, err);
             page.more = page.more && page.count > 0;   /* From the start again: those are gone. */

@@ -1,6 +1,7 @@
 /* proxy/object/cut.c - see cut.h. */
 #include "proxy/object/cut.h"
 
+#include "base/log.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_cut.h"
 
@@ -41,6 +42,32 @@ int container_cut_begin(struct object_service *s, struct container *view, int64_
     return 0;
 }
 
+static bool has_full_drive(const struct object_service *s, const struct policy *policy)
+{
+    const struct blob_directory *directory = &s->options.directory;
+    const struct ring *ring = directory->ring(directory->ctx, policy_current(policy)->index);
+
+    if (!ring || !directory->device_full)
+        return false;
+    for (uint32_t id = 0; id < ring_device_end(ring); id++)
+        if (ring_device(ring, (uint16_t)id) && directory->device_full(directory->ctx, (uint16_t)id))
+            return true;
+    return false;
+}
+
+/* Clients delete objects to make room, and must get it. Garbage collection sees only the root shard's drives. */
+WAITS static int yield_space(struct object_service *s, const struct container *view, const struct shard *root)
+{
+    if (!has_full_drive(s, view->data_policy) ||
+        !row_cut_holds_much(s->options.rows, root, view->cut, step_deadline(s)))
+        return 0;
+    int rc = row_cut_end(s->options.rows, root, view->cut, step_deadline(s));
+    if (rc)
+        return rc;
+    log_info("row.cut_broken", "why=\"%s\"", "a drive is full");
+    return -ESTALE;
+}
+
 int container_cut_renew(struct object_service *s, const struct container *view)
 {
     struct held held;
@@ -49,6 +76,8 @@ int container_cut_renew(struct object_service *s, const struct container *view)
     if (rc)
         return rc;
     rc = row_cut_renew(s->options.rows, &held.shard, view->cut, step_deadline(s));
+    if (rc == 0)
+        rc = yield_space(s, view, &held.shard);
     held_drop(&held);
     return rc;
 }

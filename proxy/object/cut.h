@@ -11,7 +11,7 @@
  * container_cut_end() must follow, also after a failure. */
 WAITS int container_cut_begin(struct object_service *service, struct container *view, int64_t pause_ms,
                               struct arena *arena);
-/* Due well within ROW_CUT_LEASE_S. */
+/* Due well within ROW_CUT_LEASE_S. Ends a cut that holds much while a drive of the container's data is full. */
 WAITS int container_cut_renew(struct object_service *service, const struct container *view);
 /* 0: all that was read from the view so far is of the cut. */
 WAITS int container_cut_check(struct object_service *service, const struct container *view);

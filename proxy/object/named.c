@@ -67,7 +67,9 @@ WAITS static int object_names(struct row_client *rows, const struct shard *shard
 
     if (rc == 0)
         rc = versions_name(rows, shard, 0, object, blob, group, deadline, io_named);
-    uint64_t cut = row_cut_known(rows, shard);   /* Those reads have brought it up to date. */
+    uint64_t cut = 0;
+    if (rc == 0 && !*io_named)
+        rc = row_cut_find(rows, shard, deadline, &cut);   /* Those reads have brought it up to date. */
     if (rc || cut == 0 || !name_valid(object))
         return rc;
     rc = row_names(rows, shard, row_kept_name(kept.bytes, cut, object), blob, group, deadline, io_named);

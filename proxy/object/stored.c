@@ -77,7 +77,7 @@ int stored_version_read(struct object_service *s, struct container *c, const str
     rc = o->meta->upload.len ? read_parts(s, ret, deadline, arena, err) : 0;
     o->meta->encryption = NULL;
     o->size = ret->size;
-    return rc;
+    return rc == -ENOENT ? -E_UNAVAILABLE : rc; /* Only the version's own row can say that it is gone. */
 }
 
 int stored_body_open(struct object_service *s, const struct stored_version *v, uint64_t offset, uint64_t size,

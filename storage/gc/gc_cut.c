@@ -8,27 +8,7 @@
 #include "storage/row/row_pieces.h"
 #include "storage/row/row_store_private.h"
 
-enum {
-    SWEEP_MS = 2000,                   /* In one visit: other shards wait meanwhile. */
-    FULL_KEPT_ROWS = 1000,             /* On a full drive, a cut may keep so many rows, */
-    FULL_KEPT_BYTES = 64 * 1024 * 1024 /* of so many bytes. */
-};
-
-/* Clients delete objects to make room, and must get it. */
-WAITS static bool holds_much(struct gc *gc, const struct shard *root)
-{
-    struct row_range range = {.prefix = ROW_KEPT_PREFIX, .uncounted = true, .limit = FULL_KEPT_ROWS};
-    struct row_page page = {0};
-    struct arena arena;
-    uint64_t bytes = 0;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = row_list(gc->o.rows, root, &range, gc_deadline(gc), &arena, &page, NULL);
-    for (uint32_t i = 0; rc == 0 && i < page.count; i++)
-        bytes += page.entries[i].value->kept ? page.entries[i].value->kept->size : 0;
-    arena_done(&arena);
-    return rc == 0 && (page.more || bytes > FULL_KEPT_BYTES);
-}
+enum { SWEEP_MS = 2000 }; /* In one visit: other shards wait meanwhile. */
 
 /* NULL: the cut may stay. */
 WAITS static const char *find_reason_to_end(struct gc *gc, const struct device *device,
@@ -38,7 +18,9 @@ WAITS static const char *find_reason_to_end(struct gc *gc, const struct device *
 
     if (now_s > map->cut_until_s || map->cut_until_s - now_s > 2 * (uint64_t)ROW_CUT_LEASE_S)
         return "its backup has not renewed it";
-    return device->full && holds_much(gc, root) ? "a drive is full" : NULL;
+    if (device->full && row_cut_holds_much(gc->o.rows, root, map->cut, gc_deadline(gc)))
+        return "a drive is full";
+    return NULL;
 }
 
 void gc_cut_tend(struct gc *gc, const struct device *device, const struct shard *root,

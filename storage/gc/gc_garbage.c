@@ -42,6 +42,7 @@ enum verdict {
 };
 
 struct entry {
+    uint64_t cut; /* Of its shard, or 0. */
     struct gc_item *item;
     Rs__Extent *extent;
     struct shard shard;
@@ -238,20 +239,36 @@ WAITS static int read_promises(struct batch *b)
 
 enum step { OWN_ROW, OWNER_ROW, HEIRS, KEPT_OWNER, KEPT_HEIRS, SHARES };
 
-/* The steps before have brought the client's map up to date, so a shard without a cut costs no call. */
+/* The steps before have brought the client's map up to date, so a shard usually costs no call. */
+WAITS static void find_cuts(struct batch *b)
+{
+    int64_t deadline = gc_deadline(b->gc);
+    const struct entry *last = NULL;
+
+    for (struct entry *e = b->entry; e < b->entry + b->count; e++) {
+        if (e->verdict != OPEN)
+            continue;
+        if (last && memcmp(last->shard.id, e->shard.id, SHARD_ID_BYTES) == 0)
+            e->cut = last->cut;
+        else if (row_cut_find(b->gc->o.rows, &e->shard, deadline, &e->cut) == 0)
+            last = e;
+        else
+            e->verdict = SINGLY;
+    }
+}
+
 static bool make_kept_probe(struct batch *b, const struct entry *e, bool heirs, struct row_probe *probe)
 {
     const struct gc_options *o = &b->gc->o;
-    uint64_t cut = row_cut_known(o->rows, &e->shard);
     uint8_t bytes[ROW_NAME_MAX];
 
-    if (cut == 0 || !o->named)
+    if (e->cut == 0 || !o->named)
         return false;
     struct slice name = heirs ? slice_of(bytes, o->heirs(o->ctx, e->owner, bytes)) : e->owner;
     if (!row_cut_covers(name))
         return false;
     probe->prefix = heirs;
-    probe->name = arena_dup(&b->arena, row_kept_name(bytes, cut, name));
+    probe->name = arena_dup(&b->arena, row_kept_name(bytes, e->cut, name));
     return true;
 }
 
@@ -294,6 +311,8 @@ WAITS static void take_step(struct batch *b, enum step step)
 {
     uint32_t count = 0;
 
+    if (step == KEPT_OWNER)
+        find_cuts(b);
     for (struct entry *e = b->entry; e < b->entry + b->count; e++)
         if (e->verdict == OPEN && make_probe(b, e, step, &b->probe[count]))
             b->chosen[count++] = e;

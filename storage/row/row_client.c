@@ -198,6 +198,9 @@ WAITS int row_target_renew(struct row_target *target, int64_t deadline)
     target->placed = before.placed;
     target->asked = before.asked;
     target->place = before.place;
+    target->moves = before.moves;
+    target->cut = before.cut;
+    target->unpromised = before.unpromised;
     return rc;
 }
 

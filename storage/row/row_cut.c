@@ -9,6 +9,11 @@ COUNTER(row_cuts_taken, "Cuts of containers that were taken for backups.");
 COUNTER(row_kept_erased, "Rows that a cut had kept and that were erased after its end.");
 
 enum { CHANGE_TRIES = 4 };
+enum {
+    FULL_KEPT_ROWS = 1000,              /* On a full drive, a cut may keep so many rows that existed, */
+    FULL_KEPT_BYTES = 64 * 1024 * 1024, /* of so many bytes, */
+    FULL_KEPT_NAMES = 50000             /* among so many kept rows in all. */
+};
 
 struct change {
     const uint8_t *root;
@@ -147,6 +152,37 @@ int row_cut_end(struct row_client *client, const struct shard *root, uint64_t cu
     int rc = apply_change(client, root, &change, deadline);
 
     return rc == -ESTALE || rc == -E_CONFLICT ? 0 : rc;
+}
+
+bool row_cut_holds_much(struct row_client *client, const struct shard *root, uint64_t cut, int64_t deadline)
+{
+    uint8_t prefix[ROW_NAME_MAX], after[ROW_NAME_MAX];
+    struct row_range range = {
+        .prefix = row_kept_name(prefix, cut, SLICE_NONE), .uncounted = true, .limit = FULL_KEPT_ROWS};
+    struct row_page page = {.more = true};
+    uint64_t names = 0, rows = 0, bytes = 0;
+    struct arena arena;
+    bool much = false;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    while (!much && page.more) {
+        arena_reset(&arena);
+        if (row_list(client, root, &range, deadline, &arena, &page, NULL) || page.count == 0)
+            break;
+        for (uint32_t i = 0; i < page.count; i++) {
+            const Rs__KeptRow *kept = page.entries[i].value->kept;
+
+            rows += kept && kept->existed;
+            bytes += kept ? kept->size : 0;
+        }
+        names += page.count;
+        much = rows > FULL_KEPT_ROWS || bytes > FULL_KEPT_BYTES || names > FULL_KEPT_NAMES;
+        struct slice last = page.entries[page.count - 1].name;
+        slice_put(after, last);
+        range.after = slice_of(after, last.size);
+    }
+    arena_done(&arena);
+    return much;
 }
 
 /* --- After the end. --- */

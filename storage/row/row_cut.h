@@ -15,7 +15,8 @@
 
 #define ROW_KEPT_PREFIX SLICE("\0k")
 #define ROW_KEPT_END SLICE("\0l")
-/* Of the hidden rows, a cut has only these. Parts never change, and live as long as a kept row names their group. */
+/* Of the hidden rows, a cut has only these. Parts never change, and live as long as a kept row names their group.
+ * Whoever erases them earlier must end the cut first. */
 #define ROW_VERSION_PREFIX SLICE("\0v")
 
 enum {
@@ -37,6 +38,9 @@ WAITS int row_cut_renew(struct row_client *client, const struct shard *root, uin
 WAITS int row_cut_check(struct row_client *client, const struct shard *root, uint64_t cut, int64_t deadline);
 /* 0 also if the cut has ended or was replaced. */
 WAITS int row_cut_end(struct row_client *client, const struct shard *root, uint64_t cut, int64_t deadline);
+/* Does the cut keep more than it may while a drive is full? False if its rows cannot be listed. */
+WAITS bool row_cut_holds_much(struct row_client *client, const struct shard *root, uint64_t cut,
+                              int64_t deadline);
 /* Erases the kept rows of all cuts that have ended. -EAGAIN: some were left at the time 'until'. */
 WAITS int row_cut_sweep(struct row_client *client, const struct shard *root, int64_t until);
 
@@ -60,8 +64,10 @@ static inline uint64_t row_cut_of(const Rs__ShardPieces *map)
         return 0;
     return map->cut;
 }
-/* The same as of the client's last call to the shard. Costs no call. */
-uint64_t row_cut_known(const struct row_client *client, const struct shard *shard);
+/* The same as of the client's last call to the shard, or later. Costs a read only if the client may have
+ * forgotten the shard's map. */
+WAITS int row_cut_find(struct row_client *client, const struct shard *shard, int64_t deadline,
+                       uint64_t *ret_cut);
 
 /* Does a cut have the rows with this name, or this prefix? */
 bool row_cut_covers(struct slice name);

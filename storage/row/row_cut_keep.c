@@ -11,7 +11,7 @@
 COUNTER(row_kept, "Rows that were copied for a cut before their first change.");
 COUNTER(row_cuts_broken, "Cuts that a writer ended because it could not keep its row.");
 
-enum { KEEP_TRIES = 4, KEEP_PAUSE_MS = 10 };
+enum { KEEP_TRIES = 32, KEEP_PAUSE_MS = 10 }; /* The pauses grow, and add up to 5 s. */
 
 /* --- Names. --- */
 
@@ -45,9 +45,20 @@ struct slice row_kept_origin(struct slice name)
     return row_kept_cut(name) ? slice_from(name, ROW_KEPT_HEAD_BYTES) : name;
 }
 
-uint64_t row_cut_known(const struct row_client *client, const struct shard *shard)
+int row_cut_find(struct row_client *client, const struct shard *shard, int64_t deadline, uint64_t *ret_cut)
 {
-    return row_cut_of(row_division_peek(client, shard));
+    struct row_division *division = NULL;
+
+    if (!row_division_may_be_evicted(client, shard)) {
+        *ret_cut = row_cut_of(row_division_peek(client, shard));
+        return 0;
+    }
+    struct shard root = {.ring = shard->ring};
+    memcpy(root.id, shard->id, SHARD_ID_BYTES);
+    int rc = row_division_read(client, &root, deadline, &division);
+    *ret_cut = rc ? 0 : row_cut_of(division->map);
+    row_division_unref(division);
+    return rc == -ENOENT ? 0 : rc;
 }
 
 /* --- Keeping a row. --- */
@@ -58,7 +69,6 @@ struct keeping {
     uint64_t cut;
     struct slice name;
     struct row_state row;
-    bool unreadable;     /* The row itself, so that the write would fail as well. */
     struct ballot found; /* Of the value that the cut has. */
 };
 
@@ -112,12 +122,16 @@ WAITS static int try_keep(struct keeping *k, int64_t deadline, struct arena *are
     if (rc || kept.exists)
         return rc ? rc : note_kept(k, kept.value);
     rc = row_read(k->client, &k->root, k->name, ROW_FULL, deadline, arena, &k->row, NULL);
-    k->unreadable = rc != 0;
     if (rc)
         return rc;
     rc = row_replace(k->client, &k->root, name, decide_keep, k, false, deadline, arena, NULL);
     counter_add(row_kept, rc == 0);
     return rc == -E_CONDITION ? 0 : rc;
+}
+
+static bool is_lasting(int rc)
+{
+    return rc == -ENOSPC || rc == -E_LIMIT || rc == -E_GONE || rc == -E_CORRUPT || rc == -ECANCELED;
 }
 
 /* Takes half of the time at most. The rest is for ending the cut, and for the write. */
@@ -131,9 +145,10 @@ WAITS static int keep_row(struct keeping *k, int64_t deadline)
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         int rc = try_keep(k, until, &arena);
         arena_done(&arena);
-        if (rc == 0 || tries == KEEP_TRIES || env_now(k->client->env) >= until)
+        int64_t pause = tries * KEEP_PAUSE_MS * NS_PER_MS;
+        if (rc == 0 || is_lasting(rc) || tries == KEEP_TRIES || env_now(k->client->env) + pause >= until)
             return rc;
-        if (task_sleep(tries * KEEP_PAUSE_MS * NS_PER_MS))
+        if (task_sleep(pause))
             return -ECANCELED;
     }
 }
@@ -147,7 +162,7 @@ WAITS static int keep_or_end(struct keeping *k, struct ballot sent, int64_t dead
 
     if (rc == 0 && (!early || ballot_compare(k->found, sent) < 0))
         return 0;
-    if (rc == -ECANCELED || (k->unreadable && !early))
+    if (rc == -ECANCELED)
         return rc;
     const char *why = rc ? error_text(rc) : "a write raced with its start";
     rc = row_cut_end(k->client, &k->root, k->cut, deadline);
@@ -207,7 +222,9 @@ bool row_target_refresh_writable(struct row_target *target, int64_t deadline)
 
     if (ballot_is_zero(target->unpromised) || !target->asked || !row_cut_covers(target->name))
         return same;
-    uint64_t cut = row_cut_known(target->client, target->asked);
+    uint64_t cut = 0;
+    if (row_cut_find(target->client, target->asked, deadline, &cut))
+        return false;
     if (cut == 0 || cut == prepared)
         return same;
     return prepare_change(target, target->unpromised, deadline, &prepared) == 0 && same;

@@ -223,6 +223,12 @@ const Rs__ShardPieces *row_division_peek(const struct row_client *client, const 
     return known ? known->division->map : NULL;
 }
 
+/* A set fills from its first way, and never empties. */
+bool row_division_may_be_evicted(const struct row_client *client, const struct shard *shard)
+{
+    return client->pieces && !find_known(client, shard->id) && known_set(client, shard->id)[CACHE_WAYS - 1].division;
+}
+
 static struct row_division *division_new(struct ballot ballot, const Rs__ShardPieces *map)
 {
     struct row_division *d = pieces_valid(map) ? calloc(1, sizeof *d) : NULL;

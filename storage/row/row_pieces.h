@@ -86,6 +86,8 @@ void row_division_unref(struct row_division *division);
 /* Just the replicas of piece 'id', under that configuration of its root. */
 struct shard shard_piece(const struct ring *ring, const uint8_t *root, struct ballot config, const uint8_t *id);
 
+/* May the client have had a map of the shard, and have dropped it to make room? */
+bool row_division_may_be_evicted(const struct row_client *client, const struct shard *shard);
 /* The map that the client has, until the next wait; or NULL. */
 const Rs__ShardPieces *row_division_peek(const struct row_client *client, const struct shard *shard);
 /* Takes note of a configuration row that was read or written. */

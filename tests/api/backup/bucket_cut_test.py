@@ -1,10 +1,12 @@
 #!/usr/bin/env tests/python
 """A bucket's backup is a state that the bucket had, whatever clients write while the backup runs."""
+import os
+import subprocess
 import tempfile
 
-from testkit import s3_client
+from testkit import nova, s3_client, small_drives
 from testkit.bucket_cuts import differing, during_backup, picture
-from testkit.cloud import Report, check, counter, payload, until
+from testkit.cloud import PASSWORD, Report, check, counter, payload, until
 from testkit.fake_s3 import FakeS3
 from testkit.protection import Site
 
@@ -52,7 +54,40 @@ def held(site):
     return counter(site, 'row_kept') - counter(site, 'row_kept_erased')
 
 
+def breaks_every_cut(site, drives, safe):
+    def delete_one(method, key, _query):
+        if method == 'PUT' and 'bucket-backups/' in key:
+            deletions.append(swift.call('DELETE', f'/busy/{len(deletions)}')[0])
+
+    def marks():
+        backups = nova.Api(site, 'admin', PASSWORD).ok(200, 'GET', '/backups')['backups']
+        return sorted(one['consistent'] for one in backups if one['source_type'] == 'bucket')
+
+    def warns():
+        return b'not from one moment' in subprocess.run(site.command('protect', 'status'), capture_output=True).stdout
+    far, swift, deletions = FakeS3(), site.client(), []
+    far.make('vault')
+    site.add_target(far, safe)
+    check(swift.call('PUT', '/busy')[0] == swift.call('PUT', '/busy/probe', b'x')[0] == 201)
+    for number in range(20):
+        check(swift.call('PUT', f'/busy/{number}', b'x')[0] == 201)
+    far.refuse = delete_one
+    with during_backup(far, site.command('protect', 'start', 'far', '--project', 'admin'), succeeds=False):
+        for drive in drives:
+            with open(drive + '/filler', 'wb') as filler:   # Leaves less than the reserve.
+                os.posix_fallocate(filler.fileno(), 0, small_drives.free_bytes(drive) - 20 * small_drives.MIB)
+        until('the drives are full', lambda: swift.call('PUT', '/busy/probe', b'x')[0] == 507)
+    until('the status warns', warns)
+    check(marks() == [False] and set(deletions) == {204}, (marks(), deletions))
+    for drive in drives:
+        os.unlink(drive + '/filler')
+    until('the drives have room', lambda: swift.call('PUT', '/busy/probe', b'x')[0] == 201)
+    site.run('protect', 'now')
+    check(True in marks() and not warns())
+
+
 def main():
+    small_drives.private_mounts()
     report, far = Report(), FakeS3()
     far.make('vault')
     with tempfile.TemporaryDirectory() as safe, Site() as site:
@@ -78,6 +113,11 @@ def main():
                 check(counter(site, 'row_kept') == kept + 1)
                 site.run('protect', 'stop', '--all')
                 until('nothing is held', lambda: held(site) == 0)
+    site = Site()
+    drives = small_drives.dev_drives(site, 3)
+    with report.test('a bucket whose cuts all break gets a backup that is not marked consistent, and a warning'):
+        with tempfile.TemporaryDirectory() as safe, small_drives.on_small_drives(site, drives, 128):
+            breaks_every_cut(site, drives, safe)
     report.exit()
 
 

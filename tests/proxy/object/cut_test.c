@@ -1,11 +1,16 @@
 /* tests/proxy/object/cut_test.c - what a cut shows, holds and costs. The simulator's rows-cuts have the races. */
 #include "tests/lib/test.h"
 
+#include "base/bytes.h"
 #include "base/counter.h"
 #include "proxy/object/cut.h"
+#include "proxy/object/stored.h"
+#include "proxy/object/upload.h"
 #include "storage/blob/blob_store.h"
 #include "storage/row/row_bulk.h"
 #include "storage/row/row_cut.h"
+#include "storage/row/row_pieces.h"
+#include "storage/row/row_rings.h"
 #include "tests/lib/object_cluster.h"
 
 enum { SMALL = 1000, LARGE = 40000, ROUNDS = 4 };
@@ -286,6 +291,162 @@ static void never_has_a_write_that_missed_it(struct object_cluster *f)
     container_unref(c);
 }
 
+static struct container *open_box(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
+
+    memcpy(f->rows->shard.id, c->shard.id, SHARD_ID_BYTES);
+    return c;
+}
+
+static void write_row(struct object_cluster *f, struct slice name, uint64_t size)
+{
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+
+    value.size = size;
+    assert_int_equal(row_write(f->rows->client, &f->rows->shard, name, &value, f->soon, NULL, NULL, NULL), 0);
+}
+
+static const uint8_t GROUP[UPLOAD_ID_BYTES] = {1}, SUFFIX[PART_SUFFIX_BYTES] = {1};
+
+static void ends_before_its_parts_are_erased(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+    struct row_name part;
+
+    write_row(f, name_part(&part, GROUP, 1, SUFFIX), 0);
+    struct container view = begin_cut(f, c);
+    assert_int_equal(container_delete(f->service, c->account, c->name, f->soon, NULL), 0);
+    assert_int_equal(container_cut_check(f->service, &view), -ESTALE);
+    container_unref(c);
+}
+
+static void takes_no_lost_table_for_a_deletion(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+    Rs__ObjectMeta meta = RS__OBJECT_META__INIT;
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+    struct version_item item = {.name = SLICE("o"), .meta = &meta, .current = true};
+    struct stored_version version;
+
+    meta.upload = pb_data(slice_of(GROUP, sizeof GROUP));
+    meta.table_suffix = pb_data(slice_of(SUFFIX, sizeof SUFFIX));
+    value.meta = pb_data(record_pack(&f->arena, &meta.base));
+    value.counted = true;
+    assert_int_equal(
+        row_write(f->rows->client, &f->rows->shard, item.name, &value, f->soon, NULL, NULL, NULL), 0);
+    struct container view = begin_cut(f, c);
+    assert_int_equal(stored_version_read(f->service, &view, &item, f->soon, &f->arena, &version, NULL),
+                     -E_UNAVAILABLE);
+    container_unref(c);
+}
+
+static bool is_last_device(void *ctx, uint16_t device)
+{
+    return device == ((struct object_cluster *)ctx)->rows->devices - 1;
+}
+
+static void yields_to_a_full_data_drive_only_for_old_bytes(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+
+    write_row(f, SLICE("old"), UINT32_MAX);
+    struct container view = begin_cut(f, c);
+    for (int i = 0; i < 1010; i++) /* More than a page, before the old row. */
+        write_row(f, slice_str(arena_printf(&f->arena, "new-%d", i)), UINT32_MAX);
+    f->service->options.directory.device_full = is_last_device;
+    assert_int_equal(container_cut_renew(f->service, &view), 0);
+    write_row(f, SLICE("old"), 0);
+    f->service->options.directory.device_full = NULL;
+    assert_int_equal(container_cut_renew(f->service, &view), 0);
+    f->service->options.directory.device_full = is_last_device;
+    assert_int_equal(container_cut_renew(f->service, &view), -ESTALE);
+    assert_int_equal(container_cut_check(f->service, &view), -ESTALE);
+    container_unref(c);
+}
+
+WAITS static void end_outage_after_reads(void *arg)
+{
+    struct object_cluster *f = arg;
+    int64_t enough = counter_value("row_reads") + 8;
+
+    while (counter_value("row_reads") < enough && task_sleep(NS_PER_MS) == 0)
+        continue;
+    for (uint32_t slot = 0; slot < 2; slot++)
+        row_cluster_up(row_cluster_holder(f->rows, slot));
+}
+
+static void outlasts_a_short_outage(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+    struct container view = begin_cut(f, c);
+    struct task_group group;
+
+    for (uint32_t slot = 0; slot < 2; slot++)
+        row_cluster_down(row_cluster_holder(f->rows, slot));
+    task_group_init(&group, f->rows->env->sched);
+    assert_int_equal(task_spawn(f->rows->env->sched, &group, "outage", end_outage_after_reads, f), 0);
+    write_row(f, SLICE("o"), 0);
+    task_group_close(&group);
+    assert_int_equal(container_cut_check(f->service, &view), 0);
+    container_unref(c);
+}
+
+static void gives_way_to_the_writer_of_an_unreadable_row(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+    Rs__RowValue value = RS__ROW_VALUE__INIT;
+    struct row_proposal garbled;
+    struct row_target target;
+
+    value.size = 1;
+    assert_int_equal(row_proposal_pack(&garbled, &value, NULL), 0);
+    memset(garbled.buf->data, 0xff, garbled.meta_size);
+    garbled.digest = row_digest_of(slice_of(garbled.buf->data, garbled.meta_size), SLICE_NONE);
+    garbled.ballot = row_next_ballot(f->rows->client, (struct ballot){0});
+    assert_int_equal(row_target_init(&target, f->rows->client, &f->rows->shard, SLICE("o"), NULL), 0);
+    assert_int_equal(row_vote_here(&target, &garbled, f->soon, NULL, NULL), 0);
+    row_proposal_done(&garbled);
+    struct container view = begin_cut(f, c);
+    write_row(f, SLICE("o"), 0);
+    assert_int_equal(container_cut_check(f->service, &view), -ESTALE);
+    container_unref(c);
+}
+
+static void is_found_after_its_map_was_evicted(struct object_cluster *f)
+{
+    struct container *c = open_box(f);
+    struct container view = begin_cut(f, c);
+    struct row_client *client = f->rows->client;
+    struct shard other = f->rows->shard;
+    struct row_state config;
+    uint64_t cut = 0;
+
+    assert_int_equal(row_read(client, &other, SLICE_NONE, ROW_META, f->soon, &f->arena, &config, NULL), 0);
+    for (uint64_t i = 0; row_division_peek(client, &f->rows->shard); i++) {
+        put_u64be(other.id, i);
+        row_division_learn(client, &other, &config);
+    }
+    assert_int_equal(row_cut_find(client, &f->rows->shard, f->soon, &cut), 0);
+    assert_int_equal(cut, view.cut);
+    container_unref(c);
+}
+
+static void stays_with_a_write_when_the_ring_changes(struct object_cluster *f)
+{
+    struct row_client *client = f->rows->client;
+    struct row_target target;
+
+    client->rings = row_rings_new();
+    assert_int_equal(row_rings_set(client->rings, f->rows->ring), 0);
+    assert_int_equal(row_target_init(&target, client, &f->rows->shard, SLICE("o"), NULL), 0);
+    target.epoch--;
+    target.moves = target.cut = target.unpromised.time = 1;
+    assert_int_equal(row_target_renew(&target, f->soon), 0);
+    assert_true(target.moves == 1 && target.cut == 1 && target.unpromised.time == 1);
+    client->rings = row_rings_free(client->rings);
+}
+
 static void run_case(void **state)
 {
     object_cluster_run((void (*)(struct object_cluster *)) * state);
@@ -299,10 +460,21 @@ static void run_case(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(holds_bytes_until_its_end),         CASE(holds_deleted_versions),
-        CASE(outlives_expiry_and_its_container), CASE(ends_without_its_owner),
-        CASE(frees_the_space_of_full_drives),    CASE(gives_way_on_full_drives),
-        CASE(costs_only_while_it_lasts),         CASE(never_has_a_write_that_missed_it),
+        CASE(holds_bytes_until_its_end),
+        CASE(holds_deleted_versions),
+        CASE(outlives_expiry_and_its_container),
+        CASE(ends_without_its_owner),
+        CASE(frees_the_space_of_full_drives),
+        CASE(gives_way_on_full_drives),
+        CASE(costs_only_while_it_lasts),
+        CASE(never_has_a_write_that_missed_it),
+        CASE(ends_before_its_parts_are_erased),
+        CASE(takes_no_lost_table_for_a_deletion),
+        CASE(yields_to_a_full_data_drive_only_for_old_bytes),
+        CASE(is_found_after_its_map_was_evicted),
+        CASE(stays_with_a_write_when_the_ring_changes),
+        CASE(outlasts_a_short_outage),
+        CASE(gives_way_to_the_writer_of_an_unreadable_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
