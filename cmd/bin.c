@@ -17,7 +17,7 @@ static const struct recovery_kind entries = {
     ENTRIES_PATH,
     "entry",
     "entries",
-    {"id", "type", "status", "deleted_at", "expires_at", "project_id", "name"}};
+    {"id", "type", "status", "deleted_at", "expires_at", "project_id", "server_id", "name"}};
 static const struct recovery_kind restores = {.path = ENTRIES_PATH, .one = "restore"};
 static const struct recovery_kind settings = {.path = "/recycle-bin", .one = "recycle_bin"};
 static const struct recovery_kind servers = {.path = "/servers", .one = "server"};
@@ -86,7 +86,7 @@ static int restore_entry(int argc, char **argv)
     struct cli_list networks = {0};
     const char *project = NULL;
     const struct cli_option options[] = {
-        {"project", CLI_STRING, "ID", "restore into this project, for an admin (default: the entry's)",
+        {"project", CLI_STRING, "PROJECT", "restore into this project, for an admin (default: the entry's)",
          &project, 0, 0},
         {"network", CLI_LIST, "[OLD=]NEW",
          "put the ports of network OLD, or all, on NEW; 'none' leaves them out", &networks, 0, 0},

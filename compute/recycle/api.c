@@ -66,6 +66,19 @@ static const char *entry_status(struct rest_call *call, const Rs__BinEntry *entr
     return rc == -ENOENT ? "incomplete" : "restorable";
 }
 
+/* The ID of a server in the bin that had the volume, or "". */
+static const char *find_server_of(const struct mirror *mirror, const Rs__BinEntry *volume)
+{
+    MIRROR_EACH_BY(r, mirror, BIN_ENTRY, "project_id", volume->project_id) {
+        const Rs__BinEntry *entry = BIN_ENTRY_OF(r);
+
+        for (size_t i = 0; entry->server && i < entry->server->n_disks; i++)
+            if (strcmp(entry->server->disks[i]->volume_id, volume->id) == 0)
+                return entry->id;
+    }
+    return "";
+}
+
 static json_t *entry_json(struct rest_call *call, const ProtobufCMessage *message)
 {
     const Rs__BinEntry *entry = (const Rs__BinEntry *)message;
@@ -76,6 +89,8 @@ static json_t *entry_json(struct rest_call *call, const ProtobufCMessage *messag
             json_array_append_new(volumes, json_string(entry->server->disks[i]->volume_id));
     json_object_set_new(object, "status", json_string(entry_status(call, entry)));
     json_object_set_new(object, "volume_ids", volumes);
+    json_object_set_new(object, "server_id",
+                        json_text_or_null(entry->volume ? find_server_of(call->mirror, entry) : ""));
     return object;
 }
 
@@ -143,6 +158,15 @@ static int check_restore(struct rest_call *call, const Rs__BinEntry *entry, cons
     return 0;
 }
 
+/* The request may give a project's name in place of its ID. */
+static const char *read_destination(struct rest_call *call, const Rs__BinEntry *entry)
+{
+    if (!rest_has(call, "project_id"))
+        return entry->project_id;
+    const char *given = rest_text(call, "project_id"), *id = identity_project_id(call->rest->identity, given);
+    return id && id[0] && project_is_gone(recovery_of(call), given) ? rest_str(call, id) : given;
+}
+
 WAITS static int restore_entry(struct rest_call *call)
 {
     const struct mirror_record *record = find_entry(call);
@@ -150,7 +174,7 @@ WAITS static int restore_entry(struct rest_call *call)
 
     if (entry == NULL)
         return call->status;
-    const char *project = rest_has(call, "project_id") ? rest_text(call, "project_id") : entry->project_id;
+    const char *project = read_destination(call, entry);
     if (check_restore(call, entry, project))
         return call->status;
     json_t *notes = json_array();

@@ -151,6 +151,7 @@ def test_servers(lab, admin, volumes):
         lab.delete(booted)
         root, = entries(api)[booted]['volume_ids']
         volumes.until('/volumes/' + root, None)
+        check(any(row.startswith(root) and booted in row for row in command(api, 'bin', 'list').splitlines()))
         erase(admin, root)
         check(entries(api)[booted]['status'] == 'incomplete' and root in restore(api, booted, 409)['message'])
         erase(admin, booted)
@@ -192,7 +193,7 @@ def test_servers(lab, admin, volumes):
     with report.test('an admin gets the server of a removed project back'):
         small_drives.command(cloud, 'project', 'remove', 'demo', '--yes')
         check('--project' in command(admin, 'bin', 'restore', server, status=1))
-        check(answer(admin, 'bin', 'restore', server, '--project', admin.project)['server_status'] == 'ACTIVE')
+        check(answer(admin, 'bin', 'restore', server, '--project', 'admin')['server_status'] == 'ACTIVE')
         lab.login()
         lab.says(server, LINE)
         check(lab.volume(doomed, 'in-use')['os-vol-tenant-attr:tenant_id'] == admin.project)
