@@ -138,8 +138,7 @@ static void add_entry(void *ctx, const struct backup_entry *e)
 
     if ((l->kind && e->kind != l->kind) || (e->admins_only && !l->call->admin))
         return;
-    if (l->source[0] && strcmp(l->source, e->source_id) != 0 &&
-        !slice_equal(slice_str(l->source), e->source_name))
+    if (l->source[0] && !backup_holds_source(e, l->source))
         return;
     if (l->marker.kind && newest_first(e, &l->marker) <= 0)
         return;

@@ -53,7 +53,14 @@ WAITS static int overwrite_object(struct bucket_restore *br, const struct stored
         live.value->expires_s == v->expires_s &&
         slice_equal(saved, pack_contents(live.meta, br->record->job->all_settings, arena)))
         return is_new ? 0 : -EALREADY; /* A new one is from an earlier attempt. */
-    return is_new ? -EEXIST : stored_version_put(objects, br->container, v, since_us, source, err);
+    if (is_new)
+        return -EEXIST;
+    rc = credit_take(&br->writes, 1, TASK_FOREVER);
+    if (rc)
+        return rc;
+    rc = stored_version_put(objects, br->container, v, since_us, source, err);
+    credit_give(&br->writes, 1);
+    return rc;
 }
 
 WAITS static int note_loss(void *ctx, struct slice name, const char *version, const char *why)
@@ -189,6 +196,20 @@ WAITS static int finish_page(void *ctx, uint32_t number, const Rs__BucketPage *p
     return rc == 0 && br->saved_at - br->began_at > TURN_S * NS_PER_S ? -EAGAIN : rc;
 }
 
+WAITS static bool may_reach_quota(struct bucket_restore *br)
+{
+    const Rs__BucketSnapshotRef *saved = br->source.snapshot;
+    struct container *c = br->container;
+    struct shard_stats used;
+
+    if (c->quota_count == UINT64_MAX && c->quota_bytes == UINT64_MAX)
+        return false;
+    if (container_stats(br->cloud->services->objects, c, attempt_deadline(br->attempt), &used,
+                        &(struct error){0}) != 0)
+        return true;
+    return used.count + saved->versions > c->quota_count || used.bytes + saved->bytes > c->quota_bytes;
+}
+
 WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
 {
     static const Rs__BucketPage end = RS__BUCKET_PAGE__INIT;
@@ -201,6 +222,8 @@ WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
                                          .last_name = pb_slice(job->last_name),
                                          .place = restore_version,
                                          .page_done = finish_page};
+
+    credit_init(&br->writes, may_reach_quota(br) ? 1 : UINT32_MAX, UINT32_MAX);
     int rc = bucket_backup_load(&br->source.series, br->source.snapshot, br->record->in_place ? NULL : c,
                                 &loader, err);
 

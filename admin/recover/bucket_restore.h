@@ -20,6 +20,7 @@ struct bucket_restore {
     struct bucket_source source;
     struct container *container;
     struct credit segments; /* Large objects may share segments, so they take turns. */
+    struct credit writes; /* A quota counts only finished writes, so these take turns if it may be reached. */
     uint8_t last_name[OBJECT_NAME_MAX];
     int64_t began_at, saved_at; /* By env_now(). */
 };

@@ -20,6 +20,7 @@ struct segments {
     struct slice container, prefix;
     json_t *wanted; /* Of a static manifest: the ETags of the segments that are still lacking, by name. */
     uint64_t found, failed;
+    bool overwritten;                  /* Another object has the name of a segment. */
     struct backup_entry before, after; /* The container's nearest backups; without a kind: there is none. */
     struct bucket_source nearest[2], source; /* Those two, the likelier first; the one that is being read. */
     struct container *home;
@@ -119,6 +120,7 @@ WAITS static int restore_segment(void *ctx, struct stored_version *v, bool newes
         json_object_deln(s->wanted, (const char *)v->name.data, v->name.size);
     s->found += rc == 0;
     s->failed += rc != 0;
+    s->overwritten |= rc == -EEXIST;
     return rc == -EEXIST ? 0 : rc;
 }
 
@@ -212,8 +214,11 @@ WAITS static int find_nearest(struct segments *s, struct arena *arena, struct er
 
 WAITS static int load_nearest(struct segments *s, struct error *err)
 {
-    const struct bucket_loader loader = {
-        .lost = count_loss, .ctx = s, .selection.prefix = s->prefix, .place = restore_segment};
+    const struct bucket_loader loader = {.lost = count_loss,
+                                         .ctx = s,
+                                         .selection.prefix = s->prefix,
+                                         .place = restore_segment,
+                                         .expects_damage = s->br->record->job->missing_count > 0};
     int rc = 0;
 
     for (uint32_t i = 0; rc == 0 && i < REST_COUNT(s->nearest) && lacks_segments(s); i++) {
@@ -243,9 +248,13 @@ WAITS static int restore_container(struct segments *s, struct arena *arena, stru
     container_unref(s->home);
     /* Nothing tells a dynamic large object without segments from one whose segments no backup has. */
     bool dynamic_failed = rc == 0 && !s->wanted && (s->failed || s->found == 0);
-    if (rc == -ENOENT || rc == -EEXIST || dynamic_failed)
+    if (s->overwritten && (rc == -EEXIST || dynamic_failed))
         return error_set(err, -ENODATA,
-                         "a segment in '%.*s' has no backup that can be read, or another object has its name",
+                         "a segment in '%.*s' was changed after the backup, and is not overwritten; restore "
+                         "a copy under a new name, with --name",
+                         SLICE_ARG(home_name(s->br, s->container, arena)));
+    if (rc == -ENOENT || rc == -EEXIST || dynamic_failed)
+        return error_set(err, -ENODATA, "a segment in '%.*s' has no backup that can be read",
                          SLICE_ARG(s->container));
     return rc;
 }

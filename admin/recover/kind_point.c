@@ -106,6 +106,11 @@ WAITS static int plan_restore(struct cloud *cloud, struct rest_call *call, const
     return restore_plan_point(call, restore);
 }
 
+static bool may_delete_point(struct cloud *cloud, const struct backup_entry *entry, struct error *why)
+{
+    return point_check_deletion(&recovery_rest(cloud->services->recovery)->mirror, entry->record, why) == 0;
+}
+
 const struct backup_kind backup_kind_server = {
     .name = "server",
     .of_projects = true,
@@ -114,7 +119,7 @@ const struct backup_kind backup_kind_server = {
     .verify = verify_point,
     .restore = plan_restore,
     .restore_options = "name to_project in_place flavor networks",
-    .may_delete = backup_is_released,
+    .may_delete = may_delete_point,
     .recovery_steps = disaster_server_steps,
 };
 
@@ -126,6 +131,6 @@ const struct backup_kind backup_kind_volume = {
     .verify = verify_point,
     .restore = plan_restore,
     .restore_options = "name to_project in_place",
-    .may_delete = backup_is_released,
+    .may_delete = may_delete_point,
     .recovery_steps = disaster_volume_steps,
 };

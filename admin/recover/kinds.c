@@ -80,6 +80,22 @@ int backup_find(struct cloud *cloud, const char *project, const char *id, struct
     return ret->kind ? 0 : -ENOENT;
 }
 
+bool backup_holds_source(const struct backup_entry *entry, const char *source)
+{
+    if (strcmp(source, entry->source_id) == 0 || slice_equal(slice_str(source), entry->source_name))
+        return true;
+    if (entry->kind != &backup_kind_server)
+        return false;
+    const Rs__RecoveryPoint *point = entry->record;
+    for (size_t i = 0; i < point->n_parts; i++) {
+        const Rs__RecoveryPart *part = point->parts[i];
+
+        if (!part->own && (strcmp(source, part->disk_id) == 0 || strcmp(source, part->name) == 0))
+            return true;
+    }
+    return false;
+}
+
 /* --- A project at a time. --- */
 
 struct choosing {
@@ -167,7 +183,7 @@ int backups_choose(struct cloud *cloud, const char *project, int64_t as_of, bool
 
 /* --- Deleting. --- */
 
-bool backup_is_released(struct cloud *cloud, const struct backup_entry *entry, struct error *why)
+bool backup_refuse_deletion(struct cloud *cloud, const struct backup_entry *entry, struct error *why)
 {
     char date[TIME_ISO_MAX];
 
@@ -177,13 +193,6 @@ bool backup_is_released(struct cloud *cloud, const struct backup_entry *entry, s
     else if (point_is_being_restored(&recovery_rest(cloud->services->recovery)->mirror, entry->id))
         error_set(why, -EBUSY, "The backup is being restored.");
     else
-        return true;
-    return false;
-}
-
-bool backup_refuse_deletion(struct cloud *cloud, const struct backup_entry *entry, struct error *why)
-{
-    if (backup_is_released(cloud, entry, why))
         error_set(why, -EPERM, "Only the operator's retention deletes this backup.");
     return false;
 }

@@ -60,6 +60,9 @@ WAITS void backups_each(struct cloud *cloud, const char *project, backup_visit v
 WAITS int backup_find(struct cloud *cloud, const char *project, const char *id,
                       struct backup_entry *ret); /* -ENOENT. */
 
+/* Is the backup of this source, or of a server that had this volume? By name or ID. */
+bool backup_holds_source(const struct backup_entry *entry, const char *source);
+
 /* What each source of a project was at a time. */
 struct backup_choice {
     struct backup_entry entry;
@@ -76,13 +79,12 @@ WAITS int backups_choose(struct cloud *cloud, const char *project, int64_t as_of
 
 /* The records of a project, or all of them. */
 #define BACKUP_RECORDS_EACH(r, mirror, kind, project)                                                        \
-    for (const struct mirror_record *r = backup_next_record(mirror, kind, project, NULL); r;                 \
-         r = backup_next_record(mirror, kind, project, r))
+    for (const struct mirror_record *(r) = backup_next_record(mirror, kind, project, NULL); (r);             \
+         (r) = backup_next_record(mirror, kind, project, r))
 const struct mirror_record *backup_next_record(const struct mirror *mirror, int kind, const char *project,
                                                const struct mirror_record *after);
 
-/* For may_delete. The first: neither the keep-until date nor a restore holds the backup. The second is never true. */
-bool backup_is_released(struct cloud *cloud, const struct backup_entry *entry, struct error *why);
+/* The may_delete of a kind that only retention deletes. */
 bool backup_refuse_deletion(struct cloud *cloud, const struct backup_entry *entry, struct error *why);
 
 WAITS int backup_verify_disk(struct cloud *cloud, struct rest_call *call, const char *backup_id);

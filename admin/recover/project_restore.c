@@ -70,7 +70,9 @@ static void note_unsaved(void *ctx, const struct protected_item *item)
     if (item->saved_at || strcmp(item->project, u->restore->job->source_project) != 0)
         return;
     for (size_t i = 0; i < u->count; i++)
-        if (strcmp(u->choices[i].entry.source_id, item->id) == 0)
+        if (strcmp(u->choices[i].entry.source_id, item->id) == 0 ||
+            (u->choices[i].outcome == CHOICE_FOUND && item->id[0] &&
+             backup_holds_source(&u->choices[i].entry, item->id)))
             return;
     if (strcmp(item->kind, "buckets") == 0)
         restore_add_note(u->call->arena, u->restore, "Some buckets of the project may have no backup.");

@@ -206,20 +206,22 @@ int point_erase(struct txn *txn, const struct mirror_record *record)
 }
 
 /* Past its date, a point that retention still keeps may be the last good one. */
-static int refuse_if_protected(struct rest_call *call, const Rs__RecoveryPoint *point)
+int point_check_deletion(const struct mirror *mirror, const Rs__RecoveryPoint *point, struct error *why)
 {
-    bool kept = point_is_kept(call->rest->env, point);
+    bool kept = point_is_kept(mirror->env, point);
     char date[TIME_ISO_MAX];
 
     time_iso((uint64_t)point->keep_until, date);
     if (kept && point->keep_until)
-        return rest_fail(call, 409, "The operator's protection keeps this recovery point until %.19sZ.",
+        return error_set(why, -EPERM, "The operator's protection keeps this recovery point until %.19sZ.",
                          date);
+    if (point_is_being_restored(mirror, point->id))
+        return error_set(why, -EBUSY, "The recovery point is being restored.");
     if (!point->protection || !rest_is_word("creating available", slice_str(point->status)))
         return 0;
-    const struct mirror_record *schedule = mirror_get(call->mirror, SCHEDULE, point->schedule_id);
+    const struct mirror_record *schedule = mirror_get(mirror, SCHEDULE, point->schedule_id);
     if (kept || (schedule && SCHEDULE_OF(schedule)->enabled))
-        return rest_fail(call, 409,
+        return error_set(why, -EPERM,
                          "The operator's protection deletes this recovery point when its retention ends.");
     return 0;
 }
@@ -233,10 +235,10 @@ static int delete_point(struct rest_call *call)
     const char *action = text_is(POINT_OF(record)->method, "backup") ? "backup:delete" : "snapshot:delete";
     if (!rest_may(call, action, POLICY_MEMBER))
         return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
-    if (refuse_if_protected(call, POINT_OF(record)))
-        return call->status;
-    int rc = point_delete(call->txn, record);
-    return rc == -EBUSY ? rest_fail(call, 409, "The recovery point is being restored.") : rc;
+    struct error why = {0};
+    if (point_check_deletion(call->mirror, POINT_OF(record), &why) != 0)
+        return rest_fail(call, 409, "%s", why.text);
+    return point_delete(call->txn, record);
 }
 
 static const struct rest_field create_fields[] = {{.name = "name", REST_TEXT}, SOURCE_FIELDS};

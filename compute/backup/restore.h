@@ -51,6 +51,8 @@ json_t *point_json(struct rest_call *call, const ProtobufCMessage *point);
 const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoint *point);
 /* Also for the ID of any other backup, and for one that the restore of a project has yet to reach. */
 bool point_is_being_restored(const struct mirror *mirror, const char *point_id);
+/* 0: a user may delete the point now. */
+int point_check_deletion(const struct mirror *mirror, const Rs__RecoveryPoint *point, struct error *why);
 void restore_count_end(const Rs__RecoveryRestore *restore); /* In the metrics and the log. */
 
 void restore_init(struct rest_call *call, Rs__RecoveryRestore *restore);

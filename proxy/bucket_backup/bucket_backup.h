@@ -71,6 +71,8 @@ struct bucket_loader {
 
     /* The rest is optional. */
     struct bucket_selection selection;
+    bool
+        expects_damage; /* Wrong bytes are read again without a pause, if the target answers well otherwise. */
     uint32_t first_page;    /* Where an earlier load has stopped, */
     struct slice last_name; /* and the last name that it had read. */
     /* Stands in for stored_version_place(), and may change the version. With it, the load's container may be NULL,

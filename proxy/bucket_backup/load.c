@@ -163,6 +163,8 @@ int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnaps
     arena_init(&whole, SERIES_ARENA);
     arena_init(&page, SERIES_ARENA);
     int rc = series_open(&l.series, series, err);
+    l.series.rereads = true;
+    l.series.reread_until = loader->expects_damage ? env_now(l.series.env) : 0;
     if (rc == 0)
         rc = series_get_record(&l.series, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
     size_t at = loader->first_page;
@@ -197,6 +199,7 @@ int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketS
 
     arena_init(&whole, SERIES_ARENA);
     int rc = series_open(&s, series, err);
+    s.rereads = true;
     if (rc == 0)
         rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
     if (rc == 0) {

@@ -17,7 +17,9 @@ enum {
     MAGIC_BYTES = sizeof MAGIC - 1,
     HEAD_BYTES = MAGIC_BYTES + CRYPT_SALT_BYTES,
     ON_LOOP_MAX = 32 * 1024, /* Bytes that are sealed or opened without a worker. */
-    LISTED_FIRST = 1024
+    LISTED_FIRST = 1024,
+    PROBES_MAX = 60,
+    PROBE_PAUSE_MS = 1000
 };
 
 /* --- Names. --- */
@@ -182,8 +184,8 @@ int series_put(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct slice
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
 }
 
-int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
-               struct slice *ret_plain, struct error *err)
+WAITS static int read_object(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
+                             struct slice *ret_plain, struct error *err)
 {
     struct target_client *client = NULL;
     struct slice sealed = SLICE_NONE;
@@ -207,6 +209,61 @@ int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena
     rc = c.out ? run_crypt(s, sealed.data + MAGIC_BYTES, &c) : -ENOMEM;
     *ret_plain = slice_of(c.out, size);
     return rc == -E_UNAUTHORIZED ? error_set(err, -E_CORRUPT, "the object %s is damaged", key) : rc;
+}
+
+/* While an intact object reads as damaged, the target's answers say nothing about the backup. */
+WAITS static int await_right_answers(struct series *s, struct arena *scratch, struct error *err)
+{
+    uint8_t id[BUCKET_ID_BYTES];
+    struct slice plain;
+
+    if (s->probe_size == 0)
+        return 0;
+    memcpy(id, s->probe, sizeof id);
+    for (int i = 0; i < PROBES_MAX; i++) {
+        arena_reset(scratch);
+        int rc = read_object(s, id, scratch, &plain, err);
+        if (rc != -E_CORRUPT || (rc = task_sleep(PROBE_PAUSE_MS * NS_PER_MS)) != 0)
+            return rc;
+    }
+    return error_set(err, -E_UNAVAILABLE, "the target answers with wrong bytes");
+}
+
+WAITS static int reread_object(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
+                               struct slice *ret_plain, struct error *err)
+{
+    struct slice plain = SLICE_NONE;
+    struct arena scratch;
+    int rc;
+
+    arena_init(&scratch, SERIES_ARENA);
+    do {
+        rc = await_right_answers(s, &scratch, err);
+        arena_reset(&scratch);
+        if (rc == 0)
+            rc = read_object(s, id, &scratch, &plain, err);
+    } while (rc == -E_CORRUPT && target_pool_await_reread(s->pool, &s->reread_until));
+    if (rc == 0) {
+        s->reread_until = 0;
+        *ret_plain = arena_dup(arena, plain);
+        rc = ret_plain->data ? 0 : error_set(err, -ENOMEM, "out of memory");
+    }
+    arena_done(&scratch);
+    return task_cancelled() ? -ECANCELED : rc;
+}
+
+int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
+               struct slice *ret_plain, struct error *err)
+{
+    int rc = read_object(s, id, arena, ret_plain, err);
+
+    if (rc == -E_CORRUPT && s->rereads)
+        rc = reread_object(s, id, arena, ret_plain, err);
+    if (rc == 0 && (s->probe_size == 0 || series_sealed_size(ret_plain->size) < s->probe_size)) {
+        memcpy(s->probe, id, sizeof s->probe);
+        s->probe_size = series_sealed_size(ret_plain->size);
+    }
+    return rc;
 }
 
 int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCMessageDescriptor *type,

@@ -37,7 +37,11 @@ struct series {
     size_t added_count; /* They follow the listed ones, in any order. */
     uint64_t old_before_us, oldest_us;
     int64_t next_read;
-    int rc; /* The first failure of a worker. */
+    bool rereads;                   /* series_get() reports damage only after further reads. */
+    int64_t reread_until;           /* Shared, so that many damaged objects cost one wait. */
+    uint8_t probe[BUCKET_ID_BYTES]; /* The smallest object that was read intact, */
+    uint64_t probe_size;            /* and its sealed size; 0: there is none. */
+    int rc;                         /* The first failure of a worker. */
     struct error err;
 };
 

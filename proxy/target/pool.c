@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+enum { REREAD_MS = 5000, REREAD_PAUSE_MS = 500 };
+
 struct target_pool *target_pool_new(struct targets *targets, struct env *env, const char *name)
 {
     struct target_pool *pool = malloc(sizeof *pool);
@@ -55,4 +57,13 @@ int target_pool_call(struct target_pool *pool, const struct target_call *call, s
     int rc = target_pool_take(pool, &client, err);
 
     return rc ? rc : target_pool_give(pool, client, target_call(client, call, arena, ret_answer, err), err);
+}
+
+bool target_pool_await_reread(const struct target_pool *pool, int64_t *io_until)
+{
+    int64_t now = env_now(pool->env);
+
+    if (*io_until == 0)
+        *io_until = now + REREAD_MS * NS_PER_MS;
+    return now < *io_until && task_sleep(REREAD_PAUSE_MS * NS_PER_MS) == 0;
 }

@@ -29,4 +29,8 @@ int target_pool_give(struct target_pool *pool, struct target_client *client, int
 WAITS int target_pool_call(struct target_pool *pool, const struct target_call *call, struct arena *arena,
                            struct target_answer *ret_answer, struct error *err);
 
+/* A target may answer with wrong bytes for a moment. Pauses before they are read again. False: the time for that has
+ * passed, or the task is cancelled. '*io_until' is 0 at the first wrong answer. */
+WAITS bool target_pool_await_reread(const struct target_pool *pool, int64_t *io_until);
+
 #endif

@@ -103,10 +103,10 @@ const detailColumns: Column<AnyBackup>[] = [
     { word: 'size', value: b => b.bytes, show: b => bytes(b.bytes), right: true, minor: true },
 ]
 
-const useBackups = (query: string) =>
+const useBackups = (query: string, shown: (b: AnyBackup) => boolean = () => true) =>
     useLive(
         'all-backups ' + query,
-        signal => list<AnyBackup>('compute', '/backups?' + query, 'backups', signal),
+        signal => list<AnyBackup>('compute', '/backups?' + query, 'backups', signal).then(rows => rows.filter(shown)),
         rows => inTransition(rows) || rows.some(b => b.verifying),
     )
 
@@ -140,7 +140,8 @@ function Sources() {
 }
 
 function History({ source }: { source: string }) {
-    const live = useBackups('source=' + encodeURIComponent(source))
+    // A volume's page leaves out its server's backups, whose actions change the whole server.
+    const live = useBackups('source=' + encodeURIComponent(source), b => [b.source_id, b.source_name].includes(source))
     const newest = live.data?.[0]
     return (
         <>

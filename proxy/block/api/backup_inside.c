@@ -359,6 +359,7 @@ int cinder_backup_to_disk(struct cinder *cinder, const struct cinder_fill *fill,
     arena_init(&arena, FILL_ARENA);
     const Rs__CinderBackup *b = record_copy(&arena, record->message);
     int rc = b ? backup_access_open(cinder, b, &access, err) : -ENOMEM;
+    access.tools.rereads = true;
     if (rc == 0)
         rc = fill_disk(cinder, fill, b, &access, &arena, err);
     backup_access_close(&access);
@@ -381,6 +382,7 @@ int cinder_backup_document(struct cinder *cinder, const char *id, struct arena *
     if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
         return error_set(err, -EAGAIN, "backup %s is still being made", b->id);
     int rc = backup_access_open(cinder, b, &access, err);
+    access.tools.rereads = true;
     if (rc == 0)
         rc = backup_document_read(&access.tools, &access.place, arena, ret, err);
     backup_access_close(&access);

@@ -24,7 +24,7 @@ enum {
 
 static struct backups tools(const struct backup_job *j)
 {
-    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects, NULL };
+    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects, NULL, false };
 }
 
 static struct backup_place place_of(const Rs__CinderBackup *b)
@@ -206,6 +206,7 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
     uint32_t                part = 0;
     int                     rc = backup_access_open(j->cinder, b, &access, err);
 
+    access.tools.rereads = volume != NULL;
     if (rc == 0 && volume && b->restore_new)
         rc = cinder_disk_create(j->cinder, volume, backup_job_soon(j), err);
     if (rc == 0)

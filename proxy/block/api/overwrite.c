@@ -108,6 +108,7 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
     struct backup_info info;
     int rc = backup_access_open(cinder, b, &access, err);
 
+    access.tools.rereads = true;
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, arena, &info, err);
     if (rc == 0)

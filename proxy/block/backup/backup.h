@@ -31,6 +31,7 @@ struct backups {                     /* What does the work; all borrowed. */
     struct disk_service   *disks;
     struct object_service *objects;
     struct target_pool    *target;   /* Where the objects are; NULL: in the object service. */
+    bool                   rereads;  /* For a restore: a target's wrong bytes count as damage only if they stay wrong. */
 };
 struct backup_place {
     struct slice   account, container;   /* Unused at a target. */

@@ -283,6 +283,16 @@ WAITS static int restore_part(struct team *team, void *mind, uint32_t part, stru
     return rc ? rc : restore_entries(m, err);
 }
 
+WAITS static int restore_part_rereading(struct team *team, void *mind, uint32_t part, struct error *err)
+{
+    int64_t until = 0;
+    int     rc = restore_part(team, mind, part, err);
+
+    while (rc == -E_CORRUPT && target_pool_await_reread(team->b->target, &until))
+        rc = restore_part(team, mind, part, err);
+    return task_cancelled() ? -ECANCELED : rc;
+}
+
 static void mind_free(void *mind)
 {
     struct mind *m = mind;
@@ -334,6 +344,8 @@ WAITS static int read_all(const struct backups *b, const struct backup_place *pl
     k->team = (struct team) { .b = b, .watch = &check->watch, .work = restore_part, .mind_new = mind_new, .mind_free = mind_free };
     k->place = place;
     k->check = check;
+    if (b->rereads && b->target)
+        k->team.work = restore_part_rereading;
     arena_init(&arena, 8 * (size_t)BACKUP_MANIFEST_MAX);
     rc = manifest_read(b, place, &arena, &k->manifest, err);
     if (rc == 0 && check->checked && manifest_read(b, check->checked, &arena, &k->checked, &(struct error) { 0 }))

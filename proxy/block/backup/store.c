@@ -169,9 +169,9 @@ WAITS static int read_start(const struct backups *b, const struct stored *object
     return stored_read(b, object, 0, size, bytes, err);
 }
 
-int stored_get(const struct backups *b, const struct backup_place *place, struct slice name,
-               enum seal_kind kind, size_t size_max, struct arena *arena, struct slice *ret_bytes,
-               struct error *err)
+WAITS static int read_whole(const struct backups *b, const struct backup_place *place, struct slice name,
+                            enum seal_kind kind, size_t size_max, struct arena *arena,
+                            struct slice *ret_bytes, struct error *err)
 {
     struct slice bytes = SLICE_NONE, wrapped = SLICE_NONE;
     struct stored object;
@@ -196,6 +196,18 @@ int stored_get(const struct backups *b, const struct backup_place *place, struct
     }
     arena_done(&own);
     return rc;
+}
+
+int stored_get(const struct backups *b, const struct backup_place *place, struct slice name,
+               enum seal_kind kind, size_t size_max, struct arena *arena, struct slice *ret_bytes,
+               struct error *err)
+{
+    int64_t until = 0;
+    int rc = read_whole(b, place, name, kind, size_max, arena, ret_bytes, err);
+
+    while (rc == -E_CORRUPT && b->rereads && b->target && target_pool_await_reread(b->target, &until))
+        rc = read_whole(b, place, name, kind, size_max, arena, ret_bytes, err);
+    return until && task_cancelled() ? -ECANCELED : rc;
 }
 
 /* --- Keys and documents. --- */

@@ -1,9 +1,11 @@
 #!/usr/bin/env tests/python
 """Every kind of backup is listed, verified and restored in the living cloud. tests/long has faults."""
+import collections
 import datetime
 import json
 import os
 import tempfile
+from unittest import mock
 
 from testkit import nova, s3_client
 from testkit.cloud import Cloud, Report, check, payload, until
@@ -48,6 +50,10 @@ def volume_data(volume):
         return disk.read(DATA_AT, 65536)
 
 
+def sales_volume(name):
+    return next(one for one in stored(sales.api, 'volumes') if one['name'] == name)
+
+
 def image_data(user, image):
     with request(f'http://127.0.0.1:{site.base + 2}/v2/images/{image}/file', token=user.token) as got:
         return got.read()
@@ -80,12 +86,15 @@ def fill_sales():
     sales.s3.put_object(Bucket='orders', Key='first', Body=b'an order', ServerSideEncryption='aws:kms')
     sales.add_volume('data')
     sales.add_volume('extra')
+    sales.add_volume('logs')
     flavor = admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'min', 'vcpus': 1, 'ram': 64, 'disk': 1}})['flavor']
     network = sales.api.ok(201, 'POST', '//v2.0/networks', {'network': {'name': 'lan'}}, service='network')['network']
     subnet = {'network_id': network['id'], 'cidr': '10.7.0.0/24', 'ip_version': 4}
     sales.api.ok(201, 'POST', '//v2.0/subnets', {'subnet': subnet}, service='network')
     server = sales.api.ok(202, 'POST', '/servers', {'server': {
         'name': 'web', 'flavorRef': flavor['id'], 'imageRef': sales.add_image('system'),
+        'block_device_mapping_v2': [{'source_type': 'volume', 'destination_type': 'volume',
+                                     'uuid': sales_volume('logs')['id']}],
         'networks': [{'uuid': network['id']}]}})['server']
     reaches(sales.api, '/servers/' + server['id'], 'ACTIVE')
 
@@ -111,6 +120,9 @@ def test_table():
         check('cannot be read' in command(admin, *verify, status=1))
         api.ok(403, 'GET', '/backups?source_type=control-store')
         api.ok(404, 'GET', '/backups/' + dump['id'])
+    with report.test("an attached volume is found in its server's backups"):
+        for source in 'logs', sales_volume('logs')['id']:
+            check(newest(sales.api, source)['source_name'] == 'web')
     with report.test('lists have pages'):
         whole, seen = [one['id'] for one in api.ok(200, 'GET', '/backups')['backups']], ['']
         while page := api.ok(200, 'GET', '/backups?limit=2&marker=' + seen[-1])['backups']:
@@ -126,6 +138,13 @@ def test_table():
 
 
 def test_refusals():
+    with report.test('a protected point that has no date yet is not offered for deletion'):
+        far.refuse = lambda method, key, query: method == 'PUT' and 'volume-backups/' in key and (503, 'SlowDown')
+        shop.add_volume('fresh')
+        until('its backup has begun', lambda: answer(api, 'backup', 'list', '--source', 'fresh'))
+        point, far.refuse = newest(api, 'fresh'), None
+        check((point['keep_until'], point['deletable']) == (None, False), point)
+        api.ok(409, 'DELETE', '/recovery-points/' + point['id'])
     with report.test('readers only list, and other projects see nothing'):
         reader, path = add_user('reader', 'reader', 'demo'), '/backups/' + docs['id']
         check(newest(reader, 'docs')['id'] == docs['id'])
@@ -190,9 +209,19 @@ def test_copies():
             shop.ask('DELETE', '/films/' + name)
             restore(api, films, '--in-place', '--object', name)
             check(shop.ask('GET', '/films/' + name)[1] == b''.join(FILM))
+    with report.test('a changed segment stays, and the remedy that the restore names works'):
+        fill(shop, 'films_segments', {'film/0': b'changed'})
+        for name in 'dynamic', 'static':
+            check('--name' in refusal(api, films, '--in-place', '--object', name))
+            restore(api, films, '--object', name, '--name', name)
+            check(shop.ask('GET', f'/{name}/{name}')[1] == b''.join(FILM))
+        check(shop.ask('GET', '/films_segments/film/0')[1] == b'changed')
 
 
 def test_in_place():
+    with report.test("a restore in place stays within the container's quota"):
+        shop.ask('PUT', '/tight', headers={'X-Container-Meta-Quota-Count': '2'})
+        check('quota' in refusal(api, docs, '--in-place', '--name', 'tight') and len(names(shop, 'tight')) == 2)
     with report.test('a bad sync is undone in place'):
         fill(shop, 'docs', {'a/2': b'bad', 'a/junk': b'j', 'zz': b'new'})
         s3.delete_object(Bucket='docs', Key='a/1')
@@ -248,17 +277,20 @@ def test_project():
     with report.test('an admin restores a removed project into a new one, as of a time'):
         attach = f'/servers/{newest(sales.api, "web")["source_id"]}/os-volume_attachments'
         sales.api.ok(200, 'POST', attach, {'volumeAttachment': {'volumeId': newest(sales.api, 'extra')['source_id']}})
-        until('it is attached', lambda: any(one['status'] == 'in-use' for one in stored(sales.api, 'volumes')))
+        until('it is attached', lambda: sales_volume('extra')['status'] == 'in-use')
         site.run('protect', 'now')
         then = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec='microseconds')
         sales.s3.put_object(Bucket='orders', Key='first', Body=b'ruined')
         sales.s3.create_bucket(Bucket='later')
+        sales.api.ok(204, 'DELETE', '/servers/' + newest(sales.api, 'web')['source_id'])
+        until('it is detached', lambda: sales_volume('logs')['status'] == 'available')
         site.run('protect', 'now')
+        check(newest(sales.api, 'logs')['source_type'] == 'volume')
         site.run('project', 'remove', 'sales', '--yes')
         heir, which = new_shop('heir'), ('backup', 'restore-project', '--project', sales.api.project, '--as-of', then)
         check('no project' in command(admin, *which, status=1))
         done = answer(admin, *which, '--to-project', 'heir')
-        check(done['restored'] == 4 and "'later'" in str(done['notes']), done)
+        check(done['restored'] == 4 and "'later'" in str(done['notes']) and "'logs'" not in str(done['notes']), done)
         check(contents(heir, 'orders') == {'first': b'an order'})
         check([one['status'] for one in stored(heir.api, 'volumes') if one['name'] == 'extra'] == ['in-use'])
         volume, = [one for one in stored(heir.api, 'volumes') if one['name'] == 'data']
@@ -280,7 +312,26 @@ def test_project():
         check(history(shop, restore(api, newest(api, 'ledger-restored'))['name']) == history(shop, 'ledger-restored'))
 
 
+def wrong_at_first(spoil):
+    """The target answers the first two reads of each object of a backup wrongly."""
+    reads, right = collections.Counter(), far.answer
+
+    def answer_wrongly(method, target, asked, sent):
+        status, headers, body = right(method, target, asked, sent)
+        reads[method, target] += 1
+        wrong = method == 'GET' and '-backups/' in target.partition('?')[0] and reads[method, target] <= 2
+        return status, headers, spoil(body) if wrong else body
+    return mock.patch.object(far, 'answer', answer_wrongly)
+
+
 def test_damage():
+    with report.test('wrong answers that pass cost no object and no disk'):
+        saved = newest(api, 'fresh')
+        for spoil in lambda body: b'', lambda body: body[:-1] + bytes([body[-1] ^ 1]):
+            with wrong_at_first(spoil):
+                check(contents(shop, restore(api, docs)['name']) == DOCS)
+                check(image_data(api, restore(api, golden)['image_id']) == payload('golden', 100001))
+                check(volume_data(restore(api, saved)['volume_ids'][0]) == payload('fresh', 65536))
     with report.test('a restore names what cannot be read, and takes the rest'):
         for key, chunk in vault.current('bucket-backups/').items():
             if 0 < len(chunk.body) - len(DOCS['a/2']) < 100:
@@ -302,6 +353,7 @@ with tempfile.TemporaryDirectory() as safe, SiteWithGuests() as site:
         site.add_target(far, safe)
         site.run('protect', 'start', 'far', '--all')
         docs, photos, ledger, films = (newest(api, name) for name in ('docs', 'photos', 'ledger', 'films'))
+        golden = newest(api, 'golden')
     for test in test_table, test_refusals, test_copies, test_in_place, test_deleted, test_project, test_damage:
         test()
 report.exit()
