@@ -156,11 +156,11 @@ static WAITS int write_some(struct link *link)
     struct out_frame *batch[IOV_MAX_];
     int n = 0, count = 0, rc;
 
-    while (link->first && n + FRAME_IOV_MAX <= IOV_MAX_) {
+    do {
         batch[count] = frame_pop(link);
         n += frame_iov(batch[count], iov + n);
         count++;
-    }
+    } while (link->first && n + FRAME_IOV_MAX <= IOV_MAX_);
     rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     for (int i = 0; i < count; i++)
         frame_free(batch[i]);

@@ -65,7 +65,7 @@ static int remove_all(struct client *c, const char *id)
             return client_failed(c);
         if (!flag_of(answer, "again"))
             break;
-        if (number_of(answer, "removed") > 0)
+        if (number_of(answer, "removed") > 0 || flag_of(answer, "backing_up"))
             idle = 0;
         poll(NULL, 0, PAUSE_MS);
     }

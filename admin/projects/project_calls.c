@@ -119,10 +119,10 @@ int project_call_show(struct cloud *cloud, const json_t *request, json_t **ret_a
 }
 
 /* Objects and images have no recycle bin, so nothing is deleted before a backup has their last writes. */
-WAITS static bool has_last_backup(struct project_round *round)
+WAITS static bool has_last_backup(struct project_round *round, bool was_enabled)
 {
     struct error why = {0};
-    int rc = protection_back_up_last(round->cloud, round->project, &why);
+    int rc = protection_back_up_last(round->cloud, round->project, was_enabled, &why);
 
     if (rc == -E_CONFLICT) {
         project_obstacle(round, "its last backup failed at %s", why.text);
@@ -184,19 +184,24 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
         return rc;
     if (!is_id(round.project) || is_only_a_name(cloud, round.project))
         return error_set(err, -E_SYNTAX, "'project' is not the ID of a project");
+    struct identity_project project;
+    bool was_enabled = identity_project(cloud->services->identity, slice_str(round.project), &project) == 0 &&
+                       project.enabled;
     rc = retire_begin(cloud->services->identity, round.project, err);
     if (rc != 0)
         return rc;
     round.obstacles = json_array();
-    rc = has_last_backup(&round) ? run_round(&round, &done, err) : 0;
+    bool saved = has_last_backup(&round, was_enabled);
+    rc = saved ? run_round(&round, &done, err) : 0;
     log_info("project.removing", "project=%s removed=%ju obstacles=%zu done=%d", round.project,
              (uintmax_t)round.removed, json_array_size(round.obstacles), done);
     if (done)
         orphans_forget(cloud, round.project);
     if (rc == 0)
-        *ret_answer = json_pack("{s:b, s:b, s:I, s:O}", "done", done, "again",
-                                !done && (round.unfinished || round.removed), "removed",
-                                (json_int_t)round.removed, "obstacles", round.obstacles);
+        *ret_answer =
+            json_pack("{s:b, s:b, s:b, s:I, s:O}", "done", done, "backing_up", !saved && round.unfinished,
+                      "again", !done && (round.unfinished || round.removed), "removed",
+                      (json_int_t)round.removed, "obstacles", round.obstacles);
     json_decref(round.obstacles);
     return rc;
 }

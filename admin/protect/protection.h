@@ -18,8 +18,10 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles);
 /* Adds the recent uses of `ringstack protect erase` to that list. */
 void protection_add_erasures(struct cloud *cloud, json_t *troubles);
 /* Before each round of a project's removal. 0: the project has a last backup, or is not protected. -EAGAIN: that backup
- * is being made. -E_CONFLICT, with a sentence: it has failed. */
-WAITS int protection_back_up_last(struct cloud *cloud, const char *project, struct error *err);
+ * is being made. -E_CONFLICT, with a sentence: it has failed. A project that was enabled may have been written to, and gets
+ * another backup. */
+WAITS int protection_back_up_last(struct cloud *cloud, const char *project, bool was_enabled,
+                                  struct error *err);
 bool protection_is_in_use(struct cloud *cloud); /* There is a plan, or a protected backup. */
 /* What this cloud could no longer restore without the target: its volume backups, and the backups of its buckets. */
 uint64_t protection_count_backups(struct cloud *cloud, const char *target);

@@ -334,8 +334,9 @@ WAITS static int try_change(struct protection *pr, enum change change, Rs__Prote
         Rs__ProtectionPlan requested = *PLAN_OF(r);
 
         requested.requested_at = protection_now_us(pr);
+        bool stays = change == CHANGE_REQUEST && !(plan && requested.inherited);
         if (plan == NULL || strcmp(plan->id, requested.id) != 0)
-            txn_replace(&txn, r, change == CHANGE_REQUEST ? &requested.base : NULL);
+            txn_replace(&txn, r, stays ? &requested.base : NULL);
     }
     if (plan) {
         plan->requested_at = protection_now_us(pr);

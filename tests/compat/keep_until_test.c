@@ -27,8 +27,8 @@ static void records__keep_their_dates(void **state)
         RECORD_UNPACK(&arena, rs__protection_erasure, SLICE("\x0a\1i\x10\7\x18\2\x22\1p\x28\3"));
     assert_true(erasure && erasure->erased_at == 7 && erasure->node == 2 && erasure->backups == 3 &&
                 strcmp(erasure->project_id, "p") == 0);
-    const Rs__ProtectionPlan *plan = RECORD_UNPACK(&arena, rs__protection_plan, SLICE("\x50\7\x58\1"));
-    assert_true(plan && plan->removal_at == 7 && plan->removal_saved);
+    const Rs__ProtectionPlan *plan = RECORD_UNPACK(&arena, rs__protection_plan, SLICE("\x50\7\x58\1\x60\1"));
+    assert_true(plan && plan->removal_at == 7 && plan->removal_saved && plan->inherited);
     arena_done(&arena);
 }
 

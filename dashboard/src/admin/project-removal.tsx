@@ -19,6 +19,7 @@ interface Owned {
 interface Round {
     done: boolean
     again: boolean
+    backing_up?: boolean
     removed: number
     obstacles: string[]
 }
@@ -35,7 +36,7 @@ async function removeAll(id: string, signal: AbortSignal) {
     for (let idle = 0; !signal.aborted; idle++) {
         const round = await change<Round>('/projects/remove', { project: id })
         if (round.done) break
-        if (round.removed) idle = 0
+        if (round.removed || round.backing_up) idle = 0
         if (!round.again || idle >= IDLE_ROUNDS_MAX)
             throw new Error([t('admin.notRemoved'), ...round.obstacles].join(' '))
         await new Promise(resolve => setTimeout(resolve, PAUSE_MS))

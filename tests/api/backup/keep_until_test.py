@@ -98,6 +98,8 @@ with faulty_site(clock, s3) as site:
         s3.refuse = lambda method, key, query: method == 'PUT' and 'bucket-backups/' in key and (403, 'AccessDenied')
         site.run('project', 'remove', 'demo', '--yes', status=1)
         s3.refuse = None
+        plans = json.loads(site.run('protect', 'start', 'far', '--all', '--detach', '--json'))['plans']
+        check(len(plans) == 1, 'the project no longer follows the plan of the cloud')
         site.run('project', 'remove', 'demo', '--yes')
         check(len(chunks() - before) == 1)
     with report.test('the backups of a removed project stay until their dates, and then go'):
