@@ -47,11 +47,13 @@ WAITS static int overwrite_object(struct bucket_restore *br, const struct stored
     if (rc && rc != -ENOENT)
         return rc;
     bool is_new = live.meta && live.meta->modified_us >= since_us;
-    struct slice saved = pack_contents(v->meta, br->record->job->all_settings, arena);
+    /* Grants that somebody has added since the backup must go, also if those of the backup do not return. */
+    bool grants =
+        br->record->job->all_settings || (live.meta && live.meta->acl && live.meta->acl->n_grants > 1);
+    struct slice saved = pack_contents(v->meta, grants, arena);
     /* An object that was asked for by name is always written, since the drives may have lost its bytes. */
     if (rc == 0 && (is_new || !br->record->job->object[0]) && live.meta && saved.data &&
-        live.value->expires_s == v->expires_s &&
-        slice_equal(saved, pack_contents(live.meta, br->record->job->all_settings, arena)))
+        live.value->expires_s == v->expires_s && slice_equal(saved, pack_contents(live.meta, grants, arena)))
         return is_new ? 0 : -EALREADY; /* A new one is from an earlier attempt. */
     if (is_new)
         return -EEXIST;

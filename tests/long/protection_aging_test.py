@@ -214,7 +214,7 @@ def test_lock_unchanged(site, s3, vault):
     site.run('protect', 'now')
     backup, = (one['id'] for one in stored(site.nova, 'backups') if picture in one['name'])
     needed = set(vault.current(backup)) | chunks(vault).keys() - before
-    check(len(needed) == 3, needed)
+    check(len(needed) == 4, needed)   # The image's manifest, document and part, and the bucket's chunk.
     vault.lock_days = 30
     for days in 1, 1, 29, 40:
         site.pass_time(days * DAY_S + 60)

@@ -250,6 +250,10 @@ def test_in_place():
         check(restore(api, photos, '--in-place', '--all-settings')['restored'] == 1)
         check('AllUsers' in str(s3.get_object_acl(Bucket='photos', Key='public')))
         check(restore(api, docs, '--in-place', '--object', 'ab')['restored'] == 1)
+    with report.test('in place, grants that were added since the backup go'):
+        s3.put_object_acl(Bucket='photos', Key='public', ACL='authenticated-read')
+        check(restore(api, photos, '--in-place')['restored'] == 1)
+        check('AuthenticatedUsers' not in str(s3.get_object_acl(Bucket='photos', Key='public')))
 
 
 def test_deleted():
