@@ -5,6 +5,7 @@
 #include <linux/sockios.h>
 #include <sys/ioctl.h>
 
+#include "base/budget.h"
 #include "base/conn_private.h"
 
 /* Each large send is a trip to a worker thread, so a plain socket is offered more than one step. */
@@ -20,7 +21,7 @@ int conn_wait_writable(struct conn *conn, int64_t deadline)
 
     if (conn->patience == 0 || deadline != TASK_FOREVER || conn->pfd.writable)
         return poller_wait_writable(&conn->pfd, deadline);
-    for (int idle = 0; idle < LOOKS_PER_TIMEOUT;) {
+    for (int idle = 0; idle < LOOKS_PER_TIMEOUT * (budget_exhausted() ? 1 : 1 + conn->extensions);) {
         int before = queued;
         int rc = poller_wait_writable(&conn->pfd, env_now(&conn->kernel->env) + interval);
 
@@ -66,9 +67,11 @@ int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size
         int64_t timeouts = 1 + (int64_t)(*io_sent / BYTES_PER_TIMEOUT);
         size_t sent;
 
-        conn->patience = timeout_ns * (timeouts < CONN_TIMEOUTS_MAX ? timeouts : CONN_TIMEOUTS_MAX);
+        conn->patience = timeout_ns;
+        conn->extensions = (int)(timeouts < CONN_TIMEOUTS_MAX ? timeouts : CONN_TIMEOUTS_MAX) - 1;
         int rc = conn_write_at_least(conn, offer, parts, step_bytes, TASK_FOREVER, &sent);
         conn->patience = 0;
+        conn->extensions = 0;
         if (rc)
             return rc;
         done += sent;

@@ -19,6 +19,7 @@ struct conn {
     bool                 borrowed;  /* Another process goes on with the socket. */
     struct conn_tally   *received, *sent;   /* NULL: none is kept. */
     int64_t              patience;  /* During a write of conn_paced.h: how long the peer may take nothing, in ns. Else 0. */
+    int                  extensions;   /* How many more times the peer gets 'patience', while memory lasts. */
     uint32_t             calls;     /* Reads and writes since it last let others run. */
     struct sockaddr_storage peer;
 };
