@@ -14,6 +14,8 @@ uint32_t blob_store_keep_unfinished(struct blob_store *store, const uint8_t blob
 WAITS int blob_writer_resume(struct blob_writer *writer, uint32_t segment);
 /* Waits until the devices have answered for all that was written. That must be whole segments, and more must follow. */
 WAITS int blob_writer_drain(struct blob_writer *writer);
+/* After blob_writer_mend(): a bit for each fragment whose device the writer has given up. */
+uint32_t blob_writer_lost(const struct blob_writer *writer);
 
 /* The reader waits so much longer before it asks another device. On a full link, a hedge only adds to the queue. */
 void blob_reader_delay_hedges(struct blob_reader *reader, int64_t delay_ns);

@@ -690,6 +690,11 @@ WAITS int blob_writer_drain(struct blob_writer *w)
     return rc;
 }
 
+uint32_t blob_writer_lost(const struct blob_writer *w)
+{
+    return w->last ? (uint32_t)(w->mends & ~w->last->at.alive) : 0;
+}
+
 void blob_writer_slots(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], struct blob_places *places, uint64_t slots)
 {
     blob_writer_id(w, id);

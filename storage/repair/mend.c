@@ -338,7 +338,7 @@ WAITS static void walk_task(void *arg)
         } else {
             d->drives = 0;   /* Should it return, it catches up. */
             d->surveyed_at = 0;
-            d->trying_since = 0;
+            mend_clear_stalls(d);
         }
         mend_count(m, &(struct mend_status) { 0 });   /* For the gauges. */
     }
@@ -465,7 +465,7 @@ void mend_pause(struct mend *m, bool pause)
     m->paused = pause;
     waitq_wake_all(&m->pace_q);
     for (uint32_t i = 0; i < m->count && resumed; i++) {
-        m->device[i]->trying_since = 0;
+        mend_clear_stalls(m->device[i]);
         mend_catch_up_within(m, m->device[i], 0);
         waitq_wake_all(&m->device[i]->work_q);
     }
@@ -513,11 +513,11 @@ static uint64_t unfinished_of(const struct mend_device *d)
     return open >= d->walk.enqueued ? d->walk.looked : d->walk.looked * open / d->walk.enqueued;
 }
 
-static uint32_t seconds_stalled(const struct mend *m, const struct mend_device *d)
+static uint32_t seconds_stalled(const struct mend *m, const struct mend_stall *stall)
 {
-    int64_t seconds = (d->failed_at - d->trying_since) / NS_PER_S;
+    int64_t seconds = (stall->failed_at - stall->since) / NS_PER_S;
 
-    if (d->trying_since == 0 || m->paused || env_now(m->env) - d->failed_at > MEND_STALLED_S * NS_PER_S)
+    if (stall->since == 0 || m->paused || env_now(m->env) - stall->failed_at > MEND_STALLED_S * NS_PER_S)
         return 0;
     return seconds >= MEND_STALLED_S ? (uint32_t)seconds : 0;
 }
@@ -560,9 +560,12 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
         s.fragments_left += left;
         longest = left > longest ? left : longest;
         s.blobs_failed += d->failed;
-        if (seconds_stalled(m, d) > s.seconds_stalled)
-            s.seconds_stalled = seconds_stalled(m, d);
+        if (seconds_stalled(m, &d->stall) > s.seconds_stalled)
+            s.seconds_stalled = seconds_stalled(m, &d->stall);
     }
+    for (uint32_t i = 0; i < MEND_WINDOWS; i++)
+        if (seconds_stalled(m, &m->window[i].stall) > s.seconds_stalled)
+            s.seconds_stalled = seconds_stalled(m, &m->window[i].stall);
     s.seconds_left = (int64_t)(longest / MEND_BLOBS_PER_S);
     if (s.seconds_stalled || (s.blobs_queued && m->busy_done == 0))
         s.seconds_left = -1;

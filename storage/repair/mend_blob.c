@@ -109,6 +109,7 @@ WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t
     struct rpc_fan            fan;
     uint32_t                  flying = 0;
     uint64_t                  bytes = 0;
+    bool                      unreadable = false;
     int                       rc = known ? 0 : -EAGAIN;
 
     memcpy(id.blob, look->blob, 16);
@@ -119,7 +120,8 @@ WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t
         struct buf_part      part;
 
         rc = blob_store_read(t->d->device->blobs, &id, 0, 0, &part, &record);
-        if (rc)
+        unreadable = rc != 0;
+        if (unreadable)
             break;
         record.fragment = to;
         record.policy = (uint8_t)(look->policy + 1);
@@ -144,6 +146,8 @@ WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t
     rpc_fan_close(&fan);
     if (rc == 0 && end == look->end && end > 1)
         rc = sync_call(mend, look, to, &device);
+    if (rc && !unreadable)
+        t->lost = t->want;
     if (rc == 0) {
         counter_add(mend_fragments_copied, end == look->end);
         counter_add(mend_bytes, bytes);
@@ -253,7 +257,7 @@ WAITS static int open_writer(struct mend_transfer *t, uint32_t segment)
     return segment ? blob_writer_resume(job->writer, segment) : 0;
 }
 
-/* -EAGAIN: only some of the fragments are durable. */
+/* 0: the fragments that the writer has not lost are durable. */
 WAITS static int finish_writer(struct mend_transfer *t)
 {
     struct rebuild *job = t->ctx;
@@ -268,7 +272,7 @@ WAITS static int finish_writer(struct mend_transfer *t)
         done |= (uint32_t)(written[0]->devices[f] != RING_NONE) << f;
     arena_done(&arena);
     counter_add(mend_fragments_rebuilt, __builtin_popcount(done));
-    return rc == 0 && done != t->want ? -EAGAIN : rc;
+    return rc == 0 && (t->want & ~done & ~blob_writer_lost(job->writer)) ? -EAGAIN : rc;
 }
 
 /* A step of rebuild(). */
@@ -290,8 +294,10 @@ WAITS static int rebuild_segments(struct mend_transfer *t, uint32_t first, uint3
     if (rc == 0)
         rc = last ? finish_writer(t) : blob_writer_drain(job->writer);
     mend_room_give(t->mend, room);
+    if (job->writer)
+        t->lost = blob_writer_lost(job->writer);
     if (rc == 0) {
-        uint64_t bytes = size / job->extent.k * (uint32_t)__builtin_popcount(t->want);
+        uint64_t bytes = size / job->extent.k * (uint32_t)__builtin_popcount(t->want & ~t->lost);
 
         counter_add(mend_bytes, bytes);
         t->mend->bytes += bytes;

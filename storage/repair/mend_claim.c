@@ -119,22 +119,31 @@ WAITS int mend_claim_renew(struct mend_transfer *t)
         return 0;
     for (uint32_t left = t->want; left; left &= left - 1) {
         uint32_t fragment = (uint32_t)__builtin_ctz(left), chunks = 0;
+        int64_t began = env_now(t->mend->env);
         int rc = claim_fragment(t, fragment, &chunks);
 
+        if (rc == -ECANCELED)
+            return rc;
+        if (rc == 0 && t->begun && chunks < t->next) /* A receiver that has restarted has lost the chunks. */
+            rc = -EAGAIN;
         if (rc == 0) {
             arrived = chunks < arrived ? chunks : arrived;
             continue;
         }
-        if (rc != -EEXIST && rc != -EINPROGRESS)
-            return rc;
+        if (rc != -EEXIST && rc != -EINPROGRESS) {
+            mend_transfer_drop_target(t, fragment, began);
+            if (t->want == 0)
+                return rc;
+            continue;
+        }
         if (t->begun)
             return -EINPROGRESS;
         t->want &= ~(UINT32_C(1) << fragment);
         t->yielded = t->yielded || rc == -EINPROGRESS;
     }
     t->renew_at = env_now(t->mend->env) + MEND_CLAIM_MS / 3 * NS_PER_MS;
-    if (t->begun) /* A receiver that has restarted has lost the chunks. */
-        return arrived < t->next ? -EAGAIN : 0;
+    if (t->begun)
+        return 0;
     t->next = mutant(MUTANT_REPAIR_RESTARTS) ? 0 : arrived;
     counter_add(mend_transfers_resumed, t->want && t->next);
     return 0;

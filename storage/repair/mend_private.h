@@ -70,12 +70,21 @@ struct mend_claim {
     int64_t  until;
 };
 
+/* A series of failed steps. */
+struct mend_stall {
+    int64_t since;               /* When the first began; 0: the last step succeeded. */
+    int64_t failed_at;           /* When the last ended. */
+};
+
 /* Limits what one loop has under way to one device. All zero: nothing is known of the way there. */
 struct mend_window {
     uint64_t     flying, earned; /* Bytes: under way, and allowed above the minimum. */
     uint32_t     resuming;       /* Waiting transfers that have begun. They go first. */
     bool         quick;          /* The last step met no queue. */
+    bool         silent;         /* The device has let a call time out, and has taken no step since. */
     struct waitq q;
+    struct mend_stall stall;     /* Of the steps to the device, ... */
+    uint16_t     sender;         /* ... and whose step failed last. */
 };
 
 struct mend_device {
@@ -119,8 +128,7 @@ struct mend_device {
     struct waitq       work_q;
     _Atomic int64_t    pace_at;                /* At the default limit, nothing new is written before. */
     int64_t            look_at;                /* Of the last blob in the queue that another device should do. */
-    int64_t            trying_since;           /* No step of a transfer has succeeded since (0: the last one did), ... */
-    int64_t            failed_at;              /* ... and when one failed last. */
+    struct mend_stall  stall;                  /* Of the steps from this device. */
     struct mend_claim  claim[MEND_CLAIMS_MAX]; /* Of those that send to this device. */
 };
 
@@ -232,7 +240,7 @@ struct mend_transfer {
     struct mend_device      *d;
     const struct mend_look  *look;
     const struct blob_owner *owner;
-    uint32_t                 want;      /* Bit per fragment. Before the first step, those that others send are taken out. */
+    uint32_t                 want;      /* Bit per fragment. Those that others send, or whose targets fail, are taken out. */
     uint32_t                 sources;   /* Fragments that are read for it. */
     /* Sends the segments [from, to). The step that ends the fragment also makes it durable. */
     WAITS int              (*step)(struct mend_transfer *transfer, uint32_t from, uint32_t to);
@@ -240,16 +248,22 @@ struct mend_transfer {
     /* The rest is zero at first. */
     bool                     stepwise;  /* Else there is one step, which calls mend_pace() itself. */
     bool                     begun, yielded;
+    bool                     partial;   /* A failing target was taken out of 'want'. */
+    uint32_t                 lost;      /* Set by a step. Bit per fragment whose target did not take it. */
     uint32_t                 next;      /* Segment. */
     uint32_t                 claimed;   /* Bit per fragment. */
     int64_t                  renew_at;
 };
-/* -EINPROGRESS: another device is sending some of the fragments. */
+/* -EINPROGRESS: another device is sending some of the fragments. -EAGAIN: some are left for another try. */
 WAITS int mend_transfer_run(struct mend_transfer *transfer);
+/* Takes the fragment out of 'want', because its target failed a call that was made at 'began'. */
+void mend_transfer_drop_target(struct mend_transfer *transfer, uint32_t fragment, int64_t began);
+/* The device has nothing left to send, or begins anew. */
+void mend_clear_stalls(struct mend_device *d);
 /* Where a fragment belongs. Borrowed until the next wait. NULL: not in the ring. */
 const struct ring_device *mend_target(const struct mend *mend, const struct mend_look *look, uint32_t fragment);
 
-/* Makes or renews the claims, if that is due. Before the first step, it sets 'next' and may reduce 'want'. */
+/* Makes or renews the claims, if that is due. It may reduce 'want'. Before the first step, it sets 'next'. */
 WAITS int mend_claim_renew(struct mend_transfer *transfer);
 void      mend_claim_release(struct mend_transfer *transfer);
 void      mend_claim_answer(struct mend_device *d, const uint8_t blob[16], const Rs__BlobClaim *claim, Rs__BlobClaimReply *ret_reply);

@@ -10,8 +10,9 @@
 enum {
     WINDOW_BYTES_MIN = 1024 * 1024,
     STEP_BYTES_MAX = 4 * 1024 * 1024,
-    QUEUE_MS = 500, /* A window holds what passes in this time. */
-    QUICK_MS = 20,  /* If a step ends so soon, a claim costs more than a short fragment that goes twice. */
+    SILENT_MS = 30000, /* A call that fails so late has timed out. */
+    QUEUE_MS = 500,    /* A window holds what passes in this time. */
+    QUICK_MS = 20,     /* If a step ends so soon, a claim costs more than a short fragment that goes twice. */
     BULK_BYTES = 4 * 1024 * 1024 /* Less work than this fills no link. */
 };
 
@@ -25,19 +26,25 @@ const struct ring_device *mend_target(const struct mend *mend, const struct mend
 
 /* --- The window. --- */
 
+static struct mend_window *window_of(const struct mend_transfer *t, uint32_t fragment)
+{
+    return &t->mend->window[t->look->target[fragment] % MEND_WINDOWS];
+}
+
 static uint64_t window_size(const struct mend_window *window)
 {
     return WINDOW_BYTES_MIN + window->earned;
 }
 
-/* Transfers that have begun go first: only a whole fragment adds redundancy. */
+/* Transfers that have begun go first: only a whole fragment adds redundancy.
+ * No new transfer queues for a silent device, because its worker is needed for the other devices. */
 WAITS static int await_room(struct mend_window *window, bool begun)
 {
     int rc = 0;
 
     window->resuming += begun;
     while (rc == 0 && (window->flying >= window_size(window) || (!begun && window->resuming)))
-        rc = waitq_wait(&window->q, TASK_FOREVER);
+        rc = window->silent && !begun ? -EAGAIN : waitq_wait(&window->q, TASK_FOREVER);
     window->resuming -= begun;
     if (begun && window->resuming == 0)
         waitq_wake_all(&window->q);
@@ -56,6 +63,50 @@ static void resize_window(struct mend_window *window, uint64_t bytes, uint64_t f
         window->earned = fits > WINDOW_BYTES_MIN ? fits - WINDOW_BYTES_MIN : 0;
 }
 
+/* --- Failures. --- */
+
+/* Failures that are far apart are no stall: there was nothing to send between them. */
+static void note_failure(const struct mend *mend, struct mend_stall *stall, int64_t began)
+{
+    if (stall->since == 0 || began - stall->failed_at > MEND_STALLED_S * NS_PER_S)
+        stall->since = began;
+    stall->failed_at = env_now(mend->env);
+}
+
+void mend_clear_stalls(struct mend_device *d)
+{
+    d->stall.since = 0;
+    for (uint32_t i = 0; i < MEND_WINDOWS; i++)
+        if (d->mend->window[i].sender == d->device->id)
+            d->mend->window[i].stall.since = 0;
+}
+
+void mend_transfer_drop_target(struct mend_transfer *t, uint32_t fragment, int64_t began)
+{
+    struct mend_window *window = window_of(t, fragment);
+
+    note_failure(t->mend, &window->stall, began);
+    window->sender = t->d->device->id;
+    if (env_now(t->mend->env) - began >= SILENT_MS * NS_PER_MS)
+        window->silent = true;
+    t->want &= ~(UINT32_C(1) << fragment);
+    t->partial = true;
+}
+
+/* A silent target would hold up the others, so its fragment is left for a transfer of its own. */
+static void skip_silent_targets(struct mend_transfer *t)
+{
+    uint32_t answering = 0;
+
+    for (uint32_t f = 0; f < t->look->fragments; f++)
+        if (t->want >> f & 1 && !window_of(t, f)->silent)
+            answering |= UINT32_C(1) << f;
+    if (answering == 0 || answering == t->want)
+        return;
+    t->want = answering;
+    t->partial = true;
+}
+
 /* --- Steps. --- */
 
 static bool has_rate_limit(const struct mend *mend)
@@ -71,20 +122,15 @@ static uint64_t chunk_bytes(const struct mend_transfer *t)
 static uint32_t step_segments(const struct mend_transfer *t, const struct mend_window *window)
 {
     uint64_t bytes = window_size(window) / 2 < STEP_BYTES_MAX ? window_size(window) / 2 : STEP_BYTES_MAX;
+
+    if (has_rate_limit(t->mend) && t->mend->o.bytes_per_s / 1000 * QUEUE_MS < bytes)
+        bytes = t->mend->o.bytes_per_s / 1000 * QUEUE_MS;
     uint64_t segments = bytes / (chunk_bytes(t) * t->sources);
     uint32_t left = t->look->end - t->next;
 
-    if (segments == 0 || has_rate_limit(t->mend))
+    if (segments == 0)
         return 1;
     return segments < left ? (uint32_t)segments : left;
-}
-
-/* Failures that are far apart are no stall: the device had nothing to send between them. */
-static void note_failure(struct mend_device *d, int64_t began)
-{
-    if (d->trying_since == 0 || began - d->failed_at > MEND_STALLED_S * NS_PER_S)
-        d->trying_since = began;
-    d->failed_at = env_now(d->mend->env);
 }
 
 WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
@@ -94,12 +140,20 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
 
     t->begun = true;
     int rc = t->step(t, t->next, to);
+    while (t->want & t->lost)
+        mend_transfer_drop_target(t, (uint32_t)__builtin_ctz(t->want & t->lost), began);
     if (rc) {
-        note_failure(t->d, began);
+        note_failure(t->mend, &t->d->stall, began);
         return rc;
     }
     t->next = to;
-    t->d->trying_since = 0;
+    t->d->stall.since = 0;
+    for (uint32_t left = t->want; left; left &= left - 1) {
+        struct mend_window *window = window_of(t, (uint32_t)__builtin_ctz(left));
+
+        window->stall.since = 0;
+        window->silent = false;
+    }
     return 0;
 }
 
@@ -124,8 +178,9 @@ WAITS static int await_turn(struct mend_transfer *t, bool claims, uint32_t segme
     return rc == 0 && claims ? mend_claim_renew(t) : rc;
 }
 
-WAITS static int take_step(struct mend_transfer *t, struct mend_window *window)
+WAITS static int take_step(struct mend_transfer *t)
 {
+    struct mend_window *window = window_of(t, (uint32_t)__builtin_ctz(t->want));
     int rc = await_room(window, t->begun);
 
     if (rc)
@@ -136,7 +191,7 @@ WAITS static int take_step(struct mend_transfer *t, struct mend_window *window)
     window->flying += bytes;
     rc = await_turn(t, needs_claim(t, window), segments);
     if (rc && rc != -EINPROGRESS)
-        note_failure(t->d, env_now(t->mend->env));
+        note_failure(t->mend, &t->d->stall, env_now(t->mend->env));
     if (rc == 0 && t->want) {
         uint64_t flying = window->flying;
         int64_t began = env_now(t->mend->env);
@@ -154,6 +209,16 @@ WAITS static int take_step(struct mend_transfer *t, struct mend_window *window)
     return rc;
 }
 
+WAITS static int take_steps(struct mend_transfer *t)
+{
+    int rc = 0;
+
+    while (rc == 0 && t->want && t->next < t->look->end)
+        rc = take_step(t);
+    mend_claim_release(t);
+    return rc;
+}
+
 static bool needs_steps(const struct mend_transfer *t)
 {
     if (mutant(MUTANT_REPAIR_ONE_STEP))
@@ -164,14 +229,13 @@ static bool needs_steps(const struct mend_transfer *t)
 WAITS int mend_transfer_run(struct mend_transfer *t)
 {
     assert(t->want && t->sources && t->look->end);
-    struct mend_window *window = &t->mend->window[t->look->target[__builtin_ctz(t->want)] % MEND_WINDOWS];
-    int rc = 0;
-
+    skip_silent_targets(t);
     t->stepwise = needs_steps(t);
-    if (!t->stepwise)
-        return send_segments(t, t->look->end);
-    while (rc == 0 && t->want && t->next < t->look->end)
-        rc = take_step(t, window);
-    mend_claim_release(t);
-    return rc == 0 && t->yielded ? -EINPROGRESS : rc;
+    int rc = t->stepwise ? take_steps(t) : send_segments(t, t->look->end);
+
+    if (rc)
+        return rc;
+    if (t->partial)
+        return -EAGAIN;
+    return t->yielded ? -EINPROGRESS : 0;
 }

@@ -460,7 +460,7 @@ WAITS void mend_walk_end(struct mend *mend, struct mend_device *d)
         d->cursor.since_ms = walk->since_ms;
         d->failed = walk->failed;
         if (walk->incomplete == 0)
-            d->trying_since = 0;
+            mend_clear_stalls(d);
         d->rested_at =
             env_now(mend->env) + (walk->phase == MEND_SCAN
                                       ? 0
