@@ -289,9 +289,11 @@ WAITS static int scan_buckets(void *arg)
     struct env *env = pr->cloud->env;
     int64_t began = env_now(env);
 
-    if (!has_work(pr) || pr->mirror.count == 0 || (began < pr->scan_at && !owes_scan(pr)))
+    bool idle = pr->mirror.count == 0 && !target_rolled_back_at(pr->cloud->services->targets);
+    if (!has_work(pr) || idle || (began < pr->scan_at && !owes_scan(pr)))
         return 0;
-    note_failure("buckets", scan(pr));
+    protection_merge_catalogs(pr);
+    note_failure("buckets", pr->mirror.count ? scan(pr) : 0);
     agent_look(pr->agent);
     pr->scan_at = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
     return 0;
@@ -331,6 +333,7 @@ int protection_start(struct cloud *cloud, struct error *err)
     if (rc)
         return error_set(err, rc, "no memory");
     pr->cloud = cloud;
+    pr->merged = json_object();
     cloud->services->protection = pr;
     task_group_init(&pr->tasks, sched);
     kms_set_backups(cloud->services->kms, protection_has_bucket_backups, pr);
@@ -365,6 +368,7 @@ void protection_stop(struct cloud *cloud)
         periodic_stop(&pr->job[i]);
     pr->agent = agent_stop(pr->agent);
     kms_set_backups(cloud->services->kms, NULL, NULL);
+    json_decref(pr->merged);
     mirror_done(&pr->mirror);
     cloud->services->protection = NULL;
 }

@@ -7,7 +7,7 @@
 #include "admin/protect/protection_private.h"
 #include "cluster/upgraded.h"
 #include "control/recovery_key.h"
-#include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/bucket_backup/catalog.h"
 
 /* Where the document of a recovery point waits while the point is made. Nobody would delete one that came back. */
 #define STAGING_CONTAINER "volumebackups"
@@ -432,6 +432,11 @@ static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
     return record && is_covered(pr, PROTECTED_BUCKET_OF(record));
 }
 
+static struct bucket_catalog catalog_of(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    return (struct bucket_catalog){pr->cloud->control, pr->cloud->services->targets, b->target};
+}
+
 WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct container *c,
                          struct arena *arena, struct error *err)
 {
@@ -472,7 +477,10 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
     b->current_at = began;
     b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
-    return task_cancelled() ? -ECANCELED : 0;
+    const struct bucket_catalog catalog = catalog_of(pr, b);
+    if (daily || b->snapshots[0]->taken_at == began)
+        rc = bucket_catalog_put(&catalog, b, err);
+    return task_cancelled() ? -ECANCELED : rc;
 }
 
 static bool set_backed_up(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -515,6 +523,9 @@ WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct er
             return 0; /* Each scan wakes the agent again. */
     b->n_snapshots = 0;
     int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);
+    const struct bucket_catalog catalog = catalog_of(pr, b);
+    if (rc == 0)
+        rc = bucket_catalog_delete(&catalog, b->id, err);
     if (rc == 0)
         rc = bucket_backup_sweep(&series, before_us, err);
     if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
@@ -547,8 +558,14 @@ int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct ar
     (void)tries;
     if (record == NULL || !protection_bucket_wants(ctx, record))
         return 0;
+    /* First, because a new backup replaces the series' copy in the catalog. */
+    int rc = protection_merge_catalog(pr, PROTECTED_BUCKET_OF(record)->target, err);
+    record = mirror_find(&pr->mirror, PROTECTED_BUCKET, key);
+    if (record == NULL || !protection_bucket_wants(ctx, record))
+        return 0;
     Rs__ProtectedBucket *b = record_copy(arena, record->message);
-    int rc = b ? work(pr, b, arena, err) : -ENOMEM;
+    if (rc == 0)
+        rc = b ? work(pr, b, arena, err) : -ENOMEM;
     if (rc && b && rc != -ECANCELED)
         protection_edit(pr, PROTECTED_BUCKET, b->id, set_failure, err->text[0] ? err->text : error_text(rc));
     return rc;

@@ -38,11 +38,15 @@ bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__Buck
 
 void protection_date_snapshots(struct protection *pr, Rs__ProtectedBucket *b)
 {
+    int64_t rolled_back_at = target_rolled_back_at(pr->cloud->services->targets);
+
     for (size_t i = 0; i < b->n_snapshots; i++) {
         int64_t *keep_until = &b->snapshots[i]->keep_until;
 
         if (*keep_until == 0) /* Of release 0.4. */
             *keep_until = protection_now_us(pr) + KEEP_DAYS_US;
+        if (b->snapshots[i]->taken_at < rolled_back_at) /* The lost records may have had a later date. */
+            keep_until_extend(keep_until, rolled_back_at + KEEP_DAYS_US);
         if (b->gone_at)
             keep_until_extend(keep_until, b->gone_at + PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US);
     }

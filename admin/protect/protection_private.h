@@ -51,6 +51,7 @@ struct protection {
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
     int64_t status_fills_at;               /* Likewise: no status looks for filled disks before this time. */
+    json_t *merged;                        /* Keys: the targets whose catalogs this process has merged. */
 
     /* Of a recovery, on the proxy that does its work. */
     struct {
@@ -100,6 +101,10 @@ bool protection_bucket_wants(void *ctx, const struct mirror_record *record);
 WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct arena *arena,
                                  struct error *err);
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
+
+/* protection_catalog.c. Both do nothing unless the control store was restored. */
+WAITS int protection_merge_catalog(struct protection *pr, const char *target, struct error *err);
+WAITS void protection_merge_catalogs(struct protection *pr);
 
 /* protection_dates.c */
 bool protection_snapshot_is_being_restored(struct protection *pr, const Rs__BucketSnapshotRef *ref);

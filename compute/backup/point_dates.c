@@ -9,6 +9,7 @@
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"
+#include "proxy/target/state.h"
 
 #define GRACE_US (PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US)
 
@@ -100,6 +101,9 @@ static bool update_date(const struct recovery *recovery, Rs__RecoveryPoint *poin
         point->keep_until = choose_first_date(recovery, point);
     if (deleted > point->deleted_sources)
         keep_until_extend(&point->keep_until, recovery_now_us(recovery) + GRACE_US);
+    int64_t rolled_back_at = target_rolled_back_at(recovery->targets);
+    if (point->created_at < rolled_back_at) /* The lost records may have had a later date. */
+        changes |= keep_until_extend(&point->keep_until, rolled_back_at + GRACE_US);
     point->deleted_sources = deleted;
     return changes;
 }

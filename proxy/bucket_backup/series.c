@@ -67,7 +67,7 @@ void series_key(const struct series *s, const uint8_t id[BUCKET_ID_BYTES], char 
     char hex[BUCKET_SERIES_TEXT_MAX];
 
     hex_encode(hex, id, BUCKET_ID_BYTES);
-    snprintf(ret, SERIES_KEY_MAX, SERIES_PREFIX "%.32s/%s", s->of->record->id, hex);
+    snprintf(ret, SERIES_KEY_MAX, "%s%.32s/%s", s->folder, s->of->record->id, hex);
 }
 
 /* --- Workers. --- */
@@ -75,6 +75,7 @@ void series_key(const struct series *s, const uint8_t id[BUCKET_ID_BYTES], char 
 int series_open(struct series *s, const struct bucket_series *of, struct error *err)
 {
     *s = (struct series){.of = of,
+                         .folder = SERIES_PREFIX,
                          .env = of->objects ? object_service_env(of->objects) : targets_env(of->targets)};
     if (of->record->key.len != BUCKET_KEY_BYTES || of->record->container.len != SHARD_ID_BYTES)
         return error_set(err, -E_CORRUPT, "the record of the bucket's backups is damaged");
@@ -374,7 +375,7 @@ int series_list(struct series *s, uint64_t old_before_us, struct error *err)
 
     assert(s->listed_count == 0);
     s->old_before_us = old_before_us;
-    snprintf(prefix, sizeof prefix, SERIES_PREFIX "%.32s/", s->of->record->id);
+    snprintf(prefix, sizeof prefix, "%s%.32s/", s->folder, s->of->record->id);
     if (rc == 0)
         rc = target_list(client, prefix, false, add_listed, s, err);
     series_give(s, client);

@@ -29,6 +29,7 @@ struct listed {
 /* Any number of tasks may share it. */
 struct series {
     const struct bucket_series *of;
+    const char *folder; /* Below the target's prefix. */
     struct env *env;
     struct crypt_key key;
     struct target_pool *pool;

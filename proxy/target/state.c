@@ -228,3 +228,10 @@ int target_own(struct targets *targets, const char *name, enum target_taking tak
                      "another cloud (cluster %s) owns the prefix of target '%s'; see 'ringstack health'",
                      found.cluster, name);
 }
+
+int64_t target_rolled_back_at(const struct targets *targets)
+{
+    const Rs__TargetRestore *restore = target_last_restore(targets);
+
+    return restore->restored_at && restore->from_cluster == targets->cluster ? restore->restored_at : 0;
+}

@@ -19,6 +19,8 @@ bool target_is_same_place(const Rs__Target *a, const Rs__Target *b);
 /* Never NULL. Borrowed until the next wait. */
 const Rs__TargetState *target_state(const struct targets *targets, const char *name);
 const Rs__TargetRestore *target_last_restore(const struct targets *targets);
+/* When this cluster last went back to an older backup of its own control store; 0: it has not. */
+int64_t target_rolled_back_at(const struct targets *targets);
 /* Stores what 'change' does to a copy of the state, unless it returns false. */
 WAITS int target_state_change(struct targets *targets, const char *name,
                               bool (*change)(Rs__TargetState *state, const void *arg), const void *arg);

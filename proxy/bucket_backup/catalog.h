@@ -1,0 +1,25 @@
+/* proxy/bucket_backup/catalog.h - copies of the series' records at their target (docs/formats/protection.md).
+ *
+ * Only its record leads to a series' snapshots, and an older control store that is restored lacks the newer ones. */
+#ifndef PROXY_BUCKET_BACKUP_CATALOG_H
+#define PROXY_BUCKET_BACKUP_CATALOG_H
+
+#include "proxy/bucket_backup/bucket_backup.h"
+
+/* All borrowed. */
+struct bucket_catalog {
+    struct control *control; /* Has the recovery key's sealer. */
+    struct targets *targets;
+    const char *target;
+};
+
+WAITS int bucket_catalog_put(const struct bucket_catalog *catalog, const Rs__ProtectedBucket *record,
+                             struct error *err);
+WAITS int bucket_catalog_delete(const struct bucket_catalog *catalog, const char *series, struct error *err);
+
+typedef WAITS int (*bucket_catalog_visit)(void *ctx, const Rs__ProtectedBucket *record);
+/* Leaves out a copy that is damaged. An error of 'visit' ends the call. */
+WAITS int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_visit visit, void *ctx,
+                              struct error *err);
+
+#endif

@@ -1,0 +1,76 @@
+#!/usr/bin/env tests/python
+"""A restore of an older control store loses no protected backup, and moves no keep-until date back."""
+import base64
+import hmac
+import tarfile
+from pathlib import Path
+
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from testkit.cloud import TOP, Report, check, until_seen
+from testkit.fake_s3 import FakeS3
+from testkit.faulty_site import Clock, faulty_site
+from testkit.kept_backups import new_volume
+from testkit.recovery import answer
+from testkit.restores import newest, restore
+
+BUCKETS = 'known', 'newer', 'deleted'
+report, clock = Report(), Clock()
+s3 = FakeS3(clock.now)
+vault = s3.make('vault')
+
+
+def swift(method, path, body=None):
+    status, _, data = site.cloud.client().call(method, '/' + path, body)
+    check(status < 300, path)
+    return data
+
+
+def dates():
+    return {one['id']: one['keep_until'] or '' for one in answer(site.nova, 'backup', 'list')}
+
+
+def buckets_in_catalog(recovery_key, objects):
+    """Reads a catalog as docs/formats/protection.md describes it."""
+    def derive(key, text):
+        return hmac.digest(key, text, 'sha256')
+    digits = bytes.maketrans(b'0123456789ABCDEFGHJKMNPQRSTVWXYZ', b'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567')
+    secret = base64.b32decode(recovery_key.strip()[4:].replace(b'-', b'').translate(digits))[:20]
+    key = derive(derive(secret, b'ringstack recovery auth'), b'bucket-backup ' + b'0' * 32 + b' far')
+    records = [AESGCM(derive(key, body[8:24])).decrypt(body[24:36], body[36:], bytes.fromhex(name[-32:]))
+               for name, body in objects.items() if f'/bucket-catalog/{derive(key, b"series")[:16].hex()}/' in name]
+    return tuple(name for name in BUCKETS if any(b'\x1a%c%s' % (len(name), name.encode()) in one for one in records))
+
+
+with faulty_site(clock, s3) as site:
+    swift('PUT', 'known')
+    volume = new_volume(site.nova, 'gone')
+    site.run('protect', 'start', 'far', '--project', 'admin')
+    older = site.save_store()
+    site.api.delete('/volumes/' + volume['id'])
+    for bucket in BUCKETS:
+        swift('PUT', bucket)
+        swift('PUT', bucket + '/object', b'good')
+    site.run('protect', 'now')
+    good, promised = [newest(site.nova, bucket) for bucket in BUCKETS], dates()
+    for bucket in BUCKETS:
+        swift('DELETE', bucket + '/object')
+    swift('DELETE', 'deleted')
+    with report.test('the catalog has the format of its sample'):
+        with tarfile.open(Path(TOP, 'tests/compat/bucket-catalog.tar.gz')) as archive:
+            sample = {member.name: archive.extractfile(member).read() for member in archive}
+        written = {name: version.body for name, version in vault.current().items()}
+        check(buckets_in_catalog(sample['recovery-key'], sample) == BUCKETS)
+        check(buckets_in_catalog(Path(site.key).read_bytes(), written) == BUCKETS)
+    site.restore_store(older)
+    with report.test('every backup is listed again, with at least its date'):
+        site.run('protect', 'now', '--detach')
+        until_seen('the dates', dates, lambda now: all(now.get(name, '') >= date for name, date in promised.items()))
+    with report.test('the newer backups of buckets restore'):
+        for backup in good:
+            check(swift('GET', restore(site.nova, backup)['name'] + '/object') == b'good')
+    with report.test('an erased bucket leaves the catalog'):
+        site.run('protect', 'stop', '--all')
+        site.run('protect', 'erase', '--project', 'admin', '--yes')
+        check(not vault.current('bucket-'))
+report.exit()
