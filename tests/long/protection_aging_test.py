@@ -52,6 +52,9 @@ def test_rotation(site, s3, vault):
             s3.catch_up()
         put(site, '/c/changes', payload(day, SIZE))
         next_day(site)
+        second = int(site.clock.now())   # A sweep waits for records from a later second than the bucket's backup.
+        until('the second is over', lambda: int(site.clock.now()) > second)
+        site.run('cluster', 'backups', '--now')
         check(stays in chunks(vault) and len(chunks(vault)) >= min(day + 2, 31), day)
     s3.catch_up()
     check(len(chunks(vault)) < 48)
