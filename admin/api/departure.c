@@ -24,6 +24,7 @@ static bool needs_host(const Rs__NovaServer *server, const char *host)
     return strcmp(server->vm_state, "resized") == 0 && strcmp(server->source_host, host) == 0;
 }
 
+/* A NULL 'host' stands for all. */
 WAITS static int count_servers(struct cloud *cloud, const char *host, struct residents *found)
 {
     char next[CONTROL_KEY_MAX + 1];
@@ -44,7 +45,7 @@ WAITS static int count_servers(struct cloud *cloud, const char *host, struct res
 
             if (!server)
                 rc = -E_CORRUPT;
-            else if (needs_host(server, host) && found->count++ == 0)
+            else if ((!host || needs_host(server, host)) && found->count++ == 0)
                 snprintf(found->first_id, sizeof found->first_id, "%s", server->id);
             snprintf(next, sizeof next, "%.*s", SLICE_ARG(entries[i].key));
             from = slice_of(next, entries[i].key.size + 1); /* With its NUL, it is the next possible key. */
@@ -90,6 +91,21 @@ WAITS static int check_servers(struct cloud *cloud, uint32_t node, struct arena 
     return rc;
 }
 
+WAITS static int check_last_proxy(struct cloud *cloud, uint32_t node, struct error *err)
+{
+    struct residents found = {0};
+    int rc = count_servers(cloud, NULL, &found);
+
+    if (rc)
+        return cloud_store_error(err, rc);
+    if (found.count == 0)
+        return 0;
+    return error_set(err, -E_CONFLICT,
+                     "node %u is the only proxy, so every API and the disks of all servers would stop; "
+                     "first give another node the proxy role, or give --force",
+                     node);
+}
+
 int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct error *err)
 {
     uint32_t dropped = 0, remaining = 0;
@@ -112,10 +128,7 @@ int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct e
     arena_done(&arena);
     /* Another node is only removed while it is down, and then serves nobody. */
     if (rc == 0 && node == cloud->plan->node_id && (dropped & ~remaining & NODE_PROXY))
-        return error_set(err, -E_CONFLICT,
-                         "node %u is the only proxy, so every API and the disks of all servers would stop; "
-                         "first give another node the proxy role, or give --force",
-                         node);
+        return check_last_proxy(cloud, node, err);
     return rc;
 }
 

@@ -52,9 +52,6 @@ with Site() as site:
         check('--force' in on(control, 'cluster', 'backup', file, status=1) and file.read_text() == 'the recovery key')
         for options in ['--force'], [], ['--verify']:
             on(control, 'cluster', 'backup', file, *options)
-    with report.test('the only proxy neither leaves nor gives up its role'):
-        check('only proxy' in leave(proxy, status=1))
-        check('only proxy' in on(proxy, 'cluster', 'set-roles', 'compute', '--config', proxy.config, status=1))
     with report.test('a host with a running or stopped server does not leave, and is not removed', essential=True):
         running, stopped = boot(proxy), boot(host)
         lab.act(stopped, 'os-stop', 'SHUTOFF')
@@ -64,6 +61,9 @@ with Site() as site:
             check(Path(machine.config).exists())
         lab.delete(running)
         check(stopped in on(control, 'cluster', 'remove', '3', status=1))
+    with report.test('the only proxy neither leaves nor gives up its role while the cloud has a server'):
+        check('only proxy' in leave(proxy, status=1))
+        check('only proxy' in on(proxy, 'cluster', 'set-roles', 'compute', '--config', proxy.config, status=1))
     with report.test('after --force, health does not advise bringing the host back, and its advice helps'):
         leave(host, '--force')
         host.process.kill()
