@@ -37,6 +37,7 @@ class Model:
     def __init__(self, site, rng):
         self.site, self.s3, self.rng, self.vault = site, site.s3, rng, site.s3.buckets['vault']
         self.sizes, self.objects, self.kept = itertools.count(20000), {}, set()
+        self.series = 'bucket-backups/'
         self.reads = {}   # When each key was last asked for.
         self.s3.refuse = self.note_read
         self.call('PUT', '')
@@ -62,8 +63,10 @@ class Model:
         self.call('PUT', '/' + name, self.objects[name])
 
     def chunk(self, name):
-        key, = (key for key, version in self.vault.current('bucket-backups/').items()
+        """A page of the busy bucket can have the same size, so only this bucket's series is searched."""
+        key, = (key for key, version in self.vault.current(self.series).items()
                 if len(version.body) == len(self.objects[name]) + SEALING)
+        self.series = os.path.dirname(key)
         return key
 
     def version(self, key):
