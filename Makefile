@@ -216,11 +216,12 @@ test-threads:
 $(B)/loops_test: $(B)/obj/tests/base/loops_test.o $(patsubst %.c,$(B)/obj/%.o,$(wildcard base/*.c))
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
+# The clients have their own mounts: a mount namespace that another test makes meanwhile would keep their FUSE mounts alive.
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks)
 test-clients: deps-build
 	$(Q)tools/install-deps clients guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
-	$(Q)$(ISOLATE) tests/clients/clients_test.py $(CLIENTS)
+	$(Q)$(ISOLATE) $(if $(ISOLATE),unshare --mount) tests/clients/clients_test.py $(CLIENTS)
 
 ## test-cluster: ten hosts in network namespaces under load, and all that can happen to them, an upgrade last (T='kill_proxy cut_zone' picks)
 test-cluster: deps-build deps-test
