@@ -516,7 +516,8 @@ def recover(report, new, far, safe, kept, had):
         replicate(shop, 'after')
         until_seen('a point with the attached volumes joins the old ones', lambda: [
             (point['status'], len(point['disks'])) for point in points(shop.api, 'source_id=' + had.server)],
-            lambda found: set(found) == {('available', 5), ('available', 3)}, SLOW_S, pause=2)
+            # A run between the two attachments has four disks, and its date keeps it.
+            lambda found: set(found) - {('available', 4)} == {('available', 5), ('available', 3)}, SLOW_S, pause=2)
         operator.run('volume-backup verify')
     with report.test('the new cloud is healthy'):
         until_seen('health', lambda: new.first.run('ringstack', 'health', '--json').stdout,
