@@ -109,6 +109,9 @@ def main():
             with report.test('the cloud is as it was, and so is every backup at the target'):
                 check(differences(had, shop.at(new).picture()) == [])
                 now = bodies()
+                # A bucket's next backup may already have replaced its entry of the catalog, after that was copied back.
+                now |= {key: body for key, body in genuine.items()
+                        if '/bucket-catalog/' in key and vault.bodies(key).count(body) > 1}
                 check([key for key in genuine if now.get(key) != genuine[key]] == [])
                 new.run('protect', 'now')
     report.exit()
