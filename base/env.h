@@ -20,6 +20,7 @@
 
 struct env;
 struct file;
+struct flow_usage;
 struct io_queue;
 struct worker_job;
 
@@ -99,6 +100,7 @@ struct env {
     bool                  dead;
     struct io_queue      *queues;    /* One for each drive: base/io_queue.h. */
     uint32_t              queue_count;
+    struct flow_usage    *usage;     /* What each flow used on this loop; NULL: nobody counts. */
 };
 
 /* Monotonic, ns; for deadlines and durations. */

@@ -30,6 +30,7 @@ COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
 
 enum {
     SWITCHES_A_TURN = 128,     /* Then sockets get a look, though tasks are still ready. */
+    SLICE_US = 200,            /* The same after so much bulk work: a small request may have arrived. */
     IO_THREADS_DEFAULT = 24,
     TICK_MS = 5000,
     STUCK_TICKS = 2            /* A stop that takes longer is logged at each tick. */
@@ -422,6 +423,7 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
     }
     for (int i = 0; i < 2; i++)   /* Those that run do not wait. File operations queue as tasks, which are limited. */
         credit_init(&k->room[i], WORK_QUEUE_MAX + threads[i], TASKS_MAX);
+    sched_set_slice(k->env.sched, SLICE_US * NS_PER_US);
     task_group_init(&k->env.group, k->env.sched);
     *ret_env = &k->env;
     return 0;

@@ -35,7 +35,7 @@ struct task_visit {
     struct task *task;
     bool ending;      /* The host's to use. */
     uint8_t jobs_out; /* Home's: the task goes on when both are back. */
-    _Alignas(16) uint8_t guest[208];
+    _Alignas(16) uint8_t guest[256];
 };
 
 /* Continues the calling task on the loop of 'env', until task_visit_end(). There it is a task of env->group, and

@@ -65,7 +65,7 @@ static void answer_remote(struct rpc *rpc, const struct rpc_request *request, ui
     struct rpc_header header = {
         .kind = RPC_REPLY, .method = request->method, .code = code, .from = rpc->node,
         .to = request->from, .cluster_id = rpc->cluster_id, .epoch = request->epoch,
-        .call_id = call_id, .left_ms = RPC_LEFT_FOREVER,
+        .call_id = call_id, .left_ms = RPC_LEFT_FOREVER, .flow = request->flow,
     };
     struct rpc_frame frame;
     uint8_t         *memory;
@@ -132,6 +132,7 @@ static void serve(void *arg)
 
     err.text[0] = 0;
     serving->task = task_self();
+    task_set_flow(serving->request.flow);
     if (!serving->local || serving->hop)
         task_set_trace(serving->trace);
     if (env_now(rpc->env) >= serving->request.deadline)
@@ -220,7 +221,7 @@ static int deliver_request(struct rpc *rpc, const struct rpc_header *header, con
     bool                              known = rpc->methods[header->method].handler || (type && rpc->first->router);
     struct rpc_message               *message = NULL;
     struct rpc_request                request = {
-        .credential = *credential,
+        .credential = *credential, .flow = flow_of_transfer(header->flow, header->payload_size),
         .from = header->from, .method = header->method, .epoch = header->epoch,
         .deadline = header->left_ms == RPC_LEFT_FOREVER ? TASK_FOREVER
                                                         : env_now(rpc->env) + header->left_ms * NS_PER_MS,

@@ -6,7 +6,7 @@
  * call to the own node hands it over without packing. Over a wire it becomes
  *
  *   frame: magic, lengths, kind, method, cluster id, epoch, call id, deadline
- *          left, trace id, error code, header checksum (XXH3-64)
+ *          left, trace id, flow, error code, header checksum (XXH3-64)
  *          | packed head | payload | checksum of both (XXH3-64)
  *
  * (docs/formats/rpc.md). Loss, duplication, delay and reordering of frames are
@@ -32,6 +32,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/env.h"
+#include "base/flow.h"
 
 enum {
     RPC_HEAD_MAX = 1024 * 1024,           /* Packed head, bytes: a page of a listing. */
@@ -86,11 +87,12 @@ struct rpc_request {
     uint64_t                  epoch;
     int64_t                   deadline;   /* Of this env's clock. */
     const struct rpc_message *message;    /* Head is of the registered request type; borrowed for the call. */
+    struct flow               flow;       /* Of the caller. */
     struct rpc_credential     credential;
     uint32_t                  roles;      /* As the guard found them; RPC_ROLES_ALL without one, and for the own node. */
 };
 
-/* Runs as a task of its own, with the caller's trace id. Fills 'reply' (its
+/* Runs as a task of its own, with the caller's trace id and flow. Fills 'reply' (its
  * head in reply->arena). A non-zero return is the call's error, sent with
  * 'err->text'; the reply is sent as well (a refusal may carry ballots). */
 typedef WAITS int (*rpc_handler)(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
@@ -137,6 +139,7 @@ struct rpc_frame {
     uint32_t               parts_count;
     uint64_t               tail;        /* Checksum after the payload. */
     uint32_t               lane;        /* Of a reply: that of its request's credential. */
+    struct flow            flow;        /* That orders it on a link: flow_of_transfer() of its call's. */
 };
 struct rpc_transport {
     void *ctx;

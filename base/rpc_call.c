@@ -214,7 +214,7 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
     uint8_t          *memory;
     struct rpc_header header = {
         .kind = RPC_REQUEST, .method = call->method, .from = rpc->node, .to = call->peer->node,
-        .cluster_id = rpc->cluster_id, .epoch = call->epoch, .call_id = call->id,
+        .cluster_id = rpc->cluster_id, .epoch = call->epoch, .call_id = call->id, .flow = call->flow,
     };
     int rc;
 
@@ -292,7 +292,7 @@ void rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer)
 static void launch_local(struct rpc *rpc, struct rpc_call *call)
 {
     struct rpc_request request = {
-        .from = rpc->node, .method = call->method, .epoch = call->epoch, .deadline = call->deadline,
+        .from = rpc->node, .method = call->method, .epoch = call->epoch, .deadline = call->deadline, .flow = call->flow,
     };
     struct rpc_message *message = call->message;
     int                 rc = slot_take(rpc, call);
@@ -348,6 +348,7 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
     call->deadline = fan->deadline;
     call->sent_at = 0;
     call->bytes = message ? message->payload_bytes : 0;
+    call->flow = flow_of_transfer(task_flow(), call->bytes);
     call->method = method;
     call->state = CALL_WAITING;
     if (fan->first)

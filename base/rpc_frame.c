@@ -12,6 +12,40 @@
 static const uint8_t magic[3] = { 'R', 'S', 'R' };
 enum { VERSION = 1, CHECKED_BYTES = RPC_FRAME_HEADER_BYTES - 8 };
 
+/* Releases up to 0.4 fill these bytes with the trace, and ignore what follows its NUL. */
+enum { TRACE_BYTES = 48, FLOW_BYTES = TASK_TRACE_MAX - TRACE_BYTES };
+
+static void put_trace_and_flow(struct bytes_writer *w, const struct rpc_header *header)
+{
+    bytes_put(w, header->trace, TRACE_BYTES - 1);
+    bytes_put_u8(w, 0);
+    bytes_put_u64le(w, header->flow.subject);
+    bytes_put_u32le(w, header->flow.project);
+    bytes_put_u8(w, header->flow.flow_class);
+    bytes_put_u8(w, header->flow.job);
+    bytes_put_u16le(w, 0);
+}
+
+static struct flow flow_after_trace(struct slice trace)
+{
+    struct bytes_reader r;
+    struct flow         flow = FLOW_SYSTEM;
+
+    if (trace.data[TRACE_BYTES - 1] != 0)
+        return flow;
+    bytes_reader_init(&r, slice_of(trace.data + TRACE_BYTES, FLOW_BYTES));
+    flow.subject = bytes_u64le(&r);
+    flow.project = bytes_u32le(&r);
+    flow.flow_class = bytes_u8(&r);
+    flow.job = bytes_u8(&r);
+    /* Numbers of a later release. */
+    if (flow.flow_class >= FLOW_CLASSES)
+        flow.flow_class = FLOW_BULK;
+    if (flow.job >= FLOW_JOBS)
+        flow.job = FLOW_JOB_NONE;
+    return flow;
+}
+
 static void header_pack(const struct rpc_header *header, uint8_t *to)
 {
     struct bytes_writer w;
@@ -32,7 +66,7 @@ static void header_pack(const struct rpc_header *header, uint8_t *to)
     bytes_put_u64le(&w, header->call_id);
     bytes_put_u32le(&w, header->left_ms);
     bytes_put_u32le(&w, header->to);
-    bytes_put(&w, header->trace, sizeof header->trace);
+    put_trace_and_flow(&w, header);
     bytes_put_u64le(&w, XXH3_64bits(to, CHECKED_BYTES));
     assert(!w.failed && w.size == RPC_FRAME_HEADER_BYTES);
 }
@@ -73,6 +107,7 @@ int rpc_header_unpack(struct slice bytes, struct rpc_header *ret_header)
         return -E_LIMIT;
     if (h.code <= -E_END_)
         h.code = -E_UNSURE;   /* Of a later version: the text says more, and nothing worse can be concluded. */
+    h.flow = flow_after_trace(trace);
     /* The trace goes into log lines: nothing but visible characters. */
     memcpy(h.trace, trace.data, sizeof h.trace);
     h.trace[sizeof h.trace - 1] = 0;
@@ -136,6 +171,7 @@ int rpc_frame_pack(struct rpc_header *header, struct slice text, const struct rp
         .head = slice_of(memory, RPC_FRAME_HEADER_BYTES + header->head_size),
         .parts = message ? message->parts : NULL,
         .parts_count = message ? message->parts_count : 0,
+        .flow = flow_of_transfer(header->flow, header->head_size + header->payload_size),
     };
     ret_frame->tail = tail_of(memory, header->head_size, ret_frame->parts, ret_frame->parts_count);
     *ret_memory = memory;

@@ -137,6 +137,7 @@ WAITS static void relay_task(void *arg)
     struct rpc_fan fan;
 
     task_set_trace(hop->trace);
+    task_set_flow(hop->request.flow);
     rpc_fan_open(&fan, rpc, hop->request.deadline);
     rpc_fan_send(&fan, 0, hop->node, hop->request.method, hop->request.epoch, hop->message);
     rpc_message_unref(hop->message);
@@ -165,14 +166,16 @@ static void on_relay(struct worker_job *job)
 
 int rpc_relay(struct rpc *rpc, const struct rpc_call *call)
 {
-    struct rpc_hop plan = {
-        .job.done = on_relay,
-        .target = rpc->first,
-        .request = {.method = call->method, .epoch = call->epoch, .deadline = call->deadline},
-        .message = call->message,
-        .call_id = call->id,
-        .node = call->peer->node,
-        .local = true};
+    struct rpc_hop plan = {.job.done = on_relay,
+                           .target = rpc->first,
+                           .request = {.method = call->method,
+                                       .epoch = call->epoch,
+                                       .deadline = call->deadline,
+                                       .flow = call->flow},
+                           .message = call->message,
+                           .call_id = call->id,
+                           .node = call->peer->node,
+                           .local = true};
 
     counter_inc(rpc_calls_relayed);
     return hop_post(rpc, &plan, task_trace());

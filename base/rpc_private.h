@@ -19,6 +19,7 @@ struct rpc_header {
     uint32_t      from, to;       /* Node ids. */
     uint64_t      cluster_id, epoch, call_id;
     uint32_t      left_ms;        /* Of the deadline; RPC_LEFT_FOREVER. */
+    struct flow   flow;
     char          trace[TASK_TRACE_MAX];
 };
 #define RPC_LEFT_FOREVER UINT32_MAX
@@ -59,6 +60,7 @@ struct rpc_call {
     struct rpc_message *message;       /* While WAITING. */
     uint64_t            id;            /* 0: not in the table. */
     uint64_t            epoch;
+    struct flow         flow;
     int64_t             deadline, sent_at;
     size_t              bytes;         /* Of payload: its credit. */
     uint16_t            method;

@@ -254,6 +254,7 @@ static WAITS void connect_task(void *arg)
 
     tcp_task_enter(tcp, &self);
     task_set_trace("");
+    task_set_flow(FLOW_SYSTEM);
     while (!task_cancelled()) {
         struct conn *conn = NULL;
         struct hello hello;
@@ -345,6 +346,7 @@ static WAITS void accepted_task(void *arg)
     free(arg);
     tcp_task_enter(tcp, &self);
     task_set_trace("");
+    task_set_flow(FLOW_SYSTEM);
     if (tcp->options.server_tls)
         rc = conn_start_tls(a.conn, tcp->options.server_tls, NULL, deadline);
     if (rc == 0)

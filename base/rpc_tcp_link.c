@@ -195,6 +195,7 @@ static WAITS void writer_task(void *arg)
 
     tcp_task_enter(tcp, &self);
     task_set_trace("");
+    task_set_flow(FLOW_SYSTEM);
     while (rc == 0 && !link->closed) {
         if (link->first) {
             rc = write_some(link);

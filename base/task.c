@@ -1,7 +1,7 @@
 /* base/task.c - the scheduler: stacks, switching, timers, groups, parking.
  *
  * One switch is scheduler -> task or back, by Boost.Context. Ready tasks are in
- * a first-in first-out list; parked ones with a deadline in a binary heap,
+ * a fair queue, by their flows; parked ones with a deadline in a binary heap,
  * ordered by deadline and then by who parked first, so that a run depends on
  * nothing but its inputs.
  *
@@ -58,6 +58,8 @@ enum {
 #else
     STACK_BYTES = TASK_STACK_BYTES,
 #endif
+    SWITCH_COST_SMALL = 32 * 1024,   /* For the run queue. A task of bulk work usually copies or hashes more. */
+    SWITCH_COST_LARGE = 64 * 1024,
     POOL_TRIM_KEEP = 16,       /* Stacks that sched_trim() leaves. */
     ENTRY_BYTES = 16 * 1024    /* More than the frames of task_entry() and switch_out() take. */
 };
@@ -217,13 +219,14 @@ static int heap_reserve(struct sched *sched, uint32_t count)
 
 static void ready_push(struct sched *sched, struct task *task)
 {
+    struct flow flow = task->flow;
+
+    /* A task that serves everybody, such as a connection's writer, waits behind the other tasks of the
+     * project that wakes it. With a turn of its own, it would run before they can add to its batch. */
+    if (flow.project == 0 && sched->running)
+        flow.project = sched->running->flow.project;
     task->state = TASK_READY;
-    task->next = NULL;
-    if (sched->ready_last)
-        sched->ready_last->next = task;
-    else
-        sched->ready_first = task;
-    sched->ready_last = task;
+    fair_queue_push(&sched->ready, &task->turn, flow, flow.flow_class == FLOW_INTERACTIVE ? SWITCH_COST_SMALL : SWITCH_COST_LARGE);
 }
 
 /* From the running task to the loop. */
@@ -377,6 +380,11 @@ void sched_set_tasks_max(struct sched *sched, uint32_t tasks_max)
     sched->tasks_max = tasks_max < TASKS_MAX ? tasks_max : TASKS_MAX;
 }
 
+void sched_set_slice(struct sched *sched, int64_t ns)
+{
+    sched->slice = ns;
+}
+
 static void timers_expire(struct sched *sched)
 {
     if (sched->heap_count == 0)
@@ -407,18 +415,19 @@ int64_t sched_run_some(struct sched *sched, uint32_t switches)
     current = sched;
     sched->now_seen = sched->now(sched->now_arg);
     timers_expire(sched);
-    while (sched->ready_first && switches > 0) {
-        struct task *task = sched->ready_first;
-        sched->ready_first = task->next;
-        if (!sched->ready_first)
-            sched->ready_last = NULL;
+    int64_t slice_end = sched->now_seen + sched->slice;
+    while (sched->ready.count > 0 && switches > 0) {
+        struct task *task = (struct task *)fair_queue_pop(&sched->ready);
+        bool         sliced = sched->slice && task->flow.flow_class != FLOW_INTERACTIVE;
         switch_in(sched, task);
         after_switch(sched, task);
         if (shared && atomic_load_explicit(&shared->wanted, memory_order_relaxed))
             break;
         if (switches != UINT32_MAX)
             switches--;
-        if (!sched->ready_first)
+        if (sliced && sched->now(sched->now_arg) >= slice_end)
+            break;
+        if (sched->ready.count == 0)
             timers_expire(sched);
     }
     current = NULL;
@@ -440,7 +449,7 @@ uint32_t sched_tasks(const struct sched *sched)
 
 bool sched_ready(const struct sched *sched)
 {
-    return sched->ready_first != NULL;
+    return sched->ready.count > 0;
 }
 
 /* --- Groups and tasks --- */
@@ -528,6 +537,7 @@ int task_spawn(struct sched *sched, struct task_group *group, const char *name, 
     task->fn = fn;
     task->arg = arg;
     task->name = name;
+    task->flow = self ? self->flow : FLOW_SYSTEM;
     if (self && self->trace[0])
         memcpy(task->trace, self->trace, sizeof task->trace);
     else

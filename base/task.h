@@ -46,6 +46,8 @@ int64_t sched_run(struct sched *sched);
 /* The same, but returns after about 'switches' resumed tasks, so that a loop
  * gets round to its sockets while tasks keep yielding; ask sched_ready(). */
 int64_t sched_run_some(struct sched *sched, uint32_t switches);
+/* Ends such a turn early once tasks that are not interactive have run for 'ns'; 0: never. */
+void sched_set_slice(struct sched *sched, int64_t ns);
 uint32_t sched_tasks(const struct sched *sched);   /* Alive now. */
 bool sched_ready(const struct sched *sched);       /* Is a task runnable? */
 /* Gives stacks back that were idle since the last call; call it every few seconds. */
@@ -54,8 +56,8 @@ void sched_trim(struct sched *sched);
 void sched_set_tasks_max(struct sched *sched, uint32_t tasks_max);
 
 /* A group names tasks that are cancelled together: those of a node, of a
- * server, of a request. Tasks inherit their spawner's group and trace id. The
- * group must outlive its tasks. */
+ * server, of a request. Tasks inherit their spawner's group, trace id and
+ * flow (base/flow.h). The group must outlive its tasks. */
 struct task_group {
     struct sched *sched;
     struct task  *first;     /* Intrusive list; owned by task.c. */

@@ -1,7 +1,8 @@
-/* base/task_private.h - what task.c lends to task_sync.c and task_visit.c. Nobody else includes this. */
+/* base/task_private.h - what task.c lends to task_sync.c, task_visit.c and flow.c. Nobody else includes this. */
 #ifndef BASE_TASK_PRIVATE_H
 #define BASE_TASK_PRIVATE_H
 
+#include "base/fair_queue.h"
 #include "base/loops.h"
 #include "base/sanitize.h"
 #include "base/task.h"
@@ -37,7 +38,8 @@ enum wait_kind {
 };
 
 struct task {
-    struct task       *next;         /* Run queue, or pool. */
+    struct fair_item   turn;         /* First. In the run queue. */
+    struct task       *next;         /* In the pool. */
     struct sched      *sched;
     void              *context;      /* Where it goes on; valid unless RUNNING. */
     uint8_t            state, kind;
@@ -58,6 +60,7 @@ struct task {
 #if defined(__SANITIZE_THREAD__)
     void *fiber;
 #endif
+    struct flow        flow;
     char               trace[TASK_TRACE_MAX];
 };
 
@@ -71,7 +74,7 @@ struct sched {
     int64_t (*now)(void *arg);
     void         *now_arg;
     int64_t       now_seen;       /* The clock when the loop last looked. */
-    struct task  *ready_first, *ready_last;
+    int64_t       slice;          /* sched_set_slice() */
     struct task  *running;
     void         *context;        /* Of the loop, while a task runs. */
     struct timer *heap;
@@ -94,6 +97,7 @@ struct sched {
 #if defined(__SANITIZE_THREAD__)
     void *fiber;
 #endif
+    struct fair_queue ready;
 };
 
 /* For task_visit.c. */

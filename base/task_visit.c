@@ -68,6 +68,7 @@ static void job_is_back(struct task_visit *visit)
     if (--visit->jobs_out > 0)
         return;
     pass_context(visit->task, guest_of(visit));
+    visit->task->flow = guest_of(visit)->flow;
     visit->task->away = NULL;
     visit->task->kind = WAIT_NONE;
     sched_resume(visit->task);

@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/counter.h"
 
 COUNTER(control_watch_streams, "Connections to etcd for a watch that was behind the changes in memory.");
@@ -174,6 +175,7 @@ WAITS static void feed_task(void *arg)
     struct etcd_commit *commit = NULL;
 
     task_set_trace("");
+    task_set_flow(FLOW_SYSTEM);
     while (stream && etcd_stream_next(stream, TASK_FOREVER, &commit) == 0) {
         if (revision_of(commit) <= feed->head) { /* Another history. */
             commit_unref(commit);

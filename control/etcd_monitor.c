@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "base/flow.h"
 #include "base/counter.h"
 #include "base/periodic_grid.h"
 #include "control/etcd_home.h"
@@ -163,6 +164,7 @@ WAITS static void monitor_task(void *arg)
     struct etcd *e = arg;
 
     task_set_trace("");
+    task_set_flow(FLOW_SYSTEM);
     while (event_wait(&e->closed, next_tick(e)) == -ETIMEDOUT) {
         int64_t now = env_now(e->base.env);
 
