@@ -1,0 +1,32 @@
+/* base/flow_usage.h - counts what each project, subject, job and class uses of drives and links.
+ *
+ * Each loop counts in its own env->usage, so 'env' must be that of the calling loop. base/flow_report.h reads the
+ * counts. */
+#ifndef BASE_FLOW_USAGE_H
+#define BASE_FLOW_USAGE_H
+
+#include "base/env.h"
+#include "base/flow.h"
+
+enum flow_resource { FLOW_DRIVE_READ, FLOW_DRIVE_WRITE, FLOW_LINK, FLOW_RESOURCES };
+
+/* The kind is in the low bits of a subject, which travels between nodes: add only at the end. */
+enum flow_subject_kind {
+    FLOW_SUBJECT_NONE,
+    FLOW_SUBJECT_VOLUME, /* Named by the ID of its disk. Also a server's own disk. */
+    FLOW_SUBJECT_BUCKET, /* Named by its name. Also a Swift container. */
+    FLOW_SUBJECT_IMAGE,  /* Named by its ID. */
+    FLOW_SUBJECT_KINDS
+};
+
+/* Counts one operation that waited 'waited_ns' in the resource's queue. A link's bytes count at the sender. */
+void flow_usage_add(struct env *env, enum flow_resource resource, struct flow flow, uint64_t bytes,
+                    int64_t waited_ns);
+
+/* Returns 'flow' with this project and no subject. The loop remembers the project's ID for reports. */
+struct flow flow_for_project(struct env *env, struct flow flow, struct slice project_id);
+/* Returns 'flow' with this subject and the project that owns the subject. The loop remembers both for reports. */
+struct flow flow_for_subject(struct env *env, struct flow flow, struct slice project_id,
+                             enum flow_subject_kind kind, struct slice name);
+
+#endif
