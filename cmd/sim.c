@@ -132,8 +132,8 @@ static const struct {
     { "outcome-no-lineage", MUTANT_OUTCOME_NO_LINEAGE },
 };
 
-/* Those of compute/network/mutant.h. */
-static const char *const compute_mutants[] = {
+/* Those of base/mutant.h. */
+static const char *const mutants_by_name[] = {
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
     "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
     "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",
@@ -395,8 +395,8 @@ static int set_mutant(const struct cli_command *command, const char *name)
     for (size_t i = 0; i < sizeof mutants / sizeof mutants[0]; i++)
         if (!strcmp(mutants[i].name, name))
             chosen = mutants[i].mutant;
-    for (size_t i = 0; i < sizeof compute_mutants / sizeof compute_mutants[0]; i++)
-        by_name |= !strcmp(compute_mutants[i], name);
+    for (size_t i = 0; i < sizeof mutants_by_name / sizeof mutants_by_name[0]; i++)
+        by_name |= !strcmp(mutants_by_name[i], name);
     if (chosen == MUTANT_NONE && !by_name)
         return cli_usage(command, "unknown mutant '%s'", name);
 #ifdef RINGSTACK_MUTANTS

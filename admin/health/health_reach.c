@@ -6,8 +6,8 @@
 
 #include "admin/services.h"
 #include "base/json.h"
+#include "base/mutant.h"
 #include "cluster/ring_report.h"
-#include "compute/network/mutant.h"
 #include "compute/server/reach.h"
 
 enum { CAUSE_MAX = 1024 };
@@ -88,7 +88,7 @@ json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
     struct sight sight = {cloud, failures, false};
 
     assert(cloud->plan->proxy && cloud->services->nova);
-    if (compute_mutant("unreachable-unnamed"))
+    if (named_mutant("unreachable-unnamed"))
         return NULL;
     sight.unavailable = is_any_partition_unavailable(cloud);
     return nova_unreachable_servers(cloud->services->nova,

@@ -1,11 +1,11 @@
 /* Finds the flavor, networks and security groups that a restored server gets in this cloud.
  *
  * What is missing is made with the caller's roles. A handler that runs again finds what its first run made. */
+#include "base/mutant.h"
 #include "base/text.h"
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
 #include "compute/server/pci.h"
-#include "proxy/target/mutant.h"
 
 #define MADE_FROM "Restored from network "
 
@@ -163,7 +163,7 @@ WAITS static int find_network(struct rest_call *call, const char *project, const
         bool usable = !call->admin || json_is_true(json_object_get(network, "shared"));
         bool by_id = text_is(field, "id") && (named || usable || !rest_has(call, "to_project"));
         if (!by_id && !text_is(json_text_of(network, "project_id"), project) &&
-            !((named || target_mutant("shared-network-joined")) && usable))
+            !((named || named_mutant("shared-network-joined")) && usable))
             continue;
         *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
     }

@@ -4,8 +4,8 @@
 #include <assert.h>
 #include <time.h>
 
+#include "base/mutant.h"
 #include "compute/backup/calendar.h"
-#include "proxy/target/mutant.h"
 
 static int64_t period_of(enum retention_rule rule, int64_t time_s, uint32_t index)
 {
@@ -72,7 +72,7 @@ void retention_mark(const int64_t keep[KEEP_RULES], struct retention_point *poin
 
     apply_all(keep, RETENTION_DAMAGED, points, count);
     for (uint32_t i = 0; i < count; i++)
-        points[i].spared = points[i].keep && !target_mutant("damaged-dropped");
+        points[i].spared = points[i].keep && !named_mutant("damaged-dropped");
     apply_all(keep, RETENTION_GOOD, points, count);
     for (uint32_t i = 0; i < count; i++)
         if (points[i].keep)

@@ -3,8 +3,8 @@
 
 #include <assert.h>
 
+#include "base/mutant.h"
 #include "compute/network/host.h"
-#include "compute/network/mutant.h"
 #include "proto/balancer.pb-c.h"
 
 /* The witnesses' clocks measure the silence, so that a report from before an outage of the store proves nothing. */
@@ -20,7 +20,7 @@ static bool has_let_go(const struct neutron *neutron, const Rs__NeutronHost *hos
 {
     bool was_told = !(*what->host)[0];
 
-    if (!host_hands_over(host) || compute_mutant("router-unreleased"))
+    if (!host_hands_over(host) || named_mutant("router-unreleased"))
         return true;
     if (was_told && host->released >= what->record->mod_revision)
         return true;

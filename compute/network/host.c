@@ -2,12 +2,12 @@
 #include "compute/network/host.h"
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "compute/network/fence.h"
 #include "compute/network/firewall.h"
 #include "compute/network/gateway_report.h"
 #include "compute/network/handover.h"
-#include "compute/network/mutant.h"
 #include "compute/network/starter.h"
 #include "compute/network/vpn.h"
 
@@ -46,14 +46,14 @@ static enum host_lease_state lease_of(const struct neutron *neutron, const Rs__N
 
 bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host)
 {
-    return lease_of(neutron, host) == HOST_LEASE_LATE && !compute_mutant("router-to-stopped");
+    return lease_of(neutron, host) == HOST_LEASE_LATE && !named_mutant("router-to-stopped");
 }
 
 bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host)
 {
     const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
 
-    if (host_has_stopped(host) && !compute_mutant("router-to-stopped"))
+    if (host_has_stopped(host) && !named_mutant("router-to-stopped"))
         return false;
     return host_alive(host, env_wall(mirror->env) / NS_PER_US) && !host->disabled && !(agent && agent->disabled) && !host_unreachable(mirror, host);
 }
@@ -90,7 +90,7 @@ bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, boo
 {
     const struct mirror *mirror = &neutron->rest.mirror;
 
-    if (compute_mutant("router-stays"))
+    if (named_mutant("router-stays"))
         return false;
     if (ha && host_is_cut_off(neutron, host, INT64_MIN))
         return true;
@@ -146,7 +146,7 @@ bool host_lost_link(const struct mirror *mirror, const Rs__NeutronHost *host, co
 {
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);
 
-    if (compute_mutant("link-ignored"))
+    if (named_mutant("link-ignored"))
         return false;
     return outside && host->links_at == host->seen_at && llabs(env_wall(mirror->env) / NS_PER_US - host->seen_at) < 3 * HOST_LINK_REPORT_MS * INT64_C(1000) &&
            (texts_have(host->links_down, host->n_links_down, NETWORK_OF(outside)->physical_network) || gateway_is_blocked(mirror, host, network_id));

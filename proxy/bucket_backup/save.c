@@ -4,12 +4,12 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/mutant.h"
 #include "base/text.h"
 #include "proxy/bucket_backup/series.h"
 #include "proxy/object/cut.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/stored.h"
-#include "proxy/target/mutant.h"
 #include "storage/row/row_cut.h"
 
 enum {
@@ -440,7 +440,7 @@ WAITS static int walk_cut(struct saving *s, int broken_cuts, struct error *err)
         pause_ms *= CUT_PAUSE_GROWTH;
     s->saved->cuts_broke = broken_cuts == CUT_TRIES;
     s->saved->consistent = !s->saved->cuts_broke && s->saver->may_cut(s->saver->ctx);
-    if (s->saved->consistent && !target_mutant("bucket-walked-live"))
+    if (s->saved->consistent && !named_mutant("bucket-walked-live"))
         rc = container_cut_begin(objects, &s->container, pause_ms, &s->cut_arena);
     if (rc == 0)
         rc = walk_watched(s, err);

@@ -3,11 +3,11 @@
 #include <stdio.h>
 
 #include "base/counter.h"
+#include "base/mutant.h"
 #include "proxy/aws/xml.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
 #include "proxy/replication/look.h"
-#include "proxy/target/mutant.h"
 
 COUNTER(replication_compared, "Versions whose copies were looked for at their destination.");
 COUNTER(replication_compare_denied, "Comparisons of a version that its destination did not allow.");
@@ -97,7 +97,7 @@ int s3_check_versioning(struct s3_copy *copy, bool fresh)
     struct look *look = copy->look;
     struct xml_node *root;
 
-    if ((!fresh && was_versioned(copy)) || target_mutant("suspension-ignored"))
+    if ((!fresh && was_versioned(copy)) || named_mutant("suspension-ignored"))
         return 0;
     struct look_request *request = s3_copy_request(copy, "GET");
     if (!request)

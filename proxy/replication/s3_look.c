@@ -1,10 +1,10 @@
 /* Sends the versions of a name to an S3 target, oldest first, and notes in each what came of it; see look.h. */
 #include "base/counter.h"
 #include "base/hex.h"
+#include "base/mutant.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/version.h"
 #include "proxy/replication/look.h"
-#include "proxy/target/mutant.h"
 
 COUNTER(replication_versions, "Versions and delete markers that were copied to a target.");
 COUNTER(replication_adopted, "Versions that were found at their target after an attempt of unknown outcome.");
@@ -325,7 +325,7 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
         return rc;
     /* One that was refused may be refused again, which must not cost a copy of the newest each time. */
     bool hides = first && due->overtaken, refused = state && state->failed;
-    if (hides && refused && target_mutant("refused-given-up"))
+    if (hides && refused && named_mutant("refused-given-up"))
         return -ENOTSUP;
     if (hides && !refused)
         rc = owe_newest_again(s);
@@ -555,7 +555,7 @@ WAITS static int compare_version(struct survey *s, const struct version_ref *ver
         return note(look, version, NULL, owe_unsent_edits, s);
     name_copy(&copy, s);
     rc = copy.remote ? s3_check_copy(&copy, &lost) : 0;
-    if (rc || !lost || target_mutant("replica-trusted"))
+    if (rc || !lost || named_mutant("replica-trusted"))
         return rc;
     counter_add(replication_lost, copy.remote != NULL);
     return note(look, version, NULL, forget_copy, s);

@@ -1,8 +1,8 @@
 /* proxy/target/answer.c - what a target's answer means. Its text is an outsider's. */
 #include <ctype.h>
 
+#include "base/mutant.h"
 #include "proxy/aws/xml.h"
-#include "proxy/target/mutant.h"
 #include "proxy/target/private.h"
 
 enum { CODE_MAX = 64, MESSAGE_MAX = 120, ERROR_BODY_MAX = 64 * 1024 };
@@ -125,7 +125,7 @@ int target_answer_judge(const char *name, const struct target_call *call, struct
     if (answer->body.size == 0 || answer->body.size > ERROR_BODY_MAX ||
         xml_parse(arena, slice_trim(answer->body), "Error", &root, NULL) != 0)
         root = NULL;
-    if (success && !root && !has_result(call, answer, arena) && !target_mutant("completion-trusted"))
+    if (success && !root && !has_result(call, answer, arena) && !named_mutant("completion-trusted"))
         return error_set(err, -E_UNAVAILABLE, "target '%s' answered %s with %d, but without a result", name,
                          call->method, answer->status);
     if (success && !root)

@@ -9,8 +9,8 @@
 #include "base/backoff.h"
 #include "base/counter.h"
 #include "base/http/exchange.h"
+#include "base/mutant.h"
 #include "base/record.h"
-#include "proxy/target/mutant.h"
 #include "proxy/target/registry.h"
 #include "proxy/target/state.h"
 
@@ -417,7 +417,7 @@ int target_send(struct target_client *client, const struct target_call *call, st
         again = again && back_off(client, call, ++failed);
     }
     client->busy = false;
-    if (rc == -ENOENT && is_vague_404(call, ret_answer) && !target_mutant("outage-is-damage"))
+    if (rc == -ENOENT && is_vague_404(call, ret_answer) && !named_mutant("outage-is-damage"))
         rc = -E_UNAVAILABLE;
     if (rc == 0) {
         uint32_t refunded = client->retry_quota + (failed ? RETRY_COST : 1);

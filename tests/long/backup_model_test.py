@@ -9,7 +9,7 @@ Each step is drawn from a shuffled deck, so a year has every fault. After each s
 
 Then another cloud takes over, and a server is restored whose network is gone.
 
-SEED repeats the choices of a run. With --mutants, each mutant of proxy/target/mutant.h must fail it."""
+SEED repeats the choices of a run. With --mutants, each mutant of backups and replication (base/mutant.h) must fail it."""
 import concurrent.futures
 import datetime
 import os
@@ -342,8 +342,8 @@ def run_mutant(name):
 
 def run_mutants(names):
     source = ''.join(path.read_text() for folder in ('proxy', 'compute') for path in Path(TOP, folder).rglob('*.c'))
-    of_the_simulator = {'replay-skipped'}
-    names = names or sorted(set(re.findall(r'target_mutant\("(.*?)"', source)) - of_the_simulator)
+    of_the_simulator = set(Path(TOP, 'tests/tools/sim/mutants').read_text().split())
+    names = names or sorted(set(re.findall(r'named_mutant\("(.*?)"', source)) - of_the_simulator)
     report = Report()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         for name, findings in zip(names, pool.map(run_mutant, names)):

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "compute/network/agent/announce.h"
 #include "compute/network/agent/private.h"
 #include "compute/network/agent/space.h"
-#include "compute/network/mutant.h"
 
 enum {
     SILENT_S = 600, /* Longer than any gate stays open. A host without a gate is given up then. */
@@ -68,7 +68,7 @@ void network_claims_run(void *agent)
         uint64_t known = known_to_all(a);
 
         event_clear(&a->claims_news);
-        if (claim_newest(a->want) > known && !compute_mutant("claim-once"))
+        if (claim_newest(a->want) > known && !named_mutant("claim-once"))
             repeat_claims(a, known);
     }
 }

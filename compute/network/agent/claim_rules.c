@@ -3,10 +3,10 @@
 #include <linux/if_ether.h>
 #include <xxhash.h>
 
+#include "base/mutant.h"
 #include "compute/network/agent/claim.h"
 #include "compute/network/agent/claim_frame.h"
 #include "compute/network/claim_secret.h"
-#include "compute/network/mutant.h"
 
 /* nftables looks up no constant in a set, but it does look up an expression that always has that value. */
 #define KEY "meta mark & 0 | %" PRIu32
@@ -43,7 +43,7 @@ void want_claim(struct want_draft *d, const Rs__NeutronPort *port, struct want_p
         return;
     /* A router that returns to this host has a new revision, and so is connected again. */
     made->key = (uint32_t)XXH3_64bits_withSeed(owner->key, strlen(owner->key), owner->mod_revision) | 1;
-    if (!made->up || made->coming || !is_physical(made->uplink) || compute_mutant("router-unclaimed"))
+    if (!made->up || made->coming || !is_physical(made->uplink) || named_mutant("router-unclaimed"))
         return;
     made->revision = owner->mod_revision;
     made->claim_key = key_of(d, owner);

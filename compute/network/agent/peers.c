@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "compute/network/agent/echo.h"
 #include "compute/network/agent/gateways.h"
@@ -13,7 +14,6 @@
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
-#include "compute/network/mutant.h"
 
 COUNTER(network_fences, "Times that this host stopped its HA routers because it was cut off.");
 
@@ -190,7 +190,7 @@ static void judge(struct peers *p)
 
     if (p->fenced_at_us > now_us) /* The clocks were set back. */
         p->fenced_at_us = now_us;
-    if (!a->fenced && !in_touch && !has_majority(p, FENCE_PROBES) && !compute_mutant("router-unfenced")) {
+    if (!a->fenced && !in_touch && !has_majority(p, FENCE_PROBES) && !named_mutant("router-unfenced")) {
         log_warn("network.fenced",
                  "why=\"this host reaches neither most other hosts nor the control store\"");
         counter_inc(network_fences);

@@ -5,7 +5,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
-#include "compute/network/mutant.h"
+#include "base/mutant.h"
 #include "compute/server/life/relocate.h"
 
 COUNTER(server_crashes, "Guests that crashed, as counted by the proxy that dealt with them.");
@@ -79,7 +79,7 @@ static int decide(struct work *w, struct txn *txn, Rs__NovaServer *s, const void
 
 int crash_restart(struct work *w)
 {
-    int rc = compute_mutant("crash-only-named") ? -EAGAIN : life_change(w, decide, NULL);
+    int rc = named_mutant("crash-only-named") ? -EAGAIN : life_change(w, decide, NULL);
 
     if (rc)
         return rc == -E_STALE ? 0 : rc;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "compute/network/mutant.h"
+#include "base/mutant.h"
 #include "compute/server/life/lease.h"
 
 enum { DISK_USERS_MAX = 64 };   /* Servers with one volume: as many as it has attachments. */
@@ -243,7 +243,7 @@ int life_read_server(struct nova *nova, const char *id, struct arena *arena, con
 /* Here, or nowhere: 0. '*ret_late': it is just migrating to this host. */
 static int judge(const char *here, const Rs__NovaServer *s, bool *ret_late, struct error *err)
 {
-    if (s->host[0] == '\0' || strcmp(s->host, here) == 0 || compute_mutant("disk-any-host"))
+    if (s->host[0] == '\0' || strcmp(s->host, here) == 0 || named_mutant("disk-any-host"))
         return 0;
     *ret_late = s->job == RS__NOVA_JOB__NOVA_MIGRATE_LIVE && (s->step == 1 || s->step == 2) && strcmp(s->target_host, here) == 0;
     return *ret_late ? 0 : error_set(err, -EBUSY, "server %s has it, on %s", s->id, s->host);

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "compute/network/agent/gate.h"
-#include "compute/network/mutant.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 
@@ -210,7 +210,7 @@ WAITS static int renew(struct lease *l)
     struct terms next = choose_terms(l);
     next.stopped = l->stored.stopped && !l->serving_since; /* The start may yet be interrupted. */
     int64_t until = began + (next.stopped ? LEASE_STOPPED_S : LEASE_S) * NS_PER_S;
-    if (compute_mutant("gate-late"))
+    if (named_mutant("gate-late"))
         until += LEASE_S * NS_PER_S;
     rc = set_gate(l, l->stored.count || next.count ? until : TASK_FOREVER);
     l->proposed = rc ? (struct terms){0} : next;
@@ -562,7 +562,7 @@ void lease_stop(struct nova *nova)
         forget_crashes(l);
         if ((l->written || l->stored.count) && !was_fenced(l) && !is_forced_down(l))
             extend_for_stop(l);
-        if (compute_mutant("stop-promises-long"))
+        if (named_mutant("stop-promises-long"))
             l->long_promises_until = now_of(l) + LEASE_STOPPED_S * NS_PER_S;
         lease_note_save(l);
     }

@@ -1,8 +1,8 @@
 /* The state of the compute hosts for commands, health checks and the dashboard. See hosts_admin.h. */
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "compute/network/fence.h"
-#include "compute/network/mutant.h"
 #include "compute/placement/claim.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/pci.h"
@@ -127,7 +127,7 @@ static json_t *host_json(struct nova *nova, const Rs__NovaHost *host, struct are
     const struct mirror *mirror = &nova->rest.mirror;
     bool up = is_up(mirror, host), fences = host_fences_itself(mirror, host->name);
     const char *state = up ? "up" : host_is_fenced(mirror, host->name) ? "fenced" : "down";
-    bool lost = report_host_is_lost(nova, host) && !compute_mutant("stranded-unnamed");
+    bool lost = report_host_is_lost(nova, host) && !named_mutant("stranded-unnamed");
     json_t *json =
         json_pack("{s:s, s:I, s:s, s:b, s:b, s:I}", "name", host->name, "node", (json_int_t)host->node,
                   "state", state, "disabled", host->disabled, "fencing", fences, "servers",

@@ -1,6 +1,6 @@
 /* This host's word for others: it vouches for those that cannot renew their leases, and testifies against those
  * that have gone silent. It never does both for one revision of a lease. */
-#include "compute/network/mutant.h"
+#include "base/mutant.h"
 #include "compute/server/life/lease_private.h"
 
 static bool has_node(const uint32_t *nodes, size_t count, uint32_t node)
@@ -63,7 +63,7 @@ static bool needs_no_promise(const struct lease *l, const Rs__NovaLease *lease)
 void witness_review_promises(struct lease *l, int64_t began)
 {
     if (began >= l->long_promises_until || began <= l->long_promise_at || lease_is_hidden(l) ||
-        compute_mutant("stop-promises-long"))
+        named_mutant("stop-promises-long"))
         return;
     for (struct sighting *seen = l->nova->life->sightings; seen && !l->counts_renewals; seen = seen->next)
         seen->renewals = 0;
@@ -126,7 +126,7 @@ int64_t lease_promised_to_all(const struct lease *l)
 
 int64_t lease_excuses_until(const struct lease *l)
 {
-    if (compute_mutant("outage-unexcused"))
+    if (named_mutant("outage-unexcused"))
         return 0;
     return l && l->outage_at ? l->outage_at + LEASE_S * NS_PER_S : 0;
 }

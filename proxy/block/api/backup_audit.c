@@ -4,9 +4,9 @@
 
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/mutant.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
-#include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 #include "proxy/target/verification.h"
 #include "proxy/target/pool.h"
@@ -104,7 +104,7 @@ WAITS static void audit(struct audit *a)
     a->unknown = 0;
     if (rc == -ENOENT || rc == -EEXIST)
         rc = 0;
-    if (rc == 0 && (owned || held.any) && !target_mutant("records-trusted"))
+    if (rc == 0 && (owned || held.any) && !named_mutant("records-trusted"))
         rc = backup_catalog_reconcile(a->cinder, a->target, owned, &a->unknown, &a->err);
     if (task_cancelled())
         return;

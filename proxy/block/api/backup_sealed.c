@@ -3,11 +3,11 @@
  * The backups of one volume in one place are made in order, each on top of the one before, whose snapshot it then
  * replaces. If that one cannot be read, or its series is known to be damaged, a full backup starts a new series. */
 #include "base/log.h"
+#include "base/mutant.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"
-#include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 
 enum { DOCUMENT_ARENA = 2 * BACKUP_DOCUMENT_MAX };
@@ -415,7 +415,7 @@ WAITS static int prune_at_target(struct backup_job *j, struct backup_access *acc
     struct backup_records records;
     int rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_FREE, err);
 
-    if (rc == 0 || target_mutant("owner-ignored"))
+    if (rc == 0 || named_mutant("owner-ignored"))
         rc = list_series(j, &records);
     if (rc == 0)
         rc = backup_prune_at_target(&access->tools, &access->place, &records, err);

@@ -10,9 +10,9 @@
 #include "base/counter.h"
 #include "base/log.h"
 #include "base/loops.h"
+#include "base/mutant.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/message.h"
-#include "proxy/target/mutant.h"
 #include "proxy/target/state.h"
 #include "proxy/target/verification.h"
 
@@ -110,7 +110,7 @@ static int write_outcome(struct rest_call *call)
         if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
             return 0;
         settle_passed(b, outcome->began_at, rest_now_us(call));
-    } else if (outcome->kind == DAMAGED && target_mutant("damage-unmarked")) {
+    } else if (outcome->kind == DAMAGED && named_mutant("damage-unmarked")) {
         backup_set_intact(b, rest_now_us(call));
     } else if (outcome->kind == DAMAGED && !restoring) {
         backup_set_damaged(call->txn, b, writing->news);

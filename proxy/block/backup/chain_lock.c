@@ -2,11 +2,11 @@
  *
  * The bucket's default retention locks an object from the time it is written, but later backups need it for longer.
  * Extending all of them takes two requests each, so they get some slack, which spares the next backups that work. */
+#include "base/mutant.h"
 #include "base/task_each.h"
 #include "proxy/aws/xml.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/target/lock.h"
-#include "proxy/target/mutant.h"
 
 enum { LOCKS_AT_ONCE = 8 };
 
@@ -82,7 +82,7 @@ int backup_lock(const struct backups *b, const struct backup_place *place, struc
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
     struct slice name = manifest_name(place, &arena);
     int rc = target_retention_read(b->target, name, &arena, &own, err);
-    if (rc == 0 && own.until_us && !target_mutant("lock-ends"))
+    if (rc == 0 && own.until_us && !named_mutant("lock-ends"))
         rc = lock_chain(b, place, parent, own, io_until_us, &arena, err);
     else
         *io_until_us = 0;

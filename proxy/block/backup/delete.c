@@ -5,8 +5,8 @@
  * as long as its parent's manifest is there. */
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "proxy/block/backup/private.h"
-#include "proxy/target/mutant.h"
 
 enum { NEEDED_MAX = 32768 }; /* Backups of one series whose objects are in use. */
 
@@ -189,7 +189,7 @@ int backup_prune_at_target(const struct backups *b, const struct backup_place *p
     int rc = manifests && data ? remove_one(&r, manifest_name(place, &arena), 0, err) : -ENOMEM;
     if (rc == 0 && records->restore)
         rc = listing_check(b, records->restore, err);
-    if (rc == 0 && !target_mutant("listing-trusted"))
+    if (rc == 0 && !named_mutant("listing-trusted"))
         rc = read_recorded(&r, err);
     if (rc == 0)
         rc = store_of(b)->each(b, place, manifests, read_listed, &r, err);

@@ -4,8 +4,8 @@
  * or cut older objects. One listing of the series takes far fewer requests than asking for each of them. */
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "proxy/block/backup/private.h"
-#include "proxy/target/mutant.h"
 
 enum { LISTED_MAX = 1 << 25 }; /* Objects of one chain. */
 
@@ -116,7 +116,7 @@ int inventory_check(const struct backups *b, const struct backup_place *place,
         int rc = stored_find(b, &at, part_name(&at, index->number, arena), arena, &object, err);
         if (rc)
             return rc;
-        if (object.size < end[link] && !target_mutant("cut-inherited"))
+        if (object.size < end[link] && !named_mutant("cut-inherited"))
             return error_set(err, -E_CORRUPT, "part %u of the earlier backup %.*s is cut off", index->number,
                              SLICE_ARG(at.prefix));
     }

@@ -5,10 +5,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/text.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/target/client.h"
-#include "proxy/target/mutant.h"
 
 enum {
     PIECE_BYTES = 5 * 1024 * 1024, /* The least that S3 takes. */
@@ -199,7 +199,7 @@ WAITS static int put_finish(const struct backups *b, const struct backup_place *
         rc = target_pool_take(b->target, &client, err);
     if (rc)
         return rc;
-    if (!target_mutant("put-trusted"))
+    if (!named_mutant("put-trusted"))
         rc = target_confirm(client, (const char *)u->name.data, u->total, err);
     return target_pool_give(b->target, client, rc, err);
 }

@@ -8,8 +8,8 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/mutant.h"
 #include "proxy/block/disk/private.h"
-#include "proxy/target/mutant.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_opens, "Disks opened for writing.");
@@ -244,7 +244,7 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     }
     for (uint32_t i = 0; i < about.blocks; i++)
         memcpy(draft_block(draft, draft->blocks + i), blocks.data + (size_t)i * BLOCK_BYTES, BLOCK_BYTES);
-    if (!target_mutant("replay-skipped"))
+    if (!named_mutant("replay-skipped"))
         rc = move_records(&about, place_make(draft->number, draft->blocks), &records);
     draft->blocks += about.blocks;
     draft->record_bytes += (uint32_t)records.size;

@@ -1,15 +1,15 @@
-/* proxy/target/mutant.h - deliberately broken variants of backups and replication, to test their model test.
+/* base/mutant.h - deliberately broken variants, to test the simulator and the model tests.
  *
  * Only a build with -DRINGSTACK_MUTANTS has them, and $RINGSTACK_MUTANT names the one that runs.
- * `make backup-mutants` expects tests/long/backup_model_test.py or protection_model_test.py to find each. */
-#ifndef PROXY_TARGET_MUTANT_H
-#define PROXY_TARGET_MUTANT_H
+ * `make sim-mutants` must find those that cmd/sim.c lists, and `make backup-mutants` all others. */
+#ifndef BASE_MUTANT_H
+#define BASE_MUTANT_H
 
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
-static inline bool target_mutant(const char *name)
+static inline bool named_mutant(const char *name)
 {
 #ifdef RINGSTACK_MUTANTS
     const char *chosen = getenv("RINGSTACK_MUTANT");
