@@ -18,6 +18,7 @@
 #include "tools/sim/objects.h"
 #include "tools/sim/classes.h"
 #include "tools/sim/outage.h"
+#include "storage/device/pace.h"
 #include "storage/gc/gc.h"
 #include "storage/row/row_turn.h"
 #include "storage/repair/mend.h"
@@ -248,6 +249,8 @@ static WAITS void boot(void *arg)
         .disk_segment_bytes = cluster->options.aged ? 192 * 1024 : 512 * 1024,
         .disk_segments = cluster->options.aged ? 2 : 4,
     };
+    if (cluster->options.timed && cluster->options.disks)
+        options.disk_segment_bytes = 2 * 1024 * 1024;   /* For batches of the full size. */
     if (cluster->options.cluster_time)
         clocks_start(life);
     int rc = moves_follow(life);
@@ -280,6 +283,12 @@ static WAITS void boot(void *arg)
         cluster->started(node, cluster->started_arg);
 }
 
+bool cluster_is_hard_disk(void *life, uint16_t device)
+{
+    (void)device;
+    return ((const struct life *)life)->node->cluster->hardware.drive.seek_us > 0;
+}
+
 static void loops_begin(struct life *life)
 {
     const struct cluster *cluster = life->node->cluster;
@@ -295,6 +304,7 @@ static void loops_begin(struct life *life)
             storage_service_join(loop->service, life->loop[0].service);
         loop->rows = row_client_new(loop->rpc, &life->hlc);
         assert(loop->rows);
+        paces_classify(row_client_paces(loop->rows), cluster_is_hard_disk, life);
         if (cluster->no_turns)
             row_turns_ignore(loop->rows);
     }
@@ -315,6 +325,8 @@ void cluster_start(struct cluster *cluster, uint32_t id)
     life->env.wall_ahead = node->wall_ahead;
     life->env.drift_ppm = node->drift_ppm;
     life->env.faults = node->faults;
+    life->env.speed = &cluster->hardware.drive;
+    life->env.steady = cluster->options.timed;
     life->node = node;
     life->number = node->lives;
     motion_begin(life);
@@ -357,6 +369,15 @@ void cluster_set_clock(struct cluster *cluster, uint32_t id, int64_t ahead_ns, i
     }
 }
 
+void cluster_pause_repair(struct cluster *cluster, bool paused)
+{
+    cluster->repair_paused = paused;
+    for (uint32_t i = 1; i <= cluster->options.nodes; i++) {
+        mend_pause(cluster->node[i].life->mend, paused);
+        mend_start(cluster->node[i].life->mend);
+    }
+}
+
 static bool in_service(const struct life *life)
 {
     return life && life->up && life->device->state == DEVICE_IN_SERVICE;
@@ -375,6 +396,7 @@ void cluster_heal(struct cluster *cluster)
 {
     sim_note(&cluster->sim, "healing");
     net_sim_heal(&cluster->net);
+    hardware_limit_links(&cluster->hardware, &cluster->net);
     for (uint32_t i = 1; i <= cluster->options.nodes; i++) {
         struct cluster_node *node = &cluster->node[i];
 
@@ -427,6 +449,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
     memset(cluster, 0, sizeof *cluster);
     assert(options->nodes <= CLUSTER_NODES_MAX);
     cluster->options = *options;
+    cluster->seed = seed;
     cluster->several_loops = seed % 3 == 0;
     sim_init(&cluster->sim, seed);
     cluster->sim.verbose = verbose;
@@ -449,7 +472,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
             add_policy(cluster, "ec-4-2");
     }
     motion_init(cluster);
-    if (options->disks)
+    if (options->disks && !options->timed)
         limits_shrink(cluster);
     for (uint32_t i = 1; i <= options->nodes; i++) {
         struct cluster_node *node = &cluster->node[i];

@@ -100,6 +100,7 @@ struct cluster_options {
     bool     objects;                 /* With blobs and the object service. */
     bool     disks;                   /* With virtual disks; needs 'objects'. */
     bool     aged;                    /* Their limits suit a disk of some MiB that is never at rest. */
+    bool     timed;                   /* The script chooses the hardware. Limits are the product's, and no loop stalls. */
     uint64_t disk_bytes;
     bool     uneven;                  /* Until healing, drives are smaller, each of its own size and fill level. */
     bool     hosts;                   /* Drives are in three to five machines: tools/sim/hosts.h. */
@@ -131,6 +132,8 @@ struct cluster {
     struct sim             sim;
     struct net_sim         net;
     struct cluster_options options;
+    uint64_t               seed;
+    struct hardware        hardware;
     struct cluster_node    node[CLUSTER_NODES_MAX + 1];   /* By id. */
     struct ring           *index3, *index5;   /* The newest. */
     struct ring          **old_rings;         /* tools/sim/moves.c */
@@ -164,9 +167,11 @@ void cluster_done(struct cluster *cluster);
 void cluster_start(struct cluster *cluster, uint32_t node);               /* A node that is down. */
 void cluster_kill(struct cluster *cluster, uint32_t node, bool power_cut); /* A node that is not. */
 void cluster_set_clock(struct cluster *cluster, uint32_t node, int64_t ahead_ns, int64_t drift_ppm);
+void cluster_pause_repair(struct cluster *cluster, bool paused);   /* All nodes are up. A walk follows the pause. Also in tasks. */
 /* Ends every fault: network, clocks, slow and failing disks; starts what is down
  * and restarts nodes whose device is out of service. */
 void cluster_heal(struct cluster *cluster);
+bool cluster_is_hard_disk(void *life, uint16_t device);
 uint32_t cluster_up(const struct cluster *cluster);   /* Nodes with an open device in service. */
 /* Shards of which the devices in service hold different rows; negative: it can't be told. */
 WAITS int cluster_unequal(struct cluster *cluster);

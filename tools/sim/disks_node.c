@@ -83,6 +83,7 @@ WAITS void disks_start(struct life *life)
         .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
         .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
         .loops = loops, .await_upgrade = cluster->sim.now < cluster->upgraded_at,
+        .cache_bytes = cluster->options.timed ? 1024 * 1024 : 0,   /* Timed reads must reach the drives. */
     };
     for (uint32_t i = 1; i < life->loops; i++)
         loops[options.loop_count++] = (struct disk_loop) { &life->env.env, life->loop[i].rpc, life->loop[i].rows, life->loop[i].blobs };

@@ -8,6 +8,8 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
 
 #include "base/worker.h"
 #include "base/counter.h"
@@ -19,6 +21,8 @@ struct file_sim {
     struct file   file;
     struct inode *inode;
     struct drive  *disk;
+    uint64_t      path_hash;
+    uint32_t      drive_index;
 };
 
 static struct env_sim *sim_of(struct env *env)
@@ -80,27 +84,32 @@ static WAITS void delay(struct env_sim *e, uint64_t us_min, uint64_t us_max)
     env_sim_await_drive(e);
 }
 
-static WAITS void queue_on_drive(const struct file *file, const struct iovec *iov, int count, uint64_t offset)
-{
-    struct env_sim *e = sim_of(file->env);
-    uint64_t        size = 0;
-
-    if (e->faults.bytes_per_s == 0)
-        return;
-    for (int i = 0; i < count; i++)
-        size += iov[i].iov_len;
-    if (e->drive_free_at < e->sim->now)
-        e->drive_free_at = e->sim->now;
-    if (offset != e->head_offset)
-        e->drive_free_at += e->faults.seek_us * NS_PER_US;
-    e->drive_free_at += (int64_t)(size * NS_PER_S / e->faults.bytes_per_s);
-    e->head_offset = offset + size;
-    sim_pause(e->sim, e->drive_free_at - e->sim->now);
-}
-
 static struct file_sim *file_of(struct file *file)
 {
     return (struct file_sim *)file;
+}
+
+static uint32_t drive_index_of(const char *path)
+{
+    const char *slash = strchr(path, '/');
+
+    return slash ? (uint8_t)slash[1] % SIM_DRIVES_MAX : 0;
+}
+
+static WAITS void queue_on_drive(struct file *file, const struct iovec *iov, int count, uint64_t offset)
+{
+    struct env_sim        *e = sim_of(file->env);
+    const struct file_sim *f = file_of(file);
+    struct drive_speed     speed = { e->faults.bytes_per_s, e->faults.seek_us, 1 };
+    uint64_t               size = 0;
+
+    if (speed.bytes_per_s == 0 && e->speed)
+        speed = *e->speed;
+    if (speed.bytes_per_s == 0)
+        return;
+    for (int i = 0; i < count; i++)
+        size += iov[i].iov_len;
+    sim_pause(e->sim, drive_backlog_add(&e->backlog[f->drive_index], &speed, e->sim->now, f->path_hash, offset, size) - e->sim->now);
 }
 
 static WAITS int op_open(struct env *env, const char *path, int flags, struct file **ret_file)
@@ -119,7 +128,8 @@ static WAITS int op_open(struct env *env, const char *path, int flags, struct fi
         return rc;
     f = calloc(1, sizeof *f);
     assert(f);
-    *f = (struct file_sim) { .file = { .env = env }, .inode = inode, .disk = e->disk };
+    *f = (struct file_sim) { .file = { .env = env }, .inode = inode, .disk = e->disk,
+                             .path_hash = XXH3_64bits(path, strlen(path)), .drive_index = drive_index_of(path) };
     *ret_file = &f->file;
     return 0;
 }
@@ -339,7 +349,7 @@ static void op_post(struct env *env, struct worker_job *job)
     struct posted *posted = malloc(sizeof *posted);
 
     assert(posted);
-    *posted = (struct posted) { job, (int64_t)rng_below(rng, rng_below(rng, POST_STALL_ONE_IN) ? POST_NS : POST_STALL_NS) };
+    *posted = (struct posted) { job, (int64_t)rng_below(rng, rng_below(rng, POST_STALL_ONE_IN) || sim_of(env)->steady ? POST_NS : POST_STALL_NS) };
     int rc = env_spawn(env, "post", post_task, posted);
     if (rc == 0)
         return;

@@ -8,6 +8,7 @@
 #define SIM_ENV_SIM_H
 
 #include "tools/sim/drive.h"
+#include "tools/sim/hardware.h"
 #include "tools/sim/sim.h"
 
 /* What may go wrong with the disk of a node, per million operations, and how slow it is. */
@@ -17,11 +18,13 @@ struct disk_faults {
     uint32_t slow_ms_max;
     int64_t  hang_since, hang_until;   /* Virtual time. No change completes meanwhile, ... */
     bool     reads_hang;               /* ... and perhaps no read either. */
-    uint64_t bytes_per_s;       /* Reads and writes queue in order at this rate; 0: no limit, and no seeks. */
+    uint64_t bytes_per_s;       /* Takes the place of the hardware's speed, with one channel; 0: it does not. */
     uint32_t seek_us;           /* For each that does not begin where the last one ended. */
 };
 
 #define SIM_EPOCH_S INT64_C(1790000000)   /* True time when a run begins: some day in 2026. */
+
+enum { SIM_DRIVES_MAX = 16 };   /* Each of srv/a, srv/b and so on is a drive with a backlog of its own. */
 
 struct env_sim {
     struct env          env;       /* First. */
@@ -32,8 +35,9 @@ struct env_sim {
     int64_t             born;      /* Virtual time; the node's own monotonic clock starts anywhere. */
     int64_t             wall_ahead;   /* Wall clock minus true time, ns; may be changed at any time (a jump). */
     int64_t             drift_ppm;    /* And it runs too fast by this. */
-    int64_t             drive_free_at;   /* When the queued reads and writes are done, ... */
-    uint64_t            head_offset;     /* ... and where the last one ends, in whichever file. */
+    const struct drive_speed *speed;  /* Of each drive; NULL: no limit. */
+    struct drive_backlog backlog[SIM_DRIVES_MAX];
+    bool                steady;       /* Its loops never stall. */
 };
 
 /* The group is &env->env.group. */

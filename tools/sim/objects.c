@@ -66,7 +66,7 @@ void objects_start(struct life *life)
     struct cluster               *cluster = life->node->cluster;
     struct blob_directory         directory = { .ctx = life, .policy = directory_policy, .ring = directory_ring,
                                                 .device_up = directory_device_up, .device_room = directory_device_room,
-                                                .device_told_space = directory_device_told_space };
+                                                .device_told_space = directory_device_told_space, .hard_disk = cluster_is_hard_disk };
     struct object_service_options options;
     struct error                  err;
 

@@ -221,8 +221,8 @@ static WAITS int commit(struct run *run, struct life *life, struct object_put *p
 }
 
 /* kind: WRITE, or SWAP with what is expected. */
-static WAITS void do_put(struct run *run, struct life *life, uint32_t client, uint32_t key, enum history_kind kind,
-                         uint64_t expected, uint64_t size)
+static WAITS int do_put(struct run *run, struct life *life, uint32_t client, uint32_t key, enum history_kind kind,
+                        uint64_t expected, uint64_t size)
 {
     int64_t                 deadline = deadline_of(life);
     uint64_t                id = history_value(&run->history);
@@ -256,7 +256,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
             condition.match[0] = slice_str(content_of(run, expected)->etag);
         }
         op = run_begin(run, client, key, kind, id, expected);
-        rc = commit(run, life, put, key, id, kind == HISTORY_SWAP ? &condition : NULL, deadline, &container, &err);
+        rc = commit(run, life, put, key, id, kind == HISTORY_SWAP ? &condition : NULL, deadline_of(life), &container, &err);
         run_end(run, op, s3_outcome(rc), 0, rc);
     }
     if (rc < 0 && rc != -E_CONDITION)
@@ -265,6 +265,7 @@ static WAITS void do_put(struct run *run, struct life *life, uint32_t client, ui
     object_put_free(put);
     arena_done(&arena);
     container_unref(container);
+    return rc;
 }
 
 static WAITS void do_delete(struct run *run, struct life *life, uint32_t client, uint32_t key)
@@ -388,9 +389,9 @@ WAITS void objects_step_blobs(struct run *run, struct life *life, uint32_t clien
     do_put(run, life, client, key, HISTORY_WRITE, 0, blob_size(run, policy_of(run, key)));
 }
 
-WAITS void objects_put(struct run *run, struct life *life, uint32_t key, uint64_t size)
+WAITS int objects_put(struct run *run, struct life *life, uint32_t key, uint64_t size)
 {
-    do_put(run, life, 0, key, HISTORY_WRITE, 0, size);
+    return do_put(run, life, 0, key, HISTORY_WRITE, 0, size);
 }
 
 WAITS int objects_verify(struct run *run, struct life *life, uint32_t key)

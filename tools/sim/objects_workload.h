@@ -15,6 +15,6 @@ WAITS int objects_orphans(struct run *run, struct life *life);
 
 /* Each blob that a key names now. Ends at the first failure. */
 WAITS int objects_each_blob(struct run *run, struct life *life, WAITS int (*visit)(void *ctx, const Rs__Extent *extent), void *ctx);
-WAITS void objects_put(struct run *run, struct life *life, uint32_t key, uint64_t size);
+WAITS int objects_put(struct run *run, struct life *life, uint32_t key, uint64_t size);
 
 #endif

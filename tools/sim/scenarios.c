@@ -9,6 +9,7 @@
 #include "tools/sim/garbage.h"
 #include "tools/sim/hosts.h"
 #include "tools/sim/motion.h"
+#include "tools/sim/neighbours.h"
 #include "tools/sim/objects_workload.h"
 #include "tools/sim/rows.h"
 #include "tools/sim/rows_cuts.h"
@@ -525,9 +526,16 @@ const struct scenario scenarios[] = {
         .name = "nodes", .summary = "the same; also frozen nodes, uneven partitions and wrong clocks",
         .whole_nodes = true, .faults = FAULT_KILL | FAULT_POWER | FAULT_FREEZE | FAULT_PARTITION | FAULT_CLOCK, .steps = 12,
     },
+    {
+        .name = "neighbours", .summary = "small requests, bulk transfers and jobs share drives and links; a step is 1 MiB of bulk work",
+        .options = { .nodes = 3, .row_replicas = 3, .objects = true, .disks = true, .timed = true, .disk_bytes = UINT64_C(64) << 30,
+                     .journal_segment_bytes = 512 * 1024, .journal_segments = 3, .volume_bytes = 256 * 1024 * 1024, .gc_ms = 15000 },
+        .script = neighbours_run, .keys = NEIGHBOURS_KEYS, .steps = 64, .prepare = objects_prepare,
+        .verify = objects_verify, .free_workload = s3_workload_free,
+    },
     {   /* The last two: see scenario_of() in cmd/sim.c. */
         .name = "repair-slow", .summary = "a drive is refilled, returns or joins behind a slow link, or is slow itself; a step is 1 MiB of objects",
-        .options = { OBJECT_NODES(5), .gc_ms = 1000, .policies = { "replicated-3", "ec-2-2" } },
+        .options = { OBJECT_NODES(5), .timed = true, .gc_ms = 1000, .policies = { "replicated-3", "ec-2-2" } },
         .faults = FAULT_BREAK, .script = slow_repair_run, .keys = SLOW_REPAIR_KEYS, .steps = 40, .prepare = objects_prepare,
         .verify = objects_verify, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
     },

@@ -116,15 +116,6 @@ WAITS static void count_need(void *arg)
 
 /* --- Making work. --- */
 
-static void pause_repair(struct cluster *cluster, bool paused)
-{
-    cluster->repair_paused = paused;
-    for (uint32_t i = 1; i <= cluster->options.nodes; i++) {
-        mend_pause(cluster->node[i].life->mend, paused);
-        mend_start(cluster->node[i].life->mend);
-    }
-}
-
 static void set_away(struct run *run, bool away)
 {
     if (away)
@@ -154,7 +145,7 @@ static void make_work(struct trial *trial)
         motion_steward(run);
         pass(run, NOTICE_S);
     }
-    pause_repair(&run->cluster, true);
+    cluster_pause_repair(&run->cluster, true);
     if (trial->job == JOB_RETURN)
         set_away(run, true);
     run_task(trial, store_objects);
@@ -219,6 +210,7 @@ static void judge_stall(struct run *run)
     if (!is_stalled(cluster))
         sim_fail(&cluster->sim, "no data reaches node %u, and no repair is called stalled", run->weak);
     net_sim_heal(&cluster->net);
+    hardware_limit_links(&cluster->hardware, &cluster->net);
     pass(run, TIME_OUT_S + 6 * NOTICE_S);
     if (is_stalled(cluster))
         sim_fail(&cluster->sim, "repair is still called stalled after the link was mended");
@@ -279,7 +271,7 @@ void slow_repair_run(struct run *run)
     double ideal_s = draw_limits(&trial);
     for (uint32_t i = 1; i <= cluster->options.nodes; i++)
         cluster->net.port[i].payload_in = 0;
-    pause_repair(cluster, false);
+    cluster_pause_repair(cluster, false);
     if (need.bytes && rng_chance(run_rng(run), 1, 8)) {
         judge_stall(run);
         return;
