@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/conn_private.h"
+#include "base/conn_tcp.h"
 #include "base/counter.h"
 #include "base/log.h"
 
@@ -542,6 +543,11 @@ void conn_widen(struct conn *conn, int bytes)
     /* The first needs CAP_NET_ADMIN; the second stops at net.core.wmem_max. */
     if (setsockopt(conn->pfd.fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes) != 0)
         setsockopt(conn->pfd.fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
+}
+
+int conn_socket(const struct conn *conn)
+{
+    return conn->pfd.fd;
 }
 
 bool conn_is_tls(const struct conn *conn)

@@ -42,8 +42,7 @@ int conn_write_patiently(struct conn *conn, const struct iovec *iov, int count, 
     return rc;
 }
 
-/* Shortens the vector to at most 'size' bytes, and returns its new count. */
-static int iov_truncate(struct iovec *iov, int count, size_t size)
+int iov_truncate(struct iovec *iov, int count, size_t size)
 {
     for (int i = 0; i < count; i++) {
         if (iov[i].iov_len >= size) {

@@ -15,4 +15,7 @@ enum { CONN_TIMEOUTS_MAX = 15 };
 WAITS int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size_t step_bytes,
                            int64_t timeout_ns, uint64_t *io_sent);
 
+/* Shortens the vector to at most 'size' bytes, and returns its new count. */
+int iov_truncate(struct iovec *iov, int count, size_t size);
+
 #endif

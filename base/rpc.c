@@ -54,7 +54,7 @@ static void answer_local(struct rpc *rpc, uint64_t call_id, int code, bool sent,
         return;
     }
     if (relayed_to && reply)
-        rpc_call_timed(rpc, call);
+        rpc_call_timed(rpc, call, reply->payload_bytes);
     rpc_call_land(rpc, call, code, sent, text, reply);
     rpc_peer_pump(rpc, relayed_to);
 }
@@ -154,6 +154,7 @@ static void serve(void *arg)
     *(serving->prev ? &serving->prev->next : &rpc->serving_first) = serving->next;
     if (serving->next)
         serving->next->prev = serving->prev;
+    rpc_quota_give(&rpc->handlers, serving->request.flow, 1);
     if (--rpc->serving == 0 && rpc->refusing)
         waitq_wake_all(&rpc->idle_q);
     serving_end(rpc, serving, rc, reply, rc == 0 ? "" : err.text[0] ? err.text : error_text(rc));
@@ -166,7 +167,7 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
     struct rpc_serving *serving;
     int                 rc;
 
-    if (rpc->refusing || rpc->serving >= RPC_SERVING_MAX) {
+    if (rpc->refusing || !rpc_quota_admits_task(&rpc->handlers, request->flow, RPC_SERVING_MAX)) {
         counter_inc(rpc_serving_refused);
         rpc_message_unref(message);
         return rpc->refusing ? -E_UNAVAILABLE : -E_OVERLOAD;
@@ -194,6 +195,7 @@ int rpc_serve(struct rpc *rpc, const struct rpc_request *request, struct rpc_mes
         return rc;
     }
     rpc->serving++;
+    rpc_quota_take(&rpc->handlers, request->flow, 1);
     serving->task = NULL;
     serving->prev = NULL;
     serving->next = rpc->serving_first;
@@ -249,7 +251,7 @@ static int deliver_reply(struct rpc *rpc, const struct rpc_header *header, struc
         return 0;
     }
     peer = call->peer;
-    rpc_call_timed(rpc, call);
+    rpc_call_timed(rpc, call, header->head_size + header->payload_size);
     if (text.size)
         memcpy(words, text.data, text.size);
     words[text.size] = '\0';
@@ -347,7 +349,7 @@ struct rpc *rpc_free(struct rpc *rpc)
 
         if (!peer)
             continue;
-        assert(peer->waiting.count == 0);
+        assert(peer->tiny.waiting.count == 0 && peer->large.waiting.count == 0);
         while (peer->flying.first) {
             assert(!peer->flying.first->fan);
             rpc_call_land(rpc, peer->flying.first, -ECANCELED, true, "", NULL);

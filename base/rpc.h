@@ -14,7 +14,7 @@
  * simulator) more times, and a call without an answer has an unknown outcome.
  *
  * Flow control is by credit: RPC_INFLIGHT_MAX calls and RPC_INFLIGHT_BYTES of
- * payload to a peer may be unanswered; more wait their turn in order, or fail
+ * payload to a peer may be unanswered in each class; more wait their project's turn, or fail
  * with -E_OVERLOAD when RPC_WAITING_MAX already wait. Calls to the own node need
  * no credit (a handler may call its own node, and would wait for itself); for
  * them RPC_SERVING_MAX is the bound. A call whose fan was closed keeps its credit
@@ -42,7 +42,7 @@ enum {
     RPC_INFLIGHT_MAX = 1024,
     RPC_INFLIGHT_BYTES = 64 * 1024 * 1024,
     RPC_WAITING_MAX = 4096,
-    RPC_SERVING_MAX = 8192,               /* Handlers running; more answer -E_OVERLOAD. */
+    RPC_SERVING_MAX = 8192,               /* Handlers running; more answer -E_OVERLOAD. By class: base/rpc_quota.h. */
     RPC_HOPS_MAX = 16384,                 /* Calls that one end has passed to others of its process. */
     RPC_RELAYS_MAX = 4096,                /* Calls that the first end makes for the others. */
     RPC_MESSAGE_ARENA_MAX = 16 * 1024 * 1024   /* A head of RPC_HEAD_MAX, unpacked; bytes. */
@@ -140,6 +140,8 @@ struct rpc_frame {
     uint64_t               tail;        /* Checksum after the payload. */
     uint32_t               lane;        /* Of a reply: that of its request's credential. */
     struct flow            flow;        /* That orders it on a link: flow_of_transfer() of its call's. */
+    bool                   in_order;    /* As in its fan. */
+    int64_t                deadline;    /* A frame that is still queued then is dropped. */
 };
 struct rpc_transport {
     void *ctx;
@@ -177,6 +179,7 @@ struct rpc_fan {
     struct rpc      *rpc;
     int64_t          deadline;
     uint32_t         open, count;    /* Not yet answered; sent in all. */
+    bool             in_order;       /* The caller may set it: small calls stay behind sent ones of their class and project. */
     struct rpc_call *first;          /* Intrusive, owned by rpc.c. */
     struct rpc_call *done_first, *done_last;
     struct waitq     q;
@@ -200,7 +203,7 @@ WAITS int rpc_call(struct rpc *rpc, uint32_t node, uint16_t method, uint64_t epo
 
 uint32_t    rpc_node(const struct rpc *rpc);
 struct env *rpc_env(const struct rpc *rpc);
-/* Round trip seen lately to a node, ns; 0 unknown. For choosing the fastest and for hedging. */
+/* Round trip of recent interactive calls to a node, ns; 0 unknown. For choosing the fastest and for hedging. */
 int64_t rpc_latency(const struct rpc *rpc, uint32_t node);
 /* Has any end had a frame from the node since the last call? Nodes whose ids are far apart may be mixed up. */
 bool rpc_take_heard(struct rpc *first, uint32_t node);

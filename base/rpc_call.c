@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/rpc_order.h"
 #include "base/rpc_private.h"
 
 COUNTER(rpc_calls_local, "Calls to the own node.");
@@ -155,10 +156,22 @@ static struct rpc_peer *peer_get(struct rpc *rpc, uint32_t node)
     return peer;
 }
 
-static bool peer_has_credit(const struct rpc_peer *peer, size_t bytes)
+static struct rpc_window *window_of(const struct rpc_call *call)
 {
-    return peer->flying.count < RPC_INFLIGHT_MAX &&
-           (peer->flying_bytes == 0 || peer->flying_bytes + bytes <= RPC_INFLIGHT_BYTES);
+    return call->bytes <= RPC_TINY_PAYLOAD_BYTES ? &call->peer->tiny : &call->peer->large;
+}
+
+static bool call_has_credit(const struct rpc_call *call)
+{
+    uint64_t flying = window_of(call)->flying_bytes[call->flow.flow_class];
+
+    return window_of(call)->flying_calls[call->flow.flow_class] < RPC_INFLIGHT_MAX &&
+           (flying == 0 || flying + call->bytes <= RPC_INFLIGHT_BYTES);
+}
+
+static bool call_must_wait(const struct rpc_call *call)
+{
+    return window_of(call)->waiting_quota.by_class[call->flow.flow_class] > 0 || !call_has_credit(call);
 }
 
 /* --- The life of a call --- */
@@ -189,7 +202,8 @@ void rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, bool sent, 
     assert(call->state == CALL_FLYING);
     if (call->peer) {
         list_remove(&call->peer->flying, call);
-        call->peer->flying_bytes -= call->bytes;
+        window_of(call)->flying_calls[call->flow.flow_class]--;
+        window_of(call)->flying_bytes[call->flow.flow_class] -= call->bytes;
     }
     slot_give(rpc, call);
     call->reply.message = message;
@@ -199,11 +213,13 @@ void rpc_call_land(struct rpc *rpc, struct rpc_call *call, int code, bool sent, 
         call_drop(rpc, call);
 }
 
-void rpc_call_timed(struct rpc *rpc, const struct rpc_call *call)
+void rpc_call_timed(struct rpc *rpc, const struct rpc_call *call, size_t reply_bytes)
 {
     struct rpc_peer *peer = call->peer;
     int64_t          trip = env_now(rpc->env) - call->sent_at;
 
+    if (flow_of_transfer(call->flow, reply_bytes).flow_class != FLOW_INTERACTIVE)
+        return;   /* Its time tells of our own queues, not of the peer. */
     peer->latency = peer->latency ? peer->latency + (trip - peer->latency) / 8 : trip + 1;
 }
 
@@ -232,6 +248,8 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
     rc = rpc_frame_pack(&header, SLICE_NONE, call->message, &frame, &memory);
     if (rc < 0)
         return rc;
+    frame.in_order = call->fan->in_order;
+    frame.deadline = call->deadline;
     rc = rpc->transport.send(rpc->transport.ctx, call->peer->node, &frame);
     free(memory);
     return rc;
@@ -252,7 +270,8 @@ static void call_launch(struct rpc *rpc, struct rpc_call *call)
     counter_inc(rpc_calls_remote);
     call->state = CALL_FLYING;
     list_push(&call->peer->flying, call);
-    call->peer->flying_bytes += call->bytes;
+    window_of(call)->flying_calls[call->flow.flow_class]++;
+    window_of(call)->flying_bytes[call->flow.flow_class] += call->bytes;
     call->message = rpc_message_unref(call->message);
 }
 
@@ -274,18 +293,31 @@ static void peer_sweep(struct rpc *rpc, struct rpc_peer *peer)
     }
 }
 
-/* Credit may have come back: sends what waits, in order. */
-void rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer)
+static void launch_waiting(struct rpc *rpc, struct rpc_window *window)
 {
-    if (!peer || peer->pumping)
-        return;
-    peer->pumping = true;   /* A transport may fail at once and come back here. */
-    while (peer->waiting.first && peer_has_credit(peer, peer->waiting.first->bytes)) {
-        struct rpc_call *call = peer->waiting.first;
+    for (uint32_t classes = FAIR_ALL_CLASSES; window->waiting.waiting & classes;) {
+        struct fair_item *turn = fair_queue_peek(&window->waiting, classes);
+        struct rpc_call  *call = (struct rpc_call *)(void *)((char *)turn - offsetof(struct rpc_call, turn));
 
-        list_remove(&peer->waiting, call);
+        if (!call_has_credit(call)) {
+            classes &= ~(1U << call->flow.flow_class);
+            continue;
+        }
+        fair_queue_take(&window->waiting, turn);
+        rpc_quota_give(&window->waiting_quota, call->flow, 1);
         call_launch(rpc, call);
     }
+}
+
+/* Credit may have come back: sends what waits, the projects in turn. */
+void rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer)
+{
+    if (!peer || peer->pumping || peer->tiny.waiting.count + peer->large.waiting.count == 0)
+        return;
+    peer_sweep(rpc, peer);
+    peer->pumping = true;   /* A transport may fail at once and come back here. */
+    launch_waiting(rpc, &peer->tiny);
+    launch_waiting(rpc, &peer->large);
     peer->pumping = false;
 }
 
@@ -370,15 +402,15 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
         call_done(call, -ENOMEM, false, error_text(-ENOMEM));
         return;
     }
-    if (peer->waiting.count > 0 || !peer_has_credit(peer, call->bytes)) {
+    if (call_must_wait(call)) {
         peer_sweep(rpc, peer);
         rpc_peer_pump(rpc, peer);
     }
-    if (peer->waiting.count == 0 && peer_has_credit(peer, call->bytes)) {
+    if (!call_must_wait(call)) {
         call_launch(rpc, call);
         return;
     }
-    if (peer->waiting.count >= RPC_WAITING_MAX)
+    if (!rpc_quota_admits(&window_of(call)->waiting_quota, call->flow, RPC_WAITING_MAX))
         rc = -E_OVERLOAD;
     if (rc < 0) {
         counter_inc(rpc_calls_refused);
@@ -386,7 +418,8 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
         return;
     }
     counter_inc(rpc_calls_waited);
-    list_push(&peer->waiting, call);
+    rpc_quota_take(&window_of(call)->waiting_quota, call->flow, 1);
+    fair_queue_push(&window_of(call)->waiting, &call->turn, call->flow, (uint32_t)call->bytes + RPC_INFLIGHT_BYTES / RPC_INFLIGHT_MAX);
 }
 
 int rpc_fan_next(struct rpc_fan *fan, int64_t deadline, const struct rpc_reply **ret_reply)
@@ -438,7 +471,8 @@ void rpc_fan_close(struct rpc_fan *fan)
         fan->first = call->fan_next;
         call->fan = NULL;
         if (call->state == CALL_WAITING) {
-            list_remove(&peer->waiting, call);
+            fair_queue_remove(&window_of(call)->waiting, &call->turn);
+            rpc_quota_give(&window_of(call)->waiting_quota, call->flow, 1);
             call_drop(rpc, call);
         } else if (call->state == CALL_DONE) {
             call_drop(rpc, call);

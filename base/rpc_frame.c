@@ -172,6 +172,7 @@ int rpc_frame_pack(struct rpc_header *header, struct slice text, const struct rp
         .parts = message ? message->parts : NULL,
         .parts_count = message ? message->parts_count : 0,
         .flow = flow_of_transfer(header->flow, header->head_size + header->payload_size),
+        .deadline = TASK_FOREVER,
     };
     ret_frame->tail = tail_of(memory, header->head_size, ret_frame->parts, ret_frame->parts_count);
     *ret_memory = memory;

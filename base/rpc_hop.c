@@ -23,7 +23,7 @@ struct rpc_hop {
     uint64_t call_id;
     uint32_t node; /* That a relay calls. */
     bool local;    /* The origin's own call, rather than another node's. */
-    bool sent;
+    bool sent, in_order;
     int code;
     char trace[TASK_TRACE_MAX];
     char text[ERROR_TEXT_MAX];
@@ -53,7 +53,7 @@ static void on_return(struct worker_job *job)
 {
     struct rpc_hop *hop = (struct rpc_hop *)job;
 
-    hop->origin->hops--;
+    rpc_quota_give(&hop->origin->hops, hop->request.flow, 1);
     rpc_answer(hop->origin, &hop->request, hop->call_id, hop->local, hop->code, hop->sent, hop->message,
                hop->text);
     free(hop);
@@ -75,7 +75,7 @@ void rpc_hop_return(struct rpc_hop *hop, int code, bool sent, struct rpc_message
 
 static int hop_post(struct rpc *origin, const struct rpc_hop *plan, const char *trace)
 {
-    if (origin->hops >= RPC_HOPS_MAX)
+    if (!rpc_quota_admits(&origin->hops, plan->request.flow, RPC_HOPS_MAX))
         return -E_OVERLOAD;
     struct rpc_hop *hop = malloc(sizeof *hop);
     if (!hop)
@@ -85,7 +85,7 @@ static int hop_post(struct rpc *origin, const struct rpc_hop *plan, const char *
     if (hop->message)
         rpc_message_ref(hop->message);
     memcpy(hop->trace, trace, strlen(trace) + 1);
-    origin->hops++;
+    rpc_quota_take(&origin->hops, hop->request.flow, 1);
     env_post(hop->target->env, &hop->job);
     return 0;
 }
@@ -139,6 +139,7 @@ WAITS static void relay_task(void *arg)
     task_set_trace(hop->trace);
     task_set_flow(hop->request.flow);
     rpc_fan_open(&fan, rpc, hop->request.deadline);
+    fan.in_order = hop->in_order;
     rpc_fan_send(&fan, 0, hop->node, hop->request.method, hop->request.epoch, hop->message);
     rpc_message_unref(hop->message);
     int rc = rpc_fan_next(&fan, fan.deadline, &reply);
@@ -148,7 +149,7 @@ WAITS static void relay_task(void *arg)
         rpc_hop_return(hop, reply->code, reply->sent, reply->message ? rpc_message_ref(reply->message) : NULL,
                        reply->text);
     rpc_fan_close(&fan);
-    rpc->relays--;
+    rpc_quota_give(&rpc->relays, task_flow(), 1);
 }
 
 static void on_relay(struct worker_job *job)
@@ -156,8 +157,9 @@ static void on_relay(struct worker_job *job)
     struct rpc_hop *hop = (struct rpc_hop *)job;
     struct rpc *rpc = hop->target;
 
-    if (rpc->relays < RPC_RELAYS_MAX && env_spawn(rpc->env, "rpc-relay", relay_task, hop) == 0) {
-        rpc->relays++;
+    if (rpc_quota_admits_task(&rpc->relays, hop->request.flow, RPC_RELAYS_MAX) &&
+        env_spawn(rpc->env, "rpc-relay", relay_task, hop) == 0) {
+        rpc_quota_take(&rpc->relays, hop->request.flow, 1);
         return;
     }
     rpc_message_unref(hop->message);
@@ -175,6 +177,7 @@ int rpc_relay(struct rpc *rpc, const struct rpc_call *call)
                            .message = call->message,
                            .call_id = call->id,
                            .node = call->peer->node,
+                           .in_order = call->fan->in_order,
                            .local = true};
 
     counter_inc(rpc_calls_relayed);

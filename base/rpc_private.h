@@ -2,7 +2,9 @@
 #ifndef BASE_RPC_PRIVATE_H
 #define BASE_RPC_PRIVATE_H
 
+#include "base/fair_queue.h"
 #include "base/rpc.h"
+#include "base/rpc_quota.h"
 
 enum rpc_kind { RPC_REQUEST = 1, RPC_REPLY = 2, RPC_PING = 3 };
 
@@ -54,7 +56,8 @@ struct rpc_call {
     struct rpc_reply    reply;         /* First: a reply is found back to its call. */
     struct rpc_call    *fan_next, *fan_prev;
     struct rpc_call    *done_next;
-    struct rpc_call    *peer_next, *peer_prev;   /* In peer->waiting or peer->flying. */
+    struct rpc_call    *peer_next, *peer_prev;   /* In peer->flying. */
+    struct fair_item    turn;          /* While WAITING, in its window. */
     struct rpc_fan     *fan;           /* NULL: an orphan. */
     struct rpc_peer    *peer;          /* NULL: the own node. */
     struct rpc_message *message;       /* While WAITING. */
@@ -72,13 +75,21 @@ struct call_list {
     uint32_t         count;
 };
 
+/* Credit for calls to one peer. Each class has its own. */
+struct rpc_window {
+    uint32_t          flying_calls[FLOW_CLASSES];
+    uint64_t          flying_bytes[FLOW_CLASSES];
+    struct rpc_quota  waiting_quota;
+    struct fair_queue waiting;
+};
+
 struct rpc_peer {
     uint32_t         node;
-    struct call_list waiting, flying;
-    uint64_t         flying_bytes;
-    int64_t          latency;      /* Smoothed round trip, ns. */
+    struct call_list flying;
+    int64_t          latency;      /* Smoothed round trip of interactive calls, ns. */
     int64_t          sweep_at;     /* No orphan expires before. */
     bool             pumping;
+    struct rpc_window tiny, large; /* By the payload: a commit must not wait behind the data of its class. */
 };
 
 struct rpc_hop;
@@ -118,7 +129,7 @@ struct rpc {
     struct rpc          *first;                    /* Of the process; may be itself. */
     rpc_router           router;                   /* Of the first. */
     void                *router_ctx;
-    uint32_t             hops, relays;
+    struct rpc_quota     hops, relays, handlers;
     uint32_t             node;
     uint64_t             cluster_id;
     struct rpc_transport transport;
@@ -151,7 +162,7 @@ int              rpc_serve(struct rpc *rpc, const struct rpc_request *request, s
 /* Answers a call that this end took; takes 'reply' (may be NULL). Not 'sent': it certainly did not run. */
 void             rpc_answer(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, bool local, int code,
                             bool sent, struct rpc_message *reply, const char *text);
-void             rpc_call_timed(struct rpc *rpc, const struct rpc_call *call);   /* Its answer came: notes the round trip. */
+void             rpc_call_timed(struct rpc *rpc, const struct rpc_call *call, size_t reply_bytes);   /* Its answer came: notes the round trip. */
 /* rpc_hop.c. As rpc_serve(), at the end that the router names. */
 int              rpc_route(struct rpc *rpc, const struct rpc_request *request, struct rpc_message *message, uint64_t call_id,
                            bool local, const char *trace);

@@ -21,8 +21,11 @@ enum {
     HELLO_KIND_AT = 32,            /* 0, or HELLO_STREAM and then a tag. */
     HELLO_STREAM = 1,
     HELLO_LANE = 2,                /* And then its number. */
+    HELLO_PAIR_AT = 40,            /* Not in that of a stream. */
+    HELLO_BULK_AT = 48,
     VERSION_FIRST = 1,
-    VERSION_LANES = 2
+    VERSION_LANES = 2,
+    VERSION_PAIRS = 3
 };
 static const char hello_magic[8] = "RSHELLO";
 
@@ -136,13 +139,28 @@ static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *fram
 /* What the other side has said and shown. */
 struct hello {
     uint32_t              node, lane;
-    bool                  stream, takes_lanes;
+    bool                  stream, takes_lanes, takes_pairs, bulk;
+    uint64_t              pair_id;
     uint8_t               tag[RPC_STREAM_TAG_BYTES];
     struct rpc_credential credential;
 };
 
-/* 'tag' NULL: for frames. */
-static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t expected, const uint8_t *tag, int64_t deadline)
+/* What a connection is opened for. All zeros in the hello that answers. */
+struct purpose {
+    const uint8_t *tag;   /* Of a stream; NULL: for frames. */
+    uint64_t       pair_id;
+    bool           bulk;
+};
+
+/* An older node would take a lane or a bulk connection for the main connection. */
+static uint32_t lowest_version(const struct rpc_tcp *tcp, struct purpose purpose)
+{
+    if (purpose.bulk)
+        return VERSION_PAIRS;
+    return tcp->lane ? VERSION_LANES : VERSION_FIRST;
+}
+
+static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t expected, struct purpose purpose, int64_t deadline)
 {
     uint8_t             bytes[HELLO_BYTES] = { 0 };
     struct bytes_writer w;
@@ -150,17 +168,19 @@ static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t ex
 
     bytes_writer_init(&w, bytes, sizeof bytes);
     bytes_put(&w, hello_magic, sizeof hello_magic);
-    bytes_put_u32le(&w, tcp->lane ? VERSION_LANES : VERSION_FIRST);   /* An older node would take a lane for the main connection. */
-    bytes_put_u32le(&w, VERSION_LANES);
+    bytes_put_u32le(&w, lowest_version(tcp, purpose));
+    bytes_put_u32le(&w, VERSION_PAIRS);
     bytes_put_u64le(&w, tcp->cluster_id);
     bytes_put_u32le(&w, rpc_node(tcp->rpc));
     bytes_put_u32le(&w, expected);
-    if (tag) {
+    if (purpose.tag) {
         bytes_put_u32le(&w, HELLO_STREAM);
-        bytes_put(&w, tag, RPC_STREAM_TAG_BYTES);
-    } else if (tcp->lane) {
-        bytes_put_u32le(&w, HELLO_LANE);
+        bytes_put(&w, purpose.tag, RPC_STREAM_TAG_BYTES);
+    } else {
+        bytes_put_u32le(&w, tcp->lane ? HELLO_LANE : 0);
         bytes_put_u32le(&w, tcp->lane);
+        bytes_put_u64le(&w, purpose.pair_id);
+        bytes_put_u32le(&w, purpose.bulk);
     }
     put_u64le(bytes + HELLO_BYTES - 8, XXH3_64bits(bytes, HELLO_BYTES - 8));
     return conn_write(conn, &iov, 1, deadline);
@@ -184,7 +204,7 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
     if (memcmp(bytes, hello_magic, sizeof hello_magic) != 0 ||
         get_u64le(bytes + HELLO_BYTES - 8) != XXH3_64bits(bytes, HELLO_BYTES - 8))
         return -E_CORRUPT;
-    if (get_u32le(bytes + 8) > VERSION_LANES || get_u32le(bytes + 12) < VERSION_FIRST)
+    if (get_u32le(bytes + 8) > VERSION_PAIRS || get_u32le(bytes + 12) < VERSION_FIRST)
         return -E_TOO_NEW;
     node = get_u32le(bytes + 24);
     expected = get_u32le(bytes + 28);
@@ -195,6 +215,11 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
     memcpy(ret->tag, bytes + HELLO_KIND_AT + 4, sizeof ret->tag);
     ret->takes_lanes = get_u32le(bytes + 12) >= VERSION_LANES;
     ret->lane = get_u32le(bytes + HELLO_KIND_AT) == HELLO_LANE ? get_u32le(ret->tag) : 0;
+    ret->takes_pairs = get_u32le(bytes + 12) >= VERSION_PAIRS;
+    if (ret->takes_pairs && !ret->stream) {
+        ret->pair_id = get_u64le(bytes + HELLO_PAIR_AT);
+        ret->bulk = get_u32le(bytes + HELLO_BULK_AT) != 0;
+    }
     if (ret->lane >= LOOPS_MAX)
         return -E_LIMIT;
     if (tcp->closed || (ret->stream && !tcp->options.stream))
@@ -204,7 +229,7 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
 
 /* --- Connecting and accepting --- */
 
-static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct hello *hello, struct conn **ret_conn, struct error *err)
+static WAITS int peer_connect(struct tcp_peer *peer, struct purpose purpose, struct hello *hello, struct conn **ret_conn, struct error *err)
 {
     struct rpc_tcp *tcp = peer->tcp;
     int64_t         deadline = tcp_in_ms(tcp, RPC_TCP_CONNECT_MS);
@@ -216,7 +241,7 @@ static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct 
     if (tcp->options.client_tls)
         rc = conn_start_tls(conn, tcp->options.client_tls, NULL, deadline);
     if (rc == 0)
-        rc = hello_write(tcp, conn, peer->node, tag, deadline);
+        rc = hello_write(tcp, conn, peer->node, purpose, deadline);
     if (rc == 0)
         rc = hello_read(tcp, conn, deadline, hello);
     if (rc == 0 && hello->node != peer->node)
@@ -226,6 +251,31 @@ static WAITS int peer_connect(struct tcp_peer *peer, const uint8_t *tag, struct 
         return error_set(err, rc, "%s", error_text(rc));
     }
     *ret_conn = conn;
+    return 0;
+}
+
+static WAITS int connect_pair(struct tcp_peer *peer, struct tcp_pair *ret_pair, struct error *err)
+{
+    struct purpose  purpose = { .pair_id = env_random64(peer->tcp->env) | 1 };
+    struct tcp_pair pair = { 0 };
+    struct hello    hello = { 0 };
+    int             rc = peer_connect(peer, purpose, &hello, &pair.conn, err);
+
+    if (rc < 0)
+        return rc;
+    peer->takes_lanes = hello.takes_lanes;
+    pair.credential = hello.credential;
+    if (hello.takes_pairs) {
+        purpose.bulk = true;
+        rc = peer_connect(peer, purpose, &hello, &pair.bulk_conn, err);
+        if (rc < 0) {
+            conn_free(pair.conn);
+            return rc;
+        }
+        pair.id = purpose.pair_id;
+        pair.bulk_credential = hello.credential;
+    }
+    *ret_pair = pair;
     return 0;
 }
 
@@ -256,16 +306,14 @@ static WAITS void connect_task(void *arg)
     task_set_trace("");
     task_set_flow(FLOW_SYSTEM);
     while (!task_cancelled()) {
-        struct conn *conn = NULL;
-        struct hello hello;
-        struct error err;
-        int64_t      wait;
+        struct tcp_pair pair;
+        struct error    err;
+        int64_t         wait;
 
-        if ((!tcp->first || lane_possible(peer)) && peer_connect(peer, NULL, &hello, &conn, &err) == 0) {
+        if ((!tcp->first || lane_possible(peer)) && connect_pair(peer, &pair, &err) == 0) {
             peer->complained = false;
-            peer->takes_lanes = hello.takes_lanes;
             backoff = RPC_TCP_BACKOFF_MIN_MS;
-            tcp_link_run(peer, conn, &hello.credential, true);
+            tcp_link_run(peer, &pair, true);
         } else if (!tcp->first && !peer->complained && !task_cancelled()) {
             peer->complained = true;   /* Once; it is tried again all the time. */
             log_warn("rpc.unreachable", "node=%u address=%s why=\"%s\"", peer->node, peer->address, err.text);
@@ -298,6 +346,15 @@ struct accepted {
     struct hello    hello;   /* Of a lane. */
 };
 
+/* Takes over the conn. */
+static WAITS void serve_accepted(struct tcp_peer *peer, struct conn *conn, const struct hello *hello)
+{
+    if (hello->bulk)
+        tcp_link_join(peer->accepted, hello->pair_id, conn, &hello->credential);
+    else
+        tcp_link_run(peer, &(struct tcp_pair) { .id = hello->pair_id, .conn = conn, .credential = hello->credential }, false);
+}
+
 static WAITS void lane_task(void *arg)
 {
     struct accepted  a = *(struct accepted *)arg;
@@ -307,7 +364,7 @@ static WAITS void lane_task(void *arg)
     free(arg);
     tcp_task_enter(a.tcp, &self);
     if (peer_get(a.tcp, a.hello.node, a.hello.lane, &peer) == 0)
-        tcp_link_run(peer, a.conn, &a.hello.credential, false);
+        serve_accepted(peer, a.conn, &a.hello);
     else
         conn_free(a.conn);
     tcp_task_leave(a.tcp, &self);
@@ -352,7 +409,7 @@ static WAITS void accepted_task(void *arg)
     if (rc == 0)
         rc = hello_read(tcp, a.conn, deadline, &hello);
     if (rc == 0)
-        rc = hello_write(tcp, a.conn, hello.node, NULL, deadline);
+        rc = hello_write(tcp, a.conn, hello.node, (struct purpose) { 0 }, deadline);
     if (rc == 0 && !hello.stream && !hello.lane)
         rc = peer_get(tcp, hello.node, 0, &peer);
     tcp->greeting--;
@@ -361,7 +418,7 @@ static WAITS void accepted_task(void *arg)
     } else if (rc == 0 && hello.lane) {
         lane_take(tcp, a.conn, &hello);
     } else if (rc == 0) {
-        tcp_link_run(peer, a.conn, &hello.credential, false);
+        serve_accepted(peer, a.conn, &hello);
     } else {
         char from[CONN_ADDRESS_MAX];
 
@@ -485,7 +542,7 @@ int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STR
 
     if (!peer || !peer->has_address)
         return error_set(err, -E_UNAVAILABLE, "the address of node %u is not known", node);
-    return peer_connect(peer, tag, &hello, ret_conn, err);
+    return peer_connect(peer, (struct purpose) { .tag = tag }, &hello, ret_conn, err);
 }
 
 int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, uint32_t node, const char *address,
@@ -496,7 +553,7 @@ int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, 
     struct hello    hello;
 
     snprintf(peer.address, sizeof peer.address, "%s", address);
-    return peer_connect(&peer, tag, &hello, ret_conn, err);
+    return peer_connect(&peer, (struct purpose) { .tag = tag }, &hello, ret_conn, err);
 }
 
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp)

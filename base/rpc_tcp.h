@@ -7,7 +7,9 @@
  * When a connection breaks, all calls in flight to its node fail (-E_CLOSED).
  *
  * Those are the control loop's. A data loop opens a lane to each node that it calls: a
- * connection of its own, which carries its requests and their replies. */
+ * connection of its own, which carries its requests and their replies.
+ *
+ * Each of these connections has a second one beside it for bulk frames (base/rpc_order.h). */
 #ifndef BASE_RPC_TCP_H
 #define BASE_RPC_TCP_H
 
@@ -18,7 +20,7 @@ enum {
     RPC_TCP_PEERS_MAX = 4096,
     RPC_TCP_LANES_MAX = 64,                     /* Of one data loop; its calls to further nodes are relayed. */
     RPC_TCP_GREETING_MAX = 256,                 /* Accepted, no hello yet; more are closed. */
-    RPC_TCP_QUEUE_FRAMES = 16384,               /* Waiting to be written to a peer; more: -E_OVERLOAD. */
+    RPC_TCP_QUEUE_FRAMES = 16384,               /* Waiting to be written to a peer, in each class; more: -E_OVERLOAD. */
     RPC_TCP_QUEUE_BYTES = 128 * 1024 * 1024,
     RPC_TCP_BACKOFF_MIN_MS = 100,
     RPC_TCP_BACKOFF_MAX_MS = 5000,

@@ -1,29 +1,42 @@
 /* base/rpc_tcp_link.c - frames over one established connection.
  *
- * One task reads and one writes. They share the link; the last one frees it. */
+ * One task reads and one writes. They share the link; the last one frees it.
+ *
+ * Links come in pairs, so that interactive frames never wait behind bulk bytes. A request may take one link and
+ * its reply the other. So both close when one breaks, and the calls fail as they would on one connection. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/conn_paced.h"
+#include "base/conn_tcp.h"
 #include "base/counter.h"
+#include "base/env_kernel_private.h"
+#include "base/flow_usage.h"
 #include "base/log.h"
+#include "base/rpc_order.h"
 #include "base/rpc_tcp_private.h"
 
 COUNTER(rpc_tcp_connected, "RPC connections made or accepted, hello exchanged.");
 COUNTER(rpc_tcp_lost, "RPC connections that broke.");
 COUNTER(rpc_tcp_overload, "Frames refused because too many wait to be written to a peer.");
+COUNTER(rpc_tcp_expired, "Requests dropped because their deadline passed before they could be written.");
 
 enum {
-    READ_BYTES = 64 * 1024,   /* Read at once; more goes straight to where it belongs. */
-    TLS_DIRECT_BYTES = 1024,  /* The same with TLS, which has a buffer of its own. */
-    SCRATCH_KEEP = 256 * 1024 /* A larger head's memory is given back. */
+    READ_BYTES = 64 * 1024,    /* Read at once; more goes straight to where it belongs. */
+    TLS_DIRECT_BYTES = 1024,   /* The same with TLS, which has a buffer of its own. */
+    STEP_BYTES = 128 * 1024,   /* Encrypted or decrypted before other tasks get a turn. */
+    UNSENT_BYTES = 256 * 1024, /* In the kernel, where frames can no longer overtake each other. */
+    SCRATCH_KEEP = 256 * 1024  /* A larger head's memory is given back. */
 };
 
 struct out_frame {
-    struct out_frame *next;
+    struct fair_item turn; /* First. */
+    struct flow flow;
+    int64_t queued_at, deadline;
     uint8_t *head; /* Behind the parts. */
-    size_t head_size, bytes;
+    size_t head_size;
+    uint32_t bytes;
     uint32_t parts_count;
     uint8_t tail[8];
     struct buf_part parts[];
@@ -31,29 +44,38 @@ struct out_frame {
 
 struct link {
     struct rpc_tcp *tcp;
-    struct conn *conn;
+    struct conn *conn; /* NULL while a bulk link waits for its connection. */
+    struct link *twin; /* The other link of the pair. NULL once closed, and with a peer of release 0.4. */
+    uint64_t pair_id;
     struct rpc_credential credential;
     uint32_t node;
     uint32_t refs;
-    bool closed;
-    struct out_frame *first, *last;
-    uint32_t frames;
-    size_t bytes;
+    bool closed, bulk;
+    int bulk_error; /* Why the twin broke, for the log. */
     struct waitq writer;
     /* The reader's. */
     uint8_t *input, *scratch;
     size_t at, end, scratch_size;
+    size_t step_read; /* Bytes since it last yielded. */
+    /* What waits to be written. */
+    struct rpc_quota frames, bytes;
+    struct fair_queue queue;
 };
 
 /* --- Links --- */
 
-static struct link *link_new(struct rpc_tcp *tcp, struct conn *conn, uint32_t node)
+static struct link *link_new(const struct tcp_peer *peer, uint64_t pair_id, bool bulk)
 {
     struct link *link = calloc(1, sizeof *link);
 
     if (!link)
         return NULL;
-    *link = (struct link){.tcp = tcp, .conn = conn, .node = node, .refs = 1};
+    *link = (struct link){.tcp = peer->tcp,
+                          .pair_id = pair_id,
+                          .credential.lane = peer->lane,
+                          .node = peer->node,
+                          .refs = 1,
+                          .bulk = bulk};
     link->input = malloc(READ_BYTES);
     if (!link->input) {
         free(link);
@@ -64,13 +86,10 @@ static struct link *link_new(struct rpc_tcp *tcp, struct conn *conn, uint32_t no
 
 static struct out_frame *frame_pop(struct link *link)
 {
-    struct out_frame *frame = link->first;
+    struct out_frame *frame = (struct out_frame *)fair_queue_pop(&link->queue);
 
-    link->first = frame->next;
-    if (!link->first)
-        link->last = NULL;
-    link->frames--;
-    link->bytes -= frame->bytes;
+    rpc_quota_give(&link->frames, frame->flow, 1);
+    rpc_quota_give(&link->bytes, frame->flow, frame->bytes);
     return frame;
 }
 
@@ -83,9 +102,9 @@ static void frame_free(struct out_frame *frame)
 
 static void link_unref(struct link *link)
 {
-    if (--link->refs > 0)
+    if (!link || --link->refs > 0)
         return;
-    while (link->first)
+    while (link->queue.count > 0)
         frame_free(frame_pop(link));
     conn_free(link->conn);
     free(link->input);
@@ -93,46 +112,75 @@ static void link_unref(struct link *link)
     free(link);
 }
 
-void tcp_link_shut(struct link *link)
+static void shut_one(struct link *link)
 {
-    if (link->closed)
-        return;
     link->closed = true;
-    conn_shutdown(link->conn);
+    link->twin = NULL;
+    if (link->conn)
+        conn_shutdown(link->conn);
     waitq_wake_all(&link->writer);
 }
 
-int tcp_link_push(struct link *link, const struct rpc_frame *frame)
+void tcp_link_shut(struct link *link)
+{
+    if (link->twin)
+        shut_one(link->twin);
+    shut_one(link);
+}
+
+static int queue_frame(struct link *link, const struct rpc_frame *frame)
 {
     size_t parts_bytes = frame->parts_count * sizeof(struct buf_part);
     struct out_frame *out;
 
-    if (link->frames >= RPC_TCP_QUEUE_FRAMES || link->bytes >= RPC_TCP_QUEUE_BYTES) {
+    if (!rpc_quota_admits(&link->frames, frame->flow, RPC_TCP_QUEUE_FRAMES) ||
+        !rpc_quota_admits(&link->bytes, frame->flow, RPC_TCP_QUEUE_BYTES)) {
         counter_inc(rpc_tcp_overload);
         return -E_OVERLOAD;
     }
     out = malloc(sizeof *out + parts_bytes + frame->head.size);
     if (!out)
         return -ENOMEM;
-    *out = (struct out_frame){.head_size = frame->head.size, .parts_count = frame->parts_count};
+    *out = (struct out_frame){.flow = frame->flow,
+                              .queued_at = env_now(link->tcp->env),
+                              .deadline = frame->deadline,
+                              .bytes = rpc_frame_bytes(frame),
+                              .head_size = frame->head.size,
+                              .parts_count = frame->parts_count};
     out->head = (uint8_t *)out->parts + parts_bytes;
     memcpy(out->head, frame->head.data, frame->head.size);
-    out->bytes = frame->head.size + sizeof out->tail;
     for (uint32_t i = 0; i < frame->parts_count; i++) {
         out->parts[i] = frame->parts[i];
         buf_ref(out->parts[i].buf);
-        out->bytes += out->parts[i].size;
     }
     put_u64le(out->tail, frame->tail);
-    if (link->last)
-        link->last->next = out;
-    else
-        link->first = out;
-    link->last = out;
-    link->frames++;
-    link->bytes += out->bytes;
+    fair_queue_push(&link->queue, &out->turn, out->flow, out->bytes);
+    rpc_quota_take(&link->frames, out->flow, 1);
+    rpc_quota_take(&link->bytes, out->flow, out->bytes);
     waitq_wake_one(&link->writer);
     return 0;
+}
+
+int tcp_link_push(struct link *link, const struct rpc_frame *frame)
+{
+    assert(!link->bulk);
+    return queue_frame(link->twin && rpc_frame_is_bulk(frame) ? link->twin : link, frame);
+}
+
+static void enter_link_task(struct link *link, struct tcp_task *self)
+{
+    tcp_task_enter(link->tcp, self);
+    task_set_trace("");
+    task_set_flow((struct flow){.flow_class = link->bulk ? FLOW_BULK : FLOW_INTERACTIVE});
+}
+
+static void leave_link_task(struct link *link, struct tcp_task *self)
+{
+    struct rpc_tcp *tcp = link->tcp;
+
+    tcp_link_shut(link);
+    link_unref(link);
+    tcp_task_leave(tcp, self);
 }
 
 /* --- Writing --- */
@@ -148,20 +196,53 @@ static int frame_iov(const struct out_frame *frame, struct iovec *iov)
     return n;
 }
 
-/* Writes as many queued frames as go into one call. */
+static WAITS int write_in_steps(struct link *link, const struct iovec *iov, int count, size_t bytes)
+{
+    int rc = 0;
+
+    for (size_t done = 0; done < bytes && rc == 0;) {
+        struct iovec rest[ENV_IOV_MAX];
+        size_t step = STEP_BYTES;
+
+        if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
+            step = bytes - done;
+        int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
+        rc = conn_write_patiently(link->conn, rest, parts, RPC_TCP_WRITE_MS * NS_PER_MS);
+        done += step;
+        if (rc == 0)
+            rc = task_yield();
+    }
+    return rc;
+}
+
+/* Writes the frames whose turn it is. The batch is short, since no later frame can overtake it. */
 static WAITS int write_some(struct link *link)
 {
     enum { IOV_MAX_ = ENV_IOV_MAX, FRAME_IOV_MAX = RPC_PARTS_MAX + 2 };
     struct iovec iov[IOV_MAX_];
     struct out_frame *batch[IOV_MAX_];
     int n = 0, count = 0, rc;
+    size_t bytes = 0;
+    int64_t now = env_now(link->tcp->env);
 
     do {
-        batch[count] = frame_pop(link);
-        n += frame_iov(batch[count], iov + n);
-        count++;
-    } while (link->first && n + FRAME_IOV_MAX <= IOV_MAX_);
-    rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
+        struct out_frame *frame = frame_pop(link);
+
+        /* The frame states the time that was left when it was queued, so the peer would still run it. */
+        if (now >= frame->deadline) {
+            counter_inc(rpc_tcp_expired);
+            frame_free(frame);
+            continue;
+        }
+        flow_usage_add(link->tcp->env, FLOW_LINK, frame->flow, frame->bytes, now - frame->queued_at);
+        n += frame_iov(frame, iov + n);
+        bytes += frame->bytes;
+        batch[count++] = frame;
+    } while (link->queue.count > 0 && bytes < STEP_BYTES && n + FRAME_IOV_MAX <= IOV_MAX_);
+    if (link->bulk)
+        rc = write_in_steps(link, iov, n, bytes);
+    else
+        rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     for (int i = 0; i < count; i++)
         frame_free(batch[i]);
     return rc;
@@ -181,7 +262,7 @@ static int push_ping(struct link *link)
 
     if (rc < 0)
         return rc;
-    rc = tcp_link_push(link, &frame);
+    rc = queue_frame(link, &frame);
     free(memory);
     return rc;
 }
@@ -193,21 +274,17 @@ static WAITS void writer_task(void *arg)
     struct tcp_task self;
     int rc = 0;
 
-    tcp_task_enter(tcp, &self);
-    task_set_trace("");
-    task_set_flow(FLOW_SYSTEM);
+    enter_link_task(link, &self);
     while (rc == 0 && !link->closed) {
-        if (link->first) {
+        if (link->queue.count > 0) {
             rc = write_some(link);
             continue;
         }
         rc = waitq_wait(&link->writer, tcp_in_ms(tcp, RPC_TCP_PING_MS));
         if (rc == -ETIMEDOUT)
-            rc = link->first ? 0 : push_ping(link);
+            rc = link->queue.count > 0 ? 0 : push_ping(link);
     }
-    tcp_link_shut(link);
-    link_unref(link);
-    tcp_task_leave(tcp, &self);
+    leave_link_task(link, &self);
 }
 
 /* --- Reading --- */
@@ -244,6 +321,12 @@ static WAITS int read_exact(struct link *link, void *data, size_t size)
             return -E_CLOSED;
         if (rc < 0)
             return rc;
+        link->step_read += n;
+        if (link->bulk && link->step_read >= STEP_BYTES) {
+            link->step_read = 0;
+            if (task_yield() != 0)
+                return -ECANCELED;
+        }
     }
     return 0;
 }
@@ -302,35 +385,90 @@ static WAITS int read_frame(struct link *link)
     return rc;
 }
 
-/* Serves an established link until it breaks; takes over the conn. */
-WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential,
-                       bool made)
+static WAITS int read_frames(struct link *link)
+{
+    int rc = 0;
+
+    while (rc == 0 && !link->closed)
+        rc = read_frame(link);
+    return rc;
+}
+
+static WAITS void bulk_reader_task(void *arg)
+{
+    struct link *link = arg;
+    struct tcp_task self;
+
+    enter_link_task(link, &self);
+    int rc = read_frames(link);
+    if (link->twin)
+        link->twin->bulk_error = rc;
+    leave_link_task(link, &self);
+}
+
+/* --- The life of a pair --- */
+
+static void spawn_or_shut(struct link *link, const char *name, task_fn fn)
+{
+    if (tcp_spawn(link->tcp, name, fn, link) == 0)
+        link->refs++;
+    else
+        tcp_link_shut(link);
+}
+
+static void start_link(struct link *link, struct conn *conn, const struct rpc_credential *credential)
+{
+    uint32_t lane = link->credential.lane;
+
+    link->conn = conn;
+    link->credential = *credential;
+    link->credential.lane = lane;
+    conn_limit_unsent(conn, UNSENT_BYTES);
+    spawn_or_shut(link, "rpc-write", writer_task);
+    if (link->bulk)
+        spawn_or_shut(link, "rpc-read", bulk_reader_task);
+    else if (link->twin)
+        conn_raise_priority(conn);
+}
+
+void tcp_link_join(struct link *link, uint64_t pair_id, struct conn *conn,
+                   const struct rpc_credential *credential)
+{
+    if (link && link->twin && link->pair_id == pair_id && !link->twin->conn)
+        start_link(link->twin, conn, credential);
+    else
+        conn_free(conn);
+}
+
+WAITS int tcp_link_run(struct tcp_peer *peer, const struct tcp_pair *pair, bool made)
 {
     struct rpc_tcp *tcp = peer->tcp;
-    struct link *link = link_new(tcp, conn, peer->node), **place = made ? &peer->made : &peer->accepted;
+    struct link *link = link_new(peer, pair->id, false), **place = made ? &peer->made : &peer->accepted;
+    struct link *bulk = pair->id ? link_new(peer, pair->id, true) : NULL;
     bool lane = peer->lane || tcp->lane; /* The node's main connections tell of its coming and going. */
-    int rc;
 
-    if (!link) {
-        conn_free(conn);
+    if (!link || (pair->id && !bulk)) {
+        link_unref(link);
+        link_unref(bulk);
+        conn_free(pair->conn);
+        conn_free(pair->bulk_conn);
         return -ENOMEM;
     }
-    link->credential = *credential;
-    link->credential.lane = peer->lane;
-    rc = tcp_spawn(tcp, "rpc-write", writer_task, link);
-    if (rc < 0) {
-        link_unref(link);
-        return rc;
-    }
-    link->refs++;
+    link->twin = bulk;
+    if (bulk)
+        bulk->twin = link;
+    start_link(link, pair->conn, &pair->credential);
+    if (pair->bulk_conn)
+        tcp_link_join(link, pair->id, pair->bulk_conn, &pair->bulk_credential);
     if (*place)
         tcp_link_shut(*place); /* The peer connected anew before we saw the old connection break. */
     *place = link;
     counter_inc(rpc_tcp_connected);
     if (!lane)
         log_info("rpc.connected", "node=%u by=%s", peer->node, made ? "us" : "peer");
-    while (rc == 0 && !link->closed)
-        rc = read_frame(link);
+    int rc = read_frames(link);
+    if (link->bulk_error)
+        rc = link->bulk_error;
     tcp_link_shut(link);
     if (*place == link)
         *place = NULL;
@@ -340,6 +478,7 @@ WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rp
             log_warn("rpc.lost", "node=%u by=%s code=%s", peer->node, made ? "us" : "peer", error_name(rc));
         rpc_peer_lost(tcp->rpc, peer->node);
     }
+    link_unref(bulk);
     link_unref(link);
     return rc;
 }

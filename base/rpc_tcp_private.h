@@ -8,6 +8,14 @@
 
 struct link;
 
+/* The two connections of a pair, before they carry frames. The second one is for bulk frames. */
+struct tcp_pair {
+    uint64_t id; /* In both hellos. 0: the peer's release has one connection for all frames. */
+    struct conn *conn;
+    struct conn *bulk_conn; /* NULL at the accepting side, which gets it by tcp_link_join(). */
+    struct rpc_credential credential, bulk_credential;
+};
+
 struct tcp_peer {
     struct rpc_tcp *tcp;
     uint32_t node, lane; /* Not 0: a lane that the node opened. */
@@ -52,8 +60,11 @@ int tcp_spawn(struct rpc_tcp *tcp, const char *name, task_fn fn, void *arg);
 void tcp_task_enter(struct rpc_tcp *tcp, struct tcp_task *self);
 void tcp_task_leave(struct rpc_tcp *tcp, struct tcp_task *self);
 
-WAITS int tcp_link_run(struct tcp_peer *peer, struct conn *conn, const struct rpc_credential *credential,
-                       bool made);
+/* Serves the connections until one of them breaks. Takes them over. */
+WAITS int tcp_link_run(struct tcp_peer *peer, const struct tcp_pair *pair, bool made);
+/* Gives a link (may be NULL) its bulk connection, or closes the connection if it is of another pair. */
+void tcp_link_join(struct link *link, uint64_t pair_id, struct conn *conn,
+                   const struct rpc_credential *credential);
 int tcp_link_push(struct link *link, const struct rpc_frame *frame);
 void tcp_link_shut(struct link *link);
 

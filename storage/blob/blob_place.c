@@ -300,6 +300,7 @@ void blob_places_tell(struct blob_client *client, const struct blob_places *p, u
     struct rpc_fan fan;
 
     rpc_fan_open(&fan, client->rpc, env_now(client->env) + BLOB_TELL_MS * NS_PER_MS);
+    fan.in_order = news == BLOB_ABANDONED;   /* Chunks that arrive after the deletion would stay. */
     for (uint32_t i = 0; i < p->count; i++) {
         struct rpc_message *message = slots >> i & 1 && p->device[i] != RING_NONE ? rpc_message_new() : NULL;
         Rs__BlobDelete     *head = message ? record_new(&message->arena, &rs__blob_delete__descriptor) : NULL;
