@@ -7,13 +7,14 @@
 
 #include "base/counter.h"
 #include "base/env.h"
+#include "base/flow.h"
 
 COUNTER(http_turn_waits, "Requests, and pieces of long ones, that waited for their tenant's turn.");
 COUNTER(http_turn_refused, "Requests refused since their tenant had more than its share in progress, or waited too long.");
 COUNTER(http_rate_waits, "Requests, and pieces of long ones, that waited for their tenant's rate.");
 COUNTER(http_rate_refused, "Requests refused since their tenant was far above its rate.");
 
-enum { RATE_CREDIT_MS = 1000, BYTES_WAIT_MS = 10000, MIB = 1024 * 1024 };
+enum { RATE_CREDIT_MS = 1000, BYTES_WAIT_MS = 10000, MIB = 1024 * 1024, KEPT_PART = 16 };
 
 enum { LEDGER_SLOTS = 4096, LEDGER_PROBES = 32, SEATS_MIN = 16 /* Of one loop among several. */ };
 
@@ -31,10 +32,16 @@ struct turn_ledger {
     } slot[LEDGER_SLOTS];
 };
 
+/* A tenant's requests in one lane. */
+struct turn_line {
+    struct turn_line *before, *after;          /* In the ring of those who wait. */
+    struct turn *first, *last;
+    uint32_t     seated;
+};
+
 struct tenant {
     struct tenant *chain;                 /* In its bucket. */
-    struct tenant *before, *after;        /* In the ring of those who wait. */
-    struct turn   *first, *last;          /* Its line. */
+    struct turn_line  line[TURN_LANES];
     uint32_t       requests;
     struct turn_rate rate;
     int64_t        known_until;           /* When the rate has to be asked for again. */
@@ -219,14 +226,14 @@ static uint32_t seats_of(const struct turns *turns)
 
 static void queue_in(struct turns *turns, struct turn *turn)
 {
-    struct tenant *t = turn->tenant;
+    struct turn_line *t = &turn->tenant->line[turn->lane], **ring = &turns->next[turn->lane];
 
     if (!t->first) {   /* Into the ring, behind all others. */
-        struct tenant *next = turns->next ? turns->next : t;
+        struct turn_line *next = *ring ? *ring : t;
         t->after = next;
-        t->before = turns->next ? next->before : t;
+        t->before = *ring ? next->before : t;
         t->before->after = next->before = t;
-        turns->next = next;
+        *ring = next;
     }
     turn->before = t->last;
     turn->after = NULL;
@@ -238,7 +245,7 @@ static void queue_in(struct turns *turns, struct turn *turn)
 
 static void queue_out(struct turns *turns, struct turn *turn)
 {
-    struct tenant *t = turn->tenant;
+    struct turn_line *t = &turn->tenant->line[turn->lane], **ring = &turns->next[turn->lane];
 
     *(turn->before ? &turn->before->after : &t->first) = turn->after;
     *(turn->after ? &turn->after->before : &t->last) = turn->before;
@@ -247,29 +254,47 @@ static void queue_out(struct turns *turns, struct turn *turn)
         return;
     t->before->after = t->after;
     t->after->before = t->before;
-    if (turns->next == t)
-        turns->next = t->after == t ? NULL : t->after;
+    if (*ring == t)
+        *ring = t->after == t ? NULL : t->after;
 }
 
-static void call_next(struct turns *turns)
+/* Spare seats are counted apart, so that many modest tenants do not stop the lines. */
+static void take_seat(struct turn *turn, uint32_t *taken)
 {
-    while (turns->taken < seats_of(turns) && turns->next) {
-        struct tenant *tenant = turns->next;
-        struct turn   *turn = tenant->first;
+    turn->counted_in = taken;
+    (*taken)++;
+    turn->tenant->line[turn->lane].seated++;
+    turn->seated = true;
+}
 
-        turns->next = tenant->after;   /* Before this one leaves the ring. */
+static void call_next(struct turns *turns, enum turn_lane lane)
+{
+    while (turns->taken[lane] < seats_of(turns) && turns->next[lane]) {
+        struct turn *turn = turns->next[lane]->first;
+
+        turns->next[lane] = turns->next[lane]->after;   /* Before this one leaves the ring. */
         queue_out(turns, turn);
-        turns->taken++;
-        turn->seated = true;
+        take_seat(turn, &turns->taken[lane]);
         event_set(&turn->called);
     }
 }
 
+static bool has_spare_seat(const struct turns *turns, const struct turn *turn)
+{
+    const struct turn_line *line = &turn->tenant->line[turn->lane];
+
+    return line->seated < turns->assured && !line->first && turns->spares[turn->lane] < seats_of(turns);
+}
+
 WAITS static int sit(struct turns *turns, struct turn *turn, int64_t deadline)
 {
-    if (turns->taken < seats_of(turns) && !turns->next) {
-        turns->taken++;
-        turn->seated = true;
+    turn->lane = task_flow().flow_class == FLOW_INTERACTIVE ? TURN_SMALL : TURN_TRANSFER;
+    if (turns->taken[turn->lane] < seats_of(turns) && !turns->next[turn->lane]) {
+        take_seat(turn, &turns->taken[turn->lane]);
+        return 0;
+    }
+    if (has_spare_seat(turns, turn)) {
+        take_seat(turn, &turns->spares[turn->lane]);
         return 0;
     }
     counter_inc(http_turn_waits);
@@ -285,8 +310,12 @@ WAITS static int sit(struct turns *turns, struct turn *turn, int64_t deadline)
 
 static bool has_too_much(const struct turns *turns, const struct tenant *tenant)
 {
-    return turns->requests > turns->requests_max / (turns->loops ? turns->loops : 1) / 4 * 3 &&
-           tenant->requests > turns->requests / turns->tenants;
+    uint32_t most = turns->requests_max / (turns->loops ? turns->loops : 1);
+
+    /* A full server refuses a request before it knows the tenant. So the last places are kept for those who have few. */
+    if (turns->requests > most - most / KEPT_PART && tenant->requests > turns->assured)
+        return true;
+    return turns->requests > most / 4 * 3 && tenant->requests > turns->requests / turns->tenants;
 }
 
 int turn_begin(struct turns *turns, struct turn *turn, struct slice name, int64_t now)
@@ -311,8 +340,9 @@ void turn_pause(struct turns *turns, struct turn *turn)
     if (!turn->seated)
         return;
     turn->seated = false;
-    turns->taken--;
-    call_next(turns);
+    (*turn->counted_in)--;
+    turn->tenant->line[turn->lane].seated--;
+    call_next(turns, turn->lane);
 }
 
 void turn_resume(struct turns *turns, struct turn *turn, int64_t now)

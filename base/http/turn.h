@@ -5,6 +5,7 @@
  * beside it hardly notices (fair queueing by rounds: Nagle, RFC 970).
  *
  * A turn is for work, not for waiting: it is given back while a request waits for its client, and a long transfer takes one for each piece.
+ * Small requests and transfers have seats and lines of their own, since a piece may keep its seat for seconds behind a slow link.
  *
  * A tenant may also have a rate. Whoever is above it waits, and is refused when that would take too long (virtual scheduling, ITU-T I.371, with one
  * second of credit). Bytes are paid for afterwards: the next request or piece waits for them.
@@ -17,6 +18,7 @@
 
 enum {
     TURN_TENANT_MAX = 64,     /* Bytes of a tenant's name that count; a project's id has 32. */
+    TURN_ASSURED = 2,         /* The usual 'assured'. */
     TURN_BUCKETS = 256,       /* A power of two. */
     TURN_IDLE_MAX = 4096,     /* Tenants that are remembered without a request. */
     TURN_RATE_WAIT_MS = 2000, /* Who would wait longer for his rate is refused. */
@@ -32,9 +34,14 @@ struct turn_rate {
 
 struct turn_ledger *turn_ledger_new(void);   /* To free(); NULL: no memory. */
 
+enum turn_lane { TURN_SMALL, TURN_TRANSFER, TURN_LANES };   /* By the class of the task (base/flow.h). */
+
+struct turn_line;
 struct tenant;
 struct turns {
-    uint32_t       seats, taken;
+    uint32_t       seats, taken[TURN_LANES];  /* Each lane has so many seats. */
+    uint32_t       assured;                  /* A tenant with fewer seats in a lane gets a spare one, of as many again. */
+    uint32_t       spares[TURN_LANES];       /* Those that are taken. */
     uint32_t       requests_max;             /* From three quarters of it on, who has more than his share is refused. */
     uint32_t       loops;                    /* That share those; 0: one. */
     struct turn_ledger *ledger;              /* Borrowed; may be NULL. */
@@ -42,13 +49,15 @@ struct turns {
     uint32_t       idle;                     /* Tenants that are remembered. */
     struct turn_rate (*rate)(void *ctx, struct slice tenant);   /* NULL: there are none. */
     void          *ctx;
-    struct tenant *next;                     /* Whose turn is next, in the ring of those who wait. */
+    struct turn_line *next[TURN_LANES];         /* Whose turn is next, in the ring of those who wait. */
     struct tenant *bucket[TURN_BUCKETS];
 };
 /* One request's. Zero before turn_begin(). */
 struct turn {
     struct tenant *tenant;
     bool           seated, queued;
+    enum turn_lane lane;
+    uint32_t      *counted_in;               /* Its lane's 'taken' or 'spares'. */
     struct event   called;
     struct turn   *before, *after;           /* In its tenant's line. */
 };

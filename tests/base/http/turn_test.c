@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/env_kernel.h"
+#include "base/flow.h"
 #include "tests/lib/test.h"
 
 enum { REQUESTS_MAX = 64 };
@@ -61,7 +62,7 @@ static void turns__go_round_the_tenants(struct fixture *f)
     turn_end(&f->turns, &mine);
     assert_int_equal(wait_group_wait(&f->all, TASK_FOREVER), 0);
     assert_string_equal(f->order, "abcababaaaaa");
-    assert_int_equal(f->turns.taken, 0);
+    assert_int_equal(f->turns.taken[TURN_SMALL], 0);
     assert_int_equal(f->turns.tenants, 0);
 }
 
@@ -80,7 +81,7 @@ static void turns__are_for_work_only(struct fixture *f)
     assert_true(mine.seated);
     turn_pause(&f->turns, &mine);
     turn_pause(&f->turns, &mine);
-    assert_int_equal(f->turns.taken, 0);
+    assert_int_equal(f->turns.taken[TURN_SMALL], 0);
     turn_end(&f->turns, &mine);
     turn_end(&f->turns, &mine);
     assert_int_equal(f->turns.requests, 0);
@@ -100,8 +101,8 @@ static void turns__nobody_waits_for_ever(struct fixture *f)
     assert_false(resumed.seated || resumed.queued);
     turn_end(&f->turns, &first);
     turn_end(&f->turns, &resumed);
-    assert_int_equal(f->turns.taken, 0);
-    assert_null(f->turns.next);
+    assert_int_equal(f->turns.taken[TURN_SMALL], 0);
+    assert_null(f->turns.next[TURN_SMALL]);
 }
 
 static void turns__who_has_more_than_his_share_is_refused(struct fixture *f)
@@ -118,7 +119,43 @@ static void turns__who_has_more_than_his_share_is_refused(struct fixture *f)
     turn_end(&f->turns, &other);
     for (uint32_t i = 0; i < n; i++)
         turn_end(&f->turns, &turn[i]);
-    assert_int_equal(f->turns.requests + f->turns.tenants + f->turns.taken, 0);
+    assert_int_equal(f->turns.requests + f->turns.tenants + f->turns.taken[TURN_SMALL], 0);
+}
+
+static void turns__of_transfers_leave_the_seats_of_small_requests(struct fixture *f)
+{
+    struct turn upload = { 0 }, second = { 0 }, small = { 0 };
+    int64_t     long_ago = env_now(f->env) - (TURN_WAIT_MS + 1) * NS_PER_MS;   /* Any wait is a refusal. */
+
+    f->turns.seats = 1;
+    task_set_class(FLOW_BULK);
+    assert_int_equal(turn_begin(&f->turns, &upload, SLICE("a"), long_ago), 0);
+    assert_int_equal(turn_begin(&f->turns, &second, SLICE("a"), long_ago), -E_OVERLOAD);
+    task_set_class(FLOW_INTERACTIVE);
+    assert_int_equal(turn_begin(&f->turns, &small, SLICE("a"), long_ago), 0);
+    turn_end(&f->turns, &upload);
+    turn_end(&f->turns, &small);
+    assert_int_equal(f->turns.taken[TURN_SMALL] | f->turns.taken[TURN_TRANSFER], 0);
+}
+
+static void turns__of_one_tenant_leave_room_for_another(struct fixture *f)
+{
+    struct turn turn[REQUESTS_MAX], other = { 0 };
+    int64_t     long_ago = env_now(f->env) - (TURN_WAIT_MS + 1) * NS_PER_MS;
+    uint32_t    n = 0;
+
+    f->turns.seats = f->turns.requests_max = REQUESTS_MAX;
+    f->turns.assured = 1;
+    while (n < REQUESTS_MAX && turn_begin(&f->turns, &turn[n], SLICE("greedy"), long_ago) == 0)
+        n++;
+    assert_in_range(n, REQUESTS_MAX / 4 * 3, REQUESTS_MAX - 1);
+    f->turns.seats = n;
+    assert_int_equal(turn_begin(&f->turns, &other, SLICE("modest"), long_ago), 0);
+    assert_int_equal(f->turns.spares[TURN_SMALL], 1);
+    turn_end(&f->turns, &other);
+    while (n > 0)
+        turn_end(&f->turns, &turn[--n]);
+    assert_int_equal(f->turns.taken[TURN_SMALL] | f->turns.spares[TURN_SMALL], 0);
 }
 
 /* 'q': four requests and one MiB a second; nobody else has a limit. */
@@ -210,6 +247,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_LOOP(turns__go_round_the_tenants),
         IN_LOOP(turns__are_for_work_only),
+        IN_LOOP(turns__of_transfers_leave_the_seats_of_small_requests),
+        IN_LOOP(turns__of_one_tenant_leave_room_for_another),
         IN_LOOP(turns__nobody_waits_for_ever),
         IN_LOOP(turns__who_has_more_than_his_share_is_refused),
         IN_LOOP(rates__are_kept),
