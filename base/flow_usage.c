@@ -127,9 +127,44 @@ struct flow flow_for_subject(struct env *env, struct flow flow, struct slice pro
 {
     assert(kind != FLOW_SUBJECT_NONE && kind < FLOW_SUBJECT_KINDS);
     flow = flow_for_project(env, flow, project_id);
-    flow.subject = SUBJECT_BIT | XXH3_64bits_withSeed(name.data, name.size, flow.project) << KIND_BITS | kind;
+    flow.subject = flow_subject_key(flow.project, kind, name);
     remember_name(env, flow.subject, project_id, name);
     return flow;
+}
+
+uint64_t flow_subject_key(uint32_t project, enum flow_subject_kind kind, struct slice name)
+{
+    return SUBJECT_BIT | XXH3_64bits_withSeed(name.data, name.size, project) << KIND_BITS | kind;
+}
+
+void task_charge_like(struct flow flow)
+{
+    struct flow own = task_flow();
+
+    own.project = flow.project;
+    own.subject = flow.subject;
+    task_set_flow(own);
+}
+
+void task_charge_project(struct slice project_id)
+{
+    task_charge_like((struct flow){.project = flow_project_key(project_id), .subject = task_flow().subject});
+}
+
+void task_charge_subject(struct env *env, struct slice owner_id, enum flow_subject_kind kind,
+                         struct slice name)
+{
+    struct flow flow = flow_for_subject(env, FLOW_SYSTEM, owner_id, kind, name);
+
+    if (task_flow().project)
+        flow.project = task_flow().project;
+    task_charge_like(flow);
+}
+
+void task_charge_volume(struct env *env, const char *owner_id, const char *disk_id)
+{
+    task_charge_like(
+        flow_for_subject(env, FLOW_SYSTEM, slice_str(owner_id), FLOW_SUBJECT_VOLUME, slice_str(disk_id)));
 }
 
 enum flow_subject_kind flow_subject_kind(uint64_t subject)

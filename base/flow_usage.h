@@ -28,5 +28,17 @@ struct flow flow_for_project(struct env *env, struct flow flow, struct slice pro
 /* Returns 'flow' with this subject and the project that owns the subject. The loop remembers both for reports. */
 struct flow flow_for_subject(struct env *env, struct flow flow, struct slice project_id,
                              enum flow_subject_kind kind, struct slice name);
+/* That subject's key alone. 'project' is the flow_project_key() of its owner. */
+uint64_t flow_subject_key(uint32_t project, enum flow_subject_kind kind, struct slice name);
+
+/* --- For the task of a client's request. Its class and job stay. --- */
+
+void task_charge_project(struct slice project_id); /* The requester's; empty: not known. */
+/* The requester's project goes on paying. The subject's owner pays for a request without a project. */
+void task_charge_subject(struct env *env, struct slice owner_id, enum flow_subject_kind kind,
+                         struct slice name);
+void task_charge_volume(struct env *env, const char *owner_id,
+                        const char *disk_id); /* Its owner always pays. */
+void task_charge_like(struct flow flow);      /* Takes the project and the subject of 'flow'. */
 
 #endif

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/flow_usage.h"
 #include "base/text.h"
 #include "identity/api_target.h"
 #include "identity/policy.h"
@@ -19,6 +20,7 @@ bool api_authenticated(struct identity *identity, struct http_request *rq, struc
     }
     rq->user = arena_dup(&rq->arena, slice_str(ret_who->user_id));
     rq->project = arena_dup(&rq->arena, slice_str(ret_who->project_id));
+    task_charge_project(rq->project);
     return true;
 }
 

@@ -7,8 +7,10 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow_usage.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "admin/disk_owners.h"
 #include "admin/node_ask.h"
 #include "admin/control_backup/reconcile.h"
 #include "admin/services.h"
@@ -96,7 +98,9 @@ WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char
         return 0;
 
     int64_t began = env_now(cloud->env);
+    disk_owners_charge_task(cloud, name);
     rc = disk_maintain(cloud->services->disks, &id, usage.epoch, began + TURN_MS * NS_PER_MS, &err);
+    task_charge_like(FLOW_SYSTEM);
     if (rc != -EBUSY)
         pass->working_ns += env_now(cloud->env) - began;
     if (rc && rc != -EBUSY && rc != -EAGAIN && rc != -ENOENT && !cloud->stopping)

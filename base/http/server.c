@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/failures.h"
+#include "base/flow_usage.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"
 #include "base/log.h"
@@ -287,6 +288,7 @@ WAITS static void serve(struct http_connection *c, int head_rc, struct http_refu
     c->body = (struct http_body) { .done = true };
     c->keep = false;
     rq->started = env_now(server->env);
+    task_charge_like(FLOW_SYSTEM);   /* A reverse proxy sends the requests of many projects on one connection. */
     if (head_rc == 0) {
         struct slice head = slice_of(unread(c).data, c->head.size);
         c->in_start += (uint32_t)c->head.size;
@@ -533,6 +535,7 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
     l->connections_max = or_default(l->connections_max, HTTP_CONNECTIONS_MAX);
     l->requests_max = or_default(l->requests_max, HTTP_REQUESTS_MAX);
     server->turns.seats = or_default(l->turns, HTTP_TURNS);
+    server->turns.assured = TURN_ASSURED;
     server->turns.requests_max = l->requests_max;
     server->turns.rate = options->rate;
     server->turns.ctx = ctx;

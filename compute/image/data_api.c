@@ -5,6 +5,7 @@
  *       '---- it failed ----'
  *
  * The record names the disk before there is one, and the process that writes to it: so a crash leaves nothing behind (store.c). */
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "compute/image/checksums.h"
 #include "compute/image/decode.h"
@@ -182,6 +183,11 @@ WAITS static int store(struct upload *u, struct error *err)
     return glance_unusable(rc) ? rest_fail(u->call, 415, "The image cannot be used: %s.", err->text) : rc;
 }
 
+static void charge_image(const struct rest_call *call, const Rs__GlanceImage *image)
+{
+    task_charge_subject(call->rest->env, slice_str(image->owner), FLOW_SUBJECT_IMAGE, slice_str(image->id));
+}
+
 WAITS static int upload(struct rest_call *call, bool stage, bool encoded)
 {
     struct slice   type = http_header(call->rq, "Content-Type");
@@ -196,6 +202,7 @@ WAITS static int upload(struct rest_call *call, bool stage, bool encoded)
     int rc = begin(u);
     if (rc)
         return rc;
+    charge_image(call, u->image);
     rc = store(u, &err);
     if (rc == 0)
         rc = glance_change(u->glance, u->id, finish, u, call->arena);
@@ -283,6 +290,7 @@ WAITS int glance_download(struct rest_call *call)
         return 0;
     }
     struct disk_id disk = disk_id_of(image->copies[0]->disk);
+    charge_image(call, image);
     d.size = (uint64_t)image->size;
     d.checksum = rest_str(call, image->checksum);
     if (range.data && !call->rq->head && http_ranges(range, d.size, d.range, &d.ranges) == -ERANGE)

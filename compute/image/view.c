@@ -10,6 +10,7 @@
 
 #include "base/child.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "compute/image/private.h"
 #include "proxy/block/disk/reclaim.h"
@@ -35,6 +36,7 @@ struct conversion {
     char               from[EXPORT_MAX], to[EXPORT_MAX];
     struct disk_id     source, target;
     bool               writes;   /* There is a target. */
+    struct flow        flow;     /* Of the task that waits for it. */
 };
 
 static bool is_plain(const Rs__GlanceImage *image)
@@ -74,6 +76,7 @@ WAITS static int find_export(void *ctx, struct slice name, struct nbd_export *re
             *ret = (struct nbd_export) { .disk = c->target };
         else
             continue;
+        task_set_flow(c->flow);
         return 0;
     }
     return error_set(err, -ENOENT, "there is no such disk");
@@ -85,6 +88,7 @@ static void begin(struct glance *g, struct conversion *c)
              (unsigned long long)env_random64(g->options.env));
     snprintf(c->to, sizeof c->to, "to-%016llx%016llx", (unsigned long long)env_random64(g->options.env),
              (unsigned long long)env_random64(g->options.env));
+    c->flow = task_flow();
     c->next = g->conversions;
     g->conversions = c;
 }

@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "base/counter.h"
+#include "base/flow_usage.h"
 #include "base/http/subject.h"
 #include "base/log.h"
 #include "proxy/aws/call.h"
@@ -122,6 +123,7 @@ static int identify(struct aws_call *c)
     c->who = who;
     c->rq->user = slice_str(who->user_id);
     c->rq->project = slice_str(who->project_id);
+    task_charge_project(c->rq->project);
     return 0;
 }
 

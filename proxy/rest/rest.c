@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow_usage.h"
 #include "base/http/failure.h"
 #include "base/log.h"
 #include "proxy/rest/authorize.h"
@@ -156,6 +157,7 @@ static int authenticate(struct rest_call *call)
     call->project = call->who.project_id;
     call->rq->user = slice_str(call->who.user_id);   /* The call lives in the request's arena. */
     call->rq->project = slice_str(call->who.project_id);
+    task_charge_project(call->rq->project);
     return 0;
 }
 

@@ -455,8 +455,10 @@ int s3_bucket_find(struct s3_call *c, struct slice name, bool fresh, struct cont
     int               rc = find(c, name, fresh, &container);
 
     c->sought |= own;
-    if (rc == 0 && own)
+    if (rc == 0 && own) {
         s3_log_bucket(c, container);
+        subject_charge_bucket(object_service_env(c->os), container->account, container->name);
+    }
     if (rc == -ENOENT)
         return s3_error(c, S3_NO_SUCH_BUCKET);
     if (rc)

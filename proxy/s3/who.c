@@ -2,6 +2,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
+#include "base/flow_usage.h"
 #include "identity/iam.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/body.h"
@@ -37,6 +38,7 @@ int s3_become(struct s3_call *c, const struct identity_context *who)
     c->who = copy;
     c->rq->user = slice_str(copy->user_id);
     c->rq->project = slice_str(copy->project_id);
+    task_charge_project(c->rq->project);
     return 0;
 }
 

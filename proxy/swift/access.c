@@ -5,6 +5,8 @@
  * the container's and the account's lists. A bucket policy's Deny overrides all that, and its Allow adds reading, listing and writing
  * of objects (guard.h).
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
+#include "base/flow.h"
+#include "proxy/aws/subject.h"
 #include "proxy/object/guard.h"
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/etag.h"
@@ -318,6 +320,8 @@ int call_container(struct call *c, struct slice account, struct slice name, cons
         c->why = NULL;
         return call_container(c, account, name, need, true, ret_container);
     }
+    if (!task_flow().subject || slice_equal(name, c->container))   /* Segments count for the container of their manifest. */
+        subject_charge_bucket(object_service_env(c->os), container->account, container->name);
     if (slice_equal(name, c->container) && slice_equal(account, c->account)) {
         struct slice quoted = etag_setting(container);
         c->container_quotes = !quoted.size ? QUOTES_UNSET : header_true(quoted) ? QUOTES_ON : QUOTES_OFF;

@@ -1,5 +1,6 @@
 /* proxy/swift/handle.c - from a path and a method to the function that answers. */
 #include "base/counter.h"
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "proxy/aws/subject.h"
 #include "proxy/swift/bulk.h"
@@ -101,6 +102,7 @@ WAITS static int admit(struct call *c)
     const struct identity_context *who = identity_of_request(c->swift->identity, c->rq, &present);
     struct slice                   account = slice_starts(c->account, SLICE("AUTH_")) ? slice_from(c->account, 5) : c->account;
 
+    task_charge_project(who ? slice_str(who->project_id) : SLICE_NONE);
     return http_admit(c->rq, who && who->project_id[0] ? slice_str(who->project_id) : account);
 }
 

@@ -3,6 +3,7 @@
  * A root disk is a clone of the disk in the image (compute/image/volume.c), so it takes no time and no space whatever its size. */
 #include <stdio.h>
 
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "compute/server/life/lease.h"
@@ -189,6 +190,7 @@ int nova_find_disk(void *ctx, struct slice name, struct nbd_export *ret, struct 
     uuid_text(bytes, id);
     for (const struct mirror_record *r = nova->rest.mirror.first[SERVER]; r; r = r->after)
         if (has_disk(SERVER_OF(r), id)) {
+            task_charge_volume(nova->rest.env, SERVER_OF(r)->project_id, id);
             *ret = (struct nbd_export) { .disk = disk_id_of(id) };
             return 0;
         }

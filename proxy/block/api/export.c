@@ -2,6 +2,7 @@
  *
  * The limits are the QoS specs of the volume's type, with the names that Nova gives them. Whatever an admin changes about them counts at
  * once, for open connections as well. */
+#include "base/flow_usage.h"
 #include "base/text.h"
 #include "proxy/block/api/private.h"
 
@@ -104,6 +105,7 @@ int cinder_find(void *ctx, struct slice name, struct nbd_export *ret, struct err
                                        v->job != RS__CINDER_JOB__CINDER_RETYPE;
     if (busy || rest_is_word("creating deleting error error_deleting restoring-backup", slice_str(v->status)))
         return error_set(err, -EBUSY, "volume %s is %s", id, v->status);
+    task_charge_volume(cinder->options.env, v->project_id, id);
     *ret = (struct nbd_export) { .disk = disk_id_of(id), .read_only = strcmp(v->readonly, "True") == 0 || cinder_attached_read_only(&cinder->rest.mirror, v),
                                  .multiattach = v->multiattach, .limits = limits_of(&cinder->rest.mirror, v) };
     return 0;

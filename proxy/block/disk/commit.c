@@ -257,6 +257,7 @@ WAITS void commit_task(void *arg)
 
         if (disk->failed)
             break;
+        task_charge_like(disk->payer);
         int64_t settle_at = clean_tick(disk);
         freeze_if_due(disk);
         if (!b)

@@ -175,6 +175,7 @@ WAITS void pack_task(void *arg)
     while (!disk->failed) {
         struct draft *draft = next_draft(disk);
 
+        task_charge_like(disk->payer);
         holds_look(disk);
         if (draft) {
             rc = draft_store(disk, draft);

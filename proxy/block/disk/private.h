@@ -6,6 +6,7 @@
 #ifndef PROXY_BLOCK_PRIVATE_H
 #define PROXY_BLOCK_PRIVATE_H
 
+#include "base/flow_usage.h"
 #include "base/loops.h"
 #include "proto/disk.pb-c.h"
 #include "proxy/block/disk/cache.h"
@@ -240,6 +241,7 @@ struct disk {
     bool                 view_loaded;
     struct passage       unreadable;              /* Why it is not. */
     uint32_t             handles;
+    struct flow          payer;                   /* The project and subject of a writer's own tasks. */
     enum disk_state      state;
     int                  failed;                  /* What every call gets from now on; 0: none. */
     struct shard         shard;                   /* Its ring is held. */

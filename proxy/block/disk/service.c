@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/uuid.h"
 #include "proxy/block/disk/gather.h"
 #include "proxy/block/disk/shared_io.h"
 
@@ -104,6 +105,8 @@ WAITS static void chore_task(void *arg)
     struct disk_chore *chore = arg;
 
     chore->task = task_self();
+    if (!chore->disk->read_only)   /* Projects share a snapshot, and each pays for its own read-ahead. */
+        task_charge_like(chore->disk->payer);
     cancel_chores_if_failed(chore->disk);
     chore->fn(chore->arg);
 }
@@ -208,6 +211,7 @@ static int disk_new(struct disk_service *s, const struct disk_id *id, struct dis
     disk->service = s;
     disk->id = *id;
     disk->handles = 1;
+    disk->payer = task_flow();
     disk->history.limit = HISTORY_BYTES_MAX;
     disk->notes.limit = BATCH_RECORD_BYTES;
     credit_init(&disk->head_lock, 1, UINT32_MAX);
@@ -317,6 +321,17 @@ WAITS int disk_open_reader(struct disk_service *s, const struct disk_id *id, int
     }
 }
 
+/* A client may join a disk that was opened for another purpose, such as a clone. */
+static void adopt_payer(struct disk *disk)
+{
+    struct flow flow = task_flow();
+    char        id[UUID_TEXT_MAX];
+
+    uuid_text(disk->id.bytes, id);
+    if (flow.subject == flow_subject_key(flow.project, FLOW_SUBJECT_VOLUME, slice_str(id)))
+        disk->payer = flow;
+}
+
 WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
                            struct disk **ret_disk, struct error *err)
 {
@@ -326,6 +341,7 @@ WAITS static int open_here(struct disk_service *s, const struct disk_id *id, con
     while ((disk = disk_find_local(s, id, snapshot)) != NULL) {
         if (disk->state == DISK_OPEN) {
             disk->handles++;
+            adopt_payer(disk);
             rc = snapshot ? 0 : disk_look_at_epoch(disk, deadline, err);
             if (rc == 0 && !disk->failed) {
                 *ret_disk = disk;

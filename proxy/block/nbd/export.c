@@ -5,6 +5,7 @@
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
 
+/* 'find' also gives this task the export's project and subject, which the connection's other tasks inherit. */
 WAITS static int look_up(struct nbd_connection *c, struct nbd_export *ret, struct error *err)
 {
     const struct nbd_options *options = &c->server->options;
