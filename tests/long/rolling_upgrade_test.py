@@ -1,18 +1,21 @@
 #!/usr/bin/env tests/python
 """Goal: a rolling upgrade from the previous release by docs/operations/upgrade.md fails no read or write.
 Method: three machines with all roles and three drives each. Clients write and read ec-4-2 objects through every proxy,
-and a volume. On each machine the program is replaced and the package's restart script runs, with a stand-in for
+both small and of 12 MiB, and a volume.
+On each machine the program is replaced and the package's restart script runs, with a stand-in for
 systemctl; the next machine follows at once. Before that, a machine was away, so that repair is behind at the start.
   rolling_upgrade_test.py [together]   together: all machines are upgraded at the same time, without a volume
 FROM=COMMIT in the environment starts from another release."""
 import concurrent.futures
 import contextlib
+import http.client
 import json
 import os
 import random
 import subprocess
 import sys
 import threading
+import time
 
 from testkit.cloud import Client, until
 from testkit.hosts import BASE, PROGRAM, ROOM, TOP, Report, address, check, enclose, missing
@@ -23,6 +26,7 @@ from testkit.stops import CONTAINER, body_of, coded_policy, is_readable, make_co
 
 NBD_PORT = BASE + 9
 MIB = 1 << 20
+BULK_BYTES, BULK_PAUSE_S = 12 * MIB, 0.5
 SYSTEMCTL = '#!/bin/sh\n[ "$*" = "reload ringstack.service" ] && kill -USR2 "$MAINPID"\n'
 
 
@@ -77,6 +81,34 @@ class Objects:
                     self.failed_reads.append((name, client.host))
             except OSError as error:
                 self.failed_reads.append((name, client.host, error))
+
+
+class Transfers:
+    """Uploads large objects, and downloads them through any proxy. No request is repeated."""
+
+    def __init__(self, objects):
+        self.connect, self.data = objects.connect, random.randbytes(BULK_BYTES)
+        self.stored, self.downloads, self.failed = [], 0, []
+
+    def call(self, method, name, body, expected):
+        with self.connect() as client:
+            try:
+                status, _, answer = client.call(method, '%s/%s' % (CONTAINER, name), body)
+            except (OSError, http.client.HTTPException) as error:
+                status, answer = None, repr(error)
+        if (status, answer) != expected:
+            self.failed.append((method, name, client.host, status, answer[:100]))
+        return (status, answer) == expected
+
+    def upload(self):
+        name = 'bulk%d' % (len(self.stored) + len(self.failed))
+        if self.call('PUT', name, name.encode() + self.data, (201, b'')):
+            self.stored.append(name)
+        time.sleep(BULK_PAUSE_S * (1 + len(self.stored) // 50))   # A long upgrade must not fill the drives.
+
+    def download(self):
+        name = random.choice(self.stored[-5:])
+        self.downloads += self.call('GET', name, None, (200, name.encode() + self.data))
 
 
 class Volume:
@@ -149,8 +181,10 @@ def main():
             names += write(a, 'thin', 300)
             b.start()
         objects = Objects(rack, names)
+        transfers = Transfers(objects)
+        transfers.upload()
         with report.test('rolling_upgrade__fails_no_request'):
-            with repeating(objects.write, objects.read, objects.read):
+            with repeating(objects.write, objects.read, objects.read, transfers.upload, transfers.download):
                 if sys.argv[1:] == ['together']:
                     with concurrent.futures.ThreadPoolExecutor() as pool:
                         list(pool.map(upgrade, rack.machines))
@@ -160,6 +194,9 @@ def main():
                         with volume.in_use(server):
                             upgrade(machine)
             print('# %d reads, %d objects' % (objects.reads, len(names)))
+            print('# %d bulk uploads, %d downloads' % (len(transfers.stored), transfers.downloads))
+            check(not transfers.failed, 'failed transfers: %s' % transfers.failed[:20])
+            check(len(transfers.stored) > 3 and transfers.downloads > 3, 'hardly any bulk load')
             check(not objects.failed_reads, 'failed reads: %s' % objects.failed_reads[:20])
             check(not objects.failed_writes, 'failed writes: %s' % objects.failed_writes[:20])
             check(objects.reads > 100 and len(names) > 400, 'hardly any load')
