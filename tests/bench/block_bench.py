@@ -2,9 +2,11 @@
 """A replicated-3 volume on three nodes, in turn with Ceph RBD and files on the same disk. See docs/performance.md.
 
     tools/isolate tests/bench/block_bench.py [fio] [postgres] [previous]      T: seconds per measurement (3)
+    tools/isolate tests/bench/block_bench.py neighbour
 
   fio       requests per second. 'disk' is a file, and 'nbd' is a file behind qemu-nbd, which shows what NBD costs
   postgres  commits per second, with all targets behind the same NBD client
+  neighbour commits per second of one client, alone and beside 1 MiB writes to another volume
   previous  the previous release takes a turn in the rounds, as in previous_bench.py
 
 Prints one JSON line per case, with the rates of three alternating rounds."""
@@ -13,16 +15,18 @@ import contextlib
 import json
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from block_load import CASES, COMPACTION_DELAY_S, GIB, fio, measure, new_volume, over_nbd, row_name, settle
 from ceph import Ceph
 from postgres import CLIENTS, Postgres
 from rounds import run_rows
-from systems import ROUNDS, Cluster, Lab, releases, turns
+from systems import ROUNDS, SECONDS, Cluster, Lab, releases, turns
 from testkit.cloud import until
 
 PARTS = ('fio', 'postgres')
+RAMP_S = 1   # Bulk writes begin so long before the commits, and end so long after them.
 
 
 def export(lab, name, *image):
@@ -55,17 +59,41 @@ def commit_turn(server, clients):
     return server.commits_per_s(clients)
 
 
-def commits(uris):
+@contextlib.contextmanager
+def databases(uris):
     with contextlib.ExitStack() as stack:
         servers = {name: stack.enter_context(Postgres(uri)) for name, uri in uris.items()}
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(Postgres.start, servers.values()))
         settle(COMPACTION_DELAY_S)
+        yield servers
+
+
+def commits(uris):
+    with databases(uris) as servers:
         for clients in CLIENTS:
             rounds = [turns(servers, number, lambda name: commit_turn(servers[name], clients))
                       for number in range(ROUNDS)]
             print(json.dumps({'clients': clients, 'rounds': rounds}), flush=True)
             yield f'PostgreSQL commits at concurrency {clients}', rounds
+
+
+def neighbour_turn(server, target):
+    alone = commit_turn(server, 1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        bulk = pool.submit(fio, target, 'write', '1m', 32, '--time_based', f'--runtime={int(SECONDS) + 2 * RAMP_S}')
+        time.sleep(RAMP_S)
+        return {'alone': alone, 'beside': server.commits_per_s(1), 'bulk_mib_per_s': round(bulk.result(), 1)}
+
+
+def commits_beside_writes():
+    with Lab() as lab, Lab() as our_lab:
+        cluster, ceph = Cluster(our_lab, policy='replicated-3'), Ceph(lab, GIB)
+        bulk = {'ringstack': over_nbd(new_volume(cluster)), 'ceph': ceph.add_image('bulk', GIB)}
+        with databases({'ringstack': new_volume(cluster), 'ceph': export(lab, 'ceph', ceph.qemu)}) as servers:
+            rounds = [turns(servers, number, lambda name: neighbour_turn(servers[name], bulk[name]))
+                      for number in range(ROUNDS)]
+    print(json.dumps({'rounds': rounds}), flush=True)
 
 
 def rows(parts, programs):
@@ -91,6 +119,9 @@ def rows(parts, programs):
 
 def main():
     words = sys.argv[1:]
+    if words == ['neighbour']:
+        commits_beside_writes()
+        return
     if set(words) - {*PARTS, 'previous'}:
         sys.exit(__doc__)
     sys.exit(run_rows(rows(set(words) & set(PARTS) or PARTS, releases(words)), 'previous' in words))

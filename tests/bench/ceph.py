@@ -51,9 +51,13 @@ class Ceph:
               lambda: json.loads(self.run('ceph', 'osd', 'stat', '-f', 'json'))['num_up_osds'] == OSDS)
         self.run('ceph', 'osd', 'pool', 'create', 'rbd', '32', '32', 'replicated')
         self.run('rbd', 'pool', 'init', 'rbd')
-        self.run('rbd', 'create', '--size', f'{gib}G', 'rbd/bench')
-        self.fio = ['--ioengine=rbd', '--pool=rbd', '--rbdname=bench']
+        self.fio = self.add_image('bench', gib)
         self.qemu = f'rbd:rbd/bench:conf={config}'
+
+    def add_image(self, name, gib):
+        """Returns fio's options for the image."""
+        self.run('rbd', 'create', '--size', f'{gib}G', f'rbd/{name}')
+        return ['--ioengine=rbd', '--pool=rbd', f'--rbdname={name}']
 
     def run(self, *command):
         return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=120).stdout

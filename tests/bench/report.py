@@ -1,9 +1,10 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover]
+    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour]
 
 With 'failover' it writes only the tables of `tools/bench failover`, which it otherwise leaves alone.
+With 'neighbour' it writes only those of `tools/bench neighbour`.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table that lacks results says so on
 the page, and fails the command once the others are written.
@@ -14,9 +15,11 @@ from pathlib import Path
 
 from chart import draw
 from rounds import complaints
-from tables import BLOCK_CASES, FAILOVER_TABLES, PAGE, SIZES, TABLES, Missing, Results, number, rewrite
+from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, Missing, Results, number,
+                    rewrite)
 
 CHART = PAGE.parent / 'pictures/performance.svg'
+GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES}
 COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous-stream', 'loops', 'cold')   # With the previous release.
 
 
@@ -33,17 +36,17 @@ def chart(results):
 
 
 def main():
-    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ['failover']) or not Path(sys.argv[1]).is_dir():
+    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ['failover'], ['neighbour']) or not Path(sys.argv[1]).is_dir():
         sys.exit(__doc__)
-    results, failover = Results(sys.argv[1]), bool(sys.argv[2:])
-    page, missing = rewrite(PAGE.read_text(), FAILOVER_TABLES if failover else TABLES, results)
+    results, partial = Results(sys.argv[1]), bool(sys.argv[2:])
+    page, missing = rewrite(PAGE.read_text(), GROUPS[sys.argv[2]] if partial else TABLES, results)
     PAGE.write_text(page)
     try:
-        if not failover:
+        if not partial:
             CHART.write_text(chart(results))
     except Missing as error:
         missing.append(f'{CHART} is of an earlier run: {error}')
-    if not failover:
+    if not partial:
         missing += complaints({part: results.lines(part) for part in COMPARED})
     sys.exit('\n'.join(missing) or None)
 

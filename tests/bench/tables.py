@@ -23,6 +23,11 @@ PAUSES = {('pause', 'control_s'): ('Pause of control-plane writes', 3),
           ('evacuation', 'starting_s'): ('Until its server has a new host', 30),
           ('evacuation', 'active_s'): ('Until that server is `ACTIVE`', None)}
 RELOAD_GOAL_S = 2
+WORKS = {'uploads': 'Uploads', 'copy': "A volume's copy", 'backup': 'A backup', 'scrub': 'A scrub',
+         'rebuild': 'A rebuild'}
+SMALL_REQUESTS = {'write': 'Write', 'read': 'Read', 'get': 'GET'}
+MEDIAN_GOAL, P99_GOAL, P99_GOAL_MS, BULK_SHARE_GOAL = 3, 5, 20, 0.7   # The first two are multiples of the idle time.
+LINK_SHARE_GOAL, SENT_GOAL = 0.8, 1.2
 NOT_MEASURED = 'The run on this page did not measure this.\n'
 BLOCK_CASES = {('randwrite', '4k', 1): 'Durable 4 KiB writes, QD 1', ('randread', '4k', 1): '4 KiB reads, QD 1',
                ('randwrite', '4k', 32): '4 KiB writes, QD 32', ('randread', '4k', 32): '4 KiB reads, QD 32',
@@ -158,6 +163,50 @@ def postgres_table(results):
                   for clients in (1, 16)])
 
 
+def missed_neighbour_goals(idle, line):
+    for kind in SMALL_REQUESTS:
+        if line['beside'][kind]['median_ms'] > MEDIAN_GOAL * idle[kind]['median_ms']:
+            yield f'{kind} median'
+        if line['beside'][kind]['p99_ms'] > max(P99_GOAL * idle[kind]['p99_ms'], P99_GOAL_MS):
+            yield f'{kind} p99'
+    if line['beside']['mb_per_s'] < BULK_SHARE_GOAL * line['alone']['mb_per_s']:
+        yield 'bulk rate'
+
+
+def neighbour_table(results, part):
+    idle = results.one(part, work='idle')['beside']
+
+    def latencies(measured):
+        return [f'{number(measured[kind]["median_ms"])}, {number(measured[kind]["p99_ms"])}'
+                for kind in (*SMALL_REQUESTS, 'file')]
+
+    def row(work):
+        line = results.one(part, work=work)
+        missed = ', '.join(missed_neighbour_goals(idle, line))
+        return [WORKS[work], *latencies(line['beside']), number(line['alone']['mb_per_s']),
+                number(line['beside']['mb_per_s']), judged(missed or 'all', not missed)]
+    return table(['Beside', *SMALL_REQUESTS.values(), 'Write to a file', 'Bulk MB/s alone', 'Bulk MB/s meanwhile',
+                  'Goal'], [['Nothing', *latencies(idle), '', '', ''], *map(row, WORKS)])
+
+
+def idle_rebuild_table(results):
+    alone = results.one('neighbour-limited', work='rebuild')['alone']
+    share = alone['mb_per_s'] * 8e6 / results.one('neighbour-limited', work='idle')['link_bits_per_s']
+    return table(['A rebuild on an idle cluster', 'Result', 'Goal'],
+                 [["Share of the link's rate", f'{share:.0%}',
+                   judged(f'{LINK_SHARE_GOAL:.0%}', share >= LINK_SHARE_GOAL)],
+                  ['Bytes on the link per byte needed', f'{alone["sent_ratio"]:.2f}',
+                   judged(SENT_GOAL, alone['sent_ratio'] <= SENT_GOAL)]])
+
+
+def postgres_neighbour_table(results):
+    rounds = results.one('neighbour-postgres')['rounds']
+    return table(['System', 'Commits alone (range)', 'Beside bulk writes (range)', 'Bulk MiB/s (range)'],
+                 [[title, *(with_range([r[name][field] for r in rounds])
+                            for field in ('alone', 'beside', 'bulk_mib_per_s'))]
+                  for name, title in (('ringstack', 'Ringstack'), ('ceph', 'Ceph RBD'))])
+
+
 def spread_table(results):
     loads = {'spread': 'HTTPS requests for objects of 4 KiB to 1 MiB',
              'volumes': '32 volumes under random 4 KiB reads and writes'}
@@ -220,12 +269,15 @@ def barrier_table(results):
 
 
 # By place on the page: the function, and its further arguments.
+NEIGHBOUR_TABLES = {'neighbour-loopback': [neighbour_table, 'neighbour-loopback'],
+                    'neighbour-limited': [neighbour_table, 'neighbour-limited'], 'idle-rebuild': [idle_rebuild_table],
+                    'neighbour-postgres': [postgres_neighbour_table]}
 TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweedfs': [object_table, 'seaweedfs'],
           'disk-share': [disk_share_table], 'tls': [minio_table, 'tls', 'tls', SIZES, 'ops_per_s'],
           'stream': [minio_table, 'stream', 'stream', ['5g'], 'mb_per_s'],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'restart': [restart_table], 'listing': [listing_table]}
+          'restart': [restart_table], 'listing': [listing_table], **NEIGHBOUR_TABLES}
 FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
 
 

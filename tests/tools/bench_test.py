@@ -124,6 +124,16 @@ def test_longest_pause():
     check('failover' in page_from(REPORT['FAILOVER_TABLES'], pause=pauses[:-1], evacuation=moves)[1])
 
 
+def test_neighbour_goals():
+    """each goal beside bulk work is judged against the idle cluster, and a p99 under 20 ms always passes"""
+    def missed(median_ms, p99_ms, mb_per_s):
+        beside = {**idle, 'read': {'median_ms': median_ms, 'p99_ms': p99_ms}, 'mb_per_s': mb_per_s}
+        return list(REPORT['missed_neighbour_goals'](idle, {'alone': {'mb_per_s': 100}, 'beside': beside}))
+    idle = dict.fromkeys(REPORT['SMALL_REQUESTS'], {'median_ms': 1, 'p99_ms': 2})
+    check(missed(3, 20, 70) == [])
+    check(missed(3.1, 21, 69) == ['read median', 'read p99', 'bulk rate'])
+
+
 def main():
     report = Report()
     for test in [test for name, test in globals().items() if name.startswith('test_')]:
