@@ -5,6 +5,20 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/fair_queue.h"
+#include "base/mutant.h"
+#include "base/rpc_order.h"
+
+/* Frames of different connections share a real link packet by packet. Pieces stand for that, with fewer events. */
+enum { PIECE_BYTES = 16 * 1024 };
+
+struct piece {
+    struct fair_item turn;         /* First. */
+    struct packet   *packet;
+    uint32_t         bytes;
+    bool             sent;         /* It has passed the sender's link. */
+};
+
 /* A frame on its way. Copied at sending; the payload only referenced, so that
  * whoever writes into a buffer that was sent is found out by the checksum. */
 struct packet {
@@ -13,7 +27,11 @@ struct packet {
     uint64_t        life;          /* Of the receiver when it was sent. */
     uint64_t        tail;
     int64_t         latency;
-    int64_t         left_at;       /* When its last byte has passed the sender's link. */
+    int64_t         deadline;
+    struct flow     flow;          /* That orders it on links. */
+    struct piece   *pieces;
+    uint32_t        pieces_left;
+    bool            expired;       /* In the sender's queue. */
     size_t          head_size, payload_size;
     uint32_t        parts_count;
     struct buf_part parts[RPC_PARTS_MAX];
@@ -24,6 +42,7 @@ static void packet_free(struct packet *p)
 {
     for (uint32_t i = 0; i < p->parts_count; i++)
         buf_unref(p->parts[i].buf);
+    free(p->pieces);
     free(p);
 }
 
@@ -66,7 +85,7 @@ static void arrive(void *arg)
     int              rc;
 
     /* A connection does not outlive the process at its other end. */
-    if (!port->rpc || port->life != p->life || net->cut[p->from][p->to]) {
+    if (p->expired || !port->rpc || port->life != p->life || net->cut[p->from][p->to]) {
         packet_free(p);
         return;
     }
@@ -81,28 +100,89 @@ static void arrive(void *arg)
     packet_free(p);
 }
 
-/* Queues a frame on one direction of a link, from 'at' on. Returns when the frame's first byte passes. */
-static int64_t queue_on_link(const struct net_port *port, int64_t *io_free_at, int64_t at, size_t bytes)
+static struct net_port *port_of(const struct piece *piece)
 {
-    if (port->bytes_per_s == 0) {
-        *io_free_at = 0;
-        return at;
-    }
-    int64_t start = *io_free_at > at ? *io_free_at : at;
-    *io_free_at = start + (int64_t)(bytes * NS_PER_S / port->bytes_per_s);
-    return start;
+    return &piece->packet->net->port[piece->sent ? piece->packet->to : piece->packet->from];
 }
 
-/* The frame's first byte has reached the receiver's link. The last byte cannot arrive before it has left. */
-static void enter_link(void *arg)
+static struct fair_queue **queue_of(const struct piece *piece)
 {
-    struct packet   *p = arg;
-    struct sim      *sim = p->net->sim;
-    struct net_port *port = &p->net->port[p->to];
+    return piece->sent ? &port_of(piece)->in : &port_of(piece)->out;
+}
 
-    queue_on_link(port, &port->in_free_at, sim->now, p->head_size + p->payload_size);
-    int64_t at = port->in_free_at > p->left_at ? port->in_free_at : p->left_at;
-    sim_after(sim, (at > sim->now ? at - sim->now : 0) + p->latency, arrive, p);
+static void on_piece_passed(void *arg);
+
+static void pass_next_piece(struct fair_queue **queue)
+{
+    struct piece *piece = (struct piece *)fair_queue_pop(*queue);
+
+    if (!piece) {
+        free(*queue);
+        *queue = NULL;
+        return;
+    }
+    struct packet *p = piece->packet;
+    uint64_t       rate = port_of(piece)->bytes_per_s;
+
+    if (piece == p->pieces && !piece->sent)
+        p->expired = p->net->sim->now >= p->deadline;
+    sim_after(p->net->sim, rate && !p->expired ? (int64_t)((uint64_t)piece->bytes * NS_PER_S / rate) : 0, on_piece_passed, piece);
+}
+
+static void queue_piece(struct piece *piece)
+{
+    struct fair_queue **queue = queue_of(piece);
+    bool                idle = !*queue;
+
+    if (idle)
+        *queue = calloc(1, sizeof **queue);
+    assert(*queue);
+    fair_queue_push(*queue, &piece->turn, piece->packet->flow, piece->bytes);
+    if (idle)
+        pass_next_piece(queue);
+}
+
+static void on_piece_passed(void *arg)
+{
+    struct piece  *piece = arg;
+    struct packet *p = piece->packet;
+
+    pass_next_piece(queue_of(piece));
+    if (!piece->sent) {
+        piece->sent = true;
+        queue_piece(piece);
+    } else if (--p->pieces_left == 0) {
+        sim_after(p->net->sim, p->latency, arrive, p);
+    }
+}
+
+static void queue_packet(struct packet *p)
+{
+    uint32_t left = (uint32_t)(p->head_size + p->payload_size);
+
+    p->pieces_left = (left + PIECE_BYTES - 1) / PIECE_BYTES;
+    p->pieces = calloc(p->pieces_left, sizeof *p->pieces);
+    assert(p->pieces);
+    for (struct piece *piece = p->pieces; left > 0; piece++) {
+        *piece = (struct piece) { .packet = p, .bytes = left < PIECE_BYTES ? left : PIECE_BYTES };
+        left -= piece->bytes;
+        queue_piece(piece);
+    }
+}
+
+static struct flow flow_on_link(const struct rpc_frame *frame)
+{
+    if (named_mutant("link-fifo"))
+        return FLOW_SYSTEM;
+    return rpc_frame_is_bulk(frame) ? frame->flow : (struct flow) { .project = frame->flow.project };
+}
+
+/* A frame's deadline is of its sender's clock. */
+static int64_t deadline_in_world(const struct net_port *port, int64_t deadline)
+{
+    if (deadline == TASK_FOREVER || !port->rpc)
+        return TASK_FOREVER;
+    return deadline - env_now(rpc_env(port->rpc)) + port->net->sim->now;
 }
 
 static void send_packet(struct packet *p)
@@ -119,9 +199,7 @@ static void send_packet(struct packet *p)
         sim_after(sim, p->latency, arrive, p);
         return;
     }
-    int64_t start = queue_on_link(from, &from->out_free_at, sim->now, p->head_size + p->payload_size);
-    p->left_at = from->out_free_at;
-    sim_after(sim, start - sim->now, enter_link, p);
+    queue_packet(p);
 }
 
 static void carry(struct net_sim *net, uint32_t from, uint32_t to, const struct rpc_frame *frame)
@@ -135,6 +213,8 @@ static void carry(struct net_sim *net, uint32_t from, uint32_t to, const struct 
     p->to = to;
     p->life = net->port[to].life;
     p->tail = frame->tail;
+    p->flow = flow_on_link(frame);
+    p->deadline = deadline_in_world(&net->port[from], frame->deadline);
     p->head_size = frame->head.size;
     memcpy(p->head, frame->head.data, frame->head.size);
     for (uint32_t i = 0; i < frame->parts_count; i++) {

@@ -1,5 +1,5 @@
 /* tools/sim/net_sim.h - the network between simulated nodes: carries rpc frames, late,
- * twice, out of order, or not at all. On a link with a rate, frames queue in order. */
+ * twice, out of order, or not at all. On a link with a rate, frames queue by class and project. */
 #ifndef SIM_NET_SIM_H
 #define SIM_NET_SIM_H
 
@@ -16,7 +16,7 @@ struct net_port {                /* One node's access to the network. */
     struct rpc     *rpc;         /* NULL: the node is down. */
     uint64_t        life;        /* Counts restarts. */
     uint64_t        bytes_per_s; /* Of its link, in each direction; 0: no limit. */
-    int64_t         out_free_at, in_free_at;   /* When the frames that are queued on the link have passed. */
+    struct fair_queue *out, *in; /* What waits for each direction of its link. NULL while that is idle. */
     uint64_t        payload_in;  /* Bytes of payload that were sent to it. */
     bool            loses_payloads;   /* Only frames without a payload reach it, as with a wrong MTU. */
 };
