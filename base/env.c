@@ -4,13 +4,15 @@
 
 #include <string.h>
 
+#include "base/env_kernel_private.h"
 #include "base/io_queue.h"
 
 /* The result of 'call', made in a slot of the drive's queue. */
-#define QUEUED(queue, io_class, call)                                                              \
+#define QUEUED(queue, kind, call) QUEUED_BYTES(queue, kind, 0, call)
+#define QUEUED_BYTES(queue, kind, bytes, call)                                                     \
     __extension__({                                                                                \
         struct io_ticket ticket_;                                                                  \
-        int              rc_ = io_queue_enter(queue, io_class, &ticket_);                          \
+        int              rc_ = io_queue_enter(queue, kind, bytes, &ticket_);                       \
         if (rc_ == 0) {                                                                            \
             rc_ = (call);                                                                          \
             io_queue_leave(&ticket_);                                                              \
@@ -66,13 +68,56 @@ int env_open(struct env *env, const char *path, int flags, struct file **ret_fil
     return rc;
 }
 
+/* The 'size' bytes of 'iov' that follow the first 'skip'; returns their count of pieces. */
+static int iov_range(const struct iovec *iov, int count, size_t skip, size_t size, struct iovec range[ENV_IOV_MAX])
+{
+    int n = 0;
+
+    for (count = iov_after(iov, count, skip, range); n < count && size > 0; n++) {
+        if (range[n].iov_len > size)
+            range[n].iov_len = size;
+        size -= range[n].iov_len;
+    }
+    return n;
+}
+
+/* A read or write in as many pieces as the drive's queue asks for, so that small requests can pass between them. */
+WAITS static int move_in_pieces(struct file *file, enum io_kind kind, const struct iovec *iov, int count, uint64_t offset,
+                                size_t *ret_size)
+{
+    size_t           size = iov_total(iov, count), done = 0, piece, moved;
+    struct iovec     range[ENV_IOV_MAX];
+    struct io_ticket ticket;
+    int              rc = io_queue_enter(file->queue, kind, size, &ticket);
+
+    if (rc)
+        return rc;
+    do {
+        moved = piece = io_queue_next_piece(&ticket, size - done);
+        int                 n = piece == size ? count : iov_range(iov, count, done, piece, range);
+        const struct iovec *now = piece == size ? iov : range;
+
+        if (file->env->dead)
+            rc = -ECANCELED;
+        else if (kind == IO_READ)
+            rc = file->env->ops->read(file, now, n, offset + done, &moved);
+        else
+            rc = file->env->ops->write(file, now, n, offset + done);
+        done += moved;
+    } while (rc == 0 && moved == piece && done < size);
+    io_queue_leave(&ticket);
+    if (rc == 0 && ret_size)
+        *ret_size = done;
+    return rc;
+}
+
 int file_readv(struct file *file, const struct iovec *iov, int count, uint64_t offset, size_t *ret_size)
 {
     int rc = check_iov(iov, count, offset);
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->read(file, iov, count, offset, ret_size));
+    return rc ? rc : move_in_pieces(file, IO_READ, iov, count, offset, ret_size);
 }
 
 int file_read(struct file *file, void *data, size_t size, uint64_t offset, size_t *ret_size)
@@ -87,7 +132,7 @@ int file_writev(struct file *file, const struct iovec *iov, int count, uint64_t 
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->write(file, iov, count, offset));
+    return rc ? rc : move_in_pieces(file, IO_WRITE, iov, count, offset, NULL);
 }
 
 int file_write(struct file *file, const void *data, size_t size, uint64_t offset)
@@ -102,12 +147,12 @@ int file_write_sync(struct file *file, const struct iovec *iov, int count, uint6
 
     if (file->env->dead)
         return -ECANCELED;
-    return rc ? rc : QUEUED(file->queue, IO_DATA, file->env->ops->write_sync(file, iov, count, offset));
+    return rc ? rc : QUEUED_BYTES(file->queue, IO_COMMIT, iov_total(iov, count), file->env->ops->write_sync(file, iov, count, offset));
 }
 
 int file_sync(struct file *file)
 {
-    return file->env->dead ? -ECANCELED : QUEUED(file->queue, IO_DATA, file->env->ops->sync(file));
+    return file->env->dead ? -ECANCELED : QUEUED(file->queue, IO_COMMIT, file->env->ops->sync(file));
 }
 
 int file_allocate(struct file *file, uint64_t offset, uint64_t size, bool zero)

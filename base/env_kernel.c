@@ -31,6 +31,7 @@ COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
 enum {
     SWITCHES_A_TURN = 128,     /* Then sockets get a look, though tasks are still ready. */
     SLICE_US = 200,            /* The same after so much bulk work: a small request may have arrived. */
+    JOBS_A_THREAD = 2,         /* In a pool of CPU workers: one runs, and the next is ready. */
     IO_THREADS_DEFAULT = 24,
     TICK_MS = 5000,
     STUCK_TICKS = 2            /* A stop that takes longer is logged at each tick. */
@@ -106,13 +107,14 @@ static void fit_threads(struct kernel *k)
     k->queues_served = k->env.queue_count;
     worker_pool_set_max(k->pool[WORK_IO], k->io_threads + k->queues_served * IO_QUEUE_DEPTH);
     if (k->uring.fd >= 0)
-        uring_set_threads(&k->uring, k->io_threads + k->queues_served * IO_DATA_MAX);
+        uring_set_threads(&k->uring, k->io_threads + k->queues_served * (IO_DATA_MAX + IO_COMMIT_MAX));
 }
 
 struct work {
     struct worker_job job;    /* First. */
     struct kernel    *kernel;
     enum work_kind    kind;
+    struct fair_credit *turns;   /* Of which it has one; may be NULL. */
     struct wait_group finished;
 };
 
@@ -121,6 +123,8 @@ static void work_done(struct worker_job *job)
     struct work *work = (struct work *)job;
 
     credit_give(&work->kernel->room[work->kind], 1);
+    if (work->turns)
+        fair_credit_give(work->turns, 1);
     wait_group_done(&work->finished);
 }
 
@@ -128,14 +132,19 @@ static void work_done(struct worker_job *job)
 WAITS static int work_run(struct kernel *k, enum work_kind kind, work_fn fn, void *arg)
 {
     struct work work = { .job = { .fn = fn, .arg = arg, .done = work_done }, .kernel = k, .kind = kind };
+    bool        bulk = kind == WORK_CPU && task_flow().flow_class != FLOW_INTERACTIVE;
 
     assert(task_sched() == k->env.sched);
     fit_threads(k);
+    if (kind == WORK_CPU) {   /* The drives' queues order the other kind. */
+        work.turns = &k->cpu_turns[bulk];
+        fair_credit_take_shielded(work.turns, 1);
+    }
     wait_group_add(&work.finished, 1);
     k->jobs++;
-    int rc = worker_pool_submit(k->pool[kind], &work.job);
+    int rc = worker_pool_submit(bulk ? k->bulk_pool : k->pool[kind], &work.job);
     if (rc != 0) {
-        credit_give(&k->room[kind], 1);
+        work_done(&work.job);
         return rc;
     }
     /* The worker uses 'work' and 'arg', so this waits whatever happens. */
@@ -416,8 +425,10 @@ int kernel_new(const struct kernel_options *options, struct env **ret_env, struc
     k->io_threads = threads[WORK_IO];
     k->pool[WORK_CPU] = worker_pool_new("cpu", threads[WORK_CPU], &k->done);
     k->pool[WORK_IO] = worker_pool_new("io", threads[WORK_IO], &k->done);
+    k->bulk_pool = worker_pool_new("bulk", threads[WORK_CPU], &k->done);
+    k->cpu_turns[0].available = k->cpu_turns[1].available = JOBS_A_THREAD * threads[WORK_CPU];
     k->env.sched = sched_new(sched_clock, NULL);
-    if (!k->pool[WORK_CPU] || !k->pool[WORK_IO] || !k->env.sched) {
+    if (!k->pool[WORK_CPU] || !k->pool[WORK_IO] || !k->bulk_pool || !k->env.sched) {
         rc = error_set(err, -ENOMEM, "no memory for workers and tasks");
         goto failed;
     }
@@ -476,6 +487,7 @@ struct env *kernel_free(struct env *env)
     /* Detached jobs may still finish; nobody sleeps, so nobody is woken. */
     worker_done_awake(&k->done);
     k->pool[WORK_CPU] = worker_pool_free(k->pool[WORK_CPU]);
+    k->bulk_pool = worker_pool_free(k->bulk_pool);
     k->pool[WORK_IO] = worker_pool_free(k->pool[WORK_IO]);
     worker_done_take(&k->done);
     if (k->signal_loop_made) {

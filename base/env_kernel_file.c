@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/env_kernel_private.h"
+#include "base/io_queue.h"
 
 COUNTER(file_read_cached, "Reads answered from the page cache without a worker.");
 COUNTER(file_direct_refused, "Files opened through the page cache because the file system refuses O_DIRECT.");
@@ -242,6 +243,7 @@ struct open_job {
     const char *path;
     int         fd, rc;
     bool        o_direct;
+    uint64_t    file_system;
 };
 
 static void open_run(void *arg)
@@ -273,6 +275,7 @@ static void open_run(void *arg)
         return;
     }
     job->o_direct = direct != 0;
+    job->file_system = st.st_dev;
     job->rc = 0;
 }
 
@@ -290,6 +293,7 @@ int kernel_file_open(struct env *env, const char *path, int flags, struct file *
         free(file);
         return rc;
     }
+    io_queue_set_file_system(io_queue_find(env, path), job.file_system);
     file->file.env = env;
     file->fd = job.fd;
     file->direct = flags & FILE_DIRECT;

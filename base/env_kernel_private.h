@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "base/env.h"
+#include "base/fair_credit.h"
 #include "base/poller.h"
 #include "base/spin.h"
 #include "base/uring.h"
@@ -46,6 +47,8 @@ struct kernel {
     uint64_t            jobs_at_tick;
     struct kernel_signal signal[KERNEL_SIGNALS_MAX];
     uint32_t            signals;
+    struct worker_pool *bulk_pool;      /* WORK_CPU that is not interactive, so that small jobs never wait behind it. */
+    struct fair_credit  cpu_turns[2];   /* Jobs in the CPU pool; [1]: in the bulk pool. */
 };
 
 /* Asserts that 'env' is a kernel's. */

@@ -5,15 +5,62 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/fair_credit.h"
+#include "base/flow_usage.h"
+#include "base/io_window.h"
+
+enum {
+    RECENT_MS = 2000,         /* For so long after an operation, its owner counts as a user of the drive. */
+    SETTLE_MS = 100,          /* After large operations, until a drive counts as idle. */
+    HOLD_TARGETS = 4,         /* A piece waits for a small operation for at most so many tight targets. */
+    HOLD_SLACK_PERCENT = 100, /* With more slack, the drive does both at once. */
+    LARGE_MAX = IO_DATA_MAX * 3 / 4 /* The other slots stay free for interactive work. */
+};
+
+/* Enough to tell whether anybody but a given user was here lately. */
+struct recent_users {
+    uint64_t last;
+    int64_t last_until, other_until;
+};
+
+/* The reads and writes of the interactive class, or of all the others. */
+struct side {
+    uint32_t count; /* In progress. */
+    uint64_t cost;
+    struct fair_queue waiting;
+};
+
 struct io_queue {
     struct env *env;
     struct io_queue *next;
     uint32_t refs;
-    struct credit slots[IO_CLASSES];
+    uint64_t file_system; /* 0: not known. */
+    struct io_windows windows;
+    struct recent_users sharers, writers; /* By class and project: of any operation, and of large data. */
+    struct recent_users clients;          /* By owner: those who waited for a small operation. */
+    uint32_t client_count;                /* Such operations in progress. */
+    struct waitq client_served;
+    uint32_t background_count; /* Reads and writes in progress. */
+    int64_t background_due;    /* Beside other work, the next of them begins no earlier. */
+    int64_t large_until;       /* The drive may still be busy with large writes in its cache. */
+    uint32_t waiting[FLOW_CLASSES];
+    struct side small, large;
+    struct fair_credit slots[IO_JOB - IO_COMMIT + 1];
     struct io_ticket *first, *last; /* In progress, oldest first. */
     size_t directory_size;
     char directory[];
 };
+
+static bool has_window(enum io_kind kind)
+{
+    return kind == IO_READ || kind == IO_WRITE || kind == IO_TURN;
+}
+
+static struct fair_credit *slots_of(struct io_queue *queue, enum io_kind kind)
+{
+    assert(!has_window(kind));
+    return &queue->slots[kind - IO_COMMIT];
+}
 
 struct io_queue *io_queue_get(struct env *env, const char *directory)
 {
@@ -30,10 +77,11 @@ struct io_queue *io_queue_get(struct env *env, const char *directory)
     queue->refs = 1;
     queue->directory_size = size;
     memcpy(queue->directory, directory, size + 1);
-    /* Callers refuse new requests by io_queue_waiting(); an error here would fail a journal. */
-    credit_init(&queue->slots[IO_DATA], IO_DATA_MAX, TASKS_MAX);
-    credit_init(&queue->slots[IO_METADATA], IO_METADATA_MAX, TASKS_MAX);
-    credit_init(&queue->slots[IO_JOB], IO_JOB_MAX, TASKS_MAX);
+    /* Callers refuse new requests by io_queue_waiting_in_class(); an error here would fail a journal. */
+    slots_of(queue, IO_COMMIT)->available = IO_COMMIT_MAX;
+    slots_of(queue, IO_METADATA)->available = IO_METADATA_MAX;
+    slots_of(queue, IO_JOB)->available = IO_JOB_MAX;
+    io_windows_init(&queue->windows);
     queue->next = env->queues;
     env->queues = queue;
     env->queue_count++;
@@ -76,25 +124,296 @@ struct io_queue *io_queue_find(struct env *env, const char *path)
     return best;
 }
 
-WAITS int io_queue_enter(struct io_queue *queue, enum io_class io_class, struct io_ticket *ticket)
+void io_queue_set_file_system(struct io_queue *queue, uint64_t id)
 {
-    *ticket = (struct io_ticket){.queue = io_queue_ref(queue), .io_class = io_class};
+    if (queue)
+        queue->file_system = id;
+}
+
+/* --- Who uses the drive. --- */
+
+static bool is_small(const struct io_ticket *ticket)
+{
+    return ticket->flow.flow_class == FLOW_INTERACTIVE;
+}
+
+static bool is_client_waiting(struct flow flow)
+{
+    return flow.flow_class == FLOW_INTERACTIVE && flow.project != 0 && flow.job == FLOW_JOB_NONE;
+}
+
+static bool share_a_disk(const struct io_queue *a, const struct io_queue *b)
+{
+    return a == b || (a->file_system != 0 && a->file_system == b->file_system);
+}
+
+static void note_user(struct recent_users *users, uint64_t key, int64_t now)
+{
+    if (users->last != key)
+        users->other_until = users->last_until;
+    users->last = key;
+    users->last_until = now + RECENT_MS * NS_PER_MS;
+}
+
+static bool has_other_user(const struct recent_users *users, uint64_t key, int64_t now)
+{
+    return now < (users->last == key ? users->other_until : users->last_until);
+}
+
+static uint64_t share_key(struct flow flow)
+{
+    return (uint64_t)flow.project * FLOW_CLASSES + flow.flow_class;
+}
+
+static uint64_t owner_key(struct flow flow)
+{
+    return flow.subject ^ flow.project ^ flow.job;
+}
+
+/* Large transfers bring commits and lookups of their own, which are no reason to slow them down. So only a small read
+ * has its own volume or bucket make way. */
+static void note_arrival(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    if (ticket->flow.project != 0 || (!is_small(ticket) && has_window(ticket->kind)))
+        note_user(&queue->sharers, share_key(ticket->flow), now);
+    if (!is_client_waiting(ticket->flow))
+        return;
+    for (struct io_queue *q = queue->env->queues; q; q = q->next)
+        if (share_a_disk(q, queue))
+            note_user(&q->clients, ticket->kind == IO_READ ? UINT64_MAX : owner_key(ticket->flow), now);
+}
+
+static enum io_window choose_window(const struct io_queue *queue, struct flow flow, int64_t now)
+{
+    if (flow.flow_class == FLOW_INTERACTIVE)
+        return IO_WINDOW_SMALL;
+    return has_other_user(&queue->clients, owner_key(flow), now) ? IO_WINDOW_TIGHT : IO_WINDOW_LOOSE;
+}
+
+bool io_queue_must_share(struct io_queue *queue)
+{
+    struct flow flow = task_flow();
+
+    if (!queue || flow.flow_class == FLOW_INTERACTIVE)
+        return false;
+    int64_t now = env_now(queue->env);
+    note_user(&queue->writers, share_key(flow), now);
+    return choose_window(queue, flow, now) == IO_WINDOW_TIGHT ||
+           has_other_user(&queue->writers, share_key(flow), now);
+}
+
+struct flow io_commit_flow(struct flow so_far, struct flow request)
+{
+    if (is_client_waiting(so_far) || (so_far.project != 0 && !is_client_waiting(request)))
+        return so_far;
+    if (request.flow_class != FLOW_INTERACTIVE)
+        request.flow_class = FLOW_BULK; /* No lower, since the next commit may have a client's request. */
+    return request;
+}
+
+/* --- Admitting reads and writes. Each of the two sides, small and large, may always have one in progress. --- */
+
+static bool has_room_for_small(const struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    if (queue->small.count == 0)
+        return true;
+    if (queue->small.count + (queue->large.count ? queue->large.count : 1) >= IO_DATA_MAX)
+        return false;
+    /* A lone user has nobody to be fair to, and a hard disk seeks less with a long queue. */
+    return !has_other_user(&queue->sharers, share_key(ticket->flow), now) ||
+           queue->small.cost + ticket->item.cost <= queue->windows.size[IO_WINDOW_SMALL];
+}
+
+static bool has_room_for_large(const struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    if (queue->large.count == 0)
+        return true;
+    if (queue->large.count >= LARGE_MAX || queue->large.count + queue->small.count >= IO_DATA_MAX)
+        return false;
+    return queue->large.cost + ticket->item.cost <=
+           queue->windows.size[choose_window(queue, ticket->flow, now)];
+}
+
+static struct side *side_of(struct io_queue *queue, const struct io_ticket *ticket)
+{
+    return is_small(ticket) ? &queue->small : &queue->large;
+}
+
+/* The windows alone would give background work half of a drive whose clients keep only a few operations in progress. */
+static uint32_t large_classes_due(const struct io_queue *queue, int64_t now)
+{
+    uint32_t classes = FAIR_ALL_CLASSES & ~FAIR_INTERACTIVE_ONLY;
+
+    if (queue->small.count + queue->large.count > queue->background_count && now < queue->background_due)
+        classes &= ~(1U << FLOW_BACKGROUND);
+    return classes;
+}
+
+static struct io_ticket *find_next(const struct io_queue *queue, int64_t now)
+{
+    struct io_ticket *ticket = (struct io_ticket *)fair_queue_peek(&queue->small.waiting, FAIR_ALL_CLASSES);
+
+    if (ticket && has_room_for_small(queue, ticket, now))
+        return ticket;
+    ticket = (struct io_ticket *)fair_queue_peek(&queue->large.waiting, large_classes_due(queue, now));
+    return ticket && has_room_for_large(queue, ticket, now) ? ticket : NULL;
+}
+
+static void admit_waiting(struct io_queue *queue, int64_t now)
+{
+    for (struct io_ticket *ticket; (ticket = find_next(queue, now));) {
+        struct side *side = side_of(queue, ticket);
+
+        fair_queue_take(&side->waiting, &ticket->item);
+        side->count++;
+        side->cost += ticket->item.cost;
+        queue->background_count += ticket->flow.flow_class == FLOW_BACKGROUND;
+        ticket->window = (uint8_t)choose_window(queue, ticket->flow, now);
+        event_set(&ticket->admitted);
+    }
+    assert(queue->small.count + queue->large.count <= IO_DATA_MAX);
+}
+
+WAITS static int take_room(struct io_queue *queue, struct io_ticket *ticket, int64_t now)
+{
+    if (!has_window(ticket->kind))
+        return fair_credit_take(slots_of(queue, ticket->kind), 1);
+    struct fair_queue *waiting = &side_of(queue, ticket)->waiting;
+    fair_queue_push(waiting, &ticket->item, ticket->flow, io_cost(&queue->windows, ticket->bytes));
+    admit_waiting(queue, now);
+    int rc = event_wait(&ticket->admitted, TASK_FOREVER);
+    if (rc)
+        fair_queue_remove(waiting, &ticket->item);
+    return rc;
+}
+
+static void give_room(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    if (!has_window(ticket->kind)) {
+        fair_credit_give(slots_of(queue, ticket->kind), 1);
+        return;
+    }
+    struct side *side = side_of(queue, ticket);
+    assert(side->count > 0 && side->cost >= ticket->item.cost);
+    side->count--;
+    side->cost -= ticket->item.cost;
+    queue->background_count -= ticket->flow.flow_class == FLOW_BACKGROUND;
+    admit_waiting(queue, now);
+}
+
+/* --- Operations in progress. --- */
+
+static void begin_operation(struct io_queue *queue, struct io_ticket *ticket, int64_t now)
+{
+    ticket->started = now;
+    ticket->idle = !queue->first && now >= queue->large_until;
+    ticket->next = NULL;
+    ticket->prev = queue->last;
+    *(queue->last ? &queue->last->next : &queue->first) = ticket;
+    queue->last = ticket;
+}
+
+static void end_operation(struct io_queue *queue, struct io_ticket *ticket)
+{
+    *(ticket->prev ? &ticket->prev->next : &queue->first) = ticket->next;
+    *(ticket->next ? &ticket->next->prev : &queue->last) = ticket->prev;
+}
+
+static bool is_one_access(const struct io_ticket *ticket)
+{
+    return (ticket->kind == IO_READ || ticket->kind == IO_COMMIT) && ticket->bytes > 0 &&
+           ticket->bytes <= FLOW_SMALL_BYTES;
+}
+
+static void learn_from(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    uint64_t bytes = ticket->piece ? ticket->piece : ticket->bytes;
+    int64_t took = now - ticket->started;
+
+    if (ticket->bytes > FLOW_SMALL_BYTES)
+        queue->large_until = now + SETTLE_MS * NS_PER_MS;
+    else if (is_one_access(ticket))
+        io_windows_note_access(&queue->windows, ticket->kind == IO_COMMIT, took, ticket->idle);
+    if (!has_window(ticket->kind))
+        return;
+    bool limited = bytes < ticket->bytes || side_of(queue, ticket)->waiting.count > 0;
+    io_window_adjust(&queue->windows, ticket->window, io_cost(&queue->windows, bytes), took, limited);
+    if (ticket->flow.flow_class == FLOW_BACKGROUND)
+        queue->background_due =
+            now + took * fair_class_weight(FLOW_BULK) / fair_class_weight(FLOW_BACKGROUND);
+}
+
+WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t bytes, struct io_ticket *ticket)
+{
+    *ticket =
+        (struct io_ticket){.queue = io_queue_ref(queue), .kind = kind, .bytes = bytes, .flow = task_flow()};
     if (!queue)
         return 0;
-    int rc = credit_take(&queue->slots[io_class], 1, TASK_FOREVER);
+    assert(task_sched() == queue->env->sched);
+    int64_t arrived = env_now(queue->env);
+    /* RPC has judged writes by their size, but the request for a large read is small. */
+    if (kind == IO_READ)
+        ticket->flow = flow_of_transfer(ticket->flow, bytes);
+    note_arrival(queue, ticket, arrived);
+    queue->waiting[ticket->flow.flow_class]++;
+    int rc = take_room(queue, ticket, arrived);
+    queue->waiting[ticket->flow.flow_class]--;
+    int64_t now = env_now(queue->env);
     if (rc == 0 && queue->env->dead) {
-        credit_give(&queue->slots[io_class], 1);
+        give_room(queue, ticket, now);
         rc = -ECANCELED;
     }
     if (rc) {
         ticket->queue = io_queue_unref(queue);
         return rc;
     }
-    ticket->started = env_now(queue->env);
-    ticket->prev = queue->last;
-    *(queue->last ? &queue->last->next : &queue->first) = ticket;
-    queue->last = ticket;
+    ticket->waited = now - arrived;
+    queue->client_count += is_client_waiting(ticket->flow);
+    begin_operation(queue, ticket, now);
     return 0;
+}
+
+static bool disk_serves_a_client(const struct io_queue *queue)
+{
+    for (const struct io_queue *q = queue->env->queues; q; q = q->next)
+        if (q->client_count > 0 && share_a_disk(q, queue))
+            return true;
+    return false;
+}
+
+WAITS uint64_t io_queue_next_piece(struct io_ticket *ticket, uint64_t left)
+{
+    struct io_queue *queue = ticket->queue;
+
+    if (!queue || ticket->window != IO_WINDOW_TIGHT)
+        return left;
+    int64_t now = env_now(queue->env);
+    if (ticket->piece)
+        learn_from(queue, ticket, now);
+    end_operation(queue, ticket);
+    /* A durable write is a write and then a flush. A piece that began between the two would delay it again. */
+    if (queue->large.count == 1 && queue->windows.slack_percent < HOLD_SLACK_PERCENT &&
+        disk_serves_a_client(queue))
+        (void)waitq_wait(&queue->client_served,
+                         now + HOLD_TARGETS * io_window_target(&queue->windows, IO_WINDOW_TIGHT));
+    begin_operation(queue, ticket, env_now(queue->env));
+    ticket->waited += ticket->started - now;
+    ticket->piece = io_piece_bytes(&queue->windows, left);
+    return ticket->piece;
+}
+
+static void note_client_served(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    bool delayed = io_windows_is_delayed(&queue->windows, ticket->kind == IO_COMMIT, now - ticket->started);
+
+    queue->client_count--;
+    for (struct io_queue *q = queue->env->queues; q; q = q->next) {
+        if (!share_a_disk(q, queue))
+            continue;
+        if (is_one_access(ticket) && now < q->large_until)
+            io_windows_note_client(&q->windows, delayed);
+        waitq_wake_all(&q->client_served);
+    }
 }
 
 void io_queue_leave(struct io_ticket *ticket)
@@ -103,16 +422,22 @@ void io_queue_leave(struct io_ticket *ticket)
 
     if (!queue)
         return;
-    *(ticket->prev ? &ticket->prev->next : &queue->first) = ticket->next;
-    *(ticket->next ? &ticket->next->prev : &queue->last) = ticket->prev;
-    credit_give(&queue->slots[ticket->io_class], 1);
+    int64_t now = env_now(queue->env);
+    learn_from(queue, ticket, now);
+    end_operation(queue, ticket);
+    if (is_client_waiting(ticket->flow))
+        note_client_served(queue, ticket, now);
+    if (ticket->bytes > 0 && ticket->kind != IO_TURN)
+        flow_usage_add(queue->env, ticket->kind == IO_READ ? FLOW_DRIVE_READ : FLOW_DRIVE_WRITE, ticket->flow,
+                       ticket->bytes, ticket->waited);
+    give_room(queue, ticket, now);
     ticket->queue = io_queue_unref(queue);
 }
 
 WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, void *arg)
 {
     struct io_ticket ticket;
-    int rc = io_queue_enter(queue, IO_JOB, &ticket);
+    int rc = io_queue_enter(queue, IO_JOB, 0, &ticket);
 
     if (rc)
         return rc;
@@ -124,7 +449,7 @@ WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, voi
 int64_t io_queue_oldest(const struct io_queue *queue, bool jobs)
 {
     for (const struct io_ticket *ticket = queue->first; ticket; ticket = ticket->next)
-        if (jobs || ticket->io_class != IO_JOB)
+        if (ticket->kind != IO_TURN && (jobs || ticket->kind != IO_JOB))
             return ticket->started;
     return TASK_FOREVER;
 }
@@ -133,9 +458,14 @@ uint32_t io_queue_waiting(const struct io_queue *queue)
 {
     uint32_t waiting = 0;
 
-    for (int i = 0; i < IO_CLASSES; i++)
-        waiting += queue->slots[i].waiting;
+    for (int i = 0; i < FLOW_CLASSES; i++)
+        waiting += queue->waiting[i];
     return waiting;
+}
+
+uint32_t io_queue_waiting_in_class(const struct io_queue *queue)
+{
+    return queue->waiting[task_flow().flow_class];
 }
 
 const char *io_queues_stalled(const struct env *env, int64_t time)

@@ -1,4 +1,5 @@
-/* base/io_queue.h - one I/O queue for each drive, so that a drive that hangs holds up only its own work.
+/* base/io_queue.h - one I/O queue for each drive. It decides what goes first (docs/design/scheduling.md), and a drive
+ * that hangs holds up only its own work.
  *
  * Every env call on a path below the queue's directory, or on a file opened there, passes through it. The
  * queue limits how many operations are in progress, and the env has that many threads for each queue. An
@@ -7,27 +8,38 @@
 #define BASE_IO_QUEUE_H
 
 #include "base/env.h"
+#include "base/fair_queue.h"
 
-enum io_class {
-    IO_DATA,     /* Read, write, sync. */
+enum io_kind {
+    IO_READ, /* These two wait for room in a window (base/io_window.h). */
+    IO_WRITE,
+    IO_COMMIT,   /* A sync or a durable write. It serves many requests at once, so it waits for no window. */
     IO_METADATA, /* Other system calls. */
     IO_JOB,      /* Library calls, which may take long on a healthy drive. */
-    IO_CLASSES
+    IO_TURN,     /* No operation: room in a window for bytes that another task's commit will write. */
+    IO_KINDS
 };
 
 enum {
-    IO_DATA_MAX = 64, /* In progress on one drive. */
+    IO_DATA_MAX = 64, /* Reads and writes in progress on one drive. */
+    IO_COMMIT_MAX = 8,
     IO_METADATA_MAX = 4,
     IO_JOB_MAX = 12,
-    IO_QUEUE_DEPTH = IO_DATA_MAX + IO_METADATA_MAX + IO_JOB_MAX
+    IO_QUEUE_DEPTH = IO_DATA_MAX + IO_COMMIT_MAX + IO_METADATA_MAX + IO_JOB_MAX
 };
 
-/* An operation in progress; on its task's stack. */
+/* An operation that waits or is in progress; on its task's stack. The members are the queue's. */
 struct io_ticket {
+    struct fair_item item; /* First. */
     struct io_queue *queue;
     struct io_ticket *next, *prev;
-    enum io_class io_class;
-    int64_t started;
+    struct flow flow;
+    struct event admitted;
+    enum io_kind kind;
+    uint8_t window;
+    bool idle; /* The drive had no other work when it began. */
+    uint64_t bytes, piece;
+    int64_t started, waited;
 };
 
 /* The queue of a directory, shared by all who ask for the same path. NULL: no memory. */
@@ -36,16 +48,29 @@ struct io_queue *io_queue_ref(struct io_queue *queue);   /* Accepts NULL. */
 struct io_queue *io_queue_unref(struct io_queue *queue); /* Accepts NULL; returns NULL. */
 /* The queue that 'path' belongs to, borrowed; NULL if there is none. */
 struct io_queue *io_queue_find(struct env *env, const char *path);
+/* The drives of a loop that are on one file system make way for each other's small requests. Accepts NULL. */
+void io_queue_set_file_system(struct io_queue *queue, uint64_t id);
 
-/* Waits for a slot. With a NULL queue both do nothing. -ECANCELED. */
-WAITS int io_queue_enter(struct io_queue *queue, enum io_class io_class, struct io_ticket *ticket);
+/* Waits for the turn of the task's flow. With a NULL queue all three do nothing. -ECANCELED. */
+WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t bytes, struct io_ticket *ticket);
+/* Before each piece of an IO_READ or IO_WRITE: lets small requests pass, and returns how many of the bytes that are
+ * 'left' to move now. Fewer than all are a multiple of IO_PIECE_BYTES. */
+WAITS uint64_t io_queue_next_piece(struct io_ticket *ticket, uint64_t left);
 void io_queue_leave(struct io_ticket *ticket);
 /* env_work() for a blocking library call on the queue's drive. Accepts a NULL queue. */
 WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, void *arg);
 
+/* Does the task do large or background work on a drive that others use too? Then its data must not go into an
+ * IO_COMMIT without waiting for its turn. Accepts NULL. */
+bool io_queue_must_share(struct io_queue *queue);
+/* The flow for a commit of several requests: fold their flows with this, beginning with FLOW_SYSTEM. */
+struct flow io_commit_flow(struct flow so_far, struct flow request);
+
 /* When the oldest system call in progress began, or with 'jobs' any operation; TASK_FOREVER: none is. */
 int64_t io_queue_oldest(const struct io_queue *queue, bool jobs);
 uint32_t io_queue_waiting(const struct io_queue *queue);
+/* The same of the task's class alone, so that one class's backlog has no other refused. */
+uint32_t io_queue_waiting_in_class(const struct io_queue *queue);
 /* The directory of a queue with any operation that began before 'time'; NULL if there is none. */
 const char *io_queues_stalled(const struct env *env, int64_t time);
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/flow.h"
 #include "base/http/private.h"
 
 int64_t http_deadline(struct http_connection *c, uint32_t ms)
@@ -183,6 +184,8 @@ WAITS int http_body_read(struct http_request *rq, void *data, size_t capacity, s
         return body_fail(c, rc);
     if (rq->chunked) {
         http_chunks_data(&c->body.chunks, size);
+        c->body.chunked_bytes += size;
+        task_set_flow(flow_of_request(task_flow(), c->body.chunked_bytes));
     } else {
         c->body.left -= size;
         if (c->body.left == 0)

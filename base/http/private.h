@@ -41,6 +41,7 @@ enum { HTTP_IN_BYTES = 8192, HTTP_IN_ROOM_MIN = 1024 };
 
 struct http_body {
     uint64_t left;               /* With a length: bytes not read yet. */
+    uint64_t chunked_bytes;      /* Without one: bytes read so far. */
     bool     done;
     bool     expect_pending;     /* "100 Continue" was asked for and not sent. */
     int      rc;                 /* Sticky failure. */

@@ -10,6 +10,7 @@
 #include <strings.h>
 
 #include "base/conn_paced.h"
+#include "base/flow.h"
 #include "base/http/private.h"
 #include "base/http/reply_parts.h"
 
@@ -366,6 +367,8 @@ WAITS int http_reply_stream(struct http_request *rq, uint64_t size)
         rc = finish_head(c, size != UINT64_MAX, size);
     if (rc)
         return rc;
+    if (size != UINT64_MAX)
+        task_set_flow(flow_of_request(task_flow(), size));
     c->reply.streaming = true;
     c->reply.size = size;
     return 0;

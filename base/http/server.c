@@ -299,6 +299,7 @@ WAITS static void serve(struct http_connection *c, int head_rc, struct http_refu
     if (head_rc == 0) {
         c->keep = c->head.keep_alive;
         http_body_init(c);
+        task_set_flow(flow_of_request(task_flow(), rq->has_length ? rq->content_length : 0));
         run_handler(c);
         http_failure_note(c);
     } else {
@@ -315,6 +316,7 @@ WAITS static void serve(struct http_connection *c, int head_rc, struct http_refu
     if (server->options.access_log)
         access_log(c, ns);
     task_set_trace("");
+    task_set_class(FLOW_INTERACTIVE);
     http_reply_done(c);
     arena_done(&rq->arena);
 }

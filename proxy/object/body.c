@@ -120,6 +120,7 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
     if (end <= body->at)
         return error_set(err, -E_CORRUPT, "the object's blobs end before it does");
     body->window_end = end;
+    task_set_flow(flow_of_request(task_flow(), end - body->at));
     int rc = blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
                              deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
     if (rc == 0 && body->object && body->object->cacheable && body->object->size <= BODY_CACHED_MAX)

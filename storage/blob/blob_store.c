@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/io_queue.h"
 #include "base/log.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
@@ -112,8 +113,10 @@ WAITS int store_roll(struct blob_store *store)
     memcpy(header.device, store->device->uuid, sizeof header.device);
     header.seed = env_random64(store->env);
     rc = store->active && store->active->allocated > store->active->position ? volume_trim(store->active) : 0;
+    struct flow flow = task_set_flow(FLOW_SYSTEM);   /* Every writer waits for it. */
     if (rc == 0)
         rc = volume_create(store->env, store->dir, &header, &v);
+    task_set_flow(flow);
     if (rc == 0) {
         rc = store_volume_add(store, v);
         if (rc == 0)
@@ -384,7 +387,10 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
     while (rc == 0 && o->chunk[record->segment].state == CHUNK_WRITING)
         rc = waitq_wait(&o->q, TASK_FOREVER);   /* The same chunk came twice. */
     if (rc == 0 && o->chunk[record->segment].state == CHUNK_ABSENT) {
-        rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0);
+        /* A group commit takes its records in order of arrival. A plain write waits for its turn, and shares a sync. */
+        bool shares = io_queue_must_share(store->device->queue);
+
+        rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0 && !shares);
         counter_inc(blob_chunks_written);
     } else if (rc == 0) {
         counter_inc(blob_chunks_repeated);
@@ -407,8 +413,9 @@ WAITS static void flush_task(void *arg)
 {
     struct blob_store *store = arg;
     uint64_t           before = store->unflushed;
-    int                rc = kv_flush(store->device->kv);
 
+    task_set_flow(FLOW_SYSTEM);
+    int rc = kv_flush(store->device->kv);
     if (rc == 0)
         store->unflushed -= before;
     else

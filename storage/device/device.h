@@ -38,7 +38,7 @@ enum {
     DEVICE_CHECK_MS = 1000,     /* How often identity and free space are looked at. */
     DEVICE_PROBE_MS = 5000,     /* How often a test write is made. */
     DEVICE_HANG_MS = 10000,     /* A system call that takes longer takes the device out of service. */
-    DEVICE_WAITING_MAX = 1024   /* Operations that wait for its I/O queue; further requests get -E_OVERLOAD. */
+    DEVICE_WAITING_MAX = 1024   /* Operations of one class that wait for its I/O queue; further requests get -E_OVERLOAD. */
 };
 
 struct device_options {

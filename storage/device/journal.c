@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "storage/device/journal_private.h"
 
 COUNTER(journal_appends, "Synced appends to journals.");
@@ -87,7 +88,9 @@ WAITS static int segment_add(struct journal *j)
         rc = env_open(j->env, fresh, FILE_CREATE | FILE_DIRECT, &file);
     if (rc)
         return rc;
+    struct flow flow = task_set_flow(FLOW_SYSTEM);   /* Every commit waits for it. */
     rc = segment_fill(j, file, number);
+    task_set_flow(flow);
     if (rc == 0)
         rc = env_rename(j->env, fresh, final);
     if (rc == 0)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/io_queue.h"
 #include "storage/disk_log/disk_log_private.h"
 #include "storage/device/journal_format.h"
 #include "storage/row/row_record.h"
@@ -25,6 +26,7 @@ enum { SEGMENTS_KEPT = 2 /* For opening, dropping and copying; batches must not 
 void dlog_enqueue(struct disk_log *log, struct dlog_op *op)
 {
     op->task = task_self();
+    op->flow = task_flow();
     if (log->op_last)
         log->op_last->next = op;
     else
@@ -55,6 +57,22 @@ WAITS static int submit(struct disk_log *log, struct dlog_op *op)
     return dlog_wait(op);
 }
 
+/* Large batches wait in the drive's queue, so that few of them stand before a small one in the committer's. */
+WAITS static int submit_in_turn(struct disk_log *log, struct dlog_op *op)
+{
+    struct io_ticket turn;
+
+    log->users++;
+    int rc = io_queue_enter(log->device->queue, IO_TURN, op->bytes, &turn);
+    if (rc == 0) {
+        rc = submit(log, op);
+        io_queue_leave(&turn);
+    }
+    if (--log->users == 0 && log->closer)
+        task_unpark(log->closer);
+    return rc;
+}
+
 WAITS int disk_log_open(struct disk_log *log, const uint8_t disk[DISK_ID_BYTES], uint64_t epoch,
                         struct disk_log_state *ret_state)
 {
@@ -78,7 +96,7 @@ WAITS int disk_log_append(struct disk_log *log, const uint8_t disk[DISK_ID_BYTES
     if (bytes > DISK_BATCH_MAX || batch->last <= from || batch->last - from > UINT32_MAX || batch->last == DISK_LOG_ANEW)
         return -E_LIMIT;
     op.bytes = (uint32_t)bytes;
-    return submit(log, &op);
+    return bytes > FLOW_SMALL_BYTES && io_queue_must_share(log->device->queue) ? submit_in_turn(log, &op) : submit(log, &op);
 }
 
 WAITS int disk_log_drop(struct disk_log *log, const uint8_t disk[DISK_ID_BYTES], uint64_t epoch)
@@ -426,6 +444,7 @@ WAITS static int write_records(struct disk_log *log, struct commit *c)
 {
     uint64_t applied = dlog_applied(log), last;
     uint32_t written = 0, oldest = log->life_oldest;
+    struct flow flow = FLOW_SYSTEM;
     int      rc;
 
     for (uint32_t i = 0; i < c->count; i++) {
@@ -433,6 +452,7 @@ WAITS static int write_records(struct disk_log *log, struct commit *c)
 
         if (!op->write)
             continue;
+        flow = io_commit_flow(flow, op->flow);
         op->record.applied = applied;
         disk_record_encode(op->head, &op->record);
         c->entries[c->entry_count++] = (struct journal_entry) {
@@ -441,7 +461,9 @@ WAITS static int write_records(struct disk_log *log, struct commit *c)
     }
     if (c->entry_count == 0)
         return 0;
+    task_set_flow(flow);
     rc = journal_append_entries(log->journal, c->entries, c->entry_count, &last);
+    task_set_flow(FLOW_SYSTEM);
     if (rc)
         return rc;
     for (uint32_t i = 0; i < c->count && rc == 0; i++) {

@@ -3,6 +3,7 @@
 #ifndef STORAGE_DISK_LOG_PRIVATE_H
 #define STORAGE_DISK_LOG_PRIVATE_H
 
+#include "base/flow.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/disk_log/disk_record.h"
 
@@ -116,6 +117,7 @@ enum dlog_op_kind {
 struct dlog_op {
     struct dlog_op        *next;
     struct task           *task;
+    struct flow            flow;
     bool                   done;
     int                    code;
     enum dlog_op_kind      kind;

@@ -19,7 +19,7 @@ static int enter(struct storage_service *service, uint32_t id, struct device **r
     if (!device || device->state != DEVICE_IN_SERVICE || !device->rows)
         return -ENODEV;
     /* Half of the queue is kept for clients. */
-    if (io_queue_waiting(device->queue) >= DEVICE_WAITING_MAX / 2 ||
+    if (io_queue_waiting_in_class(device->queue) >= DEVICE_WAITING_MAX / 2 ||
         device->rows->queued >= ROW_QUEUE_MAX / 2)
         return -E_OVERLOAD;
     if (!row_store_enter(device->rows))

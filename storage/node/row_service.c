@@ -17,7 +17,7 @@ WAITS static int store_of(struct storage_service *service, uint32_t device_id, c
     struct shard_state state;
     int                rc = 0;
 
-    if (device && device->state == DEVICE_IN_SERVICE && io_queue_waiting(device->queue) >= DEVICE_WAITING_MAX)
+    if (device && device->state == DEVICE_IN_SERVICE && io_queue_waiting_in_class(device->queue) >= DEVICE_WAITING_MAX)
         return -E_OVERLOAD;
     if (!device || device->state != DEVICE_IN_SERVICE || !device->rows || !row_store_enter(device->rows))
         return -ENODEV;

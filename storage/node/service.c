@@ -108,7 +108,7 @@ static int find(struct storage_service *service, uint32_t id, struct blob_store 
         return error_set(err, -E_DEVICE, "device %u is not here", id);
     if (device->state != DEVICE_IN_SERVICE)
         return error_set(err, -E_DEVICE, "device %u is out of service: %.200s", id, device->failure);
-    if (io_queue_waiting(device->queue) >= DEVICE_WAITING_MAX)
+    if (io_queue_waiting_in_class(device->queue) >= DEVICE_WAITING_MAX)
         return error_set(err, -E_OVERLOAD, "too many operations wait for device %u", id);
     *ret_store = device->blobs;
     return 0;

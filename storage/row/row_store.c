@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/io_queue.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_store_private.h"
@@ -248,6 +249,7 @@ static int queue_put(struct row_store *store, struct row_op *op)
     }
     op->next = NULL;
     op->task = task_self();
+    op->flow = task_flow();
     op->done = false;
     if (store->last)
         store->last->next = op;
@@ -651,7 +653,12 @@ WAITS static void commit_batch(struct commit *c)
     }
     if (mutant(MUTANT_ACK_BEFORE_SYNC))
         answer_all(c, 0);
+    struct flow flow = FLOW_SYSTEM;
+    for (uint32_t i = 0; i < c->count; i++)
+        flow = io_commit_flow(flow, c->ops[i]->flow);
+    task_set_flow(flow);
     rc = journal_append(store->journal, c->records, c->records_count, &lsn);
+    task_set_flow(FLOW_SYSTEM);
     if (rc == -ENOSPC) {
         answer_all(c, rc);   /* Nothing was written: the batch is forgotten. */
         return;

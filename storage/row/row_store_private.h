@@ -4,6 +4,7 @@
 #ifndef STORAGE_ROW_STORE_PRIVATE_H
 #define STORAGE_ROW_STORE_PRIVATE_H
 
+#include "base/flow.h"
 #include "storage/row/row_cache.h"
 #include "storage/row/row_damage.h"
 #include "storage/row/row_history.h"
@@ -50,6 +51,7 @@ enum row_op_kind {
 struct row_op {
     struct row_op    *next;
     struct task      *task;
+    struct flow       flow;
     bool              done;
     enum row_op_kind  kind;
     const uint8_t    *shard;

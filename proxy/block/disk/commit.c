@@ -143,6 +143,7 @@ WAITS int batch_wait(struct disk *disk, struct batch *b, struct error *err)
     int rc;
 
     b->refs++;
+    b->interactive |= task_flow().flow_class == FLOW_INTERACTIVE;
     if (disk->deaf)
         batches_fail(disk);
     waitq_wake_one(&disk->commit_q);
@@ -217,7 +218,13 @@ WAITS static int commit(struct disk *disk, struct batch *b)
 
     if (b->fill)
         b->fill(disk, b, b->ctx);
+    /* The records of large writes travel as quickly as small writes, since the next batch waits for them. Without a
+     * project, they give drives no reason to hold other bulk work back. */
+    struct flow flow = task_flow();
+    if (!b->interactive && b->blocks == 0)
+        task_set_flow(FLOW_SYSTEM);
     rc = b->records.failed ? -ENOMEM : journals_append(disk, b, seq);
+    task_set_flow(flow);
     disk->space.journal_refused_at = 0;
 
     if (rc == 0) {
@@ -250,6 +257,7 @@ WAITS void commit_task(void *arg)
 {
     struct disk *disk = arg;
 
+    task_set_job(FLOW_JOB_NONE, FLOW_INTERACTIVE);
     for (;;) {
         struct batch *b = disk->batch_first;
         int64_t       until = TASK_FOREVER;

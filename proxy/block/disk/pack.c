@@ -172,6 +172,7 @@ WAITS void pack_task(void *arg)
     struct disk *disk = arg;
     int          rc = 0;
 
+    task_set_job(FLOW_JOB_NONE, FLOW_BULK);
     while (!disk->failed) {
         struct draft *draft = next_draft(disk);
 

@@ -122,6 +122,7 @@ struct batch {
     uint32_t         first, blocks;               /* In the draft. */
     struct text      records;
     bool             closed;                      /* Nothing is added any more. */
+    bool             interactive;                 /* A small request waits for it. */
     bool             abandoned;                   /* Its writers were told that there is no space. It may still be committed. */
     int              rc;
     uint32_t         refs;

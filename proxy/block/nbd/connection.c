@@ -13,6 +13,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
@@ -119,16 +120,16 @@ static int excuse_own_stall(const struct nbd_connection *c, int rc, int64_t dead
 }
 
 /* With 'give' it does not wait for room. */
-WAITS static int pool_room(struct nbd_server *server, struct credit *pool, uint32_t bytes, bool give)
+WAITS static int pool_room(struct nbd_server *server, struct fair_credit *pool, uint32_t bytes, bool give)
 {
     struct task_visit visit;
     int               rc = 0;
 
     task_visit(&visit, server->large_env);
     if (give)
-        credit_give(pool, bytes);
+        fair_credit_give(pool, bytes);
     else
-        rc = credit_take(pool, bytes, TASK_FOREVER);
+        rc = fair_credit_take(pool, bytes);
     task_visit_end(&visit);
     return rc;
 }
@@ -366,6 +367,7 @@ WAITS static int next_request(struct nbd_connection *c)
     struct nbd_request     *r;
     uint32_t                size = (uint32_t)nbd_request_bytes(terms);
 
+    task_set_class(FLOW_INTERACTIVE);
     int rc = await_head(c, size);
     if (rc == 0)
         rc = blame_client(c, nbd_request_parse(terms, nbd_input_unread(&c->in).data, &call));
@@ -377,6 +379,7 @@ WAITS static int next_request(struct nbd_connection *c)
     if (!c->disk && call.command != NBD_CMD_FLUSH && (rc = nbd_open_late(c)) != 0)
         return rc;
     enum nbd_error error = nbd_request_check(terms, &call, c->disk ? disk_size(c->disk) : 0);
+    task_set_flow(flow_of_request(task_flow(), held_by(c, &call, error)));
     rc = request_new(c, &call, held_by(c, &call, error), &r);
     if (rc != 0)
         return rc;

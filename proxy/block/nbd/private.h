@@ -9,6 +9,7 @@
 #include <sys/queue.h>
 
 #include "base/arena.h"
+#include "base/fair_credit.h"
 #include "base/loops.h"
 #include "proxy/block/nbd/input.h"
 #include "proxy/block/nbd/limits.h"
@@ -61,8 +62,8 @@ struct nbd_server {
     uint32_t              connection_count;
     _Atomic uint32_t      busy;    /* Those with requests in flight. */
     struct nbd_loop      *loops;
-    struct credit         large;   /* Bytes of requests that are more than their connection's share. */
-    struct credit         journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */
+    struct fair_credit    large;   /* Bytes of requests that are more than their connection's share. */
+    struct fair_credit    journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */
     struct env           *large_env;   /* Both belong to this loop, one of those that have disks. */
     struct wait_group     live;    /* Doors and connections. */
 };

@@ -124,8 +124,8 @@ int nbd_start(const struct nbd_options *options, struct nbd_server **ret_server,
         server->options.handshake_ms = NBD_HANDSHAKE_MS;
     if (server->options.transfer_ms == 0)
         server->options.transfer_ms = NBD_TRANSFER_MS;
-    credit_init(&server->large, budget_share(BUDGET_NBD) / 4 + DISK_REQUEST_MAX, NBD_CONNECTIONS_MAX);
-    credit_init(&server->journals, NBD_RELAYED_LARGE_BYTES, NBD_CONNECTIONS_MAX);
+    server->large.available = budget_share(BUDGET_NBD) / 4 + DISK_REQUEST_MAX;
+    server->journals.available = NBD_RELAYED_LARGE_BYTES;
     server->large_env = disk_service_env(disk_service_for(options->disks, &(struct disk_id) { 0 }));
     if (options->unix_path) {
         snprintf(address, sizeof address, "unix:%s", options->unix_path);

@@ -25,11 +25,11 @@ struct hard_disk {
 WAITS static void keep_busy(void *arg)
 {
     struct hard_disk *disk = arg;
-    enum io_class io_class = disk->callers++ % IO_CLASSES;
+    enum io_kind kind = disk->callers++ % IO_TURN;
     struct io_ticket ticket;
     int rc = 0;
 
-    while (rc == 0 && io_queue_enter(disk->device.queue, io_class, &ticket) == 0) {
+    while (rc == 0 && io_queue_enter(disk->device.queue, kind, 0, &ticket) == 0) {
         disk->free_at += NS_PER_S / OPERATIONS_PER_S + OPERATION_BYTES * NS_PER_S / BYTES_PER_S;
         if (disk->free_at - ticket.started > disk->longest_ns)
             disk->longest_ns = disk->free_at - ticket.started;
@@ -58,7 +58,8 @@ static void busy_is_not_hung(struct cloud_model *m)
     for (int i = 0; i < CALLERS; i++)
         assert_int_equal(task_spawn(env->sched, &callers, "caller", keep_busy, &disk), 0);
     watch(&disk);
-    assert_int_equal(io_queue_waiting(disk.device.queue), CALLERS - IO_QUEUE_DEPTH);
+    /* One slot stays free for bulk work. */
+    assert_int_equal(io_queue_waiting(disk.device.queue), CALLERS - (IO_QUEUE_DEPTH - 1));
     assert_int_equal(disk.watchdog.hangs, 0);
     assert_compare(disk.longest_ns, <, DEVICE_HANG_MS * NS_PER_MS);
 
