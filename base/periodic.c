@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/flow.h"
 #include "base/periodic_grid.h"
 
 static bool uses_grid;
@@ -43,6 +44,7 @@ WAITS static void periodic_task(void *arg)
     while (pause_ms != PERIODIC_END && goes_on(p)) {
         if (pause_ms > 0 && (rest(p, pause_ms) != 0 || !goes_on(p)))
             break;
+        task_set_flow(FLOW_SYSTEM); /* Neither that of whoever started the job, nor that of the last run. */
         int result = p->job.run(p->job.ctx);
 
         p->runs++;

@@ -136,7 +136,7 @@ int cmd_repair(int argc, char **argv)
         "  status          show progress on every node (the default)\n"
         "  start           scan for missing replicas and fragments now\n"
         "  pause, resume   pause or resume on all nodes\n"
-        "  limit RATE      bytes per second per node, such as 200M; 'default' is 64M per drive, 'none' is no limit; each blob counts an extra 96K\n"
+        "  limit RATE      bytes per second per node, such as 200M; 'default' or 'none' is no limit; each blob counts an extra 96K\n"
         "  replace DRIVE   rebuild a failed drive of this node onto an empty drive mounted at the same path\n"
         "  lost            list the objects and volumes that cannot be read\n"
         "  recover         rebuild metadata that has lost a majority of its replicas from those that are left\n"
@@ -189,7 +189,7 @@ int cmd_scrub(int argc, char **argv)
         "  status          show progress on every drive (the default)\n"
         "  start           start a new pass now\n"
         "  pause, resume   pause or resume on all nodes\n"
-        "  limit RATE      cap in bytes per second per drive, such as 20M; with 'default' or 'none', a pass takes 30 days";
+        "  limit RATE      cap in bytes per second per drive, such as 20M; with 'default' or 'none', there is none";
     struct client     c = { { "ringstack scrub", summary, "status|start|pause|resume|limit RATE", 0, 2, NULL }, .has_json = true };
     int               status = client_parse(&c, argc, argv);
 

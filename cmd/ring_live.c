@@ -269,7 +269,7 @@ static int live_resume(int argc, char **argv) { return pace(argc, argv, "ringsta
 
 static int live_limit(int argc, char **argv)
 {
-    struct client c = { .command = { "ringstack ring limit", "Set the rate limit for copying metadata (per drive) and for policy migrations (per proxy), in bytes per second, such as 20M; 'default' is 64M, "
+    struct client c = { .command = { "ringstack ring limit", "Set the rate limit for copying metadata (per drive) and for policy migrations (per proxy), in bytes per second, such as 20M; 'default' or "
                                      "'none' is no limit. For blobs, use 'repair limit'.", "RATE", 1, 1, NULL } };
     json_int_t    rate;
     int           status = client_parse(&c, argc, argv);

@@ -5,6 +5,8 @@
  * first waiter is in flight again before the second one looks, and each is redone about once. */
 #include "control/txn.h"
 
+#include "base/flow.h"
+
 enum {
     YIELD_ONE_IN = 8, /* Writers of a queue that leave a gap for other processes, */
     YIELD_MIN_MS = 5, /* of twice the time of a commit, within these bounds. */
@@ -203,7 +205,9 @@ int txn_commit(struct txn *txn)
     if (flight.next)
         flight.next->at = &flight.next;
     *flight.at = &flight;
+    struct flow former = task_set_class(FLOW_INTERACTIVE); /* Conflicting transactions wait for this one. */
     rc = fly(txn, commit_ns);
+    task_set_flow(former);
     *flight.at = flight.next;
     if (flight.next)
         flight.next->at = flight.at;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "cluster/control_keys.h"
@@ -186,6 +187,7 @@ int control_backup_time(struct cloud *cloud, const char *target, int64_t *ret_s)
 
 WAITS static int to_drives(void *cloud)
 {
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BULK);
     back_up(cloud, DRIVES, false);
     return LOOK_S * 1000;
 }
@@ -195,6 +197,7 @@ WAITS static int to_targets(void *arg)
 {
     struct cloud *cloud = arg;
 
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BULK);
     for (char name[NAME_BYTES] = DRIVES; !cloud->stopping && next_destination(cloud, name);)
         back_up(cloud, name, false);
     return LOOK_S * 1000;

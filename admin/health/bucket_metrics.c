@@ -4,6 +4,7 @@
  * share one report, and the proxy rests between reports in proportion to their cost. */
 #include "admin/projects/buckets.h"
 
+#include "base/flow.h"
 #include "base/http/forwarded.h"
 #include "base/log.h"
 #include "admin/services.h"
@@ -63,8 +64,9 @@ WAITS static void refresh(void *arg)
     int64_t began = env_now(cloud->env);
     struct error err = {0};
     json_t *report = NULL;
-    int rc = buckets_report(cloud, began + REPORT_MS * NS_PER_MS, &report, &err);
 
+    task_set_flow((struct flow){.flow_class = FLOW_BULK});
+    int rc = buckets_report(cloud, began + REPORT_MS * NS_PER_MS, &report, &err);
     if (rc && rc != -ECANCELED)
         log_warn("metrics.buckets", "why=\"%s\"", err.text);
     json_decref(latest->report);

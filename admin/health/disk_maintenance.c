@@ -147,6 +147,8 @@ WAITS static int tick(void *arg)
         publish(m, (struct disk_totals){0});
         return 0;
     }
+    /* A client that attaches a disk waits until maintenance has closed it. Each round sets its own class. */
+    task_set_job(FLOW_JOB_VOLUME_CLEANING, FLOW_BULK);
     int64_t rest = run_pass(m);
     m->next_pass = env_now(cloud->env) + rest;
     return 0;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "admin/services.h"
@@ -24,7 +25,7 @@ uint64_t growth_bytes_s(void *ctx)
 
     if (cloud->rebalance->paused)
         return 0;
-    return cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_BYTES_S;
+    return cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_UNLIMITED;
 }
 
 struct bucket_migrations {
@@ -35,8 +36,9 @@ struct bucket_migrations {
 WAITS static int migrate(void *worker)
 {
     struct error err = {0};
-    int rc = migration_work(worker, &err);
 
+    task_set_job(FLOW_JOB_POLICY_CHANGE, FLOW_BACKGROUND);
+    int rc = migration_work(worker, &err);
     if (rc < 0 && rc != -ECANCELED)
         log_warn("migration.unlisted", "code=%s why=\"%s\"", error_name(rc), err.text);
     return rc == 1 ? 0 : IDLE_S * 1000;

@@ -8,6 +8,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/flow.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "admin/json_record.h"
@@ -28,6 +29,7 @@ enum {
     CHECK_MS = 15000,
     SAVE_MS = 2000,
     REST_MS = 1000,
+    REST_TIMES = 4,
     REST_MS_MAX = 600000,
     LOOK_BYTES = 256 * 1024, /* What a page, and a look at a blob, count towards the limit. */
     CLEAN_PASSES = 2         /* One can miss a blob that repair moves, or a snapshot that is being made. */
@@ -252,19 +254,20 @@ WAITS static void work_on(struct cloud *cloud, const struct policy *policy)
     json_decref(r.stored);
 }
 
-/* It rests as long as it has worked, which spares the drives while something is in the way. */
+/* Passes repeat while something is in the way, so the pause between them grows with their length. */
 WAITS static int remove_policies(void *arg)
 {
     struct cloud *cloud = arg;
     int64_t began = env_now(cloud->env);
 
+    task_set_job(FLOW_JOB_POLICY_CHANGE, FLOW_BACKGROUND);
     for (uint32_t i = 0; i < cloud->plan->policy_count && cloud->ready && !cloud->stopping; i++) {
         const struct policy *policy = &cloud->plan->policies[i];
 
         if (policy->successor && !policy->removed && cluster_first_proxy(cloud) == cloud->plan->node_id)
             work_on(cloud, policy);
     }
-    int64_t rest_ms = (env_now(cloud->env) - began) / NS_PER_MS;
+    int64_t rest_ms = (env_now(cloud->env) - began) / NS_PER_MS * REST_TIMES;
     return REST_MS + (int)(rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX);
 }
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "admin/services.h"
 #include "proxy/s3/lifecycle_work.h"
@@ -305,6 +306,7 @@ WAITS static int expire_uploads(void *arg)
     struct cloud *cloud = arg;
     json_t *projects = all_projects(cloud);
 
+    task_set_job(FLOW_JOB_LIFECYCLE, FLOW_BACKGROUND);
     for (size_t i = 0; i < json_array_size(projects) && !task_cancelled(); i++) {
         const json_t *project = json_array_get(projects, i);
         int rc = each_bucket_of(cloud, project, expire_in_bucket, cloud, NULL);

@@ -3,6 +3,7 @@
 
 #include <xxhash.h>
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "admin/projects/project_calls.h"
 #include "admin/projects/project_records.h"
@@ -109,6 +110,7 @@ WAITS static int search_if_due(void *arg)
     if (!cloud->ready || (sum == watch->projects_seen && env_now(cloud->env) < watch->due))
         return 0;
     watch->projects_seen = sum;
+    task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BACKGROUND);
     bool again = search(cloud) != 0 || json_object_size(watch->found) > 0;
     watch->due = env_now(cloud->env) + (again ? RETRY_MS * NS_PER_MS : SEARCH_S * NS_PER_S);
     return 0;

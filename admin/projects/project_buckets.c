@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "admin/services.h"
+#include "proxy/object/bucket_flow.h"
 #include "proxy/object/version_id.h"
 
 enum { PAGE = 200, PAGE_BYTES = 16 * 1024 * 1024, DELETES_AT_ONCE = 16, CALL_MS = 15000 };
@@ -205,6 +206,8 @@ WAITS static int delete_bucket(struct walk *walk, const struct container_item *i
 
     if (project_round_over(e.round))
         return -ETIMEDOUT;
+    struct flow former = task_set_bucket(walk->cloud->env, account, item->name);
+    task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
     int rc = container_open(objects, account, item->name, true, cloud_deadline(walk->cloud, CALL_MS),
                             &e.bucket, walk->err);
     if (rc == 0)
@@ -214,6 +217,7 @@ WAITS static int delete_bucket(struct walk *walk, const struct container_item *i
     else if (rc == 0)
         rc = container_delete(objects, account, item->name, cloud_deadline(walk->cloud, CALL_MS), walk->err);
     container_unref(e.bucket);
+    task_set_flow(former);
     deleting->left |= e.held || e.retained || (rc != 0 && rc != -ENOENT);
     if (rc != 0 && rc != -ENOENT) {
         project_obstacle(e.round, "bucket %.*s: %s", SLICE_ARG(item->name),

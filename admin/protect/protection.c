@@ -1,6 +1,7 @@
 /* admin/protect/protection.c - see protection.h: the records, and the tasks that follow the plans. */
 #include <xxhash.h>
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "admin/protect/protection_private.h"
 #include "proxy/kms/project.h"
@@ -225,6 +226,7 @@ WAITS static int follow_images(void *arg)
     struct env *env = pr->cloud->env;
     bool requested = pr->images_request != last_request(pr), failed = false;
 
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     if (!has_work(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
         return 0;
     pr->images_request = last_request(pr);
@@ -241,6 +243,7 @@ WAITS static int find_filled(void *arg)
     struct protection *pr = arg;
     int64_t began = env_now(pr->cloud->env);
 
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     if (has_work(pr))
         recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), TASK_FOREVER);
     int64_t pause_ms = (env_now(pr->cloud->env) - began) / NS_PER_MS * FILLS_SHARE;
@@ -292,6 +295,7 @@ WAITS static int scan_buckets(void *arg)
     bool idle = pr->mirror.count == 0 && !target_rolled_back_at(pr->cloud->services->targets);
     if (!has_work(pr) || idle || (began < pr->scan_at && !owes_scan(pr)))
         return 0;
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     protection_merge_catalogs(pr);
     note_failure("buckets", pr->mirror.count ? scan(pr) : 0);
     agent_look(pr->agent);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "admin/control_backup/control_backups.h"
 #include "admin/protect/protection_private.h"
@@ -537,6 +538,9 @@ WAITS static int work(struct protection *pr, Rs__ProtectedBucket *b, struct aren
 {
     struct container *c = NULL;
 
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
+    task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
+                                   pb_slice(b->name)));
     if (b->gone_at || b->erased)
         return expire(pr, b, err);
     int rc = open_container(pr, b, arena, &c, err);

@@ -5,6 +5,7 @@
  * back holds nothing up. */
 #include <stdlib.h>
 
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "admin/protect/protection_private.h"
 #include "proxy/block/api/backups.h"
@@ -225,6 +226,9 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, str
     if (step == NULL)
         return -ENOMEM;
     *step = (struct step){.read = b, .began_at = protection_now_us(pr)};
+    task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
+    task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
+                                   pb_slice(b->name)));
     int rc = bucket_backup_verify(&series, arena, &step->found, &err);
     if (task_cancelled())
         return -ECANCELED;

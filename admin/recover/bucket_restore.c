@@ -3,6 +3,7 @@
  * The record has the next page and the counts up to that page. A page can be repeated. */
 #include "admin/recover/bucket_restore.h"
 
+#include "proxy/object/bucket_flow.h"
 #include "proxy/object/manifest.h"
 #include "proxy/s3/lifecycle_index.h"
 
@@ -225,6 +226,7 @@ WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
                                          .place = restore_version,
                                          .page_done = finish_page};
 
+    task_set_bucket(br->cloud->env, c->account, c->name);
     credit_init(&br->writes, may_reach_quota(br) ? 1 : UINT32_MAX, UINT32_MAX);
     int rc = bucket_backup_load(&br->source.series, br->source.snapshot, br->record->in_place ? NULL : c,
                                 &loader, err);

@@ -1,4 +1,5 @@
 /* admin/recover/disaster_buckets.c - brings back accounts, buckets, and the volume backups that were in buckets. */
+#include "base/flow_usage.h"
 #include "admin/recover/disaster_private.h"
 #include "proxy/bucket_backup/bucket_backup.h"
 #include "proxy/object/stored.h"
@@ -197,8 +198,11 @@ WAITS static int fill(struct bucket_return *br)
 
     if (rc == 0 && !slice_equal(slice_of(c->shard.id, SHARD_ID_BYTES), pb_slice(b->container)))
         rc = error_set(&r->err, -EEXIST, "a newer container has its name");
+    struct flow former = task_set_flow(flow_for_subject(r->cloud->env, task_flow(), slice_str(b->project_id),
+                                                        FLOW_SUBJECT_BUCKET, pb_slice(b->name)));
     if (rc == 0)
         rc = bucket_backup_load(&br->series, b->snapshots[br->snapshot], c, &loader, &r->err);
+    task_set_flow(former);
     if (rc == 0 && container_document(c, SLICE("lifecycle")).size)
         rc = lifecycle_index_add(r->cloud->services->objects, c->account, c->name, protection_deadline(pr),
                                  &r->arena, &r->err);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/task_each.h"
@@ -286,6 +287,7 @@ WAITS static int bring_back(void *arg)
     json_t *state = NULL;
     int rc = 0;
 
+    task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
     if (is_mine(cloud) && json_record_get(cloud->control, SLICE(DISASTER_STATE), &state, NULL) == 0 &&
         strcmp(json_text_of(state, "phase"), "data") == 0 &&
         (pr->progress.working || !recovery_is_adopting(cloud->services->recovery) ||

@@ -1,4 +1,5 @@
 /* admin/recover/restore_jobs.c - begins the restore of any backup, and runs those of buckets, images and projects. */
+#include "base/flow_usage.h"
 #include "admin/recover/kinds.h"
 #include "admin/protect/protection_private.h"
 #include "cluster/upgraded.h"
@@ -149,6 +150,8 @@ WAITS static int attempt_job(void *ctx, const char *key, uint32_t tries, struct 
         return 0;
     if (!jobs->cloud->ready)
         return -EAGAIN;
+    task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
+    task_set_flow(flow_for_project(jobs->cloud->env, task_flow(), slice_str(restore->project_id)));
     uint64_t revision = a.revision;
     int rc = advance_job(jobs->cloud, &a, restore);
     if (task_cancelled())

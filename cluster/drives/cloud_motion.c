@@ -101,7 +101,7 @@ static uint64_t bytes_s(void *ctx)
 {
     const struct cloud *cloud = ctx;
 
-    return cloud->rebalance->paused ? 0 : cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_BYTES_S;
+    return cloud->rebalance->paused ? 0 : cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_UNLIMITED;
 }
 
 int cloud_motion_add(struct cloud *cloud, uint32_t place)

@@ -432,9 +432,7 @@ int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     if (rc == 0)
         *ret_answer = json_pack("{s:b, s:b, s:i, s:{s:b, s:I}, s:{s:b, s:I}, s:O}", "degraded_writes", !s->strict_writes, "limit_per_drive",
                                 s->repair_bytes_per_s == 0, "partitions_unavailable", (int)unavailable, "repair", "paused", s->repair_paused, "bytes_per_s",
-                                s->repair_bytes_per_s == UINT64_MAX ? (json_int_t)-1
-                                : s->repair_bytes_per_s             ? (json_int_t)s->repair_bytes_per_s
-                                                                    : (json_int_t)MEND_BYTES_PER_S,
+                                s->repair_bytes_per_s ? (json_int_t)s->repair_bytes_per_s : (json_int_t)-1,
                                 "scrub", "paused", s->scrub_paused, "bytes_per_s", (json_int_t)s->scrub_bytes_per_s, "nodes", nodes);
     json_decref(nodes);
     arena_done(&arena);

@@ -265,7 +265,7 @@ WAITS int ring_call_status(struct cloud *cloud, const json_t *request, json_t **
         json_array_append_new(rings, plan_json(cloud, &plans->at[i]));
     plans_free(plans);
     *ret_answer = json_pack("{s:b, s:I, s:I, s:o}", "paused", cloud->rebalance->paused, "step", (json_int_t)cloud->rebalance->step, "bytes_s",
-                            (json_int_t)(cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_BYTES_S), "rings", rings);
+                            (json_int_t)(cloud->rebalance->limit ? cloud->rebalance->limit : ROW_MOVE_UNLIMITED), "rings", rings);
     return *ret_answer ? 0 : -ENOMEM;
 }
 

@@ -5,6 +5,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
@@ -334,6 +335,8 @@ WAITS static int make_import(void *ctx, const char *key, uint32_t tries, struct 
     const Rs__GlanceImport *import = s->image->import;
     if (import == NULL || import->over || import->n_left == 0)
         return 0;
+    task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);
+    task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(s->image->owner), FLOW_SUBJECT_IMAGE, slice_str(s->image->id)));
     const Rs__GlanceCopy *staged = s->image->staged;
     s->adopted = staged && s->image->n_copies == 0 && strcmp(staged->store, import->left[0]) == 0;
     uuid_new(g->options.env, id);

@@ -1,4 +1,5 @@
 /* compute/image/store.c - stores are storage policies; disks that are no image's any more are deleted by an agent. */
+#include "base/flow.h"
 #include "base/log.h"
 #include "compute/image/import.h"
 #include "proxy/block/disk/reclaim.h"
@@ -90,6 +91,7 @@ WAITS static int empty_trash(void *ctx, const char *key, uint32_t tries, struct 
     (void)tries;
     if (record == NULL || txn == NULL)
         return record ? -ENOMEM : 0;
+    task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
     struct disk_id disk = disk_id_of(MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
     int            rc = disk_discard(g->options.disks, &disk, deadline, err);
     if (rc && rc != -ENOENT)

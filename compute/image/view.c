@@ -10,7 +10,7 @@
 
 #include "base/child.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "compute/image/private.h"
 #include "proxy/block/disk/reclaim.h"
@@ -283,6 +283,8 @@ WAITS static int make_view(void *ctx, const char *key, uint32_t tries, struct ar
         int rc = v->copy ? glance_change(g, image->id, plan, v, arena) : -ENOMEM;
         return rc == -EALREADY || rc == -ENOENT ? 0 : rc;
     }
+    task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);
+    task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(image->owner), FLOW_SUBJECT_IMAGE, slice_str(image->id)));
     int rc = unpack(v, image, arena, err);
     if (rc && may_pass(rc, tries))
         return rc;
@@ -335,6 +337,8 @@ WAITS static int make_sums(void *ctx, const char *key, uint32_t tries, struct ar
         return record ? -ENOMEM : 0;
     if (!wants_sums(g, record))
         return 0;
+    task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);
+    task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(image->owner), FLOW_SUBJECT_IMAGE, slice_str(image->id)));
     struct disk_id disk = disk_id_of(image->copies[0]->disk);
     int            rc = image_sums_of(g->options.env, g->options.disks, &disk, (uint64_t)image->size, &sums, err);
     if (rc == 0)

@@ -1,6 +1,7 @@
 /* compute/image/volume.c - images and volumes, which are both disks: what the volume service asks (proxy/block/api/images.h). */
 #include <stdio.h>
 
+#include "base/flow_usage.h"
 #include "compute/image/private.h"
 #include "compute/image/qcow2.h"
 #include "proxy/block/disk/reclaim.h"
@@ -196,11 +197,14 @@ WAITS static int fill(void *ctx, const char *id, const struct disk_id *volume, i
         return 0;
     if (policy == NULL)
         return error_set(err, -EINVAL, "there is no store '%s'", copy->store);
+    struct flow    former = task_set_job(FLOW_JOB_VOLUME_COPY, FLOW_BULK);
+    task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(IMAGE_OF(record)->owner), FLOW_SUBJECT_IMAGE, slice_str(id)));
     bool           converts = IMAGE_OF(record)->view != NULL;
     struct disk_id target = disk_id_of(copy->disk), inside = converts ? disk_id_of(IMAGE_OF(record)->view->disk) : target;
     int            rc = clone(g, volume, &inside, policy->index, deadline, &filled.disk_size, err);
     if (rc == 0 && converts)
         rc = convert(g, &inside, &target, policy->index, deadline, &filled.sums, err);
+    task_set_flow(former);
     if (rc)
         return rc;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/loops.h"
 #include "compute/recycle/private.h"
 #include "compute/server/life/life.h"
@@ -69,6 +70,7 @@ WAITS static int finish_erasure(void *ctx, const char *key, uint32_t tries, stru
     (void)tries;
     if (record == NULL || !BIN_ENTRY_OF(record)->erasing)
         return 0;
+    task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
     const Rs__BinEntry *entry = record_copy(arena, record->message);
     int rc = entry ? 0 : -ENOMEM;
     for (size_t i = 0; rc == 0 && i < entry->n_disks; i++) {

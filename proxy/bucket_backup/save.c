@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/flow.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "proxy/bucket_backup/series.h"
@@ -104,7 +105,7 @@ WAITS static int target_has(struct saving *s, const uint8_t *id, uint64_t size, 
         arena_done(&arena);
         *ret_has = rc == 0;
         s->saved->repaired += rc == -E_CORRUPT;
-        return rc == 0 || rc == -E_CORRUPT ? series_pace(&s->series, size) : rc;
+        return rc == -E_CORRUPT ? 0 : rc;
     }
     if (*ret_has && !(is_chunk && listed->old)) {
         series_key(&s->series, id, key);
@@ -396,6 +397,7 @@ WAITS static void watch_walk(void *arg)
     struct error err = {0};
     int rc = 0;
 
+    task_set_class(FLOW_INTERACTIVE);
     while (rc != -ESTALE && rc != -E_CONFLICT) {
         if (task_sleep(WATCH_MS * NS_PER_MS))
             return;

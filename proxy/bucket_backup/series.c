@@ -297,16 +297,6 @@ int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSna
     return rc;
 }
 
-int series_pace(struct series *s, uint64_t bytes)
-{
-    int64_t now = env_now(s->env);
-
-    if (s->next_read < now - NS_PER_S) /* Time in which nothing was read allows no burst. */
-        s->next_read = now;
-    s->next_read += (int64_t)(bytes * (uint64_t)NS_PER_S / VERIFY_BYTES_PER_S);
-    return task_sleep_until(s->next_read);
-}
-
 /* --- The listing. --- */
 
 int series_add(struct series *s, const struct listed *one, struct error *err)

@@ -37,7 +37,6 @@ struct series {
     size_t listed_count, listed_room;
     size_t added_count; /* They follow the listed ones, in any order. */
     uint64_t old_before_us, oldest_us;
-    int64_t next_read;
     bool rereads;                   /* series_get() reports damage only after further reads. */
     int64_t reread_until;           /* Shared, so that many damaged objects cost one wait. */
     uint8_t probe[BUCKET_ID_BYTES]; /* The smallest object that was read intact, */
@@ -72,8 +71,6 @@ WAITS int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct
 /* The same for a BucketSnapshot or BucketPage. */
 WAITS int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCMessageDescriptor *type,
                             struct arena *arena, void *ret_record, struct error *err);
-/* Waits after a read, so that reading back keeps the rate of a verification. */
-WAITS int series_pace(struct series *s, uint64_t bytes);
 
 WAITS int series_list(struct series *s, uint64_t old_before_us, struct error *err);
 /* Adds an object to the listing, and moves its entries. series_find() has the object after series_sort(). */

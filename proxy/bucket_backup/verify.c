@@ -26,9 +26,10 @@ struct verifying {
 /* --- Reading. --- */
 
 /* Returns whether the read has found damage. */
-WAITS static bool judge(struct verifying *v, int rc, uint64_t bytes, const struct error *err)
+static bool judge(struct verifying *v, int rc, const struct error *err)
 {
-    series_note(&v->series, series_pace(&v->series, bytes), err);
+    if (task_cancelled())
+        series_note(&v->series, -ECANCELED, err);
     if (rc == 0 || rc == -E_CORRUPT) {
         v->in_a_row = 0;
         return rc == -E_CORRUPT;
@@ -49,7 +50,7 @@ WAITS static const void *read_record(struct verifying *v, ProtobufCBinaryData id
     struct error err = {0};
     int rc = series_get_record(&v->series, id, type, arena, &record, &err);
 
-    *ret_damaged = judge(v, rc, rc ? 0 : protobuf_c_message_get_packed_size(record), &err);
+    *ret_damaged = judge(v, rc, &err);
     return record;
 }
 
@@ -158,7 +159,7 @@ WAITS static void check_chunk(void *arg, uint32_t at)
     arena_init(&arena, SERIES_ARENA);
     int rc = series_get(&v->series, listed->id, &arena, &plain, &err);
     arena_done(&arena);
-    listed->damaged = judge(v, rc, plain.size, &err);
+    listed->damaged = judge(v, rc, &err);
     v->chunk_damaged |= listed->damaged;
 }
 

@@ -1,6 +1,7 @@
 /* proxy/object/cut.c - see cut.h. */
 #include "proxy/object/cut.h"
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_cut.h"
@@ -27,8 +28,10 @@ int container_cut_begin(struct object_service *s, struct container *view, int64_
     rc = row_cut_arm(s->options.rows, &held.shard, step_deadline(s), &view->cut);
     if (rc == 0)
         rc = task_sleep(pause_ms * NS_PER_MS);
+    struct flow former = task_set_class(FLOW_INTERACTIVE); /* Writers wait for a new configuration. */
     if (rc == 0)
         rc = row_cut_take(s->options.rows, &held.shard, view->cut, step_deadline(s), arena, &packed);
+    task_set_flow(former);
     if (rc == 0) /* What a backup that died has left must not stay for as long as this one takes. */
         (void)row_cut_sweep(s->options.rows, &held.shard, step_deadline(s));
     held_drop(&held);

@@ -1,4 +1,6 @@
 /* proxy/object/migration.c - see migration.h. */
+#include "base/flow.h"
+#include "proxy/object/bucket_flow.h"
 #include "proxy/object/migration.h"
 #include "proxy/object/version_id.h"
 
@@ -233,7 +235,9 @@ WAITS static int store(struct pass *p, int (*edit)(void *ctx, Rs__ContainerMigra
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct flow former = task_set_class(FLOW_INTERACTIVE); /* The row holds the lease. */
     int rc = update(p->s, p->name, &change, &arena, &p->err);
+    task_set_flow(former);
     if (rc == 0) {
         p->state = change.state;
         p->state.base.n_unknown_fields = 0; /* They are in the arena. */
@@ -401,12 +405,16 @@ WAITS static int run_pass(struct pass *p)
         p->finished = true;
         return 0;
     }
-    if (rc == 0 && p->state.after.len == 0)
+    if (rc)
+        return rc;
+    struct flow former = task_set_bucket(p->s->options.env, p->container->account, p->container->name);
+    if (p->state.after.len == 0)
         rc = begin_pass(p, early, &more);
     memcpy(p->at, p->after, p->state.after.len);
     p->range = (struct version_range){.after = slice_of(p->at, p->state.after.len), .limit = MIGRATION_PAGE};
     while (rc == 0 && more)
         rc = move_page(p, &more);
+    task_set_flow(former);
     if (rc)
         return rc;
     set_after(p, SLICE_NONE);

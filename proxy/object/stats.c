@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_stats.h"
 
@@ -149,6 +150,7 @@ WAITS static void stats_task(void *arg)
 {
     struct object_service *s = arg;
 
+    task_set_flow(FLOW_SYSTEM);   /* It serves all writers, and quotas wait for it. */
     while (s->dirty_first) {
         if (task_sleep(STATS_DELAY_MS * NS_PER_MS))
             break;   /* Cancelled. */

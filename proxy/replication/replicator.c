@@ -12,7 +12,9 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
+#include "proxy/object/bucket_flow.h"
 #include "proxy/object/event.h"
 #include "proxy/replication/look.h"
 
@@ -411,6 +413,10 @@ WAITS static void run_job(struct feed *f, struct job *job, struct target_client 
                         .may_stream = job->large};
     uint64_t answers = f->target.answers;
 
+    /* Changes have to keep up with the writers. The regular comparison does not. */
+    bool is_audit = slice_equal(pb_slice(job->event->rule), SLICE(COMPARE_SLOWLY));
+    task_set_job(FLOW_JOB_REPLICATION, is_audit ? FLOW_BACKGROUND : FLOW_BULK);
+    task_set_bucket(r->env, pb_slice(job->event->account), pb_slice(job->event->bucket));
     f->running++;
     f->streams += look.may_stream;
     r->streams += look.may_stream;
@@ -607,7 +613,9 @@ WAITS static void keep_lease(struct feed *f)
     if (now < f->renew_at &&
         !(held && hash != f->published_hash && now > f->published_at + IDLE_MS * NS_PER_MS))
         return;
+    struct flow former = task_set_class(FLOW_INTERACTIVE);
     int rc = event_queue_lease(queues_of(f), f->queue.name, &status, now + RENEW_S * NS_PER_S);
+    task_set_flow(former);
     f->published_at = now;
     f->renew_at = now + (rc ? IDLE_MS * NS_PER_MS : RENEW_S * NS_PER_S);
     if (rc == -E_CONFLICT)
@@ -666,6 +674,7 @@ WAITS static void feed_task(void *arg)
 {
     struct feed *f = arg;
 
+    task_set_job(FLOW_JOB_REPLICATION, FLOW_BULK);
     while (!f->replicator->stopping && task_sleep(feed_step(f)) == 0)
         continue;
 }
@@ -724,6 +733,7 @@ WAITS static void audit_task(void *arg)
 {
     struct replicator *r = arg;
 
+    task_set_job(FLOW_JOB_REPLICATION, FLOW_BACKGROUND);
     for (int pause_s = 1; task_sleep(pause_s * NS_PER_S) == 0 && !r->stopping;) {
         pause_s = 1;
         for (uint32_t i = 0; i < r->feed_count; i++)

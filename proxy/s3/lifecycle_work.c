@@ -2,7 +2,9 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
+#include "proxy/object/bucket_flow.h"
 #include "proxy/object/event.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/manifest.h"
@@ -28,42 +30,18 @@ enum {
     RULES_ARENA_BYTES = 2 * 1024 * 1024,
     PAGE_ARENA_BYTES = 16 * 1024 * 1024,
     STALE_MAX = 100,                     /* Changes of a bucket's configuration during one pass. */
-    STEP_ROWS = ROW_STEP_MAX / 2,        /* Clients' writes wait behind a step. */
-    REST_PART = 4,                       /* A rest lasts this fraction of the work before it. */
-    PACE_AHEAD_MS = 50                   /* Moves are done in bursts of about that. */
+    STEP_ROWS = ROW_STEP_MAX / 2         /* Clients' writes wait behind a step. */
 };
 
-/* One worker's pace: 'next' is when the next move may be done. */
-struct pace {
+struct pass {
     struct env *env;
-    int64_t     next;
-    int64_t     began, rested;       /* The pass, and the end of its last rest. */
+    int64_t     began;
     bool        more;                /* Objects wait for the next pass to be moved. */
 };
 
-WAITS static int pace_take(struct pace *pace, uint32_t actions)
+static bool is_behind(const struct pass *pass)
 {
-    int64_t now = env_now(pace->env);
-
-    if (pace->next < now)
-        pace->next = now;
-    pace->next += actions * (NS_PER_S / LIFECYCLE_MOVES_PER_S);
-    return pace->next > now + PACE_AHEAD_MS * NS_PER_MS ? task_sleep_until(pace->next) : 0;
-}
-
-static bool pace_hurried(const struct pace *pace)
-{
-    return env_now(pace->env) > pace->began + LIFECYCLE_CALM_MS * NS_PER_MS;
-}
-
-/* In proportion to the work since the last rest, which takes longer when clients keep the cluster busy. */
-WAITS static int pace_rest(struct pace *pace)
-{
-    int64_t rest = (env_now(pace->env) - pace->rested) / REST_PART;
-    int     rc = pace_hurried(pace) ? task_yield() : task_sleep(rest < NS_PER_S ? rest : NS_PER_S);
-
-    pace->rested = env_now(pace->env);
-    return rc;
+    return env_now(pass->env) > pass->began + LIFECYCLE_CALM_MS * NS_PER_MS;
 }
 
 /* --- One bucket. --- */
@@ -73,10 +51,9 @@ struct visit {
     struct object_service          *os;
     struct env                     *env;
     const struct lifecycle_entry   *entry;
-    struct pace                    *pace;
+    struct pass                    *pass;
     uint64_t                        holder;
     int64_t                         leased;      /* env_now() of the last renewal. */
-    uint64_t                        moved;       /* Bytes that the pace does not know yet. */
     int64_t                         moves_end;   /* env_now(); 0: there was none. */
     bool                            cut;         /* Moves were left to the next pass. */
     int                             trouble;     /* Why a removal failed that was passed over. */
@@ -144,17 +121,20 @@ WAITS static int visit_again(struct visit *v)
     return visit_open(v, true);
 }
 
-/* Renews the lease when a third of it is gone. -E_CONFLICT: another worker has the bucket by now. */
+/* Between steps: sets the class, and renews the lease when a third of it is gone. -E_CONFLICT: another worker has the bucket by now. */
 WAITS static int visit_renew(struct visit *v)
 {
     int64_t      now = env_now(v->env);
     struct arena arena;
     int          rc;
 
+    task_set_class(is_behind(v->pass) ? FLOW_BULK : FLOW_BACKGROUND);
     if (now < v->leased + LIFECYCLE_LEASE_S / 3 * NS_PER_S)
         return 0;
     arena_init(&arena, PAGE_ARENA_BYTES);
+    struct flow former = task_set_class(FLOW_INTERACTIVE);
     rc = lifecycle_lease_take(v->os, v->entry->name, v->holder, wall_us(v), 0, step_deadline(v), &arena, &v->err);
+    task_set_flow(former);
     arena_done(&arena);
     if (rc == 0)
         v->leased = now;
@@ -287,7 +267,7 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
     struct removals r = { .v = v, .actions = actions };
 
     while (r.end < count && r.rc == 0) {
-        uint32_t first = r.next = r.end, left = 0, width = pace_hurried(v->pace) ? LIFECYCLE_HURRIED_WIDTH : LIFECYCLE_WIDTH;
+        uint32_t first = r.next = r.end, left = 0, width = is_behind(v->pass) ? LIFECYCLE_HURRIED_WIDTH : LIFECYCLE_WIDTH;
 
         r.end = count - first < STEP_ROWS ? count : first + STEP_ROWS;
         expire_in_bulk(v, actions + first, r.end - first);
@@ -299,21 +279,15 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
         if (r.rc == 0 && r.succeeded == 0 && r.failed >= LIFECYCLE_FAILURES_MAX)
             return v->trouble;
         r.rc = r.rc ? r.rc : visit_renew(v);
-        r.rc = r.rc ? r.rc : pace_rest(v->pace);
     }
     return r.rc;
 }
 
-/* Between two pieces of an object that moves: the worker's pace, and its lease of the bucket. */
+/* Between two pieces of an object that moves: the worker's lease of the bucket. */
 WAITS static int move_progress(void *ctx, uint64_t bytes)
 {
-    struct visit *v = ctx;
-    int           rc;
-
-    v->moved += bytes;
-    rc = pace_take(v->pace, (uint32_t)(v->moved / LIFECYCLE_MOVE_BYTES));
-    v->moved %= LIFECYCLE_MOVE_BYTES;
-    return rc ? rc : visit_renew(v);
+    (void)bytes;
+    return visit_renew(ctx);
 }
 
 WAITS static int move_version(struct visit *v, const struct version_item *item, struct slice storage_class)
@@ -326,7 +300,7 @@ WAITS static int move_version(struct visit *v, const struct version_item *item, 
     if (v->moves_end == 0)
         v->moves_end = now + (v->options->moves_ms ? v->options->moves_ms : LIFECYCLE_MOVES_MS) * NS_PER_MS;
     if (now > v->moves_end) {
-        v->cut = v->pace->more = true;
+        v->cut = v->pass->more = true;
         return 0;
     }
     struct event_subject subject = { .type = EVENT_TRANSITION, .version = &move.version };
@@ -335,9 +309,7 @@ WAITS static int move_version(struct visit *v, const struct version_item *item, 
     int64_t              deadline = now + MOVE_S * NS_PER_S;
 
     moved.storage_class = pb_data(storage_class);
-    rc = pace_take(v->pace, 1);
-    if (rc == 0)
-        rc = event_begin(v->os, v->container, item->name, &subject, deadline, &event, &v->err);
+    rc = event_begin(v->os, v->container, item->name, &subject, deadline, &event, &v->err);
     if (rc == 0)
         rc = event_end(event, object_move(v->os, v->container, item->name, &move, deadline, &v->err), &moved, 0, &v->err);
     if (rc == 0)
@@ -451,8 +423,6 @@ WAITS static int visit_versions(struct visit *v)
         arena_reset(&v->page);
         rc = visit_renew(v);
         if (rc == 0)
-            rc = pace_rest(v->pace);
-        if (rc == 0)
             rc = versions_page(v, limit, &more);
         if (rc == -ENOMEM && limit > 2) {
             limit = limit / 4 > 2 ? limit / 4 : 2;   /* Large rows: fewer at once. */
@@ -479,9 +449,7 @@ WAITS static int uploads_page(struct visit *v, bool *ret_more)
                                              .since_us = items[i].upload->started_us };
 
         if (what_is_due(v, &subject).what == LIFECYCLE_ABORT) {
-            rc = pace_rest(v->pace);
-            if (rc == 0)
-                rc = upload_abort(v->os, v->container, items[i].name, items[i].id, step_deadline(v), &v->err);
+            rc = upload_abort(v->os, v->container, items[i].name, items[i].id, step_deadline(v), &v->err);
             if (rc == 0)
                 counter_inc(lifecycle_uploads_aborted);
             rc = removal_code(rc);
@@ -507,8 +475,6 @@ WAITS static int visit_uploads(struct visit *v)
     while (rc == 0 && more) {
         arena_reset(&v->page);
         rc = visit_renew(v);
-        if (rc == 0)
-            rc = pace_rest(v->pace);
         if (rc == 0)
             rc = uploads_page(v, &more);
         if (rc == -E_STALE) {
@@ -541,7 +507,7 @@ WAITS static int visit_bucket(struct visit *v)
 }
 
 WAITS static int visit_entry(const struct lifecycle_options *options, const struct lifecycle_entry *entry,
-                             struct pace *pace, uint64_t holder)
+                             struct pass *pass, uint64_t holder)
 {
     uint64_t      interval_us = (uint64_t)options->day_s * 1000000 / LIFECYCLE_PASSES / 2;
     struct visit *v = calloc(1, sizeof *v);
@@ -549,11 +515,12 @@ WAITS static int visit_entry(const struct lifecycle_options *options, const stru
 
     if (!v)
         return -ENOMEM;
+    struct flow former = task_set_bucket(pass->env, entry->account, entry->bucket);
     v->options = options;
     v->os = options->objects;
     v->env = object_service_env(options->objects);
     v->entry = entry;
-    v->pace = pace;
+    v->pass = pass;
     v->holder = holder;
     v->leased = env_now(v->env);
     arena_init(&v->rules_arena, RULES_ARENA_BYTES);
@@ -573,10 +540,11 @@ WAITS static int visit_entry(const struct lifecycle_options *options, const stru
     arena_done(&v->rules_arena);
     arena_done(&v->page);
     free(v);
+    task_set_flow(former);
     return rc == -ECANCELED ? rc : 0;   /* One bucket's trouble does not keep the others waiting. */
 }
 
-WAITS static int index_page(const struct lifecycle_options *options, struct pace *pace, uint64_t holder,
+WAITS static int index_page(const struct lifecycle_options *options, struct pass *pass, uint64_t holder,
                             char after[OBJECT_NAME_MAX], size_t *after_size, bool *ret_more, struct error *err)
 {
     struct lifecycle_entry *entries = NULL;
@@ -586,9 +554,9 @@ WAITS static int index_page(const struct lifecycle_options *options, struct pace
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = lifecycle_index_list(options->objects, slice_of(after, *after_size), INDEX_PAGE,
-                              env_now(pace->env) + STEP_MS * NS_PER_MS, &arena, &entries, &count, ret_more, err);
+                              env_now(pass->env) + STEP_MS * NS_PER_MS, &arena, &entries, &count, ret_more, err);
     for (uint32_t i = 0; rc == 0 && i < count; i++)
-        rc = visit_entry(options, &entries[i], pace, holder);
+        rc = visit_entry(options, &entries[i], pass, holder);
     if (rc == 0 && count) {
         *after_size = entries[count - 1].name.size;
         memcpy(after, entries[count - 1].name.data, *after_size);
@@ -600,18 +568,20 @@ WAITS static int index_page(const struct lifecycle_options *options, struct pace
 int lifecycle_pass(const struct lifecycle_options *options, uint64_t holder, struct error *err)
 {
     struct lifecycle_options o = *options;
-    struct pace              pace = { .env = object_service_env(options->objects) };
+    struct pass              pass = { .env = object_service_env(options->objects) };
+    struct flow              former = task_set_job(FLOW_JOB_LIFECYCLE, FLOW_BACKGROUND);
     char                     after[OBJECT_NAME_MAX];
     size_t                   after_size = 0;
     bool                     more = true;
     int                      rc = 0;
 
-    pace.began = pace.rested = env_now(pace.env);
+    pass.began = env_now(pass.env);
     if (o.day_s == 0)
         o.day_s = LIFECYCLE_DAY_S;
     while (rc == 0 && more)
-        rc = index_page(&o, &pace, holder, after, &after_size, &more, err);
-    return rc ? rc : pace.more;
+        rc = index_page(&o, &pass, holder, after, &after_size, &more, err);
+    task_set_flow(former);
+    return rc ? rc : pass.more;
 }
 
 /* --- The task. --- */

@@ -4,7 +4,7 @@
  * that have rules (lifecycle_index.h); a bucket is one worker's at a time, by a lease. In a bucket it goes through
  * all versions and uploads and removes what is due, or moves its bytes to another storage class. Nothing is kept between passes: whatever was interrupted is
  * found again by the next one, and every removal names the very version, or is conditional on what was judged.
- * What object lock holds stays. It rests as long as it has worked, so that clients come first. */
+ * What object lock holds stays. */
 #ifndef PROXY_S3_LIFECYCLE_WORK_H
 #define PROXY_S3_LIFECYCLE_WORK_H
 
@@ -15,12 +15,10 @@ enum {
     LIFECYCLE_PASSES = 24,               /* A day. */
     LIFECYCLE_PASS_S_MIN = 1,
     LIFECYCLE_WIDTH = 8,                 /* Names at once, of those whose removals can't be done in bulk. */
-    LIFECYCLE_CALM_MS = 30 * 60 * 1000,  /* A pass that has taken longer is falling behind: it rests no more, ... */
+    LIFECYCLE_CALM_MS = 30 * 60 * 1000,  /* A pass that has taken longer is falling behind: it becomes bulk work, ... */
     LIFECYCLE_HURRIED_WIDTH = 64,        /* ... and takes so many names at once. */
     LIFECYCLE_FAILURES_MAX = 64,         /* Removals of one page that may fail before the bucket waits for the next pass, if none succeeds. */
     LIFECYCLE_MOVES_MS = 10 * 60 * 1000, /* After that a bucket's moves wait for the next pass, which begins at once: others get their turn. */
-    LIFECYCLE_MOVES_PER_S = 500,
-    LIFECYCLE_MOVE_BYTES = 128 * 1024,   /* Of objects that move to another class count as one more move: 62 MiB a second at most. */
     LIFECYCLE_PAGE_ITEMS = 500
 };
 

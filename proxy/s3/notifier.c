@@ -9,6 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/http/forwarded.h"
 #include "base/log.h"
 #include "proxy/s3/notify.h"
@@ -162,6 +163,7 @@ WAITS static void lane_task(void *arg)
     struct conn *conn = NULL;
     bool unreachable = false; /* Then the jobs that have piled up would each wait in vain. */
 
+    task_set_flow(FLOW_SYSTEM); /* It delivers the events of all requests and jobs. */
     for (;;) {
         if (STAILQ_EMPTY(&lane->jobs)) {
             unreachable = false;

@@ -1,4 +1,4 @@
-/* proxy/target/verification.h - when and how fast backups are verified, of volumes and of buckets alike. Pure.
+/* proxy/target/verification.h - when backups are verified, of volumes and of buckets alike. Pure.
  *
  *   CURRENT -- expiry --> EXPIRED -- progress --> UNDER_WAY -- error --> FAILED
  *                                                     |------- skip ---> SKIPPED
@@ -15,7 +15,6 @@
 #define VERIFY_MINUTE_US INT64_C(60000000)
 
 enum {
-    VERIFY_BYTES_PER_S = 32 * 1024 * 1024,
     VERIFY_PERIOD_DAYS = 30, /* Each stored byte is read so often, or health warns. */
     VERIFY_DUE_DAYS = 21,    /* Leaves nine days to finish. */
     VERIFY_RETRY_MINUTES = 10,

@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "storage/blob/blob_store_private.h"
 
@@ -158,27 +159,24 @@ WAITS static int moves_commit(struct compaction *c)
     return 0;
 }
 
-/* Commits, and then rests for as long as the copies take at the compaction's rate. -EAGAIN: holes go first. */
-WAITS static int moves_commit_paced(struct compaction *c)
+/* Writers will soon wait for the space of a drive that is short of it, or that holds more dead bytes than live ones. */
+static void set_class(const struct blob_store *store)
 {
-    struct blob_store *store = c->store;
-    int64_t            rest = (int64_t)(c->bytes * NS_PER_S / COMPACT_BYTES_PER_S);
-    int                rc = moves_commit(c);
+    struct blob_usage usage;
+
+    blob_store_usage(store, &usage);
+    bool behind = device_space_short(store->device) || dead_space_is_urgent(store, &usage) || usage.dead_bytes > usage.live_bytes;
+    task_set_job(FLOW_JOB_COMPACTION, behind ? FLOW_BULK : FLOW_BACKGROUND);
+}
+
+WAITS static int end_batch(struct compaction *c)
+{
+    int rc = moves_commit(c);
 
     if (rc)
         return rc;
-    if (store->cannot_punch && device_space_short(store->device))   /* Only copying makes room. */
-        rest = 0;
-    for (int64_t end = env_now(store->env) + rest; !task_cancelled() && !store->closing;) {
-        int64_t now = env_now(store->env), look = now + URGENT_LOOK_MS * NS_PER_MS;
-
-        if (now >= end)
-            return 0;
-        if (must_give_way(c))
-            return -EAGAIN;
-        waitq_wait(&store->close_q, look < end ? look : end);
-    }
-    return -ECANCELED;
+    set_class(c->store);
+    return task_cancelled() || c->store->closing ? -ECANCELED : 0;
 }
 
 /* Only after a copy, or the next compaction would get no further. -EAGAIN: holes go first. */
@@ -224,7 +222,7 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
         rc = give_way_if_due(c);
     if (rc)
         return rc;
-    return c->count == MOVES_MAX || c->bytes >= COMPACT_BATCH_BYTES ? moves_commit_paced(c) : 0;
+    return c->count == MOVES_MAX || c->bytes >= COMPACT_BATCH_BYTES ? end_batch(c) : 0;
 }
 
 struct referred {
@@ -347,7 +345,7 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
     if (rc == 0 && source->live)
         rc = volume_scan(source, 0, copy, c, NULL);
     if (rc == 0 && c->count > 0)
-        rc = moves_commit_paced(c);
+        rc = end_batch(c);
     if (rc == 0)
         rc = prove_empty(c);
     if (rc == 0)
@@ -370,7 +368,10 @@ WAITS static int compact(struct blob_store *store, bool copies, bool *ret_done)
     int rc = credit_take(&store->space_lock, 1, TASK_FOREVER);
     if (rc)
         return rc;
+    struct flow former = task_flow();
+    set_class(store);
     rc = compact_one(store, copies, ret_done);
+    task_set_flow(former);
     credit_give(&store->space_lock, 1);
     return rc;
 }
@@ -407,6 +408,7 @@ WAITS static void reclaim_if_due(struct blob_store *store, struct maintenance *m
 
     if (began < m->reclaim_ended + m->reclaim_took * (hurry ? 1 : RECLAIM_REST_TIMES) || !store_reclaim_due(store, hurry))
         return;
+    set_class(store);
     blob_store_reclaim(store);
     if (hurry)
         device_space_refresh(store->device);
@@ -495,6 +497,7 @@ WAITS void blob_store_maintain(void *arg)
     struct blob_store *store = arg;
     struct maintenance m = { 0 };
 
+    task_set_flow((struct flow) { .job = FLOW_JOB_COMPACTION, .flow_class = FLOW_BACKGROUND });
     while (!store->closing && !task_cancelled()) {
         await_tick(store, &m);
         if (store->closing || task_cancelled() || store->device->state != DEVICE_IN_SERVICE)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/flow.h"
 #include "storage/blob/blob_store_private.h"
 
 #define POSITION_MASK ((UINT64_C(1) << 40) - 1)
@@ -108,10 +109,18 @@ int batch_put_checkpoint(struct blob_store *store, struct kv_batch *batch)
 
 WAITS int index_lock(struct blob_store *store)
 {
-    return credit_take(&store->index_lock, 1, TASK_FOREVER);
+    int rc = credit_take(&store->index_lock, 1, TASK_FOREVER);
+
+    if (rc)
+        return rc;
+    store->index_class = task_flow().flow_class;
+    if (task_flow().job != FLOW_JOB_NONE)   /* Clients' writes wait for the lock. */
+        task_set_class(FLOW_INTERACTIVE);
+    return 0;
 }
 
 void index_unlock(struct blob_store *store)
 {
+    task_set_class(store->index_class);
     credit_give(&store->index_lock, 1);
 }

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/record.h"
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
@@ -113,6 +114,7 @@ WAITS static void pinner_task(void *arg)
 {
     struct blob_pinner *pinner = arg;
 
+    task_set_flow(FLOW_SYSTEM); /* It renews the pins of all readers. */
     pinner->task = task_self();
     while (!LIST_EMPTY(&pinner->pins)) {
         if (task_cancelled())

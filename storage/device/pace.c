@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 
 COUNTER(pace_hedges, "Requests that were sent to another device because an answer was late.");
@@ -43,7 +44,7 @@ struct paces {
     int64_t      usual[2][PACE_KINDS];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
     bool       (*hard_disk)(void *ctx, uint16_t device);
     void        *ctx;
-    int32_t      budget;                 /* Hedges, in hundredths. */
+    int32_t      budget[2];              /* Hedges, in hundredths; [1] of the classes that yield. */
     struct pace *page[PAGES];
 };
 
@@ -52,7 +53,7 @@ struct paces *paces_new(struct env *env)
     struct paces *paces = calloc(1, sizeof *paces);
 
     if (paces)
-        *paces = (struct paces) { .env = env, .refs = 1, .budget = PACE_HEDGE_BURST * CREDIT };
+        *paces = (struct paces) { .env = env, .refs = 1, .budget = { PACE_HEDGE_BURST * CREDIT, PACE_HEDGE_BURST * CREDIT } };
     return paces;
 }
 
@@ -209,9 +210,17 @@ static struct pace *pace_get(struct paces *paces, uint16_t device)
     return &(*page)[device % PAGE];
 }
 
+/* Background work and rebuilds wait for their share, so their latency says nothing about a device. */
+static bool is_yielding(void)
+{
+    enum flow_class flow_class = task_flow().flow_class;
+
+    return flow_class != FLOW_INTERACTIVE && flow_class != FLOW_BULK;
+}
+
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now)
 {
-    struct pace *p = pace_get(paces, device);
+    struct pace *p = is_yielding() ? NULL : pace_get(paces, device);
 
     if (p) {
         int64_t *tail = &p->tail[kind];
@@ -253,8 +262,10 @@ int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *
         hard_disk = pace_hard_disk(paces, devices[__builtin_ctz(asked)]);
 
     int64_t ns = PACE_HEDGE_TIMES * paces->usual[hard_disk][kind];
-    if (paces->budget < PACE_HEDGE_BURST * CREDIT)
-        paces->budget += PACE_HEDGE_PERCENT;
+    if (paces->budget[is_yielding()] < PACE_HEDGE_BURST * CREDIT)
+        paces->budget[is_yielding()] += PACE_HEDGE_PERCENT;
+    if (is_yielding() && ns < PACE_HEDGE_YIELDING_MS * NS_PER_MS)
+        return PACE_HEDGE_YIELDING_MS * NS_PER_MS;
     if (ns == 0)
         return PACE_HEDGE_FIRST_MS * NS_PER_MS;
     return ns > PACE_HEDGE_MIN_MS * NS_PER_MS ? ns : PACE_HEDGE_MIN_MS * NS_PER_MS;
@@ -262,11 +273,11 @@ int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *
 
 bool pace_may_hedge(struct paces *paces)
 {
-    if (paces->budget < CREDIT) {
+    if (paces->budget[is_yielding()] < CREDIT) {
         counter_inc(pace_hedges_refused);
         return false;
     }
-    paces->budget -= CREDIT;
+    paces->budget[is_yielding()] -= CREDIT;
     counter_inc(pace_hedges);
     return true;
 }

@@ -25,6 +25,7 @@ enum {
     PACE_REPORT_MS = 10000,       /* Slow for so long: the log says so. */
     PACE_HEDGE_MIN_MS = 5,        /* No answer is late before. */
     PACE_HEDGE_FIRST_MS = 20,     /* While little is known. */
+    PACE_HEDGE_YIELDING_MS = 1000,   /* No answer to background work or a rebuild is late before. */
     PACE_HEDGE_TIMES = 3,         /* Later than that many times what nine of ten need is late. */
     PACE_HEDGE_PERCENT = 5,       /* Hedges for 100 requests, in the long run; */
     PACE_HEDGE_BURST = 32,        /* so many at once; */

@@ -1,4 +1,4 @@
-/* storage/gc/gc.c - the tasks of a device's background work, their pace, and what the jobs share. */
+/* storage/gc/gc.c - the tasks of a device's background work, their classes, and what the jobs share. */
 #include "storage/gc/gc_private.h"
 
 #include <stdlib.h>
@@ -223,6 +223,7 @@ WAITS static bool run_job(struct gc *gc)
     gc_forget_rings(gc);   /* They may have changed since the last round. */
     if (d->device->state != DEVICE_IN_SERVICE)
         return false;
+    task_set_job(gc->job == GC_EXPIRY ? FLOW_JOB_LIFECYCLE : FLOW_JOB_GARBAGE_COLLECTION, gc_hurried(gc) ? FLOW_BULK : FLOW_BACKGROUND);
     switch (gc->job) {
     case GC_EXPIRY: return gc_expiry(gc);
     case GC_GARBAGE: return gc_garbage(gc);
@@ -232,7 +233,9 @@ WAITS static bool run_job(struct gc *gc)
     case GC_ORPHANS: return gc_orphans_and_strays(gc);
     default: break;
     }
+    task_set_job(FLOW_JOB_ROW_SYNC, FLOW_REBUILD);
     gc_repair(gc, d);
+    task_set_job(FLOW_JOB_SHARDING, FLOW_BULK);
     if (d->device->state == DEVICE_IN_SERVICE)
         gc_pieces(gc, d);
     return false;
@@ -240,26 +243,20 @@ WAITS static bool run_job(struct gc *gc)
 
 WAITS void gc_run(struct gc *gc)
 {
+    struct flow former = task_flow();
+
     for (uint32_t i = 0; i < gc->count; i++)
         run_job(gc->worker[i]);
+    task_set_flow(former);
 }
 
 bool gc_hurried(const struct gc *gc)
 {
+    if (gc->job == GC_ORPHANS)
+        return device_space_short(gc->device.device);
     if (gc->job >= (int)GC_BACKLOG_KINDS)
         return false;
     return gc->drive->trend[gc->job].hurried || (gc->job != GC_PURGE && device_space_short(gc->device.device));
-}
-
-/* Clients come first: the busier the drives and loops are, the longer a step takes, and the longer is the rest after it. */
-static int64_t rest_after(const struct gc *gc, bool more, int64_t took)
-{
-    if (!more)
-        return GC_TICK_MS * NS_PER_MS;
-    if (gc_hurried(gc))
-        return GC_REST_MIN_US * NS_PER_US;
-    int64_t rest = GC_REST_MIN_US * NS_PER_US + (gc->job == GC_ORPHANS ? took * GC_ORPHAN_REST_TIMES : took / GC_REST_PART);
-    return rest < GC_TICK_MS * NS_PER_MS ? rest : GC_TICK_MS * NS_PER_MS;
 }
 
 WAITS static void gc_task(void *arg)
@@ -268,12 +265,9 @@ WAITS static void gc_task(void *arg)
     int64_t    rest = GC_TICK_MS * NS_PER_MS;
 
     gc->task = task_self();
-    while (!gc->stopping && task_sleep(rest) == 0) {
-        int64_t began = env_now(gc->env);
-        bool    more = run_job(gc);
-
-        rest = rest_after(gc, more, env_now(gc->env) - began);
-    }
+    task_set_flow(FLOW_SYSTEM);
+    while (!gc->stopping && task_sleep(rest) == 0)
+        rest = run_job(gc) ? GC_REST_MIN_US * NS_PER_US : GC_TICK_MS * NS_PER_MS;
     gc->task = NULL;
     gc->running = false;
     if (gc->closer)

@@ -1,5 +1,5 @@
 /* storage/gc/gc.h - background work of the rows on a node's devices. Each is
- * paced, visible by counters, and safe to kill at any moment.
+ * visible by counters, and safe to kill at any moment.
  *
  *   garbage   blobs (and groups of parts) that a replaced value named: a linearizable read of their
  *             row decides; only what it does not name is deleted, everywhere
@@ -31,17 +31,15 @@ enum {
                                               connection up after 15 s, and a device that answers late has served by then. */
     GC_ORPHAN_PASS_MS = 60 * 60 * 1000, /* Between two walks over a device. */
     GC_ORPHAN_BATCH = 64,               /* Blobs looked at in one step; of old ones, a step in each tick. */
-    GC_ORPHAN_YOUNG_MS = 24 * 3600 * 1000,   /* Younger ones are looked at as fast as clients write them, ... */
-    GC_ORPHAN_REST_TIMES = 3,           /* ... with a rest so many times as long after each step. */
+    GC_ORPHAN_YOUNG_MS = 24 * 3600 * 1000,   /* Younger ones are looked at as fast as clients write them. */
     GC_ORPHAN_SILENT_MS = 7 * 24 * 3600 * 1000,   /* The writers of a node that can't be asked are gone after that: an
                                               upload has 24 hours (SWIFT_BODY_TIMEOUT_S); clocks may be wrong by the rest. */
     GC_STRAY_AGE_MS = 60 * 60 * 1000,   /* A hidden row that changed since is not looked at: most writers are done by then. */
     GC_STRAY_PASS_MS = 60 * 60 * 1000,  /* Between two walks over a device. */
     GC_STRAY_BATCH = 16,                /* Hidden rows looked at in one tick on one device. */
     GC_PIECE_STEP = 500,                /* Rows that move from one piece to another at a time; each is out of reach meanwhile. */
-    GC_BATCH = 256,                     /* Entries that are worked on together. ... */
-    GC_REST_PART = 4,                   /* ... A rest of this fraction of their time follows, ... */
-    GC_HURRIED_BATCHES = 8,             /* ... unless space is short or the backlog rises: then so many at once, without a rest. */
+    GC_BATCH = 256,                     /* Entries that are worked on together. */
+    GC_HURRIED_BATCHES = 8,             /* Batches at once when space is short or the backlog rises. */
     GC_WIDTH = 16,                      /* Entries of a batch at once, of those that can't be done in bulk. */
     GC_BACKLOG_KINDS = 4,
     GC_DEVICES_MAX = 256

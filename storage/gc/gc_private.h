@@ -2,6 +2,7 @@
 #ifndef STORAGE_GC_PRIVATE_H
 #define STORAGE_GC_PRIVATE_H
 
+#include "base/flow.h"
 #include "storage/blob/blob_delete.h"
 #include "storage/gc/gc.h"
 #include "storage/row/row_client_private.h"
@@ -119,7 +120,7 @@ uint64_t gc_wall_ms(const struct gc *gc);
 uint64_t gc_due_before(const struct gc *gc, uint64_t age_ms);
 /* What has been due for longer than this is backlog. */
 static inline uint32_t gc_slack_ms(const struct gc *gc) { return gc->o.grace_ms / 5 * 2 + 2 * GC_TICK_MS; }
-bool     gc_hurried(const struct gc *gc);   /* Space is short or its backlog rises, so it does not yield. */
+bool     gc_hurried(const struct gc *gc);   /* Space is short or its backlog rises, so it is bulk work. */
 bool     gc_device_up(const struct gc *gc, uint16_t device);
 /* Calls fn(arg, 0 .. count - 1), up to 'width' at a time; fewer when cancelled. */
 typedef void gc_each_fn(void *arg, uint32_t at);

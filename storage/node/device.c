@@ -11,6 +11,7 @@
 #include <xxhash.h>
 
 #include "base/budget.h"
+#include "base/flow.h"
 #include "base/hex.h"
 #include "base/io_queue.h"
 #include "base/log.h"
@@ -257,20 +258,17 @@ WAITS static void watchdog_task(void *arg)
     wait_group_done(&private(device)->tasks);
 }
 
-/* Has the rows with damaged values restored from their replicas. Rests as long as it reads. */
+/* Has the rows with damaged values restored from their replicas. */
 WAITS static void find_damaged_values(struct device *device)
 {
     struct row_verified done;
     struct row_key      cursor;
 
     log_warn("index.value_damaged", "device=%u path=\"%s\"", device->id, device->path);
-    for (row_verify_begin(&cursor); cursor.size && watched(device);) {
-        int64_t began = env_now(device->env);
-
+    task_set_job(FLOW_JOB_SCRUB, FLOW_REBUILD);
+    for (row_verify_begin(&cursor); cursor.size && watched(device);)
         if (row_verify(device, &cursor, &done))
             return;
-        waitq_wait(&private(device)->close_q, 2 * env_now(device->env) - began);
-    }
 }
 
 /* Small objects live in the index, which does not free all of their space by itself. */
@@ -279,12 +277,14 @@ WAITS static void reclaim_task(void *arg)
     struct device *device = arg;
     int64_t        rest = 0;
 
+    task_set_flow((struct flow) { .flow_class = FLOW_BACKGROUND });
     kv_warm(device->kv, private(device)->warm_bytes);
     while (watched(device)) {
         int64_t until = env_now(device->env) + BLOB_TICK_MS * NS_PER_MS + rest;
 
         if (waitq_wait(&private(device)->close_q, until) != -ETIMEDOUT)
             continue;
+        task_set_job(FLOW_JOB_COMPACTION, device_space_short(device) ? FLOW_BULK : FLOW_BACKGROUND);
         bool damaged = device->state == DEVICE_IN_SERVICE &&
                        kv_reclaim(device->kv, device_space_short(device), device->free_bytes) == -E_CORRUPT;
         if (damaged)

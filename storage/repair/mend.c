@@ -14,10 +14,12 @@ GAUGE(mend_forwarding, "Of these, blobs that were just written here for another 
 
 enum {
     TICK_MS = 1000,
+    REFILL_MS = 50,                    /* Between looks for room in a full queue. */
     CLAIM_MS = 100,
     ROOM_POLL_MS = 10,
     LATER = POLICY_FRAGMENTS_MAX,      /* Levels from here on: another device should do it. */
     FORWARD = LATER - 1,               /* The level of blobs that have all their fragments, in one region. */
+    MOVING = FORWARD - 1,              /* The level of blobs that lack no redundancy. */
     LOOKS = 16,                        /* So often is looked whether it did, in the time that it has, ... */
     LOOK_GAP_MS = 1                    /* ... but not at all blobs at once. */
 };
@@ -65,12 +67,37 @@ bool mend_has_room(const struct mend_device *d)
     return d->queued + MEND_BATCH <= MEND_QUEUE_MAX / 2;
 }
 
+/* Receivers whose ids differ by a multiple share their workers. */
+static uint8_t receiver_slot(uint32_t id)
+{
+    return (uint8_t)(1 + id % UINT8_MAX);
+}
+
+static void set_receiver(const struct mend *m, const struct mend_look *look, struct mend_item *item)
+{
+    uint32_t                  todo = mend_all(look) & ~look->have & look->reach;
+    const struct ring_device *target = todo ? mend_target(m, look, (uint32_t)__builtin_ctz(todo)) : NULL;
+
+    if (!target)
+        return;
+    item->drive = receiver_slot(target->id);
+    item->node = receiver_slot(target->node);
+}
+
+static uint32_t level_of(const struct mend_look *look, enum mend_health health)
+{
+    uint32_t present = (uint32_t)__builtin_popcount(look->anywhere);
+
+    if (health == MEND_HEALTHY)
+        return MOVING;
+    return present > look->kind.k && health < MEND_ENDANGERED ? present - look->kind.k : 0;
+}
+
 void mend_enqueue(struct mend *m, struct mend_device *d, const struct mend_look *look, uint32_t rank, enum mend_health counted)
 {
-    uint32_t present = (uint32_t)__builtin_popcount(look->anywhere), k = look->kind.k;
-    uint32_t spare = present > k && mend_health_of(look, d->device->id) < MEND_ENDANGERED ? present - k : 0;
-    struct mend_item item = { .level = (uint8_t)(spare + (rank ? (uint32_t)LATER : 0)), .at = env_now(m->env), .counted = (uint8_t)counted,
-                              .walk = d->walk.number };
+    enum mend_health health = mend_health_of(look, d->device->id);
+    struct mend_item item = { .level = (uint8_t)(level_of(look, health) + (rank ? (uint32_t)LATER : 0)), .at = env_now(m->env),
+                              .counted = (uint8_t)counted, .walk = d->walk.number, .healthy = health == MEND_HEALTHY };
 
     if (d->queued >= MEND_QUEUE_MAX / 2) {   /* A pause ended in the middle of a batch. The backlog has it. */
         d->walk.short_of[look->policy]++;
@@ -80,10 +107,11 @@ void mend_enqueue(struct mend *m, struct mend_device *d, const struct mend_look 
     if (rank)
         item.at = next_look(m, d);
     memcpy(item.blob, look->blob, 16);
+    set_receiver(m, look, &item);
     put(m, d, &item);
     d->queued++;
     d->walk.enqueued++;
-    m->busy_bytes += look->bytes * k;
+    m->busy_bytes += look->bytes * look->kind.k;
 }
 
 WAITS int mend_note(struct mend *m, struct mend_device *d, const uint8_t blob[16], int64_t within_ms)
@@ -109,14 +137,24 @@ WAITS int mend_forward(struct mend *m, struct mend_device *d, const uint8_t blob
     return 0;
 }
 
-/* The most endangered blob whose time has come. False: there is none; '*io_at' is lowered to when there will be. */
+static bool has_worker_for(const struct mend_device *d, const struct mend_item *item)
+{
+    return d->drive_workers[item->drive] < MEND_DRIVE_WORKERS && d->node_workers[item->node] < MEND_NODE_WORKERS;
+}
+
+/* The most endangered blob whose time has come, and whose receiver may have another worker.
+ * False: there is none; '*io_at' is lowered to when there will be. */
 static bool dequeue(struct mend *m, struct mend_device *d, struct mend_item *ret_item, int64_t *io_at)
 {
     int64_t now = env_now(m->env);
 
     for (uint32_t level = 0; level < MEND_LEVELS; level++) {
-        uint32_t place = d->first[level];
+        uint32_t place = d->first[level], before = 0;
 
+        while (place && !has_worker_for(d, &d->item[place - 1])) {
+            before = place;
+            place = d->item[place - 1].next;
+        }
         if (!place)
             continue;
         if (d->item[place - 1].at > now) {
@@ -124,9 +162,9 @@ static bool dequeue(struct mend *m, struct mend_device *d, struct mend_item *ret
             continue;
         }
         *ret_item = d->item[place - 1];
-        d->first[level] = ret_item->next;
+        *(before ? &d->item[before - 1].next : &d->first[level]) = ret_item->next;
         if (!ret_item->next)
-            d->last[level] = 0;
+            d->last[level] = before;
         item_free(d, place);
         m->queued--;
         return true;
@@ -217,17 +255,7 @@ WAITS static void worked(struct mend *m, struct mend_device *d, const struct men
     d->queued--;
 }
 
-/* A limit that the operator has set is about bytes, whatever the drive. */
-static uint64_t blob_cost(const struct mend *m, const struct mend_device *d)
-{
-    const struct blob_directory *directory = &m->o.directory;
-
-    if (!m->o.bytes_per_s && directory->hard_disk && directory->hard_disk(directory->ctx, d->device->id))
-        return MEND_SEEK_COST_BYTES;
-    return MEND_BLOB_COST_BYTES;
-}
-
-WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_item *item)
+WAITS static void work_on(struct mend *m, struct mend_device *d, const struct mend_item *item)
 {
     struct mend_outcome outcome = { .failed = true };
     uint32_t            place;
@@ -237,7 +265,7 @@ WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_
         m->working--;
         return;
     }
-    if ((item->forward || mend_pace(m, d, blob_cost(m, d)) == 0) && claim(m, d, item, &place)) {   /* Forwarding has to keep up with writers. */
+    if ((item->forward || mend_pace(m, MEND_BLOB_COST_BYTES) == 0) && claim(m, d, item, &place)) {   /* Forwarding has to keep up with writers. */
         if (d->device->state == DEVICE_IN_SERVICE)
             outcome = mend_blob(m, d, item->blob, item->level >= LATER);
         d->at_work[place] = NULL;
@@ -251,7 +279,20 @@ WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_
     gauge_set(mend_queued, m->queued + m->working);
 }
 
-WAITS int mend_pace(struct mend *m, struct mend_device *d, uint64_t bytes)
+/* Look-ups, claims and proofs are bulk: they have short deadlines, and must not wait behind the fragments of their own class. */
+WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_item *item)
+{
+    struct flow former = task_set_job(item->healthy || item->forward ? FLOW_JOB_REBALANCE : FLOW_JOB_REBUILD, FLOW_BULK);
+
+    d->drive_workers[item->drive]++;
+    d->node_workers[item->node]++;
+    work_on(m, d, item);
+    d->drive_workers[item->drive]--;
+    d->node_workers[item->node]--;
+    task_set_flow(former);
+}
+
+WAITS int mend_pace(struct mend *m, uint64_t bytes)
 {
     while (m->paused && !m->stopping) {
         int rc = waitq_wait(&m->pace_q, TASK_FOREVER);
@@ -260,11 +301,11 @@ WAITS int mend_pace(struct mend *m, struct mend_device *d, uint64_t bytes)
     }
     if (m->stopping)
         return -ECANCELED;
-    if (m->o.bytes_per_s == UINT64_MAX)
+    if (!mend_has_rate_limit(m))
         return 0;
-    _Atomic int64_t *pace_at = m->o.bytes_per_s ? &m->o.first->pace_at : &d->pace_at;
+    _Atomic int64_t *pace_at = &m->o.first->pace_at;
     int64_t  now = env_now(m->env), seen = *pace_at, turn;
-    double   rate = m->o.bytes_per_s ? (double)m->o.bytes_per_s : (double)MEND_BYTES_PER_S;
+    double   rate = (double)m->o.bytes_per_s;
 
     do
         turn = seen > now ? seen : now;
@@ -329,12 +370,16 @@ WAITS static void walk_task(void *arg)
 {
     struct mend_device *d = arg;
     struct mend        *m = d->mend;
+    int64_t             pause_ms = TICK_MS;
 
     d->task[MEND_WORKERS] = task_self();
-    while (!m->stopping && task_sleep(TICK_MS * NS_PER_MS) == 0) {
+    task_set_flow(FLOW_SYSTEM);
+    while (!m->stopping && task_sleep(pause_ms * NS_PER_MS) == 0) {
+        pause_ms = TICK_MS;
         if (d->device->state == DEVICE_IN_SERVICE) {
             tell_lost(m, d);
-            mend_walk_some(m, d);
+            if (mend_walk_some(m, d))
+                pause_ms = mend_has_room(d) ? 1 : REFILL_MS;
         } else {
             d->drives = 0;   /* Should it return, it catches up. */
             d->surveyed_at = 0;
@@ -355,6 +400,7 @@ WAITS static void work_task(void *arg)
     while (d->task[i])
         i++;
     d->task[i] = task_self();
+    task_set_flow(FLOW_SYSTEM);
     while (!m->stopping && !task_cancelled()) {
         int64_t at = TASK_FOREVER;
 

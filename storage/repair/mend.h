@@ -29,11 +29,11 @@
 enum {
     MEND_BATCH = 512,                        /* Fragments looked at together. */
     MEND_QUEUE_MAX = 8192,                   /* Blobs that wait at one device; its walk waits for room. */
-    MEND_WORKERS = 8,                        /* Blobs worked on at once by one device. */
-    MEND_BYTES_PER_S = 64 * 1024 * 1024,     /* The default limit of what is read and written anew, for one device. */
-    MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against it besides: its look-ups, syncs and proofs. */
-    MEND_SEEK_COST_BYTES = 1024 * 1024,      /* The same on a hard disk: what it could have read during a seek. */
-    MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's walk looks at. */
+    MEND_WORKERS = 16,                       /* Blobs worked on at once by one device, ... */
+    MEND_NODE_WORKERS = 12,                  /* ... of these for one receiving node, ... */
+    MEND_DRIVE_WORKERS = 8,                  /* ... and for one receiving drive. So a slow receiver leaves workers to the others. */
+    MEND_BLOB_COST_BYTES = 96 * 1024,        /* What each blob counts against the operator's limit besides: its look-ups, syncs and proofs. */
+    MEND_BLOBS_PER_S = 5000,                 /* Fragments that one device's routine walk looks at. */
     MEND_PASS_MS = 30 * 60 * 1000,           /* Between two scans when nothing changes, at least. */
     MEND_AGAIN_MS = 30 * 1000,               /* After a walk that left something undone. Twice this between two catch-ups. */
     MEND_SMALL_FRAGMENTS = 10000,            /* A device with fewer scans them all whenever another comes or goes: it takes 2 s. */
@@ -58,7 +58,7 @@ struct mend_options {
     WAITS int (*current)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
     /* Adds the journals of virtual disks that the drive has. May be NULL. */
     WAITS int (*survey_journals)(void *ctx, const struct device *device, struct survey *survey);
-    uint64_t               bytes_per_s;      /* Of all devices together; 0: the default for each; UINT64_MAX: no limit. */
+    uint64_t               bytes_per_s;      /* Of all devices together; 0 or UINT64_MAX: no limit. */
     uint32_t               pass_ms, again_ms, later_ms, small_fragments;   /* 0: the defaults. */
     bool                   manual;           /* No tasks: mend_run() is called by hand (tests). */
 };

@@ -130,7 +130,7 @@ WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t
         message = chunk_message(device.id, &record, &part, look->end == 1);
         rc = message ? 0 : -ENOMEM;
         if (rc == 0 && !t->stepwise)
-            rc = mend_pace(mend, t->d, part.size);
+            rc = mend_pace(mend, part.size);
         buf_unref(part.buf);
         if (rc == 0) {
             rpc_fan_send(&fan, id.segment, device.node, METHOD_BLOB_WRITE, look->epoch, message);
@@ -232,7 +232,7 @@ WAITS static int pump(struct mend_transfer *t, uint64_t offset, uint64_t size)
         blob_reader_delay_hedges(reader, HEDGE_DELAY_MS * NS_PER_MS);
     while ((rc = blob_read(reader, &part, NULL)) == 0 && part.size > 0) {
         if (!t->stepwise)
-            rc = mend_pace(t->mend, t->d, part.size * (uint64_t)__builtin_popcount(t->want) / extent->k);
+            rc = mend_pace(t->mend, part.size * (uint64_t)__builtin_popcount(t->want) / extent->k);
         if (rc == 0)
             rc = blob_write(job->writer, part.buf, part.offset, part.size, NULL);
         buf_unref(part.buf);

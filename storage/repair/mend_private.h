@@ -4,6 +4,7 @@
 #ifndef STORAGE_MEND_PRIVATE_H
 #define STORAGE_MEND_PRIVATE_H
 
+#include "base/flow.h"
 #include "proto/blob.pb-c.h"
 #include "storage/repair/mend.h"
 
@@ -27,6 +28,8 @@ struct mend_item {
     uint8_t  counted;            /* ... and as what that one counted it. */
     uint8_t  level;
     bool     forward;            /* Its writer asked for it. No walk waits for these: they never end. */
+    bool     healthy;            /* It lacks no redundancy, and only moves. */
+    uint8_t  drive, node;        /* Its first receiver, by receiver_slot(); 0: none is known. */
     uint32_t next;               /* In its list, by place and 1. */
     int64_t  at, due;            /* Looked at from 'at' on; done by this device, whoever else should, from 'due' on. */
 };
@@ -125,8 +128,8 @@ struct mend_device {
     uint32_t           first[MEND_LEVELS], last[MEND_LEVELS], free_items;   /* By place and 1. */
     uint32_t           queued, forwarding;     /* Found by walks, and asked for by writers; also while worked on. */
     const struct mend_item *at_work[MEND_WORKERS];
+    uint8_t            drive_workers[UINT8_MAX + 1], node_workers[UINT8_MAX + 1];   /* By an item's receiver. */
     struct waitq       work_q;
-    _Atomic int64_t    pace_at;                /* At the default limit, nothing new is written before. */
     int64_t            look_at;                /* Of the last blob in the queue that another device should do. */
     struct mend_stall  stall;                  /* Of the steps from this device. */
     struct mend_claim  claim[MEND_CLAIMS_MAX]; /* Of those that send to this device. */
@@ -277,8 +280,12 @@ void mend_enqueue(struct mend *mend, struct mend_device *d, const struct mend_lo
 WAITS int mend_forward(struct mend *mend, struct mend_device *d, const uint8_t blob[16]);
 /* A blob is said to be incomplete: it goes into the backlog, for a catch-up within that time. */
 WAITS int mend_note(struct mend *mend, struct mend_device *d, const uint8_t blob[16], int64_t within_ms);
-/* Waits until so much more may be written. */
-WAITS int mend_pace(struct mend *mend, struct mend_device *d, uint64_t bytes);
+static inline bool mend_has_rate_limit(const struct mend *mend)
+{
+    return mend->o.bytes_per_s != 0 && mend->o.bytes_per_s != UINT64_MAX;
+}
+/* Waits until the operator's pause and limit let so much more be written. */
+WAITS int mend_pace(struct mend *mend, uint64_t bytes);
 WAITS int mend_room_take(struct mend *m, uint64_t bytes, int64_t deadline);   /* Of MEND_ROOM_BYTES. */
 void      mend_room_give(struct mend *m, uint64_t bytes);
 
@@ -289,7 +296,8 @@ static inline uint32_t mend_soon_ms(const struct mend *mend)
 {
     return mend->o.again_ms / 6;
 }
-WAITS void mend_walk_some(struct mend *mend, struct mend_device *d);   /* One second's worth of whichever is due. */
+/* Up to MEND_BLOBS_PER_S fragments of whichever is due. Returns whether repairs wait for the rest of the walk. */
+WAITS bool mend_walk_some(struct mend *mend, struct mend_device *d);
 WAITS void mend_scan_begin(struct mend *mend, struct mend_device *d, bool all);
 WAITS int  mend_walk_batch(struct mend *mend, struct mend_device *d);
 /* The batch at hand takes long, and drives have come or gone since the walk began. */

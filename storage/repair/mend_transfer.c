@@ -109,9 +109,24 @@ static void skip_silent_targets(struct mend_transfer *t)
 
 /* --- Steps. --- */
 
-static bool has_rate_limit(const struct mend *mend)
+/* The fragment was written here in place of a drive of another region. */
+static bool is_forwarded(const struct mend_transfer *t)
 {
-    return mend->o.bytes_per_s != 0 && mend->o.bytes_per_s != UINT64_MAX;
+    const struct policy *policy = t->mend->o.directory.policy(t->mend->o.directory.ctx, t->look->policy);
+
+    return policy && policy->async && t->look->strays;
+}
+
+/* The share of a transfer rises as its blob's redundancy falls. Forwarding has to keep up with the writers. */
+static enum flow_class choose_class(const struct mend_transfer *t)
+{
+    enum mend_health health = mend_health_of(t->look, t->d->device->id);
+
+    if (health == MEND_HEALTHY)
+        return FLOW_BACKGROUND;
+    if (health >= MEND_ENDANGERED)
+        return FLOW_URGENT_REBUILD;
+    return is_forwarded(t) ? FLOW_BULK : FLOW_REBUILD;
 }
 
 static uint64_t chunk_bytes(const struct mend_transfer *t)
@@ -123,7 +138,7 @@ static uint32_t step_segments(const struct mend_transfer *t, const struct mend_w
 {
     uint64_t bytes = window_size(window) / 2 < STEP_BYTES_MAX ? window_size(window) / 2 : STEP_BYTES_MAX;
 
-    if (has_rate_limit(t->mend) && t->mend->o.bytes_per_s / 1000 * QUEUE_MS < bytes)
+    if (mend_has_rate_limit(t->mend) && t->mend->o.bytes_per_s / 1000 * QUEUE_MS < bytes)
         bytes = t->mend->o.bytes_per_s / 1000 * QUEUE_MS;
     uint64_t segments = bytes / (chunk_bytes(t) * t->sources);
     uint32_t left = t->look->end - t->next;
@@ -139,7 +154,9 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
     int64_t began = env_now(t->mend->env);
 
     t->begun = true;
+    struct flow former = task_set_class(choose_class(t));
     int rc = t->step(t, t->next, to);
+    task_set_flow(former);
     while (t->want & t->lost)
         mend_transfer_drop_target(t, (uint32_t)__builtin_ctz(t->want & t->lost), began);
     if (rc) {
@@ -160,11 +177,9 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
 /* A short fragment that is forwarded to another region has one sender, and the round trip is long. */
 static bool needs_claim(const struct mend_transfer *t, const struct mend_window *window)
 {
-    const struct policy *policy = t->mend->o.directory.policy(t->mend->o.directory.ctx, t->look->policy);
-
     if (t->look->end > MEND_SHORT_SEGMENTS)
         return true;
-    return !t->begun && !window->quick && !(policy && policy->async && t->look->strays);
+    return !t->begun && !window->quick && !is_forwarded(t);
 }
 
 /* The claim comes first, so that the rate limit is not spent on what another device sends. The wait may outlast the claim. */
@@ -174,7 +189,7 @@ WAITS static int await_turn(struct mend_transfer *t, bool claims, uint32_t segme
 
     if (rc || t->want == 0)
         return rc;
-    rc = mend_pace(t->mend, t->d, segments * chunk_bytes(t) * (uint32_t)__builtin_popcount(t->want));
+    rc = mend_pace(t->mend, segments * chunk_bytes(t) * (uint32_t)__builtin_popcount(t->want));
     return rc == 0 && claims ? mend_claim_renew(t) : rc;
 }
 
@@ -223,7 +238,8 @@ static bool needs_steps(const struct mend_transfer *t)
 {
     if (mutant(MUTANT_REPAIR_ONE_STEP))
         return false;
-    return t->look->end > MEND_SHORT_SEGMENTS || t->mend->busy_bytes > BULK_BYTES || has_rate_limit(t->mend);
+    return t->look->end > MEND_SHORT_SEGMENTS || t->mend->busy_bytes > BULK_BYTES ||
+           mend_has_rate_limit(t->mend);
 }
 
 WAITS int mend_transfer_run(struct mend_transfer *t)

@@ -594,22 +594,38 @@ static void show_progress(const struct mend *mend, struct mend_device *d)
         d->unchecked = 0;
 }
 
-WAITS void mend_walk_some(struct mend *mend, struct mend_device *d)
+/* Only a routine scan is background work: repairs, the health report and stopping nodes wait for the other walks. */
+static void set_walk_flow(const struct mend_device *d)
+{
+    bool routine = d->walk.phase == MEND_SCAN && !d->cursor.all;
+    enum flow_job job = d->cursor.covered ? FLOW_JOB_SCRUB : FLOW_JOB_REBALANCE;
+
+    if (d->drives_down || d->walk.tally[MEND_DEGRADED] || d->walk.tally[MEND_ENDANGERED])
+        job = FLOW_JOB_REBUILD;
+    task_set_job(job, routine ? FLOW_BACKGROUND : FLOW_BULK);
+}
+
+WAITS bool mend_walk_some(struct mend *mend, struct mend_device *d)
 {
     struct mend_walk *walk = &d->walk;
+    int rc = 0;
 
     if (!d->loaded)
         mend_cursor_load(d);
     d->loaded = true;
     choose(mend, d);
     if (!walk->active)
-        return;
+        return false;
+    set_walk_flow(d);
     for (uint64_t from = walk->looked;
          !walk->walked && !mend->stopping && walk->looked - from < MEND_BLOBS_PER_S;)
-        if (!(mend_has_room(d) || mend->paused) || mend_walk_batch(mend, d))
+        if (!(mend_has_room(d) || mend->paused) || (rc = mend_walk_batch(mend, d)) != 0)
             break; /* It goes on at the next tick. */
     if (walk->walked && d->queued == 0)
         mend_walk_end(mend, d);
     else if (!mend_walk_outdated(mend, d))
         show_progress(mend, d);
+    if (rc || walk->walked || mend->paused)
+        return false;
+    return walk->phase == MEND_SCAN ? d->cursor.all : walk->repaired;
 }

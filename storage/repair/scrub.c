@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "storage/blob/blob_store.h"
 #include "storage/row/row_verify.h"
@@ -16,6 +17,7 @@ COUNTER(scrub_rounds, "Devices that were read from beginning to end.");
 
 enum {
     NOTE_BYTES = 22 + 8 + 8,   /* The last chunk read; when the round began, ns since 1970; bytes read. */
+    BURST_MS = 100,
     DONE = 1                   /* In the place of the last chunk's fragment and segment: the round is over. */
 };
 static const struct slice note_key = SLICE("Bs"), rows_key = SLICE("Br");
@@ -26,6 +28,7 @@ struct scrub_device {
     struct chunk_id last;       /* All zeros: from the start. */
     struct row_key  row;        /* The next to verify. Rows come first; size 0: they are done. */
     bool            reading, known;
+    bool            requested;  /* The operator has started this round, so it is not spread over the period. */
     int64_t         began;      /* By the wall clock, ns; 0: never. */
     uint64_t        bytes;      /* Of this round. */
     int64_t         next_at;    /* The next chunk is read then. */
@@ -104,20 +107,22 @@ static uint64_t rate(const struct scrub_device *d)
     return limit && limit < even ? limit : even;
 }
 
-/* Where each read needs a seek, the rate alone would keep a drive busy. So it also rests for as long as the read took. */
-static void charge(struct scrub_device *d, uint64_t bytes, int64_t began)
+/* A round catches up with the time that it has lost to clients, but not beyond the operator's limit. */
+static void charge(struct scrub_device *d, uint64_t bytes)
 {
-    int64_t by_rate = (int64_t)((double)bytes * (double)NS_PER_S / (double)rate(d));
-    int64_t by_time = 2 * (env_now(d->scrub->o.env) - began);
+    uint64_t limit = d->scrub->o.bytes_per_s, per_s = d->requested ? limit : rate(d);
+    int64_t  earliest = env_now(d->scrub->o.env) - BURST_MS * NS_PER_MS;
 
-    d->next_at += by_rate > by_time ? by_rate : by_time;
+    if (limit && d->next_at < earliest)
+        d->next_at = earliest;
+    if (per_s)
+        d->next_at += (int64_t)((double)bytes * (double)NS_PER_S / (double)per_s);
 }
 
 /* The share of the rows is not known beforehand, so they are read at the rate of the blobs, and a round takes that much longer. */
 WAITS static bool read_rows(struct scrub_device *d, bool hurry)
 {
     struct row_verified done;
-    int64_t             began = env_now(d->scrub->o.env);
     int                 rc = row_verify(d->device, &d->row, &done);
 
     if (rc)
@@ -125,8 +130,8 @@ WAITS static bool read_rows(struct scrub_device *d, bool hurry)
     counter_add(scrub_rows, done.rows);
     counter_add(scrub_bytes, done.bytes);
     note(d);
-    charge(d, done.bytes, began);
-    return hurry || task_sleep_until(d->next_at) == 0;
+    charge(d, done.bytes);
+    return hurry || d->next_at <= env_now(d->scrub->o.env) || task_sleep_until(d->next_at) == 0;
 }
 
 /* Reads the next chunks, unhurried or not. False: the device can't be read now, or the task shall end. */
@@ -140,12 +145,11 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
     for (i = 0; i < count && rc == 0 && !d->scrub->stopping && !d->scrub->paused && d->reading; i++) {
         struct volume_record record;
         struct buf_part      part;
-        int64_t              began = env_now(env);
 
         if (blob_store_read(d->device->blobs, &id[i], 0, 0, &part, &record) == 0) {
             counter_add(scrub_bytes, part.size);
             d->bytes += part.size;
-            charge(d, part.size, began);
+            charge(d, part.size);
             buf_unref(part.buf);
         }
         d->last = id[i];
@@ -156,7 +160,7 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
     }
     free(id);
     if (rc == 0 && i == count && count < SCRUB_BATCH && d->reading) {
-        d->reading = false;
+        d->reading = d->requested = false;
         counter_inc(scrub_rounds);
     }
     if (d->device->state == DEVICE_IN_SERVICE && !task_cancelled())
@@ -185,6 +189,7 @@ WAITS static void scrub_task(void *arg)
     while (s->device[i] != d)
         i++;
     s->task[i] = task_self();
+    task_set_flow((struct flow) { .job = FLOW_JOB_SCRUB, .flow_class = FLOW_BACKGROUND });
     while (!s->stopping && task_sleep(SCRUB_TICK_MS * NS_PER_MS) == 0) {
         if (s->paused || d->device->state != DEVICE_IN_SERVICE)
             continue;
@@ -203,6 +208,8 @@ WAITS static void scrub_task(void *arg)
 
 WAITS void scrub_run(struct scrub *s)
 {
+    struct flow former = task_set_job(FLOW_JOB_SCRUB, FLOW_BACKGROUND);
+
     for (uint32_t i = 0; i < s->count; i++) {
         struct scrub_device *d = s->device[i];
 
@@ -212,6 +219,7 @@ WAITS void scrub_run(struct scrub *s)
         while (d->reading && read_some(d, true))
             ;
     }
+    task_set_flow(former);
 }
 
 /* --- Life. --- */
@@ -273,6 +281,7 @@ void scrub_start(struct scrub *s)
 {
     for (uint32_t i = 0; i < s->count; i++) {
         s->device[i]->known = true;
+        s->device[i]->requested = true;
         s->device[i]->reading = false;   /* Ends the batch at hand; then it is due. */
         s->device[i]->began = 0;
     }
@@ -281,6 +290,16 @@ void scrub_start(struct scrub *s)
 void scrub_limit(struct scrub *s, uint64_t bytes_per_s)
 {
     s->o.bytes_per_s = bytes_per_s;
+}
+
+/* -1: not known yet. */
+static int64_t estimate_seconds(const struct scrub_device *d, uint64_t bytes_left)
+{
+    int64_t took = env_wall(d->scrub->o.env) - d->began;
+
+    if (!d->requested)
+        return (int64_t)(bytes_left / rate(d));
+    return d->bytes && took > 0 ? (int64_t)((double)bytes_left / (double)d->bytes * (double)took / NS_PER_S) : -1;
 }
 
 bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_status)
@@ -295,7 +314,7 @@ bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_st
                                           .round_began_s = d->began / NS_PER_S, .chunks_quarantined = usage.quarantined };
     if (d->reading) {
         ret_status->bytes_left = usage.live_bytes > d->bytes ? usage.live_bytes - d->bytes : 0;
-        ret_status->seconds_left = (int64_t)(ret_status->bytes_left / rate(d));
+        ret_status->seconds_left = estimate_seconds(d, ret_status->bytes_left);
     } else if (d->began) {
         int64_t left = d->began + s->o.period_s * NS_PER_S - env_wall(s->o.env);
 

@@ -35,7 +35,7 @@ WAITS struct scrub *scrub_free(struct scrub *scrub);   /* Before the devices are
 WAITS void scrub_run(struct scrub *scrub);             /* Reads everything, at once. */
 
 void scrub_pause(struct scrub *scrub, bool pause);
-void scrub_start(struct scrub *scrub);                 /* Every device begins anew, now. */
+void scrub_start(struct scrub *scrub);                 /* Every device begins anew, now, and uses what clients leave idle. */
 void scrub_limit(struct scrub *scrub, uint64_t bytes_per_s);
 
 struct scrub_status {

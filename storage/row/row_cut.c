@@ -2,6 +2,7 @@
 #include "storage/row/row_cut.h"
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "storage/row/row_bulk.h"
 #include "storage/row/row_pieces.h"
 
@@ -92,8 +93,10 @@ WAITS static int apply_change(struct row_client *client, const struct shard *roo
     int rc = -E_UNSURE;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct flow former = task_set_class(FLOW_INTERACTIVE); /* Writers wait for a new configuration. */
     for (int tries = 0; rc == -E_UNSURE && tries < CHANGE_TRIES; tries++)
         rc = propose_change(client, root, change, deadline, &arena);
+    task_set_flow(former);
     arena_done(&arena);
     return rc;
 }

@@ -12,6 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_move_private.h"
 
@@ -99,7 +100,7 @@ WAITS static int take_time(const struct fill *f, uint64_t bytes)
     uint64_t                        limit;
     int                             rc = 0;
 
-    while (rc == 0 && (limit = o->limit ? o->limit(o->ctx) : ROW_MOVE_BYTES_S) <= bytes) {
+    while (rc == 0 && (limit = o->limit ? o->limit(o->ctx) : ROW_MOVE_UNLIMITED) <= bytes) {
         rc = row_move_over(f->m, f->view) ? -E_EPOCH : task_sleep(NS_PER_S);
         bytes -= limit;
     }
@@ -270,6 +271,19 @@ static uint8_t place_of(const struct row_target *target, uint16_t device)
     return ROW_REPLICAS_MAX;
 }
 
+/* The copy is a rebuild if an old member is away, and urgent if the shard cannot lose another and keep its majority. */
+static void raise_class_if_degraded(const struct row_target *target)
+{
+    const struct row_client *client = target->client;
+    int                      members = __builtin_popcount(target->members.old), up = 0;
+
+    for (uint8_t i = 0; i < target->members.count; i++)
+        if (target->members.old >> i & 1 && target->device[i] != RING_NONE)
+            up += !client->device_up || client->device_up(client->device_ctx, target->device[i]);
+    if (up < members)
+        task_set_job(FLOW_JOB_REBUILD, 2 * (up - 1) > members ? FLOW_REBUILD : FLOW_URGENT_REBUILD);
+}
+
 WAITS static int fill_shard(struct fill *f, const uint8_t *id)
 {
     struct shard      shard = { .ring = f->view->ring };
@@ -277,6 +291,7 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
     struct chunk     *c = calloc(1, sizeof *c);
     struct row_target target;
     struct row_op     raise = { .kind = ROW_OP_RAISE, .shard = id, .replicas = f->view->replicas, .epoch = f->view->epoch };
+    struct flow       former = task_flow();
     uint8_t           me = ROW_REPLICAS_MAX;
     bool              more = true;
     int               rc = w && c ? 0 : -ENOMEM;
@@ -286,6 +301,8 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
         rc = row_target_init(&target, f->m->o.rows, &shard, SLICE_NONE, NULL);
     if (rc == 0 && (target.epoch != f->view->epoch || (me = place_of(&target, f->m->o.device->id)) == ROW_REPLICAS_MAX))
         rc = -E_EPOCH;
+    if (rc == 0)
+        raise_class_if_degraded(&target);
     f->minority = rc == 0 && leave_out_lost(f->m, &target);
     more = !f->minority || target.members.old;   /* With no member left, it is a former one's leftover. */
     if (rc == 0)
@@ -305,6 +322,7 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
     }
     if (rc == 0 && !ballot_is_zero(raise.ballot))
         rc = row_store_submit(f->m->store, &raise);
+    task_set_flow(former);
     free(w);
     free(c);
     f->progress.shards += rc == 0;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"
 
@@ -205,6 +206,7 @@ WAITS static void work_task(void *arg)
     struct row_mover *m = arg;
 
     m->task[0] = task_self();
+    task_set_flow((struct flow) { .job = FLOW_JOB_REBALANCE, .flow_class = FLOW_BACKGROUND });
     while (!m->stopping && m->o.device->state != DEVICE_FAILED) {
         bool again = false;
 
@@ -214,6 +216,7 @@ WAITS static void work_task(void *arg)
                 work(m, view, &again);
                 row_view_unref(view);
             }
+        task_set_class(again ? FLOW_BULK : FLOW_BACKGROUND);   /* Its share may have been too small for its deadlines. */
         int64_t until = again ? env_now(m->env) + ROW_MOVE_RETRY_MS * NS_PER_MS : TASK_FOREVER;
         if ((again || !has_work(m)) && waitq_wait(&m->store->adopted, until) == -ECANCELED)
             break;

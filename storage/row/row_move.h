@@ -22,7 +22,7 @@ enum {
     ROW_MOVE_CHUNK = 32,                  /* Rows copied at once. */
     ROW_MOVE_CALL_MS = 10000
 };
-#define ROW_MOVE_BYTES_S (64u * 1024 * 1024)
+#define ROW_MOVE_UNLIMITED (UINT64_C(1) << 50)   /* The rate that commands of every release show as no limit. */
 
 struct row_progress {
     uint64_t epoch;
@@ -38,7 +38,7 @@ struct row_mover_options {
     void              *ctx;
     /* Tells the steward; called again until it returns 0 when progress->done. */
     WAITS int (*report)(void *ctx, uint16_t device, uint32_t replicas, const struct row_progress *progress);
-    /* How many bytes may be copied to the device a second? 0: none, until that changes; adopting goes on. NULL: ROW_MOVE_BYTES_S. */
+    /* How many bytes may be copied to the device a second? 0: none, until that changes; adopting goes on. NULL: any number. */
     uint64_t (*limit)(void *ctx);
     /* Has an operator declared the device lost for good? A partition that has no majority without such devices is copied from all its
      * other old members. NULL: none is. */

@@ -5,6 +5,7 @@
  * or write there by an older one. Whoever copies when another has opened the range already is refused by those who know, and where nobody
  * knows yet, nothing was written either. */
 #include "base/counter.h"
+#include "base/flow.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_pieces.h"
 
@@ -244,11 +245,13 @@ WAITS int row_pieces_finish(struct row_client *client, const struct shard *asked
     int          rc = -EAGAIN;
 
     memcpy(root.id, asked->id, SHARD_ID_BYTES);
+    struct flow former = task_set_class(FLOW_INTERACTIVE);   /* Clients wait for the closed range. */
     for (int tries = 1; rc == -EAGAIN && tries <= FINISH_TRIES; tries++) {
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         rc = finish_once(client, &root, tries == FINISH_TRIES, copy_by, deadline, &arena);
         arena_done(&arena);
     }
+    task_set_flow(former);
     return rc;
 }
 
@@ -262,6 +265,8 @@ WAITS int row_pieces_move(struct row_client *client, const struct shard *root, s
         place = shard_piece(root->ring, root->id, expect, move->target);
         rc = must_be_empty(client, &place, move, deadline);
     }
+    struct flow former = task_set_class(FLOW_INTERACTIVE);
     rc = rc ? rc : change(client, root, &c, deadline);
+    task_set_flow(former);
     return rc ? rc : row_pieces_finish(client, root, deadline);
 }

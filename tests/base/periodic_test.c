@@ -1,4 +1,5 @@
 /* Periodic jobs, on virtual time. */
+#include "base/flow.h"
 #include "base/periodic.h"
 #include "base/periodic_grid.h"
 #include "tests/lib/compare.h"
@@ -22,6 +23,8 @@ static int run_job(void *arg)
     struct fixture *f = arg;
 
     assert_in_range(f->periodic.runs, 0, RUNS_MAX - 1);
+    /* A run inherits the flow neither of the starter nor of the run before it. */
+    assert_int_equal(task_set_job(FLOW_JOB_SCRUB, FLOW_BACKGROUND).job, FLOW_JOB_NONE);
     f->ran_ms[f->periodic.runs] = (f->sim.now - f->began) / NS_PER_MS;
     return f->results ? f->results[f->periodic.runs] : 0;
 }
@@ -41,6 +44,7 @@ static void start(struct fixture *f, int (*run)(void *ctx), bool at_once)
                                .at_once = at_once,
                                .until = &f->until};
 
+    task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     f->began = f->sim.now;
     assert_int_equal(periodic_start(&f->periodic, &f->env.env, &job), 0);
 }

@@ -23,6 +23,7 @@ import {
 import { Mark } from './verdict'
 
 const MIB = 1024 ** 2
+const UNLIMITED = 2 ** 50 // The rate of a rebalance without a limit.
 
 interface NodeRepair {
     node: number
@@ -112,7 +113,7 @@ function askLimit(title: Word, hint: Word, now: number | undefined, set: (bytesP
                 hint,
                 kind: 'number',
                 min: 1,
-                initial: now && Math.ceil(now / MIB),
+                initial: now && now < UNLIMITED ? Math.ceil(now / MIB) : undefined,
             },
         ],
         submit: ({ limit }) => set((limit ?? 0) * MIB),
@@ -194,7 +195,11 @@ function Rebalance({ state, repair }: { state: Rings | undefined; repair: Repair
         >
             {state && (
                 <>
-                    <small>{t('ops.limitPerDrive', { size: bytes(state.bytes_s) })}</small>
+                    <small>
+                        {state.bytes_s < UNLIMITED
+                            ? t('ops.limitPerDrive', { size: bytes(state.bytes_s) })
+                            : t('ops.noLimit')}
+                    </small>
                     <Button
                         action="@rings.limit"
                         word="ops.setLimit"

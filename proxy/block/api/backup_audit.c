@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/mutant.h"
@@ -152,6 +153,7 @@ void backup_audit_run(void *arg)
     struct cinder *cinder = arg;
     struct audit *audits = NULL;
 
+    task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     while (task_sleep(TICK_MS * NS_PER_MS) == 0) {
         char name[TARGET_NAME_MAX + 1] = "";
 

@@ -1,6 +1,7 @@
 /* proxy/block/api/backup_inside.c - backups for other services of the cloud; see backups.h. */
 #include <assert.h>
 
+#include "base/flow_usage.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"
@@ -344,7 +345,10 @@ WAITS static int fill_disk(struct cinder *cinder, const struct cinder_fill *fill
                      env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS, err);
     if (rc)
         return rc;
+    struct flow former = task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
+    task_charge_volume(cinder->options.env, b->project_id, fill->disk_id);
     rc = backup_restore(&access->tools, &access->place, pb_slice(b->wrapped_key), &disk, &watch, err);
+    task_set_flow(former);
     return rc == -ENOENT ? -E_CORRUPT : rc;
 }
 

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/mutant.h"
@@ -310,7 +311,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     const struct mirror_record *record = find_checked(cinder, b);
     const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
     struct reading v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
-    struct backup_check check = {.watch = {note_progress, &v, 0}, .bytes_per_s = VERIFY_BYTES_PER_S};
+    struct backup_check check = {.watch = {note_progress, &v, 0}};
     struct backup_access access;
     struct error err = {0};
     uint32_t part = 0;
@@ -319,6 +320,8 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     assert(backup_is_whole(b) || backup_is_damaged(b));
     /* What is skipped was checked by a backup that is whole, and a damaged one is read in full. */
     assert(checked == NULL || (backup_is_whole(checked) && checked->verified_at && !b->damaged));
+    task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
+    task_charge_volume(cinder->options.env, b->project_id, b->volume_id);
     if (b->checked_parts && !verification_has_expired(b->check_began_at, v.began_at)) {
         v.began_at = b->check_began_at;
         check.watch.settled = b->checked_parts;

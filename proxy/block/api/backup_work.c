@@ -6,6 +6,7 @@
  *
  * Every job can be begun again (proxy/block/backup/backup.h). Progress is written into the record now and then, and on that occasion it
  * shows whether the job is still wanted. */
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
@@ -463,8 +464,24 @@ WAITS static int save_in_turn(struct backup_job *j, struct error *err)
     return rc;
 }
 
+static void set_flow(const struct backup_job *j)
+{
+    const char *volume = j->b->volume_id;
+
+    if (backup_job_of(j->b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE) {
+        task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
+        volume = j->b->restore_volume_id;
+    } else if (backup_job_of(j->b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY) {
+        task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
+    } else {
+        task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
+    }
+    task_charge_volume(j->cinder->options.env, j->b->project_id, volume);
+}
+
 WAITS static int do_job(struct backup_job *j, struct error *err)
 {
+    set_flow(j);
     switch (backup_job_of(j->b)) {
     case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: return j->b->sealed ? backup_sealed_save(j, err) : save_in_turn(j, err);
     case RS__CINDER_BACKUP_JOB__BACKUP_RESTORE: return restore(j, err);

@@ -1,6 +1,8 @@
 /* See overwrite.h. */
 #include "proxy/block/api/overwrite.h"
 
+#include "base/flow_usage.h"
+#include "base/uuid.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 
@@ -106,8 +108,12 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
 {
     struct backup_access access;
     struct backup_info info;
-    int rc = backup_access_open(cinder, b, &access, err);
+    char id[UUID_TEXT_MAX];
+    struct flow former = task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
 
+    uuid_text(disk->bytes, id);
+    task_charge_volume(cinder->options.env, b->project_id, id);
+    int rc = backup_access_open(cinder, b, &access, err);
     access.tools.rereads = true;
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, arena, &info, err);
@@ -122,7 +128,10 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
         credit_give(&cinder->movers, 1);
     }
     backup_access_close(&access);
-    return rc ? rc : zero_from(cinder, disk, info.size, err);
+    if (rc == 0)
+        rc = zero_from(cinder, disk, info.size, err);
+    task_set_flow(former);
+    return rc;
 }
 
 int cinder_disk_take_backup(struct cinder *cinder, const char *disk_id, const char *backup_id,

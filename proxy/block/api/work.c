@@ -5,6 +5,7 @@
  * job itself: "delete it") is kept: results go into the record as it is then, and only if it still wants them. */
 #include "proxy/block/api/private.h"
 
+#include "base/flow_usage.h"
 #include "base/log.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/disk/reclaim.h"
@@ -284,6 +285,11 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         return record && v == NULL ? -ENOMEM : 0;
     if (lane_of(v) != lane)   /* Its job changed while it was queued. */
         return 0;
+    task_charge_volume(cinder->options.env, v->project_id, v->id);
+    if (v->job == RS__CINDER_JOB__CINDER_DELETE)
+        task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
+    else if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE)
+        task_set_job(FLOW_JOB_VOLUME_COPY, FLOW_BULK);
     int rc = do_volume(cinder, v, err);
     if (rc == CINDER_RECYCLED)
         return 0;
@@ -358,10 +364,12 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     bool           creates = s->job == RS__CINDER_JOB__CINDER_CREATE;
     if (!creates && cinder_is_source(&cinder->rest.mirror, s->id))
         return -EAGAIN;
+    task_charge_volume(cinder->options.env, s->project_id, s->volume_id);
     if (creates) {
         cinder_reclaim(cinder, &volume);
         rc = disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
     } else {
+        task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
         rc = disk_snapshot_delete(cinder->options.disks, &volume, &id, deadline, err);
     }
     if (!creates && rc == -ENOENT)

@@ -90,7 +90,6 @@ struct backup_check {
     struct backup_watch        watch;
     bool                       one_part;     /* Only the part watch.settled. */
     const struct backup_place *checked;      /* A backup of the same disk that is known to be intact: what both need is not read. */
-    uint64_t                   bytes_per_s;  /* 0: no limit. */
 };
 /* Reads what a restore would. -ENOENT, -E_CORRUPT: it is damaged, in the part '*ret_part' or, with 0, perhaps in none. */
 WAITS int backup_check(const struct backups *b, const struct backup_place *place, const struct backup_check *check, uint32_t *ret_part,

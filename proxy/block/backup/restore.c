@@ -28,7 +28,6 @@ struct restoring {
     struct disk_key            key;          /* If chunks hold the disk's ciphertext. */
     const struct backup_check *check;
     struct manifest            checked;      /* Of check->checked. Without parts if there is none. */
-    int64_t                    next_read;    /* Under a rate limit. */
 };
 
 /* --- Chunks, on a worker. --- */
@@ -134,16 +133,6 @@ struct mind {
     struct arena       arena;
 };
 
-WAITS static int pace(struct restoring *k, uint32_t bytes)
-{
-    int64_t now = env_now(k->team.b->env), turn = k->next_read > now ? k->next_read : now;
-
-    if (k->check->bytes_per_s == 0)
-        return 0;
-    k->next_read = turn + (int64_t)(bytes * (uint64_t)NS_PER_S / k->check->bytes_per_s);
-    return task_sleep_until(turn);
-}
-
 /* Takes as many of the entries as fit. */
 WAITS static int restore_batch(struct mind *m, const struct stored *object, const struct chunk_entry *e, uint32_t count, struct error *err)
 {
@@ -166,9 +155,7 @@ WAITS static int restore_batch(struct mind *m, const struct stored *object, cons
     b->plain = buf_new(blocks * BACKUP_BLOCK);
     if (b->plain == NULL)
         return error_set(err, -ENOMEM, "no memory to restore a backup");
-    int rc = pace(k, range);
-    if (rc == 0)
-        rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
+    int rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
     if (rc == 0)
         rc = env_work(k->team.b->env, WORK_CPU, unpack, b);
     if (rc == 0 && b->rc == 0 && k->disk)

@@ -9,6 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/log.h"
 #include "proxy/block/disk/scan.h"
 #include "storage/device/mutant.h"
@@ -206,7 +207,9 @@ WAITS static int checkpoint_at_rest(struct disk *disk, struct error *err)
 {
     if (disk->read_only || (disk->marks == 0 && disk->indexes == 0 && disk->map.frozen.count == 0))
         return 0;
+    struct flow former = task_set_class(FLOW_BULK); /* Snapshots and writers wait for a checkpoint. */
     int rc = disk_checkpoint(disk, err);
+    task_set_flow(former);
     return rc == -ENOSPC ? 0 : rc;
 }
 
@@ -243,6 +246,9 @@ bool clean_due(const struct disk *disk)
 
 int clean_once(struct disk *disk, struct error *err)
 {
+    bool writers_may_wait = space_is_tight(disk) || !disk->cleaner.resting;
+    struct flow former =
+        task_set_job(FLOW_JOB_VOLUME_CLEANING, writers_may_wait ? FLOW_BULK : FLOW_BACKGROUND);
     /* Defragmenting makes garbage of whole segments, so cleaning them to the limit at rest would be in vain. */
     bool defragments = defragment_due(disk) && !clean_wanted(disk->service, &disk->head, &disk->usage, false);
     int rc = defragments ? defragment(disk, err) : round_run(disk, err);
@@ -251,6 +257,7 @@ int clean_once(struct disk *disk, struct error *err)
         round_due(disk)) /* An unreadable block must not keep all garbage. */
         (void)round_run(disk, NULL);
     disk->cleaner.round_rests = false;
+    task_set_flow(former);
     return rc;
 }
 

@@ -1,6 +1,7 @@
 /* proxy/block/disk/head.c - the row that says what a disk is, and its changes. */
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "proxy/block/disk/private.h"
 
 enum { HEAD_ARENA_BYTES = 1024 * 1024, RETRY_MS = 50 };
@@ -392,7 +393,9 @@ WAITS int own_head_update(struct disk *disk, head_change change, void *ctx, int6
 
     if (rc)
         return error_set(err, rc, "the disk's head is being changed: %s", error_text(rc));
+    struct flow former = task_set_class(FLOW_INTERACTIVE);   /* Writes may wait for the lock. */
     rc = disk_head_change(disk->service, &disk->shard, own_change, &u, deadline, &disk->head, err);
+    task_set_flow(former);
     disk->size = disk->head.view.size;
     credit_give(&disk->head_lock, 1);
     if (u.taken)

@@ -2,6 +2,7 @@
  * nobody has, done here after opening it. */
 #include <stdlib.h>
 
+#include "base/flow.h"
 #include "base/log.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/shared.h"
@@ -435,12 +436,14 @@ WAITS static int hold_all(struct disk_service *s, const struct disk_id *ids, con
                           int64_t deadline, struct error *err)
 {
     struct holding    holding = { ids, found, ask, count, deadline, err, 0 };
+    struct flow       former = task_set_class(FLOW_INTERACTIVE);
     struct task_visit visit;
 
     task_visit(&visit, count && found[0].disk ? found[0].disk->service->env : s->env);
     int rc = on_their_loops(s->first, &holding, hold_here);
     on_their_loops(s->first, &holding, release_here);
     task_visit_end(&visit);
+    task_set_flow(former);
     if (rc == 0 && holding.late)
         rc = error_set(err, holding.late == -ETIMEDOUT ? -E_OVERLOAD : holding.late, "the disks could not be held together for long enough");
     return rc;
@@ -451,13 +454,17 @@ WAITS static int snapshot_all(struct disk_service *s, const struct disk_id *ids,
 {
     uint64_t moment = env_random64(s->env);
     int      rc = hold_all(s, ids, found, ask, count, deadline, err);
+    struct flow former = task_flow();
 
+    if (former.flow_class == FLOW_BACKGROUND)   /* A snapshot takes the checkpoint lock, which writers will need. */
+        task_set_class(FLOW_BULK);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         ask[i].what = RS__DISK_ASK__WHAT__SNAPSHOT;
         ask[i].snapshot = snapshots[i];
         ask[i].moment = moment;
         rc = found_ask(s, &found[i], &ids[i], &ask[i], deadline, err);
     }
+    task_set_flow(former);
     return rc;
 }
 

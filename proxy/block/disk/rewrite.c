@@ -7,10 +7,9 @@
 COUNTER(disk_blocks_defragmented, "Blocks of resting virtual disks that were rewritten in their order.");
 
 enum {
-    RUNS_MAX = 10,            /* In one MiB. Erasure coding cuts a MiB into up to four more reads. */
-    UNORDERED_PART = 256,     /* A pass is due after writes of this fraction of the data, ... */
-    UNORDERED_DEAD_PART = 32, /* ... and of the garbage that is always allowed. */
-    BYTES_PER_S = 32 * 1024 * 1024
+    RUNS_MAX = 10,           /* In one MiB. Erasure coding cuts a MiB into up to four more reads. */
+    UNORDERED_PART = 256,    /* A pass is due after writes of this fraction of the data, ... */
+    UNORDERED_DEAD_PART = 32 /* ... and of the garbage that is always allowed. */
 };
 
 /* --- Defragmenting. --- */
@@ -96,10 +95,6 @@ int defragment(struct disk *disk, struct error *err)
         c->defragment_leaf = leaf;
         c->freed += moved > 0;
         counter_add(disk_blocks_defragmented, moved);
-        rc = task_sleep(
-            (int64_t)((moved < MOVES_MAX ? moved : MOVES_MAX) * BLOCK_BYTES * NS_PER_S / BYTES_PER_S));
-        if (rc)
-            return rc;
     }
     c->defragment_leaf = 0;
     disk->usage.unordered -= c->unordered_before;

@@ -15,7 +15,7 @@ HIGHEST = 1 << 50
 RATES = {'3M': 3 * MIB, '4m': 4 * MIB, '1.5G': 1536 * MIB, '5 MiB/s': 5 * MIB, '6MB/s': 6 * MIB, '7340032': 7 * MIB,
          ' +8M': 8 * MIB, '99999999999T': HIGHEST}
 # What the status reports for 'default' and for 'none'.
-LIMITS = {'repair': (64 * MIB, -1), 'scrub': (0, 0), 'ring': (64 * MIB, HIGHEST), 'rebalance': (64 * MIB, HIGHEST)}
+LIMITS = {'repair': (-1, -1), 'scrub': (0, 0), 'ring': (HIGHEST, HIGHEST), 'rebalance': (HIGHEST, HIGHEST)}
 
 
 def status(cloud, what):
