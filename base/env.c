@@ -85,7 +85,8 @@ static int iov_range(const struct iovec *iov, int count, size_t skip, size_t siz
 WAITS static int move_in_pieces(struct file *file, enum io_kind kind, const struct iovec *iov, int count, uint64_t offset,
                                 size_t *ret_size)
 {
-    size_t           size = iov_total(iov, count), done = 0, piece, moved;
+    size_t           size = iov_total(iov, count), done = 0, moved;
+    struct io_piece  piece;
     struct iovec     range[ENV_IOV_MAX];
     struct io_ticket ticket;
     int              rc = io_queue_enter(file->queue, kind, size, &ticket);
@@ -93,18 +94,21 @@ WAITS static int move_in_pieces(struct file *file, enum io_kind kind, const stru
     if (rc)
         return rc;
     do {
-        moved = piece = io_queue_next_piece(&ticket, size - done);
-        int                 n = piece == size ? count : iov_range(iov, count, done, piece, range);
-        const struct iovec *now = piece == size ? iov : range;
+        piece = io_queue_next_piece(&ticket, size - done);
+        moved = piece.bytes;
+        int                 n = moved == size ? count : iov_range(iov, count, done, moved, range);
+        const struct iovec *now = moved == size ? iov : range;
 
         if (file->env->dead)
             rc = -ECANCELED;
         else if (kind == IO_READ)
             rc = file->env->ops->read(file, now, n, offset + done, &moved);
+        else if (piece.flush)
+            rc = file->env->ops->write_sync(file, now, n, offset + done);
         else
             rc = file->env->ops->write(file, now, n, offset + done);
         done += moved;
-    } while (rc == 0 && moved == piece && done < size);
+    } while (rc == 0 && moved == piece.bytes && done < size);
     io_queue_leave(&ticket);
     if (rc == 0 && ret_size)
         *ret_size = done;

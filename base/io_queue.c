@@ -10,17 +10,20 @@
 #include "base/io_window.h"
 
 enum {
-    RECENT_MS = 2000,         /* For so long after an operation, its owner counts as a user of the drive. */
-    SETTLE_MS = 100,          /* After large operations, until a drive counts as idle. */
-    HOLD_TARGETS = 4,         /* A piece waits for a small operation for at most so many tight targets. */
-    HOLD_SLACK_PERCENT = 100, /* With more slack, the drive does both at once. */
+    RECENT_MS = 2000, /* For so long after an operation, its owner counts as a user of the drive, ... */
+    RECENT_ACCESSES =
+        2000,         /* ... or for so many access times, since a hard disk's clients come more rarely. */
+    ALONE_MS = 60000, /* Without another user for so long, large work needs no window. */
+    SETTLE_MS = 100,  /* After large operations, until a drive counts as idle. */
+    HOLD_TARGETS = 4, /* A piece waits for a small operation for at most so many tight targets. */
+    HOLD_TIGHT_PERCENT = 150,       /* A drive that bears more of the tight target does both at once. */
     LARGE_MAX = IO_DATA_MAX * 3 / 4 /* The other slots stay free for interactive work. */
 };
 
 /* Enough to tell whether anybody but a given user was here lately. */
 struct recent_users {
     uint64_t last;
-    int64_t last_until, other_until;
+    int64_t last_seen, other_seen; /* 0: never. */
 };
 
 /* The reads and writes of the interactive class, or of all the others. */
@@ -36,13 +39,17 @@ struct io_queue {
     uint32_t refs;
     uint64_t file_system; /* 0: not known. */
     struct io_windows windows;
-    struct recent_users sharers, writers; /* By class and project: of any operation, and of large data. */
-    struct recent_users clients;          /* By owner: those who waited for a small operation. */
-    uint32_t client_count;                /* Such operations in progress. */
+    /* By class and project: of any operation, of those that are not interactive, and of their new data. */
+    struct recent_users sharers, large_sharers, writers;
+    struct recent_users clients; /* By owner: those who waited for a small operation. */
+    uint32_t client_count;       /* Such operations in progress. */
     struct waitq client_served;
+    int64_t client_committed;  /* When a client last waited for a commit; 0: never. */
+    uint64_t unflushed;        /* Bytes of pieces since the last commit or flush. */
     uint32_t background_count; /* Reads and writes in progress. */
-    int64_t background_due;    /* Beside other work, the next of them begins no earlier. */
+    int64_t background_debt;   /* The cost of other work that goes before the next of them. */
     int64_t large_until;       /* The drive may still be busy with large writes in its cache. */
+    int64_t last_end;          /* Of any operation. */
     uint32_t waiting[FLOW_CLASSES];
     struct side small, large;
     struct fair_credit slots[IO_JOB - IO_COMMIT + 1];
@@ -150,14 +157,25 @@ static bool share_a_disk(const struct io_queue *a, const struct io_queue *b)
 static void note_user(struct recent_users *users, uint64_t key, int64_t now)
 {
     if (users->last != key)
-        users->other_until = users->last_until;
+        users->other_seen = users->last_seen;
     users->last = key;
-    users->last_until = now + RECENT_MS * NS_PER_MS;
+    users->last_seen = now;
 }
 
-static bool has_other_user(const struct recent_users *users, uint64_t key, int64_t now)
+static bool has_other_user(const struct recent_users *users, uint64_t key, int64_t since)
 {
-    return now < (users->last == key ? users->other_until : users->last_until);
+    int64_t seen = users->last == key ? users->other_seen : users->last_seen;
+
+    return seen != 0 && seen > since;
+}
+
+static int64_t recent_since(const struct io_queue *queue, int64_t now)
+{
+    int64_t span = queue->windows.access.ns * RECENT_ACCESSES;
+
+    if (span > ALONE_MS * NS_PER_MS)
+        span = ALONE_MS * NS_PER_MS;
+    return now - (span > RECENT_MS * NS_PER_MS ? span : RECENT_MS * NS_PER_MS);
 }
 
 static uint64_t share_key(struct flow flow)
@@ -176,6 +194,8 @@ static void note_arrival(struct io_queue *queue, const struct io_ticket *ticket,
 {
     if (ticket->flow.project != 0 || (!is_small(ticket) && has_window(ticket->kind)))
         note_user(&queue->sharers, share_key(ticket->flow), now);
+    if (!is_small(ticket) && has_window(ticket->kind))
+        note_user(&queue->large_sharers, share_key(ticket->flow), now);
     if (!is_client_waiting(ticket->flow))
         return;
     for (struct io_queue *q = queue->env->queues; q; q = q->next)
@@ -187,7 +207,8 @@ static enum io_window choose_window(const struct io_queue *queue, struct flow fl
 {
     if (flow.flow_class == FLOW_INTERACTIVE)
         return IO_WINDOW_SMALL;
-    return has_other_user(&queue->clients, owner_key(flow), now) ? IO_WINDOW_TIGHT : IO_WINDOW_LOOSE;
+    return has_other_user(&queue->clients, owner_key(flow), recent_since(queue, now)) ? IO_WINDOW_TIGHT
+                                                                                      : IO_WINDOW_LOOSE;
 }
 
 bool io_queue_must_share(struct io_queue *queue)
@@ -199,7 +220,7 @@ bool io_queue_must_share(struct io_queue *queue)
     int64_t now = env_now(queue->env);
     note_user(&queue->writers, share_key(flow), now);
     return choose_window(queue, flow, now) == IO_WINDOW_TIGHT ||
-           has_other_user(&queue->writers, share_key(flow), now);
+           has_other_user(&queue->writers, share_key(flow), recent_since(queue, now));
 }
 
 struct flow io_commit_flow(struct flow so_far, struct flow request)
@@ -220,7 +241,7 @@ static bool has_room_for_small(const struct io_queue *queue, const struct io_tic
     if (queue->small.count + (queue->large.count ? queue->large.count : 1) >= IO_DATA_MAX)
         return false;
     /* A lone user has nobody to be fair to, and a hard disk seeks less with a long queue. */
-    return !has_other_user(&queue->sharers, share_key(ticket->flow), now) ||
+    return !has_other_user(&queue->sharers, share_key(ticket->flow), recent_since(queue, now)) ||
            queue->small.cost + ticket->item.cost <= queue->windows.size[IO_WINDOW_SMALL];
 }
 
@@ -230,6 +251,10 @@ static bool has_room_for_large(const struct io_queue *queue, const struct io_tic
         return true;
     if (queue->large.count >= LARGE_MAX || queue->large.count + queue->small.count >= IO_DATA_MAX)
         return false;
+    int64_t since = now - ALONE_MS * NS_PER_MS;
+    if (!has_other_user(&queue->clients, owner_key(ticket->flow), since) &&
+        !has_other_user(&queue->large_sharers, share_key(ticket->flow), since))
+        return true;
     return queue->large.cost + ticket->item.cost <=
            queue->windows.size[choose_window(queue, ticket->flow, now)];
 }
@@ -240,11 +265,11 @@ static struct side *side_of(struct io_queue *queue, const struct io_ticket *tick
 }
 
 /* The windows alone would give background work half of a drive whose clients keep only a few operations in progress. */
-static uint32_t large_classes_due(const struct io_queue *queue, int64_t now)
+static uint32_t large_classes_due(const struct io_queue *queue)
 {
     uint32_t classes = FAIR_ALL_CLASSES & ~FAIR_INTERACTIVE_ONLY;
 
-    if (queue->small.count + queue->large.count > queue->background_count && now < queue->background_due)
+    if (queue->small.count + queue->large.count > queue->background_count && queue->background_debt > 0)
         classes &= ~(1U << FLOW_BACKGROUND);
     return classes;
 }
@@ -255,8 +280,20 @@ static struct io_ticket *find_next(const struct io_queue *queue, int64_t now)
 
     if (ticket && has_room_for_small(queue, ticket, now))
         return ticket;
-    ticket = (struct io_ticket *)fair_queue_peek(&queue->large.waiting, large_classes_due(queue, now));
+    ticket = (struct io_ticket *)fair_queue_peek(&queue->large.waiting, large_classes_due(queue));
     return ticket && has_room_for_large(queue, ticket, now) ? ticket : NULL;
+}
+
+static void charge_background(struct io_queue *queue, const struct io_ticket *ticket)
+{
+    int64_t cost = ticket->item.cost;
+
+    if (ticket->flow.flow_class == FLOW_BACKGROUND) {
+        queue->background_count++;
+        queue->background_debt = cost * fair_class_weight(FLOW_BULK) / fair_class_weight(FLOW_BACKGROUND);
+    } else if (queue->background_debt > 0) {
+        queue->background_debt -= cost;
+    }
 }
 
 static void admit_waiting(struct io_queue *queue, int64_t now)
@@ -267,7 +304,7 @@ static void admit_waiting(struct io_queue *queue, int64_t now)
         fair_queue_take(&side->waiting, &ticket->item);
         side->count++;
         side->cost += ticket->item.cost;
-        queue->background_count += ticket->flow.flow_class == FLOW_BACKGROUND;
+        charge_background(queue, ticket);
         ticket->window = (uint8_t)choose_window(queue, ticket->flow, now);
         event_set(&ticket->admitted);
     }
@@ -306,7 +343,7 @@ static void give_room(struct io_queue *queue, const struct io_ticket *ticket, in
 static void begin_operation(struct io_queue *queue, struct io_ticket *ticket, int64_t now)
 {
     ticket->started = now;
-    ticket->idle = !queue->first && now >= queue->large_until;
+    ticket->alone = !queue->first;
     ticket->next = NULL;
     ticket->prev = queue->last;
     *(queue->last ? &queue->last->next : &queue->first) = ticket;
@@ -325,22 +362,33 @@ static bool is_one_access(const struct io_ticket *ticket)
            ticket->bytes <= FLOW_SMALL_BYTES;
 }
 
+static void note_large_work(struct io_queue *queue, int64_t now)
+{
+    for (struct io_queue *q = queue->env->queues; q; q = q->next)
+        if (share_a_disk(q, queue))
+            q->large_until = now + SETTLE_MS * NS_PER_MS;
+}
+
 static void learn_from(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
 {
     uint64_t bytes = ticket->piece ? ticket->piece : ticket->bytes;
     int64_t took = now - ticket->started;
 
     if (ticket->bytes > FLOW_SMALL_BYTES)
-        queue->large_until = now + SETTLE_MS * NS_PER_MS;
+        note_large_work(queue, now);
     else if (is_one_access(ticket))
-        io_windows_note_access(&queue->windows, ticket->kind == IO_COMMIT, took, ticket->idle);
+        io_windows_note_access(&queue->windows, ticket->kind == IO_COMMIT, took,
+                               ticket->alone && ticket->started >= queue->large_until);
+    if (ticket->kind == IO_READ && is_one_access(ticket))
+        io_windows_note_read_gap(&queue->windows,
+                                 ticket->started > queue->last_end ? took : now - queue->last_end);
+    queue->last_end = now;
     if (!has_window(ticket->kind))
         return;
+    if (ticket->piece && ticket->alone)
+        io_windows_note_lone_piece(&queue->windows, took);
     bool limited = bytes < ticket->bytes || side_of(queue, ticket)->waiting.count > 0;
     io_window_adjust(&queue->windows, ticket->window, io_cost(&queue->windows, bytes), took, limited);
-    if (ticket->flow.flow_class == FLOW_BACKGROUND)
-        queue->background_due =
-            now + took * fair_class_weight(FLOW_BULK) / fair_class_weight(FLOW_BACKGROUND);
 }
 
 WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t bytes, struct io_ticket *ticket)
@@ -381,25 +429,38 @@ static bool disk_serves_a_client(const struct io_queue *queue)
     return false;
 }
 
-WAITS uint64_t io_queue_next_piece(struct io_ticket *ticket, uint64_t left)
+/* A drive takes writes into its cache, and a client's commit would wait until they are all flushed. */
+static bool count_unflushed(struct io_queue *queue, uint64_t bytes, int64_t now)
+{
+    if (queue->client_committed == 0 || queue->client_committed < recent_since(queue, now))
+        return false;
+    bool flush = queue->unflushed + bytes >= io_unflushed_max(&queue->windows);
+    for (struct io_queue *q = queue->env->queues; q; q = q->next)
+        if (share_a_disk(q, queue))
+            q->unflushed = flush ? 0 : q->unflushed + bytes;
+    return flush;
+}
+
+WAITS struct io_piece io_queue_next_piece(struct io_ticket *ticket, uint64_t left)
 {
     struct io_queue *queue = ticket->queue;
 
     if (!queue || ticket->window != IO_WINDOW_TIGHT)
-        return left;
+        return (struct io_piece){.bytes = left};
     int64_t now = env_now(queue->env);
     if (ticket->piece)
         learn_from(queue, ticket, now);
     end_operation(queue, ticket);
     /* A durable write is a write and then a flush. A piece that began between the two would delay it again. */
-    if (queue->large.count == 1 && queue->windows.slack_percent < HOLD_SLACK_PERCENT &&
+    if (queue->large.count == 1 && queue->windows.tight_percent < HOLD_TIGHT_PERCENT &&
         disk_serves_a_client(queue))
         (void)waitq_wait(&queue->client_served,
-                         now + HOLD_TARGETS * io_window_target(&queue->windows, IO_WINDOW_TIGHT));
+                         now + HOLD_TARGETS * io_window_usual_target(&queue->windows, IO_WINDOW_TIGHT));
     begin_operation(queue, ticket, env_now(queue->env));
     ticket->waited += ticket->started - now;
     ticket->piece = io_piece_bytes(&queue->windows, left);
-    return ticket->piece;
+    return (struct io_piece){ticket->piece,
+                             ticket->kind == IO_WRITE && count_unflushed(queue, ticket->piece, now)};
 }
 
 static void note_client_served(struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
@@ -412,6 +473,10 @@ static void note_client_served(struct io_queue *queue, const struct io_ticket *t
             continue;
         if (is_one_access(ticket) && now < q->large_until)
             io_windows_note_client(&q->windows, delayed);
+        if (ticket->kind == IO_COMMIT) {
+            q->client_committed = now;
+            q->unflushed = 0;
+        }
         waitq_wake_all(&q->client_served);
     }
 }

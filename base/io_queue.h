@@ -37,9 +37,14 @@ struct io_ticket {
     struct event admitted;
     enum io_kind kind;
     uint8_t window;
-    bool idle; /* The drive had no other work when it began. */
+    bool alone; /* Nothing else was in progress when it began. */
     uint64_t bytes, piece;
     int64_t started, waited;
+};
+
+struct io_piece {
+    uint64_t bytes; /* All that are left, or a multiple of IO_PIECE_BYTES. */
+    bool flush;     /* Write it durably, which empties the drive's cache. */
 };
 
 /* The queue of a directory, shared by all who ask for the same path. NULL: no memory. */
@@ -53,9 +58,8 @@ void io_queue_set_file_system(struct io_queue *queue, uint64_t id);
 
 /* Waits for the turn of the task's flow. With a NULL queue all three do nothing. -ECANCELED. */
 WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t bytes, struct io_ticket *ticket);
-/* Before each piece of an IO_READ or IO_WRITE: lets small requests pass, and returns how many of the bytes that are
- * 'left' to move now. Fewer than all are a multiple of IO_PIECE_BYTES. */
-WAITS uint64_t io_queue_next_piece(struct io_ticket *ticket, uint64_t left);
+/* Before each piece of an IO_READ or IO_WRITE with so many bytes 'left'. Lets small requests pass. */
+WAITS struct io_piece io_queue_next_piece(struct io_ticket *ticket, uint64_t left);
 void io_queue_leave(struct io_ticket *ticket);
 /* env_work() for a blocking library call on the queue's drive. Accepts a NULL queue. */
 WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, void *arg);

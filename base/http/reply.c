@@ -367,8 +367,11 @@ WAITS int http_reply_stream(struct http_request *rq, uint64_t size)
         rc = finish_head(c, size != UINT64_MAX, size);
     if (rc)
         return rc;
-    if (size != UINT64_MAX)
+    if (size != UINT64_MAX && size > FLOW_SMALL_BYTES) {
         task_set_flow(flow_of_request(task_flow(), size));
+        http_pause(c);   /* Changes to a seat of that class. */
+        http_resume(c);
+    }
     c->reply.streaming = true;
     c->reply.size = size;
     return 0;
