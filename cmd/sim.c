@@ -54,7 +54,7 @@ static const char *const marks[] = {
     "disk_writes_paced", "disk_tables_appended", "disk_tables_trimmed",
     "disk_writes_partial", "disk_writes_direct", "disk_writes_direct_failed", "disk_snapshots_kept", "sim_disk_takeovers",
     "sim_disk_fenced", "sim_disk_stale", "sim_disk_snapshots", "sim_disk_clones", "sim_disk_reverts", "sim_disk_flattened",
-    "sim_disk_stills", "sim_sectors_spoiled", "sim_syncs_failed", "sim_devices_lost", "sim_partitions", "sim_outages_readable", "sim_outages_unreadable", "sim_stops_allowed", "sim_stops_refused", "sim_blackouts",
+    "sim_disk_stills", "sim_sectors_spoiled", "sim_syncs_failed", "sim_devices_lost", "sim_partitions", "sim_outages_readable", "sim_outages_unreadable", "sim_stops_allowed", "sim_stops_refused", "sim_blackouts", "sim_large_sites",
 };
 enum { MARKS = sizeof marks / sizeof marks[0] };
 

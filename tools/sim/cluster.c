@@ -454,6 +454,9 @@ void cluster_init(struct cluster *cluster, uint64_t seed, const struct cluster_o
     sim_init(&cluster->sim, seed);
     cluster->sim.verbose = verbose;
     net_sim_init(&cluster->net, &cluster->sim);
+    if (!options->timed)
+        cluster->hardware = hardware_draw(seed);
+    hardware_limit_links(&cluster->hardware, &cluster->net);
     task_group_init(&cluster->group, cluster->sim.sched);
     if (options->hosts)
         hosts_draw_shape(cluster);

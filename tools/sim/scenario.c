@@ -33,6 +33,7 @@ enum {
     DRAIN_S = 120,         /* Clients end their last operation. */
     SETTLE_S = 400,        /* A ring's last change is done. */
     VERIFY_S = 400,        /* All keys are readable: ballots of wild clocks are in the past by then. */
+    HARD_DISK_CALM = 4,    /* Faults are rarer on hard disks, or few starts and operations would end between two. */
     QUIET_WINDOW_S = 10,
     QUIET_S = 600          /* Repair and garbage collection have come to their end. */
 };
@@ -286,6 +287,8 @@ static void chaos(struct run *run)
     int64_t     end = sim->now + CHAOS_S * NS_PER_S;
     uint64_t    calm_ms = UINT64_C(1) << (rng_between(&sim->rng, 2, 8) + run->scenario->calm);   /* Mean pause, by seed. */
 
+    if (run->cluster.hardware.drive.seek_us)
+        calm_ms *= HARD_DISK_CALM;
     network_weather(run);
     while (!sim_failed(sim) && sim->now < end && run->steps_left > 0) {
         sim_run_until(sim, sim->now + (int64_t)rng_below(&sim->rng, 2 * calm_ms) * NS_PER_MS);

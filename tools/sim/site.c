@@ -41,11 +41,10 @@ static uint64_t own_file_system(struct env *env, const char *path)
     return XXH3_64bits_withSeed(path, strlen(path), env->node_id);
 }
 
-static const char *no_class(struct env *env, const char *path)
+static const char *detect_class(struct env *env, const char *path)
 {
-    (void)env;
     (void)path;
-    return "";
+    return env_sim_of(env)->speed->seek_us ? "hdd" : "";
 }
 
 static void shrink_drive(struct device_options *options)
@@ -111,7 +110,9 @@ uint32_t site_address_holder(const struct site *site)
 
 WAITS static int add_member(struct cloud *cloud, const struct site_node *node, struct error *err)
 {
-    static const char *const paths[SITE_DRIVES_MAX] = {DATA "/a", DATA "/b"};
+    static const char *const paths[SITE_DRIVES_MAX] = {DATA "/a", DATA "/b", DATA "/c", DATA "/d",
+                                                       DATA "/e", DATA "/f", DATA "/g", DATA "/h",
+                                                       DATA "/i", DATA "/j", DATA "/k", DATA "/l"};
     struct new_member member = {.node = RS__CLUSTER_NODE__INIT,
                                 .drives = paths,
                                 .drive_count = node->drives,
@@ -245,6 +246,7 @@ void site_start(struct site *site, uint32_t id)
     assert(p && !node->process);
     env_sim_init(&p->env, &site->sim, node->disk, id);
     env_sim_use_loop(&p->env, node->loop);
+    p->env.speed = &site->hardware.drive;
     p->node = node;
     p->plan.node_id = id;
     p->plan.cluster_id = CLUSTER;
@@ -325,6 +327,12 @@ void site_kill(struct site *site, uint32_t id, bool power_cut)
         abort();
 }
 
+void site_heal_network(struct site *site)
+{
+    net_sim_heal(&site->net);
+    hardware_limit_links(&site->hardware, &site->net);
+}
+
 void site_freeze(struct site *site, uint32_t id, bool frozen)
 {
     if (site->node[id].loop->frozen == frozen)
@@ -396,20 +404,23 @@ void site_init(struct site *site, uint64_t seed, const struct site_shape *shape,
     site->upcalls = services_upcalls;
     site->upcalls.find_mount = no_mount;
     site->upcalls.file_system_id = own_file_system;
-    site->upcalls.detect_class = no_class;
+    site->upcalls.detect_class = detect_class;
     site->upcalls.tune_drive = shrink_drive;
     sim_init(&site->sim, seed);
     site->sim.verbose = verbose;
     net_sim_init(&site->net, &site->sim);
+    site->hardware = hardware_draw(seed);
+    hardware_limit_links(&site->hardware, &site->net);
     site_machines_stand_in(true);
     for (uint32_t id = 1; id <= shape->nodes; id++) {
         struct site_node *node = &site->node[id];
 
-        *node = (struct site_node){.site = site,
-                                   .id = id,
-                                   .drives = shape->drives[id],
-                                   .loop = sim_add_loop(&site->sim),
-                                   .disk = drive_new(rng_fork(&site->sim.rng), DISK_BYTES)};
+        *node = (struct site_node){
+            .site = site,
+            .id = id,
+            .drives = shape->drives[id],
+            .loop = sim_add_loop(&site->sim),
+            .disk = drive_new(rng_fork(&site->sim.rng), (uint64_t)DISK_BYTES * (1 + shape->drives[id] / 3))};
         drive_mount(node->disk, DATA);
         site_machine_cut_power(&node->machine);
         task_group_init(&node->buriers, node->loop->sched);

@@ -10,7 +10,7 @@
 #include "tools/sim/net_sim.h"
 #include "tools/sim/site_machine.h"
 
-enum { SITE_STORE = 1, SITE_FIRST = 2, SITE_NODES_MAX = 6, SITE_DRIVES_MAX = 2 /* Of a node. */ };
+enum { SITE_STORE = 1, SITE_FIRST = 2, SITE_NODES_MAX = 6, SITE_DRIVES_MAX = 12 /* Of a node. */ };
 
 /* One life of a node. */
 struct site_process {
@@ -44,6 +44,7 @@ struct site {
     struct sim sim;
     struct net_sim net;
     struct site_shape shape;
+    struct hardware hardware;
     struct site_node node[SITE_NODES_MAX + 1]; /* By ID. */
     struct cloud_upcalls upcalls;
     struct site_server server[SITE_SERVERS];
@@ -63,6 +64,7 @@ void site_done(struct site *site);
 
 void site_start(struct site *site, uint32_t node);                /* A node that is down. */
 void site_kill(struct site *site, uint32_t node, bool power_cut); /* A node that is not. */
+void site_heal_network(struct site *site);
 void site_freeze(struct site *site, uint32_t node, bool frozen);
 void site_set_clock(struct site *site, uint32_t node, int64_t ahead_ns, int64_t drift_ppm);
 /* Does its process serve, and run? */

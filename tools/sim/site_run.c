@@ -5,12 +5,17 @@
 #include <stdlib.h>
 
 #include "admin/health/health.h"
+#include "base/counter.h"
 #include "base/json.h"
 #include "cluster/drives/rebuild.h"
 #include "cluster/drives/stop.h"
 #include "control/steward.h"
 
+COUNTER(sim_large_sites, "Simulator: runs with five machines of twelve drives.");
+
 enum {
+    FEW_DRIVES = 2,
+    LARGE_EVERY = 9, /* Such seeds have five machines of twelve drives. */
     LOOK_MS = 250,
     START_S = 60,
     NOTICE_S =
@@ -129,14 +134,14 @@ WAITS static void check_marks(struct site_run *run, struct cloud *cloud, uint32_
 {
     const Rs__RingOutage *outage;
     struct arena arena;
-    uint32_t out = 0;
+    uint64_t out = 0;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     if (ring_outage_get(cloud->control, ring, &arena, &outage, &(uint64_t){0}) == 0) {
         for (size_t i = 0; i < outage->n_out; i++)
-            out |= UINT32_C(1) << outage->out[i];
-        for (uint32_t left = out & ~run->marked_out[number]; left; left &= left - 1)
-            check_mark(run, cloud, ring, (uint32_t)__builtin_ctz(left));
+            out |= UINT64_C(1) << outage->out[i];
+        for (uint64_t left = out & ~run->marked_out[number]; left; left &= left - 1)
+            check_mark(run, cloud, ring, (uint32_t)__builtin_ctzll(left));
         run->marked_out[number] = out;
     }
     arena_done(&arena);
@@ -305,7 +310,7 @@ static void add_fault(struct site_run *run, uint32_t id)
 static void heal(struct site_run *run)
 {
     sim_note(&run->site.sim, "healing");
-    net_sim_heal(&run->site.net);
+    site_heal_network(&run->site);
     for (uint32_t id = 1; id <= run->site.shape.nodes; id++) {
         site_set_clock(&run->site, id, 0, 0);
         revive(run, id);
@@ -452,9 +457,14 @@ static struct site_shape draw_shape(uint64_t seed)
                                .policies = "replicated-3"};
     bool erasure = rng_chance(&rng, 1, 2);
     for (uint32_t id = SITE_FIRST; id <= shape.nodes; id++)
-        shape.drives[id] = erasure ? SITE_DRIVES_MAX : (uint32_t)rng_between(&rng, 1, SITE_DRIVES_MAX);
+        shape.drives[id] = erasure ? FEW_DRIVES : (uint32_t)rng_between(&rng, 1, FEW_DRIVES);
     if (erasure)
         shape.policies = "replicated-3 ec-4-2";
+    if (seed % LARGE_EVERY != 0)
+        return shape;
+    shape.nodes = SITE_NODES_MAX;
+    for (uint32_t id = SITE_FIRST; id <= shape.nodes; id++)
+        shape.drives[id] = SITE_DRIVES_MAX;
     return shape;
 }
 
@@ -466,6 +476,7 @@ void site_run(const struct scenario *scenario, uint64_t seed, uint32_t steps, bo
 
     assert(run);
     struct sim *sim = &run->site.sim;
+    counter_add(sim_large_sites, shape.drives[SITE_FIRST] == SITE_DRIVES_MAX);
     site_init(&run->site, seed, &shape, verbose);
     run->rebuild_max_percent = seed % 2 ? REBUILD_MAX_PERCENT : REBUILD_MAX_PERCENT / 2;
     run->scenario = scenario;

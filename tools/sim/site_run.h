@@ -33,7 +33,7 @@ struct site_run {
         int64_t thawed_at, drives_up_at;
         int64_t maintenance_since; /* 0: it is not in maintenance. */
     } node[SITE_NODES_MAX + 1];
-    uint32_t marked_out[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX]; /* By ring: a bit for each drive. */
+    uint64_t marked_out[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX]; /* By ring: a bit for each drive. */
 };
 
 static inline struct site_run *site_run_of(const struct cloud *cloud)

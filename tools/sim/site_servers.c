@@ -239,7 +239,7 @@ static void reboot_switch(struct servers_run *run, uint32_t last)
         set_port(run, id, true);
     pass(run, 2000 + draw(run, 60000));
     sim_note(&run->site.sim, "the switch is back, but for the port of node %u", last);
-    net_sim_heal(&run->site.net);
+    site_heal_network(&run->site);
     set_port(run, last, true);
     pass(run, SITE_LEASE_S * UINT64_C(1000) - 1 - draw(run, draw(run, 2) ? SITE_LEASE_S * 1000 : 3000));
     set_port(run, last, false);
