@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <stdbool.h>
 
+#include "base/mutant.h"
+
 enum { WEIGHT_MAX = 64 };
 
 static const uint8_t weights[FLOW_CLASSES] = {
@@ -67,6 +69,8 @@ static uint32_t find_slot(struct fair_class *c, uint32_t key)
 void fair_queue_push(struct fair_queue *queue, struct fair_item *item, struct flow flow, uint32_t cost)
 {
     assert(flow.flow_class < FLOW_CLASSES && cost > 0);
+    if (flow.project != 0 && named_mutant("projects-merged"))
+        flow.project = 0;
     struct fair_class *c = &queue->classes[flow.flow_class];
     uint32_t slot = find_slot(c, flow.project);
     struct fair_project *project = &c->slots[slot];
@@ -103,7 +107,7 @@ struct fair_item *fair_queue_peek(const struct fair_queue *queue, uint32_t class
     for (classes &= classes - 1; classes; classes &= classes - 1) {
         uint32_t other = (uint32_t)__builtin_ctz(classes);
 
-        if (is_before(due_time(queue, other), due_time(queue, first)))
+        if (is_before(due_time(queue, other), due_time(queue, first)) && !named_mutant("class-starved"))
             first = other;
     }
     const struct fair_class *c = &queue->classes[first];

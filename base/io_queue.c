@@ -8,6 +8,7 @@
 #include "base/fair_credit.h"
 #include "base/flow_usage.h"
 #include "base/io_window.h"
+#include "base/mutant.h"
 
 enum {
     RECENT_MS = 2000, /* For so long after an operation, its owner counts as a user of the drive, ... */
@@ -402,6 +403,8 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
     /* RPC has judged writes by their size, but the request for a large read is small. */
     if (kind == IO_READ)
         ticket->flow = flow_of_transfer(ticket->flow, bytes);
+    if (named_mutant("drive-fifo"))
+        ticket->flow = FLOW_SYSTEM;
     note_arrival(queue, ticket, arrived);
     queue->waiting[ticket->flow.flow_class]++;
     int rc = take_room(queue, ticket, arrived);

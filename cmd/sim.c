@@ -137,6 +137,7 @@ static const char *const mutants_by_name[] = {
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
     "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
     "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",
+    "drive-fifo", "link-fifo", "class-starved", "projects-merged",
 };
 
 struct options {

@@ -13,7 +13,7 @@ enum { PROJECT_DATABASE = 1, PROJECT_BULK, PROJECT_MODEST };
 enum {
     IDLE_SAMPLES = 100,
     MEDIAN_SAMPLES_MIN = 8,
-    REST_S = 5,
+    REST_S = 2,
     START_MS = 100, /* For the round trips with which a job begins and ends. */
     MODEST_STREAMS = 4
 };
@@ -71,7 +71,6 @@ static void rest(struct neighbours *world)
 /* The caller starts the load at once: a rebuild has begun. */
 static struct load prepare_work(struct neighbours *world, enum work work)
 {
-    rest(world);
     cluster_pause_repair(&world->run->cluster, true);
     if (work == WORK_UPLOADS)
         return bulk_requests(load_upload, NEIGHBOURS_STREAMS);
@@ -195,16 +194,22 @@ static void try_small_requests(struct neighbours *world, enum work work)
     struct load small[SMALL_KINDS];
 
     store_input(world, work);
+    rest(world);
     struct load bulk = prepare_work(world, work);
     judge_work(world, work, &bulk, 1, "alone");
     rest(world);
     start_small(world, small, IDLE_SAMPLES);
     finish_small(world, small, idle);
 
-    bulk = prepare_work(world, work);
     start_small(world, small, 0);
+    rest(world);
+    bulk = prepare_work(world, work);
+    for (enum small_kind kind = 0; kind < SMALL_KINDS; kind++)
+        world->samples[kind].count = 0;
     judge_work(world, work, &bulk, 0.7, "beside small requests");
     finish_small(world, small, busy);
+    if (sim_failed(sim_of(world)))
+        return;
     for (enum small_kind kind = 0; kind < SMALL_KINDS; kind++)
         judge_latency(world, work, kind, idle[kind], busy[kind]);
 }
@@ -217,6 +222,7 @@ static void try_job_share(struct neighbours *world, enum work work)
 
     world->object_bytes /= 2; /* The clients move several times what the job does. */
     store_input(world, work);
+    rest(world);
     struct load job = prepare_work(world, work);
     load_start(world, &clients);
     judge_work(world, work, &job, weight / (weight + fair_class_weight(FLOW_BULK)), "beside bulk clients");
