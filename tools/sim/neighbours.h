@@ -16,6 +16,7 @@ void neighbours_run(struct run *run);
 /* --- Between its files. --- */
 
 enum { MIB = 1024 * 1024, SAMPLES_MAX = 1024, LOST_FRAGMENTS_MAX = 4 * NEIGHBOURS_STREAMS };
+enum { PROJECT_DATABASE = 1, PROJECT_BULK, PROJECT_MODEST };
 enum small_kind { SMALL_WRITE, SMALL_READ, SMALL_GET, SMALL_KINDS };
 
 struct samples {

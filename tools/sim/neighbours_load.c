@@ -108,6 +108,9 @@ WAITS int load_open_volumes(struct load *load, uint32_t number)
     for (size_t i = 0; i < sizeof disks / sizeof *disks && rc == 0; i++) {
         struct disk_id id = {{(uint8_t)(i + 1)}};
 
+        /* A volume's own tasks work for the project that opened it. */
+        task_set_flow(
+            (struct flow){.project = disks[i] == &world->database ? PROJECT_DATABASE : PROJECT_BULK});
         rc = disk_create(load->life->disks, &id, &(struct disk_shape){.size = UINT64_C(1) << 40}, deadline,
                          &err);
         if (rc == 0)
