@@ -6,6 +6,7 @@
 
 #include "base/json.h"
 #include "admin/services.h"
+#include "cluster/members/access.h"
 #include "proto/cluster.pb-c.h"
 
 enum { NODES_AT_ONCE = 32 };
@@ -63,10 +64,26 @@ WAITS static int handle_call(void *ctx, const struct rpc_request *request, struc
     return rc;
 }
 
+/* Ignores the message, so that the caller chooses neither the call nor what it shows. */
+WAITS static int handle_top(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
+                            struct error *err)
+{
+    json_t *json = json_pack("{s:b}", "tenants", (request->roles & TOP_TENANT_ROLES) != 0), *answer = NULL;
+    int rc = json ? run_here(ctx, "top", json, &answer, err) : -ENOMEM;
+
+    if (rc == 0)
+        rc = put_call(reply, "", answer);
+    json_decref(json);
+    json_decref(answer);
+    return rc;
+}
+
 void node_calls_init(struct cloud *cloud, struct rpc *rpc)
 {
     rpc_register(rpc, METHOD_NODE_CALL, "node-call", &rs__node_call__descriptor, &rs__node_call__descriptor,
                  handle_call, cloud);
+    rpc_register(rpc, METHOD_TOP, "top", &rs__node_call__descriptor, &rs__node_call__descriptor, handle_top,
+                 cloud);
 }
 
 bool node_answers(const struct cloud *cloud, uint32_t node)
@@ -74,6 +91,25 @@ bool node_answers(const struct cloud *cloud, uint32_t node)
     const struct node_view *view = cloud_node_view(cloud, node);
 
     return view && (node == cloud->plan->node_id || view->up);
+}
+
+WAITS static int call_node(struct cloud *cloud, json_int_t node, uint16_t method, const char *name,
+                           int64_t timeout_ms, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    struct rpc_message *message = rpc_message_new(), *reply = NULL;
+    int rc = message ? put_call(message, name, request) : -ENOMEM;
+    if (rc == 0)
+        rc = rpc_call(cloud->rpc, (uint32_t)node, method, 1, message,
+                      env_now(cloud->env) + timeout_ms * NS_PER_MS, &reply, err);
+    if (rc == 0)
+        rc = take_json(reply, ret_answer, err);
+    rpc_message_unref(reply);
+    rpc_message_unref(message);
+    /* An older node's guard does not know the method either. */
+    if (rc == -ENOSYS || rc == -E_FORBIDDEN)
+        return error_set(err, -E_CONFLICT,
+                         "node %lld does not take this call; upgrade it, or run the command there", node);
+    return rc;
 }
 
 int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms, json_t *request,
@@ -85,21 +121,13 @@ int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t tim
         return error_set(err, -ENOENT, "there is no node %lld", node);
     if (!node_answers(cloud, (uint32_t)node))
         return error_set(err, -E_UNAVAILABLE, "node %lld does not answer", node);
+    return call_node(cloud, node, METHOD_NODE_CALL, name, timeout_ms, request, ret_answer, err);
+}
 
-    struct rpc_message *message = rpc_message_new(), *reply = NULL;
-    int rc = message ? put_call(message, name, request) : -ENOMEM;
-    if (rc == 0)
-        rc = rpc_call(cloud->rpc, (uint32_t)node, METHOD_NODE_CALL, 1, message,
-                      env_now(cloud->env) + timeout_ms * NS_PER_MS, &reply, err);
-    if (rc == 0)
-        rc = take_json(reply, ret_answer, err);
-    rpc_message_unref(reply);
-    rpc_message_unref(message);
-    /* An older node's guard does not know the method either. */
-    if (rc == -ENOSYS || rc == -E_FORBIDDEN)
-        return error_set(err, -E_CONFLICT,
-                         "node %lld does not take this call; upgrade it, or run the command there", node);
-    return rc;
+int node_ask_top(struct cloud *cloud, uint32_t proxy, int64_t timeout_ms, json_t **ret_answer,
+                 struct error *err)
+{
+    return call_node(cloud, proxy, METHOD_TOP, "top", timeout_ms, NULL, ret_answer, err);
 }
 
 struct round {

@@ -17,5 +17,8 @@ WAITS int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64
  * nodes that gave none. */
 WAITS json_t *node_ask_all(struct cloud *cloud, const char *name, int64_t timeout_ms, json_t *request,
                            void (*take)(void *ctx, uint32_t node, const json_t *answer), void *ctx);
+/* Asks a proxy for the report of `ringstack top`. Unlike the calls above, a node with any role may. */
+WAITS int node_ask_top(struct cloud *cloud, uint32_t proxy, int64_t timeout_ms, json_t **ret_answer,
+                       struct error *err);
 
 #endif

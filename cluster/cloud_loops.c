@@ -3,6 +3,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
+#include "base/flow_report.h"
 #include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
 
@@ -40,8 +41,12 @@ int cloud_loops_new(struct cloud *cloud, struct error *err)
         rc = loops_new(cloud->env, cloud->loop_count, &cloud->loops, err);
     if (rc)
         return rc;
-    for (uint32_t i = 0; i < cloud->loop_count; i++)
+    for (uint32_t i = 0; i < cloud->loop_count; i++) {
         cloud->loop[i] = (struct cloud_loop){.cloud = cloud, .env = loops_env(cloud->loops, i)};
+        cloud->loop[i].env->usage = flow_usage_new();
+        if (!cloud->loop[i].env->usage)
+            return error_set(err, -ENOMEM, "no memory for the event loops");
+    }
     gauge_set(process_loops, cloud->loop_count);
     return 0;
 }
@@ -121,5 +126,7 @@ void cloud_loops_free(struct cloud *cloud)
         rpc_tcp_close(loop->lanes);
         if (i > 0)
             rpc_free(loop->rpc);
+        if (cloud->loops)
+            loop->env->usage = flow_usage_free(loop->env->usage);
     }
 }

@@ -227,8 +227,12 @@ void print_json(const json_t *json)
 
 void print_plain(FILE *out, const char *text)
 {
-    for (; text && *text; text++)
-        fputc((unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text, out);
+    for (const unsigned char *p = (const unsigned char *)text; p && *p; p++) {
+        bool is_c1 = p[0] == 0xc2 && p[1] >= 0x80 && p[1] <= 0x9f; /* Some terminals obey these too. */
+
+        fputc(is_c1 || *p < ' ' || *p == 0x7f ? '?' : *p, out);
+        p += is_c1;
+    }
 }
 
 json_int_t number_of(const json_t *object, const char *name)

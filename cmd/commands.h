@@ -13,6 +13,7 @@ int cmd_health(int argc, char **argv);
 int cmd_acme(int argc, char **argv);
 int cmd_activity(int argc, char **argv);
 int cmd_alerts(int argc, char **argv);
+int cmd_top(int argc, char **argv);
 int cmd_usage(int argc, char **argv);
 int cmd_login(int argc, char **argv);
 int cmd_project(int argc, char **argv);

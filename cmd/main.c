@@ -32,6 +32,7 @@ static const struct subcommand commands[] = {
     { "cluster", "create, join, inspect and back up a cluster", cmd_cluster },
     { "status", "show nodes, drives and rings, as 'cluster status' does", cmd_status },
     { "health", "check the cluster, and print each problem with its fix", cmd_health },
+    { "top", "show which projects, volumes, buckets and jobs use the drives and links now", cmd_top },
     { "alerts", "send changes of health by mail or to a webhook", cmd_alerts },
     { "acme", "get an HTTPS certificate from Let's Encrypt, and keep it renewed", cmd_acme },
     { "activity", "search the log of changes, logins and the cluster's own actions", cmd_activity },

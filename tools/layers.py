@@ -25,7 +25,7 @@ ORDER = '''
     compute/server/api compute/backup compute/recycle compute/import
     admin admin/acme
     admin/control_backup admin/protect admin/recover admin/policies admin/projects admin/health admin/alerts
-    admin/activity admin/history admin/api admin/node
+    admin/activity admin/history admin/top admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()
 STATELESS = ('cluster/', 'admin/')

@@ -27,6 +27,7 @@
 #include "admin/health/traffic.h"
 #include "admin/health/usage.h"
 #include "admin/recover/volume_backups.h"
+#include "admin/top/top.h"
 #include "admin/cloud_actions.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/healing.h"
@@ -66,6 +67,9 @@ const struct admin_call admin_calls[] = {
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {ROW("POST", "/projects/remove", "/projects/remove", ACTION_CLUSTER_REMOVE_PROJECT, project_call_remove),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
+    {GET("/top", "/top", top_call)},
+    {GET(NULL, NULL, top_call_for_node), AT(NODE, "top"), .members = {M("tenants", FLAG, 0)}},
+    {GET(NULL, NULL, top_call_sample), AT(NODE, "top-sample")},
     {GET(NULL, "/traffic", traffic_call), .members = {M("seconds", TEXT, 0)}},
     {GET(NULL, NULL, traffic_local), AT(NODE, "traffic"), .members = {M("step", COUNT, ADMIN_REQUIRED)}},
 

@@ -7,7 +7,7 @@
 
 struct metrics {
     bool (*ready)(void *ctx);   /* Does it serve? */
-    void (*more)(void *ctx, struct text *text);   /* Adds lines that no counter has; NULL: there are none. */
+    WAITS void (*more)(void *ctx, struct text *text);   /* Adds lines that no counter has; NULL: there are none. */
     void *ctx;
 };
 enum { METRICS_MORE_MAX = 1024 * 1024 };

@@ -37,4 +37,10 @@ int access_roles(const struct cloud *cloud, uint32_t rpc_id, const struct rpc_cr
 const char *access_host_of(void *cloud, uint32_t rpc_id);
 bool access_peer_is(void *cloud, const struct conn *peer, const char *host);
 
+enum {
+    METHOD_TOP = 55, /* Of proxies, by other nodes (admin/node_ask.c). */
+    /* Whose report names projects, volumes and buckets. A compute host knows only of its own servers. */
+    TOP_TENANT_ROLES = NODE_CONTROL | NODE_PROXY | NODE_STORAGE
+};
+
 #endif

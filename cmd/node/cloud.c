@@ -3,6 +3,7 @@
 #include "admin/alerts/alerts.h"
 #include "admin/alerts/project_alerts.h"
 #include "admin/history/history.h"
+#include "admin/top/top.h"
 #include "cluster/cloud.h"
 
 #include <inttypes.h>
@@ -365,7 +366,7 @@ static bool is_ready(void *ctx)
     return readiness_ready(ctx);
 }
 
-static void more_metrics(void *ctx, struct text *text)
+WAITS static void more_metrics(void *ctx, struct text *text)
 {
     struct cloud *cloud = ctx;
 
@@ -374,6 +375,7 @@ static void more_metrics(void *ctx, struct text *text)
     health_metrics(cloud, text);
     if (cloud->process->network_agent)
         network_agent_metrics(cloud->process->network_agent, text);
+    top_write_metrics(cloud, text);
 }
 
 WAITS static void serve_metrics(void *metrics, struct http_request *rq)

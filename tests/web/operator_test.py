@@ -2,6 +2,7 @@
 """The operator's pages, on a cluster of three machines whose drives are file systems of their own."""
 import csv
 import io
+import re
 import shlex
 import subprocess
 
@@ -270,6 +271,19 @@ def usage(site):
     check(rows['admin']['objects'] == '40' and "'" + name in rows, rows)
 
 
+def top(site):
+    browser, swift, name = site.browser, site.lab.client(site.cloud), '<b>noisy'
+    check(swift.call('PUT', '/' + name)[0] == 201)
+    browser.open('top')
+    browser.sees('interactive')
+
+    def shows_uploads():
+        check(swift.call('PUT', f'/{name}/o', bytes(40000))[0] == 201)
+        return re.search(name + r' \(admin\)\t.*[KM]iB/s', browser.text())
+    site.until('the bucket with its rate', shows_uploads)
+    browser.audit('top')
+
+
 def targets(site):
     browser, me = site.browser, site.api.get('identity', '/users?name=admin')['users'][0]['id']
     project = site.api.get('identity', '/projects?name=admin')['projects'][0]['id']
@@ -336,6 +350,8 @@ def reload_and_lose(site):
     browser.sees('no failure')
     browser.sees('Machine down')
     browser.audit('health-warning')
+    browser.open('top')
+    browser.sees('Not included, because they did not answer')
 
 
 def main():
@@ -350,7 +366,7 @@ def main():
         with site_of(machines[0], lab.password) as site:
             site.lab, site.machines = lab, machines
             run_tests(report, site, [health, public_address, maintenance, repair_settings, fail_and_replace,
-                                     add_and_drain, staged_changes, charts, alerts, activity, usage, targets,
+                                     add_and_drain, staged_changes, charts, alerts, activity, usage, top, targets,
                                      drive_classes, join, reload_and_lose])
     report.exit()
 

@@ -5,6 +5,7 @@ import { Drives } from '../operator/drives'
 import { ClusterHealth } from '../operator/health'
 import { Machines } from '../operator/machines'
 import { RepairPage } from '../operator/repair'
+import { Top } from '../operator/top'
 import { Usage } from '../operator/usage'
 
 export const operator: Area = {
@@ -15,6 +16,7 @@ export const operator: Area = {
         { path: 'machines', word: 'ops.machines', icon: 'server', admin: true, key: 'm', show: Machines },
         { path: 'drives', word: 'ops.drives', icon: 'drive', admin: true, key: 'd', show: Drives },
         { path: 'repair', word: 'ops.repairPage', icon: 'restart', admin: true, show: RepairPage },
+        { path: 'top', word: 'ops.top', icon: 'graph', admin: true, show: Top },
         { path: 'charts', word: 'ops.charts', icon: 'chart', admin: true, show: Charts },
         { path: 'usage', word: 'ops.usage', icon: 'cluster', admin: true, show: Usage },
     ],
