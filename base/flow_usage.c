@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/flow_report.h"
+#include "base/flow_share.h"
 #include "base/hash.h"
 
 enum {
@@ -322,6 +323,43 @@ void flow_usage_add(struct env *env, enum flow_resource resource, struct flow fl
         count_operation(&find_user(usage, &second->projects, flow.project)->counts, resource, bytes);
     if (flow.subject)
         count_operation(&find_user(usage, &second->subjects, flow.subject)->counts, resource, bytes);
+}
+
+/* NULL if the flow has no such key. */
+static struct flow_counts *find_counts(struct flow_usage *usage, struct second *second, struct flow flow,
+                                       enum flow_group group)
+{
+    if (group == FLOW_BY_PROJECT)
+        return flow.project ? &find_user(usage, &second->projects, flow.project)->counts : NULL;
+    if (group == FLOW_BY_SUBJECT)
+        return flow.subject ? &find_user(usage, &second->subjects, flow.subject)->counts : NULL;
+    return flow.job ? &second->jobs[flow.job] : NULL;
+}
+
+/* The write may have been counted in the second before. */
+static void take_back(uint64_t *count, uint64_t amount)
+{
+    *count -= amount < *count ? amount : *count;
+}
+
+void flow_share_write(struct env *env, struct flow payer, struct flow request, uint64_t bytes, bool is_first)
+{
+    bool same =
+        payer.project == request.project && payer.subject == request.subject && payer.job == request.job;
+
+    if (!env->usage || (same && is_first))
+        return;
+    struct second *second = find_second(env->usage, env_now(env) / NS_PER_S);
+    for (enum flow_group group = 0; group < FLOW_GROUPS; group++) {
+        struct flow_counts *counts = find_counts(env->usage, second, payer, group);
+        if (counts) {
+            take_back(&counts->operations[FLOW_DRIVE_WRITE], is_first);
+            take_back(&counts->bytes[FLOW_DRIVE_WRITE], bytes);
+        }
+        counts = find_counts(env->usage, second, request, group);
+        if (counts)
+            count_operation(counts, FLOW_DRIVE_WRITE, bytes);
+    }
 }
 
 /* --- Reading. --- */

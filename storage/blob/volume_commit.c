@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/flow_share.h"
 #include "storage/blob/volume.h"
 
 COUNTER(volume_commits, "Synced writes to volume files, each of one or more chunks.");
@@ -17,6 +18,7 @@ struct volume_commit {
     const struct iovec *iov;
     int count;
     uint64_t position, end;
+    struct flow flow;
     struct wait_group called; /* Done, or it is to write. */
     bool done;
     int rc;
@@ -58,6 +60,8 @@ WAITS static void write_for_all(struct volume *v, struct volume_commit *own)
         struct volume_commit *c = v->commit_first;
 
         v->commit_first = c->next;
+        if (rc == 0)
+            flow_share_write(v->file->env, own->flow, c->flow, c->end - c->position, c == own);
         c->done = true;
         c->rc = c != own && rc == -ECANCELED ? -E_OVERLOAD : rc;
         if (c != own)
@@ -69,7 +73,8 @@ WAITS static void write_for_all(struct volume *v, struct volume_commit *own)
 
 WAITS int volume_commit(struct volume *v, uint64_t position, const struct iovec *iov, int count)
 {
-    struct volume_commit own = {.iov = iov, .count = count, .position = position, .end = position};
+    struct volume_commit own = {
+        .iov = iov, .count = count, .position = position, .end = position, .flow = task_flow()};
     bool first = !v->commit_first;
 
     for (int i = 0; i < count; i++)

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/flow_share.h"
 #include "base/io_queue.h"
 #include "storage/disk_log/disk_log_private.h"
 #include "storage/device/journal_format.h"
@@ -471,6 +472,7 @@ WAITS static int write_records(struct disk_log *log, struct commit *c)
 
         if (!c->ops[i]->write)
             continue;
+        flow_share_write(log->env, flow, c->ops[i]->flow, c->entries[written].bytes, written == 0);
         rc = dlog_life_note(log, place, last - c->entry_count + 1 + written);
         if (rc == 0)
             dlog_apply(log, c->ops[i]->disk, &c->ops[i]->record, place);

@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow_share.h"
 #include "base/io_queue.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"
@@ -346,6 +347,7 @@ struct commit {
     struct row_view *adopt[RING_SET_MAX + 1];   /* Owned by who submitted it, who waits. */
     struct row_op   *ops[ROW_BATCH_OPS];
     struct slice     records[ROW_BATCH_OPS];
+    uint16_t         op_of_record[ROW_BATCH_OPS];
     uint32_t         count, records_count;
     size_t           bytes;
     bool             recounted;
@@ -364,6 +366,7 @@ static int decide(struct commit *c, struct batch_shard *shard, struct batch_row 
     rc = row_batch_apply(&c->batch, shard, row, record);
     if (rc)
         return rc == -ENOMEM ? -E_OVERLOAD : rc;
+    c->op_of_record[c->records_count] = (uint16_t)c->count;
     c->records[c->records_count++] = slice_of(bytes, size);
     return 0;
 }
@@ -659,6 +662,8 @@ WAITS static void commit_batch(struct commit *c)
     task_set_flow(flow);
     rc = journal_append(store->journal, c->records, c->records_count, &lsn);
     task_set_flow(FLOW_SYSTEM);
+    for (uint32_t i = 0; rc == 0 && c->count > 1 && i < c->records_count; i++)
+        flow_share_write(store->env, flow, c->ops[c->op_of_record[i]]->flow, c->records[i].size, i == 0);
     if (rc == -ENOSPC) {
         answer_all(c, rc);   /* Nothing was written: the batch is forgotten. */
         return;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/flow_report.h"
+#include "base/flow_share.h"
 #include "tests/lib/test.h"
 
 static int64_t now;
@@ -133,9 +134,28 @@ static void flow_usage__p99_is_at_most_a_quarter_too_high(void **state)
     }
 }
 
+static void flow_usage__a_group_commit_counts_for_each_request(void **state)
+{
+    struct flow small = name_bucket("p", 0), large = name_bucket("q", 0);
+
+    (void)state;
+    flow_usage_add(&env, FLOW_DRIVE_WRITE, small, 2010, 0);
+    flow_share_write(&env, small, large, 1000, true);
+    flow_share_write(&env, small, small, 10, false);
+    flow_share_write(&env, small, large, 1000, false);
+    now += NS_PER_S;
+    for (uint32_t group = FLOW_BY_PROJECT; group <= FLOW_BY_SUBJECT; group++) {
+        assert_int_equal(read_flow(small).counts[group].bytes[FLOW_DRIVE_WRITE], 10);
+        assert_int_equal(read_flow(small).counts[group].operations[FLOW_DRIVE_WRITE], 1);
+        assert_int_equal(read_flow(large).counts[group].bytes[FLOW_DRIVE_WRITE], 2000);
+        assert_int_equal(read_flow(large).counts[group].operations[FLOW_DRIVE_WRITE], 2);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(flow_usage__a_group_commit_counts_for_each_request, start, stop),
         cmocka_unit_test_setup_teardown(flow_usage__window_has_the_last_whole_seconds_and_totals_have_all,
                                         start, stop),
         cmocka_unit_test_setup_teardown(flow_usage__a_heavy_user_that_comes_late_outlasts_a_crowd, start,

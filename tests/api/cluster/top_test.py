@@ -9,6 +9,7 @@ import select
 import signal
 import subprocess
 import termios
+import threading
 import urllib.request
 
 from testkit import cinder, glance, s3_client
@@ -19,7 +20,7 @@ from testkit.members import start, wait
 from testkit.nbd_client import Disk
 from testkit.node_rpc import Peer, field
 
-SIZE, COPIES = 1 << 20, 3
+SIZE, COPIES, BLOCK, WRITES = 1 << 20, 3, 4096, 16
 DATA = payload('top', SIZE)
 AWKWARD = 'früh\x1b[2J\x9b'
 METHOD_TOP, METHOD_NODE_CALL = 55, 62
@@ -66,6 +67,13 @@ def test_figures(lab, a, b, storage):
     database, shared = make_export(demo, name='database'), make_export(demo, name='shared', volume_type='shared')
     for name in 'signed', 'presigned', 'public':
         s3.create_bucket(Bucket=name, ACL='public-read-write' if name == 'public' else 'private')
+    neighbour, together = make_export(demo, name='neighbour'), threading.Barrier(2, timeout=60)
+
+    def write_blocks(export, size):
+        with Disk(a.base + 9, export) as disk:
+            for _ in range(WRITES):
+                together.wait()
+                disk.write(0, DATA[:size])
 
     def work():
         s3.put_object(Bucket='signed', Key='o', Body=DATA)
@@ -75,9 +83,8 @@ def test_figures(lab, a, b, storage):
         check(swift.call('PUT', '/signed')[0] == swift.call('PUT', '/signed/o', DATA)[0] == 201)
         check(swift.raw('PUT', '/public/o', DATA)[0] == 200)   # Anonymous, on the connection that admin just used.
         glance.Api(a, 'demo', demo_password(a)).image(DATA, name='picture')
-        with Disk(a.base + 9, database) as disk:
-            for i in range(8):
-                disk.write(i * SIZE, DATA[:4096])
+        with concurrent.futures.ThreadPoolExecutor() as pool:   # Their writes share commits of the journals.
+            list(pool.map(write_blocks, (database, neighbour), (BLOCK, 16 * BLOCK)))
         with Disk(a.base + 9, shared) as one, Disk(b.base + 9, shared) as other:
             one.write(0, DATA)   # One of the two proxies forwards to the other.
             other.write(SIZE, DATA)
@@ -100,8 +107,10 @@ def test_figures(lab, a, b, storage):
         check(peaks['projects', 'demo', None, 'write_bytes'] >= COPIES * SIZE)
         check({key[1] for key in +peaks if key[0] == 'projects'} == {'admin', 'demo'})
     with report.test('figures: volumes, forwarded writes, images, jobs and nodes'):
-        check(peaks['volumes', 'database', 'demo', 'writes'] >= 8 * COPIES, +peaks)
-        check(8 * 4096 * (COPIES - 1) <= peaks['volumes', 'database', 'demo', 'link_bytes'] < SIZE)
+        check(peaks['volumes', 'database', 'demo', 'writes'] >= WRITES * COPIES, +peaks)
+        check(peaks['volumes', 'database', 'demo', 'write_bytes'] < SIZE)
+        check(peaks['volumes', 'neighbour', 'demo', 'write_bytes'] >= COPIES * SIZE)
+        check(WRITES * BLOCK * (COPIES - 1) <= peaks['volumes', 'database', 'demo', 'link_bytes'] < SIZE)
         check(peaks['volumes', 'shared', 'demo', 'write_bytes'] >= 2 * COPIES * SIZE)
         check(peaks['volumes', 'shared', 'demo', 'link_bytes'] >= (2 * COPIES - 1) * SIZE)
         check(peaks['images', 'picture', 'demo', 'write_bytes'] >= COPIES * SIZE)
