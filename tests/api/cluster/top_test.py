@@ -125,7 +125,7 @@ def test_figures(lab, a, b, storage):
               metrics['ringstack_class_operations_total{class="bulk",resource="link"}'] > 0)
     with report.test('access: the API is for admins'):
         dashboard = Client(a.base + 10)
-        for token, status in (admin.token, 200), (demo.token, 403), ('wrong', 401):
+        for token, status in (admin.token, 200), (demo.token, 403), ('wrong', 403):
             check(dashboard.raw('GET', '/api/cluster/top', headers={'X-Auth-Token': token})[0] == status)
 
 
