@@ -42,8 +42,9 @@ struct io_queue {
     struct io_windows windows;
     /* By class and project: of any operation, of those that are not interactive, and of their new data. */
     struct recent_users sharers, large_sharers, writers;
-    struct recent_users clients; /* By owner: those who waited for a small operation. */
-    uint32_t client_count;       /* Such operations in progress. */
+    struct recent_users committers; /* By project. */
+    struct recent_users clients;    /* By owner: those who waited for a small operation. */
+    uint32_t client_count;          /* Such operations in progress. */
     struct waitq client_served;
     int64_t client_committed;  /* When a client last waited for a commit; 0: never. */
     uint64_t unflushed;        /* Bytes of pieces since the last commit or flush. */
@@ -222,6 +223,17 @@ bool io_queue_must_share(struct io_queue *queue)
     note_user(&queue->writers, share_key(flow), now);
     return choose_window(queue, flow, now) == IO_WINDOW_TIGHT ||
            has_other_user(&queue->writers, share_key(flow), recent_since(queue, now));
+}
+
+uint64_t io_commit_share(struct io_queue *queue, struct flow flow)
+{
+    if (!queue || flow.project == 0)
+        return UINT64_MAX;
+    int64_t now = env_now(queue->env);
+    note_user(&queue->committers, flow.project, now);
+    if (!has_other_user(&queue->committers, flow.project, recent_since(queue, now)))
+        return UINT64_MAX;
+    return io_cost(&queue->windows, IO_PIECE_BYTES);
 }
 
 struct flow io_commit_flow(struct flow so_far, struct flow request)

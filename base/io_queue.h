@@ -67,6 +67,8 @@ WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, voi
 /* Does the task do large or background work on a drive that others use too? Then its data must not go into an
  * IO_COMMIT without waiting for its turn. Accepts NULL. */
 bool io_queue_must_share(struct io_queue *queue);
+/* The bytes of one commit that this flow's project may fill; UINT64_MAX while the drive has no other user. Accepts NULL. */
+uint64_t io_commit_share(struct io_queue *queue, struct flow flow);
 /* The flow for a commit of several requests: fold their flows with this, beginning with FLOW_SYSTEM. */
 struct flow io_commit_flow(struct flow so_far, struct flow request);
 

@@ -405,6 +405,18 @@ static void after_switch(struct sched *sched, struct task *task)
         task_end(sched, task);
 }
 
+/* Long turns make large batches, but a request that arrives meanwhile is not in the queue, and so gets no share. */
+static bool is_sliced(struct sched *sched, struct flow flow)
+{
+    enum { SHARED_SLICES = 50 };
+
+    if (flow.project != 0 && flow.project != sched->last_project) {
+        sched->last_project = flow.project;
+        sched->shared_until = sched->now_seen + SHARED_SLICES * sched->slice;
+    }
+    return flow.flow_class != FLOW_INTERACTIVE || sched->now_seen < sched->shared_until;
+}
+
 int64_t sched_run_some(struct sched *sched, uint32_t switches)
 {
     struct sched_lock *shared = sched->loop ? sched->lock : NULL;
@@ -418,7 +430,7 @@ int64_t sched_run_some(struct sched *sched, uint32_t switches)
     int64_t slice_end = sched->now_seen + sched->slice;
     while (sched->ready.count > 0 && switches > 0) {
         struct task *task = (struct task *)fair_queue_pop(&sched->ready);
-        bool         sliced = sched->slice && task->flow.flow_class != FLOW_INTERACTIVE;
+        bool         sliced = sched->slice && is_sliced(sched, task->flow);
         switch_in(sched, task);
         after_switch(sched, task);
         if (shared && atomic_load_explicit(&shared->wanted, memory_order_relaxed))

@@ -75,6 +75,8 @@ struct sched {
     void         *now_arg;
     int64_t       now_seen;       /* The clock when the loop last looked. */
     int64_t       slice;          /* sched_set_slice() */
+    uint32_t      last_project;   /* That a task ran for. */
+    int64_t       shared_until;   /* Several projects use the loop. */
     struct task  *running;
     void         *context;        /* Of the loop, while a task runs. */
     struct timer *heap;

@@ -477,8 +477,9 @@ WAITS static void checkpoint_task(void *arg)
     struct disk *disk = arg;
     struct error err = { 0 };
     char         name[2 * DISK_ID_BYTES + 1];
-    int          rc = checkpoint_and_release(disk, true, &err);
 
+    task_set_job(FLOW_JOB_NONE, FLOW_BULK);   /* Whoever began it, writers may soon wait for it. */
+    int rc = checkpoint_and_release(disk, true, &err);
     if (rc && !disk->failed) {
         if (rc != -ENOSPC)   /* The drives have said so. */
             log_warn("disk.checkpoint_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));

@@ -14,7 +14,11 @@ static uint32_t bucket_of(const uint8_t blob[BLOB_ID_BYTES])
 void flight_begin(struct flights *flights, struct flight *flight, struct env *env,
                   const uint8_t blob[BLOB_ID_BYTES], uint32_t block, uint32_t blocks)
 {
-    *flight = (struct flight){.blob = blob, .block = block, .blocks = blocks, .env = env};
+    *flight = (struct flight){.blob = blob,
+                              .block = block,
+                              .blocks = blocks,
+                              .env = env,
+                              .of_job = task_flow().job != FLOW_JOB_NONE};
     pthread_mutex_lock(&flights->lock);
     LIST_INSERT_HEAD(&flights->bucket[bucket_of(blob)], flight, link);
     flights->count++;
@@ -37,7 +41,7 @@ static struct flight *find(const struct flights *flights, const struct env *env,
 {
     for (struct flight *f = LIST_FIRST(&flights->bucket[bucket_of(blob)]); f; f = LIST_NEXT(f, link))
         if (f->block < block + blocks && block < f->block + f->blocks && (!env || f->env == env) &&
-            memcmp(f->blob, blob, BLOB_ID_BYTES) == 0)
+            (!f->of_job || task_flow().job != FLOW_JOB_NONE) && memcmp(f->blob, blob, BLOB_ID_BYTES) == 0)
             return f;
     return NULL;
 }

@@ -19,6 +19,7 @@ struct flight {
     const uint8_t *blob; /* Its ID, borrowed. */
     uint32_t block, blocks;
     struct env *env; /* Its reader's loop, which owns 'ended'. */
+    bool of_job;     /* A job may get only a small share of the drives, so a client does not wait for it. */
     struct waitq ended;
 };
 
