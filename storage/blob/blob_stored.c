@@ -20,11 +20,16 @@ WAITS static int find_place(struct blob_store *store, const struct chunk_id *id,
 {
     int rc = store_in_service(store);
 
-    if (rc == 0)
-        rc = store_check(store, index_get(store, id, ret_place), "reading the index", NULL, 0);
-    if (rc)
-        return rc;
-    *ret_volume = store_volume(store, ret_place->volume);
+    /* Compaction may have removed the volume while the index was read. Only the same answer twice shows damage. */
+    for (uint32_t missing = 0;; missing = ret_place->volume) {
+        if (rc == 0)
+            rc = store_check(store, index_get(store, id, ret_place), "reading the index", NULL, 0);
+        if (rc)
+            return rc;
+        *ret_volume = store_volume(store, ret_place->volume);
+        if (*ret_volume || ret_place->volume == missing)
+            break;
+    }
     if (!*ret_volume || ret_place->bytes < VOLUME_ALIGN || ret_place->bytes > CHUNK_BYTES_MAX + RECORD_HEADER_LARGE ||
         ret_place->position % VOLUME_ALIGN || ret_place->bytes % VOLUME_ALIGN)
         return store_check(store, -E_CORRUPT, "finding the place that the index tells", *ret_volume, ret_place->position);
