@@ -6,7 +6,7 @@
 
 #include "base/mutant.h"
 
-enum { WEIGHT_MAX = 64 };
+enum { WEIGHT_MAX = 64, PASSES_MAX = 8 };
 
 static const uint8_t weights[FLOW_CLASSES] = {
     [FLOW_INTERACTIVE] = WEIGHT_MAX, [FLOW_BULK] = 16, [FLOW_BACKGROUND] = 2, [FLOW_REBUILD] = 8,
@@ -66,6 +66,32 @@ static uint32_t find_slot(struct fair_class *c, uint32_t key)
     return c->slots_used++;
 }
 
+static struct fair_item *find_passable(const struct fair_project *project)
+{
+    struct fair_item *item = project->first;
+
+    do {
+        if (item->passes_left > 0)
+            return item;
+        item = item->next;
+    } while (item != project->first);
+    return NULL;
+}
+
+static void insert_item(struct fair_project *project, struct fair_item *item, bool may_pass)
+{
+    struct fair_item *passed = may_pass ? find_passable(project) : NULL;
+
+    item->next = passed ? passed : project->first;
+    item->prev = item->next->prev;
+    item->prev->next = item->next->prev = item;
+    if (!passed)
+        return;
+    passed->passes_left--;
+    if (passed == project->first)
+        project->first = item;
+}
+
 void fair_queue_push(struct fair_queue *queue, struct fair_item *item, struct flow flow, uint32_t cost)
 {
     assert(flow.flow_class < FLOW_CLASSES && cost > 0);
@@ -77,11 +103,10 @@ void fair_queue_push(struct fair_queue *queue, struct fair_item *item, struct fl
 
     *item = (struct fair_item){
         .next = item, .prev = item, .cost = cost, .flow_class = flow.flow_class, .slot = (uint8_t)slot};
+    item->passes_left = flow.demoted ? 0 : PASSES_MAX;
     queue->count++;
     if (project->first) {
-        item->next = project->first;
-        item->prev = project->first->prev;
-        item->prev->next = item->next->prev = item;
+        insert_item(project, item, flow.demoted);
         return;
     }
     if (!c->waiting)

@@ -1,7 +1,8 @@
 /* base/fair_queue.h - the order in which waiting work gets a core, a drive or a link. No I/O, no clock, no allocation.
  *
  * Start-time fair queuing on two levels. Classes share by weight, and the projects of a class share equally. Items of
- * one project and class keep their order. A class or project that has used less than its share goes first. */
+ * one project and class keep their order, except that demoted ones may pass.
+ * A class or project that has used less than its share goes first. */
 #ifndef BASE_FAIR_QUEUE_H
 #define BASE_FAIR_QUEUE_H
 
@@ -21,6 +22,7 @@ struct fair_item {
     struct fair_item *next, *prev; /* A ring. */
     uint32_t cost;
     uint8_t flow_class, slot;
+    uint8_t passes_left; /* So many demoted items may still go before it. */
 };
 
 /* Virtual times wrap around, and are compared by their difference. */

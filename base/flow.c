@@ -62,6 +62,7 @@ struct flow task_set_job(enum flow_job job, enum flow_class flow_class)
 
     flow.job = (uint8_t)job;
     flow.flow_class = (uint8_t)flow_class;
+    flow.demoted = false;
     return task_set_flow(flow);
 }
 
@@ -74,7 +75,11 @@ struct flow flow_of_request(struct flow flow, uint64_t bytes)
 
 struct flow flow_of_transfer(struct flow flow, uint64_t bytes)
 {
-    return bytes > TRANSFER_SMALL_BYTES ? flow_of_request(flow, bytes) : flow;
+    if (flow.flow_class != FLOW_INTERACTIVE || bytes <= TRANSFER_SMALL_BYTES)
+        return flow;
+    flow.flow_class = FLOW_BULK;
+    flow.demoted = flow.project != 0;
+    return flow;
 }
 
 uint32_t flow_project_key(struct slice project_id)

@@ -6,6 +6,7 @@
 #ifndef BASE_FLOW_H
 #define BASE_FLOW_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/slice.h"
@@ -49,6 +50,8 @@ struct flow {
     uint32_t project;   /* flow_project_key(); 0: the cloud itself. */
     uint8_t flow_class; /* enum flow_class */
     uint8_t job;        /* enum flow_job */
+    bool
+        demoted; /* By flow_of_transfer(). Small requests wait for it, so it passes its project's other bulk work. */
 };
 
 #define FLOW_SYSTEM ((struct flow){0})

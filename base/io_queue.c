@@ -412,15 +412,16 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
         return 0;
     assert(task_sched() == queue->env->sched);
     int64_t arrived = env_now(queue->env);
+    uint32_t *waiting = &queue->waiting[ticket->flow.flow_class];
     /* RPC has judged writes by their size, but the request for a large read is small. */
     if (kind == IO_READ)
         ticket->flow = flow_of_transfer(ticket->flow, bytes);
     if (named_mutant("drive-fifo"))
         ticket->flow = FLOW_SYSTEM;
     note_arrival(queue, ticket, arrived);
-    queue->waiting[ticket->flow.flow_class]++;
+    (*waiting)++;
     int rc = take_room(queue, ticket, arrived);
-    queue->waiting[ticket->flow.flow_class]--;
+    (*waiting)--;
     int64_t now = env_now(queue->env);
     if (rc == 0 && queue->env->dead) {
         give_room(queue, ticket, now);

@@ -23,7 +23,7 @@ static void put_trace_and_flow(struct bytes_writer *w, const struct rpc_header *
     bytes_put_u32le(w, header->flow.project);
     bytes_put_u8(w, header->flow.flow_class);
     bytes_put_u8(w, header->flow.job);
-    bytes_put_u16le(w, 0);
+    bytes_put_u16le(w, header->flow.demoted);
 }
 
 static struct flow flow_after_trace(struct slice trace)
@@ -38,6 +38,7 @@ static struct flow flow_after_trace(struct slice trace)
     flow.project = bytes_u32le(&r);
     flow.flow_class = bytes_u8(&r);
     flow.job = bytes_u8(&r);
+    flow.demoted = bytes_u16le(&r) & 1;
     /* Numbers of a later release. */
     if (flow.flow_class >= FLOW_CLASSES)
         flow.flow_class = FLOW_BULK;

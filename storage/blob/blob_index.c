@@ -109,18 +109,18 @@ int batch_put_checkpoint(struct blob_store *store, struct kv_batch *batch)
 
 WAITS int index_lock(struct blob_store *store)
 {
-    int rc = credit_take(&store->index_lock, 1, TASK_FOREVER);
+    struct flow flow = task_set_flow(FLOW_SYSTEM);   /* Clients' writes wait for the lock. */
+    int         rc = credit_take(&store->index_lock, 1, TASK_FOREVER);
 
     if (rc)
-        return rc;
-    store->index_class = task_flow().flow_class;
-    if (task_flow().job != FLOW_JOB_NONE)   /* Clients' writes wait for the lock. */
-        task_set_class(FLOW_INTERACTIVE);
-    return 0;
+        task_set_flow(flow);
+    else
+        store->index_flow = flow;
+    return rc;
 }
 
 void index_unlock(struct blob_store *store)
 {
-    task_set_class(store->index_class);
+    task_set_flow(store->index_flow);
     credit_give(&store->index_lock, 1);
 }

@@ -96,8 +96,15 @@ void store_volume_remove(struct blob_store *store, struct volume *volume)
         }
 }
 
+static void rolling_begins(struct blob_store *store)
+{
+    store->rolling = true;
+    store->roll_flow = task_set_flow(FLOW_SYSTEM);   /* Every writer waits for it. */
+}
+
 static void rolling_ends(struct blob_store *store)
 {
+    task_set_flow(store->roll_flow);
     store->rolling = false;
     waitq_wake_all(&store->roll_q);
 }
@@ -108,15 +115,13 @@ WAITS int store_roll(struct blob_store *store)
     struct volume       *v;
     int                  rc;
 
-    store->rolling = true;
+    rolling_begins(store);
     header.number = store->volumes ? store->volume[store->volumes - 1]->header.number + 1 : 1;
     memcpy(header.device, store->device->uuid, sizeof header.device);
     header.seed = env_random64(store->env);
     rc = store->active && store->active->allocated > store->active->position ? volume_trim(store->active) : 0;
-    struct flow flow = task_set_flow(FLOW_SYSTEM);   /* Every writer waits for it. */
     if (rc == 0)
         rc = volume_create(store->env, store->dir, &header, &v);
-    task_set_flow(flow);
     if (rc == 0) {
         rc = store_volume_add(store, v);
         if (rc == 0)
@@ -131,7 +136,7 @@ WAITS int store_roll(struct blob_store *store)
 WAITS int store_trim(struct blob_store *store)
 {
     assert(store->active && !store->rolling);
-    store->rolling = true;
+    rolling_begins(store);
     int rc = volume_trim(store->active);
     rolling_ends(store);
     return store_check(store, rc, "trimming a volume", NULL, 0);
@@ -181,7 +186,7 @@ WAITS int store_reserve(struct blob_store *store, const struct volume_record *re
             return 0;
         }
         if (rc == -EAGAIN) {
-            store->rolling = true;
+            rolling_begins(store);
             rc = extend_active(store, bytes, kept);
             rolling_ends(store);
             if (rc == 0)

@@ -49,7 +49,7 @@ struct blob_store {
     bool              rolling;           /* The active volume is being replaced, extended or trimmed. */
     struct waitq      roll_q;
     struct credit     index_lock;        /* Read-then-write of index entries. */
-    uint8_t           index_class;       /* The flow class that the lock's holder had before. */
+    struct flow       index_flow, roll_flow;   /* Of the tasks that hold the lock and 'rolling', to put back. */
     struct credit     space_lock;        /* Compaction and hole punching exclude each other. */
     bool              cannot_punch;      /* The file system does not support it. */
     struct blob_leases pins;

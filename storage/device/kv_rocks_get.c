@@ -129,7 +129,11 @@ WAITS static void run_waiting(struct lookup *first)
     last->next = NULL;
     q->running++;
     call_first(q);
+    struct flow own = task_flow();
+    if (last != first && own.flow_class != FLOW_INTERACTIVE) /* A client's lookup may be among the others. */
+        task_set_flow(FLOW_SYSTEM);
     int rc = io_queue_work(r->kv.env, r->queue, look_on_disk, first);
+    task_set_flow(own);
     q->running--;
     for (struct lookup *l = first; l; l = l->next) {
         q->usual_ns +=

@@ -205,6 +205,7 @@ WAITS static void tend_task(void *arg)
     struct disk_log *log = arg;
     int              rc = 0;
 
+    task_set_flow(FLOW_SYSTEM);
     while (rc == 0 && !log->failed && !log->closing) {
         dlog_applied(log);
         if (mark_wanted(log))

@@ -92,6 +92,20 @@ static void small_requests_go_first(void **state)
     }
 }
 
+static void large_batches_pass_uploads_without_starving_them(void **state)
+{
+    struct stream batch = {.flow = flow_of_transfer((struct flow){.project = 1}, MIB), .cost = MIB};
+
+    (void)state;
+    for (int i = 0; i < 10; i++)
+        add_stream(FLOW_BULK, 1, MIB);
+    push(&batch);
+    assert_ptr_equal(fair_queue_peek(&queue, 1 << FLOW_BULK), &batch.item);
+    serve(UINT64_C(900) * MIB);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(streams[i].served / MIB, 10);
+}
+
 static void more_projects_than_slots(void **state)
 {
     (void)state;
@@ -147,6 +161,7 @@ int main(void)
         cmocka_unit_test_setup(classes_share_by_weight, reset),
         cmocka_unit_test_setup(streams_and_sizes_win_nothing, reset),
         cmocka_unit_test_setup(small_requests_go_first, reset),
+        cmocka_unit_test_setup(large_batches_pass_uploads_without_starving_them, reset),
         cmocka_unit_test_setup(more_projects_than_slots, reset),
         cmocka_unit_test_setup(nothing_is_lost_or_reordered, reset),
     };

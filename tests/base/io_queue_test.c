@@ -348,6 +348,22 @@ static void the_loop_turns_to_small_requests(void **state)
     stop_loads();
 }
 
+static void turns_are_short_among_projects(void **state)
+{
+    struct load a = {.flow.project = 1}, b = {.flow.project = 2};
+
+    (void)state;
+    sched_set_slice(world.env.sched, 200 * NS_PER_US);
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(env_spawn(&world.env, "small", compute, i == 0 ? &a : &b), 0);
+    for (int turn = 0; turn < 100; turn++)
+        sched_run_some(world.env.sched, 128);
+    assert_in_range(a.done, 95, 105);
+    assert_in_range(b.done, 95, 105);
+    sched_set_slice(world.env.sched, 0);
+    stop_loads();
+}
+
 #define ON(drive, test)                                                                                      \
     {                                                                                                        \
 #test " on " #drive, test, set_up, tear_down, &(drive)                                               \
@@ -356,10 +372,11 @@ static void the_loop_turns_to_small_requests(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ON(hard_disk, commits_beside_uploads),   ON(nvme, commits_beside_uploads),
-        ON(caching_ssd, commits_beside_uploads), ON(network_drive, commits_beside_uploads),
-        ON(hard_disk, shares_of_a_drive),        ON(caching_ssd, pieces_move_the_same_bytes),
-        ON(nvme, projects_share_a_budget),       ON(nvme, the_loop_turns_to_small_requests),
+        ON(hard_disk, commits_beside_uploads),      ON(nvme, commits_beside_uploads),
+        ON(caching_ssd, commits_beside_uploads),    ON(network_drive, commits_beside_uploads),
+        ON(hard_disk, shares_of_a_drive),           ON(caching_ssd, pieces_move_the_same_bytes),
+        ON(nvme, projects_share_a_budget),          ON(nvme, turns_are_short_among_projects),
+        ON(nvme, the_loop_turns_to_small_requests),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -46,7 +46,8 @@ WAITS static void ahead_task(void *arg)
     struct disk  *disk = a->disk;
     struct arena  arena;
 
-    task_set_job(FLOW_JOB_NONE, FLOW_BULK);   /* A client's read may wait for it. */
+    task_set_job(FLOW_JOB_NONE, FLOW_INTERACTIVE);   /* A client's read may wait for it. */
+    task_set_flow(flow_of_transfer(task_flow(), AHEAD_MAX * BLOCK_BYTES));
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     while (a->first < a->end && !disk->failed && !disk->stopping) {
         uint32_t         n = a->end - a->first < AHEAD_MAX ? (uint32_t)(a->end - a->first) : AHEAD_MAX, count;

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "proto/storage.pb-c.h"
 #include "storage/disk_log/disk_log.h"
 #include "tests/storage/env_posix.h"
@@ -150,6 +151,61 @@ CASE(disk_log__batches_are_read_back)
         reopen(w);
     }
     device_close(w->device);
+}
+
+struct mixed {
+    struct world     *w;
+    uint32_t          begun;
+    struct wait_group done;
+};
+
+/* Disks 1 to 6 are of one project, and disk 7 of another. */
+WAITS static void append_in_crowd(void *arg)
+{
+    struct mixed *c = arg;
+    uint32_t      disk = ++c->begun;
+
+    task_set_flow((struct flow) { .project = disk == 7 ? 2 : 1 });
+    assert_int_equal(append(c->w, disk, 1, 1, 2, 0, FLOW_SMALL_BYTES), 0);
+    wait_group_done(&c->done);
+}
+
+/* So that the drive's speed, which sets a project's share, is the same everywhere. */
+static int64_t frozen_at;
+
+static int64_t frozen_clock(struct env *env)
+{
+    (void)env;
+    return frozen_at;
+}
+
+CASE(disk_log__projects_share_a_commit)
+{
+    static struct env_ops ops;
+    struct mixed          c = { .w = arg };
+
+    frozen_at = env_now(&c.w->t->env) + 3600 * NS_PER_S;
+    ops = *c.w->t->env.ops;
+    ops.now = frozen_clock;
+    c.w->t->env.ops = &ops;
+    c.w->segment_bytes = 8 * SEGMENT;
+    reopen(c.w);
+    for (uint32_t disk = 1; disk <= 7; disk++) {
+        task_set_flow((struct flow) { .project = disk == 7 ? 2 : 1 });
+        open_disk(c.w, disk, 1);
+        assert_int_equal(append(c.w, disk, 1, 0, 1, 0, 100), 0);
+    }
+    task_set_flow((struct flow) { .project = 1 });
+    int64_t commits = counter_value("disk_log_commits");
+    wait_group_add(&c.done, 7);
+    for (int i = 0; i < 7; i++)
+        assert_int_equal(env_spawn(&c.w->t->env, "writer", append_in_crowd, &c), 0);
+    wait_group_wait_shielded(&c.done);
+    /* One batch fills a share, and that of the second project needs no commit of its own. */
+    assert_int_equal(counter_value("disk_log_commits") - commits, 6);
+    for (uint32_t disk = 1; disk <= 7; disk++)
+        assert_int_equal(check(c.w, disk, 1, 0, NULL), 2);
+    device_close(c.w->device);
 }
 
 CASE(disk_log__epochs_fence_also_after_a_restart)
@@ -747,6 +803,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(disk_log__batches_are_read_back),
+        cmocka_unit_test(disk_log__projects_share_a_commit),
         cmocka_unit_test(disk_log__epochs_fence_also_after_a_restart),
         cmocka_unit_test(disk_log__only_what_follows_is_taken),
         cmocka_unit_test(disk_log__batches_on_their_way_share_a_sync),

@@ -183,6 +183,21 @@ static void the_wait_for_a_hung_read_ends(struct host *h)
     flight_end(&s->flights, &flight);
 }
 
+static void a_client_does_not_wait_for_a_job(struct host *h)
+{
+    int64_t waits = counter_value("disk_cache_waits");
+    struct piece piece;
+    struct flight flight;
+
+    empty_cache(h);
+    struct flow client = task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
+    pretend_to_fetch(h->image.disk, &piece, &flight);
+    task_set_flow(client);
+    model_check(&h->image, 0, BLOCK_BYTES);
+    assert_int_equal(counter_value("disk_cache_waits"), waits);
+    flight_end(&h->image.f->service->flights, &flight);
+}
+
 static void only_its_clone_sees_a_write(struct host *h)
 {
     struct model writer = h->guest[0].m;
@@ -244,6 +259,7 @@ static void replicated(struct disk_cluster *f)
     large_reads_of_own_blocks_are_not_kept(&h);
     one_waiter_takes_over_a_failed_read(&h);
     the_wait_for_a_hung_read_ends(&h);
+    a_client_does_not_wait_for_a_job(&h);
     only_its_clone_sees_a_write(&h);
     host_end(&h);
 }
