@@ -105,22 +105,15 @@ static struct net_port *port_of(const struct piece *piece)
     return &piece->packet->net->port[piece->sent ? piece->packet->to : piece->packet->from];
 }
 
-static struct fair_queue **queue_of(const struct piece *piece)
+static struct net_direction *direction_of(const struct piece *piece)
 {
     return piece->sent ? &port_of(piece)->in : &port_of(piece)->out;
 }
 
 static void on_piece_passed(void *arg);
 
-static void pass_next_piece(struct fair_queue **queue)
+static void pass_piece(struct piece *piece)
 {
-    struct piece *piece = (struct piece *)fair_queue_pop(*queue);
-
-    if (!piece) {
-        free(*queue);
-        *queue = NULL;
-        return;
-    }
     struct packet *p = piece->packet;
     uint64_t       rate = port_of(piece)->bytes_per_s;
 
@@ -129,17 +122,29 @@ static void pass_next_piece(struct fair_queue **queue)
     sim_after(p->net->sim, rate && !p->expired ? (int64_t)((uint64_t)piece->bytes * NS_PER_S / rate) : 0, on_piece_passed, piece);
 }
 
+static void pass_next_piece(struct net_direction *direction)
+{
+    if (direction->waiting && direction->waiting->count > 0) {
+        pass_piece((struct piece *)fair_queue_pop(direction->waiting));
+        return;
+    }
+    free(direction->waiting);
+    *direction = (struct net_direction) { 0 };
+}
+
 static void queue_piece(struct piece *piece)
 {
-    struct fair_queue **queue = queue_of(piece);
-    bool                idle = !*queue;
+    struct net_direction *direction = direction_of(piece);
 
-    if (idle)
-        *queue = calloc(1, sizeof **queue);
-    assert(*queue);
-    fair_queue_push(*queue, &piece->turn, piece->packet->flow, piece->bytes);
-    if (idle)
-        pass_next_piece(queue);
+    if (!direction->busy) {
+        direction->busy = true;
+        pass_piece(piece);
+        return;
+    }
+    if (!direction->waiting)
+        direction->waiting = calloc(1, sizeof *direction->waiting);
+    assert(direction->waiting);
+    fair_queue_push(direction->waiting, &piece->turn, piece->packet->flow, piece->bytes);
 }
 
 static void on_piece_passed(void *arg)
@@ -147,7 +152,7 @@ static void on_piece_passed(void *arg)
     struct piece  *piece = arg;
     struct packet *p = piece->packet;
 
-    pass_next_piece(queue_of(piece));
+    pass_next_piece(direction_of(piece));
     if (!piece->sent) {
         piece->sent = true;
         queue_piece(piece);

@@ -10,13 +10,18 @@ enum { NET_NODES_MAX = 64 };
 
 struct net_sim;
 
+struct net_direction {           /* Of a link. */
+    bool               busy;
+    struct fair_queue *waiting;  /* NULL until something has to wait. */
+};
+
 struct net_port {                /* One node's access to the network. */
     struct net_sim *net;
     uint32_t        node;        /* 1..NET_NODES_MAX - 1 */
     struct rpc     *rpc;         /* NULL: the node is down. */
     uint64_t        life;        /* Counts restarts. */
     uint64_t        bytes_per_s; /* Of its link, in each direction; 0: no limit. */
-    struct fair_queue *out, *in; /* What waits for each direction of its link. NULL while that is idle. */
+    struct net_direction out, in;
     uint64_t        payload_in;  /* Bytes of payload that were sent to it. */
     bool            loses_payloads;   /* Only frames without a payload reach it, as with a wrong MTU. */
 };
