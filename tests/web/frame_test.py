@@ -6,7 +6,7 @@ from browser import BACKUP_TABS, NARROW, WIDE
 from harness import awkward, check, main
 
 ADMIN_PAGES = {'users', 'groups', 'projects', 'roles', 'quotas', 'flavors', 'volume-types', 'image-properties',
-               'cluster', 'machines', 'drives', 'repair', 'charts', 'usage'}
+               'cluster', 'machines', 'drives', 'repair', 'top', 'charts', 'usage'}
 
 
 def pages(browser):

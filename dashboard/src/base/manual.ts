@@ -38,6 +38,7 @@ const places: Record<string, string> = {
     drives: 'operations/drives.html',
     repair: 'operations/rebalance.html',
     charts: 'operations/history.html',
+    top: 'operations/top.html',
     activity: 'operations/activity.html',
     usage: 'dashboard.html#cluster',
     alerts: 'operations/alerts.html',
