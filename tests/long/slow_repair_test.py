@@ -2,7 +2,8 @@
 """Repair finishes behind a slow link, and health names a repair that gets no data through.
 
 Method: a machine misses some writes, and returns behind a link that is limited or that loses large packets.
-The kernel counts the bytes on that link. Arguments pick cases: slow_link takes 4 minutes, and wrong_mtu 8."""
+The kernel counts the bytes on that link. Arguments pick cases: slow_link takes 4 minutes, small_objects 1,
+and wrong_mtu 8."""
 import json
 import time
 
@@ -19,10 +20,10 @@ def bytes_to(machine):
     return json.loads(run('ip', '-s', '-j', 'link', 'show', machine.link))[0]['stats64']['tx']['bytes']
 
 
-def miss_writes(rack, container, count, mib):
+def miss_writes(rack, container, count, kib):
     """Returns the objects that the last machine lacks. Repair is left paused."""
     a, _, c = rack.machines
-    objects = {f'/{container}/{i}': payload(f'{container}{i}', MIB) * mib for i in range(count)}
+    objects = {f'/{container}/{i}': payload(f'{container}{i}', 1024) * kib for i in range(count)}
     check(a.client().call('PUT', '/' + container)[0] == 201)
     a.command('repair', 'pause')
     c.kill()
@@ -39,10 +40,9 @@ def copied(rack):
     return sum(m.counter('mend_fragments_copied') for m in rack.machines[:2])
 
 
-def slow_link(rack):
-    """objects that take minutes to cross a link cross it once"""
+def repair_over_slow_link(rack, container, count, kib):
     a, _, c = rack.machines
-    objects = miss_writes(rack, 'slow', 5, 60)
+    objects = miss_writes(rack, container, count, kib)
     needed, before, began = sum(map(len, objects.values())), bytes_to(c), time.monotonic()
     run('tc', *f'qdisc replace dev {c.link} root tbf rate {LINK_BITS_PER_S} burst 128k latency 5ms'.split())
     a.command('repair', 'resume')
@@ -61,10 +61,20 @@ def slow_link(rack):
         check(client.call('GET', path)[2] == data, path)
 
 
+def slow_link(rack):
+    """objects that take minutes to cross a link cross it once"""
+    repair_over_slow_link(rack, 'slow', 5, 60 * 1024)
+
+
+def small_objects(rack):
+    """look-ups and claims add little to the bytes of small objects"""
+    repair_over_slow_link(rack, 'small', 1000, 64)
+
+
 def wrong_mtu(rack):
     """health names a repair whose packets are lost, until the link is mended"""
     a, _, c = rack.machines
-    miss_writes(rack, 'mtu', 2, 8)
+    miss_writes(rack, 'mtu', 2, 8 * 1024)
     for port in 'sport', 'dport':
         run('nft', f'add rule bridge faults loss ip daddr {c.address} tcp {port} 6200 meta length > 1400 drop')
     a.command('repair', 'resume')
@@ -77,7 +87,7 @@ def wrong_mtu(rack):
 enclose()
 report = Report()
 with Rack(drives=1, policies='replicated-3', drive_mib=1000, logs='slow_repair') as machines:
-    for case in picked(slow_link, wrong_mtu):
+    for case in picked(slow_link, small_objects, wrong_mtu):
         with report.test(case.__doc__):
             case(machines)
 report.exit()
