@@ -4,23 +4,16 @@
 #include "base/flow_usage.h"
 #include "base/http/http.h"
 #include "base/http/subject.h"
-
-/* Empty for an account of no project. */
-static struct slice find_project(struct slice account)
-{
-    struct slice prefix = slice_cut(&account, '_');
-
-    return slice_is(prefix, "AUTH") || slice_is(prefix, "SERVICE") ? account : SLICE_NONE;
-}
+#include "proxy/object/bucket_flow.h"
 
 void subject_charge_bucket(struct env *env, struct slice account, struct slice bucket)
 {
-    task_charge_subject(env, find_project(account), FLOW_SUBJECT_BUCKET, bucket);
+    task_charge_subject(env, account_project_id(account), FLOW_SUBJECT_BUCKET, bucket);
 }
 
 void subject_set_account(struct http_request *rq, struct slice account)
 {
-    struct slice project = find_project(account);
+    struct slice project = account_project_id(account);
 
     http_subject_set(rq,
                      (struct http_subject){.project = project.size ? arena_str(&rq->arena, project) : ""});

@@ -121,7 +121,7 @@ struct bucket_verified {
     uint32_t suspect_count;
     bool all_suspect; /* It has more of those. */
 };
-/* One step of a verification, at a limited rate: reads all snapshots and pages, and for some minutes the chunks from the
+/* One step of a verification: reads all snapshots and pages, and for some minutes the chunks from the
  * record's 'check_from' on. Damage is a result, and no error. After an error, '*ret' holds all the same unless its
  * 'damaged' is NULL. The progress stops before an object that cannot be read, unless the record has a 'check_failure'
  * already. */

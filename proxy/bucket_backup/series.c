@@ -9,7 +9,6 @@
 #include "base/task_each.h"
 #include "control/recovery_key.h"
 #include "identity/aws_signature.h"
-#include "proxy/target/verification.h"
 
 #define MAGIC "RSBUCKT1"
 

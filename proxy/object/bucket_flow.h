@@ -2,15 +2,20 @@
 #ifndef PROXY_OBJECT_BUCKET_FLOW_H
 #define PROXY_OBJECT_BUCKET_FLOW_H
 
-#include <string.h>
-
 #include "base/flow_usage.h"
 
-/* An account's name is a prefix such as "AUTH_", and then the project's ID. Returns the task's former flow. */
+/* Empty for an account of no project. */
+static inline struct slice account_project_id(struct slice account)
+{
+    struct slice prefix = slice_cut(&account, '_');
+
+    return slice_is(prefix, "AUTH") || slice_is(prefix, "SERVICE") ? account : SLICE_NONE;
+}
+
+/* Returns the task's former flow. */
 static inline struct flow task_set_bucket(struct env *env, struct slice account, struct slice bucket)
 {
-    const uint8_t *mark = account.size ? memchr(account.data, '_', account.size) : NULL;
-    struct slice project = mark ? slice_from(account, (size_t)(mark - account.data) + 1) : account;
+    struct slice project = account_project_id(account);
 
     return task_set_flow(flow_for_subject(env, task_flow(), project, FLOW_SUBJECT_BUCKET, bucket));
 }

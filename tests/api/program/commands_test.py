@@ -64,7 +64,7 @@ def test_durations(cloud):
 
 def test_words(cloud):
     until('repair is idle', lambda: ' idle ' in on(cloud, 'repair'))
-    check(on(cloud, 'repair').startswith('Repair is on. Each drive repairs up to 64.0 MiB/s.\n'))
+    check(on(cloud, 'repair').startswith('Repair is on. It has no rate limit.\n'))
     check(on(cloud, 'scrub').startswith('Scrub is on. Each drive is verified every 30 days.\n'))
     for what in 'repair', 'ring':
         set_limit(cloud, what, 'none', LIMITS[what][1])
