@@ -8,6 +8,7 @@
 
 #include "base/backoff.h"
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/http/exchange.h"
 #include "base/mutant.h"
 #include "base/record.h"
@@ -26,7 +27,8 @@ enum {
     RETRY_COST = 5,
     SKEW_MAX_S = 4 * 60,         /* A refusal by a clock further off than this is put down to that. */
     HASH_INLINE_MAX = 32 * 1024, /* Larger bodies are hashed by a worker. */
-    PIECES_PER_S = 16,           /* Under a bandwidth limit. */
+    BACKGROUND_BYTES_PER_S = 32 * 1024 * 1024,
+    PIECES_PER_S = 16, /* Under a bandwidth limit. */
     ERROR_BODY_MAX = 1024 * 1024
 };
 
@@ -190,11 +192,19 @@ WAITS static int prepare(struct target_client *client, struct error *err)
 
 /* --- Bodies. --- */
 
-/* Books the link for these bytes, and waits for their turn. */
-WAITS static int throttle(const struct target_client *client, _Atomic int64_t *free_at, size_t size)
+/* Only a sender can put small requests first, and a target is not ours. So a background download must leave room on
+ * the inbound link. 0: no limit. */
+static uint64_t choose_download_rate(const struct target_client *client)
 {
-    uint64_t rate = client->settings.record.bytes_per_s;
+    if (client->settings.record.bytes_per_s)
+        return client->settings.record.bytes_per_s;
+    return task_flow().flow_class == FLOW_BACKGROUND ? BACKGROUND_BYTES_PER_S : 0;
+}
 
+/* Books the link for these bytes, and waits for their turn. */
+WAITS static int throttle(const struct target_client *client, _Atomic int64_t *free_at, uint64_t rate,
+                          size_t size)
+{
     if (rate == 0)
         return 0;
     int64_t cost = (int64_t)((double)size * NS_PER_S / (double)rate), now = env_now(client->env);
@@ -221,7 +231,8 @@ WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struc
     if (piece && ret_bytes->size > piece)
         ret_bytes->size = piece;
     counter_add(target_sent_bytes, ret_bytes->size);
-    return throttle(a->client, &a->client->link->send_free_at, ret_bytes->size);
+    return throttle(a->client, &a->client->link->send_free_at, a->client->settings.record.bytes_per_s,
+                    ret_bytes->size);
 }
 
 static int note_head(struct attempt *a)
@@ -241,7 +252,8 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 
     counter_add(target_received_bytes, bytes.size);
     if (rc == 0)
-        rc = throttle(a->client, &a->client->link->receive_free_at, bytes.size);
+        rc = throttle(a->client, &a->client->link->receive_free_at, choose_download_rate(a->client),
+                      bytes.size);
     if (rc)
         return rc;
     if (success && call->sink) {

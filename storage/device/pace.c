@@ -210,8 +210,7 @@ static struct pace *pace_get(struct paces *paces, uint16_t device)
     return &(*page)[device % PAGE];
 }
 
-/* Background work and rebuilds wait for their share, so their latency says nothing about a device. */
-static bool is_yielding(void)
+bool pace_task_yields(void)
 {
     enum flow_class flow_class = task_flow().flow_class;
 
@@ -220,7 +219,7 @@ static bool is_yielding(void)
 
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now)
 {
-    struct pace *p = is_yielding() ? NULL : pace_get(paces, device);
+    struct pace *p = pace_task_yields() ? NULL : pace_get(paces, device);
 
     if (p) {
         int64_t *tail = &p->tail[kind];
@@ -262,9 +261,9 @@ int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *
         hard_disk = pace_hard_disk(paces, devices[__builtin_ctz(asked)]);
 
     int64_t ns = PACE_HEDGE_TIMES * paces->usual[hard_disk][kind];
-    if (paces->budget[is_yielding()] < PACE_HEDGE_BURST * CREDIT)
-        paces->budget[is_yielding()] += PACE_HEDGE_PERCENT;
-    if (is_yielding() && ns < PACE_HEDGE_YIELDING_MS * NS_PER_MS)
+    if (paces->budget[pace_task_yields()] < PACE_HEDGE_BURST * CREDIT)
+        paces->budget[pace_task_yields()] += PACE_HEDGE_PERCENT;
+    if (pace_task_yields() && ns < PACE_HEDGE_YIELDING_MS * NS_PER_MS)
         return PACE_HEDGE_YIELDING_MS * NS_PER_MS;
     if (ns == 0)
         return PACE_HEDGE_FIRST_MS * NS_PER_MS;
@@ -273,11 +272,11 @@ int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *
 
 bool pace_may_hedge(struct paces *paces)
 {
-    if (paces->budget[is_yielding()] < CREDIT) {
+    if (paces->budget[pace_task_yields()] < CREDIT) {
         counter_inc(pace_hedges_refused);
         return false;
     }
-    paces->budget[is_yielding()] -= CREDIT;
+    paces->budget[pace_task_yields()] -= CREDIT;
     counter_inc(pace_hedges);
     return true;
 }

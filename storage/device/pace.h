@@ -40,6 +40,8 @@ struct paces *paces_unref(struct paces *paces);      /* Accepts NULL; returns NU
 /* Until this is called, or with NULL, no device is a hard disk. */
 void paces_classify(struct paces *paces, bool (*hard_disk)(void *ctx, uint16_t device), void *ctx);
 bool pace_hard_disk(const struct paces *paces, uint16_t device);
+/* Is the calling task background work or a rebuild? Those wait for their share, so their latency says nothing about a device. */
+bool pace_task_yields(void);
 
 /* A device answered after 'ns', or was given up when patience was over. 'now': env_now(), which callers have at hand. */
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now);

@@ -140,7 +140,7 @@ static void note_silent(struct reading *r)
         if (!(r->open >> i & 1))
             continue;
         pace_late(r->target->client->paces, r->target->device[i], PACE_ROW_READ, r->now);
-        if (r->now - r->sent_at[i] >= ROW_HEDGE_MS * NS_PER_MS)
+        if (r->now - r->sent_at[i] >= ROW_HEDGE_MS * NS_PER_MS && !pace_task_yields())
             row_target_failed(r->target, i);   /* Others are asked first for a while. */
     }
 }

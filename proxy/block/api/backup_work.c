@@ -472,7 +472,7 @@ static void set_flow(const struct backup_job *j)
         task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
         volume = j->b->restore_volume_id;
     } else if (backup_job_of(j->b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY) {
-        task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
+        task_set_job(FLOW_JOB_VERIFICATION, FLOW_BULK);   /* A user has asked for it. */
     } else {
         task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     }

@@ -5,9 +5,11 @@
 #include <stdlib.h>
 
 #include "base/env_kernel.h"
+#include "base/flow.h"
 #include "base/http/exchange.h"
 #include "proxy/object/crypt_keys.h"
 #include "proxy/target/private.h"
+#include "proxy/target/registry.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
@@ -263,6 +265,25 @@ WAITS static void an_open_client_follows_the_limit_and_the_removal(struct fixtur
     assert_int_equal(target_delete(f->client, "k", NULL), -E_GONE);
 }
 
+static bool has_booked_downloads(const struct fixture *f)
+{
+    for (uint32_t i = 0; i < TARGETS_MAX; i++)
+        if (f->targets->slots[i].link.receive_free_at)
+            return true;
+    return false;
+}
+
+WAITS static void only_background_downloads_have_a_default_limit(struct fixture *f)
+{
+    assert_int_equal(target_list(f->client, "", true, note_entry, f, NULL), 0);
+    assert_false(has_booked_downloads(f));
+    f->listed = 0;
+    struct flow former = task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
+    assert_int_equal(target_list(f->client, "", true, note_entry, f, NULL), 0);
+    task_set_flow(former);
+    assert_true(has_booked_downloads(f));
+}
+
 WAITS static void a_bucket_belongs_to_the_first_project(struct fixture *f)
 {
     assert_int_equal(target_claim_bucket(f->targets, "far", "p3", "b", NULL), -ENOENT);
@@ -335,6 +356,7 @@ int main(void)
         IN_LOOP(an_object_may_appear_while_it_is_looked_for),
         IN_LOOP(a_listing_goes_through_its_pages),
         IN_LOOP(an_open_client_follows_the_limit_and_the_removal),
+        IN_LOOP(only_background_downloads_have_a_default_limit),
         IN_LOOP(a_bucket_belongs_to_the_first_project),
         IN_LOOP(targets_with_one_endpoint_share_its_buckets),
         cmocka_unit_test(a_name_may_not_lead_to_this_machine_or_its_link),
