@@ -1,4 +1,4 @@
-/* base/task_private.h - what task.c lends to task_sync.c, task_visit.c and flow.c. Nobody else includes this. */
+/* base/task_private.h - what task.c lends to task_sync.c, task_visit.c, flow.c and progress.c. Nobody else includes this. */
 #ifndef BASE_TASK_PRIVATE_H
 #define BASE_TASK_PRIVATE_H
 
@@ -61,6 +61,7 @@ struct task {
     void *fiber;
 #endif
     struct flow        flow;
+    uint64_t           progress;     /* Its ticket in progress.c; 0: none. */
     char               trace[TASK_TRACE_MAX];
 };
 
