@@ -14,7 +14,6 @@
 #include "storage/device/mutant.h"
 
 enum {
-    BODY_READER_MS = 120000,
     BODY_CACHED_MAX = 32 * 1024 * 1024,         /* A larger object would push many others out of the cache. */
     BODY_WINDOW = 512,                          /* Extents of one reader: 32 GiB, or 512 small parts. */
     BODY_TABLE_ARENA = 64 * 1024 * 1024         /* A table of UPLOAD_TABLE_BYTES_MAX unpacked, and its extents. */
@@ -100,17 +99,15 @@ int object_parts(struct object_service *s, const struct object *o, int64_t deadl
 
 /* --- Streaming. --- */
 
-/* A reader lives for a while only, so that the whole may take hours (a slow client) but no device's silence may. */
+/* Opens a reader for the next window of extents. */
 WAITS static int body_renew(struct object_body *body, struct error *err)
 {
     struct object_service *s = body->service;
-    int64_t                now = env_now(s->options.env), deadline = now + BODY_READER_MS * NS_PER_MS;
     uint64_t               start = 0, end;
     size_t                 first = 0, count = 0;
 
     if (body->reader)
         body->reader = blob_reader_free(body->reader);
-    body->renew = now + BODY_READER_MS / 2 * NS_PER_MS;
     while (first < body->extent_count && start + body->extents[first]->size <= body->at)
         start += body->extents[first++]->size;
     for (end = start; first + count < body->extent_count && count < BODY_WINDOW && end < body->end; count++)
@@ -122,7 +119,7 @@ WAITS static int body_renew(struct object_body *body, struct error *err)
     body->window_end = end;
     task_set_flow(flow_of_request(task_flow(), end - body->at));
     int rc = blob_reader_new(s->options.blobs, body->extents + first, count, body->at - start, end - body->at,
-                             deadline < body->deadline ? deadline : body->deadline, &body->reader, err);
+                             body->deadline, &body->reader, err);
     if (rc == 0 && body->object && body->object->cacheable && body->object->size <= BODY_CACHED_MAX)
         blob_reader_use_cache(body->reader);
     return rc;
@@ -263,8 +260,7 @@ WAITS static int stored_next(void *ctx, struct slice *ret_bytes, struct error *e
     }
     body->part.buf = buf_unref(body->part.buf);
     body->part.size = 0;
-    if (body->at < body->end &&
-        (body->at >= body->window_end || env_now(body->service->options.env) > body->renew)) {
+    if (body->at < body->end && body->at >= body->window_end) {
         rc = body_renew(body, err);
         if (rc)
             return rc;

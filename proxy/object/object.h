@@ -273,7 +273,7 @@ struct object_body {
     struct blob_reader    *reader;
     struct unseal         *unseal;     /* Of encrypted bytes. */
     uint64_t               at, end, window_end;   /* In the stored bytes. */
-    int64_t                deadline, renew;
+    int64_t                deadline;
     struct slice           inline_rest;
     struct buf_part        part;
     struct arena           table;      /* Of a multipart object: its part table. */

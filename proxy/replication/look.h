@@ -10,7 +10,6 @@
 
 enum {
     LOOK_STEP_MS = 20000,
-    LOOK_BODY_S = 24 * 3600,
     LOOK_SMALL_BYTES = 256 * 1024, /* More needs one of the few places for streams. */
     LOOK_HEADERS_MAX = 128,
     CLOCKS_APART_S = 60,

@@ -1,6 +1,7 @@
 /* The requests of a look; see look.h. */
 #include "proxy/object/manifest.h"
 #include "proxy/replication/look.h"
+#include "storage/blob/blob_lifetime.h"
 
 const char *replication_project(struct slice account, struct arena *arena)
 {
@@ -102,8 +103,8 @@ WAITS static int next_bytes(void *ctx, uint64_t offset, struct slice *ret_bytes,
     if (!request->open || offset != request->at) {
         object_body_close(&request->body);
         rc = object_body_open(look->objects, request->object, request->first + offset,
-                              request->call.size - offset, env_now(look->env) + LOOK_BODY_S * NS_PER_S,
-                              &request->body, err);
+                              request->call.size - offset,
+                              env_now(look->env) + BLOB_TRANSFER_MAX_S * NS_PER_S, &request->body, err);
         request->open = rc == 0;
     }
     if (rc == 0)

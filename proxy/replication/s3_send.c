@@ -9,6 +9,7 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
 #include "proxy/replication/look.h"
+#include "storage/blob/blob_lifetime.h"
 
 #define SINGLE_PUT_MAX (UINT64_C(5) << 30)
 #define SSE "x-amz-server-side-encryption"
@@ -111,7 +112,7 @@ WAITS static int open_content(struct sending *s)
 {
     struct look *look = s->look;
     struct object *object = &s->copy->object;
-    int64_t deadline = env_now(look->env) + LOOK_BODY_S * NS_PER_S;
+    int64_t deadline = env_now(look->env) + BLOB_TRANSFER_MAX_S * NS_PER_S;
     bool link = symlink_of(s->meta).target.size > 0;
     struct slice where;
 
@@ -146,7 +147,7 @@ WAITS static int read_content(struct sending *s, uint64_t offset, uint64_t size,
     if (s->manifest.kind != MANIFEST_NONE)
         return blame_segments(s, manifest_send(&s->manifest, offset, size, look_append, &buffer, &look->err));
     return object_send(look->objects, &s->copy->object, offset, size,
-                       env_now(look->env) + LOOK_BODY_S * NS_PER_S, look_append, &buffer, &look->err);
+                       env_now(look->env) + BLOB_TRANSFER_MAX_S * NS_PER_S, look_append, &buffer, &look->err);
 }
 
 /* --- Headers --- */

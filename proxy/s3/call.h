@@ -16,10 +16,10 @@
 #include "proxy/aws/code.h"
 #include "proxy/s3/guard.h"
 #include "proxy/s3/s3.h"
+#include "storage/blob/blob_lifetime.h"
 
 enum {
     S3_TIMEOUT_MS = 20000,               /* For one step on the rows. */
-    S3_BODY_TIMEOUT_S = 24 * 3600,       /* For the bytes of one object: a slow client may take long. */
     S3_STALE_ATTEMPTS_MAX = 100,
     S3_HEADERS_MAX = 8,
     S3_EXTRA_MAX = 4,                    /* Elements of an error document beyond the usual ones. */
@@ -99,7 +99,7 @@ static inline int64_t s3_deadline(const struct s3_call *c)
 }
 static inline int64_t s3_body_deadline(const struct s3_call *c)
 {
-    return env_now(c->rq->env) + S3_BODY_TIMEOUT_S * NS_PER_S;
+    return env_now(c->rq->env) + BLOB_TRANSFER_MAX_S * NS_PER_S;
 }
 static inline struct slice s3_pb(ProtobufCBinaryData d) { return slice_of(d.data, d.len); }
 static inline struct slice s3_header(const struct s3_call *c, const char *name) { return http_header(c->rq, name); }

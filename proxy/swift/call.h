@@ -11,10 +11,10 @@
 #include "proxy/object/symlink.h"
 #include "proxy/swift/acl.h"
 #include "proxy/swift/swift.h"
+#include "storage/blob/blob_lifetime.h"
 
 enum {
     SWIFT_TIMEOUT_MS = 20000,          /* For one step on the rows. */
-    SWIFT_BODY_TIMEOUT_S = 24 * 3600,  /* For the bytes of one object: a slow client may take long. */
     STALE_ATTEMPTS_MAX = 100,
     HEADER_VALUE_MAX = 8192,
     MANIFEST_BYTES_MAX = 8 * 1024 * 1024, MANIFEST_SEGMENTS_MAX = 1000, MANIFEST_INLINE_SEGMENTS_MAX = 10000,
@@ -59,7 +59,7 @@ static inline int64_t call_deadline(struct call *c)
 }
 static inline int64_t call_body_deadline(struct call *c)
 {
-    return env_now(c->rq->env) + SWIFT_BODY_TIMEOUT_S * NS_PER_S;
+    return env_now(c->rq->env) + BLOB_TRANSFER_MAX_S * NS_PER_S;
 }
 
 /* --- Replies (reply.c). --- */

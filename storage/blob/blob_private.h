@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "proto/blob.pb-c.h"
 #include "storage/blob/blob.h"
+#include "storage/blob/blob_delay.h"
 #include "storage/blob/blob_promise.h"
 #include "storage/blob/ec.h"
 #include "storage/device/pace.h"
@@ -32,6 +33,7 @@ struct blob_client {
     struct blob_alive     *alive;        /* All its writers. */
     struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
+    struct blob_delays     delays;
     int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
     uint32_t               readers_waiting;   /* For devices. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];

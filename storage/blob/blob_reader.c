@@ -19,6 +19,7 @@
 #include "base/budget.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
 #include "storage/blob/blob_ready.h"
@@ -35,6 +36,8 @@ COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all 
 
 enum {
     SEGMENTS_AHEAD = 32,
+    PATIENCE_S = 120,                /* For one segment, besides blob_extra_time(). */
+    LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
     AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
     HANDOFFS_FIRST = 4,              /* Per fragment, after its usual places. The others come last. */
@@ -68,6 +71,7 @@ struct segment_read {
     bool              poor;                    /* A hedge was due, and the budget spent. */
     uint32_t          late;                    /* Fragments whose device kept us waiting. */
     uint16_t          device[POLICY_FRAGMENTS_MAX];    /* Asked last. */
+    uint32_t          node[POLICY_FRAGMENTS_MAX];      /* Of that device. */
     int64_t           sent_at[POLICY_FRAGMENTS_MAX];   /* The last call for each fragment. */
     int               worst;                   /* The most telling error so far. */
     bool              hope;                    /* A device that did not tell may have what is missing. */
@@ -85,7 +89,7 @@ struct blob_reader {
     uint64_t             left;        /* Bytes not yet asked for. */
     size_t               at;
     int64_t              deadline;
-    int64_t              hedge_delay;
+    int64_t              hedge_delay, patience;
     struct segment_read *ahead[SEGMENTS_AHEAD];   /* Ring. */
     uint32_t             first, flights;
     size_t               window;      /* Bytes in flight. */
@@ -216,6 +220,8 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     s->flying |= UINT32_C(1) << fragment;
     s->sent_at[fragment] = env_now(r->client->env);
     s->device[fragment] = at;
+    s->node[fragment] = device->node;
+    s->fan.deadline = blob_call_deadline(r->client, r->deadline);
     rpc_fan_send(&s->fan, s->generation << GENERATION_SHIFT | (uint32_t)at << DEVICE_SHIFT | fragment, device->node, METHOD_BLOB_READ,
                  ring_epoch(ring), message);
     rpc_message_unref(message);
@@ -386,6 +392,12 @@ static int flatten(const struct rpc_message *message, uint32_t size, struct buf_
     return 0;
 }
 
+/* Small reads that a client waits for pass the link's queue. */
+static int64_t link_extra_time(const struct blob_reader *r, const struct segment_read *s)
+{
+    return flow_of_transfer(task_flow(), s->bytes).flow_class == FLOW_INTERACTIVE ? 0 : blob_link_extra_time(r->client);
+}
+
 static void take(struct blob_reader *r, struct segment_read *s, const struct rpc_reply *reply)
 {
     uint32_t                 f = reply->tag & ((1 << DEVICE_SHIFT) - 1), from, to;
@@ -417,7 +429,9 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->answered = s->good;
     s->answered_at = reply->done_at;
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
-    pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
+    blob_note_delay(r->client, s->node[f], s->sent_at[f], reply->done_at);
+    if (link_extra_time(r, s) == 0)
+        pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
 }
 
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
@@ -426,6 +440,10 @@ static void hedge(struct blob_reader *r, struct segment_read *s)
     int64_t  now = env_now(r->client->env), patience = s->hedge_at - s->asked_at;
     uint32_t late = (uint32_t)__builtin_popcount(s->flying);
 
+    if (now - s->asked_at < link_extra_time(r, s)) {   /* Another call would only lengthen the same queue. */
+        s->hedge_at = now + LOOK_MS * NS_PER_MS;
+        return;
+    }
     for (uint32_t f = 0; f < fragments(s); f++)
         if (s->flying >> f & 1 && (s->late |= UINT32_C(1) << f))
             pace_late(r->client->paces, s->device[f], PACE_BLOB_READ, now);
@@ -450,9 +468,18 @@ static void give_up_absent(struct blob_reader *r, struct segment_read *s)
             s->hope = true;
 }
 
-/* Waits until enough fragments are here. */
-WAITS static int segment_wait(struct blob_reader *r, struct segment_read *s, struct error *err)
+/* When the wait for a segment ends, unless the queues turn out to be longer. */
+static int64_t wait_limit(const struct blob_reader *r, const struct segment_read *s, int64_t wanted_at)
 {
+    int64_t limit = wanted_at + r->patience + blob_extra_time(r->client);
+
+    return limit < s->fan.deadline ? limit : s->fan.deadline;
+}
+
+/* Waits until enough fragments are here. */
+WAITS static int segment_wait(struct blob_reader *r, struct segment_read *s, int64_t wanted_at, struct error *err)
+{
+    s->fan.deadline = blob_call_deadline(r->client, r->deadline);   /* A slow caller may come long after the calls. */
     while (!complete(s)) {
         const struct rpc_reply *reply;
         uint32_t                flying = s->flying;
@@ -464,12 +491,13 @@ WAITS static int segment_wait(struct blob_reader *r, struct segment_read *s, str
                              "too few fragments of segment %u can be read: %.120s", s->number,
                              s->text[0] ? s->text : "no device that may hold them is in service");
         }
-        rc = rpc_fan_next(&s->fan, s->hedge_at < r->deadline ? s->hedge_at : r->deadline, &reply);
+        int64_t limit = wait_limit(r, s, wanted_at);
+        rc = rpc_fan_next(&s->fan, s->hedge_at < limit ? s->hedge_at : limit, &reply);
         if (rc == 0) {
             take(r, s, reply);
             if (!complete(s) && (flying & ~s->flying & ~s->good))
                 ask_more(r, s);   /* One failed. */
-        } else if (rc == -ETIMEDOUT && env_now(r->client->env) < r->deadline) {
+        } else if (rc == -ETIMEDOUT && env_now(r->client->env) < wait_limit(r, s, wanted_at)) {
             hedge(r, s);
             give_up_absent(r, s);
         } else if (rc == -ENOENT) {
@@ -653,7 +681,7 @@ WAITS static int segment_gather(struct blob_reader *r, struct segment_read *s, s
     int64_t wanted_at = env_now(r->client->env);
 
     r->client->readers_waiting++;
-    int rc = segment_wait(r, s, err);
+    int rc = segment_wait(r, s, wanted_at, err);
     r->client->readers_waiting--;
     if (s->answered_at > wanted_at)
         r->waited += s->bytes;
@@ -791,12 +819,18 @@ WAITS int blob_reader_new(struct blob_client *client, Rs__Extent *const *extents
     r->extents = extents;
     r->count = count;
     r->deadline = deadline;
+    r->patience = PATIENCE_S * NS_PER_S;
     r->left = size;
     r->skip = offset;
     while (r->at < count && r->skip >= extents[r->at]->size)
         r->skip -= extents[r->at++]->size;
     *ret_reader = r;
     return 0;
+}
+
+void blob_reader_set_patience(struct blob_reader *r, int64_t ns)
+{
+    r->patience = ns;
 }
 
 void blob_reader_delay_hedges(struct blob_reader *r, int64_t delay_ns)
@@ -830,6 +864,7 @@ WAITS int blob_read(struct blob_reader *r, struct buf_part *ret_part, struct err
             if (rc)
                 break;
             s->ready = true;
+            progress_add_bytes(s->bytes);
         }
         if (deliver(s, ret_part))
             return 0;

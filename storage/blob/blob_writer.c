@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_lifetime.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_segment.h"
 #include "storage/device/device.h"
@@ -37,8 +38,9 @@ enum {
     SEGMENTS_IN_FLIGHT = 32,
     RUNS_AT_ONCE = 2,                           /* Blobs of a writer that are not stored yet, besides the one filling. */
     INLINE_BYTES = 128 * 1024,                  /* Smaller segments are hashed on the loop. */
-    CHUNK_WAIT_MS = 30 * 1000,                  /* A device that takes longer is given up, ... */
+    CHUNK_WAIT_MS = 30 * 1000,                  /* A device that takes longer, besides blob_extra_time(), is given up, ... */
     LOOK_MS = BLOB_LATE_MS,                     /* ... or one that is silent, and by now known to be out of service. */
+    BACKGROUND_WAIT_MS = 120 * 1000,            /* In place of CHUNK_WAIT_MS, at a small share of a busy link. */
     MOVES_MAX = 4                               /* Of a blob's fragments to other devices. */
 };
 
@@ -321,10 +323,17 @@ static void note_space(const struct blob_client *client, uint16_t device, const 
         d->device_told_space(d->ctx, device, head->free_bytes);
 }
 
-/* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'durable_since': when they were asked
- * to make it durable, which tells how quick they are; 0: they were not. */
+static bool is_overdue(const struct blob_writer *w, int64_t sent_at)
+{
+    int64_t wait_ms = task_flow().flow_class == FLOW_BACKGROUND && !w->mends ? BACKGROUND_WAIT_MS : CHUNK_WAIT_MS;
+
+    return env_now(w->client->env) - sent_at >= wait_ms * NS_PER_MS + blob_extra_time(w->client);
+}
+
+/* Takes all answers of a fan. 'asked': who has not answered yet; 's': all of the blob, or NULL; 'sent_at': when they were asked.
+ * Only a call that makes the blob durable tells how quick a device is. */
 WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan *fan, const struct blob_segment *s, uint64_t *asked,
-                         int64_t durable_since)
+                         int64_t sent_at)
 {
     const struct blob_directory *d = &w->client->directory;
     const struct rpc_reply      *reply;
@@ -345,9 +354,11 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
                 blob_note_full(w->client, run->at.device[i]);
             if (reply->code == 0 && fan == &run->fan)
                 note_space(w->client, run->at.device[i], reply);
-            if (reply->code == 0 && durable_since && run->moved[i] == 0) {
+            if (reply->code == 0 && run->moved[i] == 0)
+                blob_note_delay(w->client, run->at.node[i], sent_at, reply->done_at);
+            if (reply->code == 0 && (s || fan == &run->fan) && run->moved[i] == 0 && blob_link_extra_time(w->client) == 0) {
                 int64_t now = env_now(w->client->env);
-                pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, reply->done_at - durable_since, now);
+                pace_took(w->client->paces, run->at.device[i], PACE_BLOB_WRITE, reply->done_at - sent_at, now);
             }
             if (reply->code && move(w, run, fan, s, i, reply->code))
                 continue;
@@ -357,20 +368,22 @@ WAITS static int collect(struct blob_writer *w, struct run *run, struct rpc_fan 
             continue;
         }
         last = last || rc == -ENOENT;
-        for (uint32_t i = 0; i < run->at.count; i++)
-            if ((*asked >> i & 1) && (last || !blob_keep_waiting(d, run->at.device[i])) && !(!last && move(w, run, fan, s, i, -ETIMEDOUT))) {
-                *asked &= ~blob_slot(i);
-                lose(w, run, i, -ETIMEDOUT, "no answer in time");
-            }
+        for (uint32_t i = 0; i < run->at.count; i++) {
+            if (!(*asked >> i & 1))
+                continue;
+            if (!last && !is_overdue(w, sent_at) &&
+                (blob_keep_waiting(d, run->at.device[i]) || move(w, run, fan, s, i, -ETIMEDOUT)))
+                continue;
+            *asked &= ~blob_slot(i);
+            lose(w, run, i, -ETIMEDOUT, "no answer in time");
+        }
     }
     return w->failed;
 }
 
 static int64_t call_deadline(const struct blob_writer *w)
 {
-    int64_t limit = env_now(w->client->env) + CHUNK_WAIT_MS * NS_PER_MS;
-
-    return limit < w->deadline ? limit : w->deadline;
+    return blob_call_deadline(w->client, w->deadline);
 }
 
 static void *message_head(struct rpc_message *message, size_t size, const uint8_t id[BLOB_ID_BYTES],
@@ -443,7 +456,7 @@ WAITS static int settle_one(struct blob_writer *w)
     while (f->segment)
         if (waitq_wait(&w->encoded_q, TASK_FOREVER))
             return give_up(w, -ECANCELED, "cancelled");
-    rc = collect(w, run, &f->fan, f->kept, &f->asked, f->kept ? f->sent_at : 0);
+    rc = collect(w, run, &f->fan, f->kept, &f->asked, f->sent_at);
     rpc_fan_close(&f->fan);
     f->kept = blob_segment_free(f->kept);
     w->flying -= f->bytes;
@@ -621,7 +634,9 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
     w->policy = *policy;
     w->shape = (struct blob_shape) { policy->k, policy->m, policy_unit(policy), policy->erasure };
     w->ring = ring_ref((struct ring *)ring);
-    w->deadline = deadline;
+    w->deadline = env_now(client->env) + BLOB_TRANSFER_MAX_S * NS_PER_S;
+    if (deadline < w->deadline)
+        w->deadline = deadline;
     memcpy(w->owner_shard, owner_shard->id, SHARD_ID_BYTES);
     if (owner_name.size)
         memcpy(w->owner_name, owner_name.data, owner_name.size);

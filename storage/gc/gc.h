@@ -32,8 +32,6 @@ enum {
     GC_ORPHAN_PASS_MS = 60 * 60 * 1000, /* Between two walks over a device. */
     GC_ORPHAN_BATCH = 64,               /* Blobs looked at in one step; of old ones, a step in each tick. */
     GC_ORPHAN_YOUNG_MS = 24 * 3600 * 1000,   /* Younger ones are looked at as fast as clients write them. */
-    GC_ORPHAN_SILENT_MS = 7 * 24 * 3600 * 1000,   /* The writers of a node that can't be asked are gone after that: an
-                                              upload has 24 hours (SWIFT_BODY_TIMEOUT_S); clocks may be wrong by the rest. */
     GC_STRAY_AGE_MS = 60 * 60 * 1000,   /* A hidden row that changed since is not looked at: most writers are done by then. */
     GC_STRAY_PASS_MS = 60 * 60 * 1000,  /* Between two walks over a device. */
     GC_STRAY_BATCH = 16,                /* Hidden rows looked at in one tick on one device. */

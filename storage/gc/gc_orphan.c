@@ -32,6 +32,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_lifetime.h"
 #include "storage/blob/blob_store.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_bulk.h"
@@ -105,7 +106,7 @@ WAITS static enum verdict writer_verdict(struct gc *gc, const uint8_t *id, uint6
     if (w->batch != gc->orphan_batch)
         ask_writer(gc, w);
     if (!w->answers)
-        return older_than(gc, id, GC_ORPHAN_SILENT_MS) ? ORPHAN : KEEP;
+        return older_than(gc, id, BLOB_WRITER_GONE_S * UINT64_C(1000)) ? ORPHAN : KEEP;
     if (blob_id_time(id) < w->settled.before)
         return ORPHAN;
     return blob_id_time(id) < w->newer.before ? UNSURE : KEEP;

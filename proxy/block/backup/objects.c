@@ -1,6 +1,7 @@
 /* proxy/block/backup/objects.c - backups as objects of a container, which others may change or delete at any time. */
 #include "proxy/block/backup/private.h"
 #include "proxy/object/stored.h"
+#include "storage/blob/blob_lifetime.h"
 
 enum { LIST_PAGE = 500, LIST_ARENA = 8 * 1024 * 1024 };
 
@@ -38,6 +39,11 @@ WAITS static int run(struct call *call, const struct backup_place *place, call_f
     return rc;
 }
 
+static int64_t transfer_deadline(const struct backups *b)
+{
+    return env_now(b->env) + BLOB_TRANSFER_MAX_S * NS_PER_S;
+}
+
 /* --- Writing. --- */
 
 WAITS static int container_need(const struct backups *b, const struct backup_place *place, struct error *err)
@@ -54,14 +60,15 @@ WAITS static int container_need(const struct backups *b, const struct backup_pla
 
 WAITS static int begin(struct call *call, struct container *container, int64_t deadline, struct error *err)
 {
-    return object_put_new(call->b->objects, container, call->name, UINT64_MAX, deadline, call->arena, &call->put, err);
+    (void)deadline;
+    return object_put_new(call->b->objects, container, call->name, UINT64_MAX, transfer_deadline(call->b), call->arena, &call->put, err);
 }
 
 WAITS static int put_begin_object(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena,
                                   void **ret_put, struct error *err)
 {
     struct call call = { .b = b, .name = name, .arena = arena };
-    int         rc = name.data ? run(&call, place, begin, BACKUP_PART_MS, err) : -ENOMEM;
+    int         rc = name.data ? run(&call, place, begin, BACKUP_CALL_MS, err) : -ENOMEM;
 
     if (rc == 0 && place->key && slice_starts(place->prefix, SLICE(BACKUP_STAGED)))
         object_put_exempt(call.put);
@@ -112,7 +119,7 @@ WAITS static int object_bytes(const struct backups *b, const struct stored *stor
                               struct error *err)
 {
     struct object_body body;
-    int                rc = object_body_open(b->objects, stored->object, offset, size, soon(b, BACKUP_PART_MS), &body, err);
+    int                rc = object_body_open(b->objects, stored->object, offset, size, transfer_deadline(b), &body, err);
 
     for (uint64_t at = 0; rc == 0 && at < size;) {
         struct slice bytes;

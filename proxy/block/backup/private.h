@@ -11,7 +11,6 @@
 
 enum {
     BACKUP_CALL_MS = 60 * 1000,              /* One small call. */
-    BACKUP_PART_MS = 30 * 60 * 1000,         /* One part: 150 KB/s are enough. */
     BATCH_CHUNKS = 32,                /* Read, hashed and compressed together: 2 MiB. */
     STALE_MAX = 20                    /* Times that a container's configuration may change under one call. */
 };

@@ -14,7 +14,6 @@ COUNTER(disk_bundles, "Blobs that hold the needed blocks of cleaned segments of 
 COUNTER(disk_blocks_bundled, "Blocks of virtual disks that the cleaner copied into bundles.");
 
 enum {
-    STORE_MS = 60 * 1000,
     ARENA_BYTES = 2 * 1024 * 1024,
     GAP_BLOCKS_MAX = 64 /* Shorter gaps are read too. */
 };
@@ -112,8 +111,7 @@ WAITS static int copy_run(struct rewrite *r, const struct blob_ref *source, cons
     Rs__Extent extent, *extents[1] = {&extent};
 
     blob_ref_extent(source, &extent);
-    int rc =
-        blob_reader_new(r->s->o.blobs, extents, 1, in.begin, size, in_ms(r->s, STORE_MS), &in.reader, err);
+    int rc = blob_reader_new(r->s->o.blobs, extents, 1, in.begin, size, TASK_FOREVER, &in.reader, err);
     for (uint32_t i = 0; i < count && rc == 0; i++)
         rc = copy_block(r, &in, block[i], err);
     buf_unref(in.part.buf);
@@ -187,8 +185,7 @@ WAITS static int store_bundle(struct rewrite *r, struct arena *arena, struct err
         return error_set(err, -E_UNAVAILABLE, "storage policy %u is not known", r->plan->policy);
     struct policy policy = *known;
     policy.async = false; /* Like a segment, a bundle is read without hints of where it was written. */
-    int rc =
-        blob_writer_new(r->s->o.blobs, &policy, r->shard, r->name, in_ms(r->s, STORE_MS), &r->writer, err);
+    int rc = blob_writer_new(r->s->o.blobs, &policy, r->shard, r->name, TASK_FOREVER, &r->writer, err);
     if (rc)
         return rc;
     if (r->plan->frees_space) {

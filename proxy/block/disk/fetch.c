@@ -3,6 +3,7 @@
 #include "proxy/block/disk/bundle.h"
 #include "proxy/block/disk/forward.h"
 #include "base/hash.h"
+#include "storage/blob/blob_delay.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
 
@@ -17,7 +18,11 @@ WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, u
     int                 rc;
 
     blob_ref_extent(blob, &extent);
-    rc = blob_reader_new(s->o.blobs, extents, 1, offset, size, deadline, &reader, err);
+    /* A read that queues behind other transfers gets the time for each of its segments, and more while the queue moves. */
+    bool queues = flow_of_transfer(task_flow(), size).flow_class != FLOW_INTERACTIVE;
+    rc = blob_reader_new(s->o.blobs, extents, 1, offset, size, queues ? TASK_FOREVER : deadline, &reader, err);
+    if (rc == 0 && queues)
+        blob_reader_set_patience(reader, deadline - env_now(s->env));
     while (rc == 0 && at < size) {
         struct buf_part part;
 

@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "proxy/block/disk/bundle.h"
 
-enum { CACHE_SLOTS = 65536, ANCESTORS_MAX = 65536, STORE_MS = 60 * 1000 };
+enum { CACHE_SLOTS = 65536, ANCESTORS_MAX = 65536 };
 
 struct forward_slot {
     uint8_t id[BLOB_ID_BYTES];
@@ -137,8 +137,7 @@ int forward_store(struct disk_service *s, const struct shard *shard, const struc
 
     to.async = false; /* Like every segment, it is read without hints of where it was written. */
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc =
-        blob_writer_new(s->o.blobs, &to, shard, name, env_now(s->env) + STORE_MS * NS_PER_MS, &writer, err);
+    int rc = blob_writer_new(s->o.blobs, &to, shard, name, TASK_FOREVER, &writer, err);
     if (rc == 0 && !source)
         blob_writer_urgent(writer);
     for (uint32_t i = 0; i < count && rc == 0; i++)

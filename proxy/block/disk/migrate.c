@@ -3,11 +3,14 @@
  * Every segment group records its own policy, so a disk is readable at any point of a migration. The head
  * changes first, which directs new segments to the new policy. One pass over the map then moves the blocks
  * of the older groups, as the cleaner would; a block that a client overwrites meanwhile is not moved. */
+#include "base/progress.h"
 #include "proxy/block/disk/private.h"
 
 enum {
-    STEP_MS = 1000,          /* A step starts no new segment after this, */
-    STEP_CALL_MS = 60 * 1000 /* and fails after this. */
+    STEP_MS = 1000,           /* A step starts no new segment after this, */
+    STEP_CALL_MS = 60 * 1000, /* and fails after this, */
+    STEP_CALL_MS_MAX =
+        8 * STEP_CALL_MS /* which doubles each time: a segment may need minutes on a busy link. */
 };
 
 bool group_outdated(const struct disk *disk, uint64_t number)
@@ -88,12 +91,29 @@ int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct er
     return rc;
 }
 
+WAITS static int ask_step(struct disk_service *s, struct found *found, const struct disk_id *id,
+                          struct ask *ask, int64_t *io_call_ms, struct error *err)
+{
+    int64_t deadline = env_now(s->env) + *io_call_ms * NS_PER_MS;
+    uint64_t leaf = ask->leaf;
+    int rc = found_ask(s, found, id, ask, deadline, err);
+
+    if (rc == 0)
+        progress_reach(ask->leaf);
+    if (rc == 0 || task_cancelled() || env_now(s->env) < deadline || *io_call_ms >= STEP_CALL_MS_MAX)
+        return rc;
+    *io_call_ms *= 2;
+    ask->leaf = leaf;
+    return 0;
+}
+
 int disk_migrate(struct disk_service *s, const struct disk_id *id, const struct disk_migration *migration,
                  struct error *err)
 {
     struct ask ask = {
         .what = RS__DISK_ASK__WHAT__MIGRATE, .policy = migration->policy, .compress = migration->compress};
     struct found found;
+    int64_t call_ms = STEP_CALL_MS;
     int rc = disk_reach(s, id, env_now(s->env) + STEP_CALL_MS * NS_PER_MS, &found, err);
 
     if (rc)
@@ -102,7 +122,7 @@ int disk_migrate(struct disk_service *s, const struct disk_id *id, const struct 
         if (migration->wanted && !migration->wanted(migration->ctx))
             rc = error_set(err, -E_GONE, "the migration was abandoned");
         else
-            rc = found_ask(s, &found, id, &ask, env_now(s->env) + STEP_CALL_MS * NS_PER_MS, err);
+            rc = ask_step(s, &found, id, &ask, &call_ms, err);
     }
     /* Its writer closed it or was replaced, or does not know this call yet. */
     if (rc == -E_FENCED || (found.node && (rc == -ENOENT || rc == -ENOSYS)))

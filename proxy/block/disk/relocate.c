@@ -110,14 +110,14 @@ WAITS static int copy(struct mover *m, const struct blob_ref *segment, const str
 {
     struct buf *chunk[DRAFT_CHUNKS] = {0};
     struct buf_part parts[DRAFT_CHUNKS];
-    int64_t deadline = env_now(m->s->env) + READ_MS * NS_PER_MS;
 
     if (segment->size == 0 || segment->size > SEGMENT_BLOCKS * BLOCK_BYTES)
         return -E_CORRUPT;
     int rc = chunks_grow(chunk, segment->size / BLOCK_BYTES);
     uint32_t count = chunk_parts(chunk, segment->size, parts);
     for (uint32_t i = 0; i < count && rc == 0; i++)
-        rc = bytes_read_once(m->s, source, i * DRAFT_CHUNK_BYTES, parts[i].size, chunk[i], deadline, m->err);
+        rc = bytes_read_once(m->s, source, i * DRAFT_CHUNK_BYTES, parts[i].size, chunk[i],
+                             env_now(m->s->env) + READ_MS * NS_PER_MS, m->err);
     if (rc == 0)
         rc = forward_store(m->s, &m->shard, segment, source, parts, count, m->err);
     chunks_free(chunk);

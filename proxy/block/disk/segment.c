@@ -8,7 +8,7 @@
 COUNTER(disk_segments, "Segments that virtual disks stored.");
 COUNTER(disk_segments_narrow, "Of these, segments with fewer data fragments than their policy says. Always 0: a degraded write keeps the code.");
 
-enum { STORE_MS = 60 * 1000, FIRST_CHUNK_BYTES = 64 * 1024, FIRST_CHUNK_GROWTH = 4 };
+enum { FIRST_CHUNK_BYTES = 64 * 1024, FIRST_CHUNK_GROWTH = 4 };
 
 /* --- Bytes in chunks of DRAFT_CHUNK_BYTES, as many as were needed so far. --- */
 
@@ -158,8 +158,7 @@ WAITS int segment_store(struct disk *disk, const struct segment_about *about, co
     counter_add(disk_segments_narrow, policy.k < known->k);
     group_blob(&group->about, about->number, about->k, id);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = blob_writer_new(s->o.blobs, &policy, &disk->shard, group_row(&group->about, row),
-                         env_now(s->env) + STORE_MS * NS_PER_MS, &writer, err);
+    rc = blob_writer_new(s->o.blobs, &policy, &disk->shard, group_row(&group->about, row), TASK_FOREVER, &writer, err);
     if (rc == 0)
         blob_writer_id(writer, id);
     if (rc == 0 && about->once)

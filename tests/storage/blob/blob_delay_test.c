@@ -1,0 +1,185 @@
+/* Many transfers share a slow link, on virtual time. All of them finish, and no drive gets the blame. */
+#include <stdlib.h>
+
+#include "storage/blob/blob_private.h"
+#include "tests/lib/compare.h"
+#include "tests/lib/test.h"
+#include "tools/sim/cluster.h"
+
+/* The queue is as long as with 100 transfers at 40 Mbit/s. */
+enum { MIB = 1024 * 1024, NODES = 6, TRANSFERS = 12, BLOB_MIB = 6, LINK_BYTES_PER_S = 600 * 1000 };
+
+struct fixture {
+    struct cluster cluster;
+    struct life *life;
+    const struct policy *policy;
+    struct arena arena;
+    Rs__Extent **extents[TRANSFERS];
+    uint32_t begun, running, blamed;
+    int failure;
+    bool done;
+};
+
+static void end_transfer(struct fixture *f, int rc)
+{
+    for (uint16_t device = 1; device <= NODES; device++)
+        f->blamed += pace_slow(f->life->blobs->paces, device);
+    if (rc)
+        f->failure = rc;
+    f->done = --f->running == 0;
+}
+
+WAITS static void upload(void *arg)
+{
+    struct fixture *f = arg;
+    struct shard shard = {.id = {1}};
+    struct buf *buf = buf_new(MIB);
+    struct blob_writer *writer = NULL;
+    uint32_t number = f->begun++;
+    int rc = blob_writer_new(f->life->blobs, f->policy, &shard, SLICE("o"), TASK_FOREVER, &writer, NULL);
+
+    memset(buf->data, (int)number, MIB);
+    task_set_class(FLOW_BULK);
+    for (int i = 0; i < BLOB_MIB && rc == 0; i++)
+        rc = blob_write(writer, buf, 0, MIB, NULL);
+    if (rc == 0)
+        rc = blob_writer_finish(writer, &f->arena, &f->extents[number], &(size_t){0}, NULL);
+    blob_writer_free(writer);
+    buf_unref(buf);
+    end_transfer(f, rc);
+}
+
+WAITS static void download(void *arg)
+{
+    struct fixture *f = arg;
+    struct blob_reader *reader = NULL;
+    uint32_t number = f->begun++;
+    int rc = blob_reader_new(f->life->blobs, f->extents[number], 1, 0, BLOB_MIB * MIB, TASK_FOREVER, &reader,
+                             NULL);
+
+    task_set_class(FLOW_BULK);
+    blob_reader_set_patience(reader, 10 * NS_PER_S);
+    for (uint32_t left = BLOB_MIB * MIB; left > 0 && rc == 0;) {
+        struct buf_part part = {0};
+
+        rc = blob_read(reader, &part, NULL);
+        assert_true(rc || buf_part_slice(&part).data[0] == number);
+        left -= part.size;
+        buf_unref(part.buf);
+    }
+    blob_reader_free(reader);
+    end_transfer(f, rc);
+}
+
+/* Returns the seconds that they took. */
+static int64_t run_transfers(struct fixture *f, task_fn transfer, uint32_t count)
+{
+    struct sim *sim = &f->cluster.sim;
+    int64_t began = sim->now;
+
+    f->begun = f->blamed = 0;
+    f->running = count;
+    f->failure = 0;
+    f->done = false;
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(env_spawn(&f->life->env.env, "transfer", transfer, f), 0);
+    assert_true(sim_run_while(sim, &f->done, began + 3600 * NS_PER_S));
+    return (sim->now - began) / NS_PER_S;
+}
+
+static struct fixture *start(const char *policy)
+{
+    struct fixture *f = calloc(1, sizeof *f);
+    struct cluster_options options = {.nodes = NODES,
+                                      .row_replicas = 3,
+                                      .policies = {policy},
+                                      .objects = true,
+                                      .disk_bytes = UINT64_C(4096) * MIB,
+                                      .journal_segment_bytes = MIB,
+                                      .journal_segments = 4,
+                                      .volume_bytes = 16 * MIB};
+
+    assert_non_null(f);
+    cluster_init(&f->cluster, 1, &options, false);
+    for (uint32_t node = 1; node <= NODES; node++)
+        cluster_start(&f->cluster, node);
+    sim_run_until(&f->cluster.sim, f->cluster.sim.now + 10 * NS_PER_S);
+    assert_int_equal(cluster_up(&f->cluster), NODES);
+    f->life = f->cluster.node[1].life;
+    f->policy = &f->cluster.policy[0];
+    arena_init(&f->arena, MIB);
+    return f;
+}
+
+static void stop(struct fixture *f)
+{
+    cluster_done(&f->cluster);
+    arena_done(&f->arena);
+    free(f);
+}
+
+static bool is_always_up(void *ctx, uint16_t device)
+{
+    (void)ctx;
+    (void)device;
+    return true;
+}
+
+static void share_a_link(const char *policy)
+{
+    struct fixture *f = start(policy);
+    int64_t data_s = TRANSFERS * BLOB_MIB * MIB / LINK_BYTES_PER_S;
+
+    f->life->blobs->directory.device_up = is_always_up;
+    f->cluster.net.port[1].bytes_per_s = LINK_BYTES_PER_S;
+    int64_t took = run_transfers(f, upload, TRANSFERS);
+    assert_int_equal(f->failure, 0);
+    assert_int_equal(f->blamed, 0);
+    assert_compare(took, <=, data_s * policy_fragments(f->policy) / f->policy->k);
+
+    memset(&f->life->blobs->delays, 0, sizeof f->life->blobs->delays);
+    took = run_transfers(f, download, TRANSFERS);
+    print_message("downloads: %lld s for %lld s of data\n", (long long)took, (long long)data_s);
+    assert_int_equal(f->failure, 0);
+    assert_int_equal(f->blamed, 0);
+    assert_compare(took, <=, data_s);
+    stop(f);
+}
+
+static void delay__replicated_transfers_share_a_link(void **state)
+{
+    (void)state;
+    share_a_link("replicated-3");
+}
+
+static void delay__erasure_coded_transfers_share_a_link(void **state)
+{
+    (void)state;
+    share_a_link("ec-4-2");
+}
+
+static void delay__silence_still_ends_a_transfer(void **state)
+{
+    struct fixture *f = start("ec-4-2");
+
+    (void)state;
+    f->life->blobs->directory.device_up = is_always_up;
+    run_transfers(f, upload, 1);
+    memset(f->cluster.net.cut, true, sizeof f->cluster.net.cut);
+    assert_in_range(run_transfers(f, download, 1), 10, 11);
+    assert_int_equal(f->failure, -ETIMEDOUT);
+    assert_in_range(run_transfers(f, upload, 1), 30, 31);
+    assert_int_equal(f->failure, -E_UNAVAILABLE);
+    stop(f);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(delay__replicated_transfers_share_a_link),
+        cmocka_unit_test(delay__erasure_coded_transfers_share_a_link),
+        cmocka_unit_test(delay__silence_still_ends_a_transfer),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
