@@ -13,6 +13,7 @@
 
 #include "base/env_kernel_private.h"
 #include "base/loops.h"
+#include "base/progress.h"
 
 enum {
     BUFFER_BYTES = 128 * 1024,  /* libcurl's, in each direction. */
@@ -356,9 +357,11 @@ WAITS static int run(struct http_session *s, struct error *err)
         if (x->wanted && !x->wanted(x->ctx))
             return error_set(err, -ENOENT, "%s: the request is no longer wanted", s->origin);
         rc = await_sockets(s, x->wanted && look_at < limit ? look_at : limit);
+        uint64_t sent = s->sent;
         s->sockets.readable = false;
         if (rc == 0)
             rc = env_work(s->env, WORK_IO, step, s);
+        progress_add_bytes(s->sent > sent ? s->sent - sent : 0);
         if (rc)
             return error_set(err, rc, "%s: %s", s->origin, error_text(rc));
     }

@@ -8,6 +8,7 @@
 
 #include "base/counter.h"
 #include "base/hex.h"
+#include "base/progress.h"
 
 COUNTER(image_bytes_written, "Bytes of images that were uploaded, also those that are zero and take no room.");
 COUNTER(image_bytes_read, "Bytes of images that were read.");
@@ -248,6 +249,7 @@ void image_sink_filled(struct image_sink *s, size_t n)
 {
     s->piece->size += (uint32_t)n;
     s->size += n;
+    progress_add_bytes(n);
 }
 
 int image_sink_write(struct image_sink *s, struct slice bytes, struct error *err)
@@ -336,6 +338,7 @@ int image_source_next(struct image_source *s, struct slice *ret, struct error *e
                 return rc;
             }
             s->read += size;
+            progress_add_bytes(size);
             if (s->read < s->end)
                 disk_prefetch(s->disk, s->read, left - size < SOURCE_READ_BYTES ? (uint32_t)(left - size) : SOURCE_READ_BYTES);
         }

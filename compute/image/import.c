@@ -7,11 +7,12 @@
 
 #include "base/flow_usage.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
 #include "base/http/fetch.h"
 
-enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4, IMPORT_REDIRECTS_MAX = 10, IMPORT_DOWNLOAD_MAX_S = 48 * 3600 };
+enum { IMPORTS_AT_ONCE = 4, IMPORT_TRIES_MAX = 4, IMPORT_REDIRECTS_MAX = 10 };
 #define REGION "RegionOne"
 
 struct step {
@@ -186,7 +187,7 @@ WAITS static int download(struct step *s, const char *url, int (*taker)(void *, 
 {
     struct env       *env = s->glance->options.env;
     struct http_fetch fetch = { .allowed = allowed, .take = taker, .wanted = image_exists, .ctx = s, .redirects_max = IMPORT_REDIRECTS_MAX,
-                                .deadline = env_now(env) + IMPORT_DOWNLOAD_MAX_S * NS_PER_S };
+                                .deadline = TASK_FOREVER };
 
     return http_fetch(env, url, &fetch, &s->err);
 }
@@ -337,6 +338,7 @@ WAITS static int make_import(void *ctx, const char *key, uint32_t tries, struct 
         return 0;
     task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);
     task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(s->image->owner), FLOW_SUBJECT_IMAGE, slice_str(s->image->id)));
+    progress_begin(g->options.env, "import", "image %s", s->image->id);
     const Rs__GlanceCopy *staged = s->image->staged;
     s->adopted = staged && s->image->n_copies == 0 && strcmp(staged->store, import->left[0]) == 0;
     uuid_new(g->options.env, id);

@@ -12,6 +12,7 @@
 #include "base/counter.h"
 #include "base/flow_usage.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "compute/image/private.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/nbd/nbd.h"
@@ -20,7 +21,7 @@ COUNTER(image_views, "Images that were unpacked for volumes.");
 
 enum {
     VIEWS_AT_ONCE = 2,
-    VIEW_HOURS_MAX = 2,                      /* For one of them. */
+    VIEW_HOURS_PER_GIB = 2,                  /* 150 kB/s: the least share of a slow link. */
     VIEW_CPU_S_MAX = 3600,
     VIEW_TRIES_MAX = 5,
     CHECKS_AT_ONCE = 2,                      /* Each holds a worker. */
@@ -136,13 +137,22 @@ static int unreadable(const struct child_end *ended, struct error *err)
     return error_set(err, -EINVAL, "qemu-img cannot read it: %.*s", (int)strcspn(why, "\n"), why);
 }
 
+/* The last resort: a child that spins meets its CPU limit, and each of its reads has a time-out. */
+static int64_t seconds_for(const struct image_disk *disk)
+{
+    enum { GIB_MAX = 1024 };
+    uint64_t gib = (disk->inside.size >> 30) + 1;
+
+    return (int64_t)(gib < GIB_MAX ? gib : GIB_MAX) * VIEW_HOURS_PER_GIB * 3600;
+}
+
 WAITS static int convert(struct glance *g, const struct conversion *c, const struct image_disk *disk, struct arena *arena, struct error *err)
 {
     const char *from = source_of(c, disk, arena);
     const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
     const char *const argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
     struct child_end *ended = arena_new(arena, struct child_end);
-    int               rc = from && to && ended ? run_qemu_img(g, argv, VIEW_HOURS_MAX * 3600, ended, err) : -ENOMEM;
+    int               rc = from && to && ended ? run_qemu_img(g, argv, seconds_for(disk), ended, err) : -ENOMEM;
 
     if (rc == 0 && ended->status == 127)
         return error_set(err, -ENOTSUP, "qemu-img is not installed");
@@ -248,7 +258,7 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
         return rc;
     begin(v->glance, &c);
     bool sound;
-    rc = check(v->glance, &c, &disk, VIEW_HOURS_MAX * 3600, arena, &sound, err);
+    rc = check(v->glance, &c, &disk, seconds_for(&disk), arena, &sound, err);
     if (rc == 0)
         rc = convert(v->glance, &c, &disk, arena, err);
     end(v->glance, &c);
@@ -335,6 +345,7 @@ WAITS static int make_sums(void *ctx, const char *key, uint32_t tries, struct ar
     (void)tries;
     if (image == NULL)
         return record ? -ENOMEM : 0;
+    progress_begin(g->options.env, "checksum", "image %s", image->id);
     if (!wants_sums(g, record))
         return 0;
     task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);

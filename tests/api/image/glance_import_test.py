@@ -18,7 +18,7 @@ SIGNED = '/file?X-Amz-Credential=a%2Fb@c&X-Amz-Signature=' + 'secret' * 2000
 
 
 class Web(http.server.BaseHTTPRequestHandler):
-    """/file, /chunked, /cut, /stall, /slow, /headers, the redirects, all else 404."""
+    """/file, /chunked, /cut, /flaky, /replaced, /stall, /slow, /headers, the redirects, all else 404."""
     protocol_version = 'HTTP/1.1'
     asked = []
     slow = []
@@ -46,6 +46,8 @@ class Web(http.server.BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(FILE if self.path != '/cut' else FILE[:100])
             self.close_connection = True
+        elif self.path in ('/flaky', '/replaced'):
+            self.send_half()
         elif self.path == '/stall':
             self.rfile.read()
         elif self.path == '/slow':
@@ -58,6 +60,17 @@ class Web(http.server.BaseHTTPRequestHandler):
             self.wfile.write(b'HTTP/1.1 200 OK\r\n' + (b'A: ' + b'b' * 1000 + b'\r\n') * 2000)
         else:
             self.send_error(404)
+
+    def send_half(self):
+        start = int(self.headers.get('Range', 'bytes=0-')[6:-1])
+        self.send_response(206 if start else 200)
+        self.send_header('ETag', '"2"' if start and self.path == '/replaced' else '"1"')
+        self.send_header('Content-Range', f'bytes {start}-{len(FILE) - 1}/{len(FILE)}')
+        self.send_header('Content-Length', str(len(FILE) - start))
+        self.end_headers()
+        with contextlib.suppress(OSError):
+            self.wfile.write(FILE[start:start + 3 * MIB])
+        self.close_connection = True
 
     def log_message(self, *_):
         pass
@@ -133,7 +146,7 @@ def test_direct(cloud, admin, demo, web):
 
 def test_web(cloud, admin, demo, web):
     start(demo, demo.image(), 'web-download', method={'uri': web + 'stall'})   # Holds up neither the others nor the shutdown.
-    for path in ('file#part', 'chunked', 'moved', 'a/b/relative', 'secure', SIGNED[1:]):
+    for path in ('file#part', 'chunked', 'flaky', 'moved', 'a/b/relative', 'secure', SIGNED[1:]):
         image = demo.image()
         start(demo, image, 'web-download', method={'uri': web + path})
         image = finished(demo, image)
@@ -160,7 +173,7 @@ def test_refused(cloud, admin, demo, web):
     cases = {'http://%s:%d/file?secret' % (host, port): 'not allowed' for host in ('127.0.0.1', 'localhost', '[::ffff:127.0.0.1]', '2130706433', '0x7f.1')}
     cases.update({web.replace('127.0.0.1', 'localhost') + 'file': 'not allowed', web.replace('//', '//a@') + 'file': 'user name',
                   web + 'far': 'not allowed', web + 'loop': 'redirects', web + 'cut': 'partial', web + 'none': '404', web + 'headers': web[7:-1],
-                  web + 'untrusted': 'certificate', web + 'ftp': 'protocol', web + 'local': 'malformed'})
+                  web + 'replaced': 'same file', web + 'untrusted': 'certificate', web + 'ftp': 'protocol', web + 'local': 'malformed'})
     for url, why in cases.items():
         image = demo.image()
         start(demo, image, 'web-download', method={'uri': url})
