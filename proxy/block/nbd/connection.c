@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
+#include "base/conn_paced.h"
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
@@ -279,8 +280,21 @@ void nbd_request_done(struct nbd_request *r)
     waitq_wake_all(&c->work);
 }
 
+/* The time-out begins anew if a step has arrived within it. */
+WAITS static int read_patiently(struct nbd_connection *c, uint8_t *to, size_t size, int64_t *io_deadline)
+{
+    enum { STEP_BYTES = 64 * 1024 };
+
+    for (size_t filled;; to += filled, size -= filled) {
+        *io_deadline = deadline_in(c, c->server->options.transfer_ms);
+        int rc = nbd_input_fill(&c->in, to, size, *io_deadline, &filled);
+        if (rc != -ETIMEDOUT || filled < STEP_BYTES)
+            return rc;
+    }
+}
+
 /* A long payload goes straight into buffers of its own, as blobs like them. */
-WAITS static int receive_long(struct nbd_request *r, int64_t deadline)
+WAITS static int receive_long(struct nbd_request *r, int64_t *io_deadline)
 {
     uint32_t left = r->call.payload;
 
@@ -293,7 +307,7 @@ WAITS static int receive_long(struct nbd_request *r, int64_t deadline)
         if (!buf)
             return -ENOMEM;
         r->parts[r->part_count++] = (struct buf_part) { .buf = buf, .size = size };
-        int rc = nbd_input_read(&r->connection->in, buf->data, size, deadline);
+        int rc = read_patiently(r->connection, buf->data, size, io_deadline);
         if (rc == 0 && r->large && r->connection->loan)   /* Copying from the journal never waits. */
             rc = task_yield();
         if (rc != 0)
@@ -303,15 +317,15 @@ WAITS static int receive_long(struct nbd_request *r, int64_t deadline)
     return 0;
 }
 
-WAITS static int receive(struct nbd_request *r, int64_t deadline)
+WAITS static int receive(struct nbd_request *r, int64_t *io_deadline)
 {
     struct nbd_connection *c = r->connection;
 
     if (r->call.payload == 0)
         return 0;
     if (r->call.payload > NBD_INPUT_NEED_MAX)
-        return receive_long(r, deadline);
-    int rc = nbd_input_lend(&c->in, r->call.payload, deadline, &r->part);
+        return receive_long(r, io_deadline);
+    int rc = nbd_input_lend(&c->in, r->call.payload, *io_deadline, &r->part);
     if (rc == 0) {
         r->parts = &r->part;
         r->part_count = 1;
@@ -384,7 +398,7 @@ WAITS static int next_request(struct nbd_connection *c)
     if (rc != 0)
         return rc;
     int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
-    rc = error == NBD_OK ? receive(r, deadline) : nbd_input_skip(&c->in, call.payload, deadline);
+    rc = error == NBD_OK ? receive(r, &deadline) : nbd_input_skip(&c->in, call.payload, deadline);
     rc = excuse_own_stall(c, rc, deadline);
     if (rc == 0 && c->loan)
         rc = nbd_loan_note(c->loan, (uint64_t)size + call.payload, &r->entry);
@@ -470,13 +484,13 @@ WAITS static int send_lent(struct nbd_connection *c, uint32_t replies, int64_t d
 }
 
 /* One that is too long to go with others. */
-WAITS static int send_alone(struct nbd_connection *c, const struct nbd_request *r, int64_t deadline)
+WAITS static int send_alone(struct nbd_connection *c, const struct nbd_request *r, int64_t patience)
 {
     int rc = 0;
 
     for (uint32_t at = 0; at < r->reply_count && rc == 0; at += NBD_GATHER_PIECES) {
         uint32_t n = r->reply_count - at;
-        rc = conn_write(c->conn, r->reply + at, (int)(n < NBD_GATHER_PIECES ? n : NBD_GATHER_PIECES), deadline);
+        rc = conn_write_patiently(c->conn, r->reply + at, (int)(n < NBD_GATHER_PIECES ? n : NBD_GATHER_PIECES), patience);
     }
     return rc;
 }
@@ -504,9 +518,9 @@ WAITS static void send_replies(struct nbd_connection *c)
     else if (c->loan)
         rc = send_lent(c, replies, deadline);
     else if (count > 0)
-        rc = conn_write(c->conn, iov, (int)count, deadline);
+        rc = conn_write_patiently(c->conn, iov, (int)count, c->server->options.transfer_ms * NS_PER_MS);
     else
-        rc = send_alone(c, c->done, deadline);
+        rc = send_alone(c, c->done, c->server->options.transfer_ms * NS_PER_MS);
     if (rc != 0)
         break_off(c, excuse_own_stall(c, rc, deadline));
     else

@@ -201,6 +201,24 @@ TEST(who_stalls_is_dropped, .transfer_ms = 50)
     assert_int_equal(counter_value("nbd_dropped"), dropped + 2);
 }
 
+TEST(who_is_slow_stays, .transfer_ms = 1000)
+{
+    enum { STEP = 128 * 1024, STEPS = 16 };
+    static uint8_t data[STEP];
+    struct client  c;
+    int64_t        dropped = counter_value("nbd_dropped");
+
+    client_open(&c, f->env, f->address, CLIENT_SIMPLE, "disk");
+    client_ask(&c, NBD_CMD_WRITE, 0, 1, 0, STEP * STEPS);
+    for (int i = 0; i < STEPS; i++) {
+        assert_int_equal(task_sleep(100 * NS_PER_MS), 0);
+        assert_int_equal(client_try_send(&c, data, sizeof data), 0);
+    }
+    assert_false(client_at_end(&c));
+    assert_int_equal(counter_value("nbd_dropped"), dropped);
+    client_close(&c);
+}
+
 TEST(errors_leave_the_connection)
 {
     uint8_t data[4096] = { 0 };
@@ -629,6 +647,7 @@ int main(void)
         cmocka_unit_test(server__large_requests_take_turns),
         cmocka_unit_test(server__a_handshake_has_a_deadline),
         cmocka_unit_test(server__who_stalls_is_dropped),
+        cmocka_unit_test(server__who_is_slow_stays),
         cmocka_unit_test(server__errors_leave_the_connection),
         cmocka_unit_test(server__violations_end_the_connection),
         cmocka_unit_test(server__a_cancelled_request_ends_the_connection),
