@@ -9,7 +9,7 @@
 
 enum {
     SHOWN_MAX = 20,   /* Entries that 'recover' shows before it asks. */
-    WAIT_S = 30 * 60, /* For the recovery, which goes on without the command. */
+    WAIT_S = 30 * 60, /* For the next partition. The recovery goes on without the command. */
     HINT_S = 60,
     LIST_TRIES = 6 /* A second apart: the others know of a stopped node by then. */
 };
@@ -200,11 +200,16 @@ static bool confirmed(FILE *to)
 /* Until no partition is left that can be recovered. Returns the plan as it is then, or NULL. */
 static json_t *await_recovery(struct client *c)
 {
-    for (int waited = 0; waited < WAIT_S; waited++) {
+    json_int_t left = -1;
+
+    for (int waited = 0, idle = 0; idle < WAIT_S; waited++, idle++) {
         json_t *plan = call(c, "GET", "/healing/recover", NULL);
 
         if (!plan || number_of(plan, "partitions") == 0)
             return plan;
+        if (number_of(plan, "partitions") != left)
+            idle = 0;
+        left = number_of(plan, "partitions");
         json_decref(plan);
         if (waited == HINT_S)
             fputs("Still copying; see 'ringstack ring status'. The new drives must be in service, on "

@@ -9,6 +9,7 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "control/internal.h"
 #include "control/lock.h"
 
@@ -223,6 +224,9 @@ WAITS static void work(void *arg)
     job->tries++;
     int rc = a->options.make(a->options.ctx, job->key, job->tries, &arena, &err);
     arena_done(&arena);
+    /* A make() that may take long calls progress_begin(). Failures with progress between them do not add up. */
+    if (progress_end(rc, &err, PROGRESS_RETRY_S))
+        job->tries = 1;
     a->running--;
     if (rc && rc != -ECANCELED && rc != -EAGAIN) {
         counter_inc(agent_failures);

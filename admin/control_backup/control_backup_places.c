@@ -9,6 +9,7 @@
 #include "admin/handlers.h"
 #include "admin/node_ask.h"
 #include "admin/services.h"
+#include "base/progress.h"
 #include "cluster/drives/drives.h"
 #include "proxy/target/client.h"
 #include "proxy/target/keep_until.h"
@@ -20,6 +21,7 @@ enum {
     NODES_WITH_BACKUPS = 5,
     PART_BYTES = 512 * 1024, /* In base 64 it fits the head of a call. */
     CALL_MS = 20000,
+    PART_MS = 120000, /* For a part after the first, once the node has shown that it answers. */
     DRIVE_DAYS = 7,
     TARGET_DAYS = 30,
     READ_BACK_BYTES = 4 * 1024 * 1024,
@@ -191,10 +193,12 @@ WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct s
             json_pack("{s:s, s:I, s:I, s:s%}", "name", about->name, "size", (json_int_t)file.size, "offset",
                       (json_int_t)offset, "bytes", text, base64_encode(text, file.data + offset, size));
 
-        rc = request ? node_ask(cloud, node, "store-backup", CALL_MS, request, &answer, err)
-                     : error_set(err, -ENOMEM, "no memory");
+        rc = request
+                 ? node_ask(cloud, node, "store-backup", offset ? PART_MS : CALL_MS, request, &answer, err)
+                 : error_set(err, -ENOMEM, "no memory");
         json_decref(request);
         json_decref(answer);
+        progress_add_bytes(rc ? 0 : size);
     }
     free(text);
     return rc;

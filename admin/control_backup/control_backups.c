@@ -8,6 +8,7 @@
 #include "base/flow.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "cluster/control_keys.h"
 #include "admin/control_backup/recent_changes.h"
 #include "admin/control_backup/reconcile.h"
@@ -23,7 +24,8 @@ enum {
     LOOK_S = 10,
     APART_S = 120,       /* Between attempts. It leaves time for a second one within five minutes. */
     UNCHANGED_S = 86400, /* A store without changes is backed up so often. */
-    UNFINISHED_S = 900,  /* When no attempt has ended for so long, the backups count as failing. */
+    UNFINISHED_S = 900,  /* When no attempt has moved or ended for so long, the backups count as failing. */
+    RENEW_S = APART_S / 3,
     WATCH_AGAIN_MS = 1000,
     STOP_MS = 5000, /* A task on a hung drive is left behind. */
     DUMP_TRIES = 3,
@@ -124,6 +126,39 @@ WAITS static int make_and_store(struct cloud *cloud, const char *destination,
     return rc;
 }
 
+struct renewal {
+    struct cloud *cloud;
+    struct status status;
+    struct event ended;
+    struct wait_group running;
+};
+
+/* While the backup moves, no other proxy begins one, and health does not call it failing. A backup that stands
+ * still is left to control_backup_failing, so its job ends here. */
+WAITS static void renew_claim(void *arg)
+{
+    struct renewal *r = arg;
+
+    while (event_wait(&r->ended, env_now(r->cloud->env) + RENEW_S * NS_PER_S) == -ETIMEDOUT &&
+           progress_idle_time() < UNFINISHED_S / 2 * NS_PER_S) {
+        if (progress_idle_time() >= RENEW_S * NS_PER_S)
+            continue;
+        r->status.attempt_s = r->status.begun_s = cloud_wall_s(r->cloud);
+        (void)write_status(r->cloud, &r->status, false);
+    }
+    progress_end(0, NULL, 0);
+    wait_group_done(&r->running);
+}
+
+static void start_renewal(struct renewal *r)
+{
+    progress_begin(r->cloud->env, "backup", "the control store");
+    if (env_spawn(r->cloud->env, "backup.claim", renew_claim, r) == 0)
+        wait_group_add(&r->running, 1);
+    else
+        progress_end(0, NULL, 0);
+}
+
 /* The distances are absolute, so that a clock that was set back holds nothing up. */
 static bool is_due(struct cloud *cloud, const struct status *s)
 {
@@ -154,7 +189,11 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     s.begun_s = s.begun_s ? s.begun_s : s.attempt_s;
     if ((rc = write_status(cloud, &s, !forced)) != 0)
         return rc;
+    struct renewal renewal = {.cloud = cloud, .status = s};
+    start_renewal(&renewal);
     rc = make_and_store(cloud, destination, &sealer, &revision, &why);
+    event_set(&renewal.ended);
+    wait_group_wait_shielded(&renewal.running);
     if (rc && cloud->stopping)
         return -ECANCELED;
     s.begun_s = 0;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/progress.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/drives/class_calls.h"
@@ -103,6 +104,7 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     json_decref(health->facts.space);
     json_decref(health->facts.schedules);
     json_decref(health->facts.failures);
+    json_decref(health->facts.stalled_jobs);
     json_decref(health->facts.volume_backups);
     json_decref(health->facts.protection);
     json_decref(health->facts.uncompared);
@@ -170,8 +172,9 @@ WAITS static int gather(void *arg)
         (void)event_queues_report_replication(cloud->services->events,
                                               env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
                                               facts.replication, &facts.replication_count);
+    facts.stalled_jobs = json_array();
     if (cloud->operable)
-        facts.failures = health_requests_gather(cloud);
+        facts.failures = health_requests_gather(cloud, facts.stalled_jobs);
     if (cloud->ready && !cloud->stopping && cloud_heard_all(cloud))
         space_sample(cloud->services->health->space, cloud);
     if (facts.control_code != -ECANCELED) {
@@ -183,6 +186,7 @@ WAITS static int gather(void *arg)
         return 0;
     }
     json_decref(facts.failures);
+    json_decref(facts.stalled_jobs);
     free(facts.webhooks);
     free(facts.replication);
     return 0;
@@ -198,6 +202,7 @@ int health_start(struct cloud *cloud)
     if (!health->space)
         return -ENOMEM;
     cloud->services->health = health;
+    progress_forget_failed(cloud->env);
     int rc = cloud_job(cloud, &health->job, "health", gather, cloud, GATHER_EVERY_MS, 0);
     return rc ? rc : probes_start(cloud);
 }

@@ -20,6 +20,7 @@ struct health_facts {
     json_t *repair, *rebuild; /* The answers of healing_status() and rebuild_status(); NULL: unknown. */
     json_t *classes;          /* Of class_call_status(); NULL: unknown. */
     json_t *failures;         /* Of health_requests_gather(); NULL: unknown. */
+    json_t *stalled_jobs;     /* Of health_take_jobs(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *unreachable;      /* Of health_reach_gather(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
@@ -58,6 +59,7 @@ enum health_check {
     CHECK_CLASS_TOO_SMALL,
     CHECK_REPAIR_PAUSED,
     CHECK_REPAIR_STALLED,
+    CHECK_JOB_STALLED,
     CHECK_REBUILD_HELD_BACK,
     CHECK_MAINTENANCE,
     CHECK_SINGLE_CONTROL_NODE,

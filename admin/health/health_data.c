@@ -1,6 +1,7 @@
 /* admin/health/health_data.c - the checks of stored data: its redundancy, its upkeep, and requests for it. */
 #include <stdio.h>
 
+#include "admin/health/health_jobs.h"
 #include "admin/health/health_judging.h"
 #include "admin/services.h"
 #include "base/failures.h"
@@ -189,6 +190,19 @@ static void check_single_copy(const struct judging *j)
           standard->name);
 }
 
+static void report_stalled_repair(const struct judging *j, const json_t *node)
+{
+    char drive[48] = "";
+
+    if (json_is_integer(json_object_get(node, "stalled_drive")))
+        snprintf(drive, sizeof drive, " with drive %lld", (long long)json_number_of(node, "stalled_drive"));
+    found(j, CHECK_REPAIR_STALLED, HEALTH_WARN,
+          "check the links between the nodes and their MTU, and look for failing drives in the logs",
+          "repair on node %lld has made no progress%s for %lld minutes",
+          (long long)json_number_of(node, "node"), drive,
+          (long long)json_number_of(node, "seconds_stalled") / 60);
+}
+
 static void check_repair(const struct judging *j)
 {
     const json_t *status = j->facts->repair, *node;
@@ -201,11 +215,7 @@ static void check_repair(const struct judging *j)
         endangered += json_number_of(node, "blobs_endangered");
         unreadable += json_number_of(node, "blobs_lost");
         if (json_number_of(node, "seconds_stalled"))
-            found(j, CHECK_REPAIR_STALLED, HEALTH_WARN,
-                  "check the links between the nodes and their MTU, and look for failing drives in the logs",
-                  "repair on node %lld has made no progress for %lld minutes",
-                  (long long)json_number_of(node, "node"),
-                  (long long)json_number_of(node, "seconds_stalled") / 60);
+            report_stalled_repair(j, node);
     }
     if (unreadable)
         found(j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR,
@@ -326,6 +336,7 @@ void health_check_upkeep(const struct judging *j)
 {
     check_failures(j);
     check_repair(j);
+    health_check_jobs(j);
     check_rebuild(j);
     check_classes(j);
 }

@@ -22,6 +22,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_CLASS_TOO_SMALL] = "class_too_small",
     [CHECK_REPAIR_PAUSED] = "repair_paused",
     [CHECK_REPAIR_STALLED] = "repair_stalled",
+    [CHECK_JOB_STALLED] = "job_stalled",
     [CHECK_REBUILD_HELD_BACK] = "rebuild_held_back",
     [CHECK_MAINTENANCE] = "maintenance",
     [CHECK_SINGLE_CONTROL_NODE] = "single_control_node",

@@ -1,6 +1,7 @@
 /* admin/health/health_requests.c - see health_requests.h. */
 #include "admin/health/health_requests.h"
 
+#include "admin/health/health_jobs.h"
 #include "base/failures.h"
 #include "base/record.h"
 #include "cluster/cloud_private.h"
@@ -42,7 +43,6 @@ static int handle(void *ctx, const struct rpc_request *request, struct rpc_messa
     struct failures *service = arena_array(arena, struct failures, FAILURES_SERVICES_MAX);
     int rc = 0;
 
-    (void)request;
     (void)err;
     if (!head || !probe || !service)
         return -ENOMEM;
@@ -56,6 +56,8 @@ static int handle(void *ctx, const struct rpc_request *request, struct rpc_messa
             rc = add_failure(head, arena, service[i].service, service[i].cause, service[i].seconds,
                              service[i].requests);
     if (rc == 0)
+        rc = health_tell_jobs(request, arena, head);
+    if (rc == 0)
         reply->head = &head->base;
     return rc;
 }
@@ -66,32 +68,39 @@ void health_requests_init(struct cloud *cloud, struct rpc *rpc)
                  &rs__proxy_failures_reply__descriptor, handle, cloud);
 }
 
+static bool is_proxy(const struct cloud *cloud, uint32_t place)
+{
+    if (cloud->plan->nodes[place].id == cloud->plan->node_id)
+        return cloud->plan->proxy;
+    return cloud->detector->view[place].roles & NODE_PROXY;
+}
+
+/* Compute hosts may be many, so they do not ask each other. */
 static bool is_asked(const struct cloud *cloud, uint32_t place)
 {
     const struct node_view *view = &cloud->detector->view[place];
 
     if (cloud->plan->nodes[place].id == cloud->plan->node_id)
-        return cloud->plan->proxy;
-    return view->up && (view->roles & NODE_PROXY) && (view->features & NODE_TELLS_HEALTH);
+        return true;
+    if (!view->up || !(view->features & NODE_TELLS_HEALTH))
+        return false;
+    return cloud->plan->proxy || cloud->plan->control || (view->roles & (NODE_PROXY | NODE_STORAGE));
 }
 
-static void take_reply(json_t *list, const struct rpc_reply *reply)
+static void take_failures(json_t *list, uint32_t node, const Rs__ProxyFailuresReply *head)
 {
-    const Rs__ProxyFailuresReply *head =
-        reply->code == 0 && reply->message ? (const Rs__ProxyFailuresReply *)reply->message->head : NULL;
-
-    for (size_t i = 0; head && i < head->n_failures; i++) {
+    for (size_t i = 0; i < head->n_failures; i++) {
         const Rs__ProxyFailure *f = head->failures[i];
         json_t *cause = json_string(f->cause); /* NULL unless it is UTF-8. */
 
-        json_array_append_new(list, json_pack("{s:I, s:s, s:o, s:I, s:I}", "node", (json_int_t)reply->tag,
+        json_array_append_new(list, json_pack("{s:I, s:s, s:o, s:I, s:I}", "node", (json_int_t)node,
                                               "subject", f->subject, "cause",
                                               cause ? cause : json_string("see its log"), "seconds",
                                               (json_int_t)f->seconds, "requests", (json_int_t)f->requests));
     }
 }
 
-WAITS json_t *health_requests_gather(struct cloud *cloud)
+WAITS json_t *health_requests_gather(struct cloud *cloud, json_t *stalled_jobs)
 {
     struct rpc_message *message = rpc_message_new();
     json_t *list = json_array();
@@ -105,10 +114,18 @@ WAITS json_t *health_requests_gather(struct cloud *cloud)
         uint32_t node = cloud->plan->nodes[i].id;
 
         if (is_asked(cloud, i))
-            rpc_fan_send(&fan, node, node, METHOD_PROXY_FAILURES, 1, message);
+            rpc_fan_send(&fan, i, node, METHOD_PROXY_FAILURES, 1, message);
     }
-    while (rpc_fan_next(&fan, fan.deadline, &reply) == 0)
-        take_reply(list, reply);
+    while (rpc_fan_next(&fan, fan.deadline, &reply) == 0) {
+        if (reply->code || !reply->message || !reply->message->head)
+            continue;
+        const Rs__ProxyFailuresReply *head = (const Rs__ProxyFailuresReply *)reply->message->head;
+        uint32_t node = cloud->plan->nodes[reply->tag].id;
+
+        if (is_proxy(cloud, reply->tag))
+            take_failures(list, node, head);
+        health_take_jobs(stalled_jobs, node, head);
+    }
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     return list;

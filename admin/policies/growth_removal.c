@@ -16,6 +16,7 @@
 #include "admin/settings.h"
 #include "admin/policy_use.h"
 #include "admin/proxy_call.h"
+#include "base/progress.h"
 #include "cluster/members/cluster_members.h"
 #include "proxy/block/disk/relocate.h"
 
@@ -146,7 +147,7 @@ WAITS static int take_time(struct removal *r, uint64_t bytes)
 
         if (env_now(r->cloud->env) >= r->saved_at + SAVE_MS * NS_PER_MS)
             save(r);
-        rc = task_sleep(limit ? (int64_t)(part * NS_PER_S / limit) : NS_PER_S);
+        rc = progress_sleep(limit ? (int64_t)(part * NS_PER_S / limit) : NS_PER_S);
         bytes -= part;
     }
     return r->cloud->stopping ? -ECANCELED : rc;
@@ -162,6 +163,9 @@ WAITS static int note_segment(void *ctx, uint64_t bytes, uint64_t cost)
     struct removal *r = ctx;
 
     r->moved_bytes += (json_int_t)bytes;
+    progress_add_bytes(cost);
+    if (bytes)
+        progress_finish_step();
     return take_time(r, cost);
 }
 
@@ -177,7 +181,9 @@ WAITS static int move_disks(struct removal *r, json_t *disks, struct error *err)
 
         if (r->cloud->stopping || !r->cloud->services->disks)
             return error_set(err, -ECANCELED, "this node serves no volumes now");
+        progress_begin(r->cloud->env, "policy change", "disk %s", json_object_iter_key(at));
         int rc = disk_relocate(r->cloud->services->disks, &id, &how, NULL);
+        progress_end(rc, NULL, 2 * REST_MS_MAX / 1000);
         if (rc)
             failure = error_set(err, rc, "virtual disk %s: %s", json_object_iter_key(at), error_text(rc));
         r->disks_left -= rc == 0;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "admin/control_backup/control_backups.h"
 #include "admin/protect/protection_private.h"
+#include "base/progress.h"
 #include "cluster/upgraded.h"
 #include "control/recovery_key.h"
 #include "proxy/bucket_backup/catalog.h"
@@ -568,8 +569,11 @@ int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct ar
     if (record == NULL || !protection_bucket_wants(ctx, record))
         return 0;
     Rs__ProtectedBucket *b = record_copy(arena, record->message);
+    if (b)
+        progress_begin(pr->cloud->env, "backup", "bucket %s", protection_bucket_name(arena, b));
     if (rc == 0)
         rc = b ? work(pr, b, arena, err) : -ENOMEM;
+    progress_end(0, NULL, 0); /* Health has 'unprotected' for failures. */
     if (rc && b && rc != -ECANCELED)
         protection_edit(pr, PROTECTED_BUCKET, b->id, set_failure, err->text[0] ? err->text : error_text(rc));
     return rc;

@@ -8,6 +8,7 @@
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "admin/protect/protection_private.h"
+#include "base/progress.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/bucket_backup/bucket_backup.h"
 #include "proxy/target/verification.h"
@@ -229,7 +230,9 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, str
     task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
                                    pb_slice(b->name)));
+    progress_begin(pr->cloud->env, "verification", "bucket %s", protection_bucket_name(arena, b));
     int rc = bucket_backup_verify(&series, arena, &step->found, &err);
+    progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */
     if (task_cancelled())
         return -ECANCELED;
     if (step->found.damaged == NULL)

@@ -2,6 +2,7 @@
 #include "base/flow_usage.h"
 #include "admin/recover/kinds.h"
 #include "admin/protect/protection_private.h"
+#include "base/progress.h"
 #include "cluster/upgraded.h"
 
 enum {
@@ -89,6 +90,7 @@ bool restore_job_is_interrupted(const struct attempt *a, const Rs__RecoveryResto
 int restore_job_save(struct attempt *a, Rs__RecoveryRestore *restore)
 {
     restore->fail_reason = "";
+    progress_finish_step();
     return attempt_save(a, &restore->base);
 }
 
@@ -152,6 +154,8 @@ WAITS static int attempt_job(void *ctx, const char *key, uint32_t tries, struct 
         return -EAGAIN;
     task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
     task_set_flow(flow_for_project(jobs->cloud->env, task_flow(), slice_str(restore->project_id)));
+    progress_begin(jobs->cloud->env, "restore", "%s %.64s (restore %s)", restore->source_type,
+                   restore->source_name, restore->id);
     uint64_t revision = a.revision;
     int rc = advance_job(jobs->cloud, &a, restore);
     if (task_cancelled())

@@ -175,12 +175,16 @@ WAITS static void judge(struct cloud *cloud, const struct policy *p, struct move
     int64_t              now = env_now(cloud->env);
 
     if (j->epoch != ring_epoch(ring))
-        *j = (struct move_report) { .epoch = ring_epoch(ring), .began = now };
+        *j = (struct move_report) { .epoch = ring_epoch(ring), .estimate.began = now };
     if (ring_moving(ring)) {
-        struct inquiry q = { p->index, { .epoch = j->epoch, .done = true, .ms = (uint64_t)((now - j->began) / NS_PER_MS) } };
+        struct inquiry q = { p->index, { .epoch = j->epoch, .done = true, .ms = (uint64_t)((now - j->estimate.began) / NS_PER_MS) } };
 
         cloud_on_loops(cloud, ask_whole, &q);
         struct ring_progress said = q.said;
+        estimate_add(&j->estimate, said.items_done + said.bytes_done > j->finished, now);
+        j->finished = said.items_done + said.bytes_done;
+        if (!estimate_holds(&j->estimate, now))
+            said.ms = 0;
         if ((said.done && !j->done) || now - j->told > TELL_MS * NS_PER_MS) {
             j->told = now;
             j->done = tell(cloud, p, ring, &said) == 0 && said.done;

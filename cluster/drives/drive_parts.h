@@ -2,6 +2,7 @@
 #ifndef CLUSTER_DRIVES_DRIVE_PARTS_H
 #define CLUSTER_DRIVES_DRIVE_PARTS_H
 
+#include "base/estimate.h"
 #include "cluster/cloud_private.h"
 #include "cluster/drives/stop.h"
 
@@ -23,7 +24,9 @@ struct healing {
 /* What this node has told of an object ring that moves. */
 struct move_report {
     uint64_t epoch;
-    int64_t began, told;
+    int64_t told;
+    uint64_t finished; /* Items and bytes, at the last look. */
+    struct estimate estimate;
     bool done; /* That was told last. */
 };
 

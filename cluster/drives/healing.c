@@ -291,8 +291,10 @@ static void add_mending(struct report *report, const struct mend_status *mend)
     r->fragments_left += mend->fragments_left;
     r->bytes_written += mend->bytes_written;
     r->blobs_failed += mend->blobs_failed;
-    if (mend->seconds_stalled > r->seconds_stalled)
+    if (mend->seconds_stalled > r->seconds_stalled) {
         r->seconds_stalled = mend->seconds_stalled;
+        r->stalled_drive_1 = mend->stalled_device + 1u;
+    }
     if (r->seconds_left >= 0 && (mend->seconds_left < 0 || mend->seconds_left > r->seconds_left))
         r->seconds_left = mend->seconds_left;
 }
@@ -381,14 +383,15 @@ static json_t *node_json(uint32_t node, const struct rpc_reply *reply)
         return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", "does not answer");
     if (!r)
         return json_pack("{s:I, s:s}", "node", (json_int_t)node, "error", reply->text[0] ? reply->text : error_text(reply->code));
-    return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I, s:I, s:I, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
+    return json_pack("{s:I, s:b, s:b, s:b, s:i, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:b, s:I, s:I, s:I, s:o?, s:o}", "node", (json_int_t)node, "repair_paused", r->repair_paused, "scrub_paused", r->scrub_paused,
                      "walking", r->walking, "walks", (int)r->walks, "blobs_queued",
                      (json_int_t)r->blobs_queued, "blobs_endangered", (json_int_t)r->blobs_endangered, "fragments_looked",
                      (json_int_t)r->fragments_looked, "fragments_left", (json_int_t)r->fragments_left, "bytes_written", (json_int_t)r->bytes_written,
                      "blobs_failed", (json_int_t)r->blobs_failed, "seconds_left", (json_int_t)r->seconds_left, "blobs_degraded",
                      (json_int_t)r->blobs_degraded, "blobs_lost", (json_int_t)r->blobs_lost, "estimated", r->estimated, "shards_unavailable",
                      (json_int_t)r->shards_unavailable, "objects_unavailable", (json_int_t)r->objects_unavailable,
-                     "seconds_stalled", (json_int_t)r->seconds_stalled, "scrub", scrub_json(r));
+                     "seconds_stalled", (json_int_t)r->seconds_stalled,
+                     "stalled_drive", r->stalled_drive_1 ? json_integer(r->stalled_drive_1 - 1) : NULL, "scrub", scrub_json(r));
 }
 
 static bool has_devices(const struct cloud_plan *plan, uint32_t node)

@@ -174,12 +174,12 @@ static void count_slots(const struct ring *ring, uint32_t *held, uint32_t *joini
     }
 }
 
-/* How long a device still needs, in seconds; -1: nobody can tell yet. */
+/* How long a device still needs, in seconds; -1: nobody can tell. A device reports 'ms' 0 while it finishes nothing. */
 static json_int_t seconds_left(const struct ring_progress *p)
 {
     if (p->done)
         return 0;
-    return p->items_done ? (json_int_t)((double)p->ms / 1000 * (double)p->items_left / (double)p->items_done) + 1 : -1;
+    return p->items_done && p->ms ? (json_int_t)((double)p->ms / 1000 * (double)p->items_left / (double)p->items_done) + 1 : -1;
 }
 
 WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint16_t id, uint32_t held, uint32_t joining, json_int_t *seconds)

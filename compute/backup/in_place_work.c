@@ -5,6 +5,7 @@
  *
  * A disk is written only while it has a snapshot with the restore's ID, which keeps the old contents. Those snapshots go
  * when every disk has the new contents, or every disk has the old ones again, or somebody has begun to use one. */
+#include "base/progress.h"
 #include "compute/backup/private.h"
 #include "compute/server/life/life.h"
 #include "proxy/block/api/overwrite.h"
@@ -144,6 +145,7 @@ WAITS static int note_written(void *ctx, const struct backup_progress *progress)
 
     if (!in_place_is_held(w->a, w->restore))
         return -E_GONE;
+    progress_reach(progress->settled);
     if (w->noting || progress->settled <= w->restore->written_parts ||
         now - w->noted_at < PROGRESS_MS * NS_PER_MS)
         return 0;
@@ -161,7 +163,7 @@ WAITS static int note_written(void *ctx, const struct backup_progress *progress)
     return rc;
 }
 
-WAITS static int write_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs__RecoveryRestore *restore)
+WAITS static int fill_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs__RecoveryRestore *restore)
 {
     const char *disk_id = restore->disk_ids[restore->written_disks];
     struct writing w = {.a = a, .restore = restore, .noted_at = env_now(a->services->env)};
@@ -184,6 +186,15 @@ WAITS static int write_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs_
     struct disk_id id = disk_id_of(disk_id);
     rc = revert_disk(a, disk_id, part->id);
     return rc ? rc : disk_resize(a->services->disks, &id, size, attempt_deadline(a), a->err);
+}
+
+WAITS static int write_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs__RecoveryRestore *restore)
+{
+    progress_begin(a->services->env, "restore", "disk %s (restore %s)",
+                   restore->disk_ids[restore->written_disks], restore->id);
+    int rc = fill_disk(a, part, restore);
+    progress_end(rc, a->err, PROGRESS_RETRY_S);
+    return rc;
 }
 
 /* Disks that are sealed to the TPM open only with its state of their time, so both change in one transaction. The state

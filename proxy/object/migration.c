@@ -1,6 +1,7 @@
 /* proxy/object/migration.c - see migration.h. */
 #include "base/flow.h"
 #include "proxy/object/bucket_flow.h"
+#include "base/progress.h"
 #include "proxy/object/migration.h"
 #include "proxy/object/version_id.h"
 
@@ -8,6 +9,7 @@
 
 #include "base/log.h"
 #include "proxy/object/upload.h"
+#include "storage/blob/blob_lifetime.h"
 #include "storage/device/mutant.h"
 
 #define MIGRATIONS SLICE(".ringstack-migrations") /* An account that no project can have. */
@@ -18,8 +20,7 @@ enum {
     LEASE_MS = 30000, /* Also the rest after a pass with failures. */
     SAVE_MS = 2000,
     QUIET_MS_MAX = 600000,
-    MOVE_S = 7 * 24 * 3600, /* Of one object, at a low limit. */
-    CHECK_BYTES = 16384,    /* What a look at a version counts towards the limit. */
+    CHECK_BYTES = 16384, /* What a look at a version counts towards the limit. */
     NAME_BYTES = 1024,
     PAGE_ARENA_BYTES = 32 * 1024 * 1024
 };
@@ -261,7 +262,7 @@ WAITS static int take_time(struct pass *p, uint64_t bytes)
 {
     while (bytes > 0 && p->interruption == 0) {
         uint64_t limit = p->worker->limit(p->worker->ctx), part = bytes < limit ? bytes : limit;
-        int rc = task_sleep(limit ? (int64_t)(part * NS_PER_S / limit) : NS_PER_S);
+        int rc = progress_sleep(limit ? (int64_t)(part * NS_PER_S / limit) : NS_PER_S);
 
         p->interruption = rc ? rc : renew(p);
         bytes -= part;
@@ -284,11 +285,13 @@ WAITS static void move_version(struct pass *p, struct slice name, const struct v
 
     assert(p->container && !p->finished && p->interruption == 0);
     p->copied = 0;
-    int rc =
-        object_move(p->s, p->container, name, &move, env_now(p->s->options.env) + MOVE_S * NS_PER_S, &p->err);
+    int rc = object_move(p->s, p->container, name, &move,
+                         env_now(p->s->options.env) + BLOB_TRANSFER_MAX_S * NS_PER_S, &p->err);
     p->state.checked++;
     p->state.again = p->state.again || rc || p->copied;
     if (rc == 0) {
+        if (p->copied)
+            progress_finish_step();
         p->state.moved += p->copied > 0;
         p->state.moved_bytes += p->copied;
     } else if (rc != -E_CONDITION && p->interruption == 0) {
@@ -430,7 +433,9 @@ WAITS static void work_on(const struct migration_worker *worker, struct slice na
     if (store(&p, edit_take) != 0)
         return;
     arena_init(&p.page, PAGE_ARENA_BYTES);
+    progress_begin(p.s->options.env, "policy change", "bucket %.*s", SLICE_ARG(name));
     int rc = run_pass(&p);
+    progress_end(rc ? rc : p.failure, &p.err, PROGRESS_RETRY_S);
     if (rc && p.state.after.len == 0)
         p.state.again = true;
     if (rc && rc != -E_STALE)

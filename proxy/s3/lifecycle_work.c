@@ -5,12 +5,14 @@
 #include "base/flow.h"
 #include "base/log.h"
 #include "proxy/object/bucket_flow.h"
+#include "base/progress.h"
 #include "proxy/object/event.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/version_id.h"
 #include "proxy/s3/lifecycle_index.h"
 #include "proxy/s3/lifecycle_work.h"
+#include "storage/blob/blob_lifetime.h"
 #include "storage/row/row_bulk.h"
 
 COUNTER(lifecycle_expired, "Current objects that lifecycle rules removed.");
@@ -25,7 +27,7 @@ COUNTER(lifecycle_failures, "Buckets whose lifecycle pass was cut short by an er
 
 enum {
     STEP_MS = 20000,                     /* Deadline of one step on the rows. */
-    MOVE_S = 24 * 3600,                  /* Of one object that moves to another class. */
+    MOVE_S = 24 * 3600,                  /* For each GiB of an object that moves to another class. */
     INDEX_PAGE = 100,
     RULES_ARENA_BYTES = 2 * 1024 * 1024,
     PAGE_ARENA_BYTES = 16 * 1024 * 1024,
@@ -276,6 +278,8 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
         env_parallel(v->env, "s3.lifecycle", left < width ? left : width, remove_names, &r);
         for (uint32_t i = first; i < r.end; i++)
             r.succeeded += actions[i].done;
+        if (r.succeeded)
+            progress_finish_step();
         if (r.rc == 0 && r.succeeded == 0 && r.failed >= LIFECYCLE_FAILURES_MAX)
             return v->trouble;
         r.rc = r.rc ? r.rc : visit_renew(v);
@@ -288,6 +292,14 @@ WAITS static int move_progress(void *ctx, uint64_t bytes)
 {
     (void)bytes;
     return visit_renew(ctx);
+}
+
+/* Not always the longest time, because the event of a worker that dies stays undecided until the deadline. */
+static int64_t move_seconds(uint64_t size)
+{
+    int64_t seconds = (int64_t)((size >> 30) + 1) * MOVE_S;
+
+    return seconds < BLOB_TRANSFER_MAX_S ? seconds : BLOB_TRANSFER_MAX_S;
 }
 
 WAITS static int move_version(struct visit *v, const struct version_item *item, struct slice storage_class)
@@ -306,14 +318,16 @@ WAITS static int move_version(struct visit *v, const struct version_item *item, 
     struct event_subject subject = { .type = EVENT_TRANSITION, .version = &move.version };
     struct event_change *event = NULL;
     Rs__ObjectMeta       moved = *item->meta;
-    int64_t              deadline = now + MOVE_S * NS_PER_S;
+    int64_t              deadline = now + move_seconds(item->stored) * NS_PER_S;
 
     moved.storage_class = pb_data(storage_class);
     rc = event_begin(v->os, v->container, item->name, &subject, deadline, &event, &v->err);
     if (rc == 0)
         rc = event_end(event, object_move(v->os, v->container, item->name, &move, deadline, &v->err), &moved, 0, &v->err);
-    if (rc == 0)
+    if (rc == 0) {
         counter_inc(lifecycle_moved);
+        progress_finish_step();
+    }
     return removal_code(rc);   /* Also when the class is no more: the object stays where it is. */
 }
 
@@ -526,9 +540,13 @@ WAITS static int visit_entry(const struct lifecycle_options *options, const stru
     arena_init(&v->rules_arena, RULES_ARENA_BYTES);
     arena_init(&v->page, PAGE_ARENA_BYTES);
     rc = lifecycle_lease_take(v->os, entry->name, holder, wall_us(v), interval_us, step_deadline(v), &v->page, &v->err);
-    if (rc == 0) {
+    progress_begin(v->env, "lifecycle", "bucket %.*s/%.*s", SLICE_ARG(entry->account), SLICE_ARG(entry->bucket));
+    if (rc) {
+        progress_end(0, NULL, 0);   /* Another worker has the bucket, or has finished it. */
+    } else {
         counter_inc(lifecycle_buckets);
         rc = visit_bucket(v);
+        progress_end(rc == -E_CONFLICT ? 0 : rc, &v->err, 2 * options->day_s / LIFECYCLE_PASSES + PROGRESS_RETRY_S);
         if (rc && rc != -ECANCELED && rc != -E_CONFLICT) {
             counter_inc(lifecycle_failures);
             log_warn("lifecycle.cut_short", "bucket=\"%.*s\" code=%s why=\"%s\"", SLICE_ARG(entry->bucket),

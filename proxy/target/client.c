@@ -11,6 +11,7 @@
 #include "base/flow.h"
 #include "base/http/exchange.h"
 #include "base/mutant.h"
+#include "base/progress.h"
 #include "base/record.h"
 #include "proxy/target/registry.h"
 #include "proxy/target/state.h"
@@ -212,7 +213,7 @@ WAITS static int throttle(const struct target_client *client, _Atomic int64_t *f
     do
         turn = seen > now ? seen : now;
     while (!atomic_compare_exchange_weak(free_at, &seen, turn + cost));
-    return turn > now ? task_sleep_until(turn) : 0;
+    return turn > now ? progress_sleep(turn - now) : 0;
 }
 
 WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
@@ -251,6 +252,7 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
     int rc = note_head(a);
 
     counter_add(target_received_bytes, bytes.size);
+    progress_add_bytes(success ? bytes.size : 0);
     if (rc == 0)
         rc = throttle(a->client, &a->client->link->receive_free_at, choose_download_rate(a->client),
                       bytes.size);
@@ -362,6 +364,7 @@ WAITS static int try_once(struct attempt *a, const struct target_payload *payloa
                                   : error_set(err, -ENOMEM, "no memory");
     }
     text_done(&a->body);
+    progress_add_bytes(rc == 0); /* A deletion is work too. */
     *ret_again = !a->caller_failed && (rc == -E_UNAVAILABLE || correct_skew(a->client, a->answer));
     return rc;
 }

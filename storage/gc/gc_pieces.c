@@ -5,6 +5,8 @@
  * their share of that. A small and quiet piece is given to its left neighbour in the same way. Every replica
  * forgets what another piece has by now. Whoever meets a range that stays closed finishes the move, as its mover may have died. */
 #include "base/counter.h"
+#include "base/progress.h"
+#include "base/uuid.h"
 #include "storage/gc/gc_cut.h"
 #include "storage/gc/gc_private.h"
 #include "storage/row/row_pieces.h"
@@ -247,14 +249,25 @@ WAITS static int plan_any(struct gc *gc, const struct piece *p, struct plan *pla
     return p->slot == 0 && p->at > 0 && p->count <= p->limits.rows / 8 ? plan_join(gc, p, plan) : -ENOENT;
 }
 
+static void begin_sharding(const struct gc *gc, const struct piece *p)
+{
+    char id[UUID_TEXT_MAX];
+
+    uuid_text(p->root.id, id);
+    progress_begin(gc->env, "sharding", "index %s on drive %u", id, p->d->device->id);
+}
+
 /* 0: something moved, and there may be more. */
 WAITS static int divide(struct gc *gc, const struct piece *p)
 {
     struct plan plan = { .join = false };
     int         rc = plan_any(gc, p, &plan);
 
-    if (rc == 0)
-        rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, env_now(gc->env) + MOVE_MS * NS_PER_MS);
+    if (rc)
+        return rc;
+    begin_sharding(gc, p);
+    rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, env_now(gc->env) + MOVE_MS * NS_PER_MS);
+    progress_end(rc == -E_LIMIT ? 0 : rc, NULL, PROGRESS_RETRY_S);
     counter_add(gc_pieces_joined, rc == 0 && plan.join);
     counter_add(gc_pieces_split, rc == 0 && plan.move.fresh);
     counter_add(gc_pieces_refused, rc == -E_LIMIT);
@@ -338,8 +351,10 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
     if (p->at == 0)
         gc_cut_tend(gc, p->d->device, &p->root, p->division, p->slot);
     if (rc == 0 && pieces_moving(map) &&
-        (hlc_ms(p->config.time) + (p->slot + 1u) * STALE_MS < gc_wall_ms(gc) || hlc_is_ahead(gc->env, p->config.time)))
-        row_pieces_finish(gc->o.rows, &p->root, env_now(gc->env) + MOVE_MS * NS_PER_MS);
+        (hlc_ms(p->config.time) + (p->slot + 1u) * STALE_MS < gc_wall_ms(gc) || hlc_is_ahead(gc->env, p->config.time))) {
+        begin_sharding(gc, p);
+        progress_end(row_pieces_finish(gc->o.rows, &p->root, env_now(gc->env) + MOVE_MS * NS_PER_MS), NULL, PROGRESS_RETRY_S);
+    }
     if (rc || pieces_moving(map) || p->at == map->n_pieces || measure(gc, p) || !may_change(p))
         return -ENOENT;
     return divide(gc, p);

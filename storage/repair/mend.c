@@ -38,8 +38,8 @@ static void put(struct mend *m, struct mend_device *d, const struct mend_item *i
 
     assert(place);
     if (m->queued + m->working == 0) {
-        m->busy_since = env_now(m->env);
-        m->busy_done = m->busy_bytes = 0;
+        estimate_begin(&m->busy, env_now(m->env));
+        m->busy_bytes = 0;
     }
     d->free_items = d->item[place - 1].next;
     d->item[place - 1] = *item;
@@ -275,7 +275,7 @@ WAITS static void work_on(struct mend *m, struct mend_device *d, const struct me
     else
         worked(m, d, item, &outcome);
     m->working--;
-    m->busy_done += !outcome.failed && (outcome.wrote || outcome.complete);
+    estimate_add(&m->busy, !outcome.failed && (outcome.wrote || outcome.complete), env_now(m->env));
     gauge_set(mend_queued, m->queued + m->working);
 }
 
@@ -587,10 +587,27 @@ bool mend_whole(struct mend *m, uint16_t policy, uint64_t epoch, struct mend_pro
     return whole;
 }
 
+static void note_stall(const struct mend *m, const struct mend_stall *stall, uint16_t device, struct mend_status *status)
+{
+    uint32_t seconds = seconds_stalled(m, stall);
+
+    if (seconds == 0)
+        return;
+    status->stalled_device = device;
+    if (seconds > status->seconds_stalled)
+        status->seconds_stalled = seconds;
+}
+
+/* Walks and repairs run side by side, so the longest counts. */
+static void note_time_left(struct mend_status *status, int64_t seconds)
+{
+    if (status->seconds_left >= 0 && (seconds < 0 || seconds > status->seconds_left))
+        status->seconds_left = seconds;
+}
+
 void mend_status(const struct mend *m, struct mend_status *ret_status)
 {
     struct mend_status s = { .paused = m->paused, .blobs_queued = m->queued + m->working, .bytes_written = m->bytes };
-    uint64_t           longest = 0;
 
     mend_count(m, &s);
     for (uint32_t i = 0; i < m->count; i++) {
@@ -604,19 +621,15 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
         s.walks = s.devices++ && s.walks < d->scans ? s.walks : d->scans;
         s.fragments_looked += looked_of(d);
         s.fragments_left += left;
-        longest = left > longest ? left : longest;
+        note_time_left(&s, estimate_seconds(&d->walk.looks, left, env_now(m->env)));
         s.blobs_failed += d->failed;
-        if (seconds_stalled(m, &d->stall) > s.seconds_stalled)
-            s.seconds_stalled = seconds_stalled(m, &d->stall);
+        note_stall(m, &d->stall, d->device->id, &s);
     }
     for (uint32_t i = 0; i < MEND_WINDOWS; i++)
-        if (seconds_stalled(m, &m->window[i].stall) > s.seconds_stalled)
-            s.seconds_stalled = seconds_stalled(m, &m->window[i].stall);
-    s.seconds_left = (int64_t)(longest / MEND_BLOBS_PER_S);
-    if (s.seconds_stalled || (s.blobs_queued && m->busy_done == 0))
+        note_stall(m, &m->window[i].stall, m->window[i].receiver, &s);
+    if (s.blobs_queued)
+        note_time_left(&s, estimate_seconds(&m->busy, s.blobs_queued > s.blobs_degraded ? s.blobs_queued : s.blobs_degraded, env_now(m->env)));
+    if (s.seconds_stalled || (m->paused && s.seconds_left))
         s.seconds_left = -1;
-    else if (s.blobs_queued)
-        s.seconds_left += (int64_t)((double)(s.blobs_queued > s.blobs_degraded ? s.blobs_queued : s.blobs_degraded) *
-                                    (double)(env_now(m->env) - m->busy_since) / (double)m->busy_done / (double)NS_PER_S);
     *ret_status = s;
 }

@@ -115,6 +115,7 @@ struct mend_status {
     uint64_t blobs_failed;             /* Of the last walks: could not be made whole. */
     int64_t  seconds_left;             /* Of the walks and what they found; -1: not known. */
     uint32_t seconds_stalled;          /* The longest that a device has sent in vain; 0: less than MEND_STALLED_S. */
+    uint16_t stalled_device;           /* The receiver, if one is to blame; else the sender. */
 };
 void mend_status(const struct mend *mend, struct mend_status *ret_status);
 

@@ -5,6 +5,7 @@
 #define STORAGE_MEND_PRIVATE_H
 
 #include "base/flow.h"
+#include "base/estimate.h"
 #include "proto/blob.pb-c.h"
 #include "storage/repair/mend.h"
 
@@ -59,6 +60,7 @@ struct mend_walk {
     enum survey_doubt doubt;     /* Why it could not judge some blob. */
     uint8_t         next[16], first_deferred[16];
     int64_t         began;
+    struct estimate looks;
     int64_t         asked_at;    /* About the batch at hand. */
     uint64_t        since_ms;    /* The cursor's, once it has ended. */
     uint64_t        looked, looked_bytes, incomplete, enqueued, failed, yielded, deferred;
@@ -87,7 +89,8 @@ struct mend_window {
     bool         silent;         /* The device has let a call time out, and has taken no step since. */
     struct waitq q;
     struct mend_stall stall;     /* Of the steps to the device, ... */
-    uint16_t     sender;         /* ... and whose step failed last. */
+    uint16_t     sender;         /* ... and whose step failed last, ... */
+    uint16_t     receiver;       /* ... to which device. */
 };
 
 struct mend_device {
@@ -147,8 +150,7 @@ struct mend {
     struct mend_device  *device[MEND_DEVICES_MAX];
     uint32_t             count;
     uint32_t             queued, working;
-    int64_t              busy_since;              /* When the queue was last empty, ... */
-    uint64_t             busy_done;               /* ... the blobs repaired since, ... */
+    struct estimate      busy;                    /* The blobs repaired since the queue was last empty, ... */
     uint64_t             busy_bytes;              /* ... and the size of the blobs queued since. */
     struct mend_window   window[MEND_WINDOWS];
     struct waitq         pace_q;

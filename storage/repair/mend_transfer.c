@@ -87,6 +87,7 @@ void mend_transfer_drop_target(struct mend_transfer *t, uint32_t fragment, int64
 
     note_failure(t->mend, &window->stall, began);
     window->sender = t->d->device->id;
+    window->receiver = t->look->target[fragment];
     if (env_now(t->mend->env) - began >= SILENT_MS * NS_PER_MS)
         window->silent = true;
     t->want &= ~(UINT32_C(1) << fragment);

@@ -242,6 +242,7 @@ WAITS static int gather_index(struct mend *mend, struct mend_device *d, struct b
         b->looks += is_ours(mend, d, look);
     }
     d->walk.looked += count;
+    estimate_add(&d->walk.looks, count, env_now(d->mend->env));
     if (count)
         id_after(b->next, b->held[count - 1].blob);
     return 0;
@@ -263,6 +264,7 @@ WAITS static int gather_backlog(struct mend *mend, struct mend_device *d, struct
         return rc;
     counter_add(mend_blobs_checked, count);
     d->walk.looked += count;
+    estimate_add(&d->walk.looks, count, env_now(d->mend->env));
     b->more = count == MEND_BATCH;
     if (count)
         id_after(b->next, b->listed[count - 1]);
@@ -354,6 +356,7 @@ static void begin(struct mend *mend, struct mend_device *d, enum mend_phase phas
                                .active = true,
                                .phase = phase,
                                .began = now,
+                               .looks.began = now,
                                .since_ms = recent_ms(mend),
                                .patient = !mend->o.manual && !stuck};
     memcpy(walk->epoch, mend->epoch, sizeof walk->epoch);

@@ -7,7 +7,9 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/flow.h"
+#include "base/estimate.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "storage/blob/blob_store.h"
 #include "storage/row/row_verify.h"
 
@@ -31,6 +33,8 @@ struct scrub_device {
     bool            requested;  /* The operator has started this round, so it is not spread over the period. */
     int64_t         began;      /* By the wall clock, ns; 0: never. */
     uint64_t        bytes;      /* Of this round. */
+    struct estimate estimate;   /* Since the last start or pause. */
+    int             failure;    /* Why the last reading ended early. */
     int64_t         next_at;    /* The next chunk is read then. */
 };
 
@@ -125,8 +129,10 @@ WAITS static bool read_rows(struct scrub_device *d, bool hurry)
     struct row_verified done;
     int                 rc = row_verify(d->device, &d->row, &done);
 
+    d->failure = rc;
     if (rc)
         return false;
+    progress_finish_step();
     counter_add(scrub_rows, done.rows);
     counter_add(scrub_bytes, done.bytes);
     note(d);
@@ -151,12 +157,14 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
             d->bytes += part.size;
             charge(d, part.size);
             buf_unref(part.buf);
+            estimate_add(&d->estimate, part.size, env_now(env));
         }
         d->last = id[i];
+        progress_finish_step();
         if (d->device->state != DEVICE_IN_SERVICE)
             rc = -E_DEVICE;
         else if (!hurry && d->next_at > env_now(env))
-            rc = task_sleep_until(d->next_at);
+            rc = progress_sleep(d->next_at - env_now(env));
     }
     free(id);
     if (rc == 0 && i == count && count < SCRUB_BATCH && d->reading) {
@@ -165,6 +173,7 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
     }
     if (d->device->state == DEVICE_IN_SERVICE && !task_cancelled())
         note(d);
+    d->failure = rc;
     return rc == 0;
 }
 
@@ -198,8 +207,13 @@ WAITS static void scrub_task(void *arg)
         if (is_due(d))
             begin(d);
         d->next_at = env_now(s->o.env);   /* What was not read while it was paused is not made up for at once. */
+        if (!d->reading)
+            continue;
+        estimate_begin(&d->estimate, d->next_at);
+        progress_begin(s->o.env, "scrub", "drive %u", d->device->id);
         while (d->reading && !s->paused && !s->stopping && read_some(d, false))
             ;
+        progress_end(d->failure, NULL, PROGRESS_RETRY_S);
     }
     s->task[i] = NULL;
     if (--s->tasks == 0 && s->closer)
@@ -292,16 +306,6 @@ void scrub_limit(struct scrub *s, uint64_t bytes_per_s)
     s->o.bytes_per_s = bytes_per_s;
 }
 
-/* -1: not known yet. */
-static int64_t estimate_seconds(const struct scrub_device *d, uint64_t bytes_left)
-{
-    int64_t took = env_wall(d->scrub->o.env) - d->began;
-
-    if (!d->requested)
-        return (int64_t)(bytes_left / rate(d));
-    return d->bytes && took > 0 ? (int64_t)((double)bytes_left / (double)d->bytes * (double)took / NS_PER_S) : -1;
-}
-
 bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_status)
 {
     const struct scrub_device *d = i < s->count ? s->device[i] : NULL;
@@ -314,7 +318,7 @@ bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_st
                                           .round_began_s = d->began / NS_PER_S, .chunks_quarantined = usage.quarantined };
     if (d->reading) {
         ret_status->bytes_left = usage.live_bytes > d->bytes ? usage.live_bytes - d->bytes : 0;
-        ret_status->seconds_left = estimate_seconds(d, ret_status->bytes_left);
+        ret_status->seconds_left = s->paused ? -1 : estimate_seconds(&d->estimate, ret_status->bytes_left, env_now(s->o.env));
     } else if (d->began) {
         int64_t left = d->began + s->o.period_s * NS_PER_S - env_wall(s->o.env);
 

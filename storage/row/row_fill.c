@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/flow.h"
+#include "base/progress.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_move_private.h"
 
@@ -101,7 +102,7 @@ WAITS static int take_time(const struct fill *f, uint64_t bytes)
     int                             rc = 0;
 
     while (rc == 0 && (limit = o->limit ? o->limit(o->ctx) : ROW_MOVE_UNLIMITED) <= bytes) {
-        rc = row_move_over(f->m, f->view) ? -E_EPOCH : task_sleep(NS_PER_S);
+        rc = row_move_over(f->m, f->view) ? -E_EPOCH : progress_sleep(NS_PER_S);
         bytes -= limit;
     }
     return rc ? rc : task_sleep((int64_t)((double)bytes * NS_PER_S / (double)limit));
@@ -148,6 +149,8 @@ WAITS static int copy_chunk(struct fill *f, struct chunk *c)
             rc = hold(f, c->target, c->name[i]);
         }
     counter_add(row_fill_rows, c->count);
+    if (rc == 0)
+        progress_finish_step();
     f->progress.rows += c->count;
     f->progress.bytes += bytes;
     c->count = 0;
@@ -317,6 +320,7 @@ WAITS static int fill_shard(struct fill *f, const uint8_t *id)
     while (rc == 0 && more) {
         rc = copy_page(f, w, c, me);
         more = row_walk_end(w);
+        progress_add_bytes(rc == 0);
         if (rc == 0 && row_move_over(f->m, f->view))
             rc = -E_EPOCH;
     }
@@ -495,12 +499,18 @@ WAITS int row_fill(struct row_mover *m, struct row_view *view)
     bool           more = true;
     int            rc = sources_find(&s, view, m->o.device->id);
 
+    progress_begin(m->env, "rebalance", "ring index-%u to drive %u", view->replicas, m->o.device->id);
     while (rc == 0 && more)
         rc = row_move_over(m, view) ? -E_EPOCH : fill_page(&f, &s, from, &more);
     if (rc == 0 && !sources_suffice(m, &s, view))
         rc = -E_UNAVAILABLE;
     free(s.place);
     free(s.at);
+    progress_end(rc == -E_EPOCH ? 0 : rc, NULL, PROGRESS_RETRY_S);
+    if (rc && f.progress.ms) {   /* Withdraws the estimate that it has reported. */
+        f.progress.ms = 0;
+        m->o.report(m->o.ctx, m->o.device->id, view->replicas, &f.progress);
+    }
     f.progress.done = rc == 0;
     f.progress.rows_left = 0;
     f.progress.ms = (uint64_t)((env_now(m->env) - f.began) / NS_PER_MS);

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/progress.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_lists, "Pages of listings read.");
@@ -712,6 +713,7 @@ WAITS int row_list(struct row_client *client, const struct shard *shard, const s
                                         .more = l->count > l->limit || l->exhausted };
     else
         error_set(err, rc, "listing: %s", error_text(rc));
+    progress_add_bytes(rc ? 0 : l->count);
     arena_done(&own);
     return rc;
 }

@@ -193,6 +193,17 @@ static bool has_work(const struct row_mover *m)
     return false;
 }
 
+/* A page may need minutes at a small share of a slow link, and would time out again and again. */
+static void adjust_time_out(struct row_mover *m, bool failed, int64_t first_deadline)
+{
+    enum { DOUBLINGS_MAX = 4 };
+
+    if (!failed)
+        m->doublings = 0;
+    else if (env_now(m->env) >= first_deadline && m->doublings < DOUBLINGS_MAX)
+        m->doublings++;
+}
+
 static void ended(struct row_mover *m, uint32_t which)
 {
     m->task[which] = NULL;
@@ -208,7 +219,8 @@ WAITS static void work_task(void *arg)
     m->task[0] = task_self();
     task_set_flow((struct flow) { .job = FLOW_JOB_REBALANCE, .flow_class = FLOW_BACKGROUND });
     while (!m->stopping && m->o.device->state != DEVICE_FAILED) {
-        bool again = false;
+        bool    again = false;
+        int64_t first_deadline = row_move_deadline(m);
 
         for (uint32_t r = 1; r <= RING_SET_MAX && !m->stopping; r++)
             if (m->store->view[r]) {
@@ -217,6 +229,7 @@ WAITS static void work_task(void *arg)
                 row_view_unref(view);
             }
         task_set_class(again ? FLOW_BULK : FLOW_BACKGROUND);   /* Its share may have been too small for its deadlines. */
+        adjust_time_out(m, again, first_deadline);
         int64_t until = again ? env_now(m->env) + ROW_MOVE_RETRY_MS * NS_PER_MS : TASK_FOREVER;
         if ((again || !has_work(m)) && waitq_wait(&m->store->adopted, until) == -ECANCELED)
             break;

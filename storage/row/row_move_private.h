@@ -13,6 +13,7 @@ struct row_mover {
     uint64_t                 whole[RING_SET_MAX + 1];   /* By replicas: epochs in which nothing is left to take over... */
     uint64_t                 left[RING_SET_MAX + 1];    /* ...and to give up. */
     int64_t                  reported_at;
+    uint32_t                 doublings;                 /* Of ROW_MOVE_CALL_MS. */
     uint32_t                 running;
     bool                     stopping;
     struct task             *task[2], *closer;
@@ -25,6 +26,6 @@ WAITS int row_fill(struct row_mover *mover, struct row_view *view);
 /* It is stopping, or serves a newer epoch than the view's. */
 bool row_move_over(const struct row_mover *mover, const struct row_view *view);
 
-static inline int64_t row_move_deadline(const struct row_mover *m) { return env_now(m->env) + ROW_MOVE_CALL_MS * NS_PER_MS; }
+static inline int64_t row_move_deadline(const struct row_mover *m) { return env_now(m->env) + (ROW_MOVE_CALL_MS * NS_PER_MS << m->doublings); }
 
 #endif

@@ -243,7 +243,7 @@ static void check_limits(struct file_session *s)
         end_session(s, -E_UNAVAILABLE, "the recovery point was deleted");
     else if (s->filesystems == NULL && age_s >= FILE_START_S)
         end_session(s, -E_UNAVAILABLE, "the file reader took too long to start");
-    else if (age_s >= FILE_SESSION_S)
+    else if (age_s >= FILE_SESSION_S && s->users == 0)
         end_session(s, -E_CLOSED, "the session has reached its time limit");
     else if (task_cancelled() || (s->users == 0 && session_now(s) - s->used_at >= FILE_IDLE_S * NS_PER_S))
         end_session(s, -E_CLOSED, "the session was idle");

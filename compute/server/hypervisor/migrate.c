@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/progress.h"
 #include "compute/server/hypervisor/migrate_progress.h"
 
 enum { DOWNTIME_MAX_MS = 2000 * 1000 };   /* QEMU's. */
@@ -73,6 +74,7 @@ WAITS static void watch_move(void *arg)
     struct guest_progress seen = { 0 }, now;
     int                   rc = -ETIMEDOUT;
 
+    progress_begin(m->way.h->options.env, "live migration", "server %s", m->way.id);
     for (int idle = 0; rc == -ETIMEDOUT && idle < LOOKS_PER_PATIENCE;) {
         rc = event_wait(&m->done, env_now(m->way.h->options.env) + m->patience / LOOKS_PER_PATIENCE);
         idle++;
@@ -80,8 +82,10 @@ WAITS static void watch_move(void *arg)
             seen = now;
             idle = 0;
             m->way.h->virt.advances++;
+            progress_finish_step();
         }
     }
+    progress_end(0, NULL, 0);
     m->timed_out = rc == -ETIMEDOUT;
     if (rc)
         guest_call(m->way.h, m->way.id, 0, abort_move, NULL, NULL);

@@ -225,11 +225,22 @@ void virt_close(struct virt_link *link)
     free(link);
 }
 
+/* Saving and restoring a guest tell no progress. They get the time that all of the host's memory needs at 10 MB/s. */
+static uint32_t size_factor(enum virt_op op)
+{
+    const uint64_t bytes_per_time_out = UINT64_C(64) << 30;
+
+    if (op != VIRT_SAVE && op != VIRT_CREATE)
+        return 1;
+    return 1 + (uint32_t)((uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE) /
+                          bytes_per_time_out);
+}
+
 /* The time is counted in polls, so that a stall of this whole machine accuses nobody. */
 static bool await_reply(const struct virt_link *link, enum virt_op op)
 {
     bool copies = op == VIRT_CREATE || op == VIRT_SAVE || op == VIRT_MIGRATE;
-    uint32_t seconds = link->virt->patience_s * (copies ? VIRT_LONG_TIMES : 1);
+    uint32_t seconds = link->virt->patience_s * (copies ? VIRT_LONG_TIMES : 1) * size_factor(op);
     struct pollfd reply = {.fd = link->fd, .events = POLLIN};
     uint32_t advances = link->virt->advances;
 

@@ -34,6 +34,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     dispersion: ['ops.check.dispersion'],
     repair_paused: ['ops.check.repairPaused', REPAIR],
     repair_stalled: ['ops.check.repairStalled', REPAIR],
+    job_stalled: ['ops.check.jobStalled'],
     class_too_small: ['ops.check.classTooSmall', DRIVES],
     rebuild_held_back: ['ops.check.rebuildHeldBack', DRIVES],
     maintenance: ['ops.check.maintenance', MACHINES],

@@ -4,6 +4,7 @@
  * replaces. If that one cannot be read, or its series is known to be damaged, a full backup starts a new series. */
 #include "base/log.h"
 #include "base/mutant.h"
+#include "base/progress.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
@@ -198,7 +199,7 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
                            struct error *err)
 {
     struct arena arena;
-    int rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
+    int rc = progress_await_turn(&j->cinder->movers);
 
     if (rc)
         return rc;

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/mutant.h"
+#include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/message.h"
 #include "proxy/target/state.h"
@@ -333,8 +334,10 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
         check.checked = &beside;
         v.began_at = checked->verified_at < v.began_at ? checked->verified_at : v.began_at;
     }
+    progress_begin(cinder->options.env, "verification", "backup %s", b->id);
     if (rc == 0)
         rc = backup_check(&access.tools, &access.place, &check, &part, &err);
+    progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */
     backup_access_close(&access);
     if (rc == -E_GONE || rc == -ECANCELED || !is_kept(cinder, b->id))
         return rc;

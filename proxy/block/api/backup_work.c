@@ -8,6 +8,7 @@
  * shows whether the job is still wanted. */
 #include "base/flow_usage.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/message.h"
@@ -104,6 +105,7 @@ int backup_job_moved(void *job, const struct backup_progress *progress)
     const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
 
     j->progress = *progress;
+    progress_reach(progress->done);
     if (record == NULL || backup_job_of(BACKUP_OF(record)) != backup_job_of(j->b))
         return -E_GONE;
     if (now - j->said < SAY_MS * NS_PER_MS || (int64_t)progress->done <= BACKUP_OF(record)->done_bytes)   /* A retry is catching up. */
@@ -213,7 +215,7 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, j->arena, &info, err);
     if (rc == 0)
-        rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
+        rc = progress_await_turn(&j->cinder->movers);
     if (rc == 0) {
         j->about = info.about;
         if (volume)
@@ -455,7 +457,7 @@ WAITS static int report(struct backup_job *j, int result, const struct error *er
 
 WAITS static int save_in_turn(struct backup_job *j, struct error *err)
 {
-    int rc = credit_take(&j->cinder->movers, 1, TASK_FOREVER);
+    int rc = progress_await_turn(&j->cinder->movers);
 
     if (rc)
         return rc;
@@ -503,8 +505,21 @@ static bool is_worth_retrying(const struct backup_job *j, const Rs__CinderBackup
     return failing_us / 1000000 < (now->target[0] ? OUTAGE_S : TROUBLE_S);
 }
 
+static void watch_job(const struct backup_job *j)
+{
+    struct env *env = j->cinder->options.env;
+
+    switch (backup_job_of(j->b)) {
+    case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: progress_begin(env, "backup", "volume %s (backup %s)", j->b->volume_id, j->b->id); break;
+    case RS__CINDER_BACKUP_JOB__BACKUP_RESTORE: progress_begin(env, "restore", "backup %s", j->b->id); break;
+    case RS__CINDER_BACKUP_JOB__BACKUP_VERIFY: progress_begin(env, "verification", "backup %s", j->b->id); break;
+    default: break;
+    }
+}
+
 WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err)
 {
+    watch_job(j);
     int64_t began = env_now(j->cinder->options.env);
     int     job = (int)backup_job_of(j->b), rc = do_job(j, err);
 

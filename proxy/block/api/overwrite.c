@@ -3,6 +3,7 @@
 
 #include "base/flow_usage.h"
 #include "base/uuid.h"
+#include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 
@@ -118,7 +119,7 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, arena, &info, err);
     if (rc == 0)
-        rc = credit_take(&cinder->movers, 1, TASK_FOREVER);
+        rc = progress_await_turn(&cinder->movers);
     if (rc == 0) {
         /* The wait for a mover may have been long, so the watch is asked before the first write. */
         rc = watch->moved(watch->ctx, &(struct backup_progress){.settled = watch->settled});

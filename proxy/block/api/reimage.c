@@ -1,6 +1,7 @@
 /* proxy/block/api/reimage.c - the disk in an image into a volume that is there already: os-reimage (3.68), and servers that are rebuilt.
  *
  * It is copied, not cloned, so that the volume keeps its snapshots. Nobody can connect to the volume meanwhile (cinder_find()). */
+#include "base/progress.h"
 #include "proxy/block/api/overwrite.h"
 #include "proxy/block/api/private.h"
 
@@ -97,6 +98,7 @@ WAITS static int copy_extent(struct disk *from, struct disk *to, uint64_t offset
         size = e->size - done < PIECE_BYTES ? e->size - done : PIECE_BYTES;
         disk_gather(from, NULL, offset + done, io_gather);
         rc = copy_piece(from, to, offset + done, (uint32_t)size, arena, err);
+        progress_add_bytes(rc ? 0 : size);
     }
     return rc;
 }

@@ -7,6 +7,7 @@
 
 #include "base/flow_usage.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/disk/reclaim.h"
 
@@ -283,6 +284,8 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
 
     if (v == NULL || v->job == RS__CINDER_JOB__CINDER_NOTHING || (size_t)v->job >= sizeof words / sizeof words[0])
         return record && v == NULL ? -ENOMEM : 0;
+    if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE || v->job == RS__CINDER_JOB__CINDER_UPLOAD)
+        progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_RETYPE ? "migration" : "copy", "volume %s", v->id);
     if (lane_of(v) != lane)   /* Its job changed while it was queued. */
         return 0;
     task_charge_volume(cinder->options.env, v->project_id, v->id);

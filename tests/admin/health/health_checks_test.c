@@ -496,6 +496,18 @@ static void repair_stalled(struct cloud_model *m)
     quiet_with(m, FACTS(.repair = model_json("{'nodes': [{'node': 2, 'seconds_stalled': 0}]}")));
     judge(m, FACTS(.repair = model_json("{'nodes': [{'node': 2, 'seconds_stalled': 400}]}")),
           "repair_stalled WARN", "node 2 has made no progress for 6 minutes");
+    judge(m,
+          FACTS(.repair = model_json("{'nodes': [{'node': 2, 'seconds_stalled': 400, 'stalled_drive': 0}]}")),
+          "repair_stalled WARN", "no progress with drive 0");
+}
+
+static void job_stalled(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.stalled_jobs = model_json("[]")));
+    judge(m,
+          FACTS(.stalled_jobs = model_json("[{'node': 2, 'job': 'scrub', 'subject': 'drive 4', "
+                                           "'error': 'it broke', 'seconds': 960}]")),
+          "job_stalled WARN", "the scrub of drive 4 on node 2 has made no progress for 16 minutes: it broke");
 }
 
 static void rebuild_held_back_and_maintenance(struct cloud_model *m)
@@ -836,6 +848,7 @@ int main(void)
         CLOUD_MODEL_TEST(dispersion, "aaaabc"),
         ON_THREE_MACHINES(repair_paused),
         ON_THREE_MACHINES(repair_stalled),
+        ON_THREE_MACHINES(job_stalled),
         ON_THREE_MACHINES(rebuild_held_back_and_maintenance),
         ON_THREE_MACHINES(class_too_small),
         ON_THREE_MACHINES(scrub_overdue),

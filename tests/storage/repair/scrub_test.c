@@ -98,6 +98,7 @@ static void restart_task(void *arg)
     task_sleep(100 * NS_PER_MS);
     assert_true(scrub_status(scrub, 0, &s));
     assert_int_equal(s.bytes_read, read);
+    assert_int_equal(s.seconds_left, -1);
     scrub_free(scrub);
 
     scrub = scrub_of(w, false, 100 * SIZE);

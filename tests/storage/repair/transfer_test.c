@@ -120,6 +120,7 @@ WAITS static void check_stall(struct fixture *f)
         assert_int_equal(send_fragments(f, 1 << GOOD, 4 * MIB), 0);
     }
     assert_int_equal(outage_status(f->mend).seconds_stalled, 3 * MEND_STEP_MS / 1000);
+    assert_int_equal(outage_status(f->mend).stalled_device, BAD);
     f->healed = true;
     send_to_bad(f);
     assert_int_equal(outage_status(f->mend).seconds_stalled, 0);
