@@ -14,6 +14,7 @@
 #include "base/flow_usage.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"
+#include "base/http/transfer.h"
 #include "base/log.h"
 #include "base/http/private.h"
 
@@ -240,6 +241,17 @@ void http_pause(struct http_connection *c)
 }
 
 void http_resume(struct http_connection *c) { turn_resume(&c->server->turns, &c->turn, env_now(c->server->env)); }
+
+void http_begin_transfer(struct http_request *rq, uint64_t bytes)
+{
+    struct http_connection *c = http_connection_of(rq);
+
+    if (bytes <= FLOW_SMALL_BYTES || !c->turn.seated || c->turn.lane != TURN_SMALL)
+        return;
+    task_set_flow(flow_of_request(task_flow(), bytes));
+    http_pause(c);
+    http_resume(c);
+}
 
 /* Runs the handler and makes sure that there is an answer. */
 WAITS static void run_handler(struct http_connection *c)

@@ -326,6 +326,8 @@ int turn_begin(struct turns *turns, struct turn *turn, struct slice name, int64_
     int rc = heed_rate(turns, turn->tenant, now);
     if (rc == 0) {
         rc = has_too_much(turns, turn->tenant) ? -E_OVERLOAD : sit(turns, turn, now + TURN_WAIT_MS * NS_PER_MS);
+        if (rc == -ETIMEDOUT && turn->lane == TURN_TRANSFER)
+            rc = 0;   /* The seated ones wait for a slow link. The memory budget still limits transfers. */
         if (rc && rc != -ECANCELED)
             counter_inc(http_turn_refused);
     }

@@ -23,7 +23,7 @@ enum {
     TURN_IDLE_MAX = 4096,     /* Tenants that are remembered without a request. */
     TURN_RATE_WAIT_MS = 2000, /* Who would wait longer for his rate is refused. */
     TURN_RATE_KNOWN_MS = 1000,/* A changed rate counts after that. */
-    TURN_WAIT_MS = 10000,     /* Then the request is refused. */
+    TURN_WAIT_MS = 10000,     /* Then a small request is refused, and a transfer goes on without a seat. */
     TURN_RESUME_MS = 1000     /* One that had its first turn goes on then, without one: it may hold what others wait for. */
 };
 

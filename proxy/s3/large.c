@@ -1,4 +1,5 @@
 /* proxy/s3/large.c - see large.h. */
+#include "base/http/transfer.h"
 #include "proxy/aws/account.h"
 #include "proxy/s3/large.h"
 
@@ -114,6 +115,7 @@ int s3_content_copy(struct s3_content *t, uint64_t offset, uint64_t size, struct
     struct into_put to = { .c = c, .put = put };
     int             rc;
 
+    http_begin_transfer(c->rq, size);
     if (t->manifest.kind == MANIFEST_NONE)
         rc = object_send(c->os, t->object, offset, size, s3_body_deadline(c), put_sink, &to, &c->err);
     else

@@ -5,6 +5,7 @@
 
 #include "base/http/failure.h"
 #include "base/http/reply_parts.h"
+#include "base/http/transfer.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/event.h"
 #include "proxy/object/gather.h"
@@ -331,6 +332,7 @@ WAITS static int send_body(struct get *g)
     struct object_gather bytes = { 0 };
 
     g->object.cacheable = true;
+    http_begin_transfer(c->rq, g->length);
     int rc = object_body_open(c->os, &g->object, g->first, g->length, s3_body_deadline(c), &body, &c->err);
     if (rc)
         return rc;
@@ -364,7 +366,9 @@ WAITS static int large_sink(void *ctx, struct slice bytes)
 WAITS static int send_large(struct get *g)
 {
     struct s3_call *c = g->c;
-    int             rc = manifest_send(&g->content.manifest, g->first, g->length, large_sink, g, &c->err);
+
+    http_begin_transfer(c->rq, g->length);
+    int rc = manifest_send(&g->content.manifest, g->first, g->length, large_sink, g, &c->err);
 
     if (rc == 0 && !g->started)
         rc = stream_start(g);   /* No bytes at all. */

@@ -1,6 +1,7 @@
 /* proxy/swift/large.c - see large.h. */
 #include "proxy/swift/large.h"
 
+#include "base/http/transfer.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/guard.h"
 #include "proxy/swift/symlink.h"
@@ -190,6 +191,7 @@ int source_send(struct source *s, uint64_t offset, uint64_t size, object_sink si
 
     if (s->rendered.size)
         return sink(ctx, slice_of(s->rendered.data + offset, size));
+    http_begin_transfer(c->rq, size);
     if (s->manifest.kind == MANIFEST_NONE)
         return object_send(c->os, &s->object, offset, size, call_body_deadline(c), sink, ctx, &c->err);
     return manifest_send(&s->manifest, offset, size, sink, ctx, &c->err);

@@ -125,12 +125,14 @@ static void turns__who_has_more_than_his_share_is_refused(struct fixture *f)
 static void turns__of_transfers_leave_the_seats_of_small_requests(struct fixture *f)
 {
     struct turn upload = { 0 }, second = { 0 }, small = { 0 };
-    int64_t     long_ago = env_now(f->env) - (TURN_WAIT_MS + 1) * NS_PER_MS;   /* Any wait is a refusal. */
+    int64_t     long_ago = env_now(f->env) - (TURN_WAIT_MS + 1) * NS_PER_MS;   /* Any wait is over at once. */
 
     f->turns.seats = 1;
     task_set_class(FLOW_BULK);
     assert_int_equal(turn_begin(&f->turns, &upload, SLICE("a"), long_ago), 0);
-    assert_int_equal(turn_begin(&f->turns, &second, SLICE("a"), long_ago), -E_OVERLOAD);
+    assert_int_equal(turn_begin(&f->turns, &second, SLICE("a"), long_ago), 0);
+    assert_false(second.seated || second.queued);
+    turn_end(&f->turns, &second);
     task_set_class(FLOW_INTERACTIVE);
     assert_int_equal(turn_begin(&f->turns, &small, SLICE("a"), long_ago), 0);
     turn_end(&f->turns, &upload);
