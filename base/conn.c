@@ -604,6 +604,7 @@ struct conn *conn_free(struct conn *conn)
     conn_tls_free(conn);
     poller_close(&conn->kernel->poller, &conn->pfd);
     counter_add(conn_open, -1);
+    free(conn->pace);
     free(conn);
     return NULL;
 }

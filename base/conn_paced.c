@@ -6,6 +6,7 @@
 #include <sys/ioctl.h>
 
 #include "base/budget.h"
+#include "base/conn_bulk.h"
 #include "base/conn_private.h"
 
 /* Each large send is a trip to a worker thread, so a plain socket is offered more than one step. */
@@ -62,7 +63,11 @@ int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size
     assert(timeout_ns > 0 && step_bytes > 0 && step_bytes <= OFFER_BYTES_MAX);
     for (size_t done = 0; done < total;) {
         struct iovec offer[ENV_IOV_MAX];
-        int parts = iov_truncate(offer, iov_after(iov, count, done, offer), most);
+        size_t allowed = most;
+
+        if (conn_await_step(conn, &allowed) != 0)
+            return -ECANCELED;
+        int parts = iov_truncate(offer, iov_after(iov, count, done, offer), allowed);
         int64_t timeouts = 1 + (int64_t)(*io_sent / BYTES_PER_TIMEOUT);
         size_t sent;
 
@@ -73,6 +78,7 @@ int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size
         conn->extensions = 0;
         if (rc)
             return rc;
+        conn_finish_step(conn, sent);
         done += sent;
         *io_sent += sent;
     }

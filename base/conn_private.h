@@ -20,6 +20,7 @@ struct conn {
     struct conn_tally   *received, *sent;   /* NULL: none is kept. */
     int64_t              patience;  /* During a write of conn_paced.h: how long the peer may take nothing, in ns. Else 0. */
     int                  extensions;   /* How many more times the peer gets 'patience', while memory lasts. */
+    struct conn_pace    *pace;      /* Of conn_bulk.c; may be NULL. */
     uint32_t             calls;     /* Reads and writes since it last let others run. */
     struct sockaddr_storage peer;
 };

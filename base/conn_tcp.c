@@ -2,8 +2,11 @@
 #include "base/conn_tcp.h"
 
 #include <linux/pkt_sched.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
+#include <stddef.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 void conn_limit_unsent(struct conn *conn, int bytes)
@@ -14,4 +17,67 @@ void conn_limit_unsent(struct conn *conn, int bytes)
 void conn_raise_priority(struct conn *conn)
 {
     setsockopt(conn_socket(conn), SOL_SOCKET, SO_PRIORITY, &(int){TC_PRIO_INTERACTIVE}, sizeof(int));
+}
+
+int conn_limit_window(struct conn *conn, int bytes)
+{
+    int former = 0;
+
+    getsockopt(conn_socket(conn), IPPROTO_TCP, TCP_WINDOW_CLAMP, &former, &(socklen_t){sizeof former});
+    setsockopt(conn_socket(conn), IPPROTO_TCP, TCP_WINDOW_CLAMP, &bytes, sizeof bytes);
+    return former;
+}
+
+/* SO_RCVBUF would end the kernel's own sizing, and stop at net.core.rmem_max. A low-water mark does neither. */
+int conn_grow_receive_buffer(struct conn *conn, int bytes)
+{
+    int fd = conn_socket(conn), size = 0;
+
+    if (getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, &(socklen_t){sizeof size}) != 0 || size >= bytes)
+        return size;
+    setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
+    setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
+    getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, &(socklen_t){sizeof size});
+    return size;
+}
+
+bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progress)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+
+    if (getsockopt(conn_socket(conn), IPPROTO_TCP, TCP_INFO, &info, &size) != 0 ||
+        size < offsetof(struct tcp_info, tcpi_min_rtt) + sizeof info.tcpi_min_rtt ||
+        info.tcpi_min_rtt == UINT32_MAX)
+        return false;
+    /* Not from tcpi_bytes_sent, which counts twice what the machine's own queue has dropped. */
+    int queued = 0;
+    if (ioctl(conn_socket(conn), SIOCOUTQ, &queued) != 0)
+        return false;
+    uint32_t flying =
+        (uint32_t)queued > info.tcpi_notsent_bytes ? (uint32_t)queued - info.tcpi_notsent_bytes : 0;
+    *ret_progress = (struct tcp_progress){.sent = info.tcpi_bytes_acked + flying,
+                                          .acked = info.tcpi_bytes_acked,
+                                          .round_trip_min = info.tcpi_min_rtt * NS_PER_US,
+                                          .round_trip = info.tcpi_rtt * NS_PER_US,
+                                          .unsent = info.tcpi_notsent_bytes,
+                                          .segment_bytes = info.tcpi_snd_mss};
+    return true;
+}
+
+bool conn_is_loopback(const struct conn *conn)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } own = {.v6 = {0}}, peer = {.v6 = {0}};
+
+    if (getsockname(conn_socket(conn), &own.any, &(socklen_t){sizeof own}) != 0 ||
+        getpeername(conn_socket(conn), &peer.any, &(socklen_t){sizeof peer}) != 0)
+        return false;
+    if (peer.any.sa_family == AF_INET6)
+        return IN6_ARE_ADDR_EQUAL(&own.v6.sin6_addr, &peer.v6.sin6_addr);
+    return own.v4.sin_addr.s_addr == peer.v4.sin_addr.s_addr ||
+           ntohl(peer.v4.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET;
 }

@@ -12,4 +12,21 @@ void conn_limit_unsent(struct conn *conn, int bytes);
 /* The connection's packets go first in queueing disciplines with bands, such as pfifo_fast and fq. */
 void conn_raise_priority(struct conn *conn);
 
+/* Limits what the peer may have in flight. Returns the former limit. */
+int conn_limit_window(struct conn *conn, int bytes);
+
+/* Grows the receive buffer for at least 'bytes', as far as net.ipv4.tcp_rmem allows. Returns its size. */
+int conn_grow_receive_buffer(struct conn *conn, int bytes);
+
+struct tcp_progress {
+    uint64_t sent, acked;   /* Bytes since the connection began, without retransmissions. */
+    int64_t round_trip_min; /* Of the last minutes, in ns. */
+    int64_t round_trip;     /* Smoothed. */
+    uint32_t unsent, segment_bytes;
+};
+bool conn_read_progress(const struct conn *conn,
+                        struct tcp_progress *ret_progress); /* False: the kernel does not tell. */
+/* Is the peer on this machine's own network stack, with no link between? */
+bool conn_is_loopback(const struct conn *conn);
+
 #endif

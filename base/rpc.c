@@ -349,7 +349,7 @@ struct rpc *rpc_free(struct rpc *rpc)
 
         if (!peer)
             continue;
-        assert(peer->tiny.waiting.count == 0 && peer->large.waiting.count == 0);
+        assert(peer->small.waiting.count == 0 && peer->large.waiting.count == 0);
         while (peer->flying.first) {
             assert(!peer->flying.first->fan);
             rpc_call_land(rpc, peer->flying.first, -ECANCELED, true, "", NULL);

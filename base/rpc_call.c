@@ -158,7 +158,7 @@ static struct rpc_peer *peer_get(struct rpc *rpc, uint32_t node)
 
 static struct rpc_window *window_of(const struct rpc_call *call)
 {
-    return call->bytes <= RPC_TINY_PAYLOAD_BYTES ? &call->peer->tiny : &call->peer->large;
+    return call->bytes <= RPC_SHORT_BYTES ? &call->peer->small : &call->peer->large;
 }
 
 static bool call_has_credit(const struct rpc_call *call)
@@ -249,7 +249,8 @@ static int call_transmit(struct rpc *rpc, struct rpc_call *call)
     if (rc < 0)
         return rc;
     frame.in_order = call->fan->in_order;
-    frame.deadline = call->deadline;
+    if (!frame.in_order)   /* Else it must arrive if the calls before it do. */
+        frame.deadline = call->deadline;
     rc = rpc->transport.send(rpc->transport.ctx, call->peer->node, &frame);
     free(memory);
     return rc;
@@ -312,11 +313,11 @@ static void launch_waiting(struct rpc *rpc, struct rpc_window *window)
 /* Credit may have come back: sends what waits, the projects in turn. */
 void rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer)
 {
-    if (!peer || peer->pumping || peer->tiny.waiting.count + peer->large.waiting.count == 0)
+    if (!peer || peer->pumping || peer->small.waiting.count + peer->large.waiting.count == 0)
         return;
     peer_sweep(rpc, peer);
     peer->pumping = true;   /* A transport may fail at once and come back here. */
-    launch_waiting(rpc, &peer->tiny);
+    launch_waiting(rpc, &peer->small);
     launch_waiting(rpc, &peer->large);
     peer->pumping = false;
 }
@@ -380,7 +381,7 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
     call->deadline = fan->deadline;
     call->sent_at = 0;
     call->bytes = message ? message->payload_bytes : 0;
-    call->flow = flow_of_transfer(task_flow(), call->bytes);
+    call->flow = fan->in_order ? flow_of_request(task_flow(), RPC_PAYLOAD_MAX) : flow_of_transfer(task_flow(), call->bytes);
     call->method = method;
     call->state = CALL_WAITING;
     if (fan->first)

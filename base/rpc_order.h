@@ -4,7 +4,11 @@
 
 #include "base/rpc.h"
 
-enum { RPC_TINY_PAYLOAD_BYTES = 2048, RPC_TINY_HEAD_BYTES = 16 * 1024 };
+enum {
+    RPC_TINY_PAYLOAD_BYTES = 2048,
+    RPC_TINY_HEAD_BYTES = 16 * 1024,
+    RPC_SHORT_BYTES = 64 * 1024 /* Holds a row with its metadata and inline data. */
+};
 
 static inline uint32_t rpc_frame_bytes(const struct rpc_frame *frame)
 {
@@ -23,6 +27,19 @@ static inline bool rpc_frame_is_bulk(const struct rpc_frame *frame)
         return false;
     return frame->in_order || frame->head.size > RPC_TINY_HEAD_BYTES ||
            rpc_frame_bytes(frame) - frame->head.size - sizeof frame->tail > RPC_TINY_PAYLOAD_BYTES;
+}
+
+/* The flow by which the frame queues, where it shares a queue with bulk frames. */
+static inline struct flow rpc_frame_turn(const struct rpc_frame *frame)
+{
+    struct flow turn = frame->flow;
+
+    if (!rpc_frame_is_bulk(frame))
+        turn.flow_class = FLOW_INTERACTIVE;
+    else if (!frame->in_order && rpc_frame_bytes(frame) <= RPC_SHORT_BYTES)
+        turn.project =
+            ~turn.project; /* A turn of its own, so that a commit does not wait behind its project's data. */
+    return turn;
 }
 
 #endif

@@ -89,7 +89,7 @@ struct rpc_peer {
     int64_t          latency;      /* Smoothed round trip of interactive calls, ns. */
     int64_t          sweep_at;     /* No orphan expires before. */
     bool             pumping;
-    struct rpc_window tiny, large; /* By the payload: a commit must not wait behind the data of its class. */
+    struct rpc_window small, large; /* By the payload: a commit must not wait behind the data of its class. */
 };
 
 struct rpc_hop;

@@ -8,10 +8,10 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/conn_bulk.h"
 #include "base/conn_paced.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
-#include "base/env_kernel_private.h"
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/rpc_order.h"
@@ -27,7 +27,9 @@ enum {
     TLS_DIRECT_BYTES = 1024,   /* The same with TLS, which has a buffer of its own. */
     STEP_BYTES = 128 * 1024,   /* Encrypted or decrypted before other tasks get a turn. */
     UNSENT_BYTES = 256 * 1024, /* In the kernel, where frames can no longer overtake each other. */
-    SCRATCH_KEEP = 256 * 1024  /* A larger head's memory is given back. */
+    PING_LINK_SHARED = 1,      /* A bit of a ping's epoch. */
+    TELL_MS = 500,
+    SCRATCH_KEEP = 256 * 1024 /* A larger head's memory is given back. */
 };
 
 struct out_frame {
@@ -56,6 +58,7 @@ struct link {
     /* The reader's. */
     uint8_t *input, *scratch;
     size_t at, end, scratch_size;
+    int64_t tell_at;  /* When it may next ask the peer to pace. */
     size_t step_read; /* Bytes since it last yielded. */
     /* What waits to be written. */
     struct rpc_quota frames, bytes;
@@ -154,7 +157,8 @@ static int queue_frame(struct link *link, const struct rpc_frame *frame)
         buf_ref(out->parts[i].buf);
     }
     put_u64le(out->tail, frame->tail);
-    fair_queue_push(&link->queue, &out->turn, out->flow, out->bytes);
+    fair_queue_push(&link->queue, &out->turn, link->twin && !link->bulk ? out->flow : rpc_frame_turn(frame),
+                    out->bytes);
     rpc_quota_take(&link->frames, out->flow, 1);
     rpc_quota_take(&link->bytes, out->flow, out->bytes);
     waitq_wake_one(&link->writer);
@@ -196,23 +200,13 @@ static int frame_iov(const struct out_frame *frame, struct iovec *iov)
     return n;
 }
 
-static WAITS int write_in_steps(struct link *link, const struct iovec *iov, int count, size_t bytes)
+static void count_departure(struct link *link, const struct out_frame *frame, int64_t now)
 {
-    int rc = 0;
-
-    for (size_t done = 0; done < bytes && rc == 0;) {
-        struct iovec rest[ENV_IOV_MAX];
-        size_t step = STEP_BYTES;
-
-        if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
-            step = bytes - done;
-        int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
-        rc = conn_write_patiently(link->conn, rest, parts, RPC_TCP_WRITE_MS * NS_PER_MS);
-        done += step;
-        if (rc == 0)
-            rc = task_yield();
-    }
-    return rc;
+    flow_usage_add(link->tcp->env, FLOW_LINK, frame->flow, frame->bytes, now - frame->queued_at);
+    if (link->bulk && frame->flow.flow_class != FLOW_INTERACTIVE) /* Not a ping. */
+        conn_note_bulk_write(link->conn, frame->flow);
+    else
+        conn_note_flow(link->conn, frame->flow, false);
 }
 
 /* Writes the frames whose turn it is. The batch is short, since no later frame can overtake it. */
@@ -234,13 +228,13 @@ static WAITS int write_some(struct link *link)
             frame_free(frame);
             continue;
         }
-        flow_usage_add(link->tcp->env, FLOW_LINK, frame->flow, frame->bytes, now - frame->queued_at);
+        count_departure(link, frame, now);
         n += frame_iov(frame, iov + n);
         bytes += frame->bytes;
         batch[count++] = frame;
     } while (link->queue.count > 0 && bytes < STEP_BYTES && n + FRAME_IOV_MAX <= IOV_MAX_);
     if (link->bulk)
-        rc = write_in_steps(link, iov, n, bytes);
+        rc = conn_write_bulk(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     else
         rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     for (int i = 0; i < count; i++)
@@ -248,10 +242,11 @@ static WAITS int write_some(struct link *link)
     return rc;
 }
 
-static int push_ping(struct link *link)
+static int push_ping(struct link *link, uint64_t flags)
 {
     struct rpc_header header = {
         .kind = RPC_PING,
+        .epoch = flags,
         .from = rpc_node(link->tcp->rpc),
         .to = link->node,
         .cluster_id = link->tcp->cluster_id,
@@ -282,12 +277,37 @@ static WAITS void writer_task(void *arg)
         }
         rc = waitq_wait(&link->writer, tcp_in_ms(tcp, RPC_TCP_PING_MS));
         if (rc == -ETIMEDOUT)
-            rc = link->queue.count > 0 ? 0 : push_ping(link);
+            rc = link->queue.count > 0 ? 0 : push_ping(link, 0);
     }
     leave_link_task(link, &self);
 }
 
 /* --- Reading --- */
+
+static WAITS int finish_bulk_read(struct link *link, size_t bytes)
+{
+    int64_t now = env_now(link->tcp->env);
+
+    /* The sender cannot see what other nodes send over this node's link. */
+    if (now >= link->tell_at && link->twin && conn_link_is_shared(link->conn) &&
+        push_ping(link->twin, PING_LINK_SHARED) == 0)
+        link->tell_at = now + TELL_MS * NS_PER_MS;
+    conn_keep_acks_prompt(link->conn, bytes);
+    link->step_read += bytes;
+    if (link->step_read < STEP_BYTES)
+        return 0;
+    link->step_read = 0;
+    return task_yield();
+}
+
+static void note_arrival(struct link *link, const struct rpc_header *header)
+{
+    if (header->kind != RPC_PING)
+        conn_note_flow(link->conn, flow_of_transfer(header->flow, header->head_size + header->payload_size),
+                       link->bulk);
+    else if ((header->epoch & PING_LINK_SHARED) && link->twin && link->twin->conn)
+        conn_note_peer_link_shared(link->twin->conn);
+}
 
 static WAITS int read_exact(struct link *link, void *data, size_t size)
 {
@@ -321,12 +341,8 @@ static WAITS int read_exact(struct link *link, void *data, size_t size)
             return -E_CLOSED;
         if (rc < 0)
             return rc;
-        link->step_read += n;
-        if (link->bulk && link->step_read >= STEP_BYTES) {
-            link->step_read = 0;
-            if (task_yield() != 0)
-                return -ECANCELED;
-        }
+        if (link->bulk && finish_bulk_read(link, n) != 0)
+            return -ECANCELED;
     }
     return 0;
 }
@@ -351,15 +367,17 @@ static WAITS int read_frame(struct link *link)
     uint8_t header[RPC_FRAME_HEADER_BYTES], tail[8];
     struct buf_part parts[RPC_PAYLOAD_MAX / BUF_SIZE_MAX + 1];
     uint32_t count = 0;
-    size_t head_size, payload_size;
+    struct rpc_header about;
     int rc = read_exact(link, header, sizeof header);
 
     if (rc == 0)
-        rc = rpc_frame_sizes(slice_of(header, sizeof header), &head_size, &payload_size);
+        rc = rpc_header_unpack(slice_of(header, sizeof header), &about);
     if (rc == 0)
-        rc = scratch_reserve(link, sizeof header + head_size);
+        rc = scratch_reserve(link, sizeof header + about.head_size);
     if (rc)
         return rc;
+    size_t head_size = about.head_size, payload_size = about.payload_size;
+    note_arrival(link, &about);
     memcpy(link->scratch, header, sizeof header);
     rc = read_exact(link, link->scratch + sizeof header, head_size);
     while (rc == 0 && payload_size > 0) {

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/conn_bulk.h"
 #include "base/flow.h"
 #include "base/http/private.h"
 
@@ -56,6 +57,7 @@ WAITS int http_in_fill(struct http_connection *c, int64_t deadline, size_t *ret_
         return rc;
     c->in_end += (uint32_t)size;
     c->received += size;
+    conn_fit_window(c->conn, size);
     *ret_size = size;
     return 0;
 }
@@ -109,6 +111,7 @@ WAITS static int read_data(struct http_connection *c, void *data, size_t want, s
     if (size == 0)
         return -E_CLOSED;
     c->received += size;
+    conn_fit_window(c->conn, size);
     *ret_size = size;
     return 0;
 }

@@ -263,6 +263,14 @@ static struct rpc *route(void *ctx, const struct rpc_request *request)
     return ((struct node *)ctx)->end[request->epoch];
 }
 
+static struct flow flow_of_number(uint32_t number)
+{
+    return (struct flow){.subject = ~(uint64_t)number,
+                         .project = number,
+                         .flow_class = number % FLOW_CLASSES,
+                         .job = number % FLOW_JOBS};
+}
+
 WAITS static int echo(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                       struct error *err)
 {
@@ -270,6 +278,11 @@ WAITS static int echo(void *ctx, const struct rpc_request *request, struct rpc_m
 
     (void)err;
     expect(ctx, task_loop() == request->epoch && strcmp(task_trace(), "caller") == 0);
+    uint32_t number;
+    memcpy(&number, part->buf->data + part->offset, sizeof number);
+    struct flow seen = task_flow(), sent = flow_of_number(number);
+    expect(ctx, seen.subject == sent.subject && seen.project == sent.project &&
+                    seen.flow_class == sent.flow_class && seen.job == sent.job);
     return rpc_message_add(reply, part->buf, part->offset, part->size);
 }
 
@@ -318,15 +331,17 @@ WAITS static int call(struct world *w, uint32_t loop, uint32_t node, uint16_t me
     struct buf *buf = buf_new(number % 8 ? 100 : 100000); /* Of both kinds of pool. */
 
     memcpy(buf->data, &number, sizeof number);
-    rpc_message_add(request, buf, 0, sizeof number);
+    uint32_t size = number % 8 ? sizeof number : 10000; /* For both connections of a pair. */
+    memset(buf->data + sizeof number, 0, size - sizeof number);
+    rpc_message_add(request, buf, 0, size);
+    task_set_flow(flow_of_number(number));
     buf_unref(buf);
     task_set_trace("caller");
     int rc =
         rpc_call(w->node[0].end[loop], node, method, number % LOOPS, request, TASK_FOREVER, &reply, NULL);
     if (rc == 0)
-        expect(w,
-               reply->parts[0].size == sizeof number &&
-                   memcmp(reply->parts[0].buf->data + reply->parts[0].offset, &number, sizeof number) == 0);
+        expect(w, reply->parts[0].size == size && memcmp(reply->parts[0].buf->data + reply->parts[0].offset,
+                                                         &number, sizeof number) == 0);
     rpc_message_unref(request);
     rpc_message_unref(reply);
     return rc;

@@ -561,6 +561,101 @@ static void serving__too_many_handlers_are_refused(void **state)
     rpc_fan_close(&fan);
 }
 
+struct sending {
+    struct rpc_fan *fan;
+    struct flow     flow;
+    uint32_t        node, count, bytes;
+};
+
+static void sending_task(void *arg)
+{
+    struct sending     *s = arg;
+    struct rpc_message *m = rpc_message_new();
+    struct buf         *buf = buf_new(s->bytes + 1);
+
+    task_set_flow(s->flow);
+    memset(buf->data, 0, s->bytes);
+    if (s->bytes)
+        assert_int_equal(rpc_message_add(m, buf, 0, s->bytes), 0);
+    buf_unref(buf);
+    for (uint32_t i = 0; i < s->count; i++)
+        rpc_fan_send(s->fan, i, s->node, METHOD_HANG, 0, m);
+    rpc_message_unref(m);
+}
+
+/* Returns how many of the calls were not refused. */
+static uint32_t send_as(struct rpc_fan *fan, enum flow_class flow_class, uint32_t project, uint32_t node, uint32_t count, uint32_t bytes)
+{
+    struct sending s = { fan, { .flow_class = (uint8_t)flow_class, .project = project }, node, count, bytes };
+    uint32_t       before = fan->open;
+
+    env_spawn(&world->node[0].env, "send", sending_task, &s);
+    sched_run(world->sched);
+    return fan->open - before;
+}
+
+static void answer_what_was_sent(void)
+{
+    settle();
+    waitq_wake_all(&world->node[1].hang);
+    sched_run(world->sched);
+    wire_deliver(1);
+}
+
+static void credit__bulk_data_leaves_room_for_all_others(void **state)
+{
+    enum { BYTES = FLOW_SMALL_BYTES, FLYING = RPC_INFLIGHT_BYTES / BYTES, ALL = FLYING + RPC_WAITING_MAX };
+    struct rpc_fan    fan;
+    struct rpc_header header;
+    uint32_t          of_second = 0;
+
+    (void)state;
+    rpc_fan_open(&fan, world->node[0].rpc, world->now + NS_PER_S);
+    assert_int_equal(send_as(&fan, FLOW_BULK, 1, 2, ALL + 1, BYTES), ALL);
+    assert_int_equal(send_as(&fan, FLOW_BULK, 2, 2, 10, BYTES), 10);
+    assert_int_equal(world->wire_count, FLYING);
+    send_as(&fan, FLOW_INTERACTIVE, 1, 2, 1, BYTES);
+    send_as(&fan, FLOW_REBUILD, 0, 2, 1, BYTES);
+    send_as(&fan, FLOW_BULK, 1, 2, 1, 20000);
+    assert_int_equal(world->wire_count, FLYING + 3);
+    answer_what_was_sent();
+    for (uint32_t i = 0; i < 20; i++) {
+        assert_int_equal(rpc_header_unpack(slice_of(world->wire[i].head, world->wire[i].head_size), &header), 0);
+        of_second += header.flow.project == 2;
+    }
+    assert_int_equal(of_second, 10);
+    rpc_fan_close(&fan);
+}
+
+static void serving__background_handlers_leave_room_for_all_others(void **state)
+{
+    struct rpc_fan fan;
+
+    (void)state;
+    rpc_fan_open(&fan, world->node[0].rpc, world->now + NS_PER_S);
+    assert_int_equal(send_as(&fan, FLOW_BACKGROUND, 1, 1, RPC_SERVING_MAX, 0), RPC_SERVING_MAX / 8);
+    assert_int_equal(send_as(&fan, FLOW_BACKGROUND, 2, 1, 1, 0), 1);
+    assert_int_equal(send_as(&fan, FLOW_INTERACTIVE, 1, 1, 100, 0), 100);
+    rpc_fan_close(&fan);
+}
+
+static void latency__is_that_of_interactive_calls(void **state)
+{
+    struct rpc_fan fan;
+
+    (void)state;
+    rpc_fan_open(&fan, world->node[0].rpc, TASK_FOREVER);
+    send_as(&fan, FLOW_INTERACTIVE, 1, 2, 1, 0);
+    world->now += NS_PER_MS;
+    answer_what_was_sent();
+    send_as(&fan, FLOW_BULK, 1, 2, 1, 0);
+    world->now += NS_PER_S;
+    answer_what_was_sent();
+    assert_int_equal(fan.open, 0);
+    assert_int_equal(rpc_latency(world->node[0].rpc, 2) / NS_PER_MS, 1);
+    rpc_fan_close(&fan);
+}
+
 static void frame__every_damaged_byte_is_detected(void **state)
 {
     struct rpc_fan      fan;
@@ -710,6 +805,9 @@ int main(void)
         T(fan__closed_calls_keep_their_credit_until_the_deadline),
         T(fan__earlier_deadline_lets_a_caller_hedge),
         T(serving__too_many_handlers_are_refused),
+        T(credit__bulk_data_leaves_room_for_all_others),
+        T(serving__background_handlers_leave_room_for_all_others),
+        T(latency__is_that_of_interactive_calls),
         T(frame__every_damaged_byte_is_detected),
         T(frame__other_cluster_is_refused),
         T(frame__oversized_head_is_an_error_answer),

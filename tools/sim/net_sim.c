@@ -179,7 +179,7 @@ static struct flow flow_on_link(const struct rpc_frame *frame)
 {
     if (named_mutant("link-fifo"))
         return FLOW_SYSTEM;
-    return rpc_frame_is_bulk(frame) ? frame->flow : (struct flow) { .project = frame->flow.project };
+    return rpc_frame_turn(frame);
 }
 
 /* A frame's deadline is of its sender's clock. */

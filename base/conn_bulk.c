@@ -1,0 +1,262 @@
+/* base/conn_bulk.c - see base/conn_bulk.h. */
+#include "base/conn_bulk.h"
+
+#include <stdlib.h>
+
+#include "base/conn_paced.h"
+#include "base/conn_private.h"
+#include "base/counter.h"
+#include "base/link_pacer.h"
+#include "base/link_users.h"
+
+COUNTER(link_paced_bytes, "Bytes of bulk transfers that were paced because a link was shared.");
+COUNTER(link_pacing_suspended, "Times that a connection stopped pacing because its queue stayed full.");
+
+enum {
+    FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
+    STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
+    NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
+    WINDOW_FIT_MS = 20,
+    NODE_BUFFER_BYTES = 2 * 1024 * 1024
+};
+
+struct conn_pace {
+    bool loopback, running;
+    bool to_node;
+    struct link_pacer pacer;
+    struct link_sender sender;
+    double weight;
+    int64_t peer_shared_until;
+    int64_t retry_at; /* After the pacer has given up. */
+
+    int wide_window; /* What to restore; 0: the window is not narrowed. */
+    int64_t fitted_at;
+    uint64_t read_bytes; /* Since then. */
+};
+
+/* A process does not know its machine's cabling, so all connections count as users of one link. */
+static struct link_users users;
+
+/* The latest cut, whose rate new pacers begin with. A client may be slow for reasons of its own, so only
+ * connections to nodes tell that the link is full. */
+static struct last_cut {
+    _Atomic int64_t valid_until;
+    _Atomic uint64_t rate;
+} node_cut, client_cut;
+
+static int64_t now_of(const struct conn *conn)
+{
+    return env_now(&conn->kernel->env);
+}
+
+/* NULL: the connection is never paced. */
+static struct conn_pace *get_pace(struct conn *conn)
+{
+    if (!conn->pace) {
+        conn->pace = calloc(1, sizeof *conn->pace);
+        if (!conn->pace)
+            return NULL;
+        conn->pace->loopback = conn->peer.ss_family == AF_UNIX || conn_is_loopback(conn);
+    }
+    return conn->pace->loopback ? NULL : conn->pace;
+}
+
+void conn_note_flow(struct conn *conn, struct flow flow, bool bulk)
+{
+    if (get_pace(conn))
+        link_users_note(&users, now_of(conn), flow, bulk);
+}
+
+void conn_note_bulk_write(struct conn *conn, struct flow flow)
+{
+    conn_note_flow(conn, flow, true);
+    if (get_pace(conn))
+        conn->pace->weight = link_users_weigh(&users, &conn->pace->sender, now_of(conn), flow);
+}
+
+bool conn_link_is_shared(struct conn *conn)
+{
+    return get_pace(conn) && link_users_is_shared(&users, now_of(conn));
+}
+
+void conn_note_peer_link_shared(struct conn *conn)
+{
+    if (get_pace(conn))
+        conn->pace->peer_shared_until = now_of(conn) + LINK_SHARED_MS * NS_PER_MS;
+}
+
+/* --- Sending --- */
+
+/* To a pacer, our unpaced connections look like foreign traffic. So all nodes must try again at the same moment. */
+static void suspend_pacing(struct conn *conn)
+{
+    int64_t period = LINK_RETRY_S * NS_PER_S;
+
+    counter_inc(link_pacing_suspended);
+    conn->pace->retry_at = now_of(conn) + period - env_wall(&conn->kernel->env) % period;
+    if (conn->pace->to_node)
+        node_cut.valid_until = 0; /* Narrow windows would lose against that traffic too. */
+}
+
+static bool needs_pacing(struct conn *conn, int64_t now, struct tcp_progress *ret_progress)
+{
+    const struct conn_pace *pace = conn->pace;
+
+    if (now < pace->retry_at || (now >= pace->peer_shared_until && !link_users_is_shared(&users, now)))
+        return false;
+    return conn_read_progress(conn, ret_progress) &&
+           (pace->to_node || ret_progress->round_trip_min < NEAR_US * NS_PER_US);
+}
+
+static int64_t poll_pacer(struct conn_pace *pace, int64_t now, const struct tcp_progress *progress)
+{
+    struct last_cut *cut = pace->to_node ? &node_cut : &client_cut;
+
+    if (!pace->running)
+        link_pacer_start(&pace->pacer, now, now < cut->valid_until ? cut->rate : 0);
+    pace->running = true;
+    pace->pacer.weight = pace->weight;
+
+    double before = pace->pacer.rate;
+    int64_t next = link_pacer_poll(&pace->pacer, now, progress);
+    if (pace->pacer.rate < before) {
+        cut->rate = (uint64_t)pace->pacer.regain_rate;
+        cut->valid_until = now + FULL_MS * NS_PER_MS;
+    }
+    return next;
+}
+
+/* Leaves pace->running false if the step is not paced. */
+static WAITS int wait_for_pacer(struct conn *conn)
+{
+    struct conn_pace *pace = conn->pace;
+
+    for (int64_t began = now_of(conn), now = began;; now = now_of(conn)) {
+        struct tcp_progress progress;
+
+        if (pace->running && (link_pacer_is_futile(&pace->pacer) || now - began > STEP_WAIT_MS * NS_PER_MS))
+            suspend_pacing(conn);
+        if (!needs_pacing(conn, now, &progress)) {
+            pace->running = false;
+            return 0;
+        }
+        int64_t next = poll_pacer(pace, now, &progress);
+        if (next <= now)
+            return 0;
+        if (task_sleep_until(next) != 0)
+            return -ECANCELED;
+    }
+}
+
+static bool is_paced(const struct conn *conn)
+{
+    return conn->pace && conn->pace->running;
+}
+
+WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
+{
+    struct flow flow = task_flow();
+
+    if (flow.flow_class == FLOW_INTERACTIVE || !get_pace(conn)) {
+        conn_note_flow(conn, flow, false);
+        return 0;
+    }
+    conn_note_bulk_write(conn, flow);
+    int rc = wait_for_pacer(conn);
+    if (is_paced(conn) && link_pacer_step_bytes(&conn->pace->pacer) < *io_bytes)
+        *io_bytes = link_pacer_step_bytes(&conn->pace->pacer);
+    return rc;
+}
+
+void conn_finish_step(struct conn *conn, size_t bytes)
+{
+    struct tcp_progress progress;
+
+    if (!is_paced(conn) || task_flow().flow_class == FLOW_INTERACTIVE || !conn_read_progress(conn, &progress))
+        return;
+    link_pacer_note_write(&conn->pace->pacer, now_of(conn), bytes, &progress);
+    counter_add(link_paced_bytes, bytes);
+}
+
+WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns)
+{
+    struct conn_pace *pace = get_pace(conn);
+
+    if (pace)
+        pace->to_node = true;
+    for (size_t done = 0, bytes = iov_total(iov, count); done < bytes;) {
+        struct iovec rest[ENV_IOV_MAX];
+
+        if (pace && wait_for_pacer(conn) != 0)
+            return -ECANCELED;
+        size_t step = is_paced(conn) ? link_pacer_step_bytes(&conn->pace->pacer) : LINK_STEP_BYTES_MAX;
+        if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
+            step = bytes - done;
+        int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
+        int rc = conn_write_patiently(conn, rest, parts, timeout_ns);
+        if (rc != 0)
+            return rc;
+        done += step;
+        conn_finish_step(conn, step);
+        if (task_yield() != 0)
+            return -ECANCELED;
+    }
+    return 0;
+}
+
+/* --- Receiving --- */
+
+/* Returns the window that suits the recent reads, once in WINDOW_FIT_MS. Else 0, as always for a distant peer. */
+static int measure_window(struct conn *conn, size_t bytes_read)
+{
+    struct conn_pace *pace = get_pace(conn);
+    struct tcp_progress progress;
+    int window = 0;
+
+    if (!pace)
+        return 0;
+    int64_t now = now_of(conn);
+    pace->read_bytes += bytes_read;
+    if (now - pace->fitted_at < WINDOW_FIT_MS * NS_PER_MS)
+        return 0;
+    if (conn_read_progress(conn, &progress) &&
+        (pace->wide_window || progress.round_trip_min < NEAR_US * NS_PER_US))
+        window = link_window_bytes(pace->read_bytes, now - pace->fitted_at, &progress);
+    pace->fitted_at = now;
+    pace->read_bytes = 0;
+    return window;
+}
+
+/* The kernel sets the limit anew whenever it grows the buffer, so this is repeated. */
+static void narrow_window(struct conn *conn, int bytes)
+{
+    int former = conn_limit_window(conn, bytes);
+
+    if (former > conn->pace->wide_window)
+        conn->pace->wide_window = former;
+}
+
+void conn_fit_window(struct conn *conn, size_t bytes_read)
+{
+    int window = measure_window(conn, bytes_read);
+
+    if (window == 0)
+        return;
+    if (task_flow().flow_class != FLOW_INTERACTIVE && now_of(conn) < node_cut.valid_until &&
+        conn_link_is_shared(conn)) {
+        narrow_window(conn, window);
+    } else if (conn->pace->wide_window) {
+        conn_limit_window(conn, conn->pace->wide_window);
+        conn->pace->wide_window = 0;
+    }
+}
+
+void conn_keep_acks_prompt(struct conn *conn, size_t bytes_read)
+{
+    int needed = 2 * measure_window(conn, bytes_read);
+
+    if (needed == 0)
+        return;
+    int window = conn_grow_receive_buffer(conn, NODE_BUFFER_BYTES) / 4;
+    narrow_window(conn, window > needed ? window : needed);
+}

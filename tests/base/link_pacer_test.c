@@ -1,0 +1,193 @@
+/* Pacers on a model of one bottleneck with a deep first-in first-out queue, in virtual time. */
+#include "base/link_pacer.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/link_users.h"
+#include "base/rng.h"
+#include "tests/lib/test.h"
+
+enum { SENDERS_MAX = 8, WRITES_MAX = 4096, TICK_US = 50, WARM_S = 10, RUN_S = 30, SEGMENT_BYTES = 1448 };
+
+struct scene {
+    int64_t mbit_per_s, round_trip_us;
+    double weights[SENDERS_MAX]; /* 0: no such sender. */
+    int64_t foreign_queue_us;    /* Others keep the queue at least so long. */
+    int64_t stall_ms;            /* The receiver acknowledges nothing for so long in every 50 ms. */
+};
+
+struct sender {
+    struct link_pacer pacer;
+    struct tcp_progress progress;
+    int64_t wake_at, acked_at[WRITES_MAX];
+    uint64_t ends[WRITES_MAX];
+    uint32_t first, next;
+};
+
+struct outcome {
+    int percent[SENDERS_MAX], total_percent; /* Of the link's rate. */
+    int short_percent, long_percent;         /* Of the time, the queue was below 1.5 ms, or above 15. */
+    bool futile;
+};
+
+/* Returns the bytes written. */
+static size_t step_sender(const struct scene *scene, struct sender *s, int64_t now, int64_t *io_free_at)
+{
+    bool stalled = now / NS_PER_MS % 50 < scene->stall_ms;
+
+    while (!stalled && s->first != s->next && s->acked_at[s->first % WRITES_MAX] <= now)
+        s->progress.acked = s->ends[s->first++ % WRITES_MAX];
+    s->wake_at = link_pacer_poll(&s->pacer, now, &s->progress);
+    if (s->wake_at > now)
+        return 0;
+    size_t bytes = link_pacer_step_bytes(&s->pacer);
+    assert_true(s->next - s->first < WRITES_MAX);
+    *io_free_at += (int64_t)bytes * 8 * NS_PER_US / scene->mbit_per_s;
+    s->progress.sent += bytes;
+    s->ends[s->next % WRITES_MAX] = s->progress.sent;
+    s->acked_at[s->next++ % WRITES_MAX] = *io_free_at + s->progress.round_trip_min;
+    link_pacer_note_write(&s->pacer, now, bytes, &s->progress);
+    return bytes;
+}
+
+static struct outcome play(struct scene scene)
+{
+    struct sender *senders = calloc(SENDERS_MAX, sizeof *senders);
+    struct outcome outcome = {0};
+    struct rng rng;
+    int64_t free_at = 0, bytes[SENDERS_MAX] = {0}, short_us = 0, long_us = 0,
+            run_us = RUN_S * NS_PER_S / NS_PER_US;
+
+    rng_init(&rng, 1, 1);
+    for (int i = 0; i < SENDERS_MAX; i++) {
+        link_pacer_start(&senders[i].pacer, 0, LINK_RATE_MIN);
+        senders[i].pacer.weight = scene.weights[i];
+        senders[i].progress = (struct tcp_progress){.round_trip_min = scene.round_trip_us * NS_PER_US,
+                                                    .segment_bytes = SEGMENT_BYTES};
+    }
+    for (int64_t now = 0; now < (WARM_S + RUN_S) * NS_PER_S; now += TICK_US * NS_PER_US) {
+        bool warm = now >= WARM_S * NS_PER_S;
+
+        if (free_at < now + scene.foreign_queue_us * NS_PER_US)
+            free_at = now + scene.foreign_queue_us * NS_PER_US;
+        short_us += warm && free_at - now < 1500 * NS_PER_US ? TICK_US : 0;
+        long_us += warm && free_at - now > 15 * NS_PER_MS ? TICK_US : 0;
+        for (int i = 0; i < SENDERS_MAX && scene.weights[i] > 0; i++) {
+            if (senders[i].wake_at > now)
+                continue;
+            size_t written = step_sender(&scene, &senders[i], now, &free_at);
+            if (written == 0) /* Timers are coarse. */
+                senders[i].wake_at += (int64_t)rng_below(&rng, NS_PER_MS);
+            bytes[i] += warm ? (int64_t)written : 0;
+            outcome.futile |= link_pacer_is_futile(&senders[i].pacer);
+        }
+    }
+    for (int i = 0; i < SENDERS_MAX; i++) {
+        outcome.percent[i] = (int)(bytes[i] * 800 / (scene.mbit_per_s * run_us));
+        outcome.total_percent += outcome.percent[i];
+    }
+    outcome.short_percent = (int)(100 * short_us / run_us);
+    outcome.long_percent = (int)(100 * long_us / run_us);
+    printf("%d Mbit/s: %d%% used, %d%% by the first; queue short %d%%, long %d%%; futile %d\n",
+           (int)scene.mbit_per_s, outcome.total_percent, outcome.percent[0], outcome.short_percent,
+           outcome.long_percent, outcome.futile);
+    free(senders);
+    return outcome;
+}
+
+static void pacer__uses_any_link_and_keeps_its_queue_short(void **state)
+{
+    static const struct scene scenes[] = {
+        {40, 100, .weights = {0.5, 0.5}},
+        {250, 100, .weights = {0.5, 0.5}},
+        {1000, 100, .weights = {1}},
+        {1000, 100, .weights = {1, 1, 1, 1, 1, 1, 1, 1}},
+        {10000, 50, .weights = {0.25, 0.25, 0.25, 0.25}},
+        {1000, 100, .weights = {0.5, 0.5}, .stall_ms = 5},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof scenes / sizeof *scenes; i++) {
+        struct outcome outcome = play(scenes[i]);
+
+        assert_in_range(outcome.total_percent, 75, 100);
+        assert_in_range(outcome.short_percent, 70, 100);
+        assert_int_equal(outcome.long_percent, 0);
+        assert_false(outcome.futile);
+    }
+}
+
+static void pacer__fills_a_long_link(void **state)
+{
+    (void)state;
+    assert_in_range(play((struct scene){1000, 60000, .weights = {0.5, 0.5}}).total_percent, 75, 100);
+}
+
+static void pacer__background_yields_and_does_not_starve(void **state)
+{
+    (void)state;
+    assert_in_range(play((struct scene){250, 100, .weights = {0.125, 1}}).percent[0], 5, 25);
+}
+
+static void pacer__more_connections_gain_a_project_little(void **state)
+{
+    (void)state;
+    assert_in_range(play((struct scene){250, 100, .weights = {1, 0.25, 0.25, 0.25, 0.25}}).percent[0], 30,
+                    55);
+}
+
+static void pacer__gives_up_beside_foreign_traffic(void **state)
+{
+    (void)state;
+    assert_true(play((struct scene){250, 100, .weights = {1}, .foreign_queue_us = 2500}).futile);
+    assert_true(play((struct scene){250, 100, .weights = {1}, .foreign_queue_us = 100000}).futile);
+}
+
+static void users__one_flow_beside_the_control_plane_has_the_link_alone(void **state)
+{
+    struct link_users users = {0};
+    struct flow upload = {.project = 1, .flow_class = FLOW_BULK};
+    int64_t now = NS_PER_S;
+
+    (void)state;
+    link_users_note(&users, now, upload, true);
+    link_users_note(&users, now, upload, false);
+    link_users_note(&users, now, FLOW_SYSTEM, false);
+    assert_false(link_users_is_shared(&users, now));
+    link_users_note(&users, now, (struct flow){.project = 1}, false);
+    assert_true(link_users_is_shared(&users, now));
+    now += LINK_SHARED_MS * NS_PER_MS;
+    link_users_note(&users, now, (struct flow){.flow_class = FLOW_REBUILD}, true);
+    assert_false(link_users_is_shared(&users, now));
+    link_users_note(&users, now, upload, true);
+    assert_true(link_users_is_shared(&users, now));
+}
+
+static void users__a_flow_divides_its_weight_among_connections(void **state)
+{
+    struct link_users users = {0};
+    struct link_sender a = {0}, b = {0};
+    struct flow one = {.project = 1, .flow_class = FLOW_BULK}, two = {.project = 2, .flow_class = FLOW_BULK};
+
+    (void)state;
+    assert_true(link_users_weigh(&users, &a, NS_PER_S, one) == 1);
+    assert_true(link_users_weigh(&users, &b, NS_PER_S, one) == 0.5);
+    assert_true(link_users_weigh(&users, &b, NS_PER_S, two) == 1.5);
+    assert_true(link_users_weigh(&users, &a, 2 * NS_PER_S, one) == 0.5);
+    assert_true(link_users_weigh(&users, &a, 3 * NS_PER_S, one) == 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pacer__uses_any_link_and_keeps_its_queue_short),
+        cmocka_unit_test(pacer__fills_a_long_link),
+        cmocka_unit_test(pacer__background_yields_and_does_not_starve),
+        cmocka_unit_test(pacer__more_connections_gain_a_project_little),
+        cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
+        cmocka_unit_test(users__one_flow_beside_the_control_plane_has_the_link_alone),
+        cmocka_unit_test(users__a_flow_divides_its_weight_among_connections),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
