@@ -430,6 +430,8 @@ static void limits_shrink(struct cluster *cluster)
     l->indexes = (uint32_t)rng_between(rng, 1, 12);
     l->delta_bytes = 1024u << rng_below(rng, 8);
     l->nodes_bytes = 1024u << rng_below(rng, 8);
+    if (cluster->hardware.drive.seek_us)   /* The checks walk whole maps, and have no time for a seek at each leaf. */
+        l->nodes_bytes += 32 * 1024;
     l->settle_ms = 256u << rng_below(rng, 6);
     /* Derived, so that a seed's other choices stay. */
     l->table_page_bytes = 64u << l->map_blocks % 4;
