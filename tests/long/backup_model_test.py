@@ -9,7 +9,7 @@ Each step is drawn from a shuffled deck, so a year has every fault. After each s
 
 Then another cloud takes over, and a server is restored whose network is gone.
 
-SEED repeats the choices of a run. With --mutants, each mutant of backups and replication (base/mutant.h) must fail it."""
+SEED repeats the choices of a run. With --mutants, each mutant of backups and replication must fail it."""
 import concurrent.futures
 import datetime
 import os
