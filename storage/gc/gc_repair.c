@@ -6,6 +6,8 @@
  * is repaired: its settled value goes to whoever lacks it, by the accept rule. */
 #include "storage/gc/gc_private.h"
 
+#include <assert.h>
+
 #include "base/counter.h"
 #include "storage/device/mutant.h"
 #include "storage/gc/gc_cut.h"
@@ -129,6 +131,16 @@ static void spare(struct gc_device *d, const struct shard *shard, const struct s
 
 /* --- Walking. --- */
 
+/* A read asks only the nearest majority. If a failed write left the row on a minority, that majority may know nothing to repair. */
+static void ask_first(struct row_target *target, uint8_t replica)
+{
+    uint8_t *at = memchr(target->order, replica, target->members.count);
+
+    assert(at);
+    memmove(target->order + 1, target->order, (size_t)(at - target->order));
+    target->order[0] = replica;
+}
+
 /* Clears '*io_clean' if the replicas differ by more than a write on its way. */
 WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean)
 {
@@ -152,6 +164,8 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
             struct row_target target = *w->target;
             target.name = name;
             target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */
+            if (!(members >> target.order[0] & 1))
+                ask_first(&target, (uint8_t)__builtin_ctz(members));
             if (row_repair(&target, mutant(MUTANT_REPAIR_TIMID) ? 0 : UINT64_MAX, gc_deadline(gc)) == 0)
                 counter_inc(repair_rows);
             else
