@@ -118,6 +118,7 @@ static const struct {
     { "ballot-fenced", MUTANT_BALLOT_FENCED },
     { "future-wins", MUTANT_FUTURE_WINS },
     { "own-clock", MUTANT_OWN_CLOCK },
+    { "disk-moves-unpaid", MUTANT_DISK_MOVES_UNPAID },
     { "disk-pinned-stays", MUTANT_DISK_PINNED_STAYS }, { "disk-full-hangs", MUTANT_DISK_FULL_HANGS },
     { "disk-scan-holds", MUTANT_DISK_SCAN_HOLDS }, { "disk-scan-clones", MUTANT_DISK_SCAN_CLONES },
     { "disk-discard-stuck", MUTANT_DISK_DISCARD_STUCK },

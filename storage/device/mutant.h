@@ -65,6 +65,7 @@ enum mutant {
     MUTANT_FUTURE_WINS,            /* What a failed write left on a minority, ahead of the clocks, is written back. */
     MUTANT_OWN_CLOCK,              /* A node believes its machine's clock. */
     MUTANT_DISK_PINNED_STAYS,      /* The cleaner leaves disks with snapshots alone. */
+    MUTANT_DISK_MOVES_UNPAID,      /* A disk is defragmented however little its clients have written. */
     MUTANT_DISK_FULL_HANGS,        /* A write waits for space for ever. */
     MUTANT_STOP_RINGS_UNCHECKED,   /* ok-to-stop does not count the replicas that would be left. */
     MUTANT_HEALTH_MILD,            /* Health reports errors as warnings. */

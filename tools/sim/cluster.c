@@ -420,6 +420,10 @@ static void limits_shrink(struct cluster *cluster)
     struct rng         *rng = &cluster->sim.rng;
     struct disk_limits *l = &cluster->disk_limits;
 
+    if (cluster->options.to_scale) {
+        *l = (struct disk_limits) { .batch_blocks = 7, .draft_blocks = 119, .dead_blocks = 256, .map_blocks = 300, .settle_ms = 312 };
+        return;
+    }
     l->batch_blocks = 1u << rng_below(rng, 6);
     l->draft_blocks = l->batch_blocks * (uint32_t)rng_between(rng, 1, 8);
     l->direct_blocks = (uint32_t)rng_between(rng, 1, 32);

@@ -99,6 +99,7 @@ struct cluster_options {
     bool     cluster_time;            /* Nodes agree on a time, and rows expire in half an hour; else each believes its clock. */
     bool     objects;                 /* With blobs and the object service. */
     bool     disks;                   /* With virtual disks; needs 'objects'. */
+    bool     to_scale;                /* Their limits are a thirty-second of the real ones. */
     bool     aged;                    /* Their limits suit a disk of some MiB that is never at rest. */
     bool     timed;                   /* The script chooses the hardware. Limits are the product's, and no loop stalls. */
     uint64_t disk_bytes;

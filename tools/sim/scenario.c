@@ -15,6 +15,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_history.h"
+#include "tools/sim/disks_wear.h"
 #include "tools/sim/drive_faults.h"
 #include "tools/sim/moves.h"
 #include "tools/sim/motion.h"
@@ -540,6 +541,7 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     }
     struct run *run = calloc(1, sizeof *run);
     struct sim *sim;
+    struct wear_counts wear = disks_wear_count();
 
     assert(run);
     *ret_result = (struct sim_result) { 0 };
@@ -595,6 +597,8 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     }
     if (!sim_failed(sim) && (scenario->orphans || scenario->unwhole))
         verify(run);   /* And nothing else went with it. */
+    if (!sim_failed(sim) && scenario->options.disks)
+        disks_wear_judge(run, &wear);
     if (!sim_failed(sim))
         judge(run, ret_result);
     fill_result(run, ret_result);

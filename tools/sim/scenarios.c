@@ -5,6 +5,7 @@
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_audit.h"
 #include "tools/sim/disks_removal.h"
+#include "tools/sim/disks_wear.h"
 #include "tools/sim/disks_year.h"
 #include "tools/sim/garbage.h"
 #include "tools/sim/hosts.h"
@@ -509,6 +510,10 @@ const struct scenario scenarios[] = {
         .faults = FAULT_RING | FAULT_KILL | FAULT_POWER | FAULT_PARTITION,
         .calm = 2, .keys = 8, .clients = 1, .steps = 100, .think_ms = 1000, .step = objects_step, .prepare = objects_prepare,
         .verify = objects_verify, .orphans = objects_orphans, .unwhole = motion_unwhole, .free_workload = s3_workload_free,
+    },
+    {
+        .name = "disks-wear", .summary = "one guest writes at any rate: at most 8 bytes are written for each byte, and none once it stops",
+        .options = DISKS_WITH(6, .to_scale = true), .script = disks_wear_script, .steps = 1500, .orphans = disks_wear_excess,
     },
     {
         .name = "disks-year", .summary = "a year of snapshots, clones and overwrites on drives that are 80% full, then full; kills, power cuts",

@@ -507,6 +507,24 @@ bool checkpoint_due(const struct disk *disk)
            fresh >= limits->fresh_blocks || (fresh >= FRESH_BLOCKS_MIN && fresh >= disk->head.view.stored_blocks / 4);
 }
 
+bool checkpoint_is_worthwhile(const struct disk *disk)
+{
+    const struct delta *changes = &disk->map.now;
+    uint64_t            leaves = 0, covered = 0, table = (uint64_t)disk->table.count * TABLE_GROUP_BYTES_MAX;
+
+    for (uint32_t i = 0; i < changes->slots; i++)
+        if (changes->slot[i] && changes->slot[i]->count) {
+            leaves++;
+            covered += changes->slot[i]->count;
+        }
+    covered += (changes->count - leaves) * NODE_SPOTS;   /* Leaves that were zeroed whole are not written. */
+    if (covered < disk->table.fresh_blocks)
+        covered = disk->table.fresh_blocks;
+    uint64_t nodes = leaves + (leaves < disk->map.roots ? leaves : disk->map.roots);
+    return nodes * NODE_BYTES_MAX + (table < TABLE_PAGE_BYTES ? table : TABLE_PAGE_BYTES) + roots_size(disk->map.roots, disk->bases) <=
+           covered * BLOCK_BYTES;
+}
+
 void checkpoint_if_due(struct disk *disk)
 {
     if (checkpoint_due(disk))

@@ -2,7 +2,7 @@
  *
  * A disk may keep garbage in proportion to the data that is needed: more under load, less at rest, and less the
  * fuller the drives are. Between two scans, each changed block is taken to have replaced one. When that estimate
- * passes the allowance, a round scans the disk and frees garbage down to three quarters of it. Writers that get too
+ * passes the allowance, a round scans the disk and frees garbage down to a little below it. Writers that get too
  * far ahead of a round wait for its steps. A pause of the writers starts a round early, so that their next burst has
  * the drives to itself. */
 #include <assert.h>
@@ -18,7 +18,10 @@ COUNTER(disk_writes_throttled, "Writes to virtual disks that waited for the clea
 
 enum {
     GARBAGE_PERCENT = 30, /* Of the needed data, under load on drives with room. */
-    REST_PART = 5,        /* At rest, this fraction of that. */
+    REST_PERCENT = 14,    /* At rest. The cleaner then copies about 3.5 blocks for each random write. */
+    REST_PART = 5,        /* At rest, this fraction of the constant part; on nearly full drives, of all. */
+    SLACK_PART = 4,       /* A round frees garbage to this fraction below the allowance, ... */
+    REST_SLACK_PART = 10, /* ... or to this one at rest. */
     REST_CHANGED_PART =
         16,              /* At rest, a scan is due after changes of this fraction of the needed data, ... */
     REST_DEAD_PART = 32, /* ... and this fraction of the garbage that is always allowed. */
@@ -41,8 +44,22 @@ static int64_t now_of(const struct disk *disk)
 
 /* --- The allowance. --- */
 
+uint64_t clean_allowance_at_rest(const struct disk_service *s, uint64_t needed)
+{
+    return needed * REST_PERCENT / 100 + s->o.limits.dead_blocks / REST_PART;
+}
+
+static uint64_t slack_of(uint64_t allowed, uint32_t share, bool resting)
+{
+    uint32_t part = resting && share == SHARE_WHOLE ? REST_SLACK_PART : SLACK_PART;
+
+    return (allowed + part - 1) / part;
+}
+
 static uint64_t allowance(const struct disk_service *s, uint32_t share, uint64_t needed, bool resting)
 {
+    if (resting && share == SHARE_WHOLE)
+        return clean_allowance_at_rest(s, needed);
     if (resting && share > SHARE_WHOLE / REST_PART)
         share = SHARE_WHOLE / REST_PART;
     return (needed * GARBAGE_PERCENT / 100 + s->o.limits.dead_blocks) * share / SHARE_WHOLE;
@@ -55,7 +72,10 @@ static uint64_t allowed_under_load(const struct disk *disk)
 
 uint64_t clean_target(const struct disk *disk, uint64_t needed)
 {
-    return allowance(disk->service, space_room(disk).share, needed, disk->cleaner.round_rests) * 3 / 4;
+    uint32_t share = space_room(disk).share;
+    uint64_t allowed = allowance(disk->service, share, needed, disk->cleaner.round_rests);
+
+    return allowed - slack_of(allowed, share, disk->cleaner.round_rests);
 }
 
 bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage,
@@ -63,6 +83,7 @@ bool clean_wanted(struct disk_service *s, const struct head *head, const struct 
 {
     struct room room = space_room_of(s, head->policy);
     uint64_t allowed = allowance(s, room.share, usage->needed, resting);
+    uint64_t slack = slack_of(allowed, room.share, resting);
 
     if (mutant(MUTANT_DISK_PINNED_STAYS) && head->snapshot_count)
         return false;
@@ -74,8 +95,8 @@ bool clean_wanted(struct disk_service *s, const struct head *head, const struct 
         return true;
     if (room.writable == 0 && usage->changed > 0)
         return true;
-    if (allowed < usage->stubborn + allowed / 4)
-        allowed = usage->stubborn + allowed / 4;
+    if (allowed < usage->stubborn + slack)
+        allowed = usage->stubborn + slack;
     return usage->garbage + usage->changed > allowed;
 }
 
@@ -122,6 +143,7 @@ void clean_note_scanned(struct disk *disk, bool all)
         c->not_before = now + scan_rest(disk, now - c->scan_began);
     c->sum.changed = disk->usage.changed - c->changed_before;
     c->sum.unordered = disk->usage.unordered;
+    c->sum.budget = disk->usage.budget;
     c->changed_before = 0;
     disk->usage = c->sum;
     waitq_wake_all(&c->progress_q);
@@ -202,13 +224,15 @@ WAITS static int bundle_round(struct disk *disk, struct error *err)
     return rc || !disk->head.cloned ? rc : parent_may_need_less(disk, err);
 }
 
-/* Old map nodes and indexes are garbage only after a checkpoint. Full drives have no room for one. */
+/* Old map nodes and indexes are garbage only after a checkpoint. Full drives have no room for one.
+ * Packing is enough for the scan to see all blocks. */
 WAITS static int checkpoint_at_rest(struct disk *disk, struct error *err)
 {
     if (disk->read_only || (disk->marks == 0 && disk->indexes == 0 && disk->map.frozen.count == 0))
         return 0;
+    bool wanted = disk->map.frozen.count || checkpoint_due(disk) || checkpoint_is_worthwhile(disk);
     struct flow former = task_set_class(FLOW_BULK); /* Snapshots and writers wait for a checkpoint. */
-    int rc = disk_checkpoint(disk, err);
+    int rc = wanted ? disk_checkpoint(disk, err) : disk_pack(disk, false);
     task_set_flow(former);
     return rc == -ENOSPC ? 0 : rc;
 }
@@ -398,9 +422,7 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
     c->period_blocks += blocks;
     if (c->period_blocks > CALM_BLOCKS)
         c->resting = false;
-    if (written)
-        disk->usage.unordered += blocks;
-    else if (disk->usage.measured && blocks > disk->usage.needed) /* Discarding holes frees nothing. */
+    if (!written && disk->usage.measured && blocks > disk->usage.needed) /* Discarding holes frees nothing. */
         blocks = disk->usage.needed;
     disk->usage.changed += blocks;
     if (!awaited && awaits_pause(disk))

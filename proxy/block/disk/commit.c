@@ -229,6 +229,7 @@ WAITS static int commit(struct disk *disk, struct batch *b)
 
     if (rc == 0) {
         counter_inc(disk_batches);
+        wear_charge_batch(disk, b);
         rc = disk_apply(disk, text_slice(&b->records), seq);
         if (rc == 0)
             rc = history_add(disk, text_slice(&b->records), seq, b->draft->number);

@@ -143,8 +143,9 @@ Rs__DiskView *view_out(const struct view *view, struct arena *arena)
 static struct head_usage usage_in(const Rs__DiskUsage *m, const struct view *view)
 {
     if (!m)
-        return (struct head_usage) { .needed = view->stored_blocks, .unordered = view->size / BLOCK_BYTES };
-    return (struct head_usage) { true, m->needed, m->snapshot, m->garbage, m->stubborn, m->changed, m->unordered, m->releases, m->rested };
+        return (struct head_usage) { .needed = view->stored_blocks, .unordered = view->stored_blocks };
+    return (struct head_usage) { true, m->needed, m->snapshot, m->garbage, m->stubborn, m->changed, m->unordered, m->releases, m->rested,
+                                 m->budget };
 }
 
 static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m)
@@ -158,6 +159,7 @@ static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m
     m->unordered = usage->unordered;
     m->releases = usage->releases;
     m->rested = usage->rested;
+    m->budget = usage->budget;
     return usage->measured ? m : NULL;
 }
 

@@ -135,6 +135,7 @@ WAITS static int draft_store(struct disk *disk, struct draft *draft)
         if (rc)
             return rc;
         draft->written = true;
+        wear_note_packed(disk, draft);
     }
     struct naming_index naming = { disk, draft->index };
     rc = own_head_update(disk, name_index, &naming, env_now(disk->service->env) + CALL_MS * NS_PER_MS, NULL);

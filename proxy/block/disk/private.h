@@ -66,6 +66,7 @@ struct head_usage {
     bool     measured;
     uint64_t needed, snapshot, garbage, stubborn, changed, unordered, releases;
     bool     rested;
+    int64_t  budget;                              /* See wear.c. */
 };
 struct head {
     uint64_t        epoch, change;
@@ -200,6 +201,8 @@ struct cleaner {
     struct head_usage sum;                        /* Of this round's scans. */
     struct waitq progress_q;
     uint64_t defragment_leaf, unordered_before;
+    uint64_t unpaid_leaf;                         /* The first that a step of defragmenting had no budget for. */
+    uint64_t write_end;                           /* The block behind a client's last write. */
 };
 
 /* See space.c. */
@@ -602,6 +605,7 @@ WAITS int disk_checkpoint(struct disk *disk, struct error *err);
 bool      checkpoint_start(struct disk *disk);    /* In the background. False: one is under way, or none can be. */
 WAITS void release_if_postponed(struct disk *disk);   /* The clean lock is held. */
 bool      checkpoint_due(const struct disk *disk);
+bool      checkpoint_is_worthwhile(const struct disk *disk);   /* It would write less than the changes that it covers. */
 void      checkpoint_if_due(struct disk *disk);
 
 /* --- prefetch.c: the leaves of these overlays, which are below one inner node with those references and sums. --- */
@@ -635,11 +639,20 @@ int64_t    clean_tick(struct disk *disk);         /* Returns when to call it aga
 WAITS void clean_before_close(struct disk *disk);
 bool       clean_interrupted(const struct disk *disk);
 uint64_t   clean_target(const struct disk *disk, uint64_t needed);   /* Garbage that this round may leave. */
+uint64_t   clean_allowance_at_rest(const struct disk_service *s, uint64_t needed);   /* On drives with room. */
 bool       clean_has_freed_enough(const struct disk *disk);
 void       clean_note_scanned(struct disk *disk, bool all);
 void       clean_note_freed(struct disk *disk, uint64_t blocks);
 void       clean_note_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
 WAITS int  clean_throttle(struct disk *disk, uint32_t blocks);
+
+/* --- wear.c --- */
+void      wear_note_write(struct disk *disk, uint64_t first, uint64_t blocks);   /* By a client. */
+void      wear_charge(struct disk *disk, uint64_t blocks);                       /* They went to the drives. */
+void      wear_charge_batch(struct disk *disk, const struct batch *batch);
+void      wear_note_packed(struct disk *disk, const struct draft *draft);
+void      wear_note_defragmented(struct disk *disk, uint64_t unordered);         /* A pass has dealt with so many blocks. */
+bool      wear_allows_moves(const struct disk_service *s, const struct head_usage *usage, uint64_t blocks);
 
 /* --- rewrite.c --- */
 bool      defragment_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage);

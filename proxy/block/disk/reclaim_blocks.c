@@ -277,6 +277,7 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
     if (rc)
         return rc;
     counter_add(disk_segments_cleared, step->victims);
+    wear_charge(disk, step->needed);
     clean_note_freed(disk, step->freed);
     own = table_group(&disk->table, bundle_key_group(&g->key));
     if (own && g->named && own->about.epoch == g->about.epoch)

@@ -21,6 +21,8 @@ bool defragment_wanted(struct disk_service *s, const struct head *head, const st
     if (usage->unordered <= usage->needed / UNORDERED_PART ||
         usage->unordered <= s->o.limits.dead_blocks / UNORDERED_DEAD_PART)
         return false;
+    if (!wear_allows_moves(s, usage, usage->needed < WINDOW_BLOCKS ? usage->needed : WINDOW_BLOCKS))
+        return false;
     return space_room_of(s, head->policy).writable > 2 * (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES;
 }
 
@@ -52,10 +54,17 @@ WAITS static int find_scattered(struct disk *disk, uint64_t leaf, struct moves *
     uint32_t sums[WINDOW_BLOCKS];
     int rc = 0;
 
+    if (leaf > disk->cleaner.unpaid_leaf)
+        return 0;
     for (uint64_t at = leaf * NODE_SPOTS; at < (leaf + 1) * NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
         rc = map_look(disk, at, WINDOW_BLOCKS, places, sums, err);
         if (rc || count_runs(disk, places) <= RUNS_MAX)
             continue;
+        /* defragment_wanted() has allowed the first window, so each step makes progress. */
+        if (m->count && !wear_allows_moves(disk->service, &disk->usage, m->count + WINDOW_BLOCKS)) {
+            disk->cleaner.unpaid_leaf = leaf;
+            return 0;
+        }
         for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
             if (is_own(disk, places[i]))
                 rc = moves_add(m, at + i, places[i], sums[i]);
@@ -85,6 +94,8 @@ int defragment(struct disk *disk, struct error *err)
     }
     while (c->defragment_leaf < leaves) {
         uint64_t before = disk->usage.changed, leaf = c->defragment_leaf;
+
+        c->unpaid_leaf = UINT64_MAX;
         int rc = may_go_on(disk) ? moves_from_leaves(disk, find_scattered, &leaf, leaves, err) : -EAGAIN;
 
         if (rc == -EAGAIN)
@@ -92,12 +103,15 @@ int defragment(struct disk *disk, struct error *err)
         if (rc)
             return rc == -EAGAIN ? 0 : rc;
         uint64_t moved = disk->usage.changed - before;
-        c->defragment_leaf = leaf;
+        c->defragment_leaf = leaf < c->unpaid_leaf ? leaf : c->unpaid_leaf;
         c->freed += moved > 0;
         counter_add(disk_blocks_defragmented, moved);
+        rc = task_yield(); /* A step over cached leaves that moves nothing has not waited. */
+        if (rc)
+            return rc;
     }
     c->defragment_leaf = 0;
-    disk->usage.unordered -= c->unordered_before;
+    wear_note_defragmented(disk, c->unordered_before);
     return 0;
 }
 

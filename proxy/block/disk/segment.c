@@ -171,9 +171,11 @@ WAITS int segment_store(struct disk *disk, const struct segment_about *about, co
         rc = blob_writer_finish(writer, &arena, &extents, &extent_count, err);
     blob_writer_free(writer);
     arena_done(&arena);
-    if (rc == 0)
-        counter_inc(disk_segments);
-    return rc;
+    if (rc)
+        return rc;
+    counter_inc(disk_segments);
+    wear_charge(disk, about->blocks);
+    return 0;
 }
 
 WAITS int segment_store_chunks(struct disk *disk, const struct segment_about *about, struct buf *const *chunk, struct error *err)

@@ -187,6 +187,8 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     if (rc == 0 && size > 0)
         rc = write_part(disk, first, 0, (uint32_t)size, data, err);
     disk->written_seq = disk->seq;
+    if (rc == 0 && data)
+        wear_note_write(disk, span.first, span.end - span.first);
     if (rc == 0)   /* Afterwards, so that no scan counts on a change that it cannot see yet. */
         clean_note_change(disk, span.end - span.first, data != NULL);
     span_leave(disk, &span);

@@ -40,6 +40,7 @@ static void read_only(struct disk_cluster *f)
     struct model m;
 
     start_scattered(&m, f, 0);
+    m.disk->usage.budget = 4 * BLOCKS; /* So few writes do not pay for a whole pass. */
     disk_close(m.disk);
     assert_int_equal(disk_open(f->service, &m.id, NULL, DISK_READ_ONLY, f->soon, &m.disk, NULL), 0);
     maintain(f, &m.id);
