@@ -2,6 +2,7 @@
  *
  * One call, one read of the disk, no checksum: for callers who know each block's checksum themselves, and want one block, not
  * the 64 KiB around it that the devices' checksums cover. Whatever goes wrong is a blob_reader's business. */
+#include <stdatomic.h>
 #include <string.h>
 
 #include "base/counter.h"
@@ -12,6 +13,7 @@ COUNTER(blob_fetches, "Ranges of blobs fetched for callers who verify them.");
 COUNTER(blob_fetches_failed, "Of these, ranges that did not come, or not soon.");
 
 enum {
+    SEEK_BOUND_BYTES = 128 * 1024,   /* A larger range would cost the network more than it spares a hard disk. */
     LATE_MIN_MS = 30,                /* A device that takes longer, ... */
     LATE_TIMES_USUAL = 8             /* ... and so many times the usual, is late. */
 };
@@ -51,6 +53,32 @@ void blob_ref_extent(const struct blob_ref *blob, Rs__Extent *e)
     e->unit = blob->erasure ? EC_UNIT_BYTES : REPLICA_CHUNK_BYTES;
 }
 
+/* The number of the process's fetches that wait for a hard disk. NULL for other drives, which serve many at once. */
+static _Atomic uint32_t *queue_of(struct blob_client *client, uint16_t device)
+{
+    const struct blob_directory *d = &client->directory;
+
+    return d->hard_disk && d->hard_disk(d->ctx, device) ? &client->first->fetching[device % BLOB_FETCHING_SLOTS] : NULL;
+}
+
+static void leave_queue(_Atomic uint32_t **io_queue)
+{
+    if (*io_queue)
+        atomic_fetch_sub(*io_queue, 1);
+    *io_queue = NULL;
+}
+
+/* 0 is best. A seek takes longer than the way to another machine of the region, so the shorter queue wins over the local drive. */
+static uint32_t cost_of(struct blob_client *client, const struct ring_device *device, uint32_t size)
+{
+    if (pace_slow(client->paces, device->id))
+        return UINT32_MAX - 1;
+    if (blob_far(client, device))
+        return UINT32_MAX - 2;
+    _Atomic uint32_t *queue = size <= SEEK_BOUND_BYTES ? queue_of(client, device->id) : NULL;
+    return (queue ? 2 * atomic_load(queue) : 0) + (device->node != rpc_node(client->rpc));
+}
+
 /* Whom to ask: the fragment's device, or, of copies, a quick one, the nearer the better, not always the same. NULL: none is in service. */
 static const struct ring_device *choose(struct blob_client *client, const struct ring *ring, const struct blob_fetch *f,
                                         uint32_t *io_fragment)
@@ -59,29 +87,29 @@ static const struct ring_device *choose(struct blob_client *client, const struct
     const struct ring_device    *best = NULL;
     struct ring_set              set;
     uint32_t                     copies = f->blob.erasure ? 1 : f->blob.k + f->blob.m, first = *io_fragment;
-    int                          best_rank = -1;
+    uint32_t                     best_cost = UINT32_MAX;
 
     ring_lookup(ring, ring_partition(ring, slice_of(f->blob.id, BLOB_ID_BYTES)), &set);
     if (!f->blob.erasure)
         first = (uint32_t)((f->offset / BUF_ALIGN * UINT64_C(0x9E3779B97F4A7C15)) >> 32) % copies;
-    for (uint32_t i = 0; i < copies && best_rank < 3; i++) {
+    for (uint32_t i = 0; i < copies && best_cost > 0; i++) {
         uint32_t                  slot = f->blob.erasure ? first : (first + i) % copies;
         uint16_t                  id = slot < set.count ? set.device[slot] : RING_NONE;
         const struct ring_device *device = id == RING_NONE ? NULL : ring_device(ring, id);
 
         if (!device || !d->device_up(d->ctx, id))
             continue;
-        int rank = pace_slow(client->paces, id) ? 0 : blob_far(client, device) ? 1 : device->node != rpc_node(client->rpc) ? 2 : 3;
-        if (rank <= best_rank)
+        uint32_t cost = cost_of(client, device, f->size);
+        if (cost >= best_cost)
             continue;
         best = device;
-        best_rank = rank;
+        best_cost = cost;
         *io_fragment = slot;
     }
     return best;
 }
 
-static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, const struct blob_fetch *f)
+static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, const struct blob_fetch *f, _Atomic uint32_t **ret_queue)
 {
     const struct ring        *ring = client->directory.ring(client->directory.ctx, f->blob.policy);
     struct spot               spot = spot_of(&f->blob, f->offset);
@@ -113,6 +141,9 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
     head->size = f->size;
     head->unverified = true;
     message->head = &head->base;
+    *ret_queue = queue_of(client, device->id);
+    if (*ret_queue)
+        atomic_fetch_add(*ret_queue, 1);
     rpc_fan_send(fan, tag, device->node, METHOD_BLOB_READ, ring_epoch(ring), message);
     rpc_message_unref(message);
     return 0;
@@ -148,6 +179,7 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
 {
     const struct rpc_reply *reply;
     struct rpc_fan          fan;
+    _Atomic uint32_t       *queue[BLOB_FETCH_MAX];
     int64_t                 begun = env_now(client->env), late = begun + LATE_MIN_MS * NS_PER_MS;
 
     if (late < begun + LATE_TIMES_USUAL * client->fetch_ns)
@@ -157,18 +189,22 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
     rpc_fan_open(&fan, client->rpc, deadline);
     for (uint32_t i = 0; i < count; i++) {
         fetch[i].part = (struct buf_part) { 0 };
-        fetch[i].code = ask(client, &fan, i, &fetch[i]);
+        queue[i] = NULL;
+        fetch[i].code = ask(client, &fan, i, &fetch[i], &queue[i]);
         if (fetch[i].code == 0)
             fetch[i].code = -ETIMEDOUT;   /* Until its answer. */
     }
     while (rpc_fan_next(&fan, late, &reply) == 0) {
         struct blob_fetch *f = &fetch[reply->tag];
 
+        leave_queue(&queue[reply->tag]);
         f->code = reply->code ? reply->code : take(reply->message, f->size, &f->part);
         if (f->code == 0)
             client->fetch_ns += (env_now(client->env) - begun - client->fetch_ns) / 8;
     }
     rpc_fan_close(&fan);
+    for (uint32_t i = 0; i < count; i++)
+        leave_queue(&queue[i]);
     counter_add(blob_fetches, count);
     for (uint32_t i = 0; i < count; i++)
         if (fetch[i].code)

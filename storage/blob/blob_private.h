@@ -19,6 +19,8 @@ enum {
     BLOB_FULL_MS = 2000         /* ...for so long: no new blob is begun there. */
 };
 
+enum { BLOB_FETCHING_SLOTS = 1024 };
+
 struct blob_client {
     struct rpc            *rpc;
     struct env            *env;
@@ -35,6 +37,7 @@ struct blob_client {
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
     struct blob_delays     delays;
     int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
+    _Atomic uint32_t       fetching[BLOB_FETCHING_SLOTS];   /* In 'first': fetches under way, by hard disk. */
     uint32_t               readers_waiting;   /* For devices. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];
     struct ec             *ec[POLICY_FRAGMENTS_MAX][POLICY_FRAGMENTS_MAX];   /* By k and m; made and checked at first use. */
