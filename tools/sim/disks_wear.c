@@ -12,6 +12,7 @@ enum {
     WRITTEN_TIMES_MAX = 8,
     FLUSH_BLOCKS = 8, /* An index and a map, each padded to a stripe. */
     FILL_BLOCKS = 64,
+    START_S = 4, /* The node has polled all drives by then. */
     WRITING_S = 200,
     SETTLE_S = 10,
     RUN_S = 1000,
@@ -173,6 +174,7 @@ void disks_wear_script(struct run *run)
 
     g.blocks = 1024U << rng_below(&sim->rng, 3);
     g.pattern = (enum pattern)rng_below(&sim->rng, PATTERNS);
+    sim_run_until(sim, sim->now + START_S * NS_PER_S);
     if (env_spawn(&g.life->env.env, "guest", guest_task, &g) ||
         !sim_run_while(sim, &g.done, sim->now + RUN_S * NS_PER_S))
         sim_fail(sim, "liveness: the guest does not finish");

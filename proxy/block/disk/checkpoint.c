@@ -19,6 +19,10 @@ COUNTER(disk_tables_appended, "Checkpoints that kept pages of the segment table.
 COUNTER(disk_tables_trimmed, "Of these, checkpoints that dropped its oldest pages.");
 
 enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000, PREFETCH_LEAVES = 32 };
+enum {
+    CLOSE_LEAVES_MAX = 128,   /* Each may cost a seek. It shrinks with the limit on indexes, so that simulations meet it. */
+    OVERDUE_TIMES = 3
+};
 
 struct merge {
     struct disk   *disk;
@@ -33,7 +37,7 @@ struct merge {
     int64_t        since;            /* The loop was given to others. */
     struct segment *last;            /* Counted into, and its number: blocks come in runs. */
     uint64_t       last_number;
-    uint64_t       place[NODE_SPOTS], old[NODE_SPOTS], inner[NODE_SPOTS];
+    uint64_t       place[NODE_SPOTS], old[NODE_SPOTS], inner[NODE_SPOTS], leaves[NODE_SPOTS];
     uint32_t       sums[NODE_SPOTS], inner_sums[NODE_SPOTS];
     uint8_t        node[NODE_BYTES_MAX];
 };
@@ -128,38 +132,65 @@ static int apply(struct merge *m, const struct overlay *o, struct error *err)
     return rc;
 }
 
-WAITS static int merge_leaf(struct merge *m, const struct overlay *o, struct error *err)
+WAITS static int merge_leaf(struct merge *m, uint64_t leaf, struct error *err)
 {
-    uint32_t spot = o->leaf % NODE_SPOTS;
-    uint64_t before = m->inner[spot];
-    int      rc = load(m, before, m->inner_sums[spot], o->leaf, true, m->place, m->sums, err);
+    const struct overlay *o = delta_find(&m->disk->map.frozen, leaf);
+    uint32_t              spot = leaf % NODE_SPOTS;
+    uint64_t              before = m->inner[spot];
 
+    if (!place_stored(before) && o->count == 0 && o->under != PLACE_UNKNOWN) {   /* Most leaves of a large discard. */
+        m->inner[spot] = o->under;
+        m->inner_sums[spot] = 0;
+        return 0;
+    }
+    int rc = load(m, before, m->inner_sums[spot], leaf, true, m->place, m->sums, err);
     if (rc == 0)
         rc = apply(m, o, err);
     if (rc == 0)
-        rc = store(m, o->leaf, true, m->place, m->sums, &m->inner[spot], &m->inner_sums[spot], err);
-    if (rc == 0)
-        rc = count_ref(m, before, -1, err);
+        rc = store(m, leaf, true, m->place, m->sums, &m->inner[spot], &m->inner_sums[spot], err);
     counter_inc(disk_leaves_written);
-    if (rc == 0 && env_now(m->disk->service->env) - m->since > SLICE_NS) {
-        rc = task_yield();
-        m->since = env_now(m->disk->service->env);
+    return rc ? rc : count_ref(m, before, -1, err);
+}
+
+/* A long checkpoint is left to the next writer, unless short openings have done so too often. */
+bool checkpoint_may_delay_close(const struct disk *disk, uint32_t leaves)
+{
+    return leaves <= CLOSE_LEAVES_MAX * disk->service->o.limits.indexes / INDEXES_MAX || disk->indexes >= OVERDUE_TIMES * INDEXES_MAX ||
+           disk->map.now.bytes + disk->map.frozen.bytes >= OVERDUE_TIMES * DELTA_BYTES;
+}
+
+WAITS static int give_way(struct merge *m, struct error *err)
+{
+    struct disk *disk = m->disk;
+
+    if (disk->stopping && !checkpoint_may_delay_close(disk, disk->map.frozen.count - disk->map.merged)) {
+        disk->usage.rested = false;   /* So the disk is maintained, if it stays closed. */
+        return error_set(err, -ECANCELED, "the disk is being closed");
     }
+    if (env_now(disk->service->env) - m->since <= SLICE_NS)
+        return 0;
+    int rc = task_yield();
+    m->since = env_now(disk->service->env);
     return rc;
 }
 
 /* All leaves with changes below one root. */
-WAITS static int merge_root(struct merge *m, struct overlay **overlays, uint32_t n, struct error *err)
+WAITS static int merge_root(struct merge *m, uint32_t root, struct error *err)
 {
-    uint64_t root = overlays[0]->leaf / NODE_SPOTS, before = m->ref[root];
-    int      rc = load(m, before, m->sum[root], root, false, m->inner, m->inner_sums, err);
+    uint32_t n = delta_list_leaves(&m->disk->map.frozen, root, m->leaves);
+    uint64_t before = m->ref[root];
 
+    if (n == 0)
+        return 0;
+    int rc = load(m, before, m->sum[root], root, false, m->inner, m->inner_sums, err);
     for (uint32_t i = 0; i < n && rc == 0; i++) {
         if (i % PREFETCH_LEAVES == 0 && n - i > 1)
-            leaves_prefetch(m->disk, overlays + i, n - i < PREFETCH_LEAVES ? n - i : PREFETCH_LEAVES, m->inner, m->inner_sums);
-        rc = merge_leaf(m, overlays[i], err);
+            leaves_prefetch(m->disk, m->leaves + i, n - i < PREFETCH_LEAVES ? n - i : PREFETCH_LEAVES, m->inner, m->inner_sums);
+        rc = merge_leaf(m, m->leaves[i], err);
         if (++m->disk->map.merged % PREFETCH_LEAVES == 0)
             waitq_wake_all(&m->disk->packed_q);   /* Writers keep step. */
+        if (rc == 0)
+            rc = give_way(m, err);
     }
     if (rc == 0)
         rc = store(m, root, false, m->inner, m->inner_sums, &m->ref[root], &m->sum[root], err);
@@ -168,17 +199,13 @@ WAITS static int merge_root(struct merge *m, struct overlay **overlays, uint32_t
 
 WAITS static int merge_all(struct merge *m, struct error *err)
 {
-    struct delta    *frozen = &m->disk->map.frozen;
-    struct overlay **overlays = delta_sorted(frozen);
-    int              rc = overlays || frozen->count == 0 ? 0 : error_set(err, -ENOMEM, "no memory for a checkpoint");
+    int rc = 0;
 
     m->disk->map.merged = 0;
-    for (uint32_t i = 0, n; i < frozen->count && rc == 0; i += n) {
-        for (n = 1; i + n < frozen->count && overlays[i + n]->leaf / NODE_SPOTS == overlays[i]->leaf / NODE_SPOTS; n++)
-            ;
-        rc = merge_root(m, overlays + i, n, err);
-    }
-    free(overlays);
+    for (uint32_t root = 0; root < m->roots && rc == 0; root++)
+        rc = merge_root(m, root, err);
+    if (rc == 0 && m->disk->map.merged != m->disk->map.frozen.count)
+        return error_set(err, -E_CORRUPT, "the map has changes beyond the end of the disk");
     return rc;
 }
 
@@ -480,7 +507,7 @@ WAITS static void checkpoint_task(void *arg)
 
     task_set_job(FLOW_JOB_NONE, FLOW_BULK);   /* Whoever began it, writers may soon wait for it. */
     int rc = checkpoint_and_release(disk, true, &err);
-    if (rc && !disk->failed) {
+    if (rc && !disk->failed && !disk->stopping) {
         if (rc != -ENOSPC)   /* The drives have said so. */
             log_warn("disk.checkpoint_failed", "disk=%s why=\"%s\" code=%s", disk_name(&disk->id, name), err.text, error_name(rc));
         task_sleep(AGAIN_MS * NS_PER_MS);

@@ -31,10 +31,12 @@ enum {
     PAUSE_PART = 4,      /* ... after changes of this fraction of the allowance. */
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
-    THROTTLE_MS = 250, /* The longest that one write waits, ... */
-    STALL_MS = 2000,   /* ... and no write or close waits for a round that has been stuck for so long. */
-    LOOK_MS = 1000,    /* Between two looks for deleted snapshots, while writes wait for space. */
-    CLOSE_PERIODS = 2  /* A close waits no longer for a round. */
+    THROTTLE_MS = 250,      /* The longest that one write waits, ... */
+    STALL_MS = 2000,        /* ... and no write or close waits for a round that has been stuck for so long. */
+    LOOK_MS = 1000,         /* Between two looks for deleted snapshots, while writes wait for space. */
+    CLOSE_PERIOD_PART = 20, /* A close waits for a round for this fraction of a period, ... */
+    CLOSE_SCAN_BLOCKS = 4 * 1024 * 1024, /* ... and only if the scan is as small as this. */
+    CLOSE_SNAPSHOTS_MAX = 2
 };
 
 static int64_t now_of(const struct disk *disk)
@@ -145,6 +147,7 @@ void clean_note_scanned(struct disk *disk, bool all)
     c->sum.unordered = disk->usage.unordered;
     c->sum.budget = disk->usage.budget;
     c->changed_before = 0;
+    c->discarded = 0;
     disk->usage = c->sum;
     waitq_wake_all(&c->progress_q);
 }
@@ -393,9 +396,11 @@ static bool is_stalled(const struct disk *disk)
 void clean_before_close(struct disk *disk)
 {
     struct disk_service *s = disk->service;
-    int64_t deadline = now_of(disk) + CLOSE_PERIODS * NS_PER_MS * s->o.limits.settle_ms;
+    int64_t deadline = now_of(disk) + NS_PER_MS * s->o.limits.settle_ms / CLOSE_PERIOD_PART;
 
     disk->cleaner.resting = false;
+    if (disk->usage.needed > CLOSE_SCAN_BLOCKS || disk->head.snapshot_count > CLOSE_SNAPSHOTS_MAX)
+        return;
     if (!disk->wanted && may_start_round(disk) && early_round_at(disk) != TASK_FOREVER)
         start_round(disk);
     while (disk->cleaning && !disk->cleaner.round_rests && !disk->failed && !disk->wanted && !s->stopping &&
@@ -425,17 +430,23 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
     if (!written && disk->usage.measured && blocks > disk->usage.needed) /* Discarding holes frees nothing. */
         blocks = disk->usage.needed;
     disk->usage.changed += blocks;
+    if (!written && disk->head.bundles)
+        c->discarded += blocks;
     if (!awaited && awaits_pause(disk))
         waitq_wake_all(&disk->commit_q); /* The commit task set its timer before this change counted. */
     if (!written) /* After a discard no write need follow that would start the cleaner. */
         clean_if_due(disk);
 }
 
+/* On drives with room, a discard makes no writer wait for the scan that it starts. */
 static bool too_far_ahead(const struct disk *disk)
 {
+    uint64_t excused =
+        disk->cleaner.discarded && space_room(disk).share == SHARE_WHOLE ? disk->cleaner.discarded : 0;
+
     return disk->cleaning && !is_stalled(disk) &&
            disk->usage.garbage + disk->usage.changed >
-               disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
+               excused + disk->usage.stubborn + allowed_under_load(disk) * 5 / 4;
 }
 
 int clean_throttle(struct disk *disk, uint32_t blocks)

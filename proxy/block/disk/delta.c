@@ -3,7 +3,49 @@
 
 #include <stdlib.h>
 
+#include "proxy/block/disk/disk.h"
+
 enum { SLOTS_FIRST = 64, ENTRY_BYTES = sizeof(uint64_t) + sizeof(uint32_t) + sizeof(uint16_t) };
+
+/* --- Which leaves have changed. --- */
+
+/* A bit for each leaf. Without an overlay, a zeroed leaf is all PLACE_ZERO if it is 'allocated', or else all PLACE_HOLE. */
+struct zeroed_leaves {
+    uint64_t zeroed[NODE_SPOTS / 64], allocated[NODE_SPOTS / 64];
+};
+struct delta_root {
+    struct zeroed_leaves *bits;   /* NULL: none. */
+    bool                  changed;
+};
+
+static uint32_t word_of(uint64_t leaf)
+{
+    return leaf % NODE_SPOTS / 64;
+}
+
+static uint64_t bit_of(uint64_t leaf)
+{
+    return UINT64_C(1) << leaf % 64;
+}
+
+static struct delta_root *root_get(struct delta *d, uint64_t leaf)
+{
+    uint64_t at = leaf / NODE_SPOTS;
+
+    if (leaf > DISK_SIZE_MAX / BLOCK_BYTES / NODE_SPOTS)
+        return NULL;
+    if (at >= d->roots) {
+        struct delta_root *more = realloc(d->root, (at + 1) * sizeof *more);
+
+        if (!more)
+            return NULL;
+        d->root = more;
+        while (d->roots <= at)   /* Like the map's roots, these are not in 'bytes': they would be back after a checkpoint. */
+            d->root[d->roots++] = (struct delta_root) { 0 };
+    }
+    d->root[at].changed = true;
+    return &d->root[at];
+}
 
 /* --- Overlays by leaf. --- */
 
@@ -28,6 +70,9 @@ void delta_clear(struct delta *d)
         if (d->slot[i])
             overlay_free(d->slot[i]);
     free(d->slot);
+    for (uint32_t i = 0; i < d->roots; i++)
+        free(d->root[i].bits);
+    free(d->root);
     *d = (struct delta) { 0 };
 }
 
@@ -36,7 +81,7 @@ static int grow_slots(struct delta *d)
     struct delta     bigger = *d;
     struct overlay **old = d->slot;
 
-    if (d->count * 2 < d->slots)
+    if (d->overlays * 2 < d->slots)
         return 0;
     bigger.slots = d->slots ? d->slots * 2 : SLOTS_FIRST;
     bigger.slot = calloc(bigger.slots, sizeof(struct overlay *));
@@ -61,20 +106,34 @@ static struct overlay *overlay_get(struct delta *d, uint64_t leaf)
     at = slot_of(d, leaf);
     if (d->slot[at])
         return d->slot[at];
-    o = calloc(1, sizeof *o);
+    const struct overlay *zeroed = delta_find(d, leaf);
+    struct delta_root    *root = root_get(d, leaf);
+    o = root ? calloc(1, sizeof *o) : NULL;
     if (o) {
         o->leaf = leaf;
-        o->under = PLACE_UNKNOWN;
+        o->under = zeroed ? zeroed->under : PLACE_UNKNOWN;
         d->slot[at] = o;
-        d->count++;
+        d->overlays++;
         d->bytes += sizeof *o;
+        d->count += !zeroed;
     }
     return o;
 }
 
-const struct overlay *delta_find(const struct delta *d, uint64_t leaf)
+static struct overlay *overlay_find(const struct delta *d, uint64_t leaf)
 {
     return d->slots ? d->slot[slot_of(d, leaf)] : NULL;
+}
+
+const struct overlay *delta_find(const struct delta *d, uint64_t leaf)
+{
+    static const struct overlay holes = { .under = PLACE_HOLE }, zeros = { .under = PLACE_ZERO };
+    const struct zeroed_leaves *bits = leaf / NODE_SPOTS < d->roots ? d->root[leaf / NODE_SPOTS].bits : NULL;
+    const struct overlay       *o = overlay_find(d, leaf);
+
+    if (o || !bits || !(bits->zeroed[word_of(leaf)] & bit_of(leaf)))
+        return o;
+    return bits->allocated[word_of(leaf)] & bit_of(leaf) ? &zeros : &holes;
 }
 
 /* --- Blocks of one. --- */
@@ -162,23 +221,56 @@ int delta_put(struct delta *d, uint64_t first, uint32_t count, uint64_t place, c
     return 0;
 }
 
+static int zero_leaf(struct delta *d, uint64_t leaf, uint64_t place)
+{
+    struct overlay    *o = overlay_find(d, leaf);
+    struct delta_root *root = root_get(d, leaf);
+
+    if (root && !root->bits && (root->bits = calloc(1, sizeof *root->bits)))
+        d->bytes += sizeof *root->bits;
+    if (!root || !root->bits)
+        return -ENOMEM;
+    d->count += !o && !(root->bits->zeroed[word_of(leaf)] & bit_of(leaf));
+    root->bits->zeroed[word_of(leaf)] |= bit_of(leaf);
+    root->bits->allocated[word_of(leaf)] &= ~bit_of(leaf);
+    if (place == PLACE_ZERO)
+        root->bits->allocated[word_of(leaf)] |= bit_of(leaf);
+    if (o) {
+        d->bytes -= o->capacity * (size_t)ENTRY_BYTES;
+        free(o->place);
+        *o = (struct overlay) { .leaf = leaf, .under = place };
+    }
+    return 0;
+}
+
+static int zero_blocks(struct delta *d, uint64_t leaf, uint32_t block, uint32_t n, uint64_t place)
+{
+    struct overlay *o = overlay_get(d, leaf);
+    bool            listed = o && o->under != place;
+    uint32_t        at, same = 0;
+    int             rc = o ? splice(d, o, block, block + n, listed ? n : 0, &at) : -ENOMEM;
+
+    if (rc)
+        return rc;
+    for (uint32_t i = 0; listed && i < n; i++) {
+        o->place[at + i] = place;
+        o->sum[at + i] = 0;
+        o->block[at + i] = (uint16_t)(block + i);
+    }
+    /* The requests of one large discard seldom meet at the border of a leaf. */
+    while (o->count == NODE_SPOTS && same < NODE_SPOTS && o->place[same] == place)
+        same++;
+    return same == NODE_SPOTS ? zero_leaf(d, leaf, place) : 0;
+}
+
 int delta_zero(struct delta *d, uint64_t first, uint64_t count, uint64_t place)
 {
     while (count > 0) {
-        uint32_t        block = first % NODE_SPOTS, n = NODE_SPOTS - block < count ? NODE_SPOTS - block : (uint32_t)count, at;
-        struct overlay *o = overlay_get(d, first / NODE_SPOTS);
-        bool            listed = o && n < NODE_SPOTS && o->under != place;
-        int             rc = o ? splice(d, o, block, block + n, listed ? n : 0, &at) : -ENOMEM;
+        uint32_t block = first % NODE_SPOTS, n = NODE_SPOTS - block < count ? NODE_SPOTS - block : (uint32_t)count;
+        int      rc = n == NODE_SPOTS ? zero_leaf(d, first / NODE_SPOTS, place) : zero_blocks(d, first / NODE_SPOTS, block, n, place);
 
         if (rc)
             return rc;
-        if (n == NODE_SPOTS)
-            o->under = place;
-        for (uint32_t i = 0; listed && i < n; i++) {
-            o->place[at + i] = place;
-            o->sum[at + i] = 0;
-            o->block[at + i] = (uint16_t)(block + i);
-        }
         first += n;
         count -= n;
     }
@@ -212,22 +304,14 @@ bool delta_fill(const struct delta *d, uint64_t leaf, uint32_t first, uint32_t c
     return true;
 }
 
-static int by_leaf(const void *a, const void *b)
+uint32_t delta_list_leaves(const struct delta *d, uint32_t root, uint64_t ret_leaves[NODE_SPOTS])
 {
-    uint64_t x = (*(struct overlay *const *)a)->leaf, y = (*(struct overlay *const *)b)->leaf;
+    uint32_t n = 0;
 
-    return (x > y) - (x < y);
-}
-
-struct overlay **delta_sorted(const struct delta *d)
-{
-    struct overlay **all = d->count ? malloc(d->count * sizeof(struct overlay *)) : NULL;
-    uint32_t         n = 0;
-
-    for (uint32_t i = 0; all && i < d->slots; i++)
-        if (d->slot[i])
-            all[n++] = d->slot[i];
-    if (all)
-        qsort(all, n, sizeof *all, by_leaf);
-    return all;
+    if (root >= d->roots || !d->root[root].changed)
+        return 0;
+    for (uint64_t leaf = (uint64_t)root * NODE_SPOTS; leaf / NODE_SPOTS == root; leaf++)
+        if (delta_find(d, leaf))
+            ret_leaves[n++] = leaf;
+    return n;
 }

@@ -1,7 +1,7 @@
 /* proxy/block/disk/delta.h - what changed in a disk's map since its last checkpoint, in memory.
  *
  * By leaf (NODE_SPOTS blocks), and there only the blocks that changed: 14 bytes each, so that writes all over a large disk cost
- * little and need no leaf to be read. */
+ * little and need no leaf to be read. A leaf that is zeroed whole costs two bits, so that a large discard forces no checkpoint. */
 #ifndef PROXY_BLOCK_DELTA_H
 #define PROXY_BLOCK_DELTA_H
 
@@ -18,7 +18,10 @@ struct overlay {
 
 struct delta {
     struct overlay **slot;       /* Open addressing by leaf. */
-    uint32_t         slots, count;
+    uint32_t         slots, overlays;
+    struct delta_root *root;     /* One for each inner node. */
+    uint32_t         roots;
+    uint32_t         count;      /* Changed leaves, with or without an overlay. */
     size_t           bytes;      /* Memory. */
 };
 
@@ -32,8 +35,8 @@ int  delta_touch(struct delta *delta, uint64_t leaf);
 /* Fills those of the leaf's spots [first, first + count) that are PLACE_UNKNOWN and that it knows. True: all are known now. */
 bool delta_fill(const struct delta *delta, uint64_t leaf, uint32_t first, uint32_t count, uint64_t *places,
                 uint32_t *sums);
-const struct overlay *delta_find(const struct delta *delta, uint64_t leaf);   /* NULL. */
-/* All overlays in the order of leaves, malloc()ed; NULL: no memory, or none there. */
-struct overlay **delta_sorted(const struct delta *delta);
+const struct overlay *delta_find(const struct delta *delta, uint64_t leaf);   /* NULL. Its 'leaf' is not for callers. */
+/* The changed leaves below one inner node, ascending. Returns their number. */
+uint32_t delta_list_leaves(const struct delta *delta, uint32_t root, uint64_t ret_leaves[NODE_SPOTS]);
 
 #endif

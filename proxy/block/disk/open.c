@@ -16,6 +16,8 @@ COUNTER(disk_opens, "Disks opened for writing.");
 COUNTER(disk_recoveries, "Of these, disks whose last writer had not closed them.");
 COUNTER(disk_batches_replayed, "Batches found in journals when disks were opened.");
 
+enum { INDEXES_AT_ONCE = 12 };
+
 /* --- What a view says. --- */
 
 WAITS static int view_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
@@ -148,10 +150,44 @@ WAITS static int checkpoint_load(struct disk *disk, const struct passage *checkp
     return rc ? error_set(err, rc, "the disk's checkpoint can't be read: %s", error_text(rc)) : 0;
 }
 
+WAITS static int apply_read_index(struct disk *disk, const struct passage_read *read, struct error *err)
+{
+    struct slice earlier, records;
+    int          rc = read->code ? read->code : index_decode(slice_of(read->buf->data, read->passage.size), &earlier, &records);
+
+    if (read->code)
+        disk->unreadable = read->passage;
+    if (rc)
+        return error_set(err, rc, "the disk's index in segment %llu can't be read: %s", (unsigned long long)read->passage.segment, error_text(rc));
+    return index_apply(disk, &read->passage, records, err);
+}
+
+/* Takes some passages off '*io_passages', and applies the indexes that end after batch 'covered'. */
+WAITS static int apply_next_indexes(struct disk *disk, struct slice *io_passages, uint64_t covered, struct error *err)
+{
+    struct passage_read read[INDEXES_AT_ONCE];
+    uint32_t            count = 0;
+    int                 rc = 0;
+
+    for (; io_passages->size > 0 && count < INDEXES_AT_ONCE; *io_passages = slice_from(*io_passages, PASSAGE_BYTES)) {
+        rc = passage_decode(slice_of(io_passages->data, PASSAGE_BYTES), &read[count].passage);
+        if (rc)
+            return rc;
+        count += read[count].passage.seq > covered;
+    }
+    passages_read(disk, read, count);
+    for (uint32_t i = 0; i < count; i++) {
+        if (rc == 0)
+            rc = apply_read_index(disk, &read[i], err);
+        buf_unref(read[i].buf);
+    }
+    return rc;
+}
+
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err)
 {
-    struct slice earlier, records, before, now;
-    struct buf  *last, *buf;
+    struct slice earlier, records;
+    struct buf  *last;
     int          rc = map_roots(&disk->map, view->size);
 
     disk->seq = view->seq;
@@ -162,18 +198,8 @@ WAITS int view_load(struct disk *disk, const struct view *view, struct error *er
     rc = index_load(disk, &view->index, &last, &earlier, &records, err);
     if (rc)
         return rc;
-    for (size_t at = 0; at < earlier.size && rc == 0; at += PASSAGE_BYTES) {
-        struct passage p;
-
-        rc = passage_decode(slice_of(earlier.data + at, PASSAGE_BYTES), &p);
-        if (rc || p.seq <= view->checkpoint.seq)
-            continue;
-        rc = index_load(disk, &p, &buf, &before, &now, err);
-        if (rc == 0) {
-            rc = index_apply(disk, &p, now, err);
-            buf_unref(buf);
-        }
-    }
+    while (earlier.size > 0 && rc == 0)
+        rc = apply_next_indexes(disk, &earlier, view->checkpoint.seq, err);
     if (rc == 0)
         rc = index_apply(disk, &view->index, records, err);
     buf_unref(last);

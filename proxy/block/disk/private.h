@@ -196,6 +196,7 @@ struct cleaner {
     int64_t  looked_at, scan_began, progress_at, not_before, retry_ms;
     int64_t  until;                               /* Of disk_maintain(); else 0. */
     uint64_t changed_before;                      /* Of usage.changed, what the running scan accounts for. */
+    uint64_t discarded;                           /* Of usage.changed, what took no space. */
     uint64_t freed;                               /* Since the disk was opened. */
     int64_t  credit;                              /* What writers that are too far ahead may write. */
     struct head_usage sum;                        /* Of this round's scans. */
@@ -606,10 +607,18 @@ bool      checkpoint_start(struct disk *disk);    /* In the background. False: o
 WAITS void release_if_postponed(struct disk *disk);   /* The clean lock is held. */
 bool      checkpoint_due(const struct disk *disk);
 bool      checkpoint_is_worthwhile(const struct disk *disk);   /* It would write less than the changes that it covers. */
+bool      checkpoint_may_delay_close(const struct disk *disk, uint32_t leaves);   /* One with so many leaves to go. */
 void      checkpoint_if_due(struct disk *disk);
 
-/* --- prefetch.c: the leaves of these overlays, which are below one inner node with those references and sums. --- */
-WAITS void leaves_prefetch(struct disk *disk, struct overlay *const *overlays, uint32_t count, const uint64_t *refs, const uint32_t *sums);
+/* --- prefetch.c --- */
+/* Into the cache. The leaves are below one inner node with those references and sums. */
+WAITS void leaves_prefetch(struct disk *disk, const uint64_t *leaves, uint32_t count, const uint64_t *refs, const uint32_t *sums);
+struct passage_read {
+    struct passage passage;
+    struct buf    *buf;                           /* The caller's; NULL unless 'code' is 0. */
+    int            code;
+};
+WAITS void passages_read(struct disk *disk, struct passage_read *read, uint32_t count);
 
 /* --- pressure.c --- */
 enum memory { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3, ROOM_TO_DISCARD = 7 };

@@ -12,6 +12,8 @@
 COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
 
 enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 2 * 1024 * 1024, SWEEP_ROWS = 200 };
+/* A close loads so many snapshots and releases in so many groups at most. The cleaner or a later checkpoint does the rest. */
+enum { CLOSE_SNAPSHOTS_MAX = 2, CLOSE_GROUPS_MAX = 8 };
 
 /* --- What snapshots need: their segments, group by group. --- */
 
@@ -134,13 +136,19 @@ WAITS static int pins_update(struct disk *disk, struct error *err)
         } else {
             at = &p->next;
         }
-    for (uint32_t i = 0; i < disk->head.snapshot_count && rc == 0; i++)
-        if (!pins_of(disk, &disk->head.snapshots[i])) {
-            struct disk_id snapshot = disk->head.snapshots[i];   /* The list may change meanwhile. */
+    for (bool waited = true; waited && rc == 0;) {   /* The list may change during a load, so the last pass makes none. */
+        waited = false;
+        for (uint32_t i = 0; i < disk->head.snapshot_count && rc == 0; i++) {
+            struct disk_id snapshot = disk->head.snapshots[i];
 
+            if (pins_of(disk, &snapshot))
+                continue;
+            if (disk->stopping && disk->head.snapshot_count > CLOSE_SNAPSHOTS_MAX)
+                return -ECANCELED;
             rc = pins_load(disk, &snapshot, err);
-            i = (uint32_t)-1;
+            waited = true;
         }
+    }
     return rc;
 }
 
@@ -337,13 +345,13 @@ WAITS int disk_release_segments(struct disk *disk, struct error *err)
     rc = pins_update(disk, err);
     if (rc == 0)
         rc = readers_wait(disk);
-    for (uint32_t i = 0; i < t->count && rc == 0; i++) {
+    for (uint32_t i = 0, released = 0; i < t->count && rc == 0; i++) {
         struct group *g = t->group[i];
         uint64_t      bits = g->about.number >= disk->head.own_group ? dead(disk, g) : 0;
 
         if (bits == 0)
             continue;
-        rc = give_back(disk, g, bits, kept(disk, g, bits), err);
+        rc = disk->stopping && released++ >= CLOSE_GROUPS_MAX ? -ECANCELED : give_back(disk, g, bits, kept(disk, g, bits), err);
         if (rc)
             break;
         group_remove(g, bits);

@@ -137,6 +137,10 @@ WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_gro
     put_u64be(from + prefix.size, first_group);
     arena_init(&arena, ARENA_BYTES);
     while (rc == 0 && page.more) {
+        if (scan->disk->stopping) {
+            rc = -ECANCELED;
+            break;
+        }
         arena_reset(&arena);
         rc = row_list(s->o.rows, &scan->disk->shard, &range, env_now(s->env) + CALL_MS * NS_PER_MS, &arena,
                       &page, err);

@@ -440,7 +440,8 @@ WAITS static void finish(struct disk *disk)
     stop_background(disk);
     while (disk->batch_first && !disk->failed && rc == 0)   /* Notes, at the most: writers hold the disk. */
         rc = disk->space.journal_refused_at ? -ENOSPC : waitq_wait(&disk->committed_q, deadline);
-    if (rc == 0 && disk->indexes >= CLOSE_INDEXES_MAX && (checkpoint_due(disk) || checkpoint_is_worthwhile(disk)))
+    if (rc == 0 && disk->indexes >= CLOSE_INDEXES_MAX && (checkpoint_due(disk) || checkpoint_is_worthwhile(disk)) &&
+        checkpoint_may_delay_close(disk, disk->map.now.count + disk->map.frozen.count))
         rc = disk_checkpoint(disk, NULL);   /* Of what was frozen: that may be older than the last write. */
     if (rc == 0 || (rc == -ENOSPC && !disk->batch_first))
         rc = disk_pack(disk, false);

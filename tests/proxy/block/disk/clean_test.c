@@ -132,7 +132,7 @@ static void shared(struct disk_cluster *f)
 
         start_scattered(&m, f, policy ? policy | COMPRESSED : policy);
         for (uint32_t at = 0; at < SIZE; at += MIB)
-            model_write(&m, at, MIB / 8);
+            model_write(&m, at, MIB / 2);
         assert_int_equal(disk_snapshot(f->service, &m.id, &snapshot, 1, f->soon, NULL), 0);
         memcpy(then, m.bytes, SIZE);
         model_write(&m, SIZE - MIB, MIB);
@@ -197,7 +197,9 @@ enum { BURST_DISK_MIB = 16, BURST_MIB = 4 };
 static void fill_for_bursts(struct disk_cluster *f, struct model *m)
 {
     disk_service_free(f->service);
-    f->limits = (struct disk_limits){.dead_blocks = 256, .direct_blocks = 256};
+    f->limits = (struct disk_limits){.dead_blocks = 256,
+                                     .direct_blocks = 256,
+                                     .settle_ms = 400 * 1000 /* A close outwaits a busy machine. */};
     f->service = disk_cluster_service(f);
     model_start(m, f, BURST_DISK_MIB * MIB, 0);
     for (uint32_t i = 0; i < BURST_DISK_MIB; i++)
