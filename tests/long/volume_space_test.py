@@ -221,6 +221,21 @@ def scattered_volume_is_put_in_order():
         check(0 < reads_per_mib() <= 16)
 
 
+def quiet_database():
+    with Cloud('--no-compute', '--no-access-log') as cloud:
+        site, writes_made = Site(cloud, 'replicated-3'), 2000
+        with site.volume(128) as volume:
+            volume.fill()
+            before = site.metric('disk_drive_write_bytes')
+            for _ in range(writes_made):
+                volume.write(volume.rng.randrange(len(volume.versions)), 1)
+                time.sleep(0.02)   # So slow a guest counts as at rest.
+        times = (site.metric('disk_drive_write_bytes') - before) / (writes_made * BLOCK)
+        print('# %.1f bytes written for each byte of the guest' % times)
+        check(2 <= times <= 8)
+        volume.verify()
+
+
 def bloated_by_release_0_3():
     with site_of('replicated-3', 1024, older.build('6ceb09c3')) as site:
         with site.volume(128) as volume:
@@ -269,6 +284,7 @@ private_mounts()
 report = Report()
 for case in (rotating_snapshots, clone_of_a_deleted_volume, nearly_full_replicated, nearly_full_erasure_coded,
              full_of_small_writes, full_of_large_writes, filled_by_objects, scattered_volume_is_put_in_order,
+             quiet_database,
              bloated_by_release_0_3, wedged_by_overwrites_in_release_0_3, wedged_by_a_thin_volume_in_release_0_3):
     if case.__name__ in sys.argv[1:] or len(sys.argv) == 1:
         with report.test(case.__name__.replace('_', ' ')):
