@@ -163,7 +163,10 @@ WAITS static int give_way(struct merge *m, struct error *err)
 {
     struct disk *disk = m->disk;
 
-    if (disk->stopping && !checkpoint_may_delay_close(disk, disk->map.frozen.count - disk->map.merged)) {
+    if (disk->failed)
+        return error_set(err, disk->failed, "%s", error_text(disk->failed));
+    bool closes = disk->stopping || (disk->background && disk->service->stopping);
+    if (closes && !checkpoint_may_delay_close(disk, disk->map.frozen.count - disk->map.merged)) {
         disk->usage.rested = false;   /* So the disk is maintained, if it stays closed. */
         return error_set(err, -ECANCELED, "the disk is being closed");
     }
@@ -487,7 +490,7 @@ WAITS static int checkpoint_and_release(struct disk *disk, bool background, stru
     }
     free(m);
     counter_add(disk_checkpoints, rc == 0);
-    counter_add(disk_checkpoints_failed, rc != 0);
+    counter_add(disk_checkpoints_failed, rc != 0 && rc != -ECANCELED);
     credit_give(&disk->checkpoint_lock, 1);
     return rc;
 }

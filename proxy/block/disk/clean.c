@@ -147,7 +147,8 @@ void clean_note_scanned(struct disk *disk, bool all)
     c->sum.unordered = disk->usage.unordered;
     c->sum.budget = disk->usage.budget;
     c->changed_before = 0;
-    c->discarded = 0;
+    if (c->discarded > c->sum.changed) /* Discards during the scan still count as changes. */
+        c->discarded = c->sum.changed;
     disk->usage = c->sum;
     waitq_wake_all(&c->progress_q);
 }

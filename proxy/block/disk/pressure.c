@@ -243,7 +243,10 @@ static bool changes_full(const struct disk *disk)
         return false;
     if (map->frozen.count == 0)
         return map->now.bytes > limit + limit / 2;
-    return map->now.bytes > limit / HEAD_START_PART + limit * map->merged / map->frozen.count;
+    /* A large discard freezes little memory for a long time. Writers get the rest at once, and still keep step. */
+    uint64_t spare = limit - smaller(limit, map->frozen.bytes);
+    uint64_t paced = limit - spare / 2 - spare / HEAD_START_PART;
+    return map->now.bytes > spare + limit / HEAD_START_PART + paced * map->merged / map->frozen.count;
 }
 
 /* The last writes may have passed their own limit by whole leaves, however small that limit is. */

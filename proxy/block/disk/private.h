@@ -37,7 +37,7 @@ enum {
     FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
     FRESH_BLOCKS_MIN = 32 * 1024,                 /* Of a smaller disk: a quarter of what it stores, but 128 MiB at least. */
     HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
-    ZERO_BLOCKS_MAX = 16 * 1024 * 1024,           /* Of one record: 64 GiB, which take 1 MiB of changes. */
+    ZERO_BLOCKS_MAX = 16 * 1024 * 1024,           /* Of one record: 64 GiB. */
     WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
     DRAFT_CHUNK_BLOCKS = DRAFT_CHUNK_BYTES / BLOCK_BYTES,
     RECORD_BYTES_MAX = 64,                        /* Without sums. */

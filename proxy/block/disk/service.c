@@ -445,6 +445,8 @@ WAITS static void finish(struct disk *disk)
         rc = disk_checkpoint(disk, NULL);   /* Of what was frozen: that may be older than the last write. */
     if (rc == 0 || (rc == -ENOSPC && !disk->batch_first))
         rc = disk_pack(disk, false);
+    if (!disk->background && checkpoint_due(disk))
+        disk->usage.rested = false;   /* Maintenance makes the checkpoint. */
     journals = disk->journals;
     bool packed = rc == 0;
     if (packed || rc == -ENOSPC)   /* On full drives the journals keep the rest, until there is room. */
