@@ -12,15 +12,15 @@ COUNTER(progress_unwatched, "Attempts at long jobs that health could not watch, 
 
 struct job {
     struct stalled_job about; /* 'job' NULL: the slot is free. */
-    uint32_t node;
-    uint64_t ticket; /* Of the running attempt; 0: none runs. */
-    struct env *env; /* Of the running attempt. */
+    uint64_t ticket;          /* Of the running attempt; 0: none runs. */
+    struct env *env;          /* Of the running attempt. */
     int64_t moved_at, failed_at, forget_at;
     uint64_t position;
     uint64_t bytes, most_bytes; /* Since the last step: of this attempt, and of the best earlier one. */
-    uint32_t futile;            /* Failed attempts since the last step. */
-    uint32_t waiting;           /* Tasks in an excused wait. */
-    bool stepped;               /* In this attempt. */
+    uint32_t node;
+    uint32_t futile;  /* Failed attempts since the last step. */
+    uint32_t waiting; /* Tasks in an excused wait. */
+    bool stepped;     /* In this attempt. */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;

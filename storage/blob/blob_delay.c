@@ -11,7 +11,7 @@ enum {
 
 void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at, int64_t done_at)
 {
-    struct blob_delays *all = &client->delays;
+    struct blob_delays *all = &client->delays[pace_task_yields()];
     struct blob_delay *delay = &all->node[node % BLOB_DELAY_SLOTS];
     int64_t took = done_at - sent_at, until = done_at + RECENT_S * NS_PER_S + EXTRA_TIMES * took;
 
@@ -28,7 +28,7 @@ static int64_t extra_time_for(int64_t took)
 
 int64_t blob_extra_time(const struct blob_client *client)
 {
-    const struct blob_delay *delay = &client->delays.any;
+    const struct blob_delay *delay = &client->delays[pace_task_yields()].any;
     int64_t extra = extra_time_for(delay->longest);
 
     return extra && env_now(client->env) < delay->until ? extra : 0;
@@ -42,7 +42,7 @@ int64_t blob_link_extra_time(const struct blob_client *client)
     uint32_t own = rpc_node(client->rpc) % BLOB_DELAY_SLOTS, nodes = 0;
 
     for (uint32_t i = 0; i < BLOB_DELAY_SLOTS; i++) {
-        const struct blob_delay *delay = &client->delays.node[i];
+        const struct blob_delay *delay = &client->delays[pace_task_yields()].node[i];
 
         if (i == own || now >= delay->until)
             continue;

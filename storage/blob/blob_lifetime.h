@@ -3,10 +3,11 @@
 #define STORAGE_BLOB_LIFETIME_H
 
 enum {
-    /* No writer lives longer. That is 5 GiB at 2 kB/s, or 5 TiB at 17 Mbit/s. */
-    BLOB_TRANSFER_MAX_S = 30 * 24 * 3600,
-    /* So an older blob has no writer, even if its node cannot be asked. Clocks may be wrong by the difference. */
-    BLOB_WRITER_GONE_S = BLOB_TRANSFER_MAX_S + 6 * 24 * 3600
+    /* No writer lives longer. That is 5 GiB at 10 kB/s, or 5 TiB at 85 Mbit/s. */
+    BLOB_TRANSFER_MAX_S = 6 * 24 * 3600,
+    /* So an older blob has no writer, even if its node cannot be asked. Clocks may be wrong by the difference.
+     * Nodes of release 0.4 assume this age too, so writers cannot get more time while those may run. */
+    BLOB_WRITER_GONE_S = 7 * 24 * 3600
 };
 
 #endif

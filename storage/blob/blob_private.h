@@ -35,7 +35,7 @@ struct blob_client {
     struct blob_alive     *alive;        /* All its writers. */
     struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
-    struct blob_delays     delays;
+    struct blob_delays     delays[2];    /* [1]: of the classes that yield, whose waits say nothing about the link. */
     int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
     _Atomic uint32_t       fetching[BLOB_FETCHING_SLOTS];   /* In 'first': fetches under way, by hard disk. */
     uint32_t               readers_waiting;   /* For devices. */

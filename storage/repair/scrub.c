@@ -137,7 +137,7 @@ WAITS static bool read_rows(struct scrub_device *d, bool hurry)
     counter_add(scrub_bytes, done.bytes);
     note(d);
     charge(d, done.bytes);
-    return hurry || d->next_at <= env_now(d->scrub->o.env) || task_sleep_until(d->next_at) == 0;
+    return hurry || d->next_at <= env_now(d->scrub->o.env) || progress_sleep(d->next_at - env_now(d->scrub->o.env)) == 0;
 }
 
 /* Reads the next chunks, unhurried or not. False: the device can't be read now, or the task shall end. */

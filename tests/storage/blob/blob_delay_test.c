@@ -22,8 +22,8 @@ struct fixture {
 
 static void end_transfer(struct fixture *f, int rc)
 {
-    for (uint16_t device = 1; device <= NODES; device++)
-        f->blamed += pace_slow(f->life->blobs->paces, device);
+    for (int device = 1; device <= NODES; device++)
+        f->blamed += pace_slow(f->life->blobs->paces, (uint16_t)device);
     if (rc)
         f->failure = rc;
     f->done = --f->running == 0;
@@ -63,7 +63,7 @@ WAITS static void download(void *arg)
         struct buf_part part = {0};
 
         rc = blob_read(reader, &part, NULL);
-        assert_true(rc || buf_part_slice(&part).data[0] == number);
+        assert_true(rc || (part.buf && part.buf->data[part.offset] == number));
         left -= part.size;
         buf_unref(part.buf);
     }
@@ -137,7 +137,7 @@ static void share_a_link(const char *policy)
     assert_int_equal(f->blamed, 0);
     assert_compare(took, <=, data_s * policy_fragments(f->policy) / f->policy->k);
 
-    memset(&f->life->blobs->delays, 0, sizeof f->life->blobs->delays);
+    memset(f->life->blobs->delays, 0, sizeof f->life->blobs->delays);
     took = run_transfers(f, download, TRANSFERS);
     print_message("downloads: %lld s for %lld s of data\n", (long long)took, (long long)data_s);
     assert_int_equal(f->failure, 0);
