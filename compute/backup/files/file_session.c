@@ -304,8 +304,9 @@ static bool make_room_among(struct recovery *recovery, const char *project, uint
         if (s->ended || (project && !text_is(s->point->project_id, project)))
             continue;
         count++;
-        if (s->users == 0 && s->filesystems && session_now(s) - s->used_at >= idle_s * NS_PER_S &&
-            (oldest == NULL || s->used_at < oldest->used_at))
+        bool idle = s->users == 0 && s->filesystems && session_now(s) - s->used_at >= idle_s * NS_PER_S;
+        bool expired = session_now(s) - s->began_at >= FILE_SESSION_S * NS_PER_S;
+        if ((idle || expired) && (oldest == NULL || s->used_at < oldest->used_at))
             oldest = s;
     }
     if (count >= limit && oldest)

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
-#include "base/conn_paced.h"
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
@@ -160,8 +159,11 @@ WAITS static int take_large_room(struct nbd_connection *c, const struct nbd_call
     if (rc != 0)
         return rc;
     rc = await_payload(c, call->payload);
-    if (rc == 0)
+    if (rc == 0) {
+        c->server->large_waiting++;
         rc = pool_room(c->server, &c->server->large, bytes, false);
+        c->server->large_waiting--;
+    }
     if (rc != 0)
         journal_room(c, bytes, true);
     return rc;
@@ -280,14 +282,23 @@ void nbd_request_done(struct nbd_request *r)
     waitq_wake_all(&c->work);
 }
 
+/* A slow client gets more time only while its memory holds up nobody. */
+static void renew_deadline(const struct nbd_request *r, int64_t *io_deadline)
+{
+    const struct nbd_server *server = r->connection->server;
+
+    if (!r->pooled || server->large_waiting == 0)
+        *io_deadline = deadline_in(r->connection, server->options.transfer_ms);
+}
+
 /* The time-out begins anew if a step has arrived within it. */
-WAITS static int read_patiently(struct nbd_connection *c, uint8_t *to, size_t size, int64_t *io_deadline)
+WAITS static int read_patiently(struct nbd_request *r, uint8_t *to, size_t size, int64_t *io_deadline)
 {
     enum { STEP_BYTES = 64 * 1024 };
 
     for (size_t filled;; to += filled, size -= filled) {
-        *io_deadline = deadline_in(c, c->server->options.transfer_ms);
-        int rc = nbd_input_fill(&c->in, to, size, *io_deadline, &filled);
+        renew_deadline(r, io_deadline);
+        int rc = nbd_input_fill(&r->connection->in, to, size, *io_deadline, &filled);
         if (rc != -ETIMEDOUT || filled < STEP_BYTES)
             return rc;
     }
@@ -307,7 +318,7 @@ WAITS static int receive_long(struct nbd_request *r, int64_t *io_deadline)
         if (!buf)
             return -ENOMEM;
         r->parts[r->part_count++] = (struct buf_part) { .buf = buf, .size = size };
-        int rc = read_patiently(r->connection, buf->data, size, io_deadline);
+        int rc = read_patiently(r, buf->data, size, io_deadline);
         if (rc == 0 && r->large && r->connection->loan)   /* Copying from the journal never waits. */
             rc = task_yield();
         if (rc != 0)
@@ -484,13 +495,18 @@ WAITS static int send_lent(struct nbd_connection *c, uint32_t replies, int64_t d
 }
 
 /* One that is too long to go with others. */
-WAITS static int send_alone(struct nbd_connection *c, const struct nbd_request *r, int64_t patience)
+WAITS static int send_alone(struct nbd_connection *c, const struct nbd_request *r, int64_t deadline)
 {
+    enum { REPLY_STEP_BYTES = 2 * 1024 * 1024 };
     int rc = 0;
 
-    for (uint32_t at = 0; at < r->reply_count && rc == 0; at += NBD_GATHER_PIECES) {
-        uint32_t n = r->reply_count - at;
-        rc = conn_write_patiently(c->conn, r->reply + at, (int)(n < NBD_GATHER_PIECES ? n : NBD_GATHER_PIECES), patience);
+    for (uint32_t at = 0, n; at < r->reply_count && rc == 0; at += n) {
+        size_t bytes = 0;
+
+        for (n = 0; at + n < r->reply_count && n < NBD_GATHER_PIECES && bytes < REPLY_STEP_BYTES; n++)
+            bytes += r->reply[at + n].iov_len;
+        renew_deadline(r, &deadline);
+        rc = conn_write(c->conn, r->reply + at, (int)n, deadline);
     }
     return rc;
 }
@@ -518,9 +534,9 @@ WAITS static void send_replies(struct nbd_connection *c)
     else if (c->loan)
         rc = send_lent(c, replies, deadline);
     else if (count > 0)
-        rc = conn_write_patiently(c->conn, iov, (int)count, c->server->options.transfer_ms * NS_PER_MS);
+        rc = conn_write(c->conn, iov, (int)count, deadline);
     else
-        rc = send_alone(c, c->done, c->server->options.transfer_ms * NS_PER_MS);
+        rc = send_alone(c, c->done, deadline);
     if (rc != 0)
         break_off(c, excuse_own_stall(c, rc, deadline));
     else

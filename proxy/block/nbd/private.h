@@ -64,7 +64,8 @@ struct nbd_server {
     struct nbd_loop      *loops;
     struct fair_credit    large;   /* Bytes of requests that are more than their connection's share. */
     struct fair_credit    journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */
-    struct env           *large_env;   /* Both belong to this loop, one of those that have disks. */
+    _Atomic uint32_t      large_waiting;   /* Requests that wait for room of 'large'. */
+    struct env           *large_env;   /* Both pools belong to this loop, one of those that have disks. */
     struct wait_group     live;    /* Doors and connections. */
 };
 
