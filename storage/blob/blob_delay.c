@@ -50,7 +50,8 @@ int64_t blob_link_extra_time(const struct blob_client *client)
         if (delay->longest < shortest)
             shortest = delay->longest;
     }
-    return nodes > 1 ? extra_time_for(shortest) : 0; /* One slow node says nothing about this node's link. */
+    /* One slow node says nothing about this node's link. */
+    return nodes > 1 && extra_time_for(shortest) ? blob_extra_time(client) : 0;
 }
 
 int64_t blob_call_deadline(const struct blob_client *client, int64_t deadline)

@@ -24,7 +24,7 @@ struct blob_delays {
 void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at, int64_t done_at);
 /* What a call gets in addition to its time-out, in ns. It may queue behind the calls to any node. */
 int64_t blob_extra_time(const struct blob_client *client);
-/* The extra time that all other nodes need. If it is not 0, the link is to blame, and no drive. */
+/* The same if all other nodes answer late: then the link is to blame, and no drive. Else 0. */
 int64_t blob_link_extra_time(const struct blob_client *client);
 /* For the RPC of a chunk that is sent now, within the transfer's deadline. */
 int64_t blob_call_deadline(const struct blob_client *client, int64_t deadline);
