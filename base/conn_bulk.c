@@ -61,15 +61,15 @@ static struct conn_pace *get_pace(struct conn *conn)
     return conn->pace->loopback ? NULL : conn->pace;
 }
 
-void conn_note_flow(struct conn *conn, struct flow flow, bool bulk)
+void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes)
 {
     if (get_pace(conn))
-        link_users_note(&users, now_of(conn), flow, bulk);
+        link_users_note(&users, now_of(conn), flow, bytes);
 }
 
-void conn_note_bulk_write(struct conn *conn, struct flow flow)
+void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes)
 {
-    conn_note_flow(conn, flow, true);
+    conn_note_flow(conn, flow, bytes);
     if (get_pace(conn))
         conn->pace->weight = link_users_weigh(&users, &conn->pace->sender, now_of(conn), flow);
 }
@@ -157,11 +157,12 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
 {
     struct flow flow = task_flow();
 
-    if (flow.flow_class == FLOW_INTERACTIVE || !get_pace(conn)) {
-        conn_note_flow(conn, flow, false);
+    if (flow.flow_class == FLOW_INTERACTIVE && flow.project != 0)
+        link_users_note_reply(
+            &users, now_of(conn)); /* Also over loopback: the request may have called other nodes. */
+    if (flow.flow_class == FLOW_INTERACTIVE || !get_pace(conn))
         return 0;
-    }
-    conn_note_bulk_write(conn, flow);
+    conn_note_bulk_write(conn, flow, LINK_STEP_BYTES_MAX);
     int rc = wait_for_pacer(conn);
     if (is_paced(conn) && link_pacer_step_bytes(&conn->pace->pacer) < *io_bytes)
         *io_bytes = link_pacer_step_bytes(&conn->pace->pacer);

@@ -6,10 +6,10 @@
 #include "base/conn.h"
 #include "base/flow.h"
 
-/* Notes that the connection carries something of 'flow', in either direction. */
-void conn_note_flow(struct conn *conn, struct flow flow, bool bulk);
+/* Notes that the connection carries a payload of 'flow', in either direction. */
+void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes);
 /* The same for bulk bytes that are written next. They set the connection's share of the link. */
-void conn_note_bulk_write(struct conn *conn, struct flow flow);
+void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes);
 bool conn_link_is_shared(struct conn *conn);
 void conn_note_peer_link_shared(struct conn *conn);
 

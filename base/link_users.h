@@ -13,7 +13,7 @@ enum {
 
 /* Begins as zeros. */
 struct link_users {
-    _Atomic int64_t shared_until;
+    _Atomic int64_t shared_until, replied_at;
     _Atomic int64_t bulk_until; /* Until then, 'bulk_user' counts as present. */
     _Atomic uint64_t bulk_user; /* Class and project of the latest bulk frame. */
     /* How many connections send for each flow: the second, the count of the second before, and the count. */
@@ -26,8 +26,10 @@ struct link_sender {
     uint32_t groups[FLOW_CLASSES]; /* A bit for each. */
 };
 
-/* Notes a frame in either direction. 'bulk': the frame takes a bulk connection. */
-void link_users_note(struct link_users *users, int64_t now, struct flow flow, bool bulk);
+/* Notes a frame or a write with so many bytes of payload, in either direction. */
+void link_users_note(struct link_users *users, int64_t now, struct flow flow, uint64_t bytes);
+/* Notes the reply to a client's small HTTP request. */
+void link_users_note_reply(struct link_users *users, int64_t now);
 /* Do clients' small requests use the link, or bulk frames of more than one class or project? */
 bool link_users_is_shared(const struct link_users *users, int64_t now);
 /* Notes that 'sender' sends for 'flow', and returns the sender's weight for base/link_pacer.h. A flow's weight is

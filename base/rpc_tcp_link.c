@@ -202,11 +202,13 @@ static int frame_iov(const struct out_frame *frame, struct iovec *iov)
 
 static void count_departure(struct link *link, const struct out_frame *frame, int64_t now)
 {
+    size_t payload = frame->bytes - frame->head_size - sizeof frame->tail;
+
     flow_usage_add(link->tcp->env, FLOW_LINK, frame->flow, frame->bytes, now - frame->queued_at);
     if (link->bulk && frame->flow.flow_class != FLOW_INTERACTIVE) /* Not a ping. */
-        conn_note_bulk_write(link->conn, frame->flow);
+        conn_note_bulk_write(link->conn, frame->flow, payload);
     else
-        conn_note_flow(link->conn, frame->flow, false);
+        conn_note_flow(link->conn, frame->flow, payload);
 }
 
 /* Writes the frames whose turn it is. The batch is short, since no later frame can overtake it. */
@@ -304,7 +306,7 @@ static void note_arrival(struct link *link, const struct rpc_header *header)
 {
     if (header->kind != RPC_PING)
         conn_note_flow(link->conn, flow_of_transfer(header->flow, header->head_size + header->payload_size),
-                       link->bulk);
+                       header->payload_size);
     else if ((header->epoch & PING_LINK_SHARED) && link->twin && link->twin->conn)
         conn_note_peer_link_shared(link->twin->conn);
 }
