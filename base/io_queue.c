@@ -187,7 +187,7 @@ static uint64_t share_key(struct flow flow)
 
 static uint64_t owner_key(struct flow flow)
 {
-    return flow.subject ^ flow.project ^ flow.job;
+    return flow.subject ^ flow.project ^ (uint64_t)flow.job << 32;
 }
 
 /* Large transfers bring commits and lookups of their own, which are no reason to slow them down. So only a small read
