@@ -15,7 +15,8 @@ COUNTER(sim_large_sites, "Simulator: runs with five machines of twelve drives.")
 
 enum {
     FEW_DRIVES = 2,
-    LARGE_EVERY = 9, /* Such seeds have five machines of twelve drives. */
+    LARGE_FIRST = 7, /* The first seed with five machines of twelve drives. */
+    LARGE_EVERY = 9,
     LOOK_MS = 250,
     START_S = 60,
     NOTICE_S =
@@ -460,7 +461,7 @@ static struct site_shape draw_shape(uint64_t seed)
         shape.drives[id] = erasure ? FEW_DRIVES : (uint32_t)rng_between(&rng, 1, FEW_DRIVES);
     if (erasure)
         shape.policies = "replicated-3 ec-4-2";
-    if (seed % LARGE_EVERY != 0)
+    if (seed % LARGE_EVERY != LARGE_FIRST)
         return shape;
     shape.nodes = SITE_NODES_MAX;
     for (uint32_t id = SITE_FIRST; id <= shape.nodes; id++)
