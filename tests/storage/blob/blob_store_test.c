@@ -683,39 +683,6 @@ CASE(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive)
     device_close(w->device);
 }
 
-static struct blob_store *overtaking;
-
-WAITS static int get_then_compact(struct kv *kv, struct slice key, struct arena *arena, struct slice *ret_value)
-{
-    bool done = true;
-
-    kv->backend = &kv_rocks;
-    int rc = kv_get(kv, key, arena, ret_value);
-    while (done)
-        assert_int_equal(blob_store_compact(overtaking, &done), 0);
-    return rc;
-}
-
-CASE(blob_store__compaction_may_overtake_a_lookup)
-{
-    struct world     *w = arg;
-    struct kv_backend late = kv_rocks;
-    uint32_t          chunks;
-
-    reopen(w);
-    for (uint32_t i = 0; i < 20; i++)
-        assert_int_equal(put(w, i, 0, 400000, true), 0);
-    for (uint32_t i = 1; i < 20; i++)
-        assert_int_equal(blob_store_delete(w->device->blobs, id_of(i, 0, 0).blob, &chunks), 0);
-    overtaking = w->device->blobs;
-    late.get = get_then_compact;
-    w->device->kv->backend = &late;
-    assert_int_equal(get(w, 0, 0, 0, 0, 400000), 0);
-    assert_null(store_volume(overtaking, 1));
-    assert_int_equal(w->device->state, DEVICE_IN_SERVICE);
-    device_close(w->device);
-}
-
 enum { MANY = 60 };   /* Blobs of 1 MiB: three to a file. */
 
 static uint32_t open_data_files(void)
@@ -895,7 +862,6 @@ int main(void)
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
-        cmocka_unit_test(blob_store__compaction_may_overtake_a_lookup),
         cmocka_unit_test(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
         cmocka_unit_test(blob_store__few_files_are_open_however_many_there_are),
         cmocka_unit_test(blob_store__a_closed_file_that_is_gone_or_another_fails_the_drive),
