@@ -6,6 +6,7 @@
 #include "base/conn_paced.h"
 #include "base/conn_private.h"
 #include "base/counter.h"
+#include "base/link_intake.h"
 #include "base/link_pacer.h"
 #include "base/link_users.h"
 
@@ -17,6 +18,7 @@ enum {
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
     NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
     WINDOW_FIT_MS = 20,
+    READ_STEP_BYTES = 64 * 1024,
     NODE_BUFFER_BYTES = 2 * 1024 * 1024
 };
 
@@ -36,6 +38,8 @@ struct conn_pace {
 
 /* A process does not know its machine's cabling, so all connections count as users of one link. */
 static struct link_users users;
+static struct link_intake intake;
+static pthread_mutex_t intake_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
 
 /* The latest cut, whose rate new pacers begin with. A client may be slow for reasons of its own, so only
  * connections to nodes tell that the link is full. */
@@ -123,6 +127,11 @@ static int64_t poll_pacer(struct conn_pace *pace, int64_t now, const struct tcp_
         cut->rate = (uint64_t)pace->pacer.regain_rate;
         cut->valid_until = now + FULL_MS * NS_PER_MS;
     }
+    if (pace->pacer.rate < before && pace->to_node) {
+        pthread_mutex_lock(&intake_lock);
+        link_intake_note_queue(&intake, now);
+        pthread_mutex_unlock(&intake_lock);
+    }
     return next;
 }
 
@@ -177,6 +186,9 @@ void conn_finish_step(struct conn *conn, size_t bytes)
         return;
     link_pacer_note_write(&conn->pace->pacer, now_of(conn), bytes, &progress);
     counter_add(link_paced_bytes, bytes);
+    pthread_mutex_lock(&intake_lock);
+    link_intake_note_write(&intake, now_of(conn), bytes);
+    pthread_mutex_unlock(&intake_lock);
 }
 
 WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns)
@@ -237,7 +249,7 @@ static void narrow_window(struct conn *conn, int bytes)
         conn->pace->wide_window = former;
 }
 
-void conn_fit_window(struct conn *conn, size_t bytes_read)
+static void fit_window(struct conn *conn, size_t bytes_read)
 {
     int window = measure_window(conn, bytes_read);
 
@@ -250,6 +262,24 @@ void conn_fit_window(struct conn *conn, size_t bytes_read)
         conn_limit_window(conn, conn->pace->wide_window);
         conn->pace->wide_window = 0;
     }
+}
+
+size_t conn_limit_read(const struct conn *conn, size_t bytes)
+{
+    return conn->pace && conn->pace->wide_window && bytes > READ_STEP_BYTES ? READ_STEP_BYTES : bytes;
+}
+
+WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
+{
+    fit_window(conn, bytes_read);
+    if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
+        return;
+    int64_t now = now_of(conn);
+    pthread_mutex_lock(&intake_lock);
+    int64_t next = link_intake_note_read(&intake, now, bytes_read);
+    pthread_mutex_unlock(&intake_lock);
+    if (next > now && now < node_cut.valid_until)
+        (void)task_sleep_until(next); /* The caller's next wait reports a cancellation. */
 }
 
 void conn_keep_acks_prompt(struct conn *conn, size_t bytes_read)

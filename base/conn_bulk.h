@@ -22,8 +22,10 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes);
 void conn_finish_step(struct conn *conn, size_t bytes);
 
 /* From a client, after each read of a body. While the link is shared and full, a small receive window keeps the
- * client from sending in bursts. */
-void conn_fit_window(struct conn *conn, size_t bytes_read);
+ * client from sending in bursts, and a pause keeps all uploads below the link's rate. */
+WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read);
+/* How many of 'bytes' such a read may take. The client would answer a long read with a burst. */
+size_t conn_limit_read(const struct conn *conn, size_t bytes);
 /* From another node, after each read. Linux acknowledges at once only while the buffer has room beyond the window.
  * This keeps such room, so that the sender does not take a busy core here for a full link. */
 void conn_keep_acks_prompt(struct conn *conn, size_t bytes_read);

@@ -18,7 +18,7 @@ enum {
     CUT_APART_MS = 200, /* Between lasting cuts. */
     TRIAL_MS = 1200,
     FAILED_TRIALS_MAX = 3,
-    WINDOW_SEGMENTS_MIN = 4,
+    WINDOW_SEGMENTS_MIN = 2,
     WINDOW_BYTES_MAX = 16 * 1024 * 1024
 };
 

@@ -57,7 +57,7 @@ WAITS int http_in_fill(struct http_connection *c, int64_t deadline, size_t *ret_
         return rc;
     c->in_end += (uint32_t)size;
     c->received += size;
-    conn_fit_window(c->conn, size);
+    conn_pace_upload(c->conn, size);
     *ret_size = size;
     return 0;
 }
@@ -104,14 +104,15 @@ WAITS static int read_data(struct http_connection *c, void *data, size_t want, s
         return 0;
     }
     http_pause(c);
-    int rc = conn_read(c->conn, data, want, http_deadline(c, c->server->limits.body_timeout_ms), &size);
+    int rc = conn_read(c->conn, data, conn_limit_read(c->conn, want), http_deadline(c, c->server->limits.body_timeout_ms), &size);
+    if (rc == 0)
+        conn_pace_upload(c->conn, size);
     http_resume(c);
     if (rc)
         return rc;
     if (size == 0)
         return -E_CLOSED;
     c->received += size;
-    conn_fit_window(c->conn, size);
     *ret_size = size;
     return 0;
 }

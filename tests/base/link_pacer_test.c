@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/link_intake.h"
 #include "base/link_users.h"
 #include "base/rng.h"
 #include "tests/lib/test.h"
@@ -184,6 +185,43 @@ static void users__a_flow_divides_its_weight_among_connections(void **state)
     assert_true(link_users_weigh(&users, &a, 3 * NS_PER_S, one) == 1);
 }
 
+/* Uploads that arrive at 'link' bytes a second at most. Returns their rate in the second half of ten seconds.
+ * A pacer meets a queue whenever either direction is full. */
+static double run_intake(double link, double out_per_byte, int64_t *ret_full_ms)
+{
+    struct link_intake intake = {0};
+    int64_t read_at = 0, full_run = 0;
+    double bytes = 0;
+
+    *ret_full_ms = 0;
+    for (int64_t ms = 1000; ms < 11000; ms++) {
+        int64_t now = ms * NS_PER_MS;
+        bool reads = read_at <= now;
+
+        if (reads) {
+            read_at = link_intake_note_read(&intake, now, (uint64_t)(link / 1000));
+            link_intake_note_write(&intake, now, (uint64_t)(link / 1000 * out_per_byte));
+        }
+        full_run = reads ? full_run + 1 : 0;
+        if (full_run > 20 || out_per_byte >= 1)
+            link_intake_note_queue(&intake, now);
+        *ret_full_ms += full_run > 20;
+        bytes += reads && ms >= 6000 ? link / 1000 : 0;
+    }
+    return bytes / 5;
+}
+
+static void intake__stays_just_below_a_link_that_uploads_fill(void **state)
+{
+    int64_t full_ms;
+
+    (void)state;
+    assert_in_range(run_intake(30e6, 0.5, &full_ms), 21e6, 29e6);
+    assert_in_range(full_ms, 0, 500);
+    /* A queue in the other direction is the pacers' business. */
+    assert_int_equal(run_intake(30e6, 2, &full_ms), 30e6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -192,6 +230,7 @@ int main(void)
         cmocka_unit_test(pacer__background_yields_and_does_not_starve),
         cmocka_unit_test(pacer__more_connections_gain_a_project_little),
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
+        cmocka_unit_test(intake__stays_just_below_a_link_that_uploads_fill),
         cmocka_unit_test(users__one_flow_beside_the_control_plane_has_the_link_alone),
         cmocka_unit_test(users__a_flow_divides_its_weight_among_connections),
     };

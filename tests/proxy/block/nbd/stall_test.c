@@ -163,7 +163,7 @@ static void journals_are_bounded(struct fixture *f)
         stall_in_a_write(f, &stalled[i], LARGE);
     lend(f, &next, 0);
     ask(f, &next, NBD_CMD_WRITE, LARGE);
-    UNTIL(f, f->server->journals.waiting == 1);
+    UNTIL(f, f->server->journals.waiting.count == 1);
     lend(f, &small, 0);
     assert_int_equal(client_do(&small.client, NBD_CMD_WRITE, 0, NBD_RELAYED_BYTES, data), 0);
     leave(&stalled[0]);
