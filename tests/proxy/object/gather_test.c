@@ -43,7 +43,7 @@ static uint32_t read_range(struct object_cluster *f, const struct object *o, con
             at += gather.part[i].size;
         }
         if (renew)
-            body.renew = 0;
+            body.window_end = body.at;
     }
     assert_int_equal(at, end);
     object_gather_done(&gather);
