@@ -18,6 +18,7 @@ enum {
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
     NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
     WINDOW_FIT_MS = 20,
+    LONE_STEP_BYTES = 2 * 1024 * 1024,
     READ_STEP_BYTES = 64 * 1024,
     NODE_BUFFER_BYTES = 2 * 1024 * 1024
 };
@@ -67,8 +68,7 @@ static struct conn_pace *get_pace(struct conn *conn)
 
 void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes)
 {
-    if (get_pace(conn))
-        link_users_note(&users, now_of(conn), flow, bytes);
+    link_users_note(&users, now_of(conn), flow, bytes);
 }
 
 void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes)
@@ -81,6 +81,11 @@ void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes)
 bool conn_link_is_shared(struct conn *conn)
 {
     return get_pace(conn) && link_users_is_shared(&users, now_of(conn));
+}
+
+size_t conn_bulk_step_bytes(const struct conn *conn)
+{
+    return link_users_is_shared(&users, now_of(conn)) ? LINK_STEP_BYTES_MAX : LONE_STEP_BYTES;
 }
 
 void conn_note_peer_link_shared(struct conn *conn)
@@ -202,7 +207,7 @@ WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count,
 
         if (pace && wait_for_pacer(conn) != 0)
             return -ECANCELED;
-        size_t step = is_paced(conn) ? link_pacer_step_bytes(&conn->pace->pacer) : LINK_STEP_BYTES_MAX;
+        size_t step = is_paced(conn) ? link_pacer_step_bytes(&conn->pace->pacer) : conn_bulk_step_bytes(conn);
         if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
             step = bytes - done;
         int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);

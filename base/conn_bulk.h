@@ -11,6 +11,8 @@ void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes);
 /* The same for bulk bytes that are written next. They set the connection's share of the link. */
 void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes);
 bool conn_link_is_shared(struct conn *conn);
+/* To encrypt or decrypt before other tasks get a turn. Long steps take less CPU time, and suit a lone user. */
+size_t conn_bulk_step_bytes(const struct conn *conn);
 void conn_note_peer_link_shared(struct conn *conn);
 
 /* To another node. As conn_write_patiently(), in steps between which other tasks run. */

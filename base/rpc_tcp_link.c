@@ -25,7 +25,7 @@ COUNTER(rpc_tcp_expired, "Requests dropped because their deadline passed before 
 enum {
     READ_BYTES = 64 * 1024,    /* Read at once; more goes straight to where it belongs. */
     TLS_DIRECT_BYTES = 1024,   /* The same with TLS, which has a buffer of its own. */
-    STEP_BYTES = 128 * 1024,   /* Encrypted or decrypted before other tasks get a turn. */
+    STEP_BYTES = 128 * 1024,   /* Of a batch of frames, and the least between two turns of a bulk reader. */
     UNSENT_BYTES = 256 * 1024, /* In the kernel, where frames can no longer overtake each other. */
     PING_LINK_SHARED = 1,      /* A bit of a ping's epoch. */
     TELL_MS = 500,
@@ -55,6 +55,7 @@ struct link {
     bool closed, bulk;
     int bulk_error; /* Why the twin broke, for the log. */
     struct waitq writer;
+    int unsent_max; /* As last set for a bulk write. */
     /* The reader's. */
     uint8_t *input, *scratch;
     size_t at, end, scratch_size;
@@ -211,6 +212,16 @@ static void count_departure(struct link *link, const struct out_frame *frame, in
         conn_note_flow(link->conn, frame->flow, payload);
 }
 
+static WAITS int write_bulk(struct link *link, const struct iovec *iov, int count)
+{
+    int unsent_max = 2 * (int)conn_bulk_step_bytes(link->conn);
+
+    if (unsent_max != link->unsent_max)
+        conn_limit_unsent(link->conn, unsent_max);
+    link->unsent_max = unsent_max;
+    return conn_write_bulk(link->conn, iov, count, RPC_TCP_WRITE_MS * NS_PER_MS);
+}
+
 /* Writes the frames whose turn it is. The batch is short, since no later frame can overtake it. */
 static WAITS int write_some(struct link *link)
 {
@@ -236,7 +247,7 @@ static WAITS int write_some(struct link *link)
         batch[count++] = frame;
     } while (link->queue.count > 0 && bytes < STEP_BYTES && n + FRAME_IOV_MAX <= IOV_MAX_);
     if (link->bulk)
-        rc = conn_write_bulk(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
+        rc = write_bulk(link, iov, n);
     else
         rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
     for (int i = 0; i < count; i++)
@@ -296,7 +307,7 @@ static WAITS int finish_bulk_read(struct link *link, size_t bytes)
         link->tell_at = now + TELL_MS * NS_PER_MS;
     conn_keep_acks_prompt(link->conn, bytes);
     link->step_read += bytes;
-    if (link->step_read < STEP_BYTES)
+    if (link->step_read < STEP_BYTES || link->step_read < conn_bulk_step_bytes(link->conn))
         return 0;
     link->step_read = 0;
     return task_yield();
