@@ -14,7 +14,9 @@ enum {
     FORGET_MS = 5000 /* Without a cut. */
 };
 
-static const double AVERAGE_S = 0.1, CUT = 0.75, GROWTH_PER_S = 0.15;
+static const double AVERAGE_S = 0.03, CUT = 0.75;
+/* Growth speeds up with the time since a cut, because a cut at the start of uploads goes too far. */
+static const double GROWTH_PER_S2 = 0.5;
 /* A proxy sends on at least as much as it reads. So a limit that uploads already obey is not cut again. */
 static const double BUSIER = 1.1;
 
@@ -23,11 +25,13 @@ static void advance_time(struct link_intake *intake, int64_t now)
     if (now <= intake->updated_at) /* Another loop has read the clock later. */
         return;
     double elapsed = (double)(now - intake->updated_at) / NS_PER_S, kept = exp(-elapsed / AVERAGE_S);
+    double since_cut = (double)(now - intake->cut_at) / NS_PER_S;
 
     intake->in_rate *= kept;
     intake->out_rate *= kept;
-    intake->limit =
-        now - intake->cut_at < FORGET_MS * NS_PER_MS ? intake->limit * (1 + GROWTH_PER_S * elapsed) : 0;
+    intake->limit = now - intake->cut_at < FORGET_MS * NS_PER_MS
+                        ? intake->limit * (1 + GROWTH_PER_S2 * since_cut * elapsed)
+                        : 0;
     intake->updated_at = now;
 }
 
