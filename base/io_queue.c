@@ -15,6 +15,7 @@ enum {
     RECENT_ACCESSES =
         2000,         /* ... or for so many access times, since a hard disk's clients come more rarely. */
     ALONE_MS = 60000, /* Without another user for so long, large work needs no window. */
+    SEEK_MS = 2,      /* A drive with such an access time seeks. */
     SETTLE_MS = 100,  /* After large operations, until a drive counts as idle. */
     HOLD_TARGETS = 4, /* A piece waits for a small operation for at most so many tight targets. */
     HOLD_TIGHT_PERCENT = 150,       /* A drive that bears more of the tight target does both at once. */
@@ -196,7 +197,8 @@ static void note_arrival(struct io_queue *queue, const struct io_ticket *ticket,
 {
     if (ticket->flow.project != 0 || (!is_small(ticket) && has_window(ticket->kind)))
         note_user(&queue->sharers, share_key(ticket->flow), now);
-    if (!is_small(ticket) && has_window(ticket->kind))
+    /* A scrub is always there, and does not mind a long queue. */
+    if (!is_small(ticket) && has_window(ticket->kind) && ticket->flow.flow_class != FLOW_BACKGROUND)
         note_user(&queue->large_sharers, share_key(ticket->flow), now);
     if (!is_client_waiting(ticket->flow))
         return;
@@ -396,7 +398,7 @@ static void learn_from(struct io_queue *queue, const struct io_ticket *ticket, i
         io_windows_note_read_gap(&queue->windows,
                                  ticket->started > queue->last_end ? took : now - queue->last_end);
     queue->last_end = now;
-    if (!has_window(ticket->kind))
+    if (!has_window(ticket->kind) || bytes == 0)
         return;
     if (ticket->piece && ticket->alone)
         io_windows_note_lone_piece(&queue->windows, took);
@@ -513,6 +515,17 @@ void io_queue_leave(struct io_ticket *ticket)
                        ticket->bytes, ticket->waited);
     give_room(queue, ticket, now);
     ticket->queue = io_queue_unref(queue);
+}
+
+WAITS void io_queue_await_backlog(struct io_queue *queue)
+{
+    struct io_ticket turn;
+
+    if (!queue || task_flow().flow_class == FLOW_INTERACTIVE || queue->large.waiting.count == 0 ||
+        queue->windows.access.ns < SEEK_MS * NS_PER_MS)
+        return;
+    if (io_queue_enter(queue, IO_TURN, 0, &turn) == 0)
+        io_queue_leave(&turn);
 }
 
 WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, void *arg)

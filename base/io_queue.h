@@ -61,6 +61,9 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
 /* Before each piece of an IO_READ or IO_WRITE with so many bytes 'left'. Lets small requests pass. */
 WAITS struct io_piece io_queue_next_piece(struct io_ticket *ticket, uint64_t left);
 void io_queue_leave(struct io_ticket *ticket);
+/* On a drive that seeks, waits until the large operations that the task's flow has queued have begun. One sync can then
+ * serve them all. Accepts NULL. */
+WAITS void io_queue_await_backlog(struct io_queue *queue);
 /* env_work() for a blocking library call on the queue's drive. Accepts a NULL queue. */
 WAITS int io_queue_work(struct env *env, struct io_queue *queue, work_fn fn, void *arg);
 

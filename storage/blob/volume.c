@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/io_queue.h"
 #include "storage/blob/volume_files.h"
 
 COUNTER(volume_records, "Chunks written to volume files.");
@@ -283,6 +284,8 @@ WAITS int volume_sync(struct volume *v)
     bool     waited = false;
     int      rc;
 
+    if (v->synced < need)
+        io_queue_await_backlog(v->file->queue);
     while (v->synced < need) {
         uint64_t target = v->written;
 
