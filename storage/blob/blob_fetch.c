@@ -14,6 +14,7 @@ COUNTER(blob_fetches_failed, "Of these, ranges that did not come, or not soon.")
 
 enum {
     SEEK_BOUND_BYTES = 128 * 1024,   /* A larger range would cost the network more than it spares a hard disk. */
+    LATE_QUEUED_MS = 500,            /* In place of the next for large and background reads, which wait in queues. */
     LATE_MIN_MS = 30,                /* A device that takes longer, ... */
     LATE_TIMES_USUAL = 8             /* ... and so many times the usual, is late. */
 };
@@ -180,10 +181,13 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
     const struct rpc_reply *reply;
     struct rpc_fan          fan;
     _Atomic uint32_t       *queue[BLOB_FETCH_MAX];
-    int64_t                 begun = env_now(client->env), late = begun + LATE_MIN_MS * NS_PER_MS;
+    enum flow_class         flow_class = task_flow().flow_class;
+    int64_t                *usual = &client->fetch_ns[flow_class];
+    int64_t                 begun = env_now(client->env);
+    int64_t                 late = begun + (flow_class == FLOW_INTERACTIVE ? LATE_MIN_MS : LATE_QUEUED_MS) * NS_PER_MS;
 
-    if (late < begun + LATE_TIMES_USUAL * client->fetch_ns)
-        late = begun + LATE_TIMES_USUAL * client->fetch_ns;
+    if (late < begun + LATE_TIMES_USUAL * *usual)
+        late = begun + LATE_TIMES_USUAL * *usual;
     if (late > deadline)
         late = deadline;
     rpc_fan_open(&fan, client->rpc, deadline);
@@ -200,7 +204,7 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
         leave_queue(&queue[reply->tag]);
         f->code = reply->code ? reply->code : take(reply->message, f->size, &f->part);
         if (f->code == 0)
-            client->fetch_ns += (env_now(client->env) - begun - client->fetch_ns) / 8;
+            *usual += (env_now(client->env) - begun - *usual) / 8;
     }
     rpc_fan_close(&fan);
     for (uint32_t i = 0; i < count; i++)

@@ -36,7 +36,7 @@ struct blob_client {
     struct blob_pinner    *pinner;       /* NULL: no read has a pin. */
     struct paces          *paces;        /* Which devices are slow, and when a read is hedged. */
     struct blob_delays     delays[2];    /* [1]: of the classes that yield, whose waits say nothing about the link. */
-    int64_t                fetch_ns;     /* Usual time of a blob_fetch(), smoothed. */
+    int64_t                fetch_ns[FLOW_CLASSES];   /* Usual time of a blob_fetch(), smoothed. */
     _Atomic uint32_t       fetching[BLOB_FETCHING_SLOTS];   /* In 'first': fetches under way, by hard disk. */
     uint32_t               readers_waiting;   /* For devices. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];

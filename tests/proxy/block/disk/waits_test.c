@@ -147,7 +147,7 @@ static uint32_t count_busiest_share(struct disk_cluster *f, const struct blob_re
 
         for (uint32_t i = 0; i < FETCHES; i++)
             fetch[i] = (struct blob_fetch){.blob = *blob, .size = BLOCK_BYTES};
-        client->fetch_ns = NS_PER_S; /* No answer is late. */
+        client->fetch_ns[FLOW_INTERACTIVE] = NS_PER_S; /* No answer is late. */
         f->rows->device[drive]->state = DEVICE_FAILED;
         blob_fetch(client, fetch, FETCHES, f->soon);
         f->rows->device[drive]->state = DEVICE_IN_SERVICE;
