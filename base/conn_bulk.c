@@ -6,7 +6,7 @@
 #include "base/conn_paced.h"
 #include "base/conn_private.h"
 #include "base/counter.h"
-#include "base/link_intake.h"
+#include "base/link_clients.h"
 #include "base/link_pacer.h"
 #include "base/link_users.h"
 
@@ -18,6 +18,7 @@ enum {
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
     NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
     WINDOW_FIT_MS = 20,
+    SPARE_LOOK_MS = 2,
     LONE_STEP_BYTES = 2 * 1024 * 1024,
     READ_STEP_BYTES = 64 * 1024,
     NODE_BUFFER_BYTES = 2 * 1024 * 1024
@@ -29,6 +30,7 @@ struct conn_pace {
     struct link_pacer pacer;
     struct link_sender sender;
     double weight;
+    size_t step_bytes; /* That may be written now. */
     int64_t peer_shared_until;
     int64_t retry_at; /* After the pacer has given up. */
 
@@ -39,8 +41,8 @@ struct conn_pace {
 
 /* A process does not know its machine's cabling, so all connections count as users of one link. */
 static struct link_users users;
-static struct link_intake intake;
-static pthread_mutex_t intake_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
+static struct link_clients clients;
+static pthread_mutex_t clients_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
 
 /* The latest cut, whose rate new pacers begin with. A client may be slow for reasons of its own, so only
  * connections to nodes tell that the link is full. */
@@ -133,11 +135,24 @@ static int64_t poll_pacer(struct conn_pace *pace, int64_t now, const struct tcp_
         cut->valid_until = now + FULL_MS * NS_PER_MS;
     }
     if (pace->pacer.rate < before && pace->to_node) {
-        pthread_mutex_lock(&intake_lock);
-        link_intake_note_queue(&intake, now);
-        pthread_mutex_unlock(&intake_lock);
+        pthread_mutex_lock(&clients_lock);
+        link_clients_note_queue(&clients, now);
+        pthread_mutex_unlock(&clients_lock);
     }
     return next;
+}
+
+static bool use_spare_rate(struct conn_pace *pace, int64_t now)
+{
+    pthread_mutex_lock(&clients_lock);
+    uint64_t spare = link_clients_spare_bytes(&clients, now);
+    pthread_mutex_unlock(&clients_lock);
+    if (spare == 0)
+        return false;
+    if (spare > pace->step_bytes)
+        pace->step_bytes = spare < LINK_STEP_BYTES_MAX ? spare : LINK_STEP_BYTES_MAX;
+    pace->pacer.send_at = now; /* Such steps must not add up to a debt of the pacer. */
+    return true;
 }
 
 /* Leaves pace->running false if the step is not paced. */
@@ -155,8 +170,11 @@ static WAITS int wait_for_pacer(struct conn *conn)
             return 0;
         }
         int64_t next = poll_pacer(pace, now, &progress);
-        if (next <= now)
+        pace->step_bytes = link_pacer_step_bytes(&pace->pacer);
+        if (next <= now || (progress.unsent < LINK_STEP_BYTES_MAX && use_spare_rate(pace, now)))
             return 0;
+        if (pace->to_node && next > now + SPARE_LOOK_MS * NS_PER_MS)
+            next = now + SPARE_LOOK_MS * NS_PER_MS;
         if (task_sleep_until(next) != 0)
             return -ECANCELED;
     }
@@ -178,8 +196,8 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
         return 0;
     conn_note_bulk_write(conn, flow, LINK_STEP_BYTES_MAX);
     int rc = wait_for_pacer(conn);
-    if (is_paced(conn) && link_pacer_step_bytes(&conn->pace->pacer) < *io_bytes)
-        *io_bytes = link_pacer_step_bytes(&conn->pace->pacer);
+    if (is_paced(conn) && conn->pace->step_bytes < *io_bytes)
+        *io_bytes = conn->pace->step_bytes;
     return rc;
 }
 
@@ -191,9 +209,9 @@ void conn_finish_step(struct conn *conn, size_t bytes)
         return;
     link_pacer_note_write(&conn->pace->pacer, now_of(conn), bytes, &progress);
     counter_add(link_paced_bytes, bytes);
-    pthread_mutex_lock(&intake_lock);
-    link_intake_note_write(&intake, now_of(conn), bytes);
-    pthread_mutex_unlock(&intake_lock);
+    pthread_mutex_lock(&clients_lock);
+    link_clients_note_write(&clients, now_of(conn), bytes, !conn->pace->to_node);
+    pthread_mutex_unlock(&clients_lock);
 }
 
 WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns)
@@ -207,7 +225,7 @@ WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count,
 
         if (pace && wait_for_pacer(conn) != 0)
             return -ECANCELED;
-        size_t step = is_paced(conn) ? link_pacer_step_bytes(&conn->pace->pacer) : conn_bulk_step_bytes(conn);
+        size_t step = is_paced(conn) ? conn->pace->step_bytes : conn_bulk_step_bytes(conn);
         if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
             step = bytes - done;
         int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
@@ -260,8 +278,14 @@ static void fit_window(struct conn *conn, size_t bytes_read)
 
     if (window == 0)
         return;
-    if (task_flow().flow_class != FLOW_INTERACTIVE && now_of(conn) < node_cut.valid_until &&
-        conn_link_is_shared(conn)) {
+    pthread_mutex_lock(&clients_lock);
+    bool starved = link_clients_is_below_floor(&clients);
+    pthread_mutex_unlock(&clients_lock);
+    if (starved) /* A busy core lengthens the round trip, and the window would follow the falling rate. */
+        window *= 3;
+    /* The window stays narrow between two uploads, or the next one would begin with a burst. */
+    if ((task_flow().flow_class != FLOW_INTERACTIVE || conn->pace->wide_window) &&
+        now_of(conn) < node_cut.valid_until && conn_link_is_shared(conn)) {
         narrow_window(conn, window);
     } else if (conn->pace->wide_window) {
         conn_limit_window(conn, conn->pace->wide_window);
@@ -280,9 +304,9 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
         return;
     int64_t now = now_of(conn);
-    pthread_mutex_lock(&intake_lock);
-    int64_t next = link_intake_note_read(&intake, now, bytes_read);
-    pthread_mutex_unlock(&intake_lock);
+    pthread_mutex_lock(&clients_lock);
+    int64_t next = link_clients_note_read(&clients, now, bytes_read);
+    pthread_mutex_unlock(&clients_lock);
     if (next > now && now < node_cut.valid_until)
         (void)task_sleep_until(next); /* The caller's next wait reports a cancellation. */
 }

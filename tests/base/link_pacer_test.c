@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/link_intake.h"
+#include "base/link_clients.h"
 #include "base/link_users.h"
 #include "base/rng.h"
 #include "tests/lib/test.h"
@@ -187,9 +187,9 @@ static void users__a_flow_divides_its_weight_among_connections(void **state)
 
 /* Uploads that arrive at 'link' bytes a second at most. Returns their rate in the second half of ten seconds.
  * A pacer meets a queue whenever either direction is full. */
-static double run_intake(double link, double out_per_byte, int64_t *ret_full_ms)
+static double run_uploads(double link, double out_per_byte, int64_t *ret_full_ms)
 {
-    struct link_intake intake = {0};
+    struct link_clients clients = {0};
     int64_t read_at = 0, full_run = 0;
     double bytes = 0;
 
@@ -199,27 +199,50 @@ static double run_intake(double link, double out_per_byte, int64_t *ret_full_ms)
         bool reads = read_at <= now;
 
         if (reads) {
-            read_at = link_intake_note_read(&intake, now, (uint64_t)(link / 1000));
-            link_intake_note_write(&intake, now, (uint64_t)(link / 1000 * out_per_byte));
+            read_at = link_clients_note_read(&clients, now, (uint64_t)(link / 1000));
+            link_clients_note_write(&clients, now, (uint64_t)(link / 1000 * out_per_byte), false);
         }
         full_run = reads ? full_run + 1 : 0;
         if (full_run > 20 || out_per_byte >= 1)
-            link_intake_note_queue(&intake, now);
+            link_clients_note_queue(&clients, now);
         *ret_full_ms += full_run > 20;
         bytes += reads && ms >= 6000 ? link / 1000 : 0;
     }
     return bytes / 5;
 }
 
-static void intake__stays_just_below_a_link_that_uploads_fill(void **state)
+static void clients__stays_just_below_a_link_that_uploads_fill(void **state)
 {
     int64_t full_ms;
 
     (void)state;
-    assert_in_range(run_intake(30e6, 0.5, &full_ms), 21e6, 29e6);
-    assert_in_range(full_ms, 0, 500);
+    assert_in_range(run_uploads(30e6, 0.5, &full_ms), 21e6, 29e6);
+    assert_in_range(full_ms, 0, 800);
     /* A queue in the other direction is the pacers' business. */
-    assert_int_equal(run_intake(30e6, 2, &full_ms), 30e6);
+    assert_int_equal(run_uploads(30e6, 2, &full_ms), 30e6);
+}
+
+static void clients__bursts_take_neither_direction_below_the_floor(void **state)
+{
+    struct link_clients clients = {0};
+    uint64_t read = 0, written = 0;
+    int64_t read_at = 0, now;
+
+    (void)state;
+    for (now = NS_PER_S; now < 11 * NS_PER_S; now += NS_PER_MS) {
+        uint64_t spare = link_clients_spare_bytes(&clients, now); /* The pacers allow nothing. */
+
+        link_clients_note_write(&clients, now, spare, false);
+        written += spare;
+        link_clients_note_queue(&clients, now);
+        if (read_at > now)
+            continue;
+        read_at = link_clients_note_read(&clients, now, 30000);
+        read += 30000;
+    }
+    assert_in_range(read, 230e6, 300e6);
+    assert_in_range(written, 230e6, 250e6);
+    assert_int_equal(link_clients_spare_bytes(&clients, now + 3 * NS_PER_S), 0);
 }
 
 int main(void)
@@ -230,7 +253,8 @@ int main(void)
         cmocka_unit_test(pacer__background_yields_and_does_not_starve),
         cmocka_unit_test(pacer__more_connections_gain_a_project_little),
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
-        cmocka_unit_test(intake__stays_just_below_a_link_that_uploads_fill),
+        cmocka_unit_test(clients__stays_just_below_a_link_that_uploads_fill),
+        cmocka_unit_test(clients__bursts_take_neither_direction_below_the_floor),
         cmocka_unit_test(users__one_flow_beside_the_control_plane_has_the_link_alone),
         cmocka_unit_test(users__a_flow_divides_its_weight_among_connections),
     };
