@@ -226,7 +226,7 @@ static void limit__requests_being_handled(void **state)
 
 static void test_turns(struct fixture *f)
 {
-    struct client reader, writer, busy, other;
+    struct client reader, writer, busy, spare, other;
 
     open_client(f, &reader);   /* One that takes no answer, and one that sends no body: neither keeps the only turn. */
     client_send(&reader, GET_AS("slow", "/endless"));
@@ -238,16 +238,22 @@ static void test_turns(struct fixture *f)
     open_client(f, &busy);     /* One that works does. */
     client_send(&busy, GET_AS("busy", "/hang"));
     assert_int_equal(event_wait(&f->entered, client_deadline(&busy)), 0);
+    event_clear(&f->entered);
+    open_client(f, &spare);    /* A second one takes the spare turn. */
+    client_send(&spare, GET_AS("busy", "/hang"));
+    assert_int_equal(event_wait(&f->entered, client_deadline(&spare)), 0);
     uint32_t handled = f->handled;
     client_send(&other, GET_AS("quick", "/a"));
     while (f->handled == handled)
         task_yield();
-    assert_int_equal(http_server_requests(f->server), 4);
+    assert_int_equal(http_server_requests(f->server), 5);
     event_set(&f->release);
     assert_int_equal(client_answer(&busy, false, NULL, NULL), 200);
     assert_int_equal(client_answer(&other, false, NULL, NULL), 200);
     client_close(&reader);
     client_close(&writer);
+    assert_int_equal(client_answer(&spare, false, NULL, NULL), 200);
+    client_close(&spare);
     client_close(&busy);
     client_close(&other);
 }

@@ -173,11 +173,39 @@ static void delay__silence_still_ends_a_transfer(void **state)
     stop(f);
 }
 
+WAITS static void fetch_a_chunk(void *arg)
+{
+    struct fixture *f = arg;
+    const Rs__Extent *extent = f->extents[0][0];
+    struct blob_fetch fetch = {.blob = {.size = BLOB_MIB * MIB, .policy = f->policy->index, .k = 1, .m = 2},
+                               .size = MIB};
+
+    memcpy(fetch.blob.id, extent->blob.data, BLOB_ID_BYTES);
+    task_set_class(FLOW_BULK);
+    blob_fetch(f->life->blobs, &fetch, 1, TASK_FOREVER);
+    buf_unref(fetch.part.buf);
+    end_transfer(f, fetch.code);
+}
+
+static void delay__a_queue_at_a_hard_disk_makes_no_fetch_late(void **state)
+{
+    struct fixture *f = start("replicated-3");
+
+    (void)state;
+    run_transfers(f, upload, 1);
+    f->cluster.hardware.drive =
+        (struct drive_speed){.bytes_per_s = 180 * MIB, .seek_us = 8000, .channels = 1};
+    run_transfers(f, fetch_a_chunk, TRANSFERS);
+    assert_int_equal(f->failure, 0);
+    stop(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(delay__replicated_transfers_share_a_link),
         cmocka_unit_test(delay__erasure_coded_transfers_share_a_link),
+        cmocka_unit_test(delay__a_queue_at_a_hard_disk_makes_no_fetch_late),
         cmocka_unit_test(delay__silence_still_ends_a_transfer),
     };
 
