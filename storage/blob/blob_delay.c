@@ -54,6 +54,20 @@ int64_t blob_link_extra_time(const struct blob_client *client)
     return nodes > 1 && extra_time_for(shortest) ? blob_extra_time(client) : 0;
 }
 
+int64_t blob_readers_extra_time(const struct blob_client *client, size_t bytes)
+{
+    enum {
+        SMALL_BYTES = 256 * 1024,
+        READER_QUEUE_MS = 40, /* What a hard disk needs for one reader's least read-ahead. */
+        QUEUED_READERS_MAX = 25
+    };
+    int64_t others = client->readers_waiting - 1;
+
+    if (bytes <= SMALL_BYTES)
+        return 0;
+    return (others < QUEUED_READERS_MAX ? others : QUEUED_READERS_MAX) * READER_QUEUE_MS * NS_PER_MS;
+}
+
 int64_t blob_call_deadline(const struct blob_client *client, int64_t deadline)
 {
     int64_t limit = env_now(client->env) + BLOB_CALL_MAX_S * NS_PER_S;

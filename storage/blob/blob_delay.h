@@ -26,6 +26,8 @@ void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at,
 int64_t blob_extra_time(const struct blob_client *client);
 /* The same if all other nodes answer late: then the link is to blame, and no drive. Else 0. */
 int64_t blob_link_extra_time(const struct blob_client *client);
+/* A large segment may wait behind those of this loop's other readers, before any answer has shown the queue. */
+int64_t blob_readers_extra_time(const struct blob_client *client, size_t bytes);
 /* For the RPC of a chunk that is sent now, within the transfer's deadline. */
 int64_t blob_call_deadline(const struct blob_client *client, int64_t deadline);
 

@@ -37,8 +37,6 @@ COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all 
 enum {
     SEGMENTS_AHEAD = 32,
     PATIENCE_S = 120,                /* For one segment, besides blob_extra_time(). */
-    READER_QUEUE_MS = 40,            /* What a hard disk needs for one reader's AHEAD_BYTES_MIN. */
-    QUEUED_READERS_MAX = 25,
     LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
     AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
@@ -438,23 +436,13 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
         pace_look(r->client->paces, s->device[f], &(struct pace_view) { 0 });
 }
 
-/* A large segment may wait behind those of this loop's other readers, before any answer has shown the queue. */
-static int64_t own_queue_time(const struct blob_reader *r, const struct segment_read *s)
-{
-    int64_t others = r->client->readers_waiting - 1;
-
-    if (s->bytes <= INLINE_BYTES)
-        return 0;
-    return (others < QUEUED_READERS_MAX ? others : QUEUED_READERS_MAX) * READER_QUEUE_MS * NS_PER_MS;
-}
-
 /* Those that fly are late: asks for as many others, unless that was done too often lately. */
 static void hedge(struct blob_reader *r, struct segment_read *s)
 {
     int64_t  now = env_now(r->client->env), patience = s->hedge_at - s->asked_at;
     uint32_t late = (uint32_t)__builtin_popcount(s->flying);
 
-    if (now - s->asked_at < link_extra_time(r, s) + own_queue_time(r, s)) {   /* Another call would only lengthen the same queue. */
+    if (now - s->asked_at < link_extra_time(r, s) + blob_readers_extra_time(r->client, s->bytes)) {   /* Another call would only lengthen the same queue. */
         s->hedge_at = now + LOOK_MS * NS_PER_MS;
         return;
     }
