@@ -27,6 +27,7 @@ enum {
 struct conn_pace {
     bool loopback, running;
     bool to_node;
+    bool for_client; /* The bytes that are written next are a client's transfer, and no job's. */
     struct link_pacer pacer;
     struct link_sender sender;
     double weight;
@@ -76,8 +77,10 @@ void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes)
 void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes)
 {
     conn_note_flow(conn, flow, bytes);
-    if (get_pace(conn))
-        conn->pace->weight = link_users_weigh(&users, &conn->pace->sender, now_of(conn), flow);
+    if (!get_pace(conn))
+        return;
+    conn->pace->for_client = flow.flow_class == FLOW_BULK && flow.job == FLOW_JOB_NONE;
+    conn->pace->weight = link_users_weigh(&users, &conn->pace->sender, now_of(conn), flow);
 }
 
 bool conn_link_is_shared(struct conn *conn)
@@ -144,6 +147,8 @@ static int64_t poll_pacer(struct conn_pace *pace, int64_t now, const struct tcp_
 
 static bool use_spare_rate(struct conn_pace *pace, int64_t now)
 {
+    if (!pace->for_client)
+        return false;
     pthread_mutex_lock(&clients_lock);
     uint64_t spare = link_clients_spare_bytes(&clients, now);
     pthread_mutex_unlock(&clients_lock);
@@ -305,7 +310,7 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
         return;
     int64_t now = now_of(conn);
     pthread_mutex_lock(&clients_lock);
-    int64_t next = link_clients_note_read(&clients, now, bytes_read);
+    int64_t next = link_clients_note_read(&clients, now, task_flow().project, bytes_read);
     pthread_mutex_unlock(&clients_lock);
     if (next > now && now < node_cut.valid_until)
         (void)task_sleep_until(next); /* The caller's next wait reports a cancellation. */

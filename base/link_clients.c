@@ -103,7 +103,16 @@ void link_clients_note_queue(struct link_clients *clients, int64_t now)
     clients->cut_at = now;
 }
 
-int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint64_t bytes)
+static uint32_t count_other_uploaders(const struct link_clients *clients, int64_t now, uint32_t own_slot)
+{
+    uint32_t count = 0;
+
+    for (uint32_t slot = 0; slot < LINK_UPLOADER_SLOTS; slot++)
+        count += slot != own_slot && clients->share_at[slot] > now - SAMPLE_MS * NS_PER_MS;
+    return count;
+}
+
+int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes)
 {
     advance_time(clients, now);
     clients->in_rate += (double)bytes / AVERAGE_S;
@@ -112,7 +121,12 @@ int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint64
     if (clients->limit == 0)
         return now;
     charge_bytes(&clients->read_at, now, bytes, clients->limit, WAIT_MAX_MS);
-    return clients->read_at;
+    /* A project within its share does not wait behind the many connections of another. */
+    uint32_t slot = project % LINK_UPLOADER_SLOTS;
+    int64_t *share_at = &clients->share_at[slot];
+    charge_bytes(share_at, now, bytes * (1 + count_other_uploaders(clients, now, slot)), clients->limit,
+                 WAIT_MAX_MS);
+    return *share_at < clients->read_at ? *share_at : clients->read_at;
 }
 
 bool link_clients_is_below_floor(const struct link_clients *clients)

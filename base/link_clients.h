@@ -11,11 +11,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum { LINK_UPLOADER_SLOTS = 31 }; /* Projects that meet in a slot have one share. */
+
 /* Begins as zeros. The caller serializes its use. Rates are in bytes a second. */
 struct link_clients {
     double in_rate, out_rate; /* Just now: of uploads, and of paced writes. */
     double limit;             /* Of uploads; 0: none. */
     int64_t updated_at, cut_at, read_at;
+    int64_t share_at
+        [LINK_UPLOADER_SLOTS]; /* From then on, a project has read less than its share of the limit. */
 
     double best[2];               /* In this period, and in the one before. */
     uint64_t in_bytes, out_bytes; /* Of this sample. */
@@ -30,7 +34,7 @@ uint64_t link_clients_spare_bytes(struct link_clients *clients, int64_t now);
 /* A pacer has met a queue. The limit falls if uploads are the busier direction. */
 void link_clients_note_queue(struct link_clients *clients, int64_t now);
 /* Returns when the reader may go on. */
-int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint64_t bytes);
+int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes);
 bool link_clients_is_below_floor(const struct link_clients *clients); /* Clearly, and in both directions. */
 
 #endif

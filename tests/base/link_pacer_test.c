@@ -199,7 +199,7 @@ static double run_uploads(double link, double out_per_byte, int64_t *ret_full_ms
         bool reads = read_at <= now;
 
         if (reads) {
-            read_at = link_clients_note_read(&clients, now, (uint64_t)(link / 1000));
+            read_at = link_clients_note_read(&clients, now, 1, (uint64_t)(link / 1000));
             link_clients_note_write(&clients, now, (uint64_t)(link / 1000 * out_per_byte), false);
         }
         full_run = reads ? full_run + 1 : 0;
@@ -237,12 +237,30 @@ static void clients__bursts_take_neither_direction_below_the_floor(void **state)
         link_clients_note_queue(&clients, now);
         if (read_at > now)
             continue;
-        read_at = link_clients_note_read(&clients, now, 30000);
+        read_at = link_clients_note_read(&clients, now, 1, 30000);
         read += 30000;
     }
     assert_in_range(read, 230e6, 300e6);
     assert_in_range(written, 230e6, 250e6);
     assert_int_equal(link_clients_spare_bytes(&clients, now + 3 * NS_PER_S), 0);
+}
+
+static void clients__projects_share_the_limit_on_uploads(void **state)
+{
+    enum { FEW = 4, STREAMS = 28 };
+    struct link_clients clients = {.limit = 25e6, .updated_at = NS_PER_S, .cut_at = NS_PER_S};
+    int64_t read_at[STREAMS] = {0};
+    uint32_t reads[2] = {0};
+
+    (void)state;
+    for (int64_t now = NS_PER_S; now < 3 * NS_PER_S; now += NS_PER_MS)
+        for (int i = 0; i < STREAMS; i++) {
+            if (read_at[i] > now)
+                continue;
+            read_at[i] = link_clients_note_read(&clients, now, 1 + (i < FEW), 64 * 1024);
+            reads[i < FEW]++;
+        }
+    assert_in_range(100 * reads[1] / (reads[0] + reads[1]), 45, 55);
 }
 
 int main(void)
@@ -255,6 +273,7 @@ int main(void)
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
         cmocka_unit_test(clients__stays_just_below_a_link_that_uploads_fill),
         cmocka_unit_test(clients__bursts_take_neither_direction_below_the_floor),
+        cmocka_unit_test(clients__projects_share_the_limit_on_uploads),
         cmocka_unit_test(users__one_flow_beside_the_control_plane_has_the_link_alone),
         cmocka_unit_test(users__a_flow_divides_its_weight_among_connections),
     };
