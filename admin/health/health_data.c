@@ -223,7 +223,7 @@ static void check_repair(const struct judging *j)
               "%lld blobs have too few fragments in service to be read", (long long)unreadable);
     if (endangered)
         found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN,
-              "stop no node; 'ringstack repair limit none' speeds repair up",
+              "stop no node; if repair has a rate limit, 'ringstack repair limit none' lifts it",
               "%lld blobs have no redundancy left", (long long)endangered);
     if (degraded)
         found(j, CHECK_DATA_DEGRADED, HEALTH_WARN,
