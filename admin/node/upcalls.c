@@ -6,6 +6,8 @@
 #include "admin/segments_needed.h"
 #include "identity/model.h"
 #include "proxy/object/event.h"
+#include "storage/gc/gc_repair.h"
+#include "storage/row/row_move.h"
 
 static const struct ring *gc_index_ring(void *ctx, uint32_t replicas)
 {
@@ -71,6 +73,14 @@ static struct gc_piece_limits gc_piece_limits(void *ctx)
         .hidden = cluster_all_have(cloud, NODE_SPREADS_HIDDEN)};
 }
 
+static bool is_ring_limited(void *ctx)
+{
+    const struct cloud *cloud = ((struct cloud_loop *)ctx)->cloud;
+    uint64_t limit = cloud->rebalance->limit;
+
+    return cloud->rebalance->paused || (limit != 0 && limit < ROW_MOVE_UNLIMITED);
+}
+
 /* Garbage, expiry, purge and repair of rows, mending and scrubbing of blobs. Every loop has them, since it may be given a device later. */
 static int start_background(struct cloud_loop *loop, void *arg)
 {
@@ -106,8 +116,10 @@ static int start_background(struct cloud_loop *loop, void *arg)
     int rc = gc_new(&options, &loop->gc);
 
     (void)arg;
-    if (rc == 0)
-        rc = mend_new(&mending, &loop->mend);
+    if (rc)
+        return rc;
+    gc_follow_ring_limit(loop->gc, is_ring_limited);
+    rc = mend_new(&mending, &loop->mend);
     if (rc == 0)
         rc = scrub_new(&(struct scrub_options){.env = loop->env}, &loop->scrub);
     return rc;

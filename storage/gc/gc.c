@@ -303,6 +303,7 @@ static int add_worker(struct gc *gc, struct device *device, enum gc_job job)
     if (rc)
         return rc;
     one->job = job;
+    one->is_ring_limited = gc->is_ring_limited;
     one->drive = job == 0 ? one : gc->worker[gc->count - 1]->drive;
     one->device.device = device;
     one->deleter.client = gc->o.blobs;

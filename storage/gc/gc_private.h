@@ -99,6 +99,7 @@ enum { GC_WRITERS_MAX = 1024 };
 /* The one that gc_new() returns has no device itself. It has a worker for each job on each device, so that a slow drive holds up no other. */
 struct gc {
     struct gc_options o;
+    bool            (*is_ring_limited)(void *ctx);   /* NULL: never. */
     struct env       *env;
     struct gc_device  device;
     enum gc_job       job;

@@ -11,6 +11,7 @@
 #include "base/counter.h"
 #include "storage/device/mutant.h"
 #include "storage/gc/gc_cut.h"
+#include "storage/gc/gc_repair.h"
 #include "storage/gc/gc_restore.h"
 #include "storage/row/row_pieces.h"
 #include "storage/row/row_walk.h"
@@ -33,10 +34,22 @@ static bool is_recent(const struct gc *gc, uint64_t time)
     return hlc_ms(time) + gc->o.repair_ms / RECENT_PART > gc_wall_ms(gc) && !hlc_is_ahead(gc->env, time);
 }
 
+void gc_follow_ring_limit(struct gc *gc, bool (*is_limited)(void *ctx))
+{
+    assert(gc->count == 0);
+    gc->is_ring_limited = is_limited;
+}
+
+/* The replicas whose differences are left to the mover. */
+static uint32_t find_limited(const struct gc *gc, const struct row_target *target)
+{
+    return target->joining && gc->is_ring_limited && gc->is_ring_limited(gc->o.ctx) ? target->joining : 0;
+}
+
 /* --- Comparing. --- */
 
 struct sums {
-    uint32_t got;
+    uint32_t got, limited;
     uint64_t hash[ROW_REPLICAS_MAX];
     bool     known[ROW_REPLICAS_MAX];   /* It is sure to visit the shard in each pass. */
     uint64_t newest;                    /* Time of the last write. */
@@ -48,7 +61,7 @@ WAITS static void fetch_sums(const struct gc *gc, struct row_target *target, int
     const struct rpc_reply *reply;
     struct rpc_fan          fan;
 
-    *sums = (struct sums) { 0 };
+    *sums = (struct sums) { .limited = find_limited(gc, target) };
     rpc_fan_open(&fan, target->client->rpc, deadline);
     for (uint8_t i = 0; i < target->members.count; i++)
         row_send_stats(&fan, target, i);
@@ -71,7 +84,7 @@ static bool sums_differ(const struct sums *sums)
     bool     have = false;
 
     for (uint8_t i = 0; i < ROW_REPLICAS_MAX; i++) {
-        if (!(sums->got & (UINT32_C(1) << i)))
+        if (!(sums->got & ~sums->limited & (UINT32_C(1) << i)))
             continue;
         if (have && sums->hash[i] != first)
             return true;
@@ -141,6 +154,22 @@ static void ask_first(struct row_target *target, uint8_t replica)
     target->order[0] = replica;
 }
 
+/* Do all replicas but the limited ones agree on the present row? 'members' have the row. */
+static bool is_left_to_mover(const struct gc *gc, const struct row_walk *w, uint32_t members)
+{
+    uint32_t limited = find_limited(gc, w->target), others = w->got & ~limited;
+
+    if (limited == 0 || (members & others) != others)
+        return false;
+    for (uint32_t left = others; left; left &= left - 1) {
+        const struct row_range_entry *first = &w->entry[__builtin_ctz(others)], *entry = &w->entry[__builtin_ctz(left)];
+
+        if (ballot_compare(entry->ballot, first->ballot) != 0 || !row_digest_equal(entry->digest, first->digest))
+            return false;
+    }
+    return true;
+}
+
 /* Clears '*io_clean' if the replicas differ by more than a write on its way. */
 WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean)
 {
@@ -160,7 +189,7 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
             continue;   /* Each replica forgets it when it hears of that. */
         if (row_walk_differs(w, gc_wall_ms(gc), gc->o.repair_ms / RECENT_PART, INT64_MAX))
             *io_clean = false;
-        if (row_walk_differs(w, gc_wall_ms(gc), gc->o.repair_ms, gc->o.purge_age_ms)) {
+        if (row_walk_differs(w, gc_wall_ms(gc), gc->o.repair_ms, gc->o.purge_age_ms) && !is_left_to_mover(gc, w, members)) {
             struct row_target target = *w->target;
             target.name = name;
             target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */

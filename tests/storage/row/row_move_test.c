@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "storage/gc/gc.h"
+#include "storage/gc/gc_repair.h"
 #include "storage/row/row_move.h"
 #include "storage/row/row_rings.h"
 #include "storage/row/row_store_private.h"
@@ -17,7 +19,7 @@ struct fixture {
     struct row_rings   *rings;
     struct row_mover   *mover[DEVICES];
     uint64_t            whole[DEVICES];
-    bool                lost[DEVICES];
+    bool                lost[DEVICES], limited;
     uint16_t            from, to;      /* Who holds the shard, and who does not. */
 };
 
@@ -390,12 +392,76 @@ static void row_move__a_failed_write_that_is_ahead_is_not_copied(void **state)
     row_cluster_run(DEVICES, REPLICAS, left_ahead, NULL);
 }
 
+static bool is_limited(void *ctx)
+{
+    return ((struct fixture *)ctx)->limited;
+}
+
+static const struct ring *find_index_ring(void *ctx, uint32_t replicas)
+{
+    return replicas == REPLICAS ? row_rings_view(((struct fixture *)ctx)->rings, REPLICAS)->ring : NULL;
+}
+
+static void sync_rows(struct fixture *f, struct gc *gc)
+{
+    for (int pass = 0; pass < 3; pass++) {
+        task_sleep(5 * NS_PER_MS);
+        gc_run(gc);
+    }
+    WAIT_FOR(rows_on(f, f->from) == ROWS);
+}
+
+static void sync_under_limit(struct row_cluster *c, void *arg)
+{
+    struct fixture    f;
+    struct gc        *gc;
+    struct gc_options options = { .rpc = c->rpc, .hlc = &c->hlc, .rows = c->client, .ctx = &f, .index_ring = find_index_ring,
+                                  .repair_ms = 1, .manual = true };
+
+    (void)arg;
+    setup(&f, c);
+    for (uint32_t i = 1; i < ROWS; i++)
+        assert_int_equal(write_row(c, i, 1), 0);
+    stop_movers(&f);
+    row_cluster_quiet(c);
+    c->device[f.from]->state = DEVICE_FAILED;
+    assert_int_equal(write_row(c, 0, 1), 0);
+    row_cluster_quiet(c);
+    c->device[f.from]->state = DEVICE_IN_SERVICE;
+    assert_int_equal(rows_on(&f, f.from), ROWS - 1);
+    publish(&f, joint(&f, f.from, f.to));
+    assert_int_equal(gc_new(&options, &gc), 0);
+    gc_follow_ring_limit(gc, is_limited);
+    for (uint32_t i = 0; i < DEVICES; i++) {
+        assert_int_equal(row_store_adopt(c->device[i]->rows, row_rings_view(f.rings, REPLICAS)), 0);
+        assert_int_equal(gc_add(gc, c->device[i]), 0);
+    }
+    f.limited = true;
+    sync_rows(&f, gc);
+    assert_true(rows_on(&f, f.to) <= 1);   /* The row that an old replica has missed. */
+    int64_t walks = counter_value("repair_shards_differ");
+    sync_rows(&f, gc);
+    assert_int_equal(counter_value("repair_shards_differ"), walks);
+    f.limited = false;
+    sync_rows(&f, gc);
+    WAIT_FOR(rows_on(&f, f.to) == ROWS);
+    gc_free(gc);
+    teardown(&f);
+}
+
+static void row_move__anti_entropy_fills_no_joining_device_under_a_limit(void **state)
+{
+    (void)state;
+    row_cluster_run(DEVICES, REPLICAS, sync_under_limit, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(row_move__copies_from_a_minority_only_when_the_others_are_declared_lost),
         cmocka_unit_test(row_move__joining_device_gets_all_rows_and_leaving_one_drops_them),
         cmocka_unit_test(row_move__a_failed_write_that_is_ahead_is_not_copied),
+        cmocka_unit_test(row_move__anti_entropy_fills_no_joining_device_under_a_limit),
         cmocka_unit_test(row_move__older_epoch_is_refused),
         cmocka_unit_test(row_move__epoch_survives_a_restart),
         cmocka_unit_test(row_move__device_that_comes_back_joins_empty),
