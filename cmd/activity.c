@@ -15,11 +15,20 @@ static const char *either(const json_t *entry, const char *first, const char *se
     return string_of(entry, second)[0] ? string_of(entry, second) : "-";
 }
 
+static void print_column(const char *text, int width)
+{
+    int padding = width - (int)strlen(text);
+
+    putchar(' ');
+    print_plain(stdout, text);
+    printf("%*s", padding > 0 ? padding : 0, "");
+}
+
 static void print_members(const json_t *entry, const char *const *members)
 {
     for (; *members; members++)
         if (string_of(entry, *members)[0])
-            printf(" %s", string_of(entry, *members));
+            print_column(string_of(entry, *members), 0);
     putchar('\n');
 }
 
@@ -28,9 +37,12 @@ static void print_entry(const json_t *entry)
     static const char *const named[] = {"name", "subject", NULL}, *const unnamed[] = {"request", NULL},
                              *const detailed[] = {"detail", NULL};
 
-    printf("%.19sZ %-14s %-10s %-15s %-8s %s", string_of(entry, "time"), either(entry, "user", "user_id"),
-           either(entry, "project", "project_id"), either(entry, "address", "address"),
-           string_of(entry, "result"), string_of(entry, "action"));
+    printf("%.19sZ", string_of(entry, "time"));
+    print_column(either(entry, "user", "user_id"), 14);
+    print_column(either(entry, "project", "project_id"), 10);
+    print_column(either(entry, "address", "address"), 15);
+    print_column(string_of(entry, "result"), 8);
+    print_column(string_of(entry, "action"), 0);
     if (string_of(entry, "detail")[0])
         print_members(entry, detailed);
     else

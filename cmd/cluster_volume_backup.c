@@ -21,16 +21,6 @@ enum { POLL_MS = 200 };
         "id", CLI_STRING, "ID", "only the backups with this backup, volume, group or project ID", id, 0, 0   \
     }
 
-/* Names are users' text, which may hold a terminal's control characters. */
-static void print_name(FILE *out, const char *name)
-{
-    for (const unsigned char *at = (const unsigned char *)name; *at; at++) {
-        bool c1 = at[0] == 0xc2 && at[1] >= 0x80 && at[1] < 0xa0;
-        fputc(*at < ' ' || *at == 0x7f || c1 ? '?' : *at, out);
-        at += c1;
-    }
-}
-
 static bool has_error(const json_t *backup)
 {
     return string_of(backup, "error")[0] != '\0';
@@ -40,7 +30,7 @@ static void print_error(const json_t *backup)
 {
     fflush(stdout);
     fprintf(stderr, "backup %s: ", string_of(backup, "id"));
-    print_name(stderr, string_of(backup, "error"));
+    print_plain(stderr, string_of(backup, "error"));
     fputc('\n', stderr);
 }
 
@@ -59,11 +49,11 @@ static void print_row(const json_t *b)
     printf("%-36s  %-20s  %5lld  %10s  %-12s  ", string_of(b, "id"), string_of(b, "time"),
            number_of(b, "size_gib"), size_text(stored, number_of(b, "stored_bytes")),
            status[0] ? status : "not imported");
-    print_name(stdout, string_of(b, "project_name"));
+    print_plain(stdout, string_of(b, "project_name"));
     fputs(" / ", stdout);
-    print_name(stdout, string_of(b, string_of(b, "volume_name")[0] ? "volume_name" : "volume_id"));
+    print_plain(stdout, string_of(b, string_of(b, "volume_name")[0] ? "volume_name" : "volume_id"));
     fputs(" / ", stdout);
-    print_name(stdout, string_of(b, "name"));
+    print_plain(stdout, string_of(b, "name"));
     putchar('\n');
 }
 

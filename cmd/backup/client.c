@@ -37,11 +37,9 @@ static void print_value(const json_t *value, int width)
 
     if (text == NULL || json_is_null(value))
         text = "-";
-    for (; *text; text++, width--) {
-        bool c1_control = (unsigned char)text[0] == 0xc2 && (unsigned char)text[1] < 0xa0; /* In UTF-8. */
-        text += c1_control;
-        putchar(c1_control || (unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text);
-    }
+    print_plain(stdout, text);
+    for (; *text; text++)
+        width -= ((unsigned char)*text & 0xc0) != 0x80; /* A column for each character. */
     printf("%*s", width > 0 ? width : 0, "");
     free(dumped);
 }

@@ -22,7 +22,7 @@ from testkit.node_rpc import Peer, field
 
 SIZE, COPIES, BLOCK, WRITES = 1 << 20, 3, 4096, 16
 DATA = payload('top', SIZE)
-AWKWARD = 'früh\x1b[2J\x9b'
+AWKWARD = 'früh\x1b[2J\x9b\u202e\u2066\u200f\u061c€'
 METHOD_TOP, METHOD_NODE_CALL = 55, 62
 report = Report()
 
@@ -154,7 +154,7 @@ def test_command(lab, a, storage):
         def is_shown():
             check(swift.call('PUT', f'/{AWKWARD}/o', DATA)[0] == 201)
             bulk = next(row for row in top(a)['classes'] if row['name'] == 'bulk')
-            return bulk['drive_wait'] and bulk['link_wait'] and 'früh?[2J? (admin)\n' in on(a, 'top')
+            return bulk['drive_wait'] and bulk['link_wait'] and 'früh?[2J?????€ (admin)\n' in on(a, 'top')
         until('the bucket is shown', is_shown, 60, pause=0.5)
     with report.test('command: on a terminal it refreshes, and fits the window'):
         screen = read_screen(a, 12)
