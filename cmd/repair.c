@@ -15,6 +15,8 @@ static const char *state_of(const json_t *node)
         return "BLOCKED";
     if (number_of(node, "seconds_stalled"))
         return "STALLED";
+    if (flag_of(node, "repair_paused") && (number_of(node, "blobs_queued") || number_of(node, "blobs_degraded")))
+        return "paused";
     if (flag_of(node, "walking"))
         return number_of(node, "blobs_queued") ? "repairing" : "checking";
     return number_of(node, "blobs_degraded") ? "waiting" : "idle";
@@ -62,6 +64,7 @@ static void print_repair(const json_t *status)
 static void print_scrub(const json_t *status)
 {
     const json_t *settings = json_object_get(status, "scrub");
+    const char   *in_round = flag_of(settings, "paused") ? "paused" : "scrubbing";
     char          rate[16], done[16], to_do[16], left[32];
     size_t        i, j;
     json_t       *node, *d;
@@ -77,7 +80,7 @@ static void print_scrub(const json_t *status)
             printf("-       %-5" JSON_INTEGER_FORMAT " %s\n", number_of(node, "node"), json_string_value(json_object_get(node, "error")));
         json_array_foreach (json_object_get(node, "scrub"), j, d)
             printf("%-7" JSON_INTEGER_FORMAT " %-5" JSON_INTEGER_FORMAT " %-9s %-11s %-11s %-13s %" JSON_INTEGER_FORMAT "\n", number_of(d, "device"),
-                   number_of(node, "node"), flag_of(d, "reading") ? "scrubbing" : "idle", size_text(done, number_of(d, "bytes_read")),
+                   number_of(node, "node"), flag_of(d, "reading") ? in_round : "idle", size_text(done, number_of(d, "bytes_read")),
                    size_text(to_do, number_of(d, "bytes_left")), duration_text(left, number_of(d, "seconds_left")), number_of(d, "chunks_quarantined"));
     }
 }

@@ -402,6 +402,16 @@ static bool has_devices(const struct cloud_plan *plan, uint32_t node)
     return false;
 }
 
+/* Keeps 'nodes' in the order of their ids. */
+static void insert_node(json_t *nodes, const struct rpc_reply *reply)
+{
+    size_t at = json_array_size(nodes);
+
+    while (at > 0 && json_integer_value(json_object_get(json_array_get(nodes, at - 1), "node")) > reply->tag)
+        at--;
+    json_array_insert_new(nodes, at, node_json(reply->tag, reply));
+}
+
 int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -427,7 +437,7 @@ int healing_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
             if (has_devices(plan, plan->nodes[i].id))
                 rpc_fan_send(&fan, plan->nodes[i].id, plan->nodes[i].id, METHOD_HEALING_STATUS, 1, message);
         while (rpc_fan_next(&fan, fan.deadline, &reply) == 0)
-            json_array_append_new(nodes, node_json(reply->tag, reply));
+            insert_node(nodes, reply);
     }
     rpc_fan_close(&fan);
     rpc_message_unref(message);

@@ -292,7 +292,23 @@ WAITS static void work(struct mend *m, struct mend_device *d, const struct mend_
     task_set_flow(former);
 }
 
-WAITS int mend_pace(struct mend *m, uint64_t bytes)
+/* -EAGAIN: the operator has changed the settings. Loops learn of that one by one, and each gives up all turns of the process. */
+WAITS static int sleep_until_turn(struct mend *m, int64_t turn)
+{
+    enum { CHECK_MS = 250 };
+    uint64_t limit = m->o.bytes_per_s;
+
+    for (int64_t left; (left = turn - env_now(m->env)) > 0;) {
+        int rc = task_sleep(left < CHECK_MS * NS_PER_MS ? left : CHECK_MS * NS_PER_MS);
+        if (rc)
+            return rc;
+        if (m->paused || m->stopping || m->o.bytes_per_s != limit || m->o.first->pace_at < turn)
+            return -EAGAIN;
+    }
+    return 0;
+}
+
+WAITS static int take_turn(struct mend *m, uint64_t bytes)
 {
     while (m->paused && !m->stopping) {
         int rc = waitq_wait(&m->pace_q, TASK_FOREVER);
@@ -310,7 +326,24 @@ WAITS int mend_pace(struct mend *m, uint64_t bytes)
     do
         turn = seen > now ? seen : now;
     while (!atomic_compare_exchange_weak(pace_at, &seen, turn + (int64_t)((double)bytes * (double)NS_PER_S / rate)));
-    return turn > now ? task_sleep_until(turn) : 0;
+    return sleep_until_turn(m, turn);
+}
+
+WAITS int mend_pace(struct mend *m, uint64_t bytes)
+{
+    int rc;
+
+    do
+        rc = take_turn(m, bytes);
+    while (rc == -EAGAIN);
+    return rc;
+}
+
+/* Turns and the measured rate belong to the former settings. */
+static void restart_pacing(struct mend *m)
+{
+    m->o.first->pace_at = 0;
+    estimate_begin(&m->busy, env_now(m->env));
 }
 
 /* In order among this loop's workers; those of other loops are waited out. */
@@ -509,6 +542,8 @@ void mend_pause(struct mend *m, bool pause)
     bool resumed = m->paused && !pause;
 
     m->paused = pause;
+    if (resumed)
+        restart_pacing(m);
     waitq_wake_all(&m->pace_q);
     for (uint32_t i = 0; i < m->count && resumed; i++) {
         mend_clear_stalls(m->device[i]);
@@ -525,8 +560,10 @@ void mend_start(struct mend *m)
 
 void mend_limit(struct mend *m, uint64_t bytes_per_s)
 {
+    if (m->o.bytes_per_s == bytes_per_s)
+        return;
     m->o.bytes_per_s = bytes_per_s;
-    m->pace_at = 0;
+    restart_pacing(m);
 }
 
 /* Of a scan, by the bytes that the device holds. */

@@ -33,7 +33,7 @@ struct scrub_device {
     bool            requested;  /* The operator has started this round, so it is not spread over the period. */
     int64_t         began;      /* By the wall clock, ns; 0: never. */
     uint64_t        bytes;      /* Of this round. */
-    struct estimate estimate;   /* Since the last start or pause. */
+    struct estimate estimate;   /* Of the blobs, since the last start, pause or change of the limit. */
     int             failure;    /* Why the last reading ended early. */
     int64_t         next_at;    /* The next chunk is read then. */
 };
@@ -123,6 +123,20 @@ static void charge(struct scrub_device *d, uint64_t bytes)
         d->next_at += (int64_t)((double)bytes * (double)NS_PER_S / (double)per_s);
 }
 
+/* A low limit makes the wait long, so the operator's orders are checked at each tick. */
+WAITS static int await_next_read(struct scrub_device *d)
+{
+    const struct scrub *s = d->scrub;
+    int64_t             left, tick = SCRUB_TICK_MS * NS_PER_MS;
+
+    while ((left = d->next_at - env_now(s->o.env)) > tick && s->o.bytes_per_s) {
+        int rc = progress_sleep(tick);
+        if (rc || s->paused || !d->reading)
+            return rc;
+    }
+    return left > 0 ? progress_sleep(left) : 0;
+}
+
 /* The share of the rows is not known beforehand, so they are read at the rate of the blobs, and a round takes that much longer. */
 WAITS static bool read_rows(struct scrub_device *d, bool hurry)
 {
@@ -137,7 +151,9 @@ WAITS static bool read_rows(struct scrub_device *d, bool hurry)
     counter_add(scrub_bytes, done.bytes);
     note(d);
     charge(d, done.bytes);
-    return hurry || d->next_at <= env_now(d->scrub->o.env) || progress_sleep(d->next_at - env_now(d->scrub->o.env)) == 0;
+    rc = hurry ? 0 : await_next_read(d);
+    estimate_begin(&d->estimate, env_now(d->scrub->o.env));
+    return rc == 0;
 }
 
 /* Reads the next chunks, unhurried or not. False: the device can't be read now, or the task shall end. */
@@ -163,8 +179,8 @@ WAITS static bool read_chunks(struct scrub_device *d, bool hurry)
         progress_finish_step();
         if (d->device->state != DEVICE_IN_SERVICE)
             rc = -E_DEVICE;
-        else if (!hurry && d->next_at > env_now(env))
-            rc = progress_sleep(d->next_at - env_now(env));
+        else if (!hurry)
+            rc = await_next_read(d);
     }
     free(id);
     if (rc == 0 && i == count && count < SCRUB_BATCH && d->reading) {
@@ -303,7 +319,25 @@ void scrub_start(struct scrub *s)
 
 void scrub_limit(struct scrub *s, uint64_t bytes_per_s)
 {
+    if (s->o.bytes_per_s == bytes_per_s)
+        return;
     s->o.bytes_per_s = bytes_per_s;
+    for (uint32_t i = 0; i < s->count; i++) {
+        s->device[i]->next_at = env_now(s->o.env);
+        estimate_begin(&s->device[i]->estimate, s->device[i]->next_at);
+    }
+}
+
+/* A chunk is read first and waited for afterwards, so the first chunks seem faster than the limit allows. */
+static int64_t estimate_time_left(const struct scrub_device *d, uint64_t bytes_left)
+{
+    const struct scrub *s = d->scrub;
+    int64_t             seconds = s->paused ? -1 : estimate_seconds(&d->estimate, bytes_left, env_now(s->o.env));
+
+    if (seconds < 0 || s->o.bytes_per_s == 0)
+        return seconds;
+    int64_t at_limit = (int64_t)(bytes_left / s->o.bytes_per_s);
+    return seconds > at_limit ? seconds : at_limit;
 }
 
 bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_status)
@@ -318,7 +352,7 @@ bool scrub_status(const struct scrub *s, uint32_t i, struct scrub_status *ret_st
                                           .round_began_s = d->began / NS_PER_S, .chunks_quarantined = usage.quarantined };
     if (d->reading) {
         ret_status->bytes_left = usage.live_bytes > d->bytes ? usage.live_bytes - d->bytes : 0;
-        ret_status->seconds_left = s->paused ? -1 : estimate_seconds(&d->estimate, ret_status->bytes_left, env_now(s->o.env));
+        ret_status->seconds_left = estimate_time_left(d, ret_status->bytes_left);
     } else if (d->began) {
         int64_t left = d->began + s->o.period_s * NS_PER_S - env_wall(s->o.env);
 

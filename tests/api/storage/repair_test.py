@@ -30,6 +30,10 @@ def await_status(data, good, what):
     return until_seen(what, lambda: see(data), good, 120)
 
 
+def await_row(what, data, state):
+    until_seen('a row is ' + state, lambda: command(what, '--data', data), lambda text: ' %s ' % state in text, 60)
+
+
 def fill(client, container, policy, before=0):
     check(before or client.call('PUT', '/' + container, headers={'X-Storage-Policy': policy})[0] == 201, 'container')
     sums = {}
@@ -71,10 +75,20 @@ def heal(report, policy, lost):
         while len(list(chunks(first))) < 6:   # Placement is random.
             sums.update(fill(client, 'c', policy, len(sums)))
         rotten = rot(first)
+        command('repair', 'pause', '--data', cloud.data)
+        command('scrub', 'limit', '1K', '--data', cloud.data)
         command('scrub', 'start', '--data', cloud.data)
+        await_row('scrub', cloud.data, 'scrubbing')
+        command('scrub', 'pause', '--data', cloud.data)
+        await_row('scrub', cloud.data, 'paused')
+        for words in (['limit', 'none'], ['start'], ['resume']):
+            command('scrub', *words, '--data', cloud.data)
         status = await_status(cloud.data, lambda s: all(d['round_began'] and not d['reading'] for d in s['nodes'][0]['scrub']), 'scrub')
         found = {d['device']: d['chunks_quarantined'] for d in status['nodes'][0]['scrub']}
         check([n for n in found.values() if n] == [rotten], '%d rotten chunks; found by device: %s' % (rotten, found))
+        command('repair', 'start', '--data', cloud.data)
+        await_row('repair', cloud.data, 'paused')
+        command('repair', 'resume', '--data', cloud.data)
         for _ in range(2):   # The first may have been at hand when something was found.
             walks = see(cloud.data)['nodes'][0]['walks']
             command('repair', 'start', '--data', cloud.data)
@@ -162,6 +176,8 @@ def settings(report):
             command('repair', 'limit', '3M', '--data', data)
             command('scrub', 'limit', '2M', '--data', data)
             status = see(data)
+            for _ in range(10):  # The nodes answer in any order.
+                check([n['node'] for n in see(data)['nodes']] == [2, 3, 4], 'nodes are listed by id')
             check(status['repair'] == {'paused': True, 'bytes_per_s': 3 << 20}, 'repair: %s' % status['repair'])
             check(status['scrub'] == {'paused': False, 'bytes_per_s': 2 << 20}, 'scrub: %s' % status['scrub'])
             check('PAUSED' in command('repair', '--data', data) and '2.0 MiB/s' in command('scrub', '--data', data), 'the text says it')

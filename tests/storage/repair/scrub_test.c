@@ -5,7 +5,7 @@
 #include "storage/repair/mend.h"
 #include "storage/row/row_record.h"
 #include "storage/repair/scrub.h"
-#include "tests/storage/blob/blob_world.h"
+#include "tests/storage/repair/outage.h"
 
 enum { BLOBS = 12, SIZE = 300000 };
 
@@ -113,6 +113,30 @@ static void restart_task(void *arg)
     teardown(w);
 }
 
+static void limit_task(void *arg)
+{
+    struct world       *w = arg;
+    struct scrub_status s;
+    Rs__Extent        **e;
+    size_t              n;
+
+    setup(w);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(put(w, SIZE, 0, &e, &n), 0);
+    struct scrub *scrub = scrub_of(w, false, 100);
+    AWAIT(scrub_status(scrub, 0, &s) && s.bytes_read == SIZE);
+    assert_true(s.seconds_left >= 3 * SIZE / 100);
+    scrub_limit(scrub, 200);
+    assert_true(scrub_status(scrub, 0, &s) && s.seconds_left == -1);
+    AWAIT(scrub_status(scrub, 0, &s) && s.bytes_read == 2 * SIZE);
+    assert_in_range(s.seconds_left, 2 * SIZE / 200, 2 * SIZE / 150);
+    scrub_limit(scrub, 0);
+    AWAIT(scrub_status(scrub, 0, &s) && !s.reading);
+    assert_int_equal(s.bytes_read, 4 * SIZE);
+    scrub_free(scrub);
+    teardown(w);
+}
+
 static void run(const char *name, uint32_t devices, void (*fn)(void *))
 {
     struct world w = { .t = test_env_new(), .name = name, .devices = devices };
@@ -124,6 +148,7 @@ static void run(const char *name, uint32_t devices, void (*fn)(void *))
 static void scrub__finds_rot_that_mending_heals_replicated(void **s) { (void)s; run("replicated-3", 4, rot_task); }
 static void scrub__finds_rot_that_mending_heals_ec(void **s) { (void)s; run("ec-4-2", 6, rot_task); }
 static void scrub__goes_on_after_a_restart(void **s) { (void)s; run("replicated-1", 1, restart_task); }
+static void scrub__its_sleep_and_estimate_follow_the_limit(void **s) { (void)s; run("replicated-1", 1, limit_task); }
 
 /* --- Rows. --- */
 
@@ -196,6 +221,7 @@ int main(void)
         cmocka_unit_test(scrub__finds_rot_that_mending_heals_ec),
         cmocka_unit_test(scrub__finds_damaged_rows),
         cmocka_unit_test(scrub__goes_on_after_a_restart),
+        cmocka_unit_test(scrub__its_sleep_and_estimate_follow_the_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

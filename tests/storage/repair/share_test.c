@@ -86,6 +86,40 @@ WAITS static void only_the_operator_limits_repair(struct world *w)
     mend_free(mend);
 }
 
+struct sleeper {
+    struct mend *mend;
+    bool done;
+};
+
+WAITS static void pace_sleeper(void *arg)
+{
+    struct sleeper *sleeper = arg;
+
+    assert_int_equal(mend_pace(sleeper->mend, MIB), 0);
+    sleeper->done = true;
+}
+
+WAITS static void a_new_limit_reaches_sleeping_repairs(struct world *w)
+{
+    static const uint64_t limits[] = {0, UINT64_MAX, MIB};
+    struct mend *mend = outage_mend(w, (struct mend_options){.manual = true});
+
+    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+        struct sleeper sleeper = {.mend = mend};
+
+        mend_limit(mend, 1);
+        assert_int_equal(mend_pace(mend, MIB), 0);
+        int64_t turn = mend->pace_at; /* In twelve days. */
+        assert_int_equal(env_spawn(&w->t->env, "sleeper", pace_sleeper, &sleeper), 0);
+        AWAIT(mend->pace_at > turn);
+        mend_limit(mend, 1);
+        assert_true(mend->pace_at > turn && !sleeper.done);
+        mend_limit(mend, limits[i]);
+        AWAIT(sleeper.done);
+    }
+    mend_free(mend);
+}
+
 /* Writes a blob. If the sender has it, removes the other replica and counts that. */
 WAITS static void lose_replica(struct world *w, int64_t lacking[3])
 {
@@ -188,6 +222,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {CASE(the_share_rises_as_redundancy_falls, "replicated-3"),
                                        CASE(only_the_operator_limits_repair, "replicated-3"),
+                                       CASE(a_new_limit_reaches_sleeping_repairs, "replicated-3"),
                                        CASE(a_slow_receiver_leaves_workers_to_others, "replicated-2"),
                                        CASE(a_requested_scrub_makes_no_pause, "replicated-3"),
                                        CASE(waiting_for_a_share_marks_no_drive_slow, "replicated-3"),
