@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "admin/services.h"
+#include "base/progress.h"
 #include "proxy/object/bucket_flow.h"
 #include "proxy/object/version_id.h"
 
@@ -216,12 +217,15 @@ WAITS static int delete_bucket(struct walk *walk, const struct container_item *i
         name_locks(&e);
     else if (rc == 0)
         rc = container_delete(objects, account, item->name, cloud_deadline(walk->cloud, CALL_MS), walk->err);
+    if (rc == 0 && !e.held && !e.retained)
+        progress_finish_step();
     container_unref(e.bucket);
     task_set_flow(former);
     deleting->left |= e.held || e.retained || (rc != 0 && rc != -ENOENT);
     if (rc != 0 && rc != -ENOENT) {
         project_obstacle(e.round, "bucket %.*s: %s", SLICE_ARG(item->name),
                          rc == -E_CONFLICT ? "it is not empty yet" : error_text(rc));
+        error_set(&e.round->fault, -EIO, "bucket %.*s: %s", SLICE_ARG(item->name), error_text(rc));
         e.round->unfinished = true;
     }
     return 0;
@@ -236,6 +240,8 @@ bool project_buckets_delete(struct project_round *round)
 
     if (rc != 0 && !project_round_over(round))
         project_obstacle(round, "its buckets cannot be listed: %s", error_text(rc));
+    if (rc != 0 && !round->fault.code)
+        error_set(&round->fault, -EIO, "its buckets cannot be listed: %s", error_text(rc));
     round->unfinished |= rc != 0;
     return deleting.left || rc != 0;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/progress.h"
 #include "admin/policies/growth.h"
 #include "admin/projects/orphans.h"
 #include "admin/projects/project_buckets.h"
@@ -192,7 +193,9 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
         return rc;
     round.obstacles = json_array();
     bool saved = has_last_backup(&round, was_enabled);
+    progress_begin(cloud->env, "removal", "project %s", round.project);
     rc = saved ? run_round(&round, &done, err) : 0;
+    progress_end(done || round.removed ? 0 : round.fault.code, &round.fault, PROGRESS_RETRY_S);
     log_info("project.removing", "project=%s removed=%ju obstacles=%zu done=%d", round.project,
              (uintmax_t)round.removed, json_array_size(round.obstacles), done);
     if (done)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "admin/services.h"
+#include "base/progress.h"
 #include "compute/backup/recovery.h"
 #include "compute/network/balancer/octavia.h"
 #include "proto/cinder_backup.pb-c.h"
@@ -350,6 +351,7 @@ WAITS static int delete_record(struct step *step)
     int status = step->kind->delete ? step->kind->delete (step) : ask(step, "DELETE", "", NULL);
     if (status != 0)
         return status;
+    progress_finish_step();
     const struct mirror *mirror = mirror_of(step->round->cloud, step->kind);
     if (mirror_get(mirror, mirror_kind_of(mirror, step->kind->prefix), step->id))
         step->round->unfinished = true;
@@ -385,6 +387,8 @@ WAITS static void each_record(struct project_round *round, const struct kind *ki
         int status = act(&step);
         if (status)
             project_obstacle(round, "%s %s: %s", kind->name, step.id, step.caller->message);
+        if (status >= 500)
+            error_set(&round->fault, -EIO, "%s %s: %s", kind->name, step.id, step.caller->message);
         round->unfinished |= status >= 500;
     }
     arena_done(&arena);
@@ -431,7 +435,10 @@ void project_records_delete_last(struct project_round *round)
     struct step step = {.round = round, .id = round->project, .caller = caller_new(round, &arena)};
     for (size_t i = 0; step.caller && i < REST_COUNT(settings); i++) {
         step.kind = &settings[i];
-        round->unfinished |= ask(&step, "DELETE", "", NULL) >= 500;
+        if (ask(&step, "DELETE", "", NULL) < 500)
+            continue;
+        error_set(&round->fault, -EIO, "%s: %s", step.kind->path, step.caller->message);
+        round->unfinished = true;
     }
     arena_done(&arena);
 }

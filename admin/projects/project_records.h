@@ -19,8 +19,9 @@ struct project_round {
     const char *project;
     int64_t deadline;
     uint64_t removed;
-    bool unfinished;   /* Another round can get further: something is being deleted, or time ran out. */
-    json_t *obstacles; /* Sentences that say what stays, and why. */
+    bool unfinished;    /* Another round can get further: something is being deleted, or time ran out. */
+    json_t *obstacles;  /* Sentences that say what stays, and why. */
+    struct error fault; /* The last failure of the cloud. A refusal, a lock or a wait is none. */
 };
 
 void project_obstacle(struct project_round *round, const char *format, ...) PRINTF_LIKE(2, 3);
