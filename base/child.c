@@ -174,7 +174,7 @@ static bool take_output(int fd, struct child_end *end, size_t *size)
 /* To its end: the child's status, as waitpid() has it. */
 static int watch(struct job *job, pid_t pid, int fd)
 {
-    int64_t until = now_ns() + job->left_ns;
+    int64_t began = now_ns();
     size_t  size = 0;
     int     status = 0;
     bool    open = true;
@@ -186,7 +186,7 @@ static int watch(struct job *job, pid_t pid, int fd)
         if (waitpid(pid, &status, WNOHANG) == pid)
             break;
         bool stop = job->child->stop && atomic_load(job->child->stop);
-        if (job->rc == 0 && (stop || now_ns() > until)) {
+        if (job->rc == 0 && (stop || now_ns() - began > job->left_ns)) {
             job->rc = stop ? -ECANCELED : -ETIMEDOUT;
             kill(pid, SIGKILL);
         }

@@ -13,15 +13,17 @@
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
+#include "base/text.h"
 #include "compute/image/private.h"
 #include "proxy/block/disk/reclaim.h"
-#include "proxy/block/nbd/nbd.h"
+#include "proxy/block/nbd/activity.h"
 
 COUNTER(image_views, "Images that were unpacked for volumes.");
 
 enum {
     VIEWS_AT_ONCE = 2,
-    VIEW_HOURS_PER_GIB = 2,                  /* 150 kB/s: the least share of a slow link. */
+    VIEW_IDLE_S = 2 * PROGRESS_STALLED_S,    /* Health names a silent qemu-img before it is ended. */
+    LOOKS_PER_S = 5,
     VIEW_CPU_S_MAX = 3600,
     VIEW_TRIES_MAX = 5,
     CHECKS_AT_ONCE = 2,                      /* Each holds a worker. */
@@ -120,11 +122,53 @@ static const char *source_of(const struct conversion *c, const struct image_disk
                         driver, options, (unsigned long long)disk->offset, (unsigned long long)length, c->from);
 }
 
-WAITS static int run_qemu_img(struct glance *g, const char *const *argv, int64_t seconds, struct child_end *ret_end, struct error *err)
-{
-    const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &g->stopping };
+struct watchdog {
+    struct glance           *glance;
+    const struct conversion *conversion;
+    atomic_bool              stop;
+};
 
-    return child_run(g->options.env, &child, env_now(g->options.env) + seconds * NS_PER_S, ret_end, err);
+static uint64_t idle_limit_s(void)
+{
+    const char *for_tests = getenv("RINGSTACK_UNPACK_IDLE_S");
+    uint64_t    seconds;
+
+    return for_tests && slice_u64(slice_str(for_tests), &seconds) ? seconds : VIEW_IDLE_S;
+}
+
+/* Counts looks instead of time, so that a pause of this process is not held against the child. */
+WAITS static void watch_requests(void *arg)
+{
+    struct watchdog         *dog = arg;
+    const struct conversion *c = dog->conversion;
+    struct glance           *g = dog->glance;
+    uint64_t                 before = 0, idle = 0, idle_max = idle_limit_s() * LOOKS_PER_S;
+
+    while (idle < idle_max && task_sleep(NS_PER_S / LOOKS_PER_S) == 0 && !atomic_load(&g->stopping)) {
+        uint64_t count = nbd_count_requests(g->nbd, &c->source) + (c->writes ? nbd_count_requests(g->nbd, &c->target) : 0);
+
+        progress_add_bytes(count > before ? count - before : 0);
+        idle = count == before ? idle + 1 : 0;
+        before = count;
+    }
+    atomic_store(&dog->stop, true);
+}
+
+WAITS static int run_qemu_img(struct glance *g, const struct conversion *c, const char *const *argv, int64_t deadline, struct child_end *ret_end,
+                              struct error *err)
+{
+    struct env        *env = g->options.env;
+    struct watchdog    dog = { .glance = g, .conversion = c };
+    const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &dog.stop };
+    struct task_group  group;
+
+    task_group_init(&group, env->sched);
+    int rc = task_spawn(env->sched, &group, "image.watchdog", watch_requests, &dog);
+    if (rc == 0)
+        rc = child_run(env, &child, deadline, ret_end, err);
+    bool hung = rc == -ECANCELED && atomic_load(&dog.stop) && !atomic_load(&g->stopping);
+    task_group_close(&group);
+    return hung ? error_set(err, -ETIMEDOUT, "qemu-img read and wrote nothing for %ju seconds", (uintmax_t)idle_limit_s()) : rc;
 }
 
 /* Its first line, without our own description of the source. */
@@ -137,22 +181,13 @@ static int unreadable(const struct child_end *ended, struct error *err)
     return error_set(err, -EINVAL, "qemu-img cannot read it: %.*s", (int)strcspn(why, "\n"), why);
 }
 
-/* The last resort: a child that spins meets its CPU limit, and each of its reads has a time-out. */
-static int64_t seconds_for(const struct image_disk *disk)
-{
-    enum { GIB_MAX = 1024 };
-    uint64_t gib = (disk->inside.size >> 30) + 1;
-
-    return (int64_t)(gib < GIB_MAX ? gib : GIB_MAX) * VIEW_HOURS_PER_GIB * 3600;
-}
-
 WAITS static int convert(struct glance *g, const struct conversion *c, const struct image_disk *disk, struct arena *arena, struct error *err)
 {
     const char *from = source_of(c, disk, arena);
     const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
     const char *const argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
     struct child_end *ended = arena_new(arena, struct child_end);
-    int               rc = from && to && ended ? run_qemu_img(g, argv, seconds_for(disk), ended, err) : -ENOMEM;
+    int               rc = from && to && ended ? run_qemu_img(g, c, argv, TASK_FOREVER, ended, err) : -ENOMEM;
 
     if (rc == 0 && ended->status == 127)
         return error_set(err, -ENOTSUP, "qemu-img is not installed");
@@ -160,13 +195,13 @@ WAITS static int convert(struct glance *g, const struct conversion *c, const str
 }
 
 /* The conversion would read zeros past the end of a file that is cut off. '*ret_sound' is false only after a verdict, which 'err' gives. */
-WAITS static int check(struct glance *g, const struct conversion *c, const struct image_disk *disk, int64_t seconds, struct arena *arena,
+WAITS static int check(struct glance *g, const struct conversion *c, const struct image_disk *disk, int64_t deadline, struct arena *arena,
                        bool *ret_sound, struct error *err)
 {
     enum { NOT_OPENED = 1, CORRUPT = 2 };   /* Leaked clusters and a format without a check have other statuses. */
     const char *const argv[] = { QEMU_IMG, "check", source_of(c, disk, arena), NULL };
     struct child_end *ended = arena_new(arena, struct child_end);
-    int               rc = argv[2] && ended ? run_qemu_img(g, argv, seconds, ended, err) : -ENOMEM;
+    int               rc = argv[2] && ended ? run_qemu_img(g, c, argv, deadline, ended, err) : -ENOMEM;
 
     *ret_sound = true;
     if (rc || (ended->status != NOT_OPENED && ended->status != CORRUPT))
@@ -190,7 +225,7 @@ int glance_check_structure(struct glance *g, const struct disk_id *disk, const s
         return 0;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     begin(g, &c);
-    int rc = check(g, &c, located, CHECK_S_MAX, &arena, &sound, &why);
+    int rc = check(g, &c, located, env_now(g->options.env) + CHECK_S_MAX * NS_PER_S, &arena, &sound, &why);
     end(g, &c);
     arena_done(&arena);
     credit_give(&g->checks, 1);
@@ -258,7 +293,7 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
         return rc;
     begin(v->glance, &c);
     bool sound;
-    rc = check(v->glance, &c, &disk, seconds_for(&disk), arena, &sound, err);
+    rc = check(v->glance, &c, &disk, TASK_FOREVER, arena, &sound, err);
     if (rc == 0)
         rc = convert(v->glance, &c, &disk, arena, err);
     end(v->glance, &c);
@@ -295,6 +330,7 @@ WAITS static int make_view(void *ctx, const char *key, uint32_t tries, struct ar
     }
     task_set_job(FLOW_JOB_IMPORT, FLOW_BULK);
     task_set_flow(flow_for_subject(g->options.env, task_flow(), slice_str(image->owner), FLOW_SUBJECT_IMAGE, slice_str(image->id)));
+    progress_begin(g->options.env, "unpacking", "image %s", image->id);
     int rc = unpack(v, image, arena, err);
     if (rc && may_pass(rc, tries))
         return rc;

@@ -255,7 +255,7 @@ WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *ca
     r->parts = NULL;
     r->part_count = 0;
     arena_init(&r->arena, ARENA_LIMIT_DEFAULT);
-    c->served++;
+    atomic_store_explicit(&c->served, c->served + 1, memory_order_relaxed);
     *ret_r = r;
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "proxy/block/nbd/activity.h"
 #include "proxy/block/nbd/private.h"
 
 static bool same_disk(const struct disk_id *a, const struct disk_id *b)
@@ -201,6 +202,16 @@ void nbd_reconnect(struct nbd_server *server, const struct disk_id *id)
          c = next_to(LIST_NEXT(c, in_server), id))
         c->ending = true;
     send_order(server, (struct order){.id = *id, .reconnect = true});
+}
+
+uint64_t nbd_count_requests(const struct nbd_server *server, const struct disk_id *id)
+{
+    uint64_t count = 0;
+
+    for (struct nbd_connection *c = next_to(LIST_FIRST(&server->connections), id); c;
+         c = next_to(LIST_NEXT(c, in_server), id))
+        count += c->served;
+    return count;
 }
 
 uint32_t nbd_connections(const struct nbd_server *server, const struct disk_id *id)

@@ -72,7 +72,7 @@ struct nbd_server {
 struct nbd_connection {
     struct nbd_server     *server;
     LIST_ENTRY(nbd_connection) in_server;
-    /* Changed only on the server's loop, which looks at nothing else of a connection that is away, but for 'task'. */
+    /* Changed only on the server's loop, which looks at nothing else of a connection that is away, but for 'task' and 'served'. */
     struct nbd_loop       *loop;       /* Where it is, or is going; NULL: with the server. */
     struct disk_id         id;         /* Of its disk there. */
     atomic_bool            ending;     /* It is to read no more requests. */
@@ -104,7 +104,7 @@ struct nbd_connection {
     bool                   broken;     /* Nothing more can be sent. */
     bool                   leaving;    /* It counts in shared->leaving. */
     bool                   gone;       /* The client left without a word: what has not begun shall not begin. */
-    uint64_t               served;     /* Requests so far. */
+    _Atomic uint64_t       served;     /* Requests so far. One writer; the server's loop reads it. */
 };
 
 struct nbd_request {
