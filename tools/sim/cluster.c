@@ -442,6 +442,8 @@ static void limits_shrink(struct cluster *cluster)
     l->buffers_bytes = (uint64_t)l->pending_bytes >> l->indexes % 4;
     l->changes_bytes = (uint64_t)l->delta_bytes << l->dead_blocks % 4;
     l->scan_bytes = 1024u << l->map_blocks % 12;
+    if (cluster->hardware.drive.seek_us)   /* Each pass of a scan reads all maps, and seeks do not shrink with the limits. */
+        l->scan_bytes += 64 * 1024;
     cluster->upgraded_at = l->map_blocks % 5 == 0 && !cluster->options.aged ? 10 * NS_PER_S : 0;
     if (!cluster->options.aged)
         return;
