@@ -206,11 +206,28 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
     return rc;
 }
 
+/* Small requests use the link too. On top of the floor, they would fill it. */
+static void note_small_write(struct conn *conn, size_t bytes)
+{
+    if (!get_pace(conn))
+        return;
+    int64_t now = now_of(conn);
+    if (now >= node_cut.valid_until && now >= client_cut.valid_until)
+        return;
+    pthread_mutex_lock(&clients_lock);
+    link_clients_note_write(&clients, now, bytes, false);
+    pthread_mutex_unlock(&clients_lock);
+}
+
 void conn_finish_step(struct conn *conn, size_t bytes)
 {
     struct tcp_progress progress;
 
-    if (!is_paced(conn) || task_flow().flow_class == FLOW_INTERACTIVE || !conn_read_progress(conn, &progress))
+    if (task_flow().flow_class == FLOW_INTERACTIVE) {
+        note_small_write(conn, bytes);
+        return;
+    }
+    if (!is_paced(conn) || !conn_read_progress(conn, &progress))
         return;
     link_pacer_note_write(&conn->pace->pacer, now_of(conn), bytes, &progress);
     counter_add(link_paced_bytes, bytes);

@@ -19,7 +19,7 @@ void conn_note_peer_link_shared(struct conn *conn);
 WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns);
 
 /* To a client, for the task's flow. Waits until a step may be written, and lowers '*io_bytes' to the step's size.
- * conn_finish_step() follows the write. -ECANCELED. */
+ * conn_finish_step() follows the write, and also an interactive one to a node. -ECANCELED. */
 WAITS int conn_await_step(struct conn *conn, size_t *io_bytes);
 void conn_finish_step(struct conn *conn, size_t bytes);
 

@@ -15,7 +15,7 @@ enum { LINK_UPLOADER_SLOTS = 31 }; /* Projects that meet in a slot have one shar
 
 /* Begins as zeros. The caller serializes its use. Rates are in bytes a second. */
 struct link_clients {
-    double in_rate, out_rate; /* Just now: of uploads, and of paced writes. */
+    double in_rate, out_rate; /* Just now: of uploads, and of writes. */
     double limit;             /* Of uploads; 0: none. */
     int64_t updated_at, cut_at, read_at;
     int64_t share_at

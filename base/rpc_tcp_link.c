@@ -250,6 +250,8 @@ static WAITS int write_some(struct link *link)
         rc = write_bulk(link, iov, n);
     else
         rc = conn_write_patiently(link->conn, iov, n, RPC_TCP_WRITE_MS * NS_PER_MS);
+    if (!link->bulk)
+        conn_finish_step(link->conn, bytes);
     for (int i = 0; i < count; i++)
         frame_free(batch[i]);
     return rc;
