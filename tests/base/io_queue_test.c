@@ -234,7 +234,7 @@ static uint32_t share_beside(struct flow few, struct flow many, int streams)
     start_load(&b, 200);
     start_load(&a, streams);
     measure(&a, &b);
-    uint32_t percent = 100 * a.done / (a.done + b.done);
+    uint32_t percent = a.done ? 100 * a.done / (a.done + b.done) : 0;
     stop_loads();
     return percent;
 }
