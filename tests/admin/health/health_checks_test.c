@@ -69,6 +69,7 @@ static void judge(struct cloud_model *m, const struct health_facts *facts, const
     json_decref(facts->orphans);
     json_decref(facts->policy_keys);
     json_decref(facts->uncompared);
+    json_decref(facts->stalled_jobs);
 }
 
 #define FACTS(...) (&(struct health_facts){__VA_ARGS__})
