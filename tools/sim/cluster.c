@@ -434,16 +434,12 @@ static void limits_shrink(struct cluster *cluster)
     l->indexes = (uint32_t)rng_between(rng, 1, 12);
     l->delta_bytes = 1024u << rng_below(rng, 8);
     l->nodes_bytes = 1024u << rng_below(rng, 8);
-    if (cluster->hardware.drive.seek_us)   /* The checks walk whole maps, and have no time for a seek at each leaf. */
-        l->nodes_bytes += 32 * 1024;
     l->settle_ms = 256u << rng_below(rng, 6);
     /* Derived, so that a seed's other choices stay. */
     l->table_page_bytes = 64u << l->map_blocks % 4;
     l->buffers_bytes = (uint64_t)l->pending_bytes >> l->indexes % 4;
     l->changes_bytes = (uint64_t)l->delta_bytes << l->dead_blocks % 4;
     l->scan_bytes = 1024u << l->map_blocks % 12;
-    if (cluster->hardware.drive.seek_us)   /* Each pass of a scan reads all maps, and seeks do not shrink with the limits. */
-        l->scan_bytes += 64 * 1024;
     cluster->upgraded_at = l->map_blocks % 5 == 0 && !cluster->options.aged ? 10 * NS_PER_S : 0;
     if (!cluster->options.aged)
         return;

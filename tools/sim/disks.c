@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
+#include "tools/sim/disks_scan.h"
 #include "tools/sim/disks_space.h"
 
 COUNTER(sim_disk_takeovers, "Simulator: virtual disks opened while another process may have had them.");
@@ -501,6 +502,8 @@ WAITS void disks_step(struct run *run, struct life *life, uint32_t client)
     if (opening_get(run, life, (uint32_t)n, &o))
         return;
     burst(run, life, o);
+    if (rng_chance(run_rng(run), 1, 20))
+        disks_scan_compare(run, o->disk);
     opening_put(o);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "tools/sim/disks_scan.h"
 #include "tools/sim/disks_space.h"
 
 COUNTER(sim_disk_stills, "Simulator: virtual disks and snapshots opened to read only, and compared whole.");
@@ -83,6 +84,8 @@ WAITS int disks_verify(struct run *run, struct life *life, uint32_t number)
         return rc;
     rc = disks_read_all(run, life, number, o->disk, o, NULL);
     o->bad = o->bad || rc;
+    if (rc == 0)
+        disks_scan_compare(run, o->disk);
     opening_put(o);
     for (uint32_t i = 0; i < w->still_count && rc == 0; i++)
         if (w->still[i].disk == number && w->still[i].there == THERE) {

@@ -167,7 +167,7 @@ WAITS static int give_way(struct merge *m, struct error *err)
         return error_set(err, disk->failed, "%s", error_text(disk->failed));
     bool closes = disk->stopping || (disk->background && disk->service->stopping);
     if (closes && !checkpoint_may_delay_close(disk, disk->map.frozen.count - disk->map.merged)) {
-        disk->usage.rested = false;   /* So the disk is maintained, if it stays closed. */
+        disk->usage.wants_checkpoint = true;   /* So the disk is maintained, if it stays closed. */
         return error_set(err, -ECANCELED, "the disk is being closed");
     }
     if (env_now(disk->service->env) - m->since <= SLICE_NS)

@@ -1,11 +1,13 @@
 /* proxy/block/disk/clean.c - when a disk is cleaned, and how far.
  *
  * A disk may keep garbage in proportion to the data that is needed: more under load, less at rest, and less the
- * fuller the drives are. Between two scans, each changed block is taken to have replaced one. When that estimate
+ * fuller the drives are. Between two scans, each changed block is taken to have replaced one, and each deleted
+ * snapshot to have freed what it retained. When that estimate
  * passes the allowance, a round scans the disk and frees garbage down to a little below it. Writers that get too
  * far ahead of a round wait for its steps. A pause of the writers starts a round early, so that their next burst has
  * the drives to itself. */
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/backoff.h"
 #include "base/counter.h"
@@ -80,26 +82,39 @@ uint64_t clean_target(const struct disk *disk, uint64_t needed)
     return allowed - slack_of(allowed, share, disk->cleaner.round_rests);
 }
 
-bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage,
-                  bool resting)
+static bool scan_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage,
+                        bool resting)
 {
     struct room room = space_room_of(s, head->policy);
-    uint64_t allowed = allowance(s, room.share, usage->needed, resting);
+    uint64_t released = retained_count_released(head, usage), changed = usage->changed + released;
+    uint64_t allowed = allowance(s, room.share, usage->needed - released, resting);
     uint64_t slack = slack_of(allowed, room.share, resting);
 
     if (mutant(MUTANT_DISK_PINNED_STAYS) && head->snapshot_count)
         return false;
     if (s->first->bundles_allowed && (!usage->measured || usage->releases != head->releases))
         return true;
-    if (resting && usage->measured &&
-        (!usage->rested ||
-         usage->changed > usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART))
+    if (resting && usage->measured && !usage->rested)
         return true;
-    if (room.writable == 0 && usage->changed > 0)
+    if (usage->measured && (resting ? changed : released) >
+                               usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART)
+        return true;
+    if (room.writable == 0 && changed > 0)
         return true;
     if (allowed < usage->stubborn + slack)
         allowed = usage->stubborn + slack;
-    return usage->garbage + usage->changed > allowed;
+    return usage->garbage + changed > allowed;
+}
+
+static bool has_unfinished_work(const struct head_usage *usage, bool resting)
+{
+    return usage->leftovers_from || (resting && usage->wants_checkpoint);
+}
+
+bool clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage,
+                  bool resting)
+{
+    return has_unfinished_work(usage, resting) || scan_wanted(s, head, usage, resting);
 }
 
 /* --- A round. --- */
@@ -146,6 +161,7 @@ void clean_note_scanned(struct disk *disk, bool all)
     c->sum.changed = disk->usage.changed - c->changed_before;
     c->sum.unordered = disk->usage.unordered;
     c->sum.budget = disk->usage.budget;
+    c->sum.wants_checkpoint = disk->usage.wants_checkpoint;
     c->changed_before = 0;
     if (c->discarded > c->sum.changed) /* Discards during the scan still count as changes. */
         c->discarded = c->sum.changed;
@@ -168,16 +184,24 @@ void clean_note_freed(struct disk *disk, uint64_t blocks)
 WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
 {
     struct cleaner *c = &disk->cleaner;
-    uint64_t from = 0;
+    struct retained retained = {0};
+    uint64_t from = 0, end = disk->read_only ? UINT64_MAX : disk->next_group;
     int rc, failure = 0;
 
     c->sum = (struct head_usage){.measured = true, .rested = c->round_rests};
     c->changed_before = disk->usage.changed;
     do {
-        struct scan scan;
+        struct scan scan = {.disk = disk, .first_group = from, .retained = &retained};
 
         c->scan_began = now_of(disk);
-        rc = scan_run(&scan, disk, from, err);
+        c->scanning = true;
+        waitq_wake_all(&c->progress_q);
+        rc = scan_run(&scan, err);
+        if (scan.next_group >= end) /* Later groups count as changes. A round must not chase the writers. */
+            scan.next_group = 0;
+        if (rc == 0 && scan.next_group == 0)
+            rc = retained_store(disk, &retained, err);
+        c->scanning = false;
         /* Each turn scans anew. If that time counted, a disk with a long scan would get one step a turn. */
         if (c->until)
             c->until += now_of(disk) - c->scan_began;
@@ -191,12 +215,35 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
         from = scan.next_group;
         scan_done(&scan);
     } while (rc == 0 && from);
+    free(retained.charge);
     rc = rc ? rc : failure;
     if (rc == 0)
         disk->usage.stubborn = c->sum.stubborn ? disk->usage.garbage : 0;
     else /* The scan stays due: its counts lack the blobs whose size no table has. */
         disk->usage.releases = disk->head.releases - 1;
     return rc;
+}
+
+WAITS static int remove_leftovers(struct disk *disk, struct error *err)
+{
+    int rc = credit_take(&disk->clean_lock, 1, TASK_FOREVER);
+
+    if (rc)
+        return rc;
+    while (rc == 0 && disk->usage.leftovers_from) {
+        struct scan scan = {.disk = disk, .kind = SCAN_LEFTOVERS, .first_group = disk->usage.leftovers_from};
+
+        rc = scan_run(&scan, err);
+        if (rc == 0)
+            rc = reclaim_leftovers(&scan, err);
+        if (rc == 0)
+            disk->usage.leftovers_from = scan.next_group < disk->pinned_below ? scan.next_group : 0;
+        scan_done(&scan);
+    }
+    if (rc == 0)
+        release_if_postponed(disk);
+    credit_give(&disk->clean_lock, 1);
+    return rc ? rc : own_head_refresh(disk, err);
 }
 
 static int allow_bundles(void *ctx, bool exists, struct head *head, struct error *err)
@@ -249,11 +296,18 @@ WAITS static int round_run(struct disk *disk, struct error *err)
     c->progress_at = now_of(disk);
     c->credit = 0;
     c->changed_before = disk->usage.changed;
+    c->scanning = true;
+    bool unfinished = has_unfinished_work(&disk->usage, c->resting);
     int rc = c->resting && space_room(disk).writable ? checkpoint_at_rest(disk, err) : 0;
     if (rc)
         return rc;
+    if (c->round_rests)
+        disk->usage.wants_checkpoint = false;
+    if (unfinished && !scan_wanted(disk->service, &disk->head, &disk->usage, c->round_rests))
+        return remove_leftovers(disk, err);
     if (disk->head.bundles || disk->service->first->bundles_allowed)
         return bundle_round(disk, err);
+    c->scanning = false;
     return disk->read_only ? 0 : rewrite_sparse_segments(disk, err);
 }
 
@@ -284,7 +338,7 @@ int clean_once(struct disk *disk, struct error *err)
     if (defragments && rc && rc != -ECANCELED &&
         round_due(disk)) /* An unreadable block must not keep all garbage. */
         (void)round_run(disk, NULL);
-    disk->cleaner.round_rests = false;
+    disk->cleaner.round_rests = disk->cleaner.scanning = false;
     task_set_flow(former);
     return rc;
 }
@@ -350,7 +404,9 @@ WAITS static void look_task(void *arg)
     struct head head = {0};
 
     if (disk_head_read(disk->service, &disk->shard, disk_call_deadline(disk->service), &head, NULL) == 0 &&
-        head.epoch == disk->head.epoch && head.releases != disk->head.releases)
+        head.epoch == disk->head.epoch &&
+        (head.releases != disk->head.releases || head.released != disk->head.released ||
+         head.snapshot_count != disk->head.snapshot_count))
         (void)own_head_refresh(disk, NULL);
     head_done(&head);
     disk->cleaner.looking = false;
@@ -439,9 +495,25 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
         clean_if_due(disk);
 }
 
-/* On drives with room, a discard makes no writer wait for the scan that it starts. */
+/* The head may not have counted the batches that were only in the journals. */
+void clean_note_replayed(struct disk *disk, struct slice records)
+{
+    struct bytes_reader reader;
+    struct record r;
+
+    bytes_reader_init(&reader, records);
+    while (record_next(&reader, &r) == 1)
+        if (r.kind == RECORD_AT)
+            disk->usage.changed += r.count;
+        else if (r.kind == RECORD_ZERO)
+            disk->usage.changed += r.count < disk->usage.needed ? r.count : disk->usage.needed;
+}
+
+/* On drives with room, no writer waits for a scan, or because of a discard. */
 static bool too_far_ahead(const struct disk *disk)
 {
+    if (disk->cleaner.scanning && space_room(disk).share == SHARE_WHOLE)
+        return false;
     uint64_t excused =
         disk->cleaner.discarded && space_room(disk).share == SHARE_WHOLE ? disk->cleaner.discarded : 0;
 

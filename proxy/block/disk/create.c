@@ -28,7 +28,7 @@ static int create_head(void *ctx, bool exists, struct head *head, struct error *
         return same(c->service, head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
     *head = (struct head) { .epoch = c->epoch, .policy = shape->policy, .compress = shape->compress, .view = c->view,
                             .next_group = c->view.next_group, .own_group = c->view.next_group, .key = c->key,
-                            .usage = { .measured = true, .rested = true } };
+                            .usage = { .measured = true, .rested = true }, .retained_known = true };
     head->view.size = shape->size;
     if (shape->parent) {
         head->forming = head->cloned = true;

@@ -7,6 +7,7 @@
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/reclaim.h"
+#include "proxy/block/disk/retained.h"
 
 COUNTER(disk_snapshots_kept, "Snapshots that were deleted and stay for their clones.");
 
@@ -120,6 +121,23 @@ WAITS int head_note_release(struct disk_service *s, const struct shard *shard, i
     return disk_head_change(s, shard, count_release, NULL, deadline, NULL, err);
 }
 
+static int release_snapshot(void *snapshot, bool exists, struct head *head, struct error *err)
+{
+    int at = exists ? snapshot_at(head, snapshot) : -1;
+
+    (void)err;
+    if (at < 0)
+        return -EALREADY;
+    retained_release(head, (uint32_t)at);
+    return 0;
+}
+
+WAITS int head_note_snapshot_deleted(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                                     struct error *err)
+{
+    return disk_head_change(s, shard, release_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
+}
+
 /* --- Erasing rows. --- */
 
 WAITS static int erase_row(struct disk_service *s, const struct shard *shard, struct slice name, int64_t deadline, struct error *err)
@@ -215,8 +233,8 @@ static int forget_snapshot(void *ctx, bool exists, struct head *head, struct err
     (void)err;
     if (at < 0)
         return -EALREADY;
-    head->snapshots[at] = head->snapshots[--head->snapshot_count];
-    head->releases++;
+    retained_remove(head, (uint32_t)at);
+    memmove(head->snapshots + at, head->snapshots + at + 1, (--head->snapshot_count - (uint32_t)at) * sizeof *head->snapshots);
     return 0;
 }
 
@@ -242,7 +260,7 @@ WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id,
     if (rc == 0 && u.children == 0)
         rc = snapshot_erase(s, &shard, snapshot, deadline, err);
     else if (rc == 0)
-        rc = head_note_release(s, &shard, deadline, err);
+        rc = head_note_snapshot_deleted(s, &shard, snapshot, deadline, err);
     else if (rc == -ENOENT)   /* One that was cut short may have left its name. */
         rc = disk_head_change(s, &shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
     counter_add(disk_snapshots_kept, rc == 0 && u.children > 0);
@@ -334,6 +352,7 @@ static int close_for_good(void *ctx, bool exists, struct head *head, struct erro
         return error_set(err, -ENOENT, "there is no such disk");
     *before = *head;
     before->snapshots = NULL;
+    before->retained = NULL;
     head->dying = true;
     head->epoch++;
     head->owner = 0;
@@ -450,6 +469,7 @@ static int take_view(void *ctx, bool exists, struct head *head, struct error *er
         return error_set(err, -EAGAIN, "the disk changed meanwhile");
     r->before = *head;
     r->before.snapshots = NULL;
+    r->before.retained = NULL;
     head->releases++;
     head->usage.unordered += head->view.size / BLOCK_BYTES;
     head->epoch++;

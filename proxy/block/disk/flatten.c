@@ -44,9 +44,13 @@ WAITS int parent_leave(struct disk *disk, struct error *err)
     char    name[2 * DISK_ID_BYTES + 1];
     int     rc;
 
+    pins_drop_deleted(disk);
     /* A snapshot that is being made may need what the disk itself does not any more, and is not among the pins yet. */
     if (!disk->head.cloned || holds_need_segments(disk) || needs_parent(disk))
         return 0;
+    rc = pins_update(disk, err);
+    if (rc || holds_need_segments(disk) || needs_parent(disk))
+        return rc;
     rc = child_remove(disk->service, &disk->head.parent, &disk->head.parent_snapshot, &disk->id, deadline, err);
     if (rc == 0)
         rc = own_head_update(disk, own_all, NULL, deadline, err);

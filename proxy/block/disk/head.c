@@ -30,6 +30,7 @@ void disk_shard_drop(struct shard *shard)
 void head_done(struct head *head)
 {
     free(head->snapshots);
+    free(head->retained);
     *head = (struct head) { 0 };
 }
 
@@ -43,6 +44,7 @@ int head_copy(const struct head *head, struct head *ret_copy)
         memcpy(snapshots, head->snapshots, head->snapshot_count * sizeof *snapshots);
     *ret_copy = *head;
     ret_copy->snapshots = snapshots;
+    ret_copy->retained = NULL;
     return 0;
 }
 
@@ -145,7 +147,7 @@ static struct head_usage usage_in(const Rs__DiskUsage *m, const struct view *vie
     if (!m)
         return (struct head_usage) { .needed = view->stored_blocks, .unordered = view->stored_blocks };
     return (struct head_usage) { true, m->needed, m->snapshot, m->garbage, m->stubborn, m->changed, m->unordered, m->releases, m->rested,
-                                 m->budget };
+                                 m->budget, .leftovers_from = m->leftovers_from, .wants_checkpoint = m->wants_checkpoint };
 }
 
 static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m)
@@ -158,6 +160,8 @@ static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m
     m->changed = usage->changed;
     m->unordered = usage->unordered;
     m->releases = usage->releases;
+    m->leftovers_from = usage->leftovers_from;
+    m->wants_checkpoint = usage->wants_checkpoint;
     m->rested = usage->rested;
     m->budget = usage->budget;
     return usage->measured ? m : NULL;
@@ -176,6 +180,8 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     h.rewrite_below = m->rewrite_below;
     h.usage = usage_in(m->usage, &h.view);
     h.releases = m->releases;
+    h.retained_known = m->retained_known && m->n_retained == m->n_snapshots;
+    h.released = m->released;
     h.bundles = m->bundles;
     h.shown_seq = m->shown_seq;
     h.written_seq = m->written_seq;
@@ -197,8 +203,11 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
         return -E_CORRUPT;
     if (m->n_snapshots) {
         h.snapshots = malloc(m->n_snapshots * sizeof *h.snapshots);
-        if (!h.snapshots)
-            return -ENOMEM;
+        h.retained = calloc(m->n_snapshots, sizeof *h.retained);
+        if (!h.snapshots || !h.retained)
+            rc = -ENOMEM;
+        else if (h.retained_known)
+            memcpy(h.retained, m->retained, m->n_snapshots * sizeof *h.retained);
         for (size_t i = 0; i < m->n_snapshots && rc == 0; i++)
             rc = id_in(m->snapshots[i], &h.snapshots[h.snapshot_count++]);
     }
@@ -236,6 +245,10 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->rewrite_below = h->rewrite_below;
     m->usage = usage_out(&h->usage, &usage);
     m->releases = h->releases;
+    m->retained_known = h->retained_known;
+    m->retained = h->retained;
+    m->n_retained = h->retained_known ? h->snapshot_count : 0;
+    m->released = h->released;
     m->bundles = h->bundles;
     m->written_seq = h->written_seq;
     m->shown_seq = h->journals ? h->shown_seq : 0;
@@ -361,7 +374,7 @@ WAITS int disk_head_change(struct disk_service *s, const struct shard *shard, he
     if (rc == 0 && ret_head) {
         head_done(ret_head);
         *ret_head = u.head;
-        u.head.snapshots = NULL;
+        u.head = (struct head) { 0 };
     }
     head_done(&u.head);
     return rc;

@@ -67,11 +67,22 @@ WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_in
     return 0;
 }
 
+static bool names_own_group(const struct passage *index, struct slice records)
+{
+    struct bytes_reader reader;
+    struct record       r;
+
+    bytes_reader_init(&reader, records);
+    return record_next(&reader, &r) == 1 && r.kind == RECORD_GROUP && r.group.number == index->segment / GROUP_SEGMENTS;
+}
+
 WAITS static int index_apply(struct disk *disk, const struct passage *p, struct slice records, struct error *err)
 {
     struct segment_about about = { .number = p->segment, .blocks = p->blocks, .packed = p->packed, .k = p->k };
     int                  rc = disk_apply(disk, records, p->seq);
 
+    if (rc == 0 && disk->table.lender && !names_own_group(p, records))   /* Only the view's own table tells whether it needs repair. */
+        rc = -E_CORRUPT;
     if (rc == 0 && !table_group(&disk->table, p->segment / GROUP_SEGMENTS))
         rc = group_recover(disk, p, err);
     if (rc == 0)
@@ -102,7 +113,7 @@ WAITS static int table_load(struct disk *disk, struct slice pages, struct error 
 {
     int rc = 0;
 
-    for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {
+    for (size_t at = 0; at < pages.size && rc == 0 && !disk->table.lender; at += PASSAGE_BYTES) {
         struct passage p;
         struct buf    *buf;
 
@@ -282,6 +293,7 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     if (rc == 0) {
         disk->seq = seq;
         disk->usage.unordered += about.blocks;
+        clean_note_replayed(disk, about.records);
         counter_inc(disk_batches_replayed);
     }
     return rc;
@@ -439,8 +451,7 @@ WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error 
     disk->written_seq = disk->head.written_seq;
     if (disk->head.bundles)
         s->first->bundles_allowed = true;
-    /* A writer that died leaves blocks and names that it has not counted. */
-    disk->usage.releases -= take.recovers && disk->usage.releases == disk->head.releases;
+    release_start(disk, take.recovers);
     rc = start_writing(disk, take.recovers, err);
     if (rc == 0 && disk->written_seq > disk->seq)
         disk->written_seq = disk->seq;

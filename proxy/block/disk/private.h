@@ -67,6 +67,8 @@ struct head_usage {
     uint64_t needed, snapshot, garbage, stubborn, changed, unordered, releases;
     bool     rested;
     int64_t  budget;                              /* See wear.c. */
+    uint64_t leftovers_from;
+    bool     wants_checkpoint;
 };
 struct head {
     uint64_t        epoch, change;
@@ -81,10 +83,13 @@ struct head {
     struct disk_id  parent, parent_snapshot;
     struct disk_id *snapshots;                    /* malloc()ed. */
     uint32_t        snapshot_count;
+    uint64_t       *retained;                     /* For each snapshot, or NULL in a copy; malloc()ed. See retained.h. */
+    uint64_t        released;
+    bool            retained_known;
     uint64_t        rewrite_below;                /* See group_outdated(). */
     struct disk_wrapped_key key;
     struct head_usage usage;
-    uint64_t        releases;                     /* One more whenever a snapshot or a clone may need less. */
+    uint64_t        releases;                     /* One more whenever an unknown amount may have become garbage. */
     bool            bundles;
     uint64_t        written_seq;                  /* See follow.c. */
     uint64_t        shown_seq;                    /* Not 0: where a recovery from these journals ends. See open.c. */
@@ -190,6 +195,7 @@ struct cleaner {
     int64_t  changed_at;                          /* A client's last write or discard; 0: none since the disk was opened. */
     bool     resting;                             /* The last period was calm, and so is this one. */
     bool     round_rests;                         /* That was so when this round began. */
+    bool     scanning;                            /* The round frees nothing at the moment. */
     bool     all_scanned;                         /* The round has no further scan to make. */
     bool     looking;                             /* For deleted snapshots. */
     bool     release_postponed;                   /* A checkpoint met a round. */
@@ -308,6 +314,7 @@ struct disk {
     uint64_t             moving_segment;          /* The last one that blocks were moved into, while batches may come to name it. */
     bool                 wanted;                  /* Somebody looked for it while it closes: it should hurry. */
     struct pins         *pins;                    /* Segments that snapshots need, as far as they were looked at. */
+    uint64_t             pinned_below;            /* No snapshot has this group or a later one. */
     bool                 swept;                   /* Names that earlier writers have left are gone, ... */
     uint8_t              swept_to[GROUP_ROW_BYTES];   /* ... or those up to this row; zeros: none. */
     struct stream        streams[STREAMS_MAX];    /* Reads that follow each other. */
@@ -414,8 +421,10 @@ void disk_task_kept_ends(struct disk *disk);
  * further; its result is returned. */
 WAITS int disk_inspect(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
                        int (*look)(void *ctx, struct disk *view, int code), void *ctx);
-/* The same for one view of a disk with that head, without journals. 'look' is called only if the view was loaded. */
+/* The same for one view of a disk with that head, without journals. 'look' is called only if the view was loaded.
+ * With a 'lender' (see struct table), the view's own table is not read, and -E_CORRUPT may mean that the lender lacks a segment. */
 WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, const struct head *head, const struct view *view,
+                            const struct table *lender,
                             int (*look)(void *ctx, struct disk *view, struct error *err), void *ctx, struct error *err);
 /* As a writer whom the head does not name and whom nobody shares, so that it is in nobody's way. A deleted disk is opened without a view.
  * -EBUSY: the disk is not in that epoch. */
@@ -635,9 +644,12 @@ uint32_t  pressure_scribe_bytes(const struct disk_service *s);   /* Of a segment
 WAITS int disk_release_segments(struct disk *disk, struct error *err);   /* After a checkpoint; its lock and the clean lock are held. */
 WAITS int group_drop_segments(struct disk *disk, const struct group *group, uint64_t segments, struct error *err);   /* Names, then blobs. */
 int       pins_add_view(struct disk *disk, const struct disk *view, const struct disk_id *snapshot);   /* -ENOMEM. */
+void      pins_drop_deleted(struct disk *disk);
 void      pins_free(struct disk *disk);
 void      pins_forget(struct disk *disk, const struct disk_id *snapshot);   /* It is made, perhaps anew. */
 uint64_t  pinned(const struct disk *disk, uint64_t group);    /* Bits of segments that snapshots need. */
+WAITS int pins_update(struct disk *disk, struct error *err);  /* Loads every snapshot, for pinned(). */
+void      release_start(struct disk *disk, bool recovers);    /* A writer has loaded its view. */
 
 /* --- clean.c --- */
 bool       clean_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage, bool resting);
@@ -653,6 +665,7 @@ bool       clean_has_freed_enough(const struct disk *disk);
 void       clean_note_scanned(struct disk *disk, bool all);
 void       clean_note_freed(struct disk *disk, uint64_t blocks);
 void       clean_note_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
+void       clean_note_replayed(struct disk *disk, struct slice records);
 WAITS int  clean_throttle(struct disk *disk, uint32_t blocks);
 
 /* --- wear.c --- */
@@ -728,6 +741,9 @@ struct snapshot_state {
 WAITS int snapshot_state_read(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
                               struct snapshot_state *ret_state, struct error *err);
 WAITS int head_note_release(struct disk_service *s, const struct shard *shard, int64_t deadline, struct error *err);
+/* The snapshot's row says that it is deleted, and the head keeps naming it. */
+WAITS int head_note_snapshot_deleted(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, int64_t deadline,
+                                     struct error *err);
 WAITS int child_add(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,
                     int64_t deadline, struct error *err);
 WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, const struct disk_id *snapshot, const struct disk_id *child,

@@ -34,6 +34,7 @@ struct victims {
     struct victim *victim; /* Those of a group are together. */
     struct victim **cheapest;
     uint32_t count;
+    uint64_t estimated_needed, estimated_garbage; /* In the blobs that the scan left out. */
 };
 
 /* --- What there is. --- */
@@ -48,6 +49,31 @@ static void limit_to_kept(struct scan_segment *s, const struct bundle_entry *ent
 {
     for (uint32_t i = 0; s->needed && i < (s->blocks + 7U) / 8; i++)
         s->needed[i] &= i < entry->kept_bytes ? entry->kept[i] : 0;
+}
+
+static uint32_t garbage_of(const struct victim *v)
+{
+    return v->stored > v->needed ? v->stored - v->needed : 0;
+}
+
+/* Blobs that were not marked are no victims. */
+static void remove_estimated(struct victims *v, uint32_t first)
+{
+    uint32_t kept = first;
+
+    for (uint32_t i = first; i < v->count; i++) {
+        struct victim *next = &v->victim[i];
+
+        if (!(next->segments & next->group->estimated)) {
+            v->victim[kept++] = *next;
+            continue;
+        }
+        for (uint64_t left = next->segments; left; left &= left - 1)
+            next->needed += scan_estimate_needed(&next->group->segment[__builtin_ctzll(left)]);
+        v->estimated_needed += next->needed;
+        v->estimated_garbage += garbage_of(next);
+    }
+    v->count = kept;
 }
 
 static void add_group(struct victims *v, struct scan_group *g)
@@ -71,6 +97,7 @@ static void add_group(struct victims *v, struct scan_group *g)
                 (struct victim){.group = g, .segments = bit, .stored = s->blocks, .needed = scan_needed(s)};
         }
     }
+    remove_estimated(v, (uint32_t)(bundle - v->victim));
 }
 
 static int by_cost(const void *a, const void *b)
@@ -90,7 +117,8 @@ static int victims_list(struct victims *v, const struct scan *scan)
     for (uint32_t i = 0; i < scan->count; i++)
         most +=
             __builtin_popcountll(scan->group[i]->complete) + (scan->group[i]->bundles ? GROUP_SEGMENTS : 0);
-    *v = (struct victims){calloc(most, sizeof *v->victim), calloc(most, sizeof *v->cheapest), 0};
+    *v = (struct victims){.victim = calloc(most, sizeof *v->victim),
+                          .cheapest = calloc(most, sizeof *v->cheapest)};
     if (!v->victim || !v->cheapest)
         return -ENOMEM;
     for (uint32_t i = 0; i < scan->count; i++)
@@ -102,11 +130,6 @@ static int victims_list(struct victims *v, const struct scan *scan)
     }
     qsort(v->cheapest, v->count, sizeof *v->cheapest, by_cost);
     return 0;
-}
-
-static uint32_t garbage_of(const struct victim *v)
-{
-    return v->stored > v->needed ? v->stored - v->needed : 0;
 }
 
 static uint16_t policy_of(const struct scan_group *g)
@@ -282,6 +305,9 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
     own = table_group(&disk->table, bundle_key_group(&g->key));
     if (own && g->named && own->about.epoch == g->about.epoch)
         own->dropped |= step->originals;
+    for (uint32_t slot = 0; own && own->about.epoch == disk->head.epoch && slot < GROUP_SEGMENTS; slot++)
+        if (!step->plan.keep[slot])
+            own->unneeded |= step->plan.segments & UINT64_C(1) << slot;
 
     /* The copies made while the drives free their originals have to fit, so a step lasts at least this long. */
     int64_t room = (int64_t)(working_room(disk) / FREEING_ROOM_PART);
@@ -332,12 +358,30 @@ WAITS static int run_steps(struct disk *disk, struct victims *v, struct error *e
     return failure;
 }
 
+int reclaim_leftovers(struct scan *scan, struct error *err)
+{
+    int rc = 0;
+
+    assert(scan->kind == SCAN_LEFTOVERS);
+    for (uint32_t i = 0; i < scan->count && rc == 0; i++) {
+        struct scan_group *g = scan->group[i];
+        uint64_t unneeded = 0;
+
+        for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
+            unneeded |= (uint64_t)!g->segment[slot].needed << slot;
+        rc = clean_interrupted(scan->disk) ? -ECANCELED
+                                           : drop_originals(scan->disk, g, unneeded & g->complete, err);
+    }
+    return rc;
+}
+
 int reclaim_blocks(struct scan *scan, struct head_usage *io_sum, struct error *err)
 {
     struct disk *disk = scan->disk;
-    uint64_t needed = 0, garbage = 0;
     struct victims v;
     int rc = victims_list(&v, scan);
+    uint64_t needed = v.estimated_needed, garbage = v.estimated_garbage;
+    uint64_t own = scan->own_blocks + v.estimated_needed;
 
     for (uint32_t i = 0; i < v.count; i++) {
         needed += v.victim[i].needed;
@@ -348,7 +392,7 @@ int reclaim_blocks(struct scan *scan, struct head_usage *io_sum, struct error *e
         uint64_t target = clean_target(disk, needed) - (scan->next_group ? clean_target(disk, 0) : 0);
 
         io_sum->needed += needed;
-        io_sum->snapshot += needed > scan->own_blocks ? needed - scan->own_blocks : 0;
+        io_sum->snapshot += needed > own ? needed - own : 0;
         io_sum->garbage += garbage;
         clean_note_scanned(disk, scan->next_group == 0);
         io_sum->stubborn += choose(disk, &v, garbage, target);

@@ -1,7 +1,8 @@
 /* proxy/block/disk/release.c - segments that nobody needs any more go.
  *
  * After a checkpoint has taken effect, a settled segment without a live block is dead: neither the head nor anything that comes after
- * it names it. It may be needed by a snapshot, which tells by its own table. Its blob is deleted, then its name; who dies in between leaves a
+ * it names it. A segment that is older than a snapshot is left to the cleaner, so that no snapshot has to be loaded.
+ * A dead segment's blob is deleted, then its name; who dies in between leaves a
  * name without a blob. */
 #include <stdlib.h>
 
@@ -11,7 +12,7 @@
 
 COUNTER(disk_segments_released, "Segments of virtual disks deleted because nothing needs them.");
 
-enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 2 * 1024 * 1024, SWEEP_ROWS = 200 };
+enum { DELETES_AT_ONCE = 16, ARENA_BYTES = 2 * 1024 * 1024, SWEEP_ROWS = 200, RECENT_GROUPS = 2 };
 /* A close loads so many snapshots and releases in so many groups at most. The cleaner or a later checkpoint does the rest. */
 enum { CLOSE_SNAPSHOTS_MAX = 2, CLOSE_GROUPS_MAX = 8 };
 
@@ -123,11 +124,9 @@ WAITS static int pins_load(struct disk *disk, const struct disk_id *snapshot, st
     return rc == 0 ? 0 : error_set(err, rc, "no memory for a snapshot's segments");
 }
 
-/* Knows all snapshots of now, and forgets those that are gone. */
-WAITS static int pins_update(struct disk *disk, struct error *err)
+void pins_drop_deleted(struct disk *disk)
 {
     struct pins **at = &disk->pins, *p;
-    int           rc = 0;
 
     while ((p = *at) != NULL)
         if (snapshot_at(&disk->head, &p->snapshot) < 0) {
@@ -136,6 +135,13 @@ WAITS static int pins_update(struct disk *disk, struct error *err)
         } else {
             at = &p->next;
         }
+}
+
+WAITS int pins_update(struct disk *disk, struct error *err)
+{
+    int rc = 0;
+
+    pins_drop_deleted(disk);
     for (bool waited = true; waited && rc == 0;) {   /* The list may change during a load, so the last pass makes none. */
         waited = false;
         for (uint32_t i = 0; i < disk->head.snapshot_count && rc == 0; i++) {
@@ -167,11 +173,24 @@ uint64_t pinned(const struct disk *disk, uint64_t group)
 
 /* --- What is dead. --- */
 
+/* Without bundles no scan is made, and each snapshot has to tell by its own table. */
+static bool needs_pins(const struct disk *disk)
+{
+    return !disk->service->first->bundles_allowed;
+}
+
+static uint64_t maybe_pinned(const struct disk *disk, uint64_t group)
+{
+    if (needs_pins(disk))
+        return pinned(disk, group);
+    return disk->head.snapshot_count && group < disk->pinned_below ? UINT64_MAX : 0;
+}
+
 static uint64_t dead(const struct disk *disk, const struct group *g)
 {
     uint64_t bits = g->summary.unused & ~g->base;
 
-    return bits && !mutant(MUTANT_DISK_RELEASE_EARLY) ? bits & ~pinned(disk, g->about.number) : bits;
+    return bits && !mutant(MUTANT_DISK_RELEASE_EARLY) ? bits & ~maybe_pinned(disk, g->about.number) : bits;
 }
 
 struct deletion {
@@ -279,7 +298,7 @@ WAITS static int give_back(struct disk *disk, const struct group *g, uint64_t go
 /* What of a group is needed once 'gone' are gone. */
 static uint64_t kept(const struct disk *disk, const struct group *g, uint64_t gone)
 {
-    uint64_t keep = pinned(disk, g->about.number);
+    uint64_t keep = maybe_pinned(disk, g->about.number);
 
     if (g->about.epoch == disk->head.epoch)   /* Some may just be written. */
         return ~(g->gone | gone);
@@ -301,7 +320,7 @@ WAITS static int sweep_group(struct disk *disk, const Rs__RowValue *value, struc
         return 0;
     if (!g || g->about.epoch != unknown.about.epoch)
         g = &unknown;
-    keep = g == &unknown ? pinned(disk, g->about.number) : kept(disk, g, 0);
+    keep = g == &unknown ? maybe_pinned(disk, g->about.number) : kept(disk, g, 0);
     gone = names & ~keep;
     return gone ? give_back(disk, g, gone, names & keep, err) : 0;
 }
@@ -335,6 +354,20 @@ WAITS static int sweep(struct disk *disk, struct error *err)
 
 /* --- All of it. --- */
 
+/* An earlier writer's unfinished segments were begun after its last checkpoint, or shortly before. Scans find any others. */
+void release_start(struct disk *disk, bool recovers)
+{
+    uint64_t checkpoint = disk->head.view.checkpoint.segment / GROUP_SEGMENTS;
+    uint64_t recent = checkpoint > RECENT_GROUPS ? checkpoint - RECENT_GROUPS : 1;
+
+    disk->pinned_below = disk->next_group;
+    if (needs_pins(disk))
+        return;
+    group_row(&(struct group_about) { .number = recent }, disk->swept_to);
+    if (recovers && (disk->usage.leftovers_from == 0 || disk->usage.leftovers_from > recent))
+        disk->usage.leftovers_from = recent;
+}
+
 WAITS int disk_release_segments(struct disk *disk, struct error *err)
 {
     struct table *t = &disk->table;
@@ -342,13 +375,16 @@ WAITS int disk_release_segments(struct disk *disk, struct error *err)
 
     if (holds_need_segments(disk))
         return 0;
-    rc = pins_update(disk, err);
+    rc = needs_pins(disk) ? pins_update(disk, err) : 0;
     if (rc == 0)
         rc = readers_wait(disk);
     for (uint32_t i = 0, released = 0; i < t->count && rc == 0; i++) {
         struct group *g = t->group[i];
         uint64_t      bits = g->about.number >= disk->head.own_group ? dead(disk, g) : 0;
+        uint64_t      cleaned = g->unneeded & g->summary.unused & ~g->base & ~bits;
 
+        if (cleaned)
+            group_remove(g, cleaned);
         if (bits == 0)
             continue;
         rc = disk->stopping && released++ >= CLOSE_GROUPS_MAX ? -ECANCELED : give_back(disk, g, bits, kept(disk, g, bits), err);

@@ -33,6 +33,19 @@ struct scan_group *scan_find(const struct scan *scan, const struct bundle_key *k
     return at < scan->count && memcmp(&scan->group[at]->key, key, sizeof *key) == 0 ? scan->group[at] : NULL;
 }
 
+struct scan_group *scan_find_group(const struct scan *scan, const struct group *group)
+{
+    if (!group)
+        return NULL;
+    struct bundle_key key = bundle_key_of(group->about.number * GROUP_SEGMENTS, group->about.blob);
+    return scan_find(scan, &key);
+}
+
+bool scan_is_interrupted(const struct scan *scan)
+{
+    return scan->disk->stopping || scan->disk->failed || scan->disk->service->stopping;
+}
+
 static struct scan_group *group_add(struct scan *scan, const struct bundle_key *key)
 {
     struct scan_group *g = scan_find(scan, key);
@@ -71,6 +84,7 @@ void scan_done(struct scan *scan)
     for (uint32_t i = 0; i < scan->count; i++)
         group_free(scan->group[i]);
     free(scan->group);
+    free(scan->reach.leaves);
     *scan = (struct scan){0};
 }
 
@@ -119,8 +133,8 @@ static int take_bundle_row(struct scan *scan, const struct row_entry *row, uint6
     return rc;
 }
 
-/* Takes the rows from that group on, up to scan->next_group, which it lowers when memory runs out. */
-WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_group,
+/* Takes the rows from scan->first_group up to scan->next_group, which it lowers when memory runs out. */
+WAITS static int list(struct scan *scan, struct slice prefix,
                       int (*take)(struct scan *scan, const struct row_entry *row, uint64_t *io_bytes),
                       struct error *err)
 {
@@ -134,7 +148,7 @@ WAITS static int list(struct scan *scan, struct slice prefix, uint64_t first_gro
     int rc = 0;
 
     memcpy(from, prefix.data, prefix.size);
-    put_u64be(from + prefix.size, first_group);
+    put_u64be(from + prefix.size, scan->first_group);
     arena_init(&arena, ARENA_BYTES);
     while (rc == 0 && page.more) {
         if (scan->disk->stopping) {
@@ -190,8 +204,9 @@ static bool is_complete(const struct disk *disk, const struct scan_group *g, con
     return s->leaf != SEGMENT_MAP && number != disk->moving_segment;
 }
 
-static void judge_group(const struct disk *disk, struct scan_group *g)
+static void judge_group(const struct scan *scan, struct scan_group *g)
 {
+    const struct disk *disk = scan->disk;
     uint64_t number = bundle_key_group(&g->key);
     struct group *own = table_group(&disk->table, number);
 
@@ -204,27 +219,58 @@ static void judge_group(const struct disk *disk, struct scan_group *g)
         const struct segment *s = own ? &own->segment[slot] : &(struct segment){0};
         bool bundled = g->bundles && g->bundles->entry[slot].kept, named = g->named >> slot & 1;
 
-        g->segment[slot] = (struct scan_segment){.blocks = s->blocks, .packed = s->packed, .k = s->k};
+        g->segment[slot] =
+            (struct scan_segment){.blocks = s->blocks,
+                                  .packed = s->packed,
+                                  .live = s->live,
+                                  .k = s->k,
+                                  .leaf = s->state == SEGMENT_NONE ? SEGMENT_INDEXED : s->leaf};
+        g->in_tree |= (uint64_t)(s->live > 0) << slot;
+        if (scan->kind == SCAN_LEFTOVERS && (bundled || s->state != SEGMENT_NONE))
+            continue;
         if (bundled || (named && is_complete(disk, g, own, slot)))
             g->complete |= UINT64_C(1) << slot;
     }
 }
 
-int scan_run(struct scan *scan, struct disk *disk, uint64_t first_group, struct error *err)
+/* Lets the table forget the segments that earlier writers have freed. */
+static void note_unneeded(const struct scan *scan)
 {
+    const struct disk *disk = scan->disk;
+    uint64_t end = scan->next_group ? scan->next_group : UINT64_MAX;
+
+    for (uint32_t i = 0; i < disk->table.count; i++) {
+        struct group *own = disk->table.group[i];
+        uint64_t number = own->about.number;
+
+        if (number < scan->first_group || number < disk->head.own_group || number >= end ||
+            own->about.epoch == disk->head.epoch)
+            continue;
+        const struct scan_group *g = scan_find_group(scan, own);
+        own->unneeded = g ? ~(g->named | g->complete) : UINT64_MAX;
+    }
+}
+
+int scan_run(struct scan *scan, struct error *err)
+{
+    const struct disk *disk = scan->disk;
+
     assert(disk->clean_lock.available == 0);
-    *scan = (struct scan){.disk = disk};
     /* A bundle row is written before the group's row drops the names, so this order misses no segment. */
-    int rc = list(scan, SLICE("\0bs"), first_group, take_group_row, err);
+    int rc = list(scan, SLICE("\0bs"), take_group_row, err);
     if (rc == 0)
-        rc = list(scan, BUNDLE_ROW_PREFIX, first_group, take_bundle_row, err);
+        rc = list(scan, BUNDLE_ROW_PREFIX, take_bundle_row, err);
     if (rc)
         return rc == -E_FENCED ? -E_UNAVAILABLE : rc;
     while (scan->next_group && scan->count > 0 &&
            bundle_key_group(&scan->group[scan->count - 1]->key) >= scan->next_group)
         group_free(scan->group[--scan->count]);
     for (uint32_t i = 0; i < scan->count; i++)
-        judge_group(disk, scan->group[i]);
-    counter_inc(disk_scans);
-    return scan_mark(scan, err);
+        judge_group(scan, scan->group[i]);
+    if (scan->kind == SCAN_GARBAGE) {
+        counter_inc(disk_scans);
+        note_unneeded(scan);
+    }
+    rc = scan_plan(scan, err);
+    return rc ? rc : scan_mark(scan, err);
 }

@@ -2,13 +2,22 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/counter.h"
+#include "base/mutant.h"
 #include "proxy/block/disk/scan.h"
 #include "storage/device/mutant.h"
 
+COUNTER(disk_nodes_scanned, "Nodes of disk maps that the cleaner's scans read or found in memory.");
+
 enum {
     SLICE_NS = 300 * 1000,
-    CLONE_DEPTH_MAX = 8, /* Below so many deleted snapshots, the next one counts as needed whole. */
-    SEEN_SLOTS = 256 * 1024
+    CLONE_DEPTH_MAX = 8 /* Below so many deleted snapshots, the next one counts as needed whole. */
+};
+
+/* The latest nodes below one root whose blocks are all marked. Neighbouring views share most nodes. */
+struct seen_root {
+    uint64_t ref;
+    uint64_t leaf[NODE_SPOTS];
 };
 
 struct marker {
@@ -18,9 +27,14 @@ struct marker {
     int64_t since; /* The loop was given to others. */
     uint64_t last_number;
     struct scan_segment *last; /* Of 'last_number', in this view; NULL: it is not the scan's. */
-    uint64_t *seen;            /* Leaves whose blocks are all marked. A collision only costs a second walk. */
-    uint64_t place[NODE_SPOTS];
-    uint32_t sum[NODE_SPOTS];
+    uint64_t marked;           /* Blocks. */
+    bool has_packed;           /* Locations in compressed segments await mark_compressed(). */
+    struct seen_root **seen;   /* By root. A missing one only costs a second walk. */
+    uint32_t seen_count;
+    uint64_t
+        shared_below; /* From this group on, a reference means different nodes in this view and the disk. */
+    uint64_t inner[NODE_SPOTS], place[NODE_SPOTS];
+    uint32_t inner_sum[NODE_SPOTS], sum[NODE_SPOTS];
 };
 
 static uint32_t bytes_for(uint32_t bits)
@@ -42,28 +56,35 @@ static int select_segment(struct marker *m, uint64_t number)
     m->last = NULL;
     if (!group)
         return -E_CORRUPT;
-    struct bundle_key key = bundle_key_of(number - slot, group->about.blob);
-    struct scan_group *g = scan_find(m->scan, &key);
-    if (!g || !(g->complete >> slot & 1))
+    struct scan_group *g = scan_find_group(m->scan, group);
+    if (!g || !(scan_marked_segments(g) >> slot & 1))
         return 0;
     const struct segment *known = &group->segment[slot];
     struct scan_segment *s = &g->segment[slot];
     if (!s->needed) {
         if (known->state == SEGMENT_NONE)
             return -E_CORRUPT;
-        *s = (struct scan_segment){calloc(1, bytes_for(known->blocks) + bytes_for(known->packed)),
-                                   known->blocks, known->packed, known->k};
+        *s = (struct scan_segment){.needed = calloc(1, bytes_for(known->blocks) + bytes_for(known->packed)),
+                                   .blocks = known->blocks,
+                                   .packed = known->packed,
+                                   .k = known->k};
     }
     m->last = s;
     return s->needed ? 0 : -ENOMEM;
 }
 
-static int set_bytes(struct scan_segment *s, uint64_t from, uint64_t to)
+static void set_block(struct marker *m, struct scan_segment *s, uint32_t block)
+{
+    m->marked += !bit_get(s->needed, block);
+    bit_set(s->needed, block);
+}
+
+static int set_bytes(struct marker *m, struct scan_segment *s, uint64_t from, uint64_t to)
 {
     if (to > (uint64_t)s->blocks * BLOCK_BYTES)
         return -E_CORRUPT;
     for (uint64_t block = from / BLOCK_BYTES; block * BLOCK_BYTES < to; block++)
-        bit_set(s->needed, (uint32_t)block);
+        set_block(m, s, (uint32_t)block);
     return 0;
 }
 
@@ -71,7 +92,7 @@ static int mark_bytes(struct marker *m, uint64_t segment, uint32_t offset, uint3
 {
     int rc = select_segment(m, segment);
 
-    return rc || !m->last ? rc : set_bytes(m->last, offset, (uint64_t)offset + size);
+    return rc || !m->last ? rc : set_bytes(m, m->last, offset, (uint64_t)offset + size);
 }
 
 static int mark_node(struct marker *m, uint64_t ref)
@@ -89,47 +110,143 @@ static int mark_place(struct marker *m, uint64_t place)
         return rc;
     if (place_block(place) >= (s->packed ? s->packed : s->blocks))
         return -E_CORRUPT;
-    bit_set(s->packed ? s->needed + bytes_for(s->blocks) : s->needed, place_block(place));
+    m->has_packed = m->has_packed || s->packed;
+    if (s->packed)
+        bit_set(s->needed + bytes_for(s->blocks), place_block(place));
+    else
+        set_block(m, s, place_block(place));
     return 0;
 }
 
 /* --- One view. --- */
 
-static bool interrupted(const struct marker *m)
+bool scan_fill_changes(const struct map *map, uint64_t leaf, uint64_t *places, uint32_t *sums)
 {
-    return m->scan->disk->stopping || m->scan->disk->failed || m->scan->disk->service->stopping;
+    for (uint32_t i = 0; i < NODE_SPOTS; i++)
+        places[i] = PLACE_UNKNOWN;
+    return delta_fill(&map->now, leaf, 0, NODE_SPOTS, places, sums) ||
+           delta_fill(&map->frozen, leaf, 0, NODE_SPOTS, places, sums);
 }
 
-/* A reference means different leaves in the disks of a family, so only the scanned disk's own leaves count. */
-static bool seen_before(struct marker *m, uint64_t leaf, uint64_t ref)
+/* Fills the places that are PLACE_UNKNOWN. */
+WAITS static int fill_from_node(struct disk *view, uint64_t ref, uint32_t sum, uint64_t number, bool leaf,
+                                uint64_t *places, uint32_t *sums, struct error *err)
+{
+    struct node *node;
+    int rc = nodes_get(view, ref, sum, number, leaf, &node, err);
+
+    if (rc)
+        return rc;
+    counter_inc(disk_nodes_scanned);
+    node_fill(&node->view, 0, NODE_SPOTS, places, sums);
+    nodes_put(view->service->nodes, node);
+    return 0;
+}
+
+int scan_read_node(struct disk *view, uint64_t ref, uint32_t sum, uint64_t number, bool leaf,
+                   uint64_t *places, uint32_t *sums, struct error *err)
+{
+    for (uint32_t i = 0; i < NODE_SPOTS; i++)
+        places[i] = PLACE_UNKNOWN;
+    return fill_from_node(view, ref, sum, number, leaf, places, sums, err);
+}
+
+static void forget_seen(struct marker *m)
+{
+    for (uint32_t root = 0; root < m->seen_count; root++) {
+        free(m->seen[root]);
+        m->seen[root] = NULL;
+    }
+}
+
+/* NULL: this node is not remembered. */
+static struct seen_root *find_seen(struct marker *m, uint32_t root, uint64_t ref)
+{
+    if (root >= m->seen_count || !place_stored(ref) ||
+        node_ref_segment(ref) / GROUP_SEGMENTS >= m->shared_below)
+        return NULL;
+    if (!m->seen[root])
+        m->seen[root] = calloc(1, sizeof **m->seen);
+    return m->seen[root];
+}
+
+static bool reaches_leaf(const struct marker *m, uint64_t leaf, uint64_t ref)
+{
+    const struct scan_reach *reach = &m->scan->reach;
+    uint64_t segment = node_ref_segment(ref);
+
+    if (!place_stored(ref) || segment < reach->inner_from)
+        return false;
+    if (leaf >= reach->leaf_count || bit_get(reach->leaves, (uint32_t)leaf))
+        return true;
+    return segment >= reach->leaves_from && (m->view->inspected || segment >= reach->own_leaves_from);
+}
+
+/* m->inner and the view's changes must be of the same checkpoint. '*io_whole' becomes false if changes hide a part of
+ * the stored leaf, which another view may show. */
+WAITS static int mark_leaf(struct marker *m, uint64_t leaf, bool *io_whole, struct error *err)
 {
     const struct map *map = &m->view->map;
+    uint32_t spot = leaf % NODE_SPOTS;
+    uint64_t ref = m->inner[spot];
+    struct seen_root *seen = find_seen(m, (uint32_t)(leaf / NODE_SPOTS), ref);
+    bool known = seen && seen->leaf[spot] == ref;
+    int rc = known ? 0 : mark_node(m, ref);
 
-    if (!m->seen || !place_stored(ref) || delta_find(&map->now, leaf) || delta_find(&map->frozen, leaf))
-        return false;
-    const struct group *group = table_group(&m->view->table, node_ref_segment(ref) / GROUP_SEGMENTS);
-    struct bundle_key key = bundle_key_of(group->about.number * GROUP_SEGMENTS, group->about.blob);
-    if (!scan_find(m->scan, &key))
-        return false;
-    uint64_t *slot = &m->seen[(ref * UINT64_C(0x9E3779B97F4A7C15) >> 32) % SEEN_SLOTS];
-    bool seen = *slot == ref;
-    *slot = ref;
-    return seen;
+    if (rc || !m->data)
+        return rc;
+    bool changed = delta_find(&map->now, leaf) || delta_find(&map->frozen, leaf);
+    bool reads = !known && reaches_leaf(m, leaf, ref);
+    if (changed || reads) {
+        if (!scan_fill_changes(map, leaf, m->place, m->sum) && reads)
+            rc = fill_from_node(m->view, ref, m->inner_sum[spot], leaf, true, m->place, m->sum, err);
+        for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++)
+            if (m->place[i] != PLACE_UNKNOWN && place_stored(m->place[i]))
+                rc = mark_place(m, m->place[i]);
+    }
+    if (changed && reads && !named_mutant("disk-scan-hidden-seen"))
+        *io_whole = false;
+    else if (seen && rc == 0)
+        seen->leaf[spot] = ref;
+    return rc;
 }
 
-WAITS static int mark_leaf(struct marker *m, uint64_t leaf, struct error *err)
+WAITS static int give_way(struct marker *m)
 {
-    uint64_t ref;
-    int rc = map_ref(m->view, leaf, true, &ref, err);
+    struct env *env = m->view->service->env;
 
-    if (rc == 0)
-        rc = mark_node(m, ref);
-    if (rc || !m->data || (m->view->inspected && seen_before(m, leaf, ref)))
-        return rc;
-    rc = map_look(m->view, leaf * NODE_SPOTS, NODE_SPOTS, m->place, m->sum, err);
-    for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++)
-        if (place_stored(m->place[i]))
-            rc = mark_place(m, m->place[i]);
+    if (scan_is_interrupted(m->scan))
+        return -ECANCELED;
+    if (env_now(env) - m->since <= SLICE_NS)
+        return 0;
+    int rc = task_yield();
+    m->since = env_now(env);
+    return rc;
+}
+
+/* Marks from leaf '*io_spot' of the root on, until a checkpoint replaces the inner node. */
+WAITS static int mark_inner(struct marker *m, uint32_t root, uint32_t *io_spot, struct error *err)
+{
+    const struct map *map = &m->view->map;
+    uint64_t ref = map->ref[root];
+    bool reached = place_stored(ref) && node_ref_segment(ref) >= m->scan->reach.inner_from;
+    struct seen_root *seen = reached ? find_seen(m, root, ref) : NULL;
+    bool whole = m->data && *io_spot == 0;
+    int rc = 0;
+
+    if (reached && !(seen && seen->ref == ref))
+        rc = scan_read_node(m->view, ref, map->sum[root], root, false, m->inner, m->inner_sum, err);
+    else if (delta_list_leaves(&map->now, root, m->place) || delta_list_leaves(&map->frozen, root, m->place))
+        memset(m->inner, 0, sizeof m->inner);
+    else
+        *io_spot = NODE_SPOTS;
+    while (rc == 0 && *io_spot < NODE_SPOTS && map->ref[root] == ref) {
+        rc = mark_leaf(m, (uint64_t)root * NODE_SPOTS + (*io_spot)++, &whole, err);
+        if (rc == 0)
+            rc = give_way(m);
+    }
+    if (rc == 0 && seen && whole && *io_spot == NODE_SPOTS)
+        seen->ref = ref;
     return rc;
 }
 
@@ -168,12 +285,12 @@ WAITS static int mark_frames(struct marker *m, uint64_t number, struct scan_segm
         rc = nodes_get_frames(m->view, &blob, s->packed, &head, err);
     if (rc)
         return rc;
-    rc = set_bytes(s, 0, head->size);
+    rc = set_bytes(m, s, 0, head->size);
     for (uint32_t block = 0, from, to; block < s->packed && rc == 0; block++) {
         if (!bit_get(places, block))
             continue;
         frames_range(slice_of(head->data, head->size), block, 1, &from, &to);
-        rc = set_bytes(s, from, to);
+        rc = set_bytes(m, s, from, to);
     }
     nodes_put(m->view->service->nodes, head);
     memset(places, 0, bytes_for(s->packed));
@@ -191,14 +308,15 @@ WAITS static int mark_compressed(struct marker *m, struct error *err)
         if (s->needed && s->packed)
             rc = mark_frames(m, bundle_key_group(&g->key) * GROUP_SEGMENTS + i % GROUP_SEGMENTS, s, err);
     }
+    m->has_packed = rc != 0;
     return rc;
 }
 
 /* The scan goes on after a clone has failed, and must not rely on what that walk only began. */
 static void forget_unfinished(struct marker *m)
 {
-    if (m->seen)
-        memset(m->seen, 0, SEEN_SLOTS * sizeof *m->seen);
+    m->scan->clones_unknown = true;
+    forget_seen(m);
     for (uint32_t i = 0; i < m->scan->count * GROUP_SEGMENTS; i++) {
         struct scan_segment *s = &m->scan->group[i / GROUP_SEGMENTS]->segment[i % GROUP_SEGMENTS];
 
@@ -210,28 +328,14 @@ static void forget_unfinished(struct marker *m)
 WAITS static int mark_view(void *ctx, struct disk *view, struct error *err)
 {
     struct marker *m = ctx;
-    struct env *env = view->service->env;
 
     m->view = view;
     m->last_number = 0;
     int rc = mark_roots(m);
-    for (uint64_t leaf = 0; leaf < map_leaves(view->head.view.size) && rc == 0;) {
-        uint64_t hole = map_hole(&view->map, leaf * NODE_SPOTS) / NODE_SPOTS;
-
-        rc = hole ? 0 : mark_leaf(m, leaf, err);
-        leaf += hole ? hole : 1;
-        if (rc == 0 && env_now(env) - m->since > SLICE_NS) {
-            rc = task_yield();
-            m->since = env_now(env);
-        }
-        if (rc == 0 && interrupted(m))
-            rc = -ECANCELED;
-    }
-    if (rc == 0)
-        rc = mark_compressed(m, err);
-    if (rc)
-        forget_unfinished(m);
-    return rc;
+    for (uint32_t root = 0; root < view->map.roots && rc == 0; root++)
+        for (uint32_t spot = 0; spot < NODE_SPOTS && rc == 0;)
+            rc = mark_inner(m, root, &spot, err);
+    return rc || !m->has_packed ? rc : mark_compressed(m, err);
 }
 
 /* --- Snapshots and clones. --- */
@@ -261,7 +365,7 @@ WAITS static int mark_clone_views(struct marker *m, struct family *f, struct err
     m->data = true;
     /* Without its journals the view is an older one, which needs no less of the parent. */
     if (rc == 0 && !f->head.dying)
-        rc = disk_inspect_view(s, &f->id, &f->head, &f->head.view, mark_view, m, err);
+        rc = disk_inspect_view(s, &f->id, &f->head, &f->head.view, NULL, mark_view, m, err);
     if (rc == 0 && f->head.owner)
         rc = disk_ask_owner(s, &f->id, f->head.owner, RS__DISK_ASK__WHAT__QUIESCE, err);
     if (rc == 0 && f->head.owner)
@@ -276,6 +380,8 @@ WAITS static bool mark_clones(struct marker *m, const struct snapshot_state *sna
 {
     int rc = depth < CLONE_DEPTH_MAX ? 0 : -E_LIMIT;
 
+    if (depth == 0)
+        m->shared_below = snapshot->view.next_group;
     for (uint32_t i = 0; i < snapshot->children && rc == 0 && !mutant(MUTANT_DISK_SCAN_CLONES); i++) {
         struct family f = {.id = snapshot->child[i], .depth = depth + 1};
 
@@ -286,7 +392,48 @@ WAITS static bool mark_clones(struct marker *m, const struct snapshot_state *sna
         head_done(&f.head);
         disk_shard_drop(&f.shard);
     }
+    if (depth == 0)
+        m->shared_below = UINT64_MAX;
+    if (rc)
+        forget_unfinished(m);
     return rc == 0;
+}
+
+/* The disk has applied the same checkpoint and indexes, so its table has every segment that the view names. */
+static bool is_prefix_of_disk(const struct disk *disk, const struct view *view)
+{
+    if (view->checkpoint.segment != (disk->bases ? disk->base[disk->bases - 1].segment : 0))
+        return false;
+    for (uint32_t i = 0; i < disk->indexes; i++)
+        if (disk->index[i].segment == view->index.segment)
+            return true;
+    return false;
+}
+
+static bool may_name_marked(const struct scan *scan, const struct view *view)
+{
+    if (view->next_group && view->next_group <= scan->reach.inner_from / GROUP_SEGMENTS)
+        return false;
+    return scan->kind != SCAN_LEFTOVERS || !is_prefix_of_disk(scan->disk, view);
+}
+
+WAITS static int mark_snapshot(struct marker *m, const struct family *f,
+                               const struct snapshot_state *snapshot, struct error *err)
+{
+    struct disk *disk = m->scan->disk;
+    int rc = -E_CORRUPT;
+
+    if (f->depth == 0 && !may_name_marked(m->scan, &snapshot->view))
+        return 0;
+    bool whole = !snapshot->dying || !mark_clones(m, snapshot, f->depth);
+    m->data = whole;
+    /* The disk's table has the segments of its snapshots, unless the disk was reverted to an older one. */
+    if (f->depth == 0 && disk->table.count && m->scan->kind != SCAN_EVERYTHING)
+        rc = disk_inspect_view(disk->service, &f->id, &f->head, &snapshot->view, &disk->table, mark_view, m,
+                               err);
+    if (rc == -E_CORRUPT)
+        rc = disk_inspect_view(disk->service, &f->id, &f->head, &snapshot->view, NULL, mark_view, m, err);
+    return rc;
 }
 
 WAITS static int mark_snapshots(struct marker *m, const struct family *f, struct error *err)
@@ -294,7 +441,8 @@ WAITS static int mark_snapshots(struct marker *m, const struct family *f, struct
     struct disk_service *s = m->scan->disk->service;
     int rc = 0;
 
-    for (uint32_t i = 0; i < f->head.snapshot_count && rc == 0; i++) {
+    for (uint32_t i = f->head.snapshot_count; i-- > 0 && rc == 0;) { /* The newest first; see retained.h. */
+        uint64_t before = m->marked;
         struct snapshot_state snapshot;
 
         rc = snapshot_state_read(s, &f->shard, &f->head.snapshots[i], disk_call_deadline(s), &snapshot, err);
@@ -304,24 +452,17 @@ WAITS static int mark_snapshots(struct marker *m, const struct family *f, struct
         }
         if (rc)
             break;
-        bool whole = !snapshot.dying || !mark_clones(m, &snapshot, f->depth);
-        m->data = whole;
-        rc = disk_inspect_view(s, &f->id, &f->head, &snapshot.view, mark_view, m, err);
+        rc = scan_is_interrupted(m->scan) ? -ECANCELED : mark_snapshot(m, f, &snapshot, err);
+        if (rc == 0 && f->depth == 0 && m->scan->retained)
+            rc = retained_add(
+                m->scan->retained,
+                &(struct retained_charge){f->head.snapshots[i], m->marked - before, !snapshot.dying});
         free(snapshot.child);
     }
     return rc;
 }
 
 /* --- All of them. --- */
-
-static uint64_t count_needed(const struct scan *scan)
-{
-    uint64_t blocks = 0;
-
-    for (uint32_t i = 0; i < scan->count * GROUP_SEGMENTS; i++)
-        blocks += scan_needed(&scan->group[i / GROUP_SEGMENTS]->segment[i % GROUP_SEGMENTS]);
-    return blocks;
-}
 
 WAITS static int mark_all(struct marker *m, struct error *err)
 {
@@ -332,8 +473,8 @@ WAITS static int mark_all(struct marker *m, struct error *err)
     int rc = disk->head.dying ? 0 : mark_view(m, disk, err);
 
     if (rc == 0 && undecided) /* The batches that were replayed may yet be lost. */
-        rc = disk_inspect_view(disk->service, &disk->id, &disk->head, &stored, mark_view, m, err);
-    m->scan->own_blocks = count_needed(m->scan);
+        rc = disk_inspect_view(disk->service, &disk->id, &disk->head, &stored, NULL, mark_view, m, err);
+    m->scan->own_blocks = m->marked;
     if (rc == 0)
         rc = disk_quiesce(disk, err);
     if (rc == 0)
@@ -342,10 +483,8 @@ WAITS static int mark_all(struct marker *m, struct error *err)
         return rc;
     m->scan->releases = f.head.releases;
     m->scan->has_snapshots = f.head.snapshot_count > 0;
-    m->seen = f.head.snapshot_count > 1 ? calloc(SEEN_SLOTS, sizeof *m->seen) : NULL;
     rc = mark_snapshots(m, &f, err);
     head_done(&f.head);
-    free(m->seen);
     /* After a revert, the disk would need a snapshot that may have been deleted since. */
     return rc || !m->scan->has_snapshots ? rc : own_head_refresh(disk, err);
 }
@@ -359,7 +498,16 @@ int scan_mark(struct scan *scan, struct error *err)
     m->scan = scan;
     m->data = true;
     m->since = env_now(scan->disk->service->env);
+    m->shared_below = UINT64_MAX;
+    if (scan->disk->head.snapshot_count && scan->kind != SCAN_EVERYTHING) {
+        uint32_t roots = (uint32_t)(scan->disk->head.view.size / MAP_ROOT_BYTES) + 1;
+
+        m->seen = calloc(roots, sizeof *m->seen);
+        m->seen_count = m->seen ? roots : 0;
+    }
     int rc = mark_all(m, err);
+    forget_seen(m);
+    free(m->seen);
     free(m);
     return rc;
 }

@@ -399,6 +399,7 @@ WAITS int disk_inspect(struct disk_service *s, const struct disk_id *id, const s
 }
 
 WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, const struct head *head, const struct view *view,
+                            const struct table *lender,
                             int (*look)(void *ctx, struct disk *view, struct error *err), void *ctx, struct error *err)
 {
     struct disk *disk;
@@ -408,6 +409,7 @@ WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, co
         return rc;
     disk->read_only = disk->inspected = disk->impatient = true;
     disk->head = (struct head) { .view = *view, .own_group = head->own_group, .cloned = head->cloned, .parent = head->parent };
+    disk->table.lender = lender;
     rc = view_load(disk, view, err);
     if (rc == 0)
         rc = look(ctx, disk, err);
@@ -446,7 +448,7 @@ WAITS static void finish(struct disk *disk)
     if (rc == 0 || (rc == -ENOSPC && !disk->batch_first))
         rc = disk_pack(disk, false);
     if (!disk->background && checkpoint_due(disk))
-        disk->usage.rested = false;   /* Maintenance makes the checkpoint. */
+        disk->usage.wants_checkpoint = true;   /* Maintenance makes the checkpoint. */
     journals = disk->journals;
     bool packed = rc == 0;
     if (packed || rc == -ENOSPC)   /* On full drives the journals keep the rest, until there is room. */

@@ -192,6 +192,11 @@ static int name_snapshot(void *ctx, bool exists, struct head *head, struct error
     if (!more)
         return error_set(err, -ENOMEM, "no memory");
     head->snapshots = more;
+    uint64_t *retained = realloc(head->retained, (head->snapshot_count + 1) * sizeof *retained);
+    if (!retained)
+        return error_set(err, -ENOMEM, "no memory");
+    head->retained = retained;
+    head->retained[head->snapshot_count] = 0;
     head->snapshots[head->snapshot_count++] = *snapshot;
     return 0;
 }
@@ -213,6 +218,8 @@ WAITS static int keep(struct disk *disk, struct hold *h, const struct disk_id *s
     else
         rc = make_row(&making, snapshot, deadline, err);
     pins_forget(disk, snapshot);
+    if (disk->pinned_below < h->view.next_group)
+        disk->pinned_below = h->view.next_group;
     if (rc == 0)
         rc = own_head_update(disk, name_snapshot, (void *)(uintptr_t)snapshot, deadline, err);
     return rc;

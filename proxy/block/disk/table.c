@@ -37,7 +37,10 @@ struct group *table_group(const struct table *t, uint64_t number)
 {
     uint32_t at = group_at(t, number);
 
-    return at < t->count && t->group[at]->about.number == number ? t->group[at] : NULL;
+    if (at < t->count && t->group[at]->about.number == number)
+        return t->group[at];
+    const struct group *lent = t->lender ? table_group(t->lender, number) : NULL;
+    return lent && table_add_group((struct table *)(uintptr_t)t, &lent->about) == 0 ? t->group[at] : NULL;
 }
 
 static int grow(void *array, uint32_t *capacity, uint32_t count, size_t size)
@@ -68,6 +71,9 @@ int table_add_group(struct table *t, const struct group_about *about)
     g = calloc(1, sizeof *g);
     if (!g)
         return -ENOMEM;
+    const struct group *lent = t->lender ? table_group(t->lender, about->number) : NULL;
+    if (lent && memcmp(lent->about.blob, about->blob, BLOB_ID_BYTES) == 0)
+        *g = *lent;
     g->about = *about;
     memmove(t->group + at + 1, t->group + at, (t->count - at) * sizeof(struct group *));
     t->group[at] = g;

@@ -46,6 +46,7 @@ struct group {
     uint64_t           page_next;   /* The same once that checkpoint counts; 0: no change. */
     uint64_t           dropped;  /* Bit per segment whose blob the cleaner has deleted, as far as known. */
     uint64_t           failed;   /* Bit per segment of a checkpoint that no head ever named. */
+    uint64_t           unneeded; /* Bit per segment of which the cleaner has left nothing, not even in a bundle. */
     bool               bundled;  /* It was seen to have a bundle row. */
     struct group_summary summary;
     struct segment     segment[GROUP_SEGMENTS];
@@ -63,6 +64,7 @@ struct table {
     uint32_t       fresh_count, fresh_capacity;
     uint64_t       fresh_blocks;
     uint64_t       pages, pages_dropped;   /* Numbered from 1 since it was read: the last checkpoint has (pages_dropped, pages]. */
+    const struct table *lender;  /* Not NULL: groups are copied from there on first use. Their counts then mean nothing. */
 };
 
 void            table_clear(struct table *table);

@@ -4,7 +4,7 @@
 #include <assert.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/private.h"
+#include "proxy/block/disk/retained.h"
 
 COUNTER(disk_maintenances, "Times that a virtual disk which nobody had open was recovered or cleaned.");
 
@@ -20,7 +20,9 @@ static bool has_work(struct disk_service *s, const struct head *head)
     if (!s->first->bundles_allowed || head->forming || (head->dying && head->snapshot_count == 0))
         return false;
     if (head->journals == 0 && !passage_is(&head->view.index) && !passage_is(&head->view.checkpoint))
-        return head->usage.releases != head->releases; /* It was never written, or reverted to that. */
+        /* It was never written, or reverted to that. */
+        return head->usage.releases != head->releases ||
+               (head->usage.measured && clean_wanted(s, head, &head->usage, true));
     /* Journals that a full cluster could not pack wait for room, or for garbage to free. */
     if (head->journals && (head->owner || space_room_of(s, head->policy).writable))
         return true;
@@ -37,10 +39,11 @@ int disk_usage(struct disk_service *s, const struct disk_id *id, int64_t deadlin
     if (rc)
         return rc;
     rc = disk_head_read(s, &shard, deadline, &head, err);
+    uint64_t released = head.retained_known ? retained_count_released(&head, &head.usage) : 0;
     if (rc == 0)
-        *ret_usage = (struct disk_usage){.needed_bytes = head.usage.needed * BLOCK_BYTES,
-                                         .snapshot_bytes = head.usage.snapshot * BLOCK_BYTES,
-                                         .reclaimable_bytes = head.usage.garbage * BLOCK_BYTES,
+        *ret_usage = (struct disk_usage){.needed_bytes = (head.usage.needed - released) * BLOCK_BYTES,
+                                         .snapshot_bytes = (head.usage.snapshot - released) * BLOCK_BYTES,
+                                         .reclaimable_bytes = (head.usage.garbage + released) * BLOCK_BYTES,
                                          .changed_bytes = head.usage.changed * BLOCK_BYTES,
                                          .policy = disk_policy_current(s, head.policy),
                                          .epoch = head.epoch,

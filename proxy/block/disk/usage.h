@@ -4,7 +4,8 @@
 
 #include "proxy/block/disk/disk.h"
 
-/* Bytes of the disk's own segments, before copies or parity, as of the cleaner's last scan. */
+/* Bytes of the disk's own segments, before copies or parity, as of the cleaner's last scan. What snapshots
+ * that were deleted since may have freed counts as reclaimable. */
 struct disk_usage {
     uint64_t needed_bytes;      /* What the disk, a snapshot or a clone can read. */
     uint64_t snapshot_bytes;    /* Of these, what the disk itself cannot. */

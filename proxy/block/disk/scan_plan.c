@@ -1,0 +1,296 @@
+/* proxy/block/disk/scan_plan.c - chooses the segments that a scan marks, and the parts of the maps that can name them.
+ *
+ * The disk's table counts the live blocks of each segment. A blob that is nearly all live is not worth cleaning, so the
+ * scan leaves it out and takes the count. A wrong count loses no data there: nothing that is left out is freed. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/mutant.h"
+#include "proxy/block/disk/scan.h"
+
+enum {
+    IGNORED_PART = 4,        /* Blobs that are left out may hold this fraction of their allowed garbage. */
+    RATIO_WHOLE = 64 * 1024, /* The denominator of a garbage ratio. */
+    YIELD_LEAVES = 32
+};
+
+/* --- Live blocks. --- */
+
+/* The last checkpoint when the scan began. Its nodes stay readable while the clean lock is held. */
+struct recount {
+    struct scan *scan;
+    uint32_t roots;
+    uint64_t *ref;
+    uint32_t *sum;
+    uint8_t *changed; /* A bit for each leaf. */
+    uint64_t inner[NODE_SPOTS], old[NODE_SPOTS], place[NODE_SPOTS];
+    uint32_t inner_sum[NODE_SPOTS], place_sum[NODE_SPOTS];
+};
+
+static int copy_checkpoint(struct recount *c, const struct map *map)
+{
+    const struct delta *deltas[] = {&map->now, &map->frozen};
+
+    c->roots = map->roots;
+    c->ref = calloc(map->roots + 1, sizeof *c->ref);
+    c->sum = calloc(map->roots + 1, sizeof *c->sum);
+    c->changed = calloc(map->roots + 1, NODE_SPOTS / 8);
+    if (!c->ref || !c->sum || !c->changed)
+        return -ENOMEM;
+    for (uint32_t root = 0; root < map->roots; root++) {
+        for (uint32_t d = 0; d < 2 && place_stored(map->ref[root]); d++)
+            for (uint32_t n = delta_list_leaves(deltas[d], root, c->place); n-- > 0;) {
+                bit_set(c->changed, (uint32_t)c->place[n]);
+                c->ref[root] = map->ref[root];
+            }
+        c->sum[root] = map->sum[root];
+    }
+    return 0;
+}
+
+/* The places of a leaf as they are now, or PLACE_UNKNOWN where they are those of the copied checkpoint. */
+WAITS static int find_changes(struct recount *c, uint64_t leaf, struct error *err)
+{
+    struct disk *disk = c->scan->disk;
+
+    if (disk->map.ref[leaf / NODE_SPOTS] != c->ref[leaf / NODE_SPOTS])
+        return map_look(disk, leaf * NODE_SPOTS, NODE_SPOTS, c->place, c->place_sum, err);
+    (void)scan_fill_changes(&disk->map, leaf, c->place, c->place_sum);
+    return 0;
+}
+
+WAITS static int count_leaf(struct recount *c, uint64_t leaf, struct error *err)
+{
+    struct disk *disk = c->scan->disk;
+    uint32_t spot = leaf % NODE_SPOTS;
+    int rc = scan_read_node(disk, c->inner[spot], c->inner_sum[spot], leaf, true, c->old, c->place_sum, err);
+
+    if (rc == 0)
+        rc = find_changes(c, leaf, err);
+    for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++) {
+        if (!place_stored(c->old[i]) || c->place[i] == PLACE_UNKNOWN || c->place[i] == c->old[i])
+            continue;
+        uint64_t number = place_segment(c->old[i]);
+        struct scan_group *g = scan_find_group(c->scan, table_group(&disk->table, number / GROUP_SEGMENTS));
+
+        if (g && g->segment[number % GROUP_SEGMENTS].live)
+            g->segment[number % GROUP_SEGMENTS].live--;
+    }
+    return rc;
+}
+
+WAITS static int count_root(struct recount *c, uint32_t root, struct error *err)
+{
+    int rc =
+        scan_read_node(c->scan->disk, c->ref[root], c->sum[root], root, false, c->inner, c->inner_sum, err);
+
+    for (uint32_t spot = 0, read = 0; spot < NODE_SPOTS && rc == 0; spot++) {
+        uint32_t leaf = root * NODE_SPOTS + spot;
+
+        if (!bit_get(c->changed, leaf) || !place_stored(c->inner[spot]))
+            continue;
+        rc = scan_is_interrupted(c->scan) ? -ECANCELED : count_leaf(c, leaf, err);
+        if (rc == 0 && ++read % YIELD_LEAVES == 0)
+            rc = task_yield();
+    }
+    return rc;
+}
+
+/* The table's counts are those of the last checkpoint, and full drives have no room for another. */
+WAITS static int subtract_replaced(struct scan *scan, struct error *err)
+{
+    struct recount *c = calloc(1, sizeof *c);
+
+    if (!c)
+        return -ENOMEM;
+    c->scan = scan;
+    int rc = copy_checkpoint(c, &scan->disk->map);
+    for (uint32_t root = 0; root < c->roots && rc == 0; root++)
+        if (place_stored(c->ref[root]))
+            rc = count_root(c, root, err);
+    free(c->ref);
+    free(c->sum);
+    free(c->changed);
+    free(c);
+    return rc;
+}
+
+uint32_t scan_estimate_needed(const struct scan_segment *s)
+{
+    if (s->leaf == SEGMENT_MAP)
+        return (s->live * NODE_UNIT + BLOCK_BYTES - 1) / BLOCK_BYTES;
+    if (!s->packed)
+        return s->live;
+    uint32_t dead = s->packed - s->live;
+    return s->live && dead < s->blocks ? s->blocks - dead : 0;
+}
+
+/* --- What is left out. --- */
+
+/* A segment's own blob, or a bundle. */
+struct planned_blob {
+    uint64_t segments; /* Bits. */
+    uint32_t stored, needed;
+    bool scattered; /* Any younger leaf of the disk's map may name its blocks. */
+    bool has_data;
+};
+
+static bool is_run(const struct scan_segment *s)
+{
+    return s->leaf < SEGMENT_MAP;
+}
+
+/* Takes the first blob's segments off '*io_left'. */
+static struct planned_blob take_blob(const struct scan_group *g, uint64_t *io_left)
+{
+    uint32_t first = (uint32_t)__builtin_ctzll(*io_left);
+    struct planned_blob blob = {.segments = UINT64_C(1) << first, .stored = g->segment[first].blocks};
+
+    if (g->bundles && g->bundles->entry[first].kept) {
+        const struct bundle_entry *entry = g->bundles->entry;
+
+        blob.stored = g->bundles->bundle[entry[first].bundle].size / BLOCK_BYTES;
+        for (uint32_t slot = first; slot < GROUP_SEGMENTS; slot++)
+            blob.segments |= (uint64_t)(entry[slot].kept && entry[slot].bundle == entry[first].bundle)
+                             << slot;
+    }
+    for (uint64_t left = blob.segments & g->in_tree; left; left &= left - 1) {
+        const struct scan_segment *s = &g->segment[__builtin_ctzll(left)];
+
+        blob.needed += scan_estimate_needed(s);
+        blob.has_data = blob.has_data || s->leaf != SEGMENT_MAP;
+        blob.scattered = blob.scattered || (s->leaf != SEGMENT_MAP && !is_run(s));
+    }
+    *io_left &= ~blob.segments;
+    return blob;
+}
+
+/* How much more garbage the blob could hold and still be left out, times RATIO_WHOLE. */
+static int64_t margin_of(const struct planned_blob *blob, int64_t ratio)
+{
+    return blob->needed * ratio - ((int64_t)blob->stored - blob->needed) * RATIO_WHOLE;
+}
+
+static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
+                          const struct planned_blob *blob, int64_t ratio)
+{
+    if (!blob->has_data || group_outdated(disk, bundle_key_group(&g->key)))
+        return false;
+    if (blob->scattered)
+        return true;
+    /* Only marking tells garbage from what snapshots need, and a run costs few leaves. */
+    if (disk->head.snapshot_count &&
+        blob->stored >= blob->needed + g->segment[__builtin_ctzll(blob->segments)].k)
+        return false;
+    return margin_of(blob, ratio) >= 0;
+}
+
+/* Marking one scattered blob costs all younger leaves. So the oldest groups are left out together, up to where the
+ * garbage becomes dense. Returns their number. */
+static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
+{
+    int64_t margin = 0, best = 0;
+    uint32_t cold = 0;
+
+    for (uint32_t i = 0; i < scan->count; i++) {
+        const struct scan_group *g = scan->group[i];
+
+        for (uint64_t left = g->complete; left;) {
+            struct planned_blob blob = take_blob(g, &left);
+
+            if (may_leave_out(scan->disk, g, &blob, ratio))
+                margin += margin_of(&blob, ratio);
+        }
+        if (margin >= best) {
+            best = margin;
+            cold = i + 1;
+        }
+    }
+    return cold;
+}
+
+static void leave_out_live_blobs(struct scan *scan)
+{
+    const struct disk *disk = scan->disk;
+    int64_t ratio = (int64_t)(clean_target(disk, RATIO_WHOLE) - clean_target(disk, 0)) / IGNORED_PART;
+    uint32_t cold = count_cold_groups(scan, ratio);
+
+    for (uint32_t i = 0; i < scan->count; i++) {
+        struct scan_group *g = scan->group[i];
+
+        for (uint64_t left = g->complete; left;) {
+            struct planned_blob blob = take_blob(g, &left);
+
+            if (may_leave_out(disk, g, &blob, ratio) && (i < cold || margin_of(&blob, ratio) >= 0))
+                g->estimated |= blob.segments;
+            else if (blob.scattered) /* The younger leaves are read anyway. */
+                return;
+        }
+    }
+}
+
+/* A small disk gets exact counts. On nearly full drives, counting a large discard would only delay the freeing. */
+static bool estimates_pay(const struct scan *scan)
+{
+    const struct disk *disk = scan->disk;
+
+    if (scan->kind != SCAN_GARBAGE || disk->head.view.stored_blocks <= disk->service->o.limits.dead_blocks)
+        return false;
+    return !space_is_tight(disk) || disk->usage.changed <= disk->usage.needed / 2;
+}
+
+/* --- Where the others can be named. --- */
+
+static void lower(uint64_t *io_bound, uint64_t number)
+{
+    if (number < *io_bound)
+        *io_bound = number;
+}
+
+static void reach_segment(struct scan_reach *reach, const struct scan_group *g, uint32_t slot)
+{
+    const struct scan_segment *s = &g->segment[slot];
+    uint64_t number = bundle_key_group(&g->key) * GROUP_SEGMENTS + slot;
+
+    lower(&reach->inner_from, number);
+    if (is_run(s)) {
+        uint32_t more = ((s->packed ? s->packed : s->blocks) + NODE_SPOTS - 2) / NODE_SPOTS;
+
+        if (named_mutant("disk-scan-run-cut"))
+            more = 0;
+        for (uint32_t leaf = s->leaf; leaf <= s->leaf + more && leaf < reach->leaf_count; leaf++)
+            bit_set(reach->leaves, leaf);
+    } else if (s->leaf != SEGMENT_MAP) {
+        lower(&reach->leaves_from, number);
+        if (g->in_tree >> slot & 1)
+            lower(&reach->own_leaves_from, number);
+    }
+}
+
+int scan_plan(struct scan *scan, struct error *err)
+{
+    const struct disk *disk = scan->disk;
+    struct scan_reach *reach = &scan->reach;
+
+    assert(!reach->leaves);
+    if (scan->kind == SCAN_EVERYTHING)
+        return 0;
+    /* The table's counts say nothing about the leaves of later checkpoints. */
+    reach->own_leaves_from = disk->bases ? disk->base[disk->bases - 1].segment + 1 : 0;
+    reach->inner_from = reach->leaves_from = UINT64_MAX;
+    reach->leaf_count = disk->map.roots * NODE_SPOTS;
+    reach->leaves = calloc(disk->map.roots + 1, NODE_SPOTS / 8);
+    if (!reach->leaves)
+        return -ENOMEM;
+    if (estimates_pay(scan)) {
+        int rc = subtract_replaced(scan, err);
+
+        if (rc)
+            return rc;
+        leave_out_live_blobs(scan);
+    }
+    for (uint32_t i = 0; i < scan->count; i++)
+        for (uint64_t left = scan_marked_segments(scan->group[i]); left; left &= left - 1)
+            reach_segment(reach, scan->group[i], (uint32_t)__builtin_ctzll(left));
+    return 0;
+}

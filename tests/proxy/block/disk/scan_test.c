@@ -1,0 +1,308 @@
+/* The cleaner's reads follow what changed: each case is counted at two sizes, ten times apart. */
+#include "base/counter.h"
+#include "proxy/block/disk/usage.h"
+#include "tests/lib/compare.h"
+#include "tests/lib/disk_model.h"
+#include "tests/lib/test.h"
+
+enum {
+    LEAF_BYTES = NODE_SPOTS * BLOCK_BYTES,
+    RUN_BLOCKS = 8, /* The data of each leaf. */
+    SMALL_LEAVES = 40,
+    LARGE_LEAVES = 10 * SMALL_LEAVES,
+    FEW_SNAPSHOTS = 5,
+    MANY_SNAPSHOTS = 10 * FEW_SNAPSHOTS
+};
+
+struct volume {
+    struct disk_cluster *f;
+    struct disk_id id;
+    struct disk *disk;
+    uint32_t leaves;
+};
+
+/* Only maintain() cleans, so that the counts repeat. */
+static void open_volume(struct volume *v)
+{
+    assert_int_equal(disk_open(v->f->service, &v->id, NULL, 0, v->f->soon, &v->disk, NULL), 0);
+    v->disk->cleaner.not_before = v->f->soon;
+}
+
+static void write_leaf(struct volume *v, uint64_t leaf, uint32_t blocks, uint8_t value)
+{
+    struct buf_part part = {buf_new(blocks * BLOCK_BYTES), 0, blocks * BLOCK_BYTES};
+
+    memset(part.buf->data, value, part.size);
+    assert_int_equal(disk_write(v->disk, leaf * LEAF_BYTES, &part, 1, NULL), 0);
+    buf_unref(part.buf);
+}
+
+static uint8_t read_last_block(struct disk *disk, uint64_t leaf)
+{
+    struct buf_part *parts;
+    struct arena arena;
+    uint32_t count;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    assert_int_equal(disk_read(disk, leaf * LEAF_BYTES + (RUN_BLOCKS - 1) * BLOCK_BYTES, BLOCK_BYTES, &arena,
+                               &parts, &count, NULL),
+                     0);
+    uint8_t value = parts[0].buf->data[parts[0].offset];
+    buf_unref(parts[0].buf);
+    arena_done(&arena);
+    return value;
+}
+
+static struct disk_usage read_usage(const struct volume *v)
+{
+    struct disk_usage usage;
+
+    assert_int_equal(disk_usage(v->f->service, &v->id, v->f->soon, &usage, NULL), 0);
+    return usage;
+}
+
+/* Returns the nodes that scans looked at. Afterwards the volume must need no more work. */
+static int64_t maintain(struct volume *v)
+{
+    int64_t nodes = counter_value("disk_nodes_scanned");
+
+    v->disk = disk_close(v->disk);
+    if (read_usage(v).due)
+        assert_int_equal(disk_maintain(v->f->service, &v->id, read_usage(v).epoch, v->f->soon, NULL), 0);
+    assert_false(read_usage(v).due);
+    return counter_value("disk_nodes_scanned") - nodes;
+}
+
+static int64_t force_scan(struct volume *v)
+{
+    assert_int_equal(head_note_release(v->f->service, &v->disk->shard, v->f->soon, NULL), 0);
+    return maintain(v);
+}
+
+static struct volume fill(struct disk_cluster *f, uint32_t leaves, bool direct)
+{
+    static uint8_t number;
+    struct volume v = {.f = f, .id = {{++number}}, .leaves = leaves};
+
+    f->soon = env_now(f->service->env) + 60 * NS_PER_S;
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits){.dead_blocks = 32, .direct_blocks = direct ? RUN_BLOCKS : 0};
+    f->service = disk_cluster_service(f);
+    assert_int_equal(
+        disk_create(f->service, &v.id, &(struct disk_shape){.size = UINT64_C(16) << 40}, f->soon, NULL), 0);
+    open_volume(&v);
+    for (uint32_t leaf = 0; leaf < leaves; leaf++)
+        write_leaf(&v, leaf, RUN_BLOCKS, 1);
+    assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+    maintain(&v);
+    open_volume(&v);
+    return v;
+}
+
+static void take_snapshot(const struct volume *v, uint8_t number)
+{
+    assert_int_equal(disk_snapshot(v->f->service, &v->id, &(struct disk_id){{number}}, 1, v->f->soon, NULL),
+                     0);
+}
+
+static void delete_snapshot(const struct volume *v, uint8_t number)
+{
+    assert_int_equal(
+        disk_snapshot_delete(v->f->service, &v->id, &(struct disk_id){{number}}, v->f->soon, NULL), 0);
+}
+
+static void check_untouched(struct volume *v, uint32_t first)
+{
+    open_volume(v);
+    for (uint32_t leaf = first; leaf < v->leaves; leaf++)
+        assert_int_equal(read_last_block(v->disk, leaf), 1);
+    disk_close(v->disk);
+}
+
+static void crash_and_rotate(struct disk_cluster *f)
+{
+    for (uint32_t leaves = SMALL_LEAVES; leaves <= LARGE_LEAVES; leaves *= 10) {
+        struct volume v = fill(f, leaves, false);
+        int64_t scans = counter_value("disk_scans");
+
+        take_snapshot(&v, 1);
+        write_leaf(&v, 0, 1, 2);
+        take_snapshot(&v, 2);
+        write_leaf(&v, 1, 1, 2);
+        disk_cluster_kill(f);
+        v.disk = NULL;
+        int64_t released = counter_value("disk_segments_released");
+        assert_compare(maintain(&v), ==, 0);
+        assert_compare(counter_value("disk_segments_released"), >, released); /* The dead writer's names. */
+        delete_snapshot(&v, 1);
+        assert_false(read_usage(&v).due);
+        assert_compare(counter_value("disk_scans"), ==, scans);
+        check_untouched(&v, 0);
+    }
+}
+
+static void scan__does_not_follow_a_crash_or_a_small_snapshot(void **state)
+{
+    (void)state;
+    disk_cluster_run(crash_and_rotate);
+}
+
+static int64_t count_after_changes(struct disk_cluster *f, uint32_t leaves, bool direct)
+{
+    struct volume v = fill(f, leaves, direct);
+
+    take_snapshot(&v, 1);
+    for (uint8_t i = 0; i < 20; i++)
+        write_leaf(&v, 0, 2, i);
+    assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+    assert_int_equal(disk_zero(v.disk, LEAF_BYTES, BLOCK_BYTES, false, NULL), 0);
+    int64_t nodes = force_scan(&v);
+    assert_compare(read_usage(&v).needed_bytes, >=, (leaves - 1) * RUN_BLOCKS * BLOCK_BYTES);
+    check_untouched(&v, 0);
+    return nodes;
+}
+
+static void change_little(struct disk_cluster *f)
+{
+    for (int direct = 0; direct < 2; direct++) {
+        int64_t small = count_after_changes(f, SMALL_LEAVES, direct);
+
+        assert_in_range(small, 1, SMALL_LEAVES / 4);
+        assert_compare(count_after_changes(f, LARGE_LEAVES, direct), <=, small);
+    }
+}
+
+static void scan__reads_only_the_leaves_near_changes(void **state)
+{
+    (void)state;
+    disk_cluster_run(change_little);
+}
+
+static int drop_charges(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    (void)ctx;
+    (void)exists;
+    (void)err;
+    head->retained_known = false;
+    head->released = 0;
+    return 0;
+}
+
+static void delete_large_snapshot(struct disk_cluster *f)
+{
+    for (int earlier_release = 0; earlier_release < 2; earlier_release++) {
+        struct volume v = fill(f, SMALL_LEAVES, true);
+        const uint64_t half = SMALL_LEAVES / 2 * RUN_BLOCKS * BLOCK_BYTES;
+
+        take_snapshot(&v, 1);
+        take_snapshot(&v, 2);
+        assert_int_equal(disk_zero(v.disk, 0, SMALL_LEAVES / 2 * LEAF_BYTES, false, NULL), 0);
+        maintain(&v);
+        delete_snapshot(&v, 1);
+        assert_false(read_usage(&v).due);
+        assert_compare(read_usage(&v).snapshot_bytes, >=, half);
+
+        int64_t cleared = counter_value("disk_segments_cleared");
+        open_volume(&v);
+        delete_snapshot(&v, 2);
+        if (earlier_release)
+            assert_int_equal(own_head_update(v.disk, drop_charges, NULL, f->soon, NULL), 0);
+        assert_compare(maintain(&v), <, SMALL_LEAVES);
+        assert_compare(counter_value("disk_segments_cleared") - cleared, >=, SMALL_LEAVES / 2);
+        assert_compare(read_usage(&v).snapshot_bytes, ==, 0);
+        check_untouched(&v, SMALL_LEAVES / 2);
+    }
+}
+
+static void scan__follows_the_deletion_that_frees_much(void **state)
+{
+    (void)state;
+    disk_cluster_run(delete_large_snapshot);
+}
+
+/* Returns the reads of roots, table pages and indexes. */
+static int64_t count_with_snapshots(struct disk_cluster *f, uint8_t snapshots)
+{
+    struct volume v = fill(f, SMALL_LEAVES, false);
+
+    for (uint8_t i = 1; i <= snapshots; i++) {
+        write_leaf(&v, 0, RUN_BLOCKS, i);
+        assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+        take_snapshot(&v, i);
+    }
+    int64_t reads = counter_value("disk_reads_repeated");
+    assert_compare(force_scan(&v), <=, SMALL_LEAVES + 4 * snapshots);
+    assert_compare(counter_value("disk_reads_repeated") - reads, <,
+                   2 * snapshots); /* Roots, and no tables. */
+
+    reads = counter_value("disk_reads_repeated");
+    open_volume(&v);
+    write_leaf(&v, 0, 1, 0);
+    assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+    take_snapshot(&v, 0);
+    delete_snapshot(&v, 1);
+    v.disk = disk_close(v.disk);
+    assert_int_equal(disk_revert(f->service, &v.id, &(struct disk_id){{2}}, f->soon, NULL), 0);
+    reads = counter_value("disk_reads_repeated") - reads;
+
+    maintain(&v);
+    for (uint8_t i = 2; i <= snapshots; i++) {
+        assert_int_equal(
+            disk_open(f->service, &v.id, &(struct disk_id){{i}}, DISK_READ_ONLY, f->soon, &v.disk, NULL), 0);
+        assert_int_equal(read_last_block(v.disk, 0), i);
+        disk_close(v.disk);
+    }
+    check_untouched(&v, 1);
+    return reads;
+}
+
+static void keep_snapshots(struct disk_cluster *f)
+{
+    int64_t few = count_with_snapshots(f, FEW_SNAPSHOTS);
+
+    assert_compare(count_with_snapshots(f, MANY_SNAPSHOTS), <=, few);
+}
+
+static void snapshots__cost_clients_and_checkpoints_no_reads(void **state)
+{
+    (void)state;
+    disk_cluster_run(keep_snapshots);
+}
+
+static void write_during_scan(struct disk_cluster *f)
+{
+    struct volume v = fill(f, SMALL_LEAVES, false);
+    int64_t throttled = counter_value("disk_writes_throttled");
+    uint32_t phase = reader_enter(v.disk); /* The scan waits for this read. */
+
+    v.disk->cleaner.not_before = 0;
+    for (uint32_t leaf = 0; leaf < SMALL_LEAVES; leaf++) {
+        write_leaf(&v, leaf, RUN_BLOCKS, 1);
+        clean_if_due(v.disk);
+    }
+    assert_true(v.disk->cleaning);
+    assert_compare(counter_value("disk_writes_throttled"), ==, throttled);
+    reader_leave(v.disk, phase);
+    disk_close(v.disk);
+}
+
+static void scan__holds_up_no_writer(void **state)
+{
+    (void)state;
+    disk_cluster_run(write_during_scan);
+}
+
+int main(int argc, char **argv)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(scan__does_not_follow_a_crash_or_a_small_snapshot),
+        cmocka_unit_test(scan__reads_only_the_leaves_near_changes),
+        cmocka_unit_test(scan__follows_the_deletion_that_frees_much),
+        cmocka_unit_test(snapshots__cost_clients_and_checkpoints_no_reads),
+        cmocka_unit_test(scan__holds_up_no_writer),
+    };
+
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,66 @@
+/* tools/sim/disks_scan.c - see disks_scan.h. */
+#include "tools/sim/disks_scan.h"
+
+#include "base/counter.h"
+#include "proxy/block/disk/scan.h"
+
+COUNTER(sim_scans_compared,
+        "Simulator: scans of virtual disks that were compared with a scan of everything.");
+COUNTER(sim_estimates_compared,
+        "Simulator: segments whose estimated use was compared with a scan of everything.");
+
+/* Needed blocks only become fewer, so the later scan must find none that the earlier one missed. */
+static void compare_group(struct sim *sim, const struct scan_group *quick, const struct scan_group *full,
+                          bool unchanged)
+{
+    for (uint64_t left = quick->complete & full->complete; left; left &= left - 1) {
+        uint32_t slot = (uint32_t)__builtin_ctzll(left);
+        unsigned long long number = bundle_key_group(&quick->key) * GROUP_SEGMENTS + slot;
+        const struct scan_segment *q = &quick->segment[slot], *f = &full->segment[slot];
+
+        if (quick->estimated >> slot & 1) {
+            counter_add(sim_estimates_compared, unchanged);
+            if (unchanged && !q->packed && scan_estimate_needed(q) > scan_needed(f))
+                sim_fail(sim, "a scan overlooks garbage in segment %llu", number);
+            continue;
+        }
+        for (uint32_t block = 0; f->needed && block < f->blocks; block++)
+            if (bit_get(f->needed, block) && !(q->needed && bit_get(q->needed, block)))
+                sim_fail(sim, "a scan misses the needed block %u of segment %llu", block, number);
+    }
+}
+
+WAITS static void compare_scans(struct run *run, struct disk *disk)
+{
+    struct scan quick = {.disk = disk,
+                         .kind = rng_chance(run_rng(run), 1, 4) ? SCAN_LEFTOVERS : SCAN_GARBAGE};
+    uint64_t seq = disk->seq, version = disk->map.version;
+
+    if (disk->table.count && rng_chance(run_rng(run), 1, 2))
+        quick.first_group = disk->table.group[rng_below(run_rng(run), disk->table.count)]->about.number;
+    struct scan full = {.disk = disk, .kind = SCAN_EVERYTHING, .first_group = quick.first_group};
+    if (scan_run(&quick, NULL) == 0 && scan_run(&full, NULL) == 0 && !full.clones_unknown) {
+        counter_inc(sim_scans_compared);
+        for (uint32_t i = 0; i < quick.count; i++) {
+            const struct scan_group *same = scan_find(&full, &quick.group[i]->key);
+
+            if (same)
+                compare_group(&run->cluster.sim, quick.group[i], same,
+                              seq == disk->seq && version == disk->map.version);
+        }
+    }
+    scan_done(&quick);
+    scan_done(&full);
+}
+
+void disks_scan_compare(struct run *run, struct disk *disk)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    if (!disk->share && !disk->holds && credit_try(&disk->clean_lock, 1)) {
+        compare_scans(run, disk);
+        credit_give(&disk->clean_lock, 1);
+    }
+    task_visit_end(&visit);
+}
