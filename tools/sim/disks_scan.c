@@ -36,6 +36,8 @@ WAITS static void compare_scans(struct run *run, struct disk *disk)
                          .kind = rng_chance(run_rng(run), 1, 4) ? SCAN_LEFTOVERS : SCAN_GARBAGE};
     uint64_t seq = disk->seq, version = disk->map.version;
 
+    /* Any ratio must be safe, and the small segments of a simulation have much padding. */
+    quick.ignored_ratio = SCAN_RATIO_WHOLE / 32U << rng_below(run_rng(run), 9);
     if (disk->table.count && rng_chance(run_rng(run), 1, 2))
         quick.first_group = disk->table.group[rng_below(run_rng(run), disk->table.count)]->about.number;
     struct scan full = {.disk = disk, .kind = SCAN_EVERYTHING, .first_group = quick.first_group};

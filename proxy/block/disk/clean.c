@@ -31,6 +31,7 @@ enum {
     SCAN_REST_TIMES = 4, /* With room to spare, a scan's own time before the next. */
     PAUSE_MS = 500,      /* So long without a change is a pause, which starts a round ... */
     PAUSE_PART = 4,      /* ... after changes of this fraction of the allowance. */
+    IGNORED_PART = 4,    /* A scan passes over blobs with this fraction of their allowed garbage. */
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
     THROTTLE_MS = 250,      /* The longest that one write waits, ... */
@@ -193,6 +194,8 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
     do {
         struct scan scan = {.disk = disk, .first_group = from, .retained = &retained};
 
+        scan.ignored_ratio =
+            (uint32_t)(clean_target(disk, SCAN_RATIO_WHOLE) - clean_target(disk, 0)) / IGNORED_PART;
         c->scan_began = now_of(disk);
         c->scanning = true;
         waitq_wake_all(&c->progress_q);

@@ -529,6 +529,13 @@ WAITS int disk_snapshot(struct disk_service *s, const struct disk_id *ids, const
 
     if (rc || (made == count && together))
         return rc;
+    if (count == 1 && made == 0) {
+        rc = snapshot_closed_disk(s, ids, snapshots, deadline, err);
+        if (rc != -EBUSY && rc != -EEXIST)
+            return rc;
+        made = rc == -EEXIST;
+        rc = 0;
+    }
     /* A call that was cut short may have made some, or may yet: those are not of the moment of the others. */
     for (int i = 0;; i++) {
         for (uint32_t n = 0; n < count && rc == 0 && (made || i); n++)

@@ -708,6 +708,9 @@ int       disk_hold(struct disk *disk, uint64_t *ret_token);
 int       disk_release(struct disk *disk, uint64_t token);   /* -ETIMEDOUT: it was not held any more. */
 /* -EEXIST: there is one with this id of another moment. */
 WAITS int disk_keep(struct disk *disk, uint64_t token, const struct disk_id *snapshot, uint64_t moment, int64_t deadline, struct error *err);
+/* Without loading the disk. -EBUSY: the disk has to be opened. -EEXIST: the snapshot has to be deleted before another try. */
+WAITS int snapshot_closed_disk(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
+                               struct error *err);
 /* The last draft whose changes an index in 'draft' may have: a snapshot that is being made ends where an index does. */
 uint64_t  holds_border(const struct disk *disk, uint64_t draft);
 /* A snapshot is about to be named that may need what the disk does not. Forgets holds that were given up. */

@@ -16,6 +16,8 @@
 #include "proxy/block/disk/bundle.h"
 #include "proxy/block/disk/retained.h"
 
+enum { SCAN_RATIO_WHOLE = 64 * 1024 };
+
 enum scan_kind {
     SCAN_GARBAGE,
     SCAN_LEFTOVERS, /* Only the segments that the disk's table lacks, as a writer that died leaves them. */
@@ -56,6 +58,7 @@ struct scan {
     struct disk *disk;
     enum scan_kind kind;
     uint64_t first_group;
+    uint32_t ignored_ratio; /* Garbage for SCAN_RATIO_WHOLE needed blocks that may stay in unmarked blobs. */
     struct retained *retained; /* NULL, or where the snapshots' charges are added. */
 
     struct scan_reach reach;

@@ -8,11 +8,7 @@
 #include "base/mutant.h"
 #include "proxy/block/disk/scan.h"
 
-enum {
-    IGNORED_PART = 4,        /* Blobs that are left out may hold this fraction of their allowed garbage. */
-    RATIO_WHOLE = 64 * 1024, /* The denominator of a garbage ratio. */
-    YIELD_LEAVES = 32
-};
+enum { YIELD_LEAVES = 32 };
 
 /* --- Live blocks. --- */
 
@@ -165,10 +161,10 @@ static struct planned_blob take_blob(const struct scan_group *g, uint64_t *io_le
     return blob;
 }
 
-/* How much more garbage the blob could hold and still be left out, times RATIO_WHOLE. */
+/* How much more garbage the blob could hold and still be left out, times SCAN_RATIO_WHOLE. */
 static int64_t margin_of(const struct planned_blob *blob, int64_t ratio)
 {
-    return blob->needed * ratio - ((int64_t)blob->stored - blob->needed) * RATIO_WHOLE;
+    return blob->needed * ratio - ((int64_t)blob->stored - blob->needed) * SCAN_RATIO_WHOLE;
 }
 
 static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
@@ -212,7 +208,7 @@ static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
 static void leave_out_live_blobs(struct scan *scan)
 {
     const struct disk *disk = scan->disk;
-    int64_t ratio = (int64_t)(clean_target(disk, RATIO_WHOLE) - clean_target(disk, 0)) / IGNORED_PART;
+    int64_t ratio = scan->ignored_ratio;
     uint32_t cold = count_cold_groups(scan, ratio);
 
     for (uint32_t i = 0; i < scan->count; i++) {

@@ -139,9 +139,10 @@ int snapshot_at(const struct head *head, const struct disk_id *snapshot)
 }
 
 struct making {
-    struct disk       *disk;
-    const struct view *view;
-    uint64_t           moment;
+    struct disk_service *service;
+    const struct shard  *shard;
+    const struct view   *view;
+    uint64_t             moment;
 };
 
 /* A call that was given up may come late: it must not replace what a later one made. */
@@ -157,14 +158,14 @@ static int decide(void *ctx, const struct row_state *now, struct arena *arena, R
         return m->moment == making->moment && !m->dying ? -EALREADY : error_set(err, -EEXIST, "there is a snapshot with this id");
     rs__disk_snapshot__init(m);
     m->view = view_out(making->view, arena);
-    m->created_us = (uint64_t)(env_wall(making->disk->service->env) / NS_PER_US);
+    m->created_us = (uint64_t)(env_wall(making->service->env) / NS_PER_US);
     m->moment = making->moment;
     return m->view ? disk_pack_value(&m->base, arena, ret_value) : -ENOMEM;
 }
 
 WAITS static int make_row(struct making *making, const struct disk_id *snapshot, int64_t deadline, struct error *err)
 {
-    struct disk_service *s = making->disk->service;
+    struct disk_service *s = making->service;
     struct arena         arena;
     uint8_t              name[SNAPSHOT_ROW_BYTES];
     int                  rc;
@@ -172,7 +173,7 @@ WAITS static int make_row(struct making *making, const struct disk_id *snapshot,
     arena_init(&arena, SNAPSHOT_ARENA_BYTES);
     do {
         arena_reset(&arena);
-        rc = row_update(s->o.rows, &making->disk->shard, snapshot_row(snapshot, name), decide, making, deadline, &arena, NULL, NULL, err);
+        rc = row_update(s->o.rows, making->shard, snapshot_row(snapshot, name), decide, making, deadline, &arena, NULL, NULL, err);
     } while ((rc == -E_UNSURE || rc == -E_OUTBID) && env_now(s->env) < deadline && task_yield() == 0);
     arena_done(&arena);
     return rc == -EALREADY ? 0 : rc;
@@ -201,10 +202,46 @@ static int name_snapshot(void *ctx, bool exists, struct head *head, struct error
     return 0;
 }
 
+struct naming_closed {
+    struct disk_id snapshot;
+    uint64_t       epoch;
+};
+
+static int name_if_still_closed(void *ctx, bool exists, struct head *head, struct error *err)
+{
+    struct naming_closed *n = ctx;
+
+    if (!exists || head->epoch != n->epoch)
+        return error_set(err, -EEXIST, "the disk was opened during the snapshot");
+    return name_snapshot(&n->snapshot, exists, head, err);
+}
+
+WAITS int snapshot_closed_disk(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
+                               struct error *err)
+{
+    struct head  head = { 0 };
+    struct shard shard;
+    int          rc = disk_shard(s, id, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = disk_head_read(s, &shard, deadline, &head, err);
+    if (rc == 0 && (head.owner || head.journals || head.dying || head.forming))
+        rc = -EBUSY;
+    head.view.next_group = head.next_group + GROUPS_AHEAD_MAX;   /* Where the next writer begins. */
+    if (rc == 0)
+        rc = make_row(&(struct making) { s, &shard, &head.view, env_random64(s->env) }, snapshot, deadline, err);
+    if (rc == 0)
+        rc = disk_head_change(s, &shard, name_if_still_closed, &(struct naming_closed) { *snapshot, head.epoch }, deadline, NULL, err);
+    head_done(&head);
+    disk_shard_drop(&shard);
+    return rc;
+}
+
 WAITS static int keep(struct disk *disk, struct hold *h, const struct disk_id *snapshot, uint64_t moment, int64_t deadline,
                       struct error *err)
 {
-    struct making making = { disk, &h->view, moment };
+    struct making making = { disk->service, &disk->shard, &h->view, moment };
     int           rc = 0;
 
     while (rc == 0 && !h->ready) {

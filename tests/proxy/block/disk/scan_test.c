@@ -195,7 +195,11 @@ static void delete_large_snapshot(struct disk_cluster *f)
         const uint64_t half = SMALL_LEAVES / 2 * RUN_BLOCKS * BLOCK_BYTES;
 
         take_snapshot(&v, 1);
+        disk_close(v.disk);
+        int64_t opens = counter_value("disk_opens");
         take_snapshot(&v, 2);
+        assert_compare(counter_value("disk_opens"), ==, opens);
+        open_volume(&v);
         assert_int_equal(disk_zero(v.disk, 0, SMALL_LEAVES / 2 * LEAF_BYTES, false, NULL), 0);
         maintain(&v);
         delete_snapshot(&v, 1);
