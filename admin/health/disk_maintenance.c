@@ -14,6 +14,7 @@
 #include "admin/node_ask.h"
 #include "admin/control_backup/reconcile.h"
 #include "admin/services.h"
+#include "cluster/upgraded.h"
 #include "proxy/block/disk/usage.h"
 
 GAUGE(disk_needed_bytes, "Bytes that virtual disks, snapshots and clones can read. One proxy reports them.");
@@ -141,6 +142,8 @@ WAITS static int tick(void *arg)
 
     if (cluster_all_have(cloud, NODE_READS_BUNDLES))
         disk_service_allow_bundles(cloud->services->disks);
+    if (upgraded_all_have(cloud, NODE_KEEPS_CUTS)) /* Patches came with the same release. */
+        disk_service_allow_patches(cloud->services->disks);
     if (!cloud->ready || env_now(cloud->env) < m->next_pass)
         return 0;
     if (cluster_first_proxy(cloud) != cloud->plan->node_id) {

@@ -51,8 +51,10 @@ WAITS static void watch_task(void *arg)
     free(arg);
     do {
         w.life->away[w.node] = !answers(&w);
-        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at)
+        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at) {
             disk_service_allow_bundles(w.life->disks);
+            disk_service_allow_patches(w.life->disks);
+        }
     } while (task_sleep(ASK_MS * NS_PER_MS) == 0);
 }
 

@@ -87,10 +87,17 @@ static void add_bytes(struct tally *t, const struct disk *view, uint64_t segment
     tally_add(t, group->about.blob, segment % GROUP_SEGMENTS, UINT32_MAX - 1, K_MAX - 1);
 }
 
-static void add_node(struct tally *t, const struct disk *view, uint64_t ref)
+WAITS static int add_node(struct tally *t, struct disk *view, uint64_t number, bool leaf)
 {
-    if (place_stored(ref))
-        add_bytes(t, view, node_ref_segment(ref), node_ref_offset(ref), node_ref_size(ref));
+    uint64_t refs[2];
+    int rc = map_ref(view, number, leaf, &refs[0], NULL);
+
+    if (rc == 0)
+        rc = map_base_ref(view, number, leaf, &refs[1], NULL);
+    for (uint32_t i = 0; i < 2 && rc == 0; i++)
+        if (place_stored(refs[i]))
+            add_bytes(t, view, node_ref_segment(refs[i]), node_ref_offset(refs[i]), node_ref_size(refs[i]));
+    return rc;
 }
 
 /* A compressed block keeps its whole frame. */
@@ -108,12 +115,10 @@ static void add_place(struct tally *t, const struct disk *view, uint64_t place)
 
 WAITS static int add_leaf(struct tally *t, struct disk *view, uint64_t leaf)
 {
-    uint64_t places[WINDOW_BLOCKS], ref;
+    uint64_t places[WINDOW_BLOCKS];
     uint32_t sums[WINDOW_BLOCKS];
-    int rc = map_ref(view, leaf, true, &ref, NULL);
+    int rc = add_node(t, view, leaf, true);
 
-    if (rc == 0)
-        add_node(t, view, ref);
     for (uint32_t at = 0; at < NODE_SPOTS && t->data && rc == 0; at += WINDOW_BLOCKS) {
         rc = map_look(view, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, NULL);
         for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)
@@ -133,7 +138,7 @@ WAITS static int add_view(void *ctx, struct disk *view, int code)
     for (uint32_t i = 0; i < view->indexes && rc == 0; i++)
         add_bytes(t, view, view->index[i].segment, view->index[i].offset, view->index[i].size);
     for (uint32_t i = 0; i < view->map.roots && rc == 0; i++)
-        add_node(t, view, view->map.ref[i]);
+        rc = add_node(t, view, i, false);
     for (uint64_t leaf = 0; leaf < map_leaves(view->head.view.size) && rc == 0; leaf++)
         if (!map_hole(&view->map, leaf * NODE_SPOTS))
             rc = add_leaf(t, view, leaf);

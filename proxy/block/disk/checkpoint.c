@@ -8,12 +8,14 @@
 
 #include "base/counter.h"
 #include "base/log.h"
+#include "proxy/block/disk/patch.h"
 #include "proxy/block/disk/private.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_checkpoints, "Checkpoints of virtual disks.");
 COUNTER(disk_checkpoints_failed, "Checkpoints that failed and are tried again.");
 COUNTER(disk_leaves_written, "Leaves of disk maps written by checkpoints.");
+COUNTER(disk_nodes_patched, "Nodes of disk maps that checkpoints wrote as patches.");
 COUNTER(disk_table_bytes_written, "Bytes of segment tables written by checkpoints.");
 COUNTER(disk_tables_appended, "Checkpoints that kept pages of the segment table.");
 COUNTER(disk_tables_trimmed, "Of these, checkpoints that dropped its oldest pages.");
@@ -21,7 +23,18 @@ COUNTER(disk_tables_trimmed, "Of these, checkpoints that dropped its oldest page
 enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000, PREFETCH_LEAVES = 32 };
 enum {
     CLOSE_LEAVES_MAX = 128,   /* Each may cost a seek. It shrinks with the limit on indexes, so that simulations meet it. */
-    OVERDUE_TIMES = 3
+    OVERDUE_TIMES = 3,
+    WHOLE_BYTES_PER_CHANGE = 512   /* A patch costs readers a second read, so a node that is no dearer than this is written whole. */
+};
+
+/* A node between load() and store(). */
+struct edit {
+    uint64_t          number;
+    bool              leaf;
+    bool              whole;         /* Its base has to go. */
+    uint32_t          changes;       /* Blocks below it. */
+    struct node_spots spots;
+    struct patch_base base;          /* Its last whole version; 'ref' is PLACE_HOLE without one. */
 };
 
 struct merge {
@@ -37,9 +50,9 @@ struct merge {
     int64_t        since;            /* The loop was given to others. */
     struct segment *last;            /* Counted into, and its number: blocks come in runs. */
     uint64_t       last_number;
-    uint64_t       place[NODE_SPOTS], old[NODE_SPOTS], inner[NODE_SPOTS], leaves[NODE_SPOTS];
-    uint32_t       sums[NODE_SPOTS], inner_sums[NODE_SPOTS];
-    uint8_t        node[NODE_BYTES_MAX];
+    struct edit    leaf, inner;
+    uint64_t       old[NODE_SPOTS], leaves[NODE_SPOTS];
+    uint8_t        node[NODE_BYTES_MAX], patch[PATCH_BYTES_MAX];
 };
 
 /* --- Counting what is in use. --- */
@@ -68,31 +81,61 @@ static int count_ref(struct merge *m, uint64_t ref, int n, struct error *err)
 
 /* --- Nodes. --- */
 
-WAITS static int load(struct merge *m, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, uint64_t *places, uint32_t *sums,
-                      struct error *err)
+static void fill_spots(struct node_spots *spots, uint64_t place)
+{
+    for (uint32_t i = 0; i < NODE_SPOTS; i++)
+        spots->place[i] = place;
+}
+
+/* The node and its base stop counting. store() counts what takes their place. */
+WAITS static int load(struct merge *m, struct edit *e, uint64_t ref, uint32_t sum, uint64_t number, struct error *err)
 {
     struct node *node;
-    int          rc;
 
-    for (uint32_t i = 0; i < NODE_SPOTS; i++)
-        places[i] = place_stored(ref) ? PLACE_UNKNOWN : ref;
+    e->number = number;
+    e->leaf = e == &m->leaf;
+    e->whole = false;
+    e->changes = 0;
+    e->base.ref = PLACE_HOLE;
+    fill_spots(&e->spots, place_stored(ref) ? PLACE_UNKNOWN : ref);
     if (!place_stored(ref))
         return 0;
-    rc = nodes_get(m->disk, ref, sum, number, leaf, &node, err);
+    int rc = nodes_get(m->disk, ref, sum, number, e->leaf, &node, err);
     if (rc)
         return rc;
-    node_fill(&node->view, 0, NODE_SPOTS, places, sums);
+    node_fill(&node->view, 0, NODE_SPOTS, e->spots.place, e->spots.sum);
+    e->base.ref = node->base ? node->view.base_ref : ref;
+    e->base.sum = node->base ? node->view.base_sum : sum;
+    if (node->base) {
+        fill_spots(&e->base.spots, PLACE_UNKNOWN);
+        node_fill(&node->base->view, 0, NODE_SPOTS, e->base.spots.place, e->base.spots.sum);
+        rc = count_ref(m, e->base.ref, -1, err);
+    } else {
+        e->base.spots = e->spots;
+    }
     nodes_put(m->disk->service->nodes, node);
-    return 0;
+    return rc ? rc : count_ref(m, ref, -1, err);
+}
+
+/* Into m->patch. Returns its size; 0: the node is to be written whole. */
+static uint32_t make_patch(struct merge *m, const struct edit *e, uint32_t whole_size)
+{
+    if (!m->disk->map.patched && !m->disk->service->first->patches_allowed)
+        return 0;
+    if (e->whole || e->base.ref == PLACE_HOLE || group_outdated(m->disk, node_ref_segment(e->base.ref) / GROUP_SEGMENTS))
+        return 0;
+    /* The price shrinks with the limit on indexes, so that the small nodes of simulations are patched too. */
+    if (whole_size <= (uint64_t)(e->changes + 1) * WHOLE_BYTES_PER_CHANGE * m->disk->service->o.limits.indexes / INDEXES_MAX)
+        return 0;
+    return patch_encode(m->patch, e->number, e->leaf, &e->base, &e->spots);
 }
 
 /* Writes a node, unless it says the same for all. */
-WAITS static int store(struct merge *m, uint64_t number, bool leaf, const uint64_t *places, const uint32_t *sums, uint64_t *ret_ref,
-                       uint32_t *ret_sum, struct error *err)
+WAITS static int store(struct merge *m, const struct edit *e, uint64_t *ret_ref, uint32_t *ret_sum, struct error *err)
 {
-    struct passage at;
-    uint32_t       same = 1, size;
-    int            rc;
+    const uint64_t *places = e->spots.place;
+    struct passage  at;
+    uint32_t        same = 1;
 
     while (same < NODE_SPOTS && places[same] == places[0])
         same++;
@@ -101,55 +144,64 @@ WAITS static int store(struct merge *m, uint64_t number, bool leaf, const uint64
         *ret_sum = 0;
         return 0;
     }
-    size = node_encode(m->node, number, leaf, places, sums);
-    rc = scribe_put(&m->scribe, slice_of(m->node, size), &at, err);
+    uint32_t     size = node_encode(m->node, e->number, e->leaf, places, e->spots.sum), patch_size = make_patch(m, e, size);
+    struct slice bytes = patch_size ? slice_of(m->patch, patch_size) : slice_of(m->node, size);
+    int          rc = scribe_put(&m->scribe, bytes, &at, err);
     if (rc)
         return rc;
-    *ret_ref = node_ref(at.segment, at.offset, size);
-    *ret_sum = node_sum(slice_of(m->node, size));
-    nodes_offer(m->disk->service->nodes, at.blob, at.offset, slice_of(m->node, size), number, leaf);
-    return count(m, at.segment, 1, err);
+    *ret_ref = node_ref(at.segment, at.offset, at.size);
+    *ret_sum = node_sum(bytes);
+    nodes_offer(m->disk->service->nodes, at.blob, at.offset, bytes, e->number, e->leaf);
+    if (patch_size) {
+        *ret_ref += NODE_REF_PATCH;
+        m->disk->map.patched = true;
+        counter_inc(disk_nodes_patched);
+        rc = count_ref(m, e->base.ref, 1, err);
+    }
+    return rc ? rc : count(m, at.segment, 1, err);
 }
 
 static int apply(struct merge *m, const struct overlay *o, struct error *err)
 {
-    int rc = 0;
+    struct node_spots *spots = &m->leaf.spots;
+    int                rc = 0;
 
-    memcpy(m->old, m->place, sizeof m->old);
+    memcpy(m->old, spots->place, sizeof m->old);
     if (o->under != PLACE_UNKNOWN)
-        for (uint32_t i = 0; i < NODE_SPOTS; i++)
-            m->place[i] = o->under;
+        fill_spots(spots, o->under);
     for (uint32_t i = 0; i < o->count; i++) {
-        m->place[o->block[i]] = o->place[i];
-        m->sums[o->block[i]] = o->sum[i];
+        spots->place[o->block[i]] = o->place[i];
+        spots->sum[o->block[i]] = o->sum[i];
     }
     for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++)
-        if (m->place[i] != m->old[i]) {
+        if (spots->place[i] != m->old[i]) {
             rc = count_place(m, m->old[i], -1, err);
             if (rc == 0)
-                rc = count_place(m, m->place[i], 1, err);
+                rc = count_place(m, spots->place[i], 1, err);
         }
+    m->leaf.whole = o->touched;
+    m->leaf.changes = o->count;
+    m->inner.changes += o->count;
     return rc;
 }
 
 WAITS static int merge_leaf(struct merge *m, uint64_t leaf, struct error *err)
 {
     const struct overlay *o = delta_find(&m->disk->map.frozen, leaf);
-    uint32_t              spot = leaf % NODE_SPOTS;
-    uint64_t              before = m->inner[spot];
+    uint64_t             *ref = &m->inner.spots.place[leaf % NODE_SPOTS];
+    uint32_t             *sum = &m->inner.spots.sum[leaf % NODE_SPOTS];
 
-    if (!place_stored(before) && o->count == 0 && o->under != PLACE_UNKNOWN) {   /* Most leaves of a large discard. */
-        m->inner[spot] = o->under;
-        m->inner_sums[spot] = 0;
+    m->inner.whole = m->inner.whole || o->touched;
+    if (!place_stored(*ref) && o->count == 0 && o->under != PLACE_UNKNOWN) {   /* Most leaves of a large discard. */
+        *ref = o->under;
+        *sum = 0;
         return 0;
     }
-    int rc = load(m, before, m->inner_sums[spot], leaf, true, m->place, m->sums, err);
+    int rc = load(m, &m->leaf, *ref, *sum, leaf, err);
     if (rc == 0)
         rc = apply(m, o, err);
-    if (rc == 0)
-        rc = store(m, leaf, true, m->place, m->sums, &m->inner[spot], &m->inner_sums[spot], err);
     counter_inc(disk_leaves_written);
-    return rc ? rc : count_ref(m, before, -1, err);
+    return rc ? rc : store(m, &m->leaf, ref, sum, err);
 }
 
 /* A long checkpoint is left to the next writer, unless short openings have done so too often. */
@@ -181,23 +233,20 @@ WAITS static int give_way(struct merge *m, struct error *err)
 WAITS static int merge_root(struct merge *m, uint32_t root, struct error *err)
 {
     uint32_t n = delta_list_leaves(&m->disk->map.frozen, root, m->leaves);
-    uint64_t before = m->ref[root];
 
     if (n == 0)
         return 0;
-    int rc = load(m, before, m->sum[root], root, false, m->inner, m->inner_sums, err);
+    int rc = load(m, &m->inner, m->ref[root], m->sum[root], root, err);
     for (uint32_t i = 0; i < n && rc == 0; i++) {
         if (i % PREFETCH_LEAVES == 0 && n - i > 1)
-            leaves_prefetch(m->disk, m->leaves + i, n - i < PREFETCH_LEAVES ? n - i : PREFETCH_LEAVES, m->inner, m->inner_sums);
+            leaves_prefetch(m->disk, m->leaves + i, n - i < PREFETCH_LEAVES ? n - i : PREFETCH_LEAVES, m->inner.spots.place, m->inner.spots.sum);
         rc = merge_leaf(m, m->leaves[i], err);
         if (++m->disk->map.merged % PREFETCH_LEAVES == 0)
             waitq_wake_all(&m->disk->packed_q);   /* Writers keep step. */
         if (rc == 0)
             rc = give_way(m, err);
     }
-    if (rc == 0)
-        rc = store(m, root, false, m->inner, m->inner_sums, &m->ref[root], &m->sum[root], err);
-    return rc ? rc : count_ref(m, before, -1, err);
+    return rc ? rc : store(m, &m->inner, &m->ref[root], &m->sum[root], err);
 }
 
 WAITS static int merge_all(struct merge *m, struct error *err)
@@ -301,6 +350,8 @@ WAITS static int write_roots(struct merge *m, uint32_t blocks, struct passage *r
         p->seq = m->seq;
     }
     roots_encode(&roots, m->ref, m->sum, m->roots, m->base, m->pages);
+    if (m->disk->map.patched)
+        roots_mark_patched(&roots);
     rc = roots.failed ? error_set(err, -ENOMEM, "no memory for a checkpoint") : scribe_put(&m->scribe, text_slice(&roots), ret_at, err);
     text_done(&roots);
     ret_at->blocks = (uint16_t)blocks;

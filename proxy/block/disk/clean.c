@@ -163,6 +163,7 @@ void clean_note_scanned(struct disk *disk, bool all)
     c->sum.unordered = disk->usage.unordered;
     c->sum.budget = disk->usage.budget;
     c->sum.wants_checkpoint = disk->usage.wants_checkpoint;
+    c->sum.pass = disk->usage.pass;
     c->changed_before = 0;
     if (c->discarded > c->sum.changed) /* Discards during the scan still count as changes. */
         c->discarded = c->sum.changed;

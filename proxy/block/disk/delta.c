@@ -238,7 +238,7 @@ static int zero_leaf(struct delta *d, uint64_t leaf, uint64_t place)
     if (o) {
         d->bytes -= o->capacity * (size_t)ENTRY_BYTES;
         free(o->place);
-        *o = (struct overlay) { .leaf = leaf, .under = place };
+        *o = (struct overlay) { .leaf = leaf, .under = place, .touched = o->touched };
     }
     return 0;
 }
@@ -279,7 +279,12 @@ int delta_zero(struct delta *d, uint64_t first, uint64_t count, uint64_t place)
 
 int delta_touch(struct delta *d, uint64_t leaf)
 {
-    return overlay_get(d, leaf) ? 0 : -ENOMEM;
+    struct overlay *o = overlay_get(d, leaf);
+
+    if (!o)
+        return -ENOMEM;
+    o->touched = true;
+    return 0;
 }
 
 bool delta_fill(const struct delta *d, uint64_t leaf, uint32_t first, uint32_t count, uint64_t *places, uint32_t *sums)

@@ -10,7 +10,9 @@
 struct overlay {
     uint64_t  leaf;
     uint64_t  under;             /* What the blocks have that are not listed: PLACE_HOLE or PLACE_ZERO; PLACE_UNKNOWN: no change. */
-    uint32_t  count, capacity;
+    uint32_t  count;
+    uint16_t  capacity;
+    bool      touched;           /* See delta_touch(). */
     uint64_t *place;             /* By block; one allocation for all three. */
     uint32_t *sum;
     uint16_t *block;             /* Within the leaf, ascending. */
@@ -30,7 +32,7 @@ void delta_clear(struct delta *delta);   /* Frees everything; zeros are an empty
 int  delta_put(struct delta *delta, uint64_t first, uint32_t count, uint64_t place, const uint8_t *sums);
 /* They are zeros of that kind. */
 int  delta_zero(struct delta *delta, uint64_t first, uint64_t count, uint64_t place);
-/* The leaf counts as changed, though nothing in it is. -ENOMEM. */
+/* The leaf counts as changed, though nothing in it is. The leaf and its inner node will be written whole. -ENOMEM. */
 int  delta_touch(struct delta *delta, uint64_t leaf);
 /* Fills those of the leaf's spots [first, first + count) that are PLACE_UNKNOWN and that it knows. True: all are known now. */
 bool delta_fill(const struct delta *delta, uint64_t leaf, uint32_t first, uint32_t count, uint64_t *places,

@@ -2,12 +2,13 @@
 #include "proxy/block/disk/format.h"
 
 #include "base/hash.h"
+#include "proxy/block/disk/patch.h"
 
 static const uint8_t batch_magic[4] = "RSDB", node_magic[4] = "RSDN", index_magic[4] = "RSDI",
                      roots_magic[4] = "RSDC";
 
 enum {
-    FORMAT_VERSION = 1,
+    FORMAT_VERSION = 1, PATCHED_ROOTS_VERSION = 2,
     AT_BYTES = 20, ZERO_BYTES = 20, SEGMENT_BYTES = 16,
     INDEX_HEADER_BYTES = 8, ROOTS_HEADER_BYTES = 16, NODE_HEADER_BYTES = 16, RUN_BYTES = 12
 };
@@ -300,10 +301,12 @@ uint32_t node_encode(uint8_t *out, uint64_t number, bool leaf, const uint64_t *p
 
 int node_decode(struct slice in, uint64_t number, bool leaf, struct node_view *ret_view)
 {
-    struct node_view v;
+    struct node_view v = { 0 };
     uint32_t         spots, end = 0;
 
-    if (in.size < NODE_HEADER_BYTES || memcmp(in.data, node_magic, 4) != 0 || get_u64le(in.data + 8) != number)
+    if (in.size < NODE_HEADER_BYTES || memcmp(in.data, node_magic, 4) != 0)
+        return patch_decode(in, number, leaf, ret_view);
+    if (get_u64le(in.data + 8) != number)
         return -E_CORRUPT;
     v.run_count = get_u16le(in.data + 4);
     if (leaf != (v.run_count >> 15))
@@ -340,6 +343,7 @@ void node_fill(const struct node_view *v, uint32_t first, uint32_t count, uint64
 {
     uint32_t low = 0, high = v->run_count, done = 0;
 
+    patch_fill(v, first, count, places, sums);
     while (low < high) {   /* The first run that begins behind 'first'. */
         uint32_t middle = (low + high) / 2;
 
@@ -415,13 +419,20 @@ void roots_encode(struct text *to, const uint64_t *refs, const uint32_t *sums, u
     }
 }
 
+void roots_mark_patched(struct text *roots)
+{
+    if (!roots->failed)
+        put_u16le((uint8_t *)roots->data + 4, PATCHED_ROOTS_VERSION);
+}
+
 int roots_decode(struct slice in, struct roots_view *ret_view)
 {
     uint32_t roots, pages;
 
     if (in.size < ROOTS_HEADER_BYTES || memcmp(in.data, roots_magic, 4) != 0)
         return -E_CORRUPT;
-    if (get_u16le(in.data + 4) != FORMAT_VERSION)
+    ret_view->patched = get_u16le(in.data + 4) == PATCHED_ROOTS_VERSION;
+    if (get_u16le(in.data + 4) != FORMAT_VERSION && !ret_view->patched)
         return -E_TOO_NEW;
     roots = get_u32le(in.data + 8);
     pages = get_u32le(in.data + 12);

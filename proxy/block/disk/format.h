@@ -110,6 +110,9 @@ void index_from_tail(const uint8_t in[INDEX_TAIL_BYTES], struct passage *index);
 struct node_view {
     const uint8_t *runs, *sums;
     uint32_t       run_count, spot_count;
+    const uint8_t *patch;             /* Spots that take precedence over those runs, which are then the base's; see patch.h. */
+    uint32_t       patch_count, base_sum;
+    uint64_t       base_ref;          /* PLACE_HOLE: the node is whole. */
 };
 /* 'out' has NODE_BYTES_MAX bytes; returns how many it used. 'leaf': consecutive places make a run. */
 uint32_t node_encode(uint8_t *out, uint64_t number, bool leaf, const uint64_t *places, const uint32_t *sums);
@@ -124,7 +127,9 @@ enum { ROOTS_BYTES_MAX = 1024 * 1024 };
 size_t roots_size(uint32_t roots, uint32_t pages);
 void   roots_encode(struct text *to, const uint64_t *refs, const uint32_t *sums, uint32_t roots, const struct passage *pages,
                     uint32_t page_count);
+void   roots_mark_patched(struct text *roots);   /* So that a release without patches refuses the checkpoint. */
 struct roots_view {
+    bool         patched;
     struct slice roots, pages;        /* Encoded: ROOT_BYTES and PASSAGE_BYTES each. */
 };
 enum { ROOT_BYTES = 12 };
@@ -138,6 +143,8 @@ static inline uint64_t node_ref(uint64_t segment, uint32_t offset, uint32_t size
 }
 static inline uint64_t node_ref_segment(uint64_t ref) { return ref / NODE_LENGTHS / NODE_UNITS; }
 static inline uint32_t node_ref_offset(uint64_t ref) { return (uint32_t)(ref / NODE_LENGTHS % NODE_UNITS) * NODE_UNIT; }
-static inline uint32_t node_ref_size(uint64_t ref) { return (uint32_t)(ref % NODE_LENGTHS) * NODE_UNIT; }
+enum { NODE_REF_PATCH = 48 };         /* Added to the reference of a patch. No whole node has such a length. */
+static inline bool     node_ref_is_patch(uint64_t ref) { return ref % NODE_LENGTHS > NODE_REF_PATCH; }
+static inline uint32_t node_ref_size(uint64_t ref) { return (uint32_t)(ref % NODE_LENGTHS % NODE_REF_PATCH) * NODE_UNIT; }
 
 #endif

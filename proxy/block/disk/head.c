@@ -147,7 +147,8 @@ static struct head_usage usage_in(const Rs__DiskUsage *m, const struct view *vie
     if (!m)
         return (struct head_usage) { .needed = view->stored_blocks, .unordered = view->stored_blocks };
     return (struct head_usage) { true, m->needed, m->snapshot, m->garbage, m->stubborn, m->changed, m->unordered, m->releases, m->rested,
-                                 m->budget, .leftovers_from = m->leftovers_from, .wants_checkpoint = m->wants_checkpoint };
+                                 m->budget, .leftovers_from = m->leftovers_from, .wants_checkpoint = m->wants_checkpoint,
+                                 .pass = { m->defragment_leaf, m->defragment_unordered } };
 }
 
 static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m)
@@ -164,6 +165,8 @@ static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m
     m->wants_checkpoint = usage->wants_checkpoint;
     m->rested = usage->rested;
     m->budget = usage->budget;
+    m->defragment_leaf = usage->pass.leaf;
+    m->defragment_unordered = usage->pass.unordered;
     return usage->measured ? m : NULL;
 }
 

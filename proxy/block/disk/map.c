@@ -124,6 +124,24 @@ WAITS int map_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_r
     return 0;
 }
 
+WAITS int map_base_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_ref, struct error *err)
+{
+    struct node *node;
+    uint64_t     ref;
+    uint32_t     sum = !leaf && number < disk->map.roots ? disk->map.sum[number] : 0;
+    int          rc = leaf ? leaf_ref(disk, number, &ref, &sum, err) : map_ref(disk, number, false, &ref, err);
+
+    *ret_ref = PLACE_HOLE;
+    if (rc || !node_ref_is_patch(ref))
+        return rc;
+    rc = nodes_get(disk, ref, sum, number, leaf, &node, err);
+    if (rc)
+        return rc;
+    *ret_ref = node->view.base_ref;
+    nodes_put(disk->service->nodes, node);
+    return 0;
+}
+
 /* What is known without reading. */
 static bool fill_changed(const struct map *map, uint64_t leaf, uint32_t first, uint32_t count, uint64_t *places, uint32_t *sums)
 {

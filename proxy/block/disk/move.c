@@ -248,19 +248,29 @@ static bool is_unstored(const struct disk *disk, uint64_t segment)
     return !table_segment(&disk->table, segment) && draft_find(disk, segment);
 }
 
+/* An inner node is rewritten with any of its leaves. */
+WAITS static int touch_if_unwanted(struct disk *disk, uint64_t number, bool leaf, segment_test unwanted, struct error *err)
+{
+    uint64_t refs[2];
+    int      rc = map_ref(disk, number, leaf, &refs[0], err);
+
+    if (rc == 0)
+        rc = map_base_ref(disk, number, leaf, &refs[1], err);
+    for (uint32_t i = 0; i < 2 && rc == 0; i++)
+        if (place_stored(refs[i]) && unwanted(disk, node_ref_segment(refs[i])))
+            rc = delta_touch(&disk->map.now, leaf ? number : number * NODE_SPOTS);
+    return rc;
+}
+
 WAITS static int find_unwanted(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
 {
     segment_test unwanted = m->unwanted;
-    uint64_t places[WINDOW_BLOCKS], ref;
+    uint64_t places[WINDOW_BLOCKS];
     uint32_t sums[WINDOW_BLOCKS];
-    int      rc = map_ref(disk, leaf, true, &ref, err);
+    int      rc = touch_if_unwanted(disk, leaf, true, unwanted, err);
 
-    if (rc == 0 && place_stored(ref) && unwanted(disk, node_ref_segment(ref)))
-        rc = delta_touch(&disk->map.now, leaf);
-    if (rc == 0 && leaf % NODE_SPOTS == 0)   /* The inner node is rewritten with any of its leaves. */
-        rc = map_ref(disk, leaf / NODE_SPOTS, false, &ref, err);
-    if (rc == 0 && place_stored(ref) && unwanted(disk, node_ref_segment(ref)))
-        rc = delta_touch(&disk->map.now, leaf);
+    if (rc == 0 && leaf % NODE_SPOTS == 0)
+        rc = touch_if_unwanted(disk, leaf / NODE_SPOTS, false, unwanted, err);
     for (uint32_t at = 0; at < NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
         rc = map_look(disk, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, err);
         for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)

@@ -55,6 +55,8 @@ static void forget(struct nodes *nodes, struct node *n)
 {
     *place_of(nodes, n->blob, n->offset) = n->hash_next;
     nodes->bytes -= sizeof *n + n->size;
+    if (n->base && --n->base->refs == 0)
+        forget(nodes, n->base);
     free(n);
 }
 
@@ -66,6 +68,11 @@ static void shrink(struct nodes *nodes, size_t limit)
         age_remove(nodes, n);
         forget(nodes, n);
     }
+}
+
+size_t nodes_bytes(const struct nodes *nodes)
+{
+    return nodes->bytes;
 }
 
 void nodes_resize(struct nodes *nodes, size_t bytes_max)
@@ -196,8 +203,8 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
     return 0;
 }
 
-WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
-                   struct error *err)
+WAITS static int get_stored(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
+                            struct error *err)
 {
     struct disk_service *s = disk->service;
     struct blob_ref      blob;
@@ -209,6 +216,44 @@ WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t numb
         return error_set(err, rc, "the map of the disk names segment %llu, which is not known",
                          (unsigned long long)node_ref_segment(ref));
     return get(s, &w, ret_node, err);
+}
+
+WAITS static int attach_base(struct disk *disk, struct node *patch, uint64_t number, bool leaf, struct error *err)
+{
+    struct node *base;
+    int          rc = get_stored(disk, patch->view.base_ref, patch->view.base_sum, number, leaf, &base, err);
+
+    if (rc)
+        return rc;
+    if (base->view.base_ref)
+        rc = error_set(err, -E_CORRUPT, "the base of a patch in the disk's map is a patch");
+    if (rc || patch->base) {   /* Another reader may have been faster. */
+        nodes_put(disk->service->nodes, base);
+        return rc;
+    }
+    patch->base = base;
+    patch->view.runs = base->view.runs;
+    patch->view.sums = base->view.sums;
+    patch->view.run_count = base->view.run_count;
+    patch->view.spot_count = base->view.spot_count;
+    return 0;
+}
+
+WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
+                   struct error *err)
+{
+    struct node *n;
+    int          rc = get_stored(disk, ref, sum, number, leaf, &n, err);
+
+    if (rc)
+        return rc;
+    if (n->view.base_ref && !n->base)
+        rc = attach_base(disk, n, number, leaf, err);
+    if (rc)
+        nodes_put(disk->service->nodes, n);
+    else
+        *ret_node = n;
+    return rc;
 }
 
 WAITS int nodes_get_frames(struct disk *disk, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err)

@@ -16,8 +16,6 @@ COUNTER(disk_opens, "Disks opened for writing.");
 COUNTER(disk_recoveries, "Of these, disks whose last writer had not closed them.");
 COUNTER(disk_batches_replayed, "Batches found in journals when disks were opened.");
 
-enum { INDEXES_AT_ONCE = 12 };
-
 /* --- What a view says. --- */
 
 WAITS static int view_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
@@ -109,23 +107,20 @@ static int base_add(struct disk *disk, const struct passage *p)
     return rc;
 }
 
+static int apply_read_page(struct disk *disk, const struct passage *page, struct slice bytes, struct error *err)
+{
+    int rc = table_decode(&disk->table, bytes);
+
+    (void)page;
+    (void)err;
+    pressure_tables(disk->service);   /* The cache makes room as the table grows. */
+    return rc;
+}
+
 WAITS static int table_load(struct disk *disk, struct slice pages, struct error *err)
 {
-    int rc = 0;
+    int rc = disk->table.lender ? 0 : passages_apply(disk, pages, 0, apply_read_page, err);
 
-    for (size_t at = 0; at < pages.size && rc == 0 && !disk->table.lender; at += PASSAGE_BYTES) {
-        struct passage p;
-        struct buf    *buf;
-
-        rc = passage_decode(slice_of(pages.data + at, PASSAGE_BYTES), &p);
-        if (rc == 0)
-            rc = view_read(disk, &p, &buf, err);
-        if (rc)
-            break;
-        rc = table_decode(&disk->table, slice_of(buf->data, p.size));
-        buf_unref(buf);
-        pressure_tables(disk->service);   /* The cache makes room as the table grows. */
-    }
     for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {   /* Only now all groups are known. */
         struct passage p;
 
@@ -145,6 +140,7 @@ WAITS static int checkpoint_load(struct disk *disk, const struct passage *checkp
     if (rc)
         return rc;
     rc = roots_decode(slice_of(buf->data, checkpoint->size), &view);
+    disk->map.patched = rc == 0 && view.patched;
     if (rc == 0)
         rc = map_roots(&disk->map, view.roots.size / ROOT_BYTES * MAP_ROOT_BYTES);
     for (size_t i = 0; rc == 0 && i < view.roots.size / ROOT_BYTES; i++) {
@@ -161,38 +157,14 @@ WAITS static int checkpoint_load(struct disk *disk, const struct passage *checkp
     return rc ? error_set(err, rc, "the disk's checkpoint can't be read: %s", error_text(rc)) : 0;
 }
 
-WAITS static int apply_read_index(struct disk *disk, const struct passage_read *read, struct error *err)
+WAITS static int apply_read_index(struct disk *disk, const struct passage *index, struct slice bytes, struct error *err)
 {
     struct slice earlier, records;
-    int          rc = read->code ? read->code : index_decode(slice_of(read->buf->data, read->passage.size), &earlier, &records);
+    int          rc = index_decode(bytes, &earlier, &records);
 
-    if (read->code)
-        disk->unreadable = read->passage;
     if (rc)
-        return error_set(err, rc, "the disk's index in segment %llu can't be read: %s", (unsigned long long)read->passage.segment, error_text(rc));
-    return index_apply(disk, &read->passage, records, err);
-}
-
-/* Takes some passages off '*io_passages', and applies the indexes that end after batch 'covered'. */
-WAITS static int apply_next_indexes(struct disk *disk, struct slice *io_passages, uint64_t covered, struct error *err)
-{
-    struct passage_read read[INDEXES_AT_ONCE];
-    uint32_t            count = 0;
-    int                 rc = 0;
-
-    for (; io_passages->size > 0 && count < INDEXES_AT_ONCE; *io_passages = slice_from(*io_passages, PASSAGE_BYTES)) {
-        rc = passage_decode(slice_of(io_passages->data, PASSAGE_BYTES), &read[count].passage);
-        if (rc)
-            return rc;
-        count += read[count].passage.seq > covered;
-    }
-    passages_read(disk, read, count);
-    for (uint32_t i = 0; i < count; i++) {
-        if (rc == 0)
-            rc = apply_read_index(disk, &read[i], err);
-        buf_unref(read[i].buf);
-    }
-    return rc;
+        return error_set(err, rc, "the disk's index in segment %llu can't be read: %s", (unsigned long long)index->segment, error_text(rc));
+    return index_apply(disk, index, records, err);
 }
 
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err)
@@ -209,8 +181,7 @@ WAITS int view_load(struct disk *disk, const struct view *view, struct error *er
     rc = index_load(disk, &view->index, &last, &earlier, &records, err);
     if (rc)
         return rc;
-    while (earlier.size > 0 && rc == 0)
-        rc = apply_next_indexes(disk, &earlier, view->checkpoint.seq, err);
+    rc = passages_apply(disk, earlier, view->checkpoint.seq + 1, apply_read_index, err);
     if (rc == 0)
         rc = index_apply(disk, &view->index, records, err);
     buf_unref(last);

@@ -1,4 +1,4 @@
-/* proxy/block/disk/prefetch.c - reads the leaves or the indexes of a map, several at once. */
+/* proxy/block/disk/prefetch.c - reads the leaves, indexes or table pages of a map, several at once. */
 #include "proxy/block/disk/private.h"
 
 struct prefetch {
@@ -38,6 +38,14 @@ WAITS void leaves_prefetch(struct disk *disk, const uint64_t *leaves, uint32_t c
     wait_group_wait_shielded(&p.tasks); /* They use what is on this stack. */
 }
 
+enum { READS_AT_ONCE = 48, READ_BYTES_AT_ONCE = 6 * 1024 * 1024 };
+
+struct passage_read {
+    struct passage passage;
+    struct buf *buf; /* NULL unless 'code' is 0. */
+    int code;
+};
+
 struct passage_reads {
     struct disk *disk;
     struct passage_read *next;
@@ -52,7 +60,7 @@ WAITS static void read_next_passage(void *arg)
 }
 
 /* Unlike env_parallel(), a task group passes a cancellation on to the reads. */
-void passages_read(struct disk *disk, struct passage_read *read, uint32_t count)
+WAITS static void read_passages(struct disk *disk, struct passage_read *read, uint32_t count)
 {
     struct passage_reads reads = {.disk = disk, .next = read};
     struct sched *sched = disk->service->env->sched;
@@ -66,4 +74,43 @@ void passages_read(struct disk *disk, struct passage_read *read, uint32_t count)
             read_next_passage(&reads);
     (void)task_group_wait(&group, TASK_FOREVER); /* After a cancellation, the codes tell. */
     task_group_close(&group);
+}
+
+WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passages, uint64_t first_seq,
+                                     passage_visit apply, struct error *err)
+{
+    struct passage_read read[READS_AT_ONCE];
+    uint32_t count = 0, bytes = 0;
+    int rc = 0;
+
+    while (io_passages->size > 0 && count < READS_AT_ONCE && bytes < READ_BYTES_AT_ONCE) {
+        rc = passage_decode(slice_of(io_passages->data, PASSAGE_BYTES), &read[count].passage);
+        if (rc)
+            return rc;
+        *io_passages = slice_from(*io_passages, PASSAGE_BYTES);
+        if (read[count].passage.seq >= first_seq)
+            bytes += read[count++].passage.size;
+    }
+    read_passages(disk, read, count);
+    for (const struct passage_read *r = read; r < read + count; r++) {
+        if (rc == 0 && r->code) {
+            disk->unreadable = r->passage;
+            rc = error_set(err, r->code, "the disk's metadata in segment %llu can't be read: %s",
+                           (unsigned long long)r->passage.segment, error_text(r->code));
+        }
+        if (rc == 0)
+            rc = apply(disk, &r->passage, slice_of(r->buf->data, r->passage.size), err);
+        buf_unref(r->buf);
+    }
+    return rc;
+}
+
+int passages_apply(struct disk *disk, struct slice passages, uint64_t first_seq, passage_visit apply,
+                   struct error *err)
+{
+    int rc = 0;
+
+    while (passages.size > 0 && rc == 0)
+        rc = apply_next_passages(disk, &passages, first_seq, apply, err);
+    return rc;
 }

@@ -23,6 +23,7 @@ GAUGE(disk_segment_table_bytes, "Memory of the segment tables of open virtual di
 
 enum {
     DRAFTS_LEVEL_MIN = 512 * 1024,
+    SEAL_BLOCKS_MIN = 16, /* A smaller segment would be mostly index and padding. */
     CHANGES_LEVEL_MIN = 128 * 1024,
     CHANGES_STEP = 32 * 1024, /* A disk's changes grow by this between two looks at all disks. */
     HEAD_START_PART = 8,      /* Of its limit a disk may change before its checkpoint has made progress. */
@@ -208,8 +209,8 @@ void pressure_tick(struct disk *disk)
     if (env_now(s->env) >= disk->move_gather_until)
         disk->move_gather = gather_unref(disk, disk->move_gather);
     /* Buffers that fill slowly leave their memory to the busy ones. */
-    if (s->first->drafts.all_bytes > s->o.limits.buffers_bytes / 6 && disk->draft_bytes > 0 &&
-        takes_part(disk))
+    if (s->first->drafts.all_bytes > s->o.limits.buffers_bytes / 6 && disk->draft_last &&
+        disk->draft_last->blocks >= SEAL_BLOCKS_MIN && takes_part(disk))
         draft_seal(disk);
 }
 

@@ -37,7 +37,7 @@ enum {
     FRESH_BLOCKS = 512 * 1024,                    /* ... or 2 GiB of new segments: what they replaced takes space until then. */
     FRESH_BLOCKS_MIN = 32 * 1024,                 /* Of a smaller disk: a quarter of what it stores, but 128 MiB at least. */
     HISTORY_BYTES_MAX = 8 * 1024 * 1024,          /* Records that are in no index yet; writers wait at half of it. */
-    ZERO_BLOCKS_MAX = 16 * 1024 * 1024,           /* Of one record: 64 GiB. */
+    ZERO_BLOCKS_MAX = 128 * 1024 * 1024,          /* Of one record: 512 GiB. */
     WINDOW_BLOCKS = 256,                          /* Of a read: how many are looked up at a time. */
     DRAFT_CHUNK_BLOCKS = DRAFT_CHUNK_BYTES / BLOCK_BYTES,
     RECORD_BYTES_MAX = 64,                        /* Without sums. */
@@ -69,6 +69,10 @@ struct head_usage {
     int64_t  budget;                              /* See wear.c. */
     uint64_t leftovers_from;
     bool     wants_checkpoint;
+    struct defragment_pass {
+        uint64_t leaf;                            /* Where it goes on; 0: none is under way. */
+        uint64_t unordered;                       /* When it began. */
+    } pass;
 };
 struct head {
     uint64_t        epoch, change;
@@ -103,6 +107,7 @@ struct map {
     uint64_t     version;                         /* Another one when these change. */
     struct delta now, frozen;                     /* Since then; 'frozen' is what the checkpoint being made covers. */
     uint32_t     merged;                          /* Leaves of that which it has written. */
+    bool         patched;                         /* Some nodes may be patches. */
 };
 
 /* --- A segment in memory, being filled or on its way to the devices. --- */
@@ -207,7 +212,6 @@ struct cleaner {
     int64_t  credit;                              /* What writers that are too far ahead may write. */
     struct head_usage sum;                        /* Of this round's scans. */
     struct waitq progress_q;
-    uint64_t defragment_leaf, unordered_before;
     uint64_t unpaid_leaf;                         /* The first that a step of defragmenting had no budget for. */
     uint64_t write_end;                           /* The block behind a client's last write. */
 };
@@ -398,6 +402,7 @@ struct disk_service {
     atomic_bool                 tables_over;      /* They do not fit. */
     atomic_bool                 has_successor;
     atomic_bool                 bundles_allowed;  /* Every node reads them. */
+    atomic_bool                 patches_allowed;  /* Likewise: no node is older than 0.5. */
     _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
 };
 
@@ -622,12 +627,9 @@ void      checkpoint_if_due(struct disk *disk);
 /* --- prefetch.c --- */
 /* Into the cache. The leaves are below one inner node with those references and sums. */
 WAITS void leaves_prefetch(struct disk *disk, const uint64_t *leaves, uint32_t count, const uint64_t *refs, const uint32_t *sums);
-struct passage_read {
-    struct passage passage;
-    struct buf    *buf;                           /* The caller's; NULL unless 'code' is 0. */
-    int            code;
-};
-WAITS void passages_read(struct disk *disk, struct passage_read *read, uint32_t count);
+/* Applies, in order, those of the encoded passages whose batch is 'first_seq' or later. A failed read sets disk->unreadable. */
+typedef int (*passage_visit)(struct disk *disk, const struct passage *passage, struct slice bytes, struct error *err);
+WAITS int passages_apply(struct disk *disk, struct slice passages, uint64_t first_seq, passage_visit apply, struct error *err);
 
 /* --- pressure.c --- */
 enum memory { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3, ROOM_TO_DISCARD = 7 };
@@ -783,6 +785,8 @@ int       map_zero(struct map *map, uint64_t first, uint64_t count, uint64_t pla
 uint64_t  map_hole(const struct map *map, uint64_t block);
 /* Of a leaf or an inner node, as of the last checkpoint. */
 WAITS int map_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_ref, struct error *err);
+/* The base of that node, which is needed as long as the node is. PLACE_HOLE: the node is no patch. */
+WAITS int map_base_ref(struct disk *disk, uint64_t number, bool leaf, uint64_t *ret_ref, struct error *err);
 /* Who looks up places and reads there does it between these two: what he finds stays until then. */
 uint32_t  reader_enter(struct disk *disk);
 void      reader_leave(struct disk *disk, uint32_t phase);
@@ -806,11 +810,13 @@ struct node {
     uint32_t         refs;
     int              state;                       /* 1: being read; 0: there; or why not. */
     struct node_view view;
+    struct node     *base;                        /* Of a patch that nodes_get() has returned: a reference. */
     struct waitq     q;
     uint8_t          data[];
 };
 struct nodes *nodes_new(size_t bytes_max);
 struct nodes *nodes_free(struct nodes *nodes);
+size_t    nodes_bytes(const struct nodes *nodes);
 void      nodes_resize(struct nodes *nodes, size_t bytes_max);
 WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
                    struct error *err);

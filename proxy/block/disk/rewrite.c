@@ -82,18 +82,19 @@ static bool may_go_on(const struct disk *disk)
 int defragment(struct disk *disk, struct error *err)
 {
     struct cleaner *c = &disk->cleaner;
+    struct defragment_pass *pass = &disk->usage.pass;
     uint64_t leaves = map_leaves(disk->head.view.size);
 
     c->round_rests = true;
     c->changed_before = disk->usage.changed;
-    if (c->defragment_leaf == 0) {
-        c->unordered_before = disk->usage.unordered;
+    if (pass->leaf == 0) {
+        pass->unordered = disk->usage.unordered;
         int rc = disk_pack(disk, false);
         if (rc)
             return error_set(err, rc, "%s", error_text(rc));
     }
-    while (c->defragment_leaf < leaves) {
-        uint64_t before = disk->usage.changed, leaf = c->defragment_leaf;
+    while (pass->leaf < leaves) {
+        uint64_t before = disk->usage.changed, leaf = pass->leaf;
 
         c->unpaid_leaf = UINT64_MAX;
         int rc = may_go_on(disk) ? moves_from_leaves(disk, find_scattered, &leaf, leaves, err) : -EAGAIN;
@@ -103,15 +104,15 @@ int defragment(struct disk *disk, struct error *err)
         if (rc)
             return rc == -EAGAIN ? 0 : rc;
         uint64_t moved = disk->usage.changed - before;
-        c->defragment_leaf = leaf < c->unpaid_leaf ? leaf : c->unpaid_leaf;
+        pass->leaf = leaf < c->unpaid_leaf ? leaf : c->unpaid_leaf;
         c->freed += moved > 0;
         counter_add(disk_blocks_defragmented, moved);
         rc = task_yield(); /* A step over cached leaves that moves nothing has not waited. */
         if (rc)
             return rc;
     }
-    c->defragment_leaf = 0;
-    wear_note_defragmented(disk, c->unordered_before);
+    pass->leaf = 0;
+    wear_note_defragmented(disk, pass->unordered);
     return 0;
 }
 

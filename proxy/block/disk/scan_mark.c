@@ -182,6 +182,23 @@ static bool reaches_leaf(const struct marker *m, uint64_t leaf, uint64_t ref)
     return segment >= reach->leaves_from && (m->view->inspected || segment >= reach->own_leaves_from);
 }
 
+/* A patch needs its base. */
+WAITS static int mark_base(struct marker *m, uint64_t ref, uint32_t sum, uint64_t number, bool leaf,
+                           struct error *err)
+{
+    struct node *node;
+
+    if (!node_ref_is_patch(ref) || node_ref_segment(ref) < m->scan->reach.inner_from ||
+        named_mutant("disk-base-unmarked"))
+        return 0;
+    int rc = nodes_get(m->view, ref, sum, number, leaf, &node, err);
+    if (rc)
+        return rc;
+    rc = mark_node(m, node->view.base_ref);
+    nodes_put(m->view->service->nodes, node);
+    return rc;
+}
+
 /* m->inner and the view's changes must be of the same checkpoint. '*io_whole' becomes false if changes hide a part of
  * the stored leaf, which another view may show. */
 WAITS static int mark_leaf(struct marker *m, uint64_t leaf, bool *io_whole, struct error *err)
@@ -193,8 +210,10 @@ WAITS static int mark_leaf(struct marker *m, uint64_t leaf, bool *io_whole, stru
     bool known = seen && seen->leaf[spot] == ref;
     int rc = known ? 0 : mark_node(m, ref);
 
-    if (rc || !m->data)
+    if (rc)
         return rc;
+    if (!m->data)
+        return known ? 0 : mark_base(m, ref, m->inner_sum[spot], leaf, true, err);
     bool changed = delta_find(&map->now, leaf) || delta_find(&map->frozen, leaf);
     bool reads = !known && reaches_leaf(m, leaf, ref);
     if (changed || reads) {
@@ -204,6 +223,8 @@ WAITS static int mark_leaf(struct marker *m, uint64_t leaf, bool *io_whole, stru
             if (m->place[i] != PLACE_UNKNOWN && place_stored(m->place[i]))
                 rc = mark_place(m, m->place[i]);
     }
+    if (rc == 0 && !known)
+        rc = mark_base(m, ref, m->inner_sum[spot], leaf, true, err);
     if (changed && reads && !named_mutant("disk-scan-hidden-seen"))
         *io_whole = false;
     else if (seen && rc == 0)
@@ -234,12 +255,18 @@ WAITS static int mark_inner(struct marker *m, uint32_t root, uint32_t *io_spot, 
     bool whole = m->data && *io_spot == 0;
     int rc = 0;
 
-    if (reached && !(seen && seen->ref == ref))
-        rc = scan_read_node(m->view, ref, map->sum[root], root, false, m->inner, m->inner_sum, err);
-    else if (delta_list_leaves(&map->now, root, m->place) || delta_list_leaves(&map->frozen, root, m->place))
+    if (reached && !(seen && seen->ref == ref)) {
+        uint32_t sum = map->sum[root];
+
+        rc = scan_read_node(m->view, ref, sum, root, false, m->inner, m->inner_sum, err);
+        if (rc == 0)
+            rc = mark_base(m, ref, sum, root, false, err);
+    } else if (delta_list_leaves(&map->now, root, m->place) ||
+               delta_list_leaves(&map->frozen, root, m->place)) {
         memset(m->inner, 0, sizeof m->inner);
-    else
+    } else {
         *io_spot = NODE_SPOTS;
+    }
     while (rc == 0 && *io_spot < NODE_SPOTS && map->ref[root] == ref) {
         rc = mark_leaf(m, (uint64_t)root * NODE_SPOTS + (*io_spot)++, &whole, err);
         if (rc == 0)

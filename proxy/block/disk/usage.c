@@ -10,6 +10,11 @@ COUNTER(disk_maintenances, "Times that a virtual disk which nobody had open was 
 
 enum { RECOVER_MS = 30 * 1000, COUNT_EXTENTS = 256, COUNT_STEP_BYTES = 1 << 30 };
 
+void disk_service_allow_patches(struct disk_service *s)
+{
+    s->first->patches_allowed = true;
+}
+
 void disk_service_allow_bundles(struct disk_service *s)
 {
     s->first->bundles_allowed = true;

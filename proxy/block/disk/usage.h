@@ -50,5 +50,6 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
 
 /* With the option 'await_upgrade': every node reads bundles from now on. Any loop. */
 void disk_service_allow_bundles(struct disk_service *s);
+void disk_service_allow_patches(struct disk_service *s); /* Likewise; see patch.h. */
 
 #endif

@@ -4,6 +4,7 @@
  * the space bounds need may overdraw the budget. Defragmenting gets what is left. The head stores the budget, so
  * reopening a disk earns nothing. Counts are in blocks, before copies or parity. */
 #include "base/counter.h"
+#include "base/mutant.h"
 #include "proxy/block/disk/private.h"
 #include "storage/device/mutant.h"
 
@@ -45,6 +46,8 @@ void wear_note_write(struct disk *disk, uint64_t first, uint64_t blocks)
 
 void wear_charge(struct disk *disk, uint64_t blocks)
 {
+    if (named_mutant("disk-writes-uncounted"))
+        return;
     counter_add(disk_drive_write_bytes, blocks * BLOCK_BYTES);
     disk->usage.budget -= (int64_t)blocks;
     if (disk->usage.budget < -budget_limit(disk))
@@ -65,7 +68,7 @@ void wear_note_packed(struct disk *disk, const struct draft *draft)
 
 void wear_note_defragmented(struct disk *disk, uint64_t unordered)
 {
-    disk->usage.unordered -= unordered;
+    disk->usage.unordered -= unordered < disk->usage.unordered ? unordered : disk->usage.unordered;
     limit_savings(disk);
 }
 
