@@ -1,6 +1,7 @@
 /* Patches of a virtual disk's map, and the place of its defragmentation, as release 0.5 stores them. */
 #include "proto/disk.pb-c.h"
 #include "proxy/block/disk/patch.h"
+#include "proxy/block/disk/table.h"
 #include "tests/lib/test.h"
 
 /* Leaf 5, over 4608 bytes at the start of segment 64. Spot 2 is block 1 of segment 65, and spot 1023 is a hole. */
@@ -43,6 +44,21 @@ static void roots__name_a_patch(void **state)
     assert_int_equal(node_ref_size(get_u64le(view.roots.data)), NODE_UNIT);
 }
 
+static void table__has_a_compressed_page(void **state)
+{
+    /* Group 1 has one segment of 9 blocks, of which 7 are in use. */
+    struct slice page = SLICE("\0\0\0\0\0\0\0\0\50\265\57\375\40\64\241\1\0"
+                              "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0abcdefghijklmnop\0\0\1\1\0\0\0\0\0\0\0"
+                              "\11\0\7\0\1\0\0\0\0");
+    struct table table = {0};
+
+    (void)state;
+    assert_int_equal(table_decode(&table, slice_of(page.data, page.size - 1)), -E_CORRUPT);
+    assert_int_equal(table_decode(&table, page), 0);
+    assert_int_equal(table_segment(&table, GROUP_SEGMENTS)->live, 7);
+    table_clear(&table);
+}
+
 static void head__holds_the_place_of_a_pass(void **state)
 {
     struct slice bytes = SLICE("\222\1\5\170\3\200\1\11");
@@ -59,6 +75,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(patch__is_read_and_written_as_the_sample),
         cmocka_unit_test(roots__name_a_patch),
+        cmocka_unit_test(table__has_a_compressed_page),
         cmocka_unit_test(head__holds_the_place_of_a_pass),
     };
 

@@ -306,6 +306,10 @@ WAITS static int write_page(struct merge *m, struct error *err)
     if (rc)
         return rc;
     table_encode(&m->disk->table, &m->plan, &page);
+    if (!m->plan.small && m->disk->service->first->patches_allowed) {   /* An open reads all pages. */
+        table_compress_page(&page);
+        m->disk->map.patched = true;
+    }
     counter_add(disk_table_bytes_written, page.size);
     if (page.failed)
         rc = error_set(err, -ENOMEM, "no memory for a checkpoint");

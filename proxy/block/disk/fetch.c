@@ -127,23 +127,33 @@ WAITS int bytes_fetch(struct disk *disk, const struct blob_ref *blob, uint32_t o
 
 /* --- Passages: what they say was written, or nothing. --- */
 
-WAITS int passage_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
+WAITS int passage_read_unchecked(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
 {
     struct blob_ref blob;
-    struct buf     *buf;
     int             rc = blob_of(&disk->service->o.directory, p->policy, p->k, p->blocks, &blob);
 
     if (rc)
         return error_set(err, rc, "storage policy %u is not known", p->policy);
     memcpy(blob.id, p->blob, BLOB_ID_BYTES);
     blob.segment = p->segment;
-    rc = bytes_read(disk, &blob, p->offset, p->size, &buf, err);
+    return bytes_read(disk, &blob, p->offset, p->size, ret_buf, err);
+}
+
+int passage_check(const struct passage *p, const uint8_t *bytes, struct error *err)
+{
+    if (XXH3_64bits(bytes, p->size) != p->checksum)
+        return error_set(err, -E_CORRUPT, "metadata of a disk in segment %llu is damaged", (unsigned long long)p->segment);
+    return 0;
+}
+
+WAITS int passage_read(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
+{
+    int rc = passage_read_unchecked(disk, p, ret_buf, err);
+
     if (rc)
         return rc;
-    if (XXH3_64bits(buf->data, p->size) != p->checksum) {
-        buf_unref(buf);
-        return error_set(err, -E_CORRUPT, "metadata of a disk in segment %llu is damaged", (unsigned long long)p->segment);
-    }
-    *ret_buf = buf;
-    return 0;
+    rc = passage_check(p, (*ret_buf)->data, err);
+    if (rc)
+        *ret_buf = buf_unref(*ret_buf);
+    return rc;
 }

@@ -107,14 +107,14 @@ static int base_add(struct disk *disk, const struct passage *p)
     return rc;
 }
 
-static int apply_read_page(struct disk *disk, const struct passage *page, struct slice bytes, struct error *err)
+WAITS static int apply_read_page(struct disk *disk, const struct passage *page, struct slice bytes, struct error *err)
 {
     int rc = table_decode(&disk->table, bytes);
 
     (void)page;
     (void)err;
     pressure_tables(disk->service);   /* The cache makes room as the table grows. */
-    return rc;
+    return rc ? rc : task_yield();    /* One read may bring hundreds of pages. */
 }
 
 WAITS static int table_load(struct disk *disk, struct slice pages, struct error *err)

@@ -38,11 +38,13 @@ WAITS void leaves_prefetch(struct disk *disk, const uint64_t *leaves, uint32_t c
     wait_group_wait_shielded(&p.tasks); /* They use what is on this stack. */
 }
 
-enum { READS_AT_ONCE = 48, READ_BYTES_AT_ONCE = 6 * 1024 * 1024 };
+enum { READS_AT_ONCE = 48, RUN_BYTES_MAX = 2 * 1024 * 1024, READ_BYTES_AT_ONCE = 6 * 1024 * 1024 };
 
+/* Passages that follow each other in a segment are read as one run. */
 struct passage_read {
-    struct passage passage;
-    struct buf *buf; /* NULL unless 'code' is 0. */
+    struct passage run;
+    struct slice passages; /* Encoded. */
+    struct buf *buf;       /* NULL unless 'code' is 0. */
     int code;
 };
 
@@ -56,7 +58,7 @@ WAITS static void read_next_passage(void *arg)
     struct passage_reads *reads = arg;
     struct passage_read *r = reads->next++;
 
-    r->code = passage_read(reads->disk, &r->passage, &r->buf, NULL);
+    r->code = passage_read_unchecked(reads->disk, &r->run, &r->buf, NULL);
 }
 
 /* Unlike env_parallel(), a task group passes a cancellation on to the reads. */
@@ -66,14 +68,49 @@ WAITS static void read_passages(struct disk *disk, struct passage_read *read, ui
     struct sched *sched = disk->service->env->sched;
     struct task_group group;
 
-    for (uint32_t i = 0; i < count; i++)
-        read[i] = (struct passage_read){.passage = read[i].passage, .code = -ECANCELED};
     task_group_init(&group, sched);
     for (uint32_t i = 0; i < count; i++)
         if (i + 1 == count || task_spawn(sched, &group, "disk-index", read_next_passage, &reads))
             read_next_passage(&reads);
     (void)task_group_wait(&group, TASK_FOREVER); /* After a cancellation, the codes tell. */
     task_group_close(&group);
+}
+
+static bool extend_run(struct passage_read *read, const struct passage *next, struct slice encoded)
+{
+    uint32_t end = read->run.offset + read->run.size;
+
+    if (read->passages.data + read->passages.size != encoded.data || next->segment != read->run.segment ||
+        next->offset < end || next->offset >= end + NODE_UNIT ||
+        read->run.size + next->size > RUN_BYTES_MAX - NODE_UNIT)
+        return false;
+    read->run.size = next->offset + next->size - read->run.offset;
+    read->passages.size += encoded.size;
+    return true;
+}
+
+WAITS static int apply_run(struct disk *disk, const struct passage_read *read, passage_visit apply,
+                           struct error *err)
+{
+    int rc = read->code;
+
+    for (size_t at = 0; at < read->passages.size && rc == 0; at += PASSAGE_BYTES) {
+        struct passage p;
+
+        rc = passage_decode(slice_of(read->passages.data + at, PASSAGE_BYTES), &p);
+        if (rc)
+            break;
+        const uint8_t *bytes = read->buf->data + (p.offset - read->run.offset);
+        rc = passage_check(&p, bytes, NULL);
+        int failure = rc ? 0 : apply(disk, &p, slice_of(bytes, p.size), err);
+        if (failure)
+            return failure;
+    }
+    if (rc == 0)
+        return 0;
+    disk->unreadable = read->run;
+    return error_set(err, rc, "the disk's metadata in segment %llu can't be read: %s",
+                     (unsigned long long)read->run.segment, error_text(rc));
 }
 
 WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passages, uint64_t first_seq,
@@ -84,23 +121,24 @@ WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passage
     int rc = 0;
 
     while (io_passages->size > 0 && count < READS_AT_ONCE && bytes < READ_BYTES_AT_ONCE) {
-        rc = passage_decode(slice_of(io_passages->data, PASSAGE_BYTES), &read[count].passage);
+        struct slice encoded = slice_of(io_passages->data, PASSAGE_BYTES);
+        struct passage next;
+
+        rc = passage_decode(encoded, &next);
         if (rc)
             return rc;
         *io_passages = slice_from(*io_passages, PASSAGE_BYTES);
-        if (read[count].passage.seq >= first_seq)
-            bytes += read[count++].passage.size;
+        if (next.seq < first_seq)
+            continue;
+        bytes += next.size;
+        if (count == 0 || !extend_run(&read[count - 1], &next, encoded))
+            read[count++] = (struct passage_read){.run = next, .passages = encoded, .code = -ECANCELED};
     }
     read_passages(disk, read, count);
-    for (const struct passage_read *r = read; r < read + count; r++) {
-        if (rc == 0 && r->code) {
-            disk->unreadable = r->passage;
-            rc = error_set(err, r->code, "the disk's metadata in segment %llu can't be read: %s",
-                           (unsigned long long)r->passage.segment, error_text(r->code));
-        }
+    for (uint32_t i = 0; i < count; i++) {
         if (rc == 0)
-            rc = apply(disk, &r->passage, slice_of(r->buf->data, r->passage.size), err);
-        buf_unref(r->buf);
+            rc = apply_run(disk, &read[i], apply, err);
+        buf_unref(read[i].buf);
     }
     return rc;
 }

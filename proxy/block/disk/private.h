@@ -107,7 +107,7 @@ struct map {
     uint64_t     version;                         /* Another one when these change. */
     struct delta now, frozen;                     /* Since then; 'frozen' is what the checkpoint being made covers. */
     uint32_t     merged;                          /* Leaves of that which it has written. */
-    bool         patched;                         /* Some nodes may be patches. */
+    bool         patched;                         /* Some nodes may be patches, and table pages compressed. */
 };
 
 /* --- A segment in memory, being filled or on its way to the devices. --- */
@@ -834,6 +834,8 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
 /* One try of bytes_read(), at exactly this blob. */
 WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
                           int64_t deadline, struct error *err);
+WAITS int passage_read_unchecked(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
+int       passage_check(const struct passage *passage, const uint8_t *bytes, struct error *err);   /* -E_CORRUPT. */
 WAITS int passage_read(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
 
 /* --- piece.c --- */

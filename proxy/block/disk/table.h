@@ -106,6 +106,7 @@ struct table_plan {
 /* The oldest 'unwanted' pages go in any case. */
 struct table_plan table_plan(const struct table *table, uint64_t seq, uint32_t page_bytes, uint32_t unwanted);
 void table_encode(struct table *table, struct table_plan *plan, struct text *to);   /* The next page; empty only if it is the last. */
+void table_compress_page(struct text *page);   /* If that makes it smaller. Release 0.4 cannot read the result. */
 void table_pages_settle(struct table *table, const struct table_plan *plan);        /* With table_settle(). */
 int  table_decode(struct table *table, struct slice page);                          /* Oldest first. -E_CORRUPT, -ENOMEM. */
 

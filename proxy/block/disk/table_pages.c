@@ -5,6 +5,8 @@
 #include "proxy/block/disk/table.h"
 
 #include <assert.h>
+#include <stdlib.h>
+#include <zstd.h>
 
 #include "storage/device/mutant.h"
 
@@ -15,6 +17,8 @@ enum {
     PACKED = 0x80, /* With k: the entry is the longer one. */
     PAGE_BYTES_TOP = 1024 * 1024,
     WHOLE_PAGES = 2048, /* A larger table has larger pages, so that the roots can list its log. */
+    MARK_BYTES = 8,     /* Zeros before a compressed page: no group has that number. */
+    ZSTD_LEVEL = 1,
     SPARE_PAGES = 4,
     LOG_PAGES_MAX = 12000
 };
@@ -131,6 +135,21 @@ void table_encode(struct table *t, struct table_plan *plan, struct text *to)
     plan->page += to->size > 0;
 }
 
+void table_compress_page(struct text *page)
+{
+    uint8_t *frame = page->size > MARK_BYTES ? malloc(page->size) : NULL;
+
+    if (!frame)
+        return;
+    size_t size = ZSTD_compress(frame, page->size - MARK_BYTES, page->data, page->size, ZSTD_LEVEL);
+    if (!ZSTD_isError(size)) {
+        memset(page->data, 0, MARK_BYTES);
+        page->size = MARK_BYTES;
+        text_add(page, slice_of(frame, size));
+    }
+    free(frame);
+}
+
 void table_pages_settle(struct table *t, const struct table_plan *plan)
 {
     assert(plan->dropped >= t->pages_dropped && plan->dropped <= t->pages);
@@ -183,7 +202,7 @@ static int decode_group(struct table *t, struct bytes_reader *r)
     return r->failed ? -E_CORRUPT : 0;
 }
 
-int table_decode(struct table *t, struct slice page)
+static int decode_groups(struct table *t, struct slice page)
 {
     struct bytes_reader r;
     int rc = 0;
@@ -192,5 +211,23 @@ int table_decode(struct table *t, struct slice page)
     bytes_reader_init(&r, page);
     while (rc == 0 && bytes_left(&r) > 0)
         rc = decode_group(t, &r);
+    return rc;
+}
+
+int table_decode(struct table *t, struct slice page)
+{
+    if (page.size < MARK_BYTES || get_u64le(page.data) != 0)
+        return decode_groups(t, page);
+    struct slice frame = slice_from(page, MARK_BYTES);
+    unsigned long long size = ZSTD_getFrameContentSize(frame.data, frame.size);
+    if (size == 0 || size > PAGE_BYTES_TOP + TABLE_GROUP_BYTES_MAX)
+        return -E_CORRUPT;
+    uint8_t *plain = malloc(size);
+    if (!plain)
+        return -ENOMEM;
+    int rc = -E_CORRUPT;
+    if (ZSTD_decompress(plain, size, frame.data, frame.size) == size)
+        rc = decode_groups(t, slice_of(plain, size));
+    free(plain);
     return rc;
 }

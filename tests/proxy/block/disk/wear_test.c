@@ -187,12 +187,41 @@ static void pressure__stores_no_segment_for_each_slow_write(void **state)
     disk_cluster_run(write_slowly);
 }
 
+static void open_long_table(struct disk_cluster *f)
+{
+    enum { GROUPS = 4, SEGMENTS = GROUPS * GROUP_SEGMENTS };
+    struct model m;
+
+    f->limits = (struct disk_limits){.direct_blocks = 1, .table_page_bytes = NODE_UNIT};
+    disk_cluster_kill(f);
+    model_start(&m, f, MIB, 0);
+    m.disk->cleaner.not_before = f->soon;
+    for (uint64_t i = 0; i < SEGMENTS; i++)
+        model_write(&m, i * BLOCK_BYTES, BLOCK_BYTES);
+    assert_int_equal(disk_checkpoint(m.disk, NULL), 0);
+    assert_compare(m.disk->bases, >, GROUPS);
+    assert_compare(m.disk->base[0].size, <, NODE_UNIT / 2);
+    disk_close(m.disk);
+    int64_t reads = counter_value("disk_reads_repeated");
+    model_open(&m);
+    assert_compare(counter_value("disk_reads_repeated") - reads, ==, 2); /* The roots, and the pages. */
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void open__reads_compressed_table_pages_at_once(void **state)
+{
+    (void)state;
+    disk_cluster_run(open_long_table);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(checkpoint__of_scattered_writes_is_smaller_than_they_are),
         cmocka_unit_test(patch__keeps_its_base_until_a_clone_is_flattened),
         cmocka_unit_test(defragment__keeps_its_place_over_a_scan_and_a_close),
+        cmocka_unit_test(open__reads_compressed_table_pages_at_once),
         cmocka_unit_test(pressure__stores_no_segment_for_each_slow_write),
     };
 
