@@ -235,10 +235,11 @@ int object_body_open(struct object_service *s, const struct object *o, uint64_t 
     return rc;
 }
 
-WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t size,
+WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t offset, uint64_t size,
                            int64_t deadline, struct object_body *body, struct error *err)
 {
-    *body = (struct object_body) { .service = s, .deadline = deadline, .extents = extents, .extent_count = count, .end = size };
+    *body = (struct object_body) { .service = s, .deadline = deadline, .extents = extents, .extent_count = count, .at = offset,
+                                   .end = offset + size };
     int rc = count && extents[0]->share.len ? open_shared(body, err) : 0;
 
     if (rc || size == 0)

@@ -275,6 +275,8 @@ WAITS static int note_copied(void *ctx, uint64_t bytes)
     struct pass *p = ctx;
 
     p->copied += bytes;
+    if (bytes == 0 && p->interruption == 0)
+        p->interruption = renew(p);
     return take_time(p, bytes);
 }
 

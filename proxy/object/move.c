@@ -5,14 +5,27 @@
  * Bytes are copied as they are stored, encrypted ones without their keys.
  *
  * Parts belong to their own rows, so a multipart object gets a new group of them. Its row names that one, too, from before
- * the first part on: a move that dies leaves nothing that garbage collection would miss. */
+ * the first part on: a move that dies leaves nothing that garbage collection would miss, and the next move
+ * goes on with that group. */
+#include <xxhash.h>
+
 #include "base/bytes.h"
 #include "base/counter.h"
+#include "base/progress.h"
+#include "base/resume.h"
 #include "proxy/object/upload.h"
 
 COUNTER(move_bytes, "Bytes of objects that were stored anew by another policy.");
 
 enum { MOVE_STEP_MS = 20000 /* Of one step on the rows. */ };
+
+/* The writers keep new blobs from garbage collection until a row names them. */
+struct copied {
+    const struct policy *policy;
+    struct blob_writer **writers;
+    Rs__Extent         **extents;
+    size_t               count;
+};
 
 struct moving {
     struct object_service    *service;
@@ -22,6 +35,7 @@ struct moving {
     struct object_move       *move;
     const struct policy      *policy;
     int64_t                   deadline;
+    int                       stopped;      /* By the caller's progress(). */
     struct arena              arena;
     struct object             object;       /* As it was read. */
     Rs__Extent              **extents;      /* Its new ones; NULL: they stay. */
@@ -178,77 +192,176 @@ static bool there_already(const struct moving *m, Rs__Extent *const *extents, si
     return true;
 }
 
-/* '*ret_writer' is to be freed once a row names the blobs, or none will. */
-WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count, struct slice owner,
-                      struct blob_writer **ret_writer, Rs__Extent ***ret_extents, size_t *ret_count, struct error *err)
+WAITS static int report(struct moving *m, uint64_t bytes)
 {
-    struct object_body body = { 0 };
-    struct slice       bytes = SLICE_NONE;
-    uint64_t           size = 0;
-    int                rc;
+    m->stopped = m->move->progress ? m->move->progress(m->move->ctx, bytes) : 0;
+    return m->stopped;
+}
 
-    for (size_t i = 0; i < count; i++)
-        size += extents[i]->size;
-    rc = blob_writer_new(m->service->options.blobs, policy_current(m->policy), &m->held.shard, owner, m->deadline, ret_writer, err);
+/* Adds one blob to 'to'. */
+WAITS static int copy_blob(struct moving *m, Rs__Extent *const *extents, size_t count, uint64_t offset, uint64_t size,
+                           struct slice owner, struct copied *to, struct error *err)
+{
+    struct object_body  body = { 0 };
+    struct slice        bytes = SLICE_NONE;
+    struct blob_writer *writer = NULL;
+    Rs__Extent        **made = NULL;
+    size_t              made_count = 0;
+    int                 rc = blob_writer_new(m->service->options.blobs, to->policy, &m->held.shard, owner, m->deadline, &writer, err);
+
     if (rc == 0)
-        rc = body_open_stored(m->service, extents, count, size, m->deadline, &body, err);
+        rc = body_open_stored(m->service, extents, count, offset, size, m->deadline, &body, err);
     while (rc == 0 && size > 0) {
         rc = object_body_next(&body, &bytes, err);
         if (rc == 0 && (bytes.size == 0 || bytes.size > size))
             rc = error_set(err, -E_CORRUPT, "the object's blobs have another size than its row says");
         if (rc == 0)
-            rc = blob_write(*ret_writer, body.part.buf, body.part.offset, body.part.size, err);
-        if (rc == 0 && m->move->progress)
-            rc = m->move->progress(m->move->ctx, bytes.size);
+            rc = blob_write(writer, body.part.buf, body.part.offset, body.part.size, err);
+        if (rc == 0)
+            rc = report(m, bytes.size);
         size -= rc ? 0 : bytes.size;
         counter_add(move_bytes, rc ? 0 : bytes.size);
     }
     object_body_close(&body);
-    return rc ? rc : blob_writer_finish(*ret_writer, &m->arena, ret_extents, ret_count, err);
+    if (rc == 0)
+        rc = blob_writer_finish(writer, &m->arena, &made, &made_count, err);
+    if (rc) {
+        blob_writer_free(writer);
+        return rc;
+    }
+    assert(made_count == 1);
+    to->writers[to->count] = writer;
+    to->extents[to->count++] = made[0];
+    return 0;
+}
+
+/* '*ret' is to be released, also after a failure. Once a blob is finished, an interruption costs only the blob at hand. */
+WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count, struct slice owner, struct copied *ret,
+                      struct error *err)
+{
+    struct env          *env = m->service->options.env;
+    const struct policy *policy = policy_current(m->policy);
+    uint64_t             segment = (uint64_t)policy_unit(policy) * (policy->erasure ? policy->k : 1);
+    uint64_t             step = BLOB_SIZE_MAX / segment * segment, size = 0;
+    int                  rc = 0;
+
+    for (size_t i = 0; i < count; i++)
+        size += extents[i]->size;
+    *ret = (struct copied) { .policy = policy, .writers = arena_array(&m->arena, struct blob_writer *, size / step + 1),
+                             .extents = arena_array(&m->arena, Rs__Extent *, size / step + 1) };
+    if (!ret->writers || !ret->extents)
+        return error_set(err, -ENOMEM, "out of memory");
+    for (uint64_t at = 0; rc == 0 && at < size; at += step) {
+        int64_t until = 0;
+
+        do
+            rc = copy_blob(m, extents, count, at, size - at < step ? size - at : step, owner, ret, err);
+        while (at > 0 && !m->stopped && env_now(env) < m->deadline && resume_await_retry(env, rc, &until) && report(m, 0) == 0);
+    }
+    return rc;
+}
+
+WAITS static void release(struct copied *copied)
+{
+    for (size_t i = 0; i < copied->count; i++)
+        blob_writer_free(copied->writers[i]);
 }
 
 WAITS static int move_plain(struct moving *m, struct error *err)
 {
     const Rs__RowValue *value = m->object.value;
-    struct blob_writer *writer = NULL;
+    struct copied       copied = { 0 };
     int                 rc = 0;
 
     if (!there_already(m, value->extents, value->n_extents))
-        rc = copy(m, value->extents, value->n_extents, m->name, &writer, &m->extents, &m->extent_count, err);
+        rc = copy(m, value->extents, value->n_extents, m->name, &copied, err);
+    m->extents = copied.extents;
+    m->extent_count = copied.count;
     if (rc == 0)
         rc = take(m, err);
-    blob_writer_free(writer);
+    release(&copied);
     return rc;
 }
 
 /* --- Multipart objects. --- */
 
-WAITS static int move_part(struct moving *m, const uint8_t *group, Rs__PartEntry *entry, struct error *err)
+/* Two moves may fill one group at once. The first row of a part stays, because the object may name its blobs already. */
+static int create_decide(void *value, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
 {
-    struct blob_writer *writer = NULL;
-    Rs__Part            part = RS__PART__INIT;
-    Rs__Extent        **extents = NULL;
-    uint8_t             none[PART_SUFFIX_BYTES] = { 0 }, *suffix = arena_alloc(&m->arena, PART_SUFFIX_BYTES);
-    struct row_name     row;
-    size_t              count = 0;
-    int                 rc = 0;
+    if (now->exists)
+        return error_set(err, -E_CONDITION, "another move has copied the part");
+    *ret_value = record_copy(arena, value);
+    return *ret_value ? 0 : error_set(err, -ENOMEM, "out of memory");
+}
 
-    if (!suffix)
-        return error_set(err, -ENOMEM, "out of memory");
-    part_suffix(m->service, none, suffix);
-    (void)name_part(&row, group, entry->number, suffix);
-    if (entry->n_extents)
-        rc = copy(m, entry->extents, entry->n_extents, name_slice(&row), &writer, &extents, &count, err);
+WAITS static int copy_part(struct moving *m, struct slice row, Rs__PartEntry *entry, struct arena *arena, struct error *err)
+{
+    Rs__RowValue  value = RS__ROW_VALUE__INIT;
+    Rs__Part      part = RS__PART__INIT;
+    struct copied copied;
+
     part.size = entry->size;
     part.object = pb_data(m->name);
     part.modified_us = service_now_us(m->service);
+    value.meta = pb_data(record_pack(arena, &part.base));
+    if (!value.meta.data)
+        return error_set(err, -ENOMEM, "out of memory");
+    int rc = copy(m, entry->extents, entry->n_extents, row, &copied, err);
+    value.extents = entry->extents = copied.extents;
+    value.n_extents = entry->n_extents = copied.count;
     if (rc == 0)
-        rc = part_write(m->service, &m->held.shard, name_slice(&row), &part, extents, count, step_until(m), &m->arena, err);
-    blob_writer_free(writer);
-    entry->suffix = pb_data(slice_of(suffix, PART_SUFFIX_BYTES));
-    entry->extents = extents;
-    entry->n_extents = count;
+        rc = row_update(m->service->options.rows, &m->held.shard, row, create_decide, &value, step_until(m), arena, NULL, NULL, err);
+    release(&copied);
+    if (rc == 0)
+        progress_finish_step();
     return rc;
+}
+
+WAITS static int adopt_part(struct moving *m, const Rs__RowValue *found, Rs__PartEntry *entry, struct error *err)
+{
+    const Rs__RowValue *value = record_copy(&m->arena, &found->base);
+
+    if (!value)
+        return error_set(err, -ENOMEM, "out of memory");
+    entry->extents = value->extents;
+    entry->n_extents = value->n_extents;
+    progress_add_bytes(1);
+    return report(m, 0);
+}
+
+/* The row's suffix comes from the group's ID, so that the next move finds the row. */
+WAITS static int move_part(struct moving *m, const uint8_t *group, bool resumed, Rs__PartEntry *entry, struct error *err)
+{
+    struct row_state found = { 0 };
+    struct row_name  name;
+    struct slice     row = name_part(&name, group, entry->number, group);
+    struct arena     arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    entry->suffix = pb_data(slice_of(group, PART_SUFFIX_BYTES));
+    int rc = resumed ? row_read(m->service->options.rows, &m->held.shard, row, ROW_META, step_until(m), &arena, &found, err) : 0;
+    if (rc == 0)
+        rc = found.exists ? adopt_part(m, found.value, entry, err) : copy_part(m, row, entry, &arena, err);
+    arena_done(&arena);
+    return rc;
+}
+
+/* A group's ID ends in a hash of its policies. Only a move to the same policies may go on with the group. */
+static uint32_t group_tag(const struct moving *m, const uint8_t *group)
+{
+    uint64_t policies = (uint64_t)policy_current(m->policy)->index << 16 | policy_current(m->container.data_policy)->index;
+
+    return (uint32_t)XXH3_64bits_withSeed(group, PART_SUFFIX_BYTES, policies);
+}
+
+static bool find_begun_group(const struct moving *m, uint8_t ret_group[UPLOAD_ID_BYTES])
+{
+    const Rs__RowValue *value = m->object.value;
+
+    if (value->n_extents != 2 || !value->extents[1]->group || value->extents[1]->blob.len != UPLOAD_ID_BYTES)
+        return false;
+    memcpy(ret_group, value->extents[1]->blob.data, UPLOAD_ID_BYTES);
+    return get_u32be(ret_group + PART_SUFFIX_BYTES) == group_tag(m, ret_group);
 }
 
 /* A long part table is a blob of the container's policy, whatever the class of the parts. */
@@ -278,15 +391,19 @@ WAITS static int move_parts(struct moving *m, struct error *err)
         rc = table_there(m, &there, err);
     if (rc || there)
         return rc ? rc : take(m, err);
-    put_u64be(group, service_now_us(m->service));
-    env_random(m->service->options.env, group + 8, UPLOAD_ID_BYTES - 8);
+    bool resumed = find_begun_group(m, group);
+    if (!resumed) {
+        put_u64be(group, service_now_us(m->service));
+        env_random(m->service->options.env, group + 8, PART_SUFFIX_BYTES - 8);
+        put_u32be(group + PART_SUFFIX_BYTES, group_tag(m, group));
+    }
     m->extents = group_extent(group, &m->arena);
     m->extent_count = 1;
     if (!m->extents)
         return error_set(err, -ENOMEM, "out of memory");
-    rc = edit(m, group_edit, err);
+    rc = resumed ? 0 : edit(m, group_edit, err);   /* A group that has lost its name must not get it back. */
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
-        rc = move_part(m, group, table->parts[i], err);
+        rc = move_part(m, group, resumed, table->parts[i], err);
     if (rc == 0)
         rc = table_place(m->service, m->container.data_policy, &m->held.shard, group, m->name, table, step_until(m), &m->arena,
                          &m->table_meta, &m->table, err);

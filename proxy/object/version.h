@@ -105,7 +105,7 @@ int lock_check_edit(struct object_service *s, uint32_t mode, uint64_t until_us, 
 void lock_default(const struct container *c, Rs__ObjectMeta *meta);
 
 /* The bytes of these extents as they are stored, by object_body_next(): they lie in body->part. */
-WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t size,
+WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t offset, uint64_t size,
                            int64_t deadline, struct object_body *ret_body, struct error *err);
 
 /* As object_update_version(), but what is changed may be the row's value, too. Its bytes are the old ones or some that

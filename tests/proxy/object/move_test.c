@@ -284,9 +284,93 @@ static void move__to_a_removed_policy_copies_once_to_its_successor(void **state)
     object_cluster_run(move_to_successor);
 }
 
+struct interruption {
+    struct object_cluster *f;
+    struct container      *rival;    /* Not NULL: another move runs to its end there. */
+    const Rs__ObjectMeta  *meta;
+    uint64_t               copied, after;
+    bool                   over;
+};
+
+static int interrupt_move(void *ctx, uint64_t bytes)
+{
+    struct interruption *i = ctx;
+
+    i->copied += bytes;
+    if (i->copied <= i->after)
+        return 0;
+    return i->rival ? move_to(i->f, i->rival, i->meta, coded) : -ECANCELED;
+}
+
+static void resume_parts(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
+
+    with_classes(f);
+    for (int rival = 0; rival < 2; rival++) {
+        struct interruption i = { f, rival ? c : NULL, upload(f, c, 5, PART), .after = 3 * PART };
+        struct object_move  move = { .modified_us = i.meta->modified_us, .storage_class = coded, .progress = interrupt_move, .ctx = &i };
+
+        assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), rival ? -E_CONDITION : -ECANCELED);
+        object_cluster_collect(f, ROUNDS);
+        i.copied = 0;
+        assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), 0);
+        assert_int_equal(i.copied, rival ? 0 : 2 * PART);
+        object_cluster_collect(f, ROUNDS);
+        stored_as(f, c, NULL, 1, "COLD");
+        assert_int_equal(object_cluster_check(f, c, "o", NULL, 7, 5 * PART), 0);
+    }
+    container_unref(c);
+}
+
+static void move__keeps_the_parts_of_an_earlier_move(void **state)
+{
+    (void)state;
+    object_cluster_run(resume_parts);
+}
+
+/* The drives are away from 'after' on, until the move waits for them. */
+static int interrupt_drives(void *ctx, uint64_t bytes)
+{
+    struct interruption *i = ctx;
+
+    i->copied += bytes;
+    i->over = i->over || bytes == 0;
+    for (uint32_t d = 0; i->copied > i->after && d < i->f->rows->devices; d++)
+        (i->over ? row_cluster_up : row_cluster_down)(i->f->rows->device[d]);
+    return 0;
+}
+
+static void resume_blobs(struct object_cluster *f)
+{
+    struct container   *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct interruption i = { f, .after = BLOB_SIZE_MAX };
+    Rs__ObjectMeta     *meta;
+
+    with_classes(f);
+    f->soon += 600 * NS_PER_S;
+    assert_int_equal(object_cluster_put(f, c, "o", 1, BLOB_SIZE_MAX + BIG, NULL, &meta), 0);
+    struct object_move move = { .modified_us = meta->modified_us, .storage_class = coded, .progress = interrupt_drives, .ctx = &i };
+    assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), 0);
+    assert_true(i.over);
+    assert_in_range(i.copied, BLOB_SIZE_MAX + BIG, BLOB_SIZE_MAX + 4 * BIG);
+    object_cluster_collect(f, ROUNDS);
+    stored_as(f, c, NULL, 1, "COLD");
+    assert_int_equal(object_cluster_check(f, c, "o", NULL, 1, BLOB_SIZE_MAX + BIG), 0);
+    container_unref(c);
+}
+
+static void move__keeps_its_blobs_through_an_outage(void **state)
+{
+    (void)state;
+    object_cluster_run(resume_blobs);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(move__keeps_the_parts_of_an_earlier_move),
+        cmocka_unit_test(move__keeps_its_blobs_through_an_outage),
         cmocka_unit_test(class__is_a_name_and_a_policy),
         cmocka_unit_test(put__stores_by_its_class),
         cmocka_unit_test(move__stores_the_bytes_anew_and_frees_the_old_ones),

@@ -1,0 +1,13 @@
+/* base/resume.h - lets a transfer repeat one failed step, so that it keeps the steps before. */
+#ifndef BASE_RESUME_H
+#define BASE_RESUME_H
+
+#include "base/env.h"
+
+enum { RESUME_PATIENCE_S = 90 /* Enough for a node's restart. */, RESUME_PAUSE_MS = 2000 };
+
+/* Pauses after a step's result 'rc'. False: the step is not to be repeated, because it has succeeded, its failure
+ * will last, or the patience has ended. '*io_until' is 0 before the step's first try. */
+WAITS bool resume_await_retry(struct env *env, int rc, int64_t *io_until);
+
+#endif
