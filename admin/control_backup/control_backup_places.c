@@ -10,10 +10,12 @@
 #include "admin/node_ask.h"
 #include "admin/services.h"
 #include "base/progress.h"
+#include "base/resume.h"
 #include "cluster/drives/drives.h"
 #include "proxy/target/client.h"
 #include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
+#include "proxy/target/upload.h"
 
 #define PART_SUFFIX ".part"
 
@@ -24,6 +26,7 @@ enum {
     PART_MS = 120000, /* For a part after the first, once the node has shown that it answers. */
     DRIVE_DAYS = 7,
     TARGET_DAYS = 30,
+    UPLOAD_LEFT_S = 86400, /* An older multipart upload belongs to a proxy that has died. */
     READ_BACK_BYTES = 4 * 1024 * 1024,
     DRIVE_BYTES_MAX = 1 << 30,
     PATH_BYTES = ENV_PATH_MAX + sizeof SEALED_DUMP_DIRECTORY + ENV_NAME_MAX + 2
@@ -81,7 +84,7 @@ WAITS static void prune_drive(struct env *env, const char *drive, const struct s
     free(entries);
 }
 
-WAITS static int append(struct env *env, const char *path, uint64_t offset, struct slice bytes, bool last)
+WAITS static int append(struct env *env, const char *path, uint64_t offset, struct slice bytes)
 {
     struct file *file;
     uint64_t size = 0;
@@ -90,14 +93,24 @@ WAITS static int append(struct env *env, const char *path, uint64_t offset, stru
     if (rc)
         return rc;
     rc = offset ? file_size(file, &size) : file_truncate(file, 0);
-    if (rc == 0 && size != offset) /* The drive missed a part. */
+    if (rc == 0 && size < offset) /* The drive missed a part. */
         rc = -E_CORRUPT;
     if (rc == 0)
         rc = file_write(file, bytes.data, bytes.size, offset);
-    if (rc == 0 && last)
+    if (rc == 0) /* The sender goes on with the next part after a power cut here. */
         rc = file_sync(file);
     file_close(file);
     return rc;
+}
+
+WAITS static bool has_file(struct env *env, const char *path)
+{
+    struct file *file;
+
+    if (env_open(env, path, FILE_READ_ONLY, &file) != 0)
+        return false;
+    file_close(file);
+    return true;
 }
 
 WAITS static int write_part(struct env *env, const char *drive, const struct sealed_dump *about,
@@ -111,7 +124,10 @@ WAITS static int write_part(struct env *env, const char *drive, const struct sea
     int rc = env_mkdir(env, path_in(directory, drive, "", ""));
     path_in(part, drive, about->name, PART_SUFFIX);
     if (rc == 0)
-        rc = append(env, part, offset, bytes, last);
+        rc = append(env, part, offset, bytes);
+    if (rc == -ENOENT && last &&
+        has_file(env, path_in(path, drive, about->name, ""))) /* The answer was lost. */
+        return env_sync_dir(env, directory) ?: env_sync_dir(env, drive);
     if (rc)
         env_unlink(env, part);
     if (rc || !last)
@@ -193,9 +209,12 @@ WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct s
             json_pack("{s:s, s:I, s:I, s:s%}", "name", about->name, "size", (json_int_t)file.size, "offset",
                       (json_int_t)offset, "bytes", text, base64_encode(text, file.data + offset, size));
 
-        rc = request
-                 ? node_ask(cloud, node, "store-backup", offset ? PART_MS : CALL_MS, request, &answer, err)
-                 : error_set(err, -ENOMEM, "no memory");
+        int64_t until = 0;
+        do
+            rc = request ? node_ask(cloud, node, "store-backup", offset ? PART_MS : CALL_MS, request, &answer,
+                                    err)
+                         : error_set(err, -ENOMEM, "no memory");
+        while (offset > 0 && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
         json_decref(request);
         json_decref(answer);
         progress_add_bytes(rc ? 0 : size);
@@ -266,8 +285,8 @@ int control_backups_of(struct target_client *client, struct sealed_dumps *list, 
 }
 
 /* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
-WAITS static int read_back(struct target_client *client, const char *key, struct slice file,
-                           struct error *err)
+WAITS static int read_back(struct cloud *cloud, struct target_client *client, const char *key,
+                           struct slice file, struct error *err)
 {
     struct arena arena;
     int rc = 0;
@@ -278,8 +297,12 @@ WAITS static int read_back(struct target_client *client, const char *key, struct
                                      file.size - at < READ_BACK_BYTES ? file.size - at : READ_BACK_BYTES),
                      got;
 
-        arena_reset(&arena);
-        rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
+        int64_t until = 0;
+        do {
+            arena_reset(&arena);
+            rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
+        } while (file.size > TARGET_PART_BYTES && !cloud->stopping &&
+                 resume_await_retry(cloud->env, rc, &until));
         if (rc == 0 && !slice_equal(got, sent))
             rc = error_set(err, -E_CORRUPT, "the target returns other bytes than it was sent for %s", key);
     }
@@ -287,25 +310,55 @@ WAITS static int read_back(struct target_client *client, const char *key, struct
     return rc;
 }
 
+_Static_assert((uint64_t)TARGET_PARTS_MAX *TARGET_PART_BYTES >= SEALED_DUMP_BYTES_MAX, "a backup fits");
+
+WAITS static int send_to_target(struct cloud *cloud, const char *target, const char *key, struct slice file,
+                                struct error *err)
+{
+    struct arena arena;
+    struct target_upload upload = {.target = target_pool_new(cloud->services->targets, cloud->env, target),
+                                   .name = slice_str(key),
+                                   .arena = &arena};
+    int rc = upload.target ? 0 : error_set(err, -ENOMEM, "no memory");
+
+    arena_init(&arena, 4 * (size_t)TARGET_BODY_DEFAULT);
+    for (size_t at = 0; rc == 0 && at < file.size; at += TARGET_PART_BYTES) {
+        int64_t until = 0;
+
+        do
+            rc = file.size - at > TARGET_PART_BYTES
+                     ? target_upload_add(&upload, slice_of(file.data + at, TARGET_PART_BYTES), err)
+                     : target_upload_finish(&upload, slice_from(file, at), err);
+        while (at > 0 && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
+    }
+    target_upload_end(&upload);
+    target_pool_free(upload.target);
+    arena_done(&arena);
+    return rc;
+}
+
 /* A target may refuse to list or delete, for example under Object Lock. The backup is good all the same. */
-WAITS static int store_at_target(struct env *env, struct target_client *client,
+WAITS static int store_at_target(struct cloud *cloud, const char *target, struct target_client *client,
                                  const struct sealed_dump *about, struct slice file, struct error *err)
 {
     char key[sizeof SEALED_DUMP_PREFIX + SEALED_DUMP_NAME_MAX];
     struct sealed_dumps list = {0};
 
     snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", about->name);
-    int rc = target_put(client, key, file, err);
+    int rc = send_to_target(cloud, target, key, file, err);
     if (rc == 0)
         rc = target_confirm(client, key, file.size, err);
     if (rc == 0)
-        rc = read_back(client, key, file, err);
+        rc = read_back(cloud, client, key, file, err);
     if (rc)
         return rc;
+    if (file.size > TARGET_PART_BYTES)
+        target_abort_old_uploads(client, SEALED_DUMP_PREFIX,
+                                 (uint64_t)(env_wall(cloud->env) - UPLOAD_LEFT_S * NS_PER_S) / NS_PER_US);
     rc = control_backups_of(client, &list, err);
     sealed_dumps_expired(&list, about, TARGET_DAYS, UINT64_MAX);
     for (uint32_t i = 0; rc == 0 && i < list.count; i++) {
-        if (!keep_until_has_passed(env, list.item[i].keep_until))
+        if (!keep_until_has_passed(cloud->env, list.item[i].keep_until))
             continue;
         snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", list.item[i].name);
         rc = target_delete(client, key, err);
@@ -330,7 +383,7 @@ int control_backup_store(struct cloud *cloud, const char *target, const struct s
     *err = (struct error){0};
     rc = target_client_open(cloud->services->targets, cloud->env, target, &client, err);
     if (rc == 0)
-        rc = store_at_target(cloud->env, client, about, file, err);
+        rc = store_at_target(cloud, target, client, about, file, err);
     target_client_free(client);
     return rc;
 }

@@ -3,7 +3,7 @@
  * A deletion frees what its listing shows. After the last backup of a series, nothing else would free the rest. */
 #include "proxy/aws/xml.h"
 #include "proxy/block/backup/private.h"
-#include "proxy/target/client.h"
+#include "proxy/target/upload.h"
 
 enum { IN_USE = 1 };
 
@@ -109,36 +109,6 @@ int listing_check(const struct backups *b, uint64_t restore, struct error *err)
     return rc ? rc : target_pool_give(b->target, client, find_probe(client, name, err), err);
 }
 
-/* One page of them. The key need not be allowed to list or abort uploads. */
-WAITS static void abort_old_uploads(struct sweep *s)
-{
-    arena_reset(&s->arena);
-    struct slice root = arena_dup(&s->arena, slice_str(target_client_record(s->client)->prefix));
-    struct slice start = slice_str(arena_printf(&s->arena, "%.*s" SEALED_DATA, SLICE_ARG(root)));
-    const struct http_query query[] = {{SLICE("prefix"), start}, {SLICE("uploads"), SLICE("")}};
-    struct target_call call = {.method = "GET", .query = query, .query_count = 2, .attempts = 1};
-    struct target_answer answer;
-    struct xml_node *list;
-    struct error ignored;
-
-    if (start.size == 0 || target_call(s->client, &call, &s->arena, &answer, &ignored) ||
-        xml_parse(&s->arena, answer.body, "ListMultipartUploadsResult", &list, NULL))
-        return;
-    for (const struct xml_node *upload = xml_child(list, "Upload"); upload; upload = xml_again(upload)) {
-        const struct http_query id = {SLICE("uploadId"), xml_word(upload, "UploadId")};
-        struct slice key = xml_word(upload, "Key");
-        uint64_t began_us;
-
-        if (id.value.size == 0 || !slice_starts(key, start) ||
-            !time_parse(xml_word(upload, "Initiated"), &began_us) || began_us >= s->before_us)
-            continue;
-        call = (struct target_call){
-            .method = "DELETE", .key = slice_from(key, root.size), .query = &id, .query_count = 1};
-        if (target_call(s->client, &call, &s->arena, &answer, &ignored))
-            return;
-    }
-}
-
 int backup_sweep_leftovers(const struct backups *b, const struct backup_records *records, uint64_t before_us,
                            struct error *err)
 {
@@ -155,7 +125,7 @@ int backup_sweep_leftovers(const struct backups *b, const struct backup_records 
     if (rc == 0)
         rc = target_list(s.client, RESTORE_PROBES, false, delete_old_probe, &s, err);
     if (rc == 0)
-        abort_old_uploads(&s);
+        target_abort_old_uploads(s.client, SEALED_DATA, s.before_us);
     arena_done(&s.arena);
     return target_pool_give(b->target, s.client, rc, err);
 }

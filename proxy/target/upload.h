@@ -1,0 +1,28 @@
+/* proxy/target/upload.h - sends an object to a target's bucket for backups in parts. A failed call may be repeated. */
+#ifndef PROXY_TARGET_UPLOAD_H
+#define PROXY_TARGET_UPLOAD_H
+
+#include "proxy/target/pool.h"
+
+enum { TARGET_PART_BYTES = 5 * 1024 * 1024 /* The least that S3 takes. */, TARGET_PARTS_MAX = 256 };
+
+struct target_upload {
+    struct target_pool *target;
+    struct slice name;
+    struct arena *arena;
+    /* The rest is zero at first. */
+    struct slice id; /* Of the multipart upload, while there is one. */
+    const char *etag[TARGET_PARTS_MAX];
+    uint32_t count;
+    bool has_last;
+};
+
+WAITS int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err);
+/* Sends the last part. An object without other parts takes a plain PUT. */
+WAITS int target_upload_finish(struct target_upload *u, struct slice bytes, struct error *err);
+WAITS void target_upload_end(struct target_upload *u); /* Aborts an unfinished upload. */
+
+/* Aborts one page of uploads that dead processes have left. The key need not be allowed to list or abort uploads. */
+WAITS void target_abort_old_uploads(struct target_client *client, const char *folder, uint64_t before_us);
+
+#endif
