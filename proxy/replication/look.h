@@ -100,7 +100,7 @@ struct look_request {
     struct look *look;
     struct target_call call;
     struct target_header headers[LOOK_HEADERS_MAX];
-    struct http_query query[2];
+    struct http_query query[3];
     int failed; /* While it was built. */
     struct target_answer answer;
     /* A body that is streamed. */

@@ -180,7 +180,7 @@ static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, 
     return 0;
 }
 
-/* So that the next attempt can abort it, wherever that runs. */
+/* So that the next attempt can go on with it, wherever that runs. */
 WAITS static int note_upload(void *ctx)
 {
     struct outcome *outcome = ctx;
@@ -319,10 +319,8 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
 {
     struct look *look = s->look;
     bool first = !copy->remote;
-    int rc = copy->upload ? s3_copy_abort(copy) : 0;
+    int rc = 0;
 
-    if (rc)
-        return rc;
     /* One that was refused may be refused again, which must not cost a copy of the newest each time. */
     bool hides = first && due->overtaken, refused = state && state->failed;
     if (hides && refused && named_mutant("refused-given-up"))
@@ -333,6 +331,8 @@ WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_c
         rc = find_copy(copy);
     if (rc == 0 && first && copy->remote) {
         counter_inc(replication_adopted);
+        if (copy->upload)
+            rc = s3_copy_abort(copy);
         *io_owed |= edits_of(look, copy->object.meta);
     } else if (rc == 0) {
         rc = s3_copy_send(copy);

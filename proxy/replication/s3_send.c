@@ -1,8 +1,11 @@
 /* One version as S3 requests; see look.h. */
 #include <ctype.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/bytes.h"
+#include "base/hex.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/xml.h"
 #include "proxy/kms/objects.h"
@@ -32,6 +35,7 @@ struct sending {
     uint64_t size;
     enum checksum_kind checksum;
     struct text parts; /* CompleteMultipartUpload */
+    bool resuming;     /* The target has had every part so far. */
 };
 
 struct look_request *s3_copy_request(struct s3_copy *copy, const char *method)
@@ -312,32 +316,88 @@ WAITS static int create_upload(struct sending *s)
     return s->copy->upload ? 0 : -ENOMEM;
 }
 
+/* ListParts for the first part from 'number' on. */
+WAITS static int list_part(struct sending *s, uint32_t number, struct xml_node **ret_root)
+{
+    struct look_request *request = s3_copy_request(s->copy, "GET");
+    char marker[16];
+
+    snprintf(marker, sizeof marker, "%u", number - 1);
+    look_query(request, "max-parts", SLICE("1"));
+    look_query(request, "part-number-marker", slice_str(marker));
+    look_query(request, "uploadId", slice_str(s->copy->upload));
+    int rc = look_send(request);
+    if (rc == 0 && xml_parse(&s->look->arena, request->answer.body, "ListPartsResult", ret_root, NULL))
+        return look_refuse(s->look, -E_CORRUPT, "the target's answer is no list of parts");
+    return rc;
+}
+
+static bool is_md5_of(struct slice etag, struct slice bytes)
+{
+    uint8_t md5[EVP_MAX_MD_SIZE];
+    char hex[2 * EVP_MAX_MD_SIZE + 1];
+    unsigned size = 0;
+
+    return EVP_Digest(bytes.data, bytes.size, md5, &size, EVP_md5(), NULL) &&
+           memmem(etag.data, etag.size, hex, hex_encode(hex, md5, size));
+}
+
+/* Ends 'resuming' unless the target has the part. A version's own bytes never change, but a manifest's segments may. */
+WAITS static int find_part(struct sending *s, const Rs__PartEntry *part, struct slice bytes,
+                           struct slice *ret_etag)
+{
+    struct xml_node *root = NULL;
+    uint64_t number, size;
+    int rc = list_part(s, part->number, &root);
+    const struct xml_node *found = rc ? NULL : xml_child(root, "Part");
+
+    *ret_etag = found ? xml_word(found, "ETag") : SLICE_NONE;
+    s->resuming = ret_etag->size && slice_u64(xml_word(found, "PartNumber"), &number) &&
+                  number == part->number && slice_u64(xml_word(found, "Size"), &size) && size == part->size &&
+                  (s->manifest.kind == MANIFEST_NONE || is_md5_of(*ret_etag, bytes));
+    return rc;
+}
+
+WAITS static int upload_part(struct sending *s, const Rs__PartEntry *part, uint64_t offset,
+                             struct slice bytes, struct slice *ret_etag)
+{
+    struct look_request *request = s3_copy_request(s->copy, "PUT");
+    char number[16];
+
+    if (!request)
+        return -ENOMEM;
+    snprintf(number, sizeof number, "%u", part->number);
+    look_query(request, "partNumber", slice_str(number));
+    look_query(request, "uploadId", slice_str(s->copy->upload));
+    int rc = bytes.data ? 0 : look_body(request, &s->copy->object, offset, part->size);
+    if (rc)
+        return rc;
+    if (bytes.data)
+        request->call.body = bytes;
+    request->call.attempts = TARGET_ATTEMPTS;
+    add_checksums(s, request, pb_slice(part->etag), pb_slice(part->checksum));
+    rc = look_send(request);
+    if (rc == 0)
+        *ret_etag = slice_str(target_answer_header(&request->answer, "etag"));
+    return rc;
+}
+
 /* From the object if 'bytes' has none. */
 WAITS static int send_part(struct sending *s, const Rs__PartEntry *part, uint64_t offset, struct slice bytes)
 {
     struct look *look = s->look;
     struct arena of_version = look->arena;
-    char number[16], text[CHECKSUM_TEXT_MAX], element[32];
+    struct slice etag = SLICE_NONE;
+    char text[CHECKSUM_TEXT_MAX], element[32];
 
     arena_init(&look->arena, ARENA_LIMIT_DEFAULT);
-    struct look_request *request = s3_copy_request(s->copy, "PUT");
-    int rc = request ? 0 : -ENOMEM;
-    snprintf(number, sizeof number, "%u", part->number);
-    look_query(request, "partNumber", slice_str(number));
-    look_query(request, "uploadId", slice_str(s->copy->upload));
-    if (rc == 0 && !bytes.data)
-        rc = look_body(request, &s->copy->object, offset, part->size);
-    if (rc == 0) {
-        if (bytes.data)
-            request->call.body = bytes;
-        request->call.attempts = TARGET_ATTEMPTS;
-        add_checksums(s, request, pb_slice(part->etag), pb_slice(part->checksum));
-        rc = look_send(request);
-    }
+    int rc = s->resuming ? find_part(s, part, bytes, &etag) : 0;
+    if (rc == 0 && !s->resuming)
+        rc = upload_part(s, part, offset, bytes, &etag);
     if (rc == 0) {
         xml_open(&s->parts, "Part");
         xml_leaf_number(&s->parts, "PartNumber", part->number);
-        xml_leaf(&s->parts, "ETag", slice_str(target_answer_header(&request->answer, "etag")));
+        xml_leaf(&s->parts, "ETag", etag);
         if (s->checksum != CHECKSUM_NONE) {
             checksum_text(text, pb_slice(part->checksum), 0);
             snprintf(element, sizeof element, "Checksum%s", checksum_name(s->checksum));
@@ -432,13 +492,41 @@ WAITS static void abort_upload(struct sending *s)
     s->look->err = why;
 }
 
+/* An upload has the metadata of its beginning. A Swift POST or a symlink's new target may have changed that. */
+static bool has_first_metadata(const struct sending *s)
+{
+    return s->shown == s->meta && s->meta->version.len == VERSION_BYTES &&
+           s->meta->modified_us <= get_u64be(s->meta->version.data);
+}
+
+/* Goes on with the upload of an earlier attempt, or else aborts it. */
+WAITS static int resume_upload(struct sending *s)
+{
+    struct xml_node *root = NULL;
+
+    if (!has_first_metadata(s))
+        return s3_copy_abort(s->copy);
+    int rc = list_part(s, 1, &root);
+    if (rc)
+        return s->look->blame == BLAME_REFUSED ? s3_copy_abort(s->copy) : rc;
+    if (!xml_child(root, "Part"))
+        return s3_copy_abort(s->copy);
+    if (!xml_word(root, "ChecksumAlgorithm").size)
+        s->checksum = CHECKSUM_NONE;
+    s->resuming = true;
+    return 0;
+}
+
 WAITS static int send_multipart(struct sending *s, bool own_parts)
 {
     if (!own_parts && part_bytes(s->size) > PART_BYTES_MAX)
         return -ENOTSUP;
     if (!own_parts)
         s->checksum = CHECKSUM_NONE;
-    int rc = create_upload(s);
+    int rc = s->copy->upload ? resume_upload(s) : 0;
+    if (rc)
+        return rc;
+    rc = s->resuming ? 0 : create_upload(s);
     if (rc == -E_SYNTAX && s->checksum != CHECKSUM_NONE) { /* Not every server knows every algorithm. */
         s->checksum = CHECKSUM_NONE;
         rc = create_upload(s);
@@ -447,11 +535,13 @@ WAITS static int send_multipart(struct sending *s, bool own_parts)
         return rc;
     xml_begin(&s->parts, "CompleteMultipartUpload");
     rc = s->copy->note_upload(s->copy->ctx);
+    bool noted = rc == 0;
     if (rc == 0)
         rc = own_parts ? send_own_parts(s) : send_new_parts(s);
     if (rc == 0)
         rc = complete_upload(s);
-    if (s->copy->upload)
+    bool interrupted = noted && rc && rc != -ENOTSUP && s->look->blame != BLAME_REFUSED;
+    if (s->copy->upload && !interrupted)
         abort_upload(s);
     return rc;
 }
@@ -464,7 +554,8 @@ WAITS static int send_content(struct sending *s)
         return -EFBIG;
     if (own_parts || s->size > (own_bytes ? SINGLE_PUT_MAX : PART_BYTES))
         return send_multipart(s, own_parts);
-    return send_single(s);
+    int rc = s->copy->upload ? s3_copy_abort(s->copy) : 0;
+    return rc ? rc : send_single(s);
 }
 
 int s3_copy_send(struct s3_copy *copy)

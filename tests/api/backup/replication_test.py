@@ -267,11 +267,13 @@ def test_interrupted_upload():
         return {found['UploadId'] for found in there.list_multipart_uploads(Bucket=destination)['Uploads']}
 
     wire.cut(after=7 << 20)
-    upload(here, source, 'k', [payload('part', 5 << 20)] * 2)
+    upload(here, source, 'k', [payload(n, 5 << 20) for n in range(2)])
     until('the copy has failed', lambda: wire.sent >= wire.cut_at and 'target wired lacks' in warnings(near))
-    check(len(open_uploads()) == 2, 'it could not abort its upload')
+    check(len(open_uploads()) == 2)
+    before = wire.sent
     wire.mend()
     agree(here, source, there, destination)
+    check(wire.sent - before < 6 << 20, 'the first part went twice')
     check(open_uploads() == {others})
 
 
@@ -347,7 +349,7 @@ with Cloud() as near, Cloud() as far:
             ('a replica that arrived below the first version is sent on', test_replica_below_the_first),
             ('a replica is stored once, in order, and only with permission', test_replica_requests),
             ('two clouds converge after an outage of each, without loops', test_outage_and_both_ways),
-            ("an interrupted multipart copy leaves no upload, and aborts nobody else's", test_interrupted_upload),
+            ("an interrupted multipart copy resumes, and leaves other uploads alone", test_interrupted_upload),
             ('a refused version is FAILED and in health until the target takes it', test_refused),
             ('a copy that was deleted is FAILED, and a bucket that was made again is filled', test_lost_replicas),
             ('a locked replica stays as it is, and holds up no newer version', test_locked_replicas)):
