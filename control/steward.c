@@ -60,7 +60,7 @@ static struct slice progress_key(char key[KEY_MAX], const char *ring, uint16_t d
 WAITS int ring_progress_put(struct control *control, const char *ring, uint16_t device, const struct ring_progress *progress)
 {
     Rs__RingProgress message = RS__RING_PROGRESS__INIT;
-    uint8_t          bytes[64];
+    uint8_t          bytes[80];
     char             key[KEY_MAX];
 
     message.epoch = progress->epoch;
@@ -69,6 +69,7 @@ WAITS int ring_progress_put(struct control *control, const char *ring, uint16_t 
     message.items_left = progress->items_left;
     message.bytes_done = progress->bytes_done;
     message.ms = progress->ms;
+    message.advanced_s = progress->advanced_s;
     if (rs__ring_progress__get_packed_size(&message) > sizeof bytes)
         return -E_LIMIT;
     return control_put(control, progress_key(key, ring, device), slice_of(bytes, rs__ring_progress__pack(&message, bytes)), NULL);
@@ -89,7 +90,7 @@ WAITS int ring_progress_get(struct control *control, const char *ring, uint16_t 
         rc = message ? 0 : -E_CORRUPT;
         if (message)
             *ret_progress = (struct ring_progress) { message->epoch, message->done, message->items_done, message->items_left,
-                                                     message->bytes_done, message->ms };
+                                                     message->bytes_done, message->ms, message->advanced_s };
         if (message)
             rs__ring_progress__free_unpacked(message, NULL);
     }

@@ -78,6 +78,7 @@ struct ring_progress {
     bool     done;
     uint64_t items_done, items_left, bytes_done;
     uint64_t ms;                   /* That it took so far. */
+    uint64_t advanced_s;           /* Unix time of its last finished work; 0: not told. */
 };
 /* For who moves data. */
 WAITS int ring_progress_put(struct control *control, const char *ring, uint16_t device, const struct ring_progress *progress);

@@ -26,6 +26,7 @@ WAITS static int report(void *ctx, uint16_t device, uint32_t replicas, const str
                  (unsigned long long)progress->epoch, device, (unsigned long long)progress->shards,
                  (unsigned long long)progress->rows, (unsigned long long)progress->bytes);
     task_visit(&visit, cloud->env);
+    said.advanced_s = (uint64_t)(env_wall(cloud->env) / NS_PER_S);
     int rc = ring_progress_put(cloud->control, ring, device, &said);
     task_visit_end(&visit);
     return rc;
@@ -182,7 +183,9 @@ WAITS static void judge(struct cloud *cloud, const struct policy *p, struct move
         cloud_on_loops(cloud, ask_whole, &q);
         struct ring_progress said = q.said;
         estimate_add(&j->estimate, said.items_done + said.bytes_done > j->finished, now);
-        j->finished = said.items_done + said.bytes_done;
+        if (said.items_done + said.bytes_done > j->finished)   /* A walk that begins again finishes nothing new. */
+            j->finished = said.items_done + said.bytes_done;
+        said.advanced_s = (uint64_t)((env_wall(cloud->env) - (now - j->estimate.finished_at)) / NS_PER_S);
         if (!estimate_holds(&j->estimate, now))
             said.ms = 0;
         if ((said.done && !j->done) || now - j->told > TELL_MS * NS_PER_MS) {

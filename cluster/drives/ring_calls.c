@@ -174,12 +174,19 @@ static void count_slots(const struct ring *ring, uint32_t *held, uint32_t *joini
     }
 }
 
-/* How long a device still needs, in seconds; -1: nobody can tell. A device reports 'ms' 0 while it finishes nothing. */
-static json_int_t seconds_left(const struct ring_progress *p)
+enum { REPORT_LATE_S = 10, REPORT_VALID_S = 120 };
+
+/* How long a device still needs, in seconds; -1: nobody can tell. A device that hangs cannot withdraw its report, so an estimate ends
+ * when its time has passed without finished work. */
+static json_int_t seconds_left(const struct ring_progress *p, int64_t now_s)
 {
     if (p->done)
         return 0;
-    return p->items_done && p->ms ? (json_int_t)((double)p->ms / 1000 * (double)p->items_left / (double)p->items_done) + 1 : -1;
+    if (p->items_done == 0 || p->items_left == 0 || p->ms == 0)
+        return -1;
+    json_int_t left = (json_int_t)((double)p->ms / 1000 * (double)p->items_left / (double)p->items_done) + 1;
+    int64_t    idle_s = p->advanced_s ? now_s - (int64_t)p->advanced_s : 0;
+    return idle_s > left + REPORT_LATE_S || idle_s > REPORT_VALID_S ? -1 : left;
 }
 
 WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint16_t id, uint32_t held, uint32_t joining, json_int_t *seconds)
@@ -202,7 +209,7 @@ WAITS static json_t *device_json(struct cloud *cloud, const struct plan *p, uint
         return json;
     if (ring_progress_get(cloud->control, p->name, id, &progress) != 0 || progress.epoch != ring_epoch(p->ring))
         progress = (struct ring_progress) { 0 };   /* It has not begun. */
-    json_int_t left = seconds_left(&progress);
+    json_int_t left = seconds_left(&progress, env_wall(cloud->env) / NS_PER_S);
     *seconds = left < 0 || *seconds < 0 ? -1 : left > *seconds ? left : *seconds;
     json_object_set_new(json, "progress", json_pack("{s:b, s:I, s:I, s:I, s:I}", "done", progress.done, "items_done",
                                                     (json_int_t)progress.items_done, "items_left", (json_int_t)progress.items_left,
@@ -243,7 +250,7 @@ WAITS static json_t *plan_json(struct cloud *cloud, const struct plan *p)
     if (ring_undispersed(p->ring, &undispersed) == 0)
         json_object_set_new(json, "undispersed_partitions", json_integer(undispersed));
     if (ring_moving(p->ring))
-        json_object_set_new(json, "seconds_left", json_integer(seconds));
+        json_object_set_new(json, "seconds_left", json_integer(seconds ? seconds : -1));   /* 0: it waits for other drives. */
     if (foresee(cloud, p, &later, &why) == 0)
         json_object_set_new(json, "moves_later", json_integer((json_int_t)later));
     else

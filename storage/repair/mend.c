@@ -39,7 +39,7 @@ static void put(struct mend *m, struct mend_device *d, const struct mend_item *i
     assert(place);
     if (m->queued + m->working == 0) {
         estimate_begin(&m->busy, env_now(m->env));
-        m->busy_bytes = 0;
+        m->busy_bytes = m->partial_before = 0;
     }
     d->free_items = d->item[place - 1].next;
     d->item[place - 1] = *item;
@@ -275,7 +275,7 @@ WAITS static void work_on(struct mend *m, struct mend_device *d, const struct me
     else
         worked(m, d, item, &outcome);
     m->working--;
-    estimate_add(&m->busy, !outcome.failed && (outcome.wrote || outcome.complete), env_now(m->env));
+    estimate_add(&m->busy, !outcome.failed && (outcome.wrote || outcome.complete) ? MEND_BLOB_WORK : 0, env_now(m->env));
     gauge_set(mend_queued, m->queued + m->working);
 }
 
@@ -343,6 +343,7 @@ WAITS int mend_pace(struct mend *m, uint64_t bytes)
 static void restart_pacing(struct mend *m)
 {
     m->o.first->pace_at = 0;
+    m->partial_before = m->partial;
     estimate_begin(&m->busy, env_now(m->env));
 }
 
@@ -642,6 +643,18 @@ static void note_time_left(struct mend_status *status, int64_t seconds)
         status->seconds_left = seconds;
 }
 
+/* The steps of unfinished blobs count too, because one blob can take minutes. */
+static int64_t estimate_repairs(const struct mend *m, uint64_t blobs)
+{
+    struct estimate rate = m->busy;
+    uint64_t        all = blobs * MEND_BLOB_WORK;
+
+    if (rate.work + m->partial <= m->partial_before + rate.steps)
+        return -1;
+    rate.work = rate.work + m->partial - m->partial_before;
+    return estimate_seconds(&rate, all > m->partial ? all - m->partial : 1, env_now(m->env));
+}
+
 void mend_status(const struct mend *m, struct mend_status *ret_status)
 {
     struct mend_status s = { .paused = m->paused, .blobs_queued = m->queued + m->working, .bytes_written = m->bytes };
@@ -665,7 +678,7 @@ void mend_status(const struct mend *m, struct mend_status *ret_status)
     for (uint32_t i = 0; i < MEND_WINDOWS; i++)
         note_stall(m, &m->window[i].stall, m->window[i].receiver, &s);
     if (s.blobs_queued)
-        note_time_left(&s, estimate_seconds(&m->busy, s.blobs_queued > s.blobs_degraded ? s.blobs_queued : s.blobs_degraded, env_now(m->env)));
+        note_time_left(&s, estimate_repairs(m, s.blobs_queued > s.blobs_degraded ? s.blobs_queued : s.blobs_degraded));
     if (s.seconds_stalled || (m->paused && s.seconds_left))
         s.seconds_left = -1;
     *ret_status = s;

@@ -152,6 +152,7 @@ struct mend {
     uint32_t             queued, working;
     struct estimate      busy;                    /* The blobs repaired since the queue was last empty, ... */
     uint64_t             busy_bytes;              /* ... and the size of the blobs queued since. */
+    uint64_t             partial, partial_before; /* What running transfers have sent, in MEND_BLOB_WORK; now, and when 'busy' began. */
     struct mend_window   window[MEND_WINDOWS];
     struct waitq         pace_q;
     struct credit        room;
@@ -212,6 +213,7 @@ uint32_t   mend_rank(const struct mend_look *look, uint16_t device, uint32_t tur
 /* mend_look_here() and mend_ask(). */
 WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_t blob[16], struct mend_look *ret_look);
 
+enum { MEND_BLOB_WORK = 1 << 20 };   /* A whole blob, in estimates. */
 struct mend_outcome {
     bool     failed;     /* Worth another try. */
     bool     wrote;
@@ -257,6 +259,7 @@ struct mend_transfer {
     uint32_t                 lost;      /* Set by a step. Bit per fragment whose target did not take it. */
     uint32_t                 next;      /* Segment. */
     uint32_t                 claimed;   /* Bit per fragment. */
+    uint64_t                 partial_work;   /* Its part of mend->partial. */
     int64_t                  renew_at;
 };
 /* -EINPROGRESS: another device is sending some of the fragments. -EAGAIN: some are left for another try. */

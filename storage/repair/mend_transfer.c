@@ -149,6 +149,16 @@ static uint32_t step_segments(const struct mend_transfer *t, const struct mend_w
     return segments < left ? (uint32_t)segments : left;
 }
 
+static void note_sent(struct mend_transfer *t, uint32_t segments)
+{
+    uint64_t work = (uint64_t)MEND_BLOB_WORK * segments / t->look->end;
+
+    t->partial_work += work;
+    t->mend->partial += work;
+    estimate_add(&t->mend->busy, 1,
+                 env_now(t->mend->env)); /* Only marks the time: the blob counts when it ends. */
+}
+
 WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
 {
     uint32_t to = t->next + count < t->look->end ? t->next + count : t->look->end;
@@ -164,6 +174,7 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
         note_failure(t->mend, &t->d->stall, began);
         return rc;
     }
+    note_sent(t, to - t->next);
     t->next = to;
     t->d->stall.since = 0;
     for (uint32_t left = t->want; left; left &= left - 1) {
@@ -250,6 +261,7 @@ WAITS int mend_transfer_run(struct mend_transfer *t)
     t->stepwise = needs_steps(t);
     int rc = t->stepwise ? take_steps(t) : send_segments(t, t->look->end);
 
+    t->mend->partial -= t->partial_work;
     if (rc)
         return rc;
     if (t->partial)

@@ -6,8 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/rebuild.h"
+#include "cluster/drives/ring_calls.h"
 #include "cluster/members/cluster_members.h"
 #include "control/steward.h"
 #include "tests/lib/cloud_model.h"
@@ -58,13 +60,18 @@ WAITS static void finish(struct cloud *cloud)
     steward_stop(cloud->rebalance->steward);
 }
 
-WAITS static void follow(struct cloud *cloud, int i)
+WAITS static void load_ring(struct cloud *cloud, int i)
 {
     struct control_entry entry;
 
     assert_int_equal(control_get(cloud->control, slice_str(keys[i]), &cloud->arena, &entry), 0);
     ring_unref(*ring_of(cloud, i));
     assert_int_equal(ring_parse(entry.value, ring_of(cloud, i), NULL), 0);
+}
+
+WAITS static void follow(struct cloud *cloud, int i)
+{
+    load_ring(cloud, i);
     struct ring_progress done = {.epoch = ring_epoch(*ring_of(cloud, i)), .done = true};
     for (uint32_t id = 0; id < DRIVES && ring_moving(*ring_of(cloud, i)); id++)
         if (cloud->detector->up[id])
@@ -262,9 +269,43 @@ static void refused__while_a_node_may_be_older(struct cloud_model *m)
     call(&m->cloud, class_call_bind, forced, NULL);
 }
 
+/* Of the index ring, 'later_s' after every drive has reported this. */
+WAITS static json_int_t estimate_after(struct cloud *cloud, uint64_t items_left, int later_s)
+{
+    struct ring_progress said = {.epoch = ring_epoch(*ring_of(cloud, 0)),
+                                 .items_done = 10,
+                                 .items_left = items_left,
+                                 .ms = 10000,
+                                 .advanced_s = (uint64_t)(env_wall(cloud->env) / NS_PER_S)};
+    json_t *request = json_object(), *answer = NULL;
+
+    for (uint32_t id = 0; id < DRIVES; id++)
+        assert_int_equal(ring_progress_put(cloud->control, names[0], (uint16_t)id, &said), 0);
+    model_pass(later_s);
+    assert_int_equal(ring_call_status(cloud, request, &answer, &(struct error){0}), 0);
+    json_int_t seconds = json_number_of(json_array_get(json_object_get(answer, "rings"), 0), "seconds_left");
+    json_decref(request);
+    json_decref(answer);
+    return seconds;
+}
+
+static void round_under_way__has_no_estimate_while_a_drive_hangs(struct cloud_model *m)
+{
+    start(&m->cloud, "shhshhshh");
+    call(&m->cloud, class_call_bind, ADOPT, NULL);
+    model_pass(TURN_S);
+    load_ring(&m->cloud, 0);
+    assert_int_equal(estimate_after(&m->cloud, 1000, 20), 1001);
+    assert_int_equal(estimate_after(&m->cloud, 1000, 200), -1);
+    assert_int_equal(estimate_after(&m->cloud, 1, 20), -1);
+    assert_int_equal(estimate_after(&m->cloud, 0, 1), -1);
+    finish(&m->cloud);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CLOUD_MODEL_TEST(round_under_way__has_no_estimate_while_a_drive_hangs, LAYOUT),
         CLOUD_MODEL_TEST(existing_cluster__moves_only_on_command_and_back, LAYOUT),
         CLOUD_MODEL_TEST(new_cluster__of_one_class_keeps_its_rings, LAYOUT),
         CLOUD_MODEL_TEST(failed_ssds__are_rebuilt_on_hard_disks_until_they_return, LAYOUT),

@@ -14,6 +14,7 @@ struct fixture {
     void (*test)(struct fixture *f);
     bool healed;
     uint32_t steps, ended;
+    int64_t step_s, seconds_left[4]; /* The estimate before each step. */
 };
 
 static int64_t read_clock(struct env *env)
@@ -58,6 +59,10 @@ WAITS static int fake_step(struct mend_transfer *t, uint32_t from, uint32_t to)
 
     assert_true(from < to);
     f->steps++;
+    if (f->step_s) {
+        f->seconds_left[from] = outage_status(f->mend).seconds_left;
+        f->now += f->step_s * NS_PER_S;
+    }
     if (f->healed || !(t->want >> BAD & 1))
         return 0;
     f->now += MEND_STEP_MS * NS_PER_MS;
@@ -174,9 +179,28 @@ static void transfer__a_high_limit_does_not_shorten_steps(void **state)
     run(check_limit);
 }
 
+WAITS static void check_estimate(struct fixture *f)
+{
+    f->step_s = 1;
+    f->mend->working = 2;
+    estimate_begin(&f->mend->busy, f->now);
+    assert_int_equal(send_fragments(f, 1 << GOOD, 4 * MIB), 0);
+    f->mend->working = 0;
+    assert_int_equal(f->seconds_left[0], -1);
+    assert_in_range(f->seconds_left[1], 7, 8);
+    assert_in_range(f->seconds_left[3], 5, 6);
+}
+
+static void transfer__the_first_step_gives_an_estimate(void **state)
+{
+    (void)state;
+    run(check_estimate);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(transfer__workers_do_not_queue_for_a_silent_receiver),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(transfer__the_first_step_gives_an_estimate),
+                                       cmocka_unit_test(transfer__workers_do_not_queue_for_a_silent_receiver),
                                        cmocka_unit_test(transfer__other_receivers_hide_no_stall),
                                        cmocka_unit_test(transfer__a_rebuild_outlasts_one_of_its_targets),
                                        cmocka_unit_test(transfer__a_high_limit_does_not_shorten_steps)};
