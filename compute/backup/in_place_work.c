@@ -174,12 +174,14 @@ WAITS static int fill_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs__
         rc = check_held(a, restore);
     if (rc)
         return rc;
-    if (text_is(part->type, "image"))
-        return cinder_disk_take_image(a->services->cinder, disk_id, part->id,
-                                      life_policy(a->recovery->nova)->name, attempt_deadline(a), a->err);
-    if (text_is(part->type, "backup")) {
+    if (text_is(part->type, "image") || text_is(part->type, "backup")) {
         const struct backup_watch watch = {note_written, &w, restore->written_parts};
-        rc = cinder_disk_take_backup(a->services->cinder, disk_id, part->id, &watch, a->err);
+        if (text_is(part->type, "image"))
+            rc = cinder_disk_take_image(a->services->cinder, disk_id, part->id,
+                                        life_policy(a->recovery->nova)->name, &watch, attempt_deadline(a),
+                                        a->err);
+        else
+            rc = cinder_disk_take_backup(a->services->cinder, disk_id, part->id, &watch, a->err);
         return rc == -E_GONE ? check_held(a, restore) ?: -EAGAIN : rc;
     }
     /* Going back to a snapshot also goes back to its size, and the volume may have been extended since. */

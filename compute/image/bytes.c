@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/hex.h"
 #include "base/progress.h"
+#include "proxy/block/disk/reclaim.h"
 
 COUNTER(image_bytes_written, "Bytes of images that were uploaded, also those that are zero and take no room.");
 COUNTER(image_bytes_read, "Bytes of images that were read.");
@@ -35,6 +36,8 @@ struct image_sink {
     struct disk         *disk;                   /* NULL: not made yet. */
     uint64_t             room;                   /* Its size. */
     uint64_t             announced, size;
+    uint64_t             inherited;              /* The size of an earlier attempt's disk. */
+    bool                 resumes;
     struct piece        *piece;                  /* Being filled. */
     EVP_MD_CTX          *md5, *sha512;
     struct task_group    tasks;
@@ -92,15 +95,44 @@ WAITS static int write_run(struct piece *p, uint32_t at, uint32_t size, struct e
     return disk_write(p->sink->disk, offset, parts, count, err);
 }
 
+static bool piece_has(const struct piece *p, uint32_t at, struct slice bytes)
+{
+    while (bytes.size) {
+        uint32_t from = at % BUF_SIZE_MAX, n = BUF_SIZE_MAX - from < bytes.size ? BUF_SIZE_MAX - from : (uint32_t)bytes.size;
+        if (memcmp(p->buf[at / BUF_SIZE_MAX]->data + from, bytes.data, n) != 0)
+            return false;
+        at += n;
+        bytes = slice_from(bytes, n);
+    }
+    return true;
+}
+
+WAITS static bool is_stored(const struct piece *p, uint32_t size)
+{
+    struct buf_part *parts;
+    struct arena     arena;
+    uint32_t         count;
+
+    arena_init(&arena, SOURCE_ARENA_BYTES);
+    bool read = disk_read(p->sink->disk, p->offset, size, &arena, &parts, &count, &(struct error) { 0 }) == 0, same = read;
+    for (uint32_t i = 0, at = 0; read && i < count; at += parts[i++].size) {
+        same = same && piece_has(p, at, buf_part_slice(&parts[i]));
+        buf_unref(parts[i].buf);
+    }
+    arena_done(&arena);
+    return same;
+}
+
 WAITS static void write_piece(void *arg)
 {
     struct piece      *p = arg;
     struct image_sink *s = p->sink;
     struct error       err = { 0 };
     uint32_t           size = (uint32_t)whole(p->size, DISK_SECTOR);
-    int                rc = 0;
+    bool               inherited = p->offset < s->inherited, stored = inherited && is_stored(p, size);
+    int                rc = inherited && !stored ? disk_zero(s->disk, p->offset, size, false, &err) : 0;
 
-    for (uint32_t at = 0; at < size && rc == 0 && s->rc == 0;) {
+    for (uint32_t at = 0; !stored && at < size && rc == 0 && s->rc == 0;) {
         at += run(p, at, size, true);
         uint32_t n = run(p, at, size, false);
         if (n)
@@ -111,7 +143,9 @@ WAITS static void write_piece(void *arg)
         s->rc = rc;
         s->err = err;
     }
-    counter_add(image_bytes_written, p->size);
+    if (s->resumes && s->rc == 0)
+        progress_reach(p->offset + size);
+    counter_add(image_bytes_written, stored ? 0 : p->size);
     piece_free(p);
     credit_give(&s->writes, 1);
 }
@@ -165,6 +199,21 @@ int image_sink_new(struct env *env, struct disk_service *disks, const struct dis
     EVP_MD_CTX_free(s->sha512);
     free(s);
     return -ENOMEM;
+}
+
+int image_sink_resume(struct image_sink *s, struct error *err)
+{
+    struct disk_info info;
+    int              rc = disk_info(s->disks, &s->id, soon(s), &info, err);
+
+    s->resumes = true;
+    if (rc == -ENOENT || (rc == 0 && info.snapshots > 0))   /* A snapshot would not get what is written now. */
+        return disk_discard(s->disks, &s->id, soon(s), err);
+    if (rc == 0)
+        rc = disk_open(s->disks, &s->id, NULL, 0, soon(s), &s->disk, err);
+    if (rc == 0)
+        s->room = s->inherited = disk_size(s->disk);
+    return rc;
 }
 
 /* The disk is never longer than the image: volumes made from it must be at least as long. */

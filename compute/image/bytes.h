@@ -25,6 +25,9 @@ struct image_sink;
 /* 'size': bytes to come; 0 when that is not known. Nothing is stored yet. -ENOMEM. */
 int image_sink_new(struct env *env, struct disk_service *disks, const struct disk_id *disk, uint16_t policy, uint64_t size,
                    struct image_sink **ret_sink);
+/* Before the first byte: goes on with the disk of an earlier attempt, if there is one. The caller gives all bytes again, for the sums.
+ * Only pieces that differ from the disk's are written. */
+WAITS int image_sink_resume(struct image_sink *sink, struct error *err);
 /* Where the next bytes go. Then 'n' of them were filled. */
 WAITS int image_sink_room(struct image_sink *sink, uint8_t **ret_data, size_t *ret_capacity, struct error *err);
 void      image_sink_filled(struct image_sink *sink, size_t n);

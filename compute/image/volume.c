@@ -168,12 +168,12 @@ WAITS static int convert(struct glance *g, const struct disk_id *from, const str
 {
     struct image_sink *sink = NULL;
     struct disk       *disk = NULL;
-    int                rc = disk_discard(g->options.disks, to, deadline, err);   /* What an earlier attempt has left. */
+    int                rc = disk_open(g->options.disks, from, from, DISK_READ_ONLY, deadline, &disk, err);
 
     if (rc == 0)
-        rc = disk_open(g->options.disks, from, from, DISK_READ_ONLY, deadline, &disk, err);
-    if (rc == 0)
         rc = image_sink_new(g->options.env, g->options.disks, to, policy, 0, &sink);
+    if (rc == 0)
+        rc = image_sink_resume(sink, err);
     if (rc == 0)
         rc = qcow2_write(disk, sink, GLANCE_SIZE_MAX, err);
     if (rc == 0)

@@ -3,6 +3,7 @@
  * A cloned group: first each source gets a snapshot with the id of the volume that is to be made of it, all in one call; that is where
  * the volumes' own jobs begin (work.c), so they are only given then. */
 #include "base/log.h"
+#include "base/progress.h"
 #include "proxy/block/api/group.h"
 
 enum { WAIT_MS = 30 * 1000 };                /* For volumes; then it is another attempt. */
@@ -139,6 +140,7 @@ WAITS static int make_group(void *ctx, const char *key, uint32_t tries, struct a
     if (group == NULL || group->job == RS__CINDER_GROUP_JOB__GROUP_NOTHING)
         return record && group == NULL ? -ENOMEM : 0;
     if (group->job == RS__CINDER_GROUP_JOB__GROUP_CLONE) {
+        progress_begin(cinder->options.env, "cloning", "volume group %s", group->id);
         rc = clone_group(cinder, key, group->id, arena, err);
         if (rc == 0 || rc == -ECANCELED || (cinder_may_pass(rc) && tries < CINDER_TRIES_MAX))
             return rc;
@@ -201,6 +203,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
             return -EAGAIN;
         add(d, SNAPSHOT_OF(r)->volume_id, SNAPSHOT_OF(r)->id);
     }
+    progress_begin(cinder->options.env, group->job == RS__CINDER_GROUP_JOB__GROUP_SNAP ? "creation" : "deletion", "group snapshot %s", group->id);
     if (group->job == RS__CINDER_GROUP_JOB__GROUP_SNAP)
         rc = snapshot_disks(cinder, d, err);
     for (uint32_t i = 0; group->job != RS__CINDER_GROUP_JOB__GROUP_SNAP && i < d->count && rc == 0; i++) {

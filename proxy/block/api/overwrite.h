@@ -17,6 +17,7 @@ WAITS int cinder_volume_release(struct cinder *cinder, const char *id, const cha
 WAITS int cinder_disk_take_backup(struct cinder *cinder, const char *disk_id, const char *backup_id,
                                   const struct backup_watch *watch, struct error *err);
 WAITS int cinder_disk_take_image(struct cinder *cinder, const char *disk_id, const char *image_id,
-                                 const char *policy, int64_t deadline, struct error *err);
+                                 const char *policy, const struct backup_watch *watch, int64_t deadline,
+                                 struct error *err);
 
 #endif

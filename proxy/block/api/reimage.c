@@ -1,11 +1,17 @@
 /* proxy/block/api/reimage.c - the disk in an image into a volume that is there already: os-reimage (3.68), and servers that are rebuilt.
  *
  * It is copied, not cloned, so that the volume keeps its snapshots. Nobody can connect to the volume meanwhile (cinder_find()). */
+#include <stdio.h>
+
+#include "base/counter.h"
 #include "base/progress.h"
 #include "proxy/block/api/overwrite.h"
 #include "proxy/block/api/private.h"
 
-enum { PIECE_BYTES = 4 * 1024 * 1024, EXTENTS = 64, ARENA_BYTES = 16 * 1024 * 1024 };
+COUNTER(volume_image_bytes, "Bytes of images that were copied into volumes.");
+
+enum { NOTE_MS = 3000 };   /* Between two records of how far a copy is. */
+enum { PIECE_BYTES = 4 * 1024 * 1024 /* Stored positions count these. */, EXTENTS = 64, ARENA_BYTES = 16 * 1024 * 1024 };
 
 /* --- What is wanted. --- */
 
@@ -30,6 +36,7 @@ int cinder_volume_reimage(struct rest_call *call)
     v->image_id = rest_str(call, image_id);
     SET_PAIRS(v, image_metadata, metadata);
     v->bootable = true;
+    v->copied_pieces = 0;
     return cinder_image_check_encryption(call, v) ?: cinder_volume_put(call, record, v);
 }
 
@@ -88,7 +95,7 @@ WAITS static int copy_piece(struct disk *from, struct disk *to, uint64_t offset,
 }
 
 WAITS static int copy_extent(struct disk *from, struct disk *to, uint64_t offset, const struct disk_extent *e,
-                             struct disk_gather **io_gather, struct arena *arena, struct error *err)
+                             const struct backup_watch *watch, struct disk_gather **io_gather, struct arena *arena, struct error *err)
 {
     int rc = 0;
 
@@ -99,14 +106,17 @@ WAITS static int copy_extent(struct disk *from, struct disk *to, uint64_t offset
         disk_gather(from, NULL, offset + done, io_gather);
         rc = copy_piece(from, to, offset + done, (uint32_t)size, arena, err);
         progress_add_bytes(rc ? 0 : size);
+        counter_add(volume_image_bytes, rc ? 0 : size);
+        if (rc == 0)
+            rc = watch->moved(watch->ctx, &(struct backup_progress) { .settled = (uint32_t)((offset + done + size) / PIECE_BYTES) });
     }
     return rc;
 }
 
 /* What is behind the image's end reads as zeros, as in a volume that was made from it. */
-WAITS static int copy(struct disk *from, struct disk *to, struct arena *arena, struct error *err)
+WAITS static int copy(struct disk *from, struct disk *to, const struct backup_watch *watch, struct arena *arena, struct error *err)
 {
-    uint64_t size = disk_size(from), at = 0;
+    uint64_t size = disk_size(from), at = (uint64_t)watch->settled * PIECE_BYTES;
     int      rc = 0;
     struct disk_gather *gather = NULL;
 
@@ -117,19 +127,72 @@ WAITS static int copy(struct disk *from, struct disk *to, struct arena *arena, s
         if (rc == 0 && count == 0)
             rc = error_set(err, -E_CORRUPT, "the image's disk does not say what it has");
         for (uint32_t i = 0; i < count && rc == 0; at += extents[i++].size)
-            rc = copy_extent(from, to, at, &extents[i], &gather, arena, err);
+            rc = copy_extent(from, to, at, &extents[i], watch, &gather, arena, err);
     }
     disk_gather_end(from, &gather);
     return rc == 0 && disk_size(to) > size ? disk_zero(to, size, disk_size(to) - size, false, err) : rc;
 }
 
-int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
+struct position {
+    struct cinder          *cinder;
+    const Rs__CinderVolume *volume;
+    char                    job[TASK_TRACE_MAX + UUID_TEXT_MAX];   /* Release 0.4 leaves a position in the record when the job ends. */
+    uint32_t                reached, stored;
+    int64_t                 stored_at;
+};
+
+/* A failure only makes the next attempt repeat more. */
+WAITS static void store_position(struct position *p)
 {
-    return cinder_disk_take_image(cinder, v->id, v->image_id, cinder_volume_policy(v), deadline, err);
+    struct mirror              *mirror = &p->cinder->rest.mirror;
+    const struct mirror_record *record = mirror_get(mirror, VOLUME, p->volume->id);
+    struct arena                arena;
+
+    if (p->reached <= p->stored || p->volume->request_id[0] == '\0' || record == NULL || VOLUME_OF(record)->job != p->volume->job ||
+        strcmp(VOLUME_OF(record)->request_id, p->volume->request_id) != 0)
+        return;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct txn       *txn = arena_new(&arena, struct txn);
+    Rs__CinderVolume *v = record_copy(&arena, record->message);
+    if (txn && v) {
+        v->copied_pieces = p->reached;
+        v->copied_for = p->job;
+        txn_begin(txn, mirror, &arena);
+        txn_replace(txn, record, &v->base);
+        if (txn_commit(txn) == 0) {
+            p->stored = p->reached;
+            progress_finish_step();
+        }
+    }
+    arena_done(&arena);
+    p->stored_at = env_now(p->cinder->options.env);
 }
 
-int cinder_disk_take_image(struct cinder *cinder, const char *disk_id, const char *image_id, const char *policy, int64_t deadline,
-                           struct error *err)
+WAITS static int note_position(void *ctx, const struct backup_progress *progress)
+{
+    struct position *p = ctx;
+
+    p->reached = progress->settled;
+    if (env_now(p->cinder->options.env) - p->stored_at >= NOTE_MS * NS_PER_MS)
+        store_position(p);
+    return 0;
+}
+
+int cinder_reimage_work(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
+{
+    struct position p = { .cinder = cinder, .volume = v, .stored_at = env_now(cinder->options.env) };
+
+    snprintf(p.job, sizeof p.job, "%s %s", v->request_id, v->image_id);
+    p.stored = strcmp(v->copied_for, p.job) == 0 ? v->copied_pieces : 0;
+    const struct backup_watch watch = { note_position, &p, p.stored };
+    int                       rc = cinder_disk_take_image(cinder, v->id, v->image_id, cinder_volume_policy(v), &watch, deadline, err);
+    if (rc && rc != -ECANCELED)
+        store_position(&p);
+    return rc;
+}
+
+int cinder_disk_take_image(struct cinder *cinder, const char *disk_id, const char *image_id, const char *policy,
+                           const struct backup_watch *watch, int64_t deadline, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
     struct disk_id       id = disk_id_of(disk_id), image;
@@ -147,7 +210,7 @@ int cinder_disk_take_image(struct cinder *cinder, const char *disk_id, const cha
     if (rc == 0 && disk_size(to) < disk_size(from))
         rc = error_set(err, -EINVAL, "the volume is smaller than the image");
     if (rc == 0)
-        rc = copy(from, to, &arena, err);
+        rc = copy(from, to, watch, &arena, err);
     if (to)
         disk_close(to);
     if (from)

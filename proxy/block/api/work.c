@@ -33,7 +33,8 @@ static void finish_volume(Rs__CinderVolume *v, const struct result *r)
         v->never_used = false;
     cinder_retype_end(v, v->job == RS__CINDER_JOB__CINDER_RETYPE && r->why == NULL);
     v->status = r->status ? r->status : v->previous_status;
-    v->previous_status = v->revert_to = "";
+    v->previous_status = v->revert_to = v->copied_for = "";
+    v->copied_pieces = 0;
     v->new_size = 0;
     v->upload = NULL;
     v->job = r->next;
@@ -286,6 +287,8 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         return record && v == NULL ? -ENOMEM : 0;
     if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE || v->job == RS__CINDER_JOB__CINDER_UPLOAD)
         progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_RETYPE ? "migration" : "copy", "volume %s", v->id);
+    else
+        progress_begin(cinder->options.env, v->job == RS__CINDER_JOB__CINDER_DELETE ? "deletion" : "preparation", "volume %s", v->id);
     if (lane_of(v) != lane)   /* Its job changed while it was queued. */
         return 0;
     task_charge_volume(cinder->options.env, v->project_id, v->id);
@@ -368,6 +371,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     if (!creates && cinder_is_source(&cinder->rest.mirror, s->id))
         return -EAGAIN;
     task_charge_volume(cinder->options.env, s->project_id, s->volume_id);
+    progress_begin(cinder->options.env, creates ? "creation" : "deletion", "snapshot %s", s->id);
     if (creates) {
         cinder_reclaim(cinder, &volume);
         rc = disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
