@@ -1,6 +1,7 @@
 /* compute/image/store.c - stores are storage policies; disks that are no image's any more are deleted by an agent. */
 #include "base/flow.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "compute/image/import.h"
 #include "proxy/block/disk/reclaim.h"
 
@@ -92,6 +93,7 @@ WAITS static int empty_trash(void *ctx, const char *key, uint32_t tries, struct 
     if (record == NULL || txn == NULL)
         return record ? -ENOMEM : 0;
     task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
+    progress_begin(g->options.env, "deletion", "image disk %s", MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
     struct disk_id disk = disk_id_of(MIRROR_MESSAGE(record, Rs__GlanceTrash)->disk);
     int            rc = disk_discard(g->options.disks, &disk, deadline, err);
     if (rc && rc != -ENOENT)

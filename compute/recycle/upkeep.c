@@ -6,6 +6,7 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/loops.h"
+#include "base/progress.h"
 #include "compute/recycle/private.h"
 #include "compute/server/life/life.h"
 #include "proxy/block/disk/reclaim.h"
@@ -76,7 +77,9 @@ WAITS static int finish_erasure(void *ctx, const char *key, uint32_t tries, stru
     for (size_t i = 0; rc == 0 && i < entry->n_disks; i++) {
         struct disk_id id = disk_id_of(entry->disks[i]->id);
 
+        progress_begin(bin->rest.env, "erasure", "disk %s in the recycle bin", entry->disks[i]->id);
         rc = disk_purge(bin->nova->options.disks, &id, env_now(bin->rest.env) + STEP_MS * NS_PER_MS, err);
+        progress_end(rc, err, PROGRESS_RETRY_S);
     }
     if (rc)
         return rc;

@@ -61,6 +61,9 @@ static bool dies(void)
 
 static bool fails(const char *call)
 {
+    while (fake.hangs_in && strcmp(fake.hangs_in, call) == 0)
+        if (task_sleep(NS_PER_S))
+            break;
     bool now = fake.fails && strcmp(fake.fails_in, call) == 0;
     return now;
 }

@@ -36,6 +36,7 @@ struct fake_cloud {
     void             *ctx;
     int               fails;             /* The next call of 'fails_in' returns this once. */
     const char       *fails_in;
+    const char       *hangs_in;          /* This call waits until the test clears the name. */
     const char       *broken;            /* No guest starts on this host; NULL. */
     uint32_t          start_s;           /* Each start of a guest takes so long. */
     int               hypervisor_failure;   /* Of every start. */

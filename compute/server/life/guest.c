@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/progress.h"
 #include "base/text.h"
 #include "compute/network/agent/agent.h"
 #include "compute/server/life/life.h"
@@ -211,6 +212,8 @@ WAITS static void stop_guest(void *arg)
 {
     struct stopping *s = arg;
 
+    if (!s->work->s->hard && life_shutdown_ms(s->work->s) > PROGRESS_STALLED_S / 2 * 1000)   /* Its image allows the guest so long. */
+        progress_end(0, NULL, 0);
     s->rc = guest_stop(s->work->nova->hypervisor, s->work->s->id, s->work->s->hard ? 0 : life_shutdown_ms(s->work->s), s->work->err);
     event_set(&s->ended);
 }

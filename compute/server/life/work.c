@@ -2,6 +2,7 @@
  *
  * Every attempt begins with the first step, and each step finds out by itself what is left of it to do. */
 #include "base/log.h"
+#include "base/progress.h"
 #include "compute/network/agent/agent.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/state.h"
@@ -138,6 +139,19 @@ WAITS static bool passes_start_on(struct work *w, int rc)
     return passed;
 }
 
+WAITS static int take_step(struct work *w, int number)
+{
+    step run = jobs[w->s->job][number];
+
+    if (run == life_migrate)   /* The hypervisor reports its progress. */
+        return run(w);
+    progress_begin(w->nova->options.env, w->s->job == RS__NOVA_JOB__NOVA_BUILD ? "build" : "task", "server %s (%s, step %d)", w->s->id,
+                   life_rule(w->s->job)->event, number + 1);
+    int rc = run(w);
+    progress_end(rc, w->err, PROGRESS_RETRY_S);
+    return rc;
+}
+
 WAITS static int do_job(struct work *w)
 {
     bool known = (size_t)w->s->job < sizeof jobs / sizeof jobs[0] && jobs[w->s->job][0];
@@ -149,7 +163,7 @@ WAITS static int do_job(struct work *w)
             return 0;   /* Somebody wants something else by now, or the server is gone. */
         int64_t begun = env_now(w->nova->options.env);
         last = jobs[w->s->job][i];
-        rc = last(w);
+        rc = take_step(w, i);
         log_debug("server.step", "server=%s event=%s step=%d ms=%lld error=%s", w->s->id, life_rule(w->s->job)->event, i,
                   (long long)((env_now(w->nova->options.env) - begun) / NS_PER_MS), rc ? error_name(rc) : "none");
     }
@@ -177,7 +191,10 @@ int life_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, s
     int rc = life_end_outdated_guest(&w);
     if (rc)
         return rc == -E_STALE ? -EAGAIN : rc;
-    if (life_wants(w.s, nova->host.name))
-        return w.s->job ? do_job(&w) : life_parts(&w);
-    return life_look(&w);
+    if (!life_wants(w.s, nova->host.name))
+        return life_look(&w);
+    if (w.s->job)
+        return do_job(&w);
+    progress_begin(nova->options.env, "device change", "server %s", w.s->id);
+    return life_parts(&w);
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/progress.h"
 #include "tests/lib/fake_world.h"
 #include "tests/lib/test.h"
 
@@ -516,9 +517,28 @@ static void guests__change_by_themselves(void **state)
     close_world();
 }
 
+static void build__that_hangs_is_a_stalled_job(void **state)
+{
+    struct stalled_job job;
+
+    (void)state;
+    prepare();
+    fake.hangs_in = "disk_create";
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    sim_run_until(&world.sim, world.sim.now + (PROGRESS_STALLED_S + 60) * NS_PER_S);
+    assert_int_equal(progress_list_stalled(&world.process->env.env, PROGRESS_STALLED_S, &job, 1), 1);
+    assert_string_equal(job.job, "build");
+    assert_non_null(strstr(job.subject, SERVER_ID(1)));
+    fake.hangs_in = NULL;
+    settle(SERVER_ID(1));
+    assert_int_equal(progress_list_stalled(&world.process->env.env, 0, &job, 1), 0);
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(build__that_hangs_is_a_stalled_job),
         cmocka_unit_test(delete__takes_the_firmware_state_along),
         cmocka_unit_test(build__runs_with_all_that_it_has),
         cmocka_unit_test(rebuild__fills_the_volume_it_boots_from),
