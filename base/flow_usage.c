@@ -50,13 +50,18 @@ struct name {
 struct flow_usage {
     struct second seconds[SECONDS];
     struct flow_class_usage earlier[FLOW_CLASSES]; /* The seconds that have left the ring. */
+    bool cumulative; /* For tests: all counts go into second 0, which never leaves the window. */
     uint64_t name_uses;
     struct name names[WAYS][NAME_SETS];
 };
 
 struct flow_usage *flow_usage_new(void)
 {
-    return calloc(1, sizeof(struct flow_usage));
+    struct flow_usage *usage = calloc(1, sizeof *usage);
+
+    if (usage)
+        usage->cumulative = getenv("RINGSTACK_TOP_CUMULATIVE") != NULL;
+    return usage;
 }
 
 struct flow_usage *flow_usage_free(struct flow_usage *usage)
@@ -284,6 +289,8 @@ static struct second *find_second(struct flow_usage *usage, int64_t number)
 {
     struct second *second = &usage->seconds[(uint64_t)number % SECONDS];
 
+    if (usage->cumulative)
+        return &usage->seconds[0];
     if (second->number == number)
         return second;
     add_classes(usage->earlier, second->classes);
@@ -374,7 +381,7 @@ static void read_users(const struct user_table *table, enum flow_group group, fl
 void flow_usage_read_window(struct env *env, struct flow_class_usage classes[FLOW_CLASSES], flow_user_fn fn,
                             void *arg)
 {
-    int64_t now = env_now(env) / NS_PER_S;
+    int64_t now = env->usage->cumulative ? 1 : env_now(env) / NS_PER_S;
 
     for (uint32_t i = 0; i < SECONDS; i++) {
         const struct second *second = &env->usage->seconds[i];

@@ -13,7 +13,7 @@ import threading
 import urllib.request
 
 from testkit import cinder, glance, s3_client
-from testkit.cloud import PROGRAM, Client, Report, check, payload, until
+from testkit.cloud import PROGRAM, Client, Report, check, counter, payload, until, until_seen
 from testkit.keystone import demo_password, keystone
 from testkit.lab import Lab, all_in_service, on
 from testkit.members import start, wait
@@ -24,6 +24,7 @@ SIZE, COPIES, BLOCK, WRITES = 1 << 20, 3, 4096, 16
 DATA = payload('top', SIZE)
 AWKWARD = 'früh\x1b[2J\x9b\u202e\u2066\u200f\u061c€'
 METHOD_TOP, METHOD_NODE_CALL = 55, 62
+os.environ['RINGSTACK_TOP_CUMULATIVE'] = 'yes'
 report = Report()
 
 
@@ -31,25 +32,16 @@ def top(machine, *options):
     return json.loads(on(machine, 'top', '--json', *options))
 
 
-def watch(machine, work):
-    """By (list, name, project, measure): the most that one window held, until the work has left the window."""
-    peaks = collections.Counter()
-
-    def is_over():
-        done, seen = working.done(), top(machine)
-        for kind in 'projects', 'volumes', 'buckets', 'images', 'jobs', 'nodes':
-            for row in seen[kind]:
-                for measure in 'reads', 'read_bytes', 'writes', 'write_bytes', 'link_bytes':
-                    key = kind, row['name'], row.get('project'), measure
-                    peaks[key] = max(peaks[key], round(row.get(measure + '_per_s', 0) * seen['seconds']))
-        if done:
-            working.result()
-        return done and peaks['buckets', 'last', 'admin', 'link_bytes'] and seen['complete'] and not seen['buckets']
-
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        working = pool.submit(work)
-        until('the work comes and goes', is_over, 90, pause=0.3)
-    return peaks
+def read_totals(machine):
+    """By (list, name, project, measure): all since the start, because the nodes count cumulatively here."""
+    totals = collections.Counter()
+    seen = until_seen('every node answers', lambda: top(machine), lambda answer: answer['complete'])
+    for kind in 'projects', 'volumes', 'buckets', 'images', 'jobs', 'nodes':
+        for row in seen[kind]:
+            for measure in 'reads', 'read_bytes', 'writes', 'write_bytes', 'link_bytes':
+                key = kind, row['name'], row.get('project'), measure
+                totals[key] = round(row.get(measure + '_per_s', 0) * seen['seconds'])
+    return totals
 
 
 def make_export(api, **fields):
@@ -89,33 +81,37 @@ def test_figures(lab, a, b, storage):
             one.write(0, DATA)   # One of the two proxies forwards to the other.
             other.write(SIZE, DATA)
         on(a, 'scrub', 'start')
-        check(swift.call('PUT', '/last')[0] == swift.call('PUT', '/last/o', b'')[0] == 201)
 
-    with report.test('figures: work appears, and leaves the report when it has ended', essential=True):
-        peaks = watch(storage, work)
+    with report.test('figures: the work is done', essential=True):
+        work()
 
-    def is_about(times, *key):
-        return times * SIZE <= peaks[key] <= (times + 0.9) * SIZE
+    def reach(least, *key):
+        """The last replica may be written after the client has its answer."""
+        return until_seen(f'{key} reaches {least}', lambda: read_totals(storage)[key], least.__le__, 90, pause=0.3)
+
+    def check_about(times, *key):
+        check(reach(times * SIZE, *key) <= (times + 0.9) * SIZE, key)
 
     with report.test('figures: each bucket has its replicas, by S3, Swift, a presigned URL and no login'):
         for bucket in ('signed', 'demo'), ('signed', 'admin'), ('presigned', 'demo'), ('public', 'demo'):
-            check(is_about(COPIES, 'buckets', *bucket, 'write_bytes'), (bucket, +peaks))
-        check(is_about(COPIES - 1, 'buckets', 'public', 'demo', 'link_bytes'), +peaks)
-        check(is_about(1, 'buckets', 'signed', 'demo', 'read_bytes'), +peaks)
+            check_about(COPIES, 'buckets', *bucket, 'write_bytes')
+        check_about(COPIES - 1, 'buckets', 'public', 'demo', 'link_bytes')
+        check(reach(SIZE, 'buckets', 'signed', 'demo', 'read_bytes') <= (1.9 + counter(a, 'blob_reads_hedged')) * SIZE)
     with report.test('figures: a project pays for no later request on its connection'):
-        check(is_about(COPIES, 'projects', 'admin', None, 'write_bytes'), +peaks)
-        check(peaks['projects', 'demo', None, 'write_bytes'] >= COPIES * SIZE)
-        check({key[1] for key in +peaks if key[0] == 'projects'} == {'admin', 'demo'})
+        check_about(COPIES, 'projects', 'admin', None, 'write_bytes')
+        reach(COPIES * SIZE, 'projects', 'demo', None, 'write_bytes')
+        check({key[1] for key in +read_totals(storage) if key[0] == 'projects'} == {'admin', 'demo'})
     with report.test('figures: volumes, forwarded writes, images, jobs and nodes'):
-        check(peaks['volumes', 'database', 'demo', 'writes'] >= WRITES * COPIES, +peaks)
-        check(peaks['volumes', 'database', 'demo', 'write_bytes'] < SIZE)
-        check(peaks['volumes', 'neighbour', 'demo', 'write_bytes'] >= COPIES * SIZE)
-        check(WRITES * BLOCK * (COPIES - 1) <= peaks['volumes', 'database', 'demo', 'link_bytes'] < SIZE)
-        check(peaks['volumes', 'shared', 'demo', 'write_bytes'] >= 2 * COPIES * SIZE)
-        check(peaks['volumes', 'shared', 'demo', 'link_bytes'] >= (2 * COPIES - 1) * SIZE)
-        check(peaks['images', 'picture', 'demo', 'write_bytes'] >= COPIES * SIZE)
-        check(peaks['jobs', 'scrub', None, 'read_bytes'] >= SIZE, +peaks)
-        check(all(peaks['nodes', name, None, 'write_bytes'] >= SIZE for name in 'abc'))
+        reach(WRITES * COPIES, 'volumes', 'database', 'demo', 'writes')
+        check(reach(WRITES * BLOCK, 'volumes', 'database', 'demo', 'write_bytes') < SIZE)
+        reach(COPIES * SIZE, 'volumes', 'neighbour', 'demo', 'write_bytes')
+        check(reach(WRITES * BLOCK * (COPIES - 1), 'volumes', 'database', 'demo', 'link_bytes') < SIZE)
+        reach(2 * COPIES * SIZE, 'volumes', 'shared', 'demo', 'write_bytes')
+        reach((2 * COPIES - 1) * SIZE, 'volumes', 'shared', 'demo', 'link_bytes')
+        reach(COPIES * SIZE, 'images', 'picture', 'demo', 'write_bytes')
+        reach(SIZE, 'jobs', 'scrub', None, 'read_bytes')
+        for name in 'abc':
+            reach(SIZE, 'nodes', name, None, 'write_bytes')
     with report.test('metrics: each class has its bytes and waits'):
         with urllib.request.urlopen(f'http://127.0.0.1:{a.base + 12}/metrics') as answer:
             lines = answer.read().decode().splitlines()

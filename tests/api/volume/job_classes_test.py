@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """The bytes of a volume's jobs reach the drives under the job's name, class and volume."""
 import json
+import os
 import urllib.request
 
 from testkit import cinder
@@ -18,15 +19,18 @@ def written(cloud, flow_class):
 
 
 def check_job(cloud, start, job, flow_class, volume):
-    def is_shown():
+    def count_writes():
         seen = json.loads(on(cloud, 'top', '--json'))
-        writers = {(row['name'], row.get('project')) for row in seen['jobs'] + seen['volumes']
-                   if row['write_bytes_per_s'] * seen['seconds'] >= SIZE}
-        return {(job, None), (volume, 'admin')} <= writers
+        return {(row['name'], row.get('project')): round(row['write_bytes_per_s'] * seen['seconds'])
+                for row in seen['jobs'] + seen['volumes']}
 
-    before = written(cloud, flow_class)
+    def is_shown():
+        now = count_writes()
+        return all(now.get(key, 0) - earlier.get(key, 0) >= SIZE for key in ((job, None), (volume, 'admin')))
+
+    before, earlier = written(cloud, flow_class), count_writes()
     answer = start()
-    until(f'{job} of {volume} is shown', is_shown, 40, pause=0.3)
+    until(f'{job} of {volume} is shown', is_shown, pause=0.3)
     check(written(cloud, flow_class) - before >= SIZE)
     return answer
 
@@ -54,8 +58,21 @@ def test_jobs(cloud, report):
         check_job(cloud, lambda: api.action('/volumes/' + target, 'os-retype', body), 'volume-copy', 'bulk', 'target')
 
 
+def test_window(cloud):
+    def list_buckets():
+        return json.loads(on(cloud, 'top', '--json'))['buckets']
+
+    swift = cloud.client()
+    check(swift.call('PUT', '/c')[0] == 201)
+    until('work that goes on is shown', lambda: swift.call('PUT', '/c/o', b'x') and list_buckets(), pause=0.3)
+    until('work that has ended leaves', lambda: not list_buckets(), pause=0.3)
+
+
 def main():
     report = Report()
+    with Cloud('--no-compute') as cloud, report.test('the report covers only the last seconds'):
+        test_window(cloud)
+    os.environ['RINGSTACK_TOP_CUMULATIVE'] = 'yes'
     with Cloud('--no-compute') as cloud:
         test_jobs(cloud, report)
     report.exit()
