@@ -80,6 +80,8 @@ struct http_connection {
     bool     keep;               /* Another request may follow. */
     bool     broken;             /* Nothing more can be written or read. */
     bool     counted;            /* In server->connection_count, against the limit. */
+    bool     handling;           /* In server->request_count. */
+    uint32_t project;            /* flow_project_key() of its last request; 0: anonymous. */
     struct http_head head;
     struct buf *in;              /* Bytes received; NULL while idle. */
     uint32_t in_start, in_end;   /* Unread part of 'in'. */

@@ -12,6 +12,7 @@
 
 #include "base/failures.h"
 #include "base/flow_usage.h"
+#include "base/http/admission.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"
 #include "base/http/transfer.h"
@@ -268,7 +269,10 @@ WAITS static void run_handler(struct http_connection *c)
     }
     c->paid = 0;
     http_stats_requests(1);
+    c->handling = true;
     http_server_serve(server, rq);
+    c->handling = false;
+    c->project = rq->project.size ? task_flow().project : 0;
     http_pause(c);
     turn_end(&server->turns, &c->turn);
     server->home->request_count--;
@@ -391,7 +395,7 @@ WAITS static void converse(struct http_connection *c)
         struct http_refusal refusal = { 400, "The request is malformed." };
         int rc = read_head(c, first, &refusal);
 
-        if (rc && rc != -E_SYNTAX)
+        if ((rc && rc != -E_SYNTAX) || c->broken)
             return;
         first = false;
         serve(c, rc, &refusal);
@@ -464,7 +468,7 @@ WAITS static void connection_run(void *arg)
 
 void http_server_take(struct http_server *server, struct conn *conn)
 {
-    bool full = server->home->connection_count >= server->limits.connections_max;
+    bool full = server->home->connection_count >= server->limits.connections_max && !http_server_make_room(server);
     struct http_connection *c = NULL;
 
     if (!server->stopping && (!full || server->reject_count < REJECTS_MAX))

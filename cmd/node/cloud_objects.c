@@ -6,6 +6,7 @@
 #include "admin/projects/buckets.h"
 #include "admin/activity/activity.h"
 #include "admin/policies/growth.h"
+#include "base/http/admission.h"
 #include "cluster/upgraded.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
@@ -113,6 +114,10 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
     const struct dialects *dialects = ctx;
     char project[TURN_TENANT_MAX + 1];
 
+    if (tenant.size && tenant.data[0] == HTTP_UNVERIFIED)
+        return (struct turn_rate){.seats = turns_of(dialects->loop->cloud)};
+    if (tenant.size && tenant.data[0] == HTTP_ANONYMOUS)
+        tenant = slice_from(tenant, 1);
     snprintf(project, sizeof project, "%.*s", SLICE_ARG(tenant));
     int64_t requests = identity_limit(dialects->swift.identity, "swift", project, "requests_per_second");
     int64_t mib = identity_limit(dialects->swift.identity, "swift", project, "mib_per_second");

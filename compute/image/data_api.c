@@ -5,6 +5,7 @@
  *       '---- it failed ----'
  *
  * The record names the disk before there is one, and the process that writes to it: so a crash leaves nothing behind (store.c). */
+#include "base/fair_share.h"
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "compute/image/checksums.h"
@@ -124,6 +125,54 @@ WAITS static void give_up(struct upload *u)
         log_warn("image.disk_left", "image=%s disk=%s error=%s", u->id, u->copy->disk, error_name(rc));
 }
 
+/* --- Slots. --- */
+
+enum { SLOT_RATIO = 4 };   /* A project that is alone runs 32 uploads. */
+
+struct upload_slot {
+    struct upload_slot *next;
+    uint32_t            project;
+    bool                running;
+};
+
+static bool has_room(const struct glance *g, uint32_t project, bool running)
+{
+    uint32_t held = 0, used = 0;
+
+    for (const struct upload_slot *slot = g->uploads; slot; slot = slot->next) {
+        used += slot->running == running;
+        held += slot->running == running && slot->project == project;
+    }
+    return fair_share_admits(held, used, running ? GLANCE_UPLOADS_MAX : GLANCE_UPLOADS_WAITING, SLOT_RATIO);
+}
+
+/* The slot is to be given back, also after a failure. */
+WAITS static int take_slot(struct glance *g, struct upload_slot *slot)
+{
+    int64_t  deadline = env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS;
+    uint32_t project = task_flow().project;
+    bool     may_wait = has_room(g, project, false);
+    int      rc = 0;
+
+    *slot = (struct upload_slot) { .next = g->uploads, .project = project };
+    g->uploads = slot;
+    while (rc == 0 && !has_room(g, project, true))
+        rc = may_wait ? waitq_wait(&g->upload_ended, deadline) : -E_OVERLOAD;
+    slot->running = rc == 0;
+    return rc == -ETIMEDOUT ? -E_OVERLOAD : rc;
+}
+
+static void give_slot(struct glance *g, struct upload_slot *slot)
+{
+    struct upload_slot **at = &g->uploads;
+
+    while (*at != slot)
+        at = &(*at)->next;
+    *at = slot->next;
+    if (slot->running)
+        waitq_wake_all(&g->upload_ended);
+}
+
 /* --- The bytes. --- */
 
 WAITS static int receive(struct upload *u, struct image_sink *sink, struct error *err)
@@ -168,15 +217,15 @@ WAITS static int store(struct upload *u, struct error *err)
     struct image_sink     *sink = NULL;
     uint64_t               left = http_body_left(u->call->rq);
     bool                   inflates = u->encoded && slice_starts(slice_str(decoding_of(u)), SLICE("gzip"));
+    struct upload_slot     slot;
 
-    int rc = credit_take(&u->glance->uploads, 1, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS);
-    if (rc)
-        return rc == -ETIMEDOUT ? -E_OVERLOAD : rc;
-    rc = image_sink_new(o->env, o->disks, &disk, u->policy, left == UINT64_MAX || inflates ? 0 : left, &sink);
+    int rc = take_slot(u->glance, &slot);
+    if (rc == 0)
+        rc = image_sink_new(o->env, o->disks, &disk, u->policy, left == UINT64_MAX || inflates ? 0 : left, &sink);
     if (rc == 0)
         rc = u->encoded ? receive_encoded(u, sink, err) : receive(u, sink, err);
     image_sink_free(sink);
-    credit_give(&u->glance->uploads, 1);
+    give_slot(u->glance, &slot);
     if (rc || (u->stage && (u->image->disk_format[0] == '\0' || u->image->container_format[0] == '\0')))
         return rc;   /* Without them it cannot be imported. */
     rc = glance_examine(u->glance, &disk, u->sums.size, u->image, &u->inside, err);

@@ -26,7 +26,7 @@ enum {
     GLANCE_PROPERTIES_BYTES_MAX = 256 * 1024,
     GLANCE_TAGS_MAX = 128, GLANCE_MEMBERS_MAX = 128,   /* Glance's defaults. */
     GLANCE_CALL_MS = 60 * 1000,          /* One call about a disk. */
-    GLANCE_UPLOADS_MAX = 32,             /* At a time, of up to SINK_BYTES each; */
+    GLANCE_UPLOADS_MAX = 40,             /* At a time, of up to SINK_BYTES each; */
     GLANCE_UPLOADS_WAITING = 256         /* so many more wait for them. */
 };
 
@@ -39,7 +39,9 @@ struct glance {
     struct conversion    *conversions;
     atomic_bool           stopping;
     struct cinder_images  volumes;       /* What volumes ask. */
-    struct credit         uploads, checks;
+    struct credit         checks;
+    struct upload_slot   *uploads;       /* Those that run or wait. */
+    struct waitq          upload_ended;
     bool                (*all_verify)(void *ctx);   /* upgrade.h */
     void                 *all_verify_ctx;
     char                  life[40];      /* "NODE/RANDOM": this process, this time. */

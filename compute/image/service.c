@@ -103,7 +103,6 @@ int glance_start(const struct glance_options *options, struct glance **ret_glanc
     if (g == NULL)
         return error_set(err, -ENOMEM, "no memory");
     g->options = *options;
-    credit_init(&g->uploads, GLANCE_UPLOADS_MAX, GLANCE_UPLOADS_WAITING);
     snprintf(g->life, sizeof g->life, "%u/%016llx", options->env->node_id, (unsigned long long)env_random64(options->env));
     if (options->socket)
         snprintf(g->socket, sizeof g->socket, "%s", options->socket);

@@ -7,6 +7,7 @@
 
 #include "base/counter.h"
 #include "base/flow_usage.h"
+#include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/log.h"
 #include "proxy/rest/authorize.h"
@@ -158,6 +159,8 @@ static int authenticate(struct rest_call *call)
     call->rq->user = slice_str(call->who.user_id);   /* The call lives in the request's arena. */
     call->rq->project = slice_str(call->who.project_id);
     task_charge_project(call->rq->project);
+    if (http_check_share(call->rq))
+        return rest_fail(call, 503, "The project has too many requests in progress; try again.");
     return 0;
 }
 

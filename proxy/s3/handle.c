@@ -1,5 +1,6 @@
 /* proxy/s3/handle.c - from host, path, method and subresource to the operation that answers. */
 #include "base/counter.h"
+#include "base/http/admission.h"
 #include "base/log.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
@@ -146,7 +147,7 @@ WAITS static int serve(struct s3_call *c)
     if (rc == 0 && c->auth->kind == S3_AUTH_V2_QUERY && c->op->query && !s3_sigv2_signs(c->op->query))
         rc = s3_error(c, S3_ACCESS_DENIED);
     if (rc == 0)
-        rc = http_admit(c->rq, c->rq->project.size ? c->rq->project : c->bucket);   /* All who are nobody share a bucket's turns. */
+        rc = c->rq->project.size ? http_admit(c->rq, c->rq->project) : http_admit_stranger(c->rq, HTTP_ANONYMOUS, c->bucket);
     if (rc == 0 && s3_header(c, "Origin").data && c->bucket.size && s3_cors_headers(c) == -ENOMEM)
         return -ENOMEM;   /* Any other failure the operation meets itself. */
     if (rc)

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <ctype.h>
 
+#include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/http/forwarded.h"
 #include "base/http/site.h"
@@ -230,7 +231,7 @@ int s3_website_serve(struct s3_call *c, struct slice bucket)
         return s3_preflight(c);
     if (!rq->head && !slice_equal(rq->method, SLICE("GET")))
         return s3_error(c, S3_METHOD_NOT_ALLOWED);
-    rc = http_admit(rq, c->bucket);
+    rc = http_admit_stranger(rq, HTTP_ANONYMOUS, c->bucket);
     if (rc == 0 && s3_header(c, "Origin").data && s3_cors_headers(c) == -ENOMEM)
         return -ENOMEM; /* The read meets any other failure itself. */
     return rc ? rc : serve_site(c);

@@ -1,6 +1,7 @@
 /* proxy/swift/handle.c - from a path and a method to the function that answers. */
 #include "base/counter.h"
 #include "base/flow_usage.h"
+#include "base/http/admission.h"
 #include "base/log.h"
 #include "proxy/aws/subject.h"
 #include "proxy/swift/bulk.h"
@@ -95,24 +96,34 @@ static int check_names(struct call *c)
     return c->container.size > CONTAINER_NAME_MAX ? 404 : 0;
 }
 
-/* Whose turn this takes: of the project that asks, else of the account that it lets others read. */
-WAITS static int admit(struct call *c)
+static struct slice account_tenant(const struct call *c)
+{
+    return slice_starts(c->account, SLICE("AUTH_")) ? slice_from(c->account, 5) : c->account;
+}
+
+/* Only a token or a verified signature takes a project's turn. Accounts without a project share one, since anybody can invent them. */
+WAITS static int admit(struct call *c, bool *ret_unverified)
 {
     bool                           present;
     const struct identity_context *who = identity_of_request(c->swift->identity, c->rq, &present);
-    struct slice                   account = slice_starts(c->account, SLICE("AUTH_")) ? slice_from(c->account, 5) : c->account;
+    struct identity_project        owner;
 
     task_charge_project(who ? slice_str(who->project_id) : SLICE_NONE);
-    return http_admit(c->rq, who && who->project_id[0] ? slice_str(who->project_id) : account);
+    if (who && who->project_id[0])
+        return http_admit(c->rq, slice_str(who->project_id));
+    *ret_unverified = tempurl_asked(c->rq) || http_header(c->rq, "X-Container-Sync-Auth").data;
+    return http_admit_stranger(c->rq, *ret_unverified ? HTTP_UNVERIFIED : HTTP_ANONYMOUS,
+                               account_project(c, c->account, &owner) ? account_tenant(c) : SLICE_NONE);
 }
 
 WAITS static int dispatch(struct call *c)
 {
+    bool       unverified = false;
     enum level level;
     int        status = path_split(c, &level);
 
     if (status == 0)
-        status = admit(c);
+        status = admit(c, &unverified);
     if (status == 0 && slice_equal(c->rq->method, SLICE("OPTIONS")))
         return cors_options_call(c, allowed[level]);
     if (status == 0)
@@ -123,6 +134,8 @@ WAITS static int dispatch(struct call *c)
         status = sync_check(c);
     if (status == 0 && tempurl_asked(c->rq))
         status = tempurl_check(c);
+    if (status == 0 && unverified)
+        status = http_admit_again(c->rq, account_tenant(c));
     if (status == 0 && !c->synced_us)
         status = check_supported(c);
     if (status == 0)

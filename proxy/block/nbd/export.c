@@ -20,6 +20,8 @@ WAITS static int look_up(struct nbd_connection *c, struct nbd_export *ret, struc
         rc = options->find_for(options->ctx, &c->client, name, ret, err);
     else
         rc = options->find(options->ctx, name, ret, err);
+    if (rc == 0)
+        rc = nbd_take_share(c, err);
     task_visit_end(&visit);
     return rc;
 }

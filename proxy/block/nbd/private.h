@@ -75,6 +75,8 @@ struct nbd_connection {
     /* Changed only on the server's loop, which looks at nothing else of a connection that is away, but for 'task' and 'served'. */
     struct nbd_loop       *loop;       /* Where it is, or is going; NULL: with the server. */
     struct disk_id         id;         /* Of its disk there. */
+    uint32_t               project;    /* Of its export; 0: it has named none. */
+    bool                   evicted;
     atomic_bool            ending;     /* It is to read no more requests. */
     atomic_bool            resuming;   /* Its relay has yet to learn the disk's new epoch. */
 
@@ -150,6 +152,8 @@ WAITS void nbd_request_run(void *request);
 void       nbd_reply_error(struct nbd_request *r, enum nbd_error error);
 
 /* server.c */
+/* On the server's loop, with the flow of the export. -EBUSY: its project has more than its share of the connections. */
+int nbd_take_share(struct nbd_connection *c, struct error *err);
 void nbd_connection_free(struct nbd_connection *c);   /* Nothing of it runs but the caller. */
 
 /* loop.c */

@@ -5,6 +5,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
+#include "base/fair_share.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
@@ -14,6 +15,7 @@ COUNTER(nbd_connections_refused, "NBD connections closed at once because there w
 
 enum {
     ACCEPT_PAUSE_MS = 10,
+    SHARE_RATIO = 15,    /* A project that is alone gets 960 connections. */
     RESUMES_MS = 5000,   /* A stop waits so long for the handshakes of resumed clients. */
     RESUMES_LOOK_MS = 10,
     REPLIES_MS = 500     /* A stop waits so long for a relayed client to take its replies. */
@@ -34,10 +36,48 @@ void nbd_connection_free(struct nbd_connection *c)
     wait_group_done(&server->live);   /* The last: the server may be freed from here on. */
 }
 
+int nbd_take_share(struct nbd_connection *c, struct error *err)
+{
+    uint32_t project = task_flow().project, held = 0, used = 0;
+
+    if (project == c->project)
+        return 0;
+    for (const struct nbd_connection *other = LIST_FIRST(&c->server->connections); other; other = LIST_NEXT(other, in_server)) {
+        used += other->project != 0;
+        held += other->project == project;
+    }
+    if (!c->client.resumed && !fair_share_admits(held, used, NBD_CONNECTIONS_MAX, SHARE_RATIO)) {
+        counter_inc(nbd_connections_refused);
+        return error_set(err, -EBUSY, "the project has too many NBD connections to this node");
+    }
+    c->project = project;
+    return 0;
+}
+
+/* TCP clients that have named no export share like one project. The oldest gives way, because a new one may be anybody's. */
+static void evict_stranger(struct nbd_server *server)
+{
+    struct nbd_connection *oldest = NULL;
+    uint32_t               held = 0;
+
+    for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server)) {
+        if (c->loop || c->project || c->evicted || c->client.way != NBD_BY_TCP || c->client.resumed)
+            continue;
+        held++;
+        oldest = c;
+    }
+    if (!oldest || fair_share_admits(held, server->connection_count, NBD_CONNECTIONS_MAX, SHARE_RATIO))
+        return;
+    oldest->evicted = true;
+    counter_inc(nbd_connections_refused);
+    conn_shutdown(oldest->conn);
+}
+
 void nbd_adopt(struct nbd_server *server, struct conn *conn, const struct nbd_client *client)
 {
     struct nbd_connection *c = NULL;
 
+    evict_stranger(server);
     if (!server->stopping && server->connection_count < NBD_CONNECTIONS_MAX)
         c = calloc(1, sizeof *c);
     if (!c) {

@@ -5,6 +5,8 @@
 
 #include "tests/base/http/client.h"
 
+#include "base/flow_usage.h"
+#include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/http/reply_parts.h"
 #include "base/log.h"
@@ -88,7 +90,9 @@ static inline void handle(void *ctx, struct http_request *rq)
     snprintf(f->path, sizeof f->path, "%.*s", SLICE_ARG(path));
     snprintf(f->trace, sizeof f->trace, "%s", task_trace());
     struct slice tenant = http_header(rq, "X-Tenant");
-    if (tenant.data && http_admit(rq, tenant) != 0) {
+    rq->project = http_header(rq, "X-Project");
+    task_charge_project(rq->project);
+    if ((tenant.data && http_admit(rq, tenant) != 0) || (rq->project.size && http_check_share(rq) != 0)) {
         http_reply_begin(rq, 503);
         http_reply_empty(rq);
         return;

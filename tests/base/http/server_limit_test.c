@@ -386,9 +386,65 @@ static void server__stop_cancels_at_its_deadline(void **state)
     run(&f, test_stop_deadline);
 }
 
+#define GET_FOR(project, path) "GET " path " HTTP/1.1\r\n" HOST "X-Project: " project "\r\n\r\n"
+enum { CROWD = 16 };
+
+static void test_connection_shares(struct fixture *f)
+{
+    struct client modest, crowd[2 * CROWD];
+
+    open_client(f, &modest);
+    client_send(&modest, GET_FOR("modest", "/a"));
+    assert_int_equal(client_answer(&modest, false, NULL, NULL), 200);
+    for (int i = 0; i < 2 * CROWD; i++) {
+        open_client(f, &crowd[i]);
+        client_send(&crowd[i], GET_FOR("greedy", "/a"));
+        assert_int_equal(client_answer(&crowd[i], false, NULL, NULL), 200);
+    }
+    assert_int_equal(http_server_connections(f->server), CROWD);
+    client_read_to_end(&crowd[0]);
+    client_send(&modest, GET_FOR("modest", "/a"));
+    assert_int_equal(client_answer(&modest, false, NULL, NULL), 200);
+    client_close(&modest);
+    for (int i = 0; i < 2 * CROWD; i++)
+        client_close(&crowd[i]);
+}
+
+static void limit__the_project_with_the_most_connections_gives_way(void **state)
+{
+    (void)state;
+    run(&(struct fixture) { .limits.connections_max = CROWD }, test_connection_shares);
+}
+
+static void test_request_shares(struct fixture *f)
+{
+    struct client crowd[CROWD], *last = &crowd[CROWD - 1];
+
+    for (uint32_t i = 0; i < CROWD; i++) {
+        open_client(f, &crowd[i]);
+        client_send(&crowd[i], GET_FOR("greedy", "/hang"));
+        while (f->handled <= i)
+            task_sleep(NS_PER_MS);
+    }
+    assert_int_equal(client_answer(last, false, NULL, NULL), 503);
+    client_send(last, GET_FOR("modest", "/a"));
+    assert_int_equal(client_answer(last, false, NULL, NULL), 200);
+    event_set(&f->release);
+    for (int i = 0; i < CROWD; i++)
+        client_close(&crowd[i]);
+}
+
+static void limit__a_project_leaves_requests_to_others(void **state)
+{
+    (void)state;
+    run(&(struct fixture) { .limits.requests_max = CROWD }, test_request_shares);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(limit__the_project_with_the_most_connections_gives_way),
+        cmocka_unit_test(limit__a_project_leaves_requests_to_others),
         cmocka_unit_test(server__slow_head_is_408),
         cmocka_unit_test(server__idle_connections_are_closed),
         cmocka_unit_test(server__slow_body_times_out),
