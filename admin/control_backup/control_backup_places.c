@@ -1,4 +1,5 @@
 /* admin/control_backup/control_backup_places.c - see control_backups.h: backups on drives and at targets. */
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -291,6 +292,7 @@ WAITS static int read_back(struct cloud *cloud, struct target_client *client, co
     struct arena arena;
     int rc = 0;
 
+    assert(file.data);
     arena_init(&arena, 4 * (size_t)READ_BACK_BYTES);
     for (size_t at = 0; at < file.size && rc == 0; at += READ_BACK_BYTES) {
         struct slice sent = slice_of(file.data + at,
