@@ -25,6 +25,7 @@ struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const stru
         }
         env_random(client->env, &client->life, sizeof client->life);
         blob_floor_serve(client, rpc);
+        rpc_register(rpc, METHOD_BLOB_HAVE, "blob-have", &rs__blob_have__descriptor, &rs__blob_have_reply__descriptor, NULL, NULL);
     }
     return client;
 }
@@ -138,15 +139,16 @@ uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_
 
 enum { STAND_INS_MAX = 16 };   /* The scan for orphans finds what is on others. */
 
-/* Without a record of where a blob was written, a fragment that its own device lacks may be on a stand-in. */
-static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent, uint32_t found)
+/* Without a record of where a blob was written, a fragment that its own device lacks may be on a stand-in. If none has any, the
+ * blob was most likely never written. But the scan for orphans cannot make up for that guess while a device is away. */
+static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent, uint32_t found, bool all_answered)
 {
     const struct policy *policy = client->directory.policy(client->directory.ctx, (uint16_t)extent->policy);
     const struct ring   *ring = client->directory.ring(client->directory.ctx, (uint16_t)extent->policy);
     struct blob_places   places;
     struct ring_handoff  walk;
 
-    if (!policy || !ring || extent->n_devices || found == 0 || found >= policy_fragments(policy))
+    if (!policy || !ring || extent->n_devices || (found == 0 && all_answered) || found >= policy_fragments(policy))
         return;
     blob_places_init(&places, client, ring, policy, extent->blob.data);
     ring_handoff_init(&walk, ring, places.partition);
@@ -223,6 +225,6 @@ WAITS int blob_delete(struct blob_client *client, const Rs__Extent *extent, int6
         rc = error_set(err, -E_UNAVAILABLE, "blob delete: %u of its devices are out of service", pending);
     rpc_fan_close(&fan);
     if (rc != -E_CONFLICT)
-        tell_stand_ins(client, extent, found);
+        tell_stand_ins(client, extent, found, rc == 0);
     return rc;
 }

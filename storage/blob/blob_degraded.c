@@ -4,7 +4,14 @@
  * second copies go elsewhere: with one of three hosts away, each of the others gets k different fragments. Second copies lie
  * on drives that have a first copy, so the extent names every drive of the blob. The blob keeps its code. Repair sends the
  * fragments home like any handoff, and drops the others once all are there. */
+#include "base/mutant.h"
 #include "storage/blob/blob_private.h"
+
+/* A copy that the promise does not need leaves so much of its drive free. */
+enum {
+    SPARE_ROOM_PERCENT = 10,  /* As the automatic rebuild does. */
+    CROWDED_ROOM_PERCENT = 30 /* Beside another copy on one host, where no rebuild would put it. */
+};
 
 static bool is_up(void *ctx, uint16_t device)
 {
@@ -125,4 +132,49 @@ bool blob_places_complete(struct blob_places *places)
         if (!add_second_copy(places))
             return false;
     return true;
+}
+
+static bool shares_host(const struct blob_places *places, uint32_t slot)
+{
+    const struct ring_device *drive = ring_device(places->ring, places->device[slot]);
+
+    for (uint32_t i = 0; i < places->count; i++)
+        if (i != slot && places->alive >> i & 1 &&
+            ring_same_domain(ring_device(places->ring, places->device[i]), drive, RING_HOST))
+            return true;
+    return false;
+}
+
+static bool takes_scarce_room(const struct blob_places *places, uint32_t slot, const struct ring_device *home)
+{
+    const struct blob_directory *d = &places->client->directory;
+    const struct ring_device *drive = ring_device(places->ring, places->device[slot]);
+    uint64_t room, total;
+
+    if (!home || ring_same_domain(home, drive, RING_HOST) || !d->device_room ||
+        !d->device_room(d->ctx, drive->id, &room, &total))
+        return false;
+    bool away = !d->device_up(d->ctx, home->id);
+    if (shares_host(places, slot) && (away || blob_is_full(places->client, home->id)))
+        return room < total / 100 * CROWDED_ROOM_PERCENT;
+    return away && room < total / 100 * SPARE_ROOM_PERCENT;
+}
+
+void blob_places_save_room(struct blob_places *places)
+{
+    struct ring_set set;
+
+    if (places->policy->erasure || named_mutant("outage-third-copy"))
+        return;
+    ring_lookup(places->ring, places->partition, &set);
+    for (uint32_t slot = 0; slot < set.count && slot < policy_fragments(places->policy); slot++) {
+        uint16_t id = places->device[slot];
+
+        if (!(places->alive >> slot & 1) || id == set.device[slot] || id == set.joining[slot] ||
+            !takes_scarce_room(places, slot, ring_device(places->ring, set.device[slot])))
+            continue;
+        blob_place_at(places, slot, NULL);
+        if (!blob_places_suffice(places))
+            blob_place_at(places, slot, ring_device(places->ring, id));
+    }
 }

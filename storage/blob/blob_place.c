@@ -13,11 +13,12 @@ void blob_note_full(struct blob_client *client, uint16_t device)
     client->full[device % BLOB_FULL_SLOTS].until = env_now(client->env) + BLOB_FULL_MS * NS_PER_MS;
 }
 
-static bool is_full(const struct blob_client *client, uint16_t device)
+bool blob_is_full(const struct blob_client *client, uint16_t device)
 {
     if (client->directory.device_full && client->directory.device_full(client->directory.ctx, device))
         return true;
-    return client->full[device % BLOB_FULL_SLOTS].device == device && client->full[device % BLOB_FULL_SLOTS].until > env_now(client->env);
+    int64_t until = client->full[device % BLOB_FULL_SLOTS].until;
+    return until && client->full[device % BLOB_FULL_SLOTS].device == device && until > env_now(client->env);
 }
 
 /* The device, if it is as good as that. One in another region always seems slow, and has to get its fragments all the same. */
@@ -25,7 +26,7 @@ static const struct ring_device *usable(const struct blob_client *client, const 
 {
     const struct ring_device *device = ring_device(ring, id);
 
-    if (!device || !client->directory.device_up(client->directory.ctx, id) || (demand >= BLOB_TAKES && is_full(client, id)))
+    if (!device || !client->directory.device_up(client->directory.ctx, id) || (demand >= BLOB_TAKES && blob_is_full(client, id)))
         return NULL;
     return demand == BLOB_QUICK && !blob_far(client, device) && pace_slow(client->paces, id) ? NULL : device;
 }
@@ -210,13 +211,13 @@ static bool place_on_unused(struct blob_places *p, uint32_t slot, struct choice 
 
 bool blob_place_anew(struct blob_places *p, uint32_t slot, const struct blob_breach *breach)
 {
-    return place_on_unused(p, slot, (struct choice) { .demand = BLOB_TAKES, .breach = breach });
+    return place_on_unused(p, slot, (struct choice) { .demand = BLOB_TAKES, .breach = breach }) ||
+           (p->use_reserve && place_on_unused(p, slot, (struct choice) { .demand = BLOB_UP, .breach = breach }));
 }
 
 /* The ring's own devices come first: every release's readers look there for any fragment. */
-bool blob_place_shared(struct blob_places *p, uint32_t slot, const struct blob_breach *breach)
+static bool place_on_used(struct blob_places *p, uint32_t slot, struct choice c)
 {
-    struct choice   c = { .demand = BLOB_TAKES, .breach = breach };
     struct ring_set set;
 
     blob_places_promise(p);
@@ -228,6 +229,12 @@ bool blob_place_shared(struct blob_places *p, uint32_t slot, const struct blob_b
     if (c.best)
         blob_place_at(p, slot, c.best);
     return c.best != NULL;
+}
+
+bool blob_place_shared(struct blob_places *p, uint32_t slot, const struct blob_breach *breach)
+{
+    return place_on_used(p, slot, (struct choice) { .demand = BLOB_TAKES, .breach = breach }) ||
+           (p->use_reserve && place_on_used(p, slot, (struct choice) { .demand = BLOB_UP, .breach = breach }));
 }
 
 uint32_t blob_place(struct blob_places *p, enum blob_demand demand)

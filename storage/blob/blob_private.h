@@ -87,6 +87,7 @@ struct blob_places {
     const struct policy      *policy;                    /* Borrowed. */
     uint32_t                  partition;
     bool                      defers;                    /* Other regions get their fragments later, so only hosts and drives count. */
+    bool                      use_reserve;               /* Full devices count too, after the others. */
     struct blob_promise       promise;                   /* The lowest since the blob was begun; see blob_places_promise(). */
     uint32_t                  count;
     uint64_t                  alive;                     /* Bit per slot: it has a device, and all its calls so far went well. */
@@ -122,6 +123,7 @@ bool     blob_place_shared(struct blob_places *places, uint32_t slot, const stru
 void     blob_place_at(struct blob_places *places, uint32_t slot, const struct ring_device *device);   /* NULL: nowhere. */
 /* The slot's device did not take it. */
 void     blob_place_failed(struct blob_places *places, uint32_t slot, int code);
+bool     blob_is_full(const struct blob_client *client, uint16_t device);
 void     blob_note_full(struct blob_client *client, uint16_t device);
 /* Is each fragment alive on the device where the ring has it, or will, and nowhere else? */
 bool     blob_places_home(const struct blob_places *places, const struct ring *ring, uint32_t partition);
@@ -141,6 +143,8 @@ const struct blob_promise *blob_places_promise(struct blob_places *places);
 bool     blob_places_suffice(struct blob_places *places);
 /* Places missing fragments, and then second copies, until they do. False: the devices in service do not allow it. */
 bool     blob_places_complete(struct blob_places *places);
+/* Takes away the stand-ins of a replicated blob that the promise does not need, where their drives have little room. */
+void     blob_places_save_room(struct blob_places *places);
 
 /* --- blob_recopy.c --- */
 struct blob_recopy {

@@ -46,12 +46,15 @@ WAITS static int copy_to(const struct blob_recopy *job, uint64_t slots, struct e
     return rc;
 }
 
-static bool met_full_drive(const struct blob_places *places)
+static bool lacks_room(const struct blob_places *places)
 {
+    struct blob_places ideal = *places;
+
     for (uint32_t i = 0; i < places->failures; i++)
         if (places->failed[i].code == -ENOSPC)
             return true;
-    return false;
+    ideal.use_reserve = true;
+    return !blob_places_suffice(&ideal) && blob_places_complete(&ideal);
 }
 
 /* Gives a drive to what the blob lacks. False: there is none. */
@@ -87,7 +90,7 @@ WAITS int blob_recopy(const struct blob_recopy *job, struct error *err)
         if (rc)
             places->alive = durable;
     }
-    if (met_full_drive(places))
+    if (lacks_room(places))
         return error_set(err, -ENOSPC, "too many devices are full for this storage policy");
     return error_set(err, -E_UNAVAILABLE,
                      "too few devices took the data to survive the losses that its policy tolerates");

@@ -129,9 +129,9 @@ static uint32_t slots_alive(const struct run *run)
 }
 
 /* Without sharing a device. */
-static bool enough(const struct blob_writer *w, const struct run *run)
+static bool enough(const struct blob_writer *w, const struct blob_places *at)
 {
-    uint32_t n = (uint32_t)__builtin_popcount(blob_places_fragments(&run->at)), all = shape_fragments(&w->shape);
+    uint32_t n = (uint32_t)__builtin_popcount(blob_places_fragments(at)), all = shape_fragments(&w->shape);
 
     if (w->mends)
         return n > 0;
@@ -165,29 +165,30 @@ static int place_mended(struct blob_writer *w, struct run *run)
     return run->at.alive ? 0 : give_up(w, -E_UNAVAILABLE, "the devices where the fragments belong are not in the ring");
 }
 
-/* Would more fragments have a device of their own if none were full? */
-static bool short_of_space(const struct blob_writer *w, const struct run *run, uint32_t placed)
+/* After blob_place(), which has given 'placed' fragments a device of their own. */
+static bool complete_layout(const struct blob_writer *w, struct blob_places *at, uint32_t placed)
 {
-    struct blob_places places;
-
-    blob_places_init(&places, w->client, w->ring, &w->policy, run->id);
-    return blob_place(&places, BLOB_UP) > placed;
+    return (enough(w, at) || (may_degrade(w) && (w->urgent || placed >= w->shape.k))) && blob_places_complete(at);
 }
 
-/* The devices with room do not keep the promise, as when all are on one host. If the full ones would, that is a lack of space: it must
- * not be retried like an outage. */
-static int place_on_full(struct blob_writer *w, struct run *run)
+/* Compares the layout on the devices with room to the layout if none were full. A lack of space must not be retried like an outage. */
+static int place_around_full(struct blob_writer *w, struct blob_places *at)
 {
-    struct blob_places places;
+    struct blob_places ideal = *at;
 
-    blob_places_init(&places, w->client, w->ring, &w->policy, run->id);
-    places.defers = run->at.defers;
-    blob_place(&places, BLOB_UP);
-    if (!blob_places_complete(&places))
+    ideal.use_reserve = true;
+    uint32_t placed = blob_place(at, BLOB_TAKES), ideally = blob_place(&ideal, BLOB_UP);
+    /* Unlike an outage, a lack of space does not pass by itself, so the blob would stay degraded. A virtual disk goes on if it is
+     * replicated, or degraded anyway: its guest can't wait, and it must write to free space. */
+    bool makes_do = w->urgent && !w->use_reserve && (!w->shape.erasure || !blob_places_home(&ideal, at->ring, at->partition));
+
+    if ((placed >= ideally || makes_do) && complete_layout(w, at, placed))
+        return 0;
+    if (!complete_layout(w, &ideal, ideally))
         return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
     if (!w->use_reserve)
         return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
-    run->at = places;
+    *at = ideal;
     return 0;
 }
 
@@ -199,27 +200,13 @@ static int place(struct blob_writer *w, struct run *run)
     uint32_t            fragments = shape_fragments(&w->shape);
 
     at->defers = w->policy.async && !w->id_given;
-    if (!at->defers && blob_place(at, BLOB_QUICK) == fragments && blob_places_suffice(at))
-        return 0;
-
-    /* Unlike an outage, a lack of space does not pass by itself, so the blob would stay degraded. A replicated virtual disk goes on:
-     * its guest can't wait, and it must write to free space. */
-    uint32_t placed = blob_place(at, BLOB_TAKES);
-    bool     full = placed < fragments && short_of_space(w, run, placed);
-
-    if (full && w->use_reserve) {
-        placed = blob_place(at, BLOB_UP);
-        full = false;
-    }
-    bool     possible = enough(w, run) || (may_degrade(w) && (w->urgent || placed >= w->shape.k));
-
-    if (full && (!possible || w->shape.erasure || !w->urgent))
-        return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
-    if (!possible)
-        return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
-    int rc = blob_places_complete(at) ? 0 : place_on_full(w, run);
+    bool quick = !at->defers && blob_place(at, BLOB_QUICK) == fragments && blob_places_suffice(at);
+    int  rc = quick ? 0 : place_around_full(w, at);
     if (rc)
         return rc;
+    at->use_reserve = w->use_reserve;
+    if (w->urgent)
+        blob_places_save_room(at);
     run->deferred = at->defers ? blob_place_near(at) : 0;
     counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
     return 0;
@@ -264,7 +251,7 @@ static bool can_go_on(const struct blob_writer *w, const struct run *run)
 {
     if (may_degrade(w))
         return (uint32_t)__builtin_popcount(blob_places_fragments(&run->at)) >= w->shape.k;
-    if (enough(w, run))
+    if (enough(w, &run->at))
         return true;
     if (w->shape.erasure || !run->at.alive || mutant(MUTANT_MINORITY_GIVES_UP))
         return false;
@@ -715,6 +702,7 @@ void blob_writer_slots(struct blob_writer *w, const uint8_t id[BLOB_ID_BYTES], s
     blob_writer_id(w, id);
     w->mends = slots;
     w->adds_to = places;
+    w->use_reserve = places->use_reserve;
 }
 
 WAITS int blob_write(struct blob_writer *w, struct buf *buf, uint32_t offset, uint32_t size, struct error *err)

@@ -356,12 +356,23 @@ static uint64_t index_warm_bytes(uint32_t drives)
     return bytes < INDEX_WARM_MAX ? bytes : INDEX_WARM_MAX;
 }
 
+/* On a full drive, the journal of virtual disks must be able to grow by two segments before a discard: see may_use_reserve() in
+ * disk_log.c. 0: the default. */
+static uint64_t disk_segment_bytes(const struct device *device, const struct device_options *o)
+{
+    enum { SMALL_RESERVE_BYTES = 80 * 1024 * 1024, SMALL_SEGMENT_BYTES = 3 * 1024 * 1024 };
+
+    if (o->disk_segment_bytes)
+        return o->disk_segment_bytes;
+    return device_default_reserve(device->total_bytes) < SMALL_RESERVE_BYTES ? SMALL_SEGMENT_BYTES : 0;
+}
+
 WAITS static int open_parts(struct device *device, const struct device_options *o, struct error *err)
 {
     char                   path[ENV_PATH_MAX + 16];
     struct journal_options journal = { .path = path, .segment_bytes = o->journal_segment_bytes,
                                        .segments = o->journal_segments };
-    struct journal_options disks = { .path = path, .segment_bytes = o->disk_segment_bytes,
+    struct journal_options disks = { .path = path, .segment_bytes = disk_segment_bytes(device, o),
                                      .segments = o->disk_segments };
     struct kv_options      index = { .write_buffer_bytes = index_buffer_bytes(device, o->drives), .values_apart = true,
                                      .checked_kinds = { ROW_KEY_HEAD, ROW_KEY_GARBAGE } };

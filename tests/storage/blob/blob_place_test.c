@@ -347,6 +347,30 @@ static void full_drive_task(void *arg)
     teardown(w);
 }
 
+/* One host is away, known or not, and another is full. Only its reserve can keep the promise. */
+static void full_and_away_task(void *arg)
+{
+    struct world *w = arg;
+    Rs__Extent **extents;
+    size_t count;
+
+    setup_hosts(w);
+    w->urgent = true;
+    for (int i = 0; i < 8; i++) {
+        uint32_t full = i % 2 ? UINT32_MAX : domain_of(w->ring, 3, RING_HOST);
+        uint64_t size = i / 4 ? 70000 : (1 << 20) + 5;
+
+        for (uint32_t id = 0; id < w->devices; id++)
+            w->device[id]->full = w->full[id] = full >> id & 1;
+        set_out(w, domain_of(w->ring, 0, RING_HOST), i / 2 % 2);
+        w->use_reserve = false;
+        assert_int_equal(put(w, size, 0, &extents, &count), -ENOSPC);
+        w->use_reserve = true;
+        assert_survives_each_host(w, put_one(w, size));
+    }
+    teardown(w);
+}
+
 /* --- Stand-ins. --- */
 
 /* Three hosts of three drives, whose first drives hold every partition. With 'regions', each host is one. */
@@ -453,6 +477,12 @@ static void blob_place__written_without_a_host_survives_any_host(void **state)
     run("replicated-3", host_away_task);
 }
 
+static void blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner(void **state)
+{
+    (void)state;
+    run("ec-4-2", full_and_away_task);
+}
+
 static void blob_place__a_write_survives_the_host_that_stands_in(void **state)
 {
     (void)state;
@@ -497,6 +527,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blob_place__plans_tolerate_what_the_ring_does),
         cmocka_unit_test(blob_place__written_without_a_host_survives_any_host),
+        cmocka_unit_test(blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner),
         cmocka_unit_test(blob_place__a_write_survives_the_host_that_stands_in),
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
