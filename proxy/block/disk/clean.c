@@ -95,7 +95,7 @@ static bool scan_wanted(struct disk_service *s, const struct head *head, const s
         return false;
     if (s->first->bundles_allowed && (!usage->measured || usage->releases != head->releases))
         return true;
-    if (resting && usage->measured && !usage->rested)
+    if (resting && usage->measured && !usage->rested && !room.outage_fragments)
         return true;
     if (usage->measured && (resting ? changed : released) >
                                usage->needed / REST_CHANGED_PART + s->o.limits.dead_blocks / REST_DEAD_PART)
@@ -190,7 +190,9 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
     uint64_t from = 0, end = disk->read_only ? UINT64_MAX : disk->next_group;
     int rc, failure = 0;
 
-    c->sum = (struct head_usage){.measured = true, .rested = c->round_rests};
+    /* Garbage that an outage makes too costly to free is due once the outage is over. */
+    c->sum =
+        (struct head_usage){.measured = true, .rested = c->round_rests && !space_room(disk).outage_fragments};
     c->changed_before = disk->usage.changed;
     do {
         struct scan scan = {.disk = disk, .first_group = from, .retained = &retained};

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/pinned.h"
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/retained.h"
@@ -264,6 +265,26 @@ WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id,
     else if (rc == -ENOENT)   /* One that was cut short may have left its name. */
         rc = disk_head_change(s, &shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
     counter_add(disk_snapshots_kept, rc == 0 && u.children > 0);
+    disk_shard_drop(&shard);
+    return rc == -EALREADY ? 0 : rc;
+}
+
+/* Of a snapshot that is marked and has no clones, the cleaner keeps only the map. */
+WAITS int disk_snapshot_drop_data(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
+                                  struct error *err)
+{
+    struct snapshot_state state = { 0 };
+    struct shard          shard;
+    int                   rc = disk_shard(s, id, &shard, err);
+
+    if (rc)
+        return rc;
+    rc = snapshot_state_read(s, &shard, snapshot, deadline, &state, err);
+    free(state.child);
+    if (rc == 0 && !state.dying)
+        rc = snapshot_update(s, &shard, snapshot, &(struct snapshot_update) { .change = mark_dying }, deadline, err);
+    if (rc == 0 && !state.dying)
+        rc = head_note_snapshot_deleted(s, &shard, snapshot, deadline, err);
     disk_shard_drop(&shard);
     return rc == -EALREADY ? 0 : rc;
 }

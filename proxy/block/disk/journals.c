@@ -271,6 +271,29 @@ static uint32_t crowding(const struct ring *ring, const struct blob_promise *pro
     return 4 * shared + 2 * full + class_is_borrowed(device);
 }
 
+static uint32_t pick(const struct ring *ring, const struct blob_promise *promise, const struct blob_directory *directory,
+                     const uint16_t *candidate, uint32_t candidates, bool also_full, uint16_t ret_devices[LOG_COPIES])
+{
+    uint32_t count = 0;
+
+    for (; count < LOG_COPIES; count++) {
+        uint32_t least = UINT32_MAX;
+
+        for (uint32_t i = 0; i < candidates; i++) {
+            bool     full = has_no_room(directory, candidate[i]);
+            uint32_t crowded = crowding(ring, promise, ring_device(ring, candidate[i]), full, ret_devices, count);
+
+            if (crowded < least && (also_full || !full)) {
+                least = crowded;
+                ret_devices[count] = candidate[i];
+            }
+        }
+        if (least == UINT32_MAX)
+            break;
+    }
+    return are_spread(ring, promise, ret_devices, count) ? count : 0;
+}
+
 /* Of the devices that the ring has for the disk, and then the others, those in different domains: present, and with a share of the data.
  * 0 if they would not survive what is promised. */
 uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t not_count, uint16_t ret_devices[LOG_COPIES])
@@ -281,7 +304,7 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
     struct ring_handoff walk;
     struct ring_set     set;
     uint16_t            candidate[RING_SET_MAX + RING_HANDOFF_MAX];
-    uint32_t            partition = shard_partition(&disk->shard), candidates = 0, count = 0;
+    uint32_t            partition = shard_partition(&disk->shard), candidates = 0;
 
     ring_lookup(ring, partition, &set);
     ring_handoff_init(&walk, ring, partition);
@@ -293,22 +316,10 @@ uint32_t journals_choose(const struct disk *disk, const uint16_t *not, uint32_t 
         if (id != RING_NONE && is_present(&absent, id) && ring_device(ring, id)->weight > 0)
             candidate[candidates++] = id;
     }
-    for (; count < LOG_COPIES; count++) {
-        uint32_t least = UINT32_MAX;
-
-        for (uint32_t i = 0; i < candidates; i++) {
-            uint32_t crowded = crowding(ring, &promise, ring_device(ring, candidate[i]), has_no_room(absent.directory, candidate[i]),
-                                        ret_devices, count);
-
-            if (crowded < least) {
-                least = crowded;
-                ret_devices[count] = candidate[i];
-            }
-        }
-        if (least == UINT32_MAX)
-            break;
-    }
-    return are_spread(ring, &promise, ret_devices, count) ? count : 0;
+    /* A machine without room, such as one that returns with old garbage, must not stop the writes if the others will do. */
+    if (pick(ring, &promise, absent.directory, candidate, candidates, false, ret_devices) == LOG_COPIES)
+        return LOG_COPIES;
+    return pick(ring, &promise, absent.directory, candidate, candidates, true, ret_devices);
 }
 
 /* A cloud of one drive promises no loss. The number of row replicas would not tell: it stays 1 as safer policies are added. */
@@ -494,6 +505,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
 
         if (rc == 0 && (lost == 0 || (mutant(MUTANT_DISK_ACK_EARLY) && (lost & (lost - 1)) == 0))) {
             disk->journals.anew = false;
+            space_note_append(disk, b);
             return 0;
         }
         if (disk->failed)

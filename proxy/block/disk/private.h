@@ -225,8 +225,9 @@ struct space {
     uint32_t direct_blocks;                       /* On their way into segments of their own. */
     uint32_t abandoned;                           /* Batches. */
     uint32_t discards;                            /* Requests under way. */
-    uint32_t zeroed_parts;                        /* Written by discards since a write last found room. */
+    uint32_t zeroed_parts;                        /* Written by discards since a batch last found room. */
     int64_t  discarded_at;                        /* On full drives; 0: never. */
+    uint64_t discarded_bytes;                     /* By that discard. */
     bool     journal_uses_reserve;                /* In the latest try to append the first batch. */
     int64_t  full_since, full_seen_at;
 };
@@ -236,6 +237,7 @@ struct room {
     uint64_t writable;                            /* Until writes fail. */
     uint64_t even;                                /* Until the fullest drive is full. */
     uint32_t share;                               /* Of the usual garbage that disks may keep, in parts of SHARE_WHOLE. */
+    uint32_t outage_fragments;                    /* Of a new blob, if an outage adds second copies and room is limited; else 0. */
 };
 struct measured_room {
     struct room room;
@@ -404,6 +406,7 @@ struct disk_service {
     atomic_bool                 bundles_allowed;  /* Every node reads them. */
     atomic_bool                 patches_allowed;  /* Likewise: no node is older than 0.5. */
     _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
+    _Atomic int64_t             room_expected_until;            /* See disk_expect_room(). */
 };
 
 static inline int64_t disk_call_deadline(const struct disk_service *s) { return env_now(s->env) + CALL_MS * NS_PER_MS; }
@@ -688,10 +691,11 @@ struct room space_room_of(struct disk_service *s, uint16_t policy);
 struct room space_room(const struct disk *disk);
 bool        space_is_tight(const struct disk *disk);
 bool        space_is_full(const struct disk *disk);
-void        space_note_discard(struct disk *disk);
+void        space_note_discard(struct disk *disk, uint64_t bytes);
+void        space_note_append(struct disk *disk, const struct batch *batch);
 WAITS int   space_admit(struct disk *disk, uint32_t blocks, struct error *err);   /* Before a client's write. -ENOSPC. */
 WAITS int   space_await_room(struct disk *disk, struct error *err);               /* A part of that. */
-WAITS int   space_admit_zeroed_part(struct disk *disk, struct error *err);        /* Before a discard rewrites one block. */
+bool        space_excuse_zeroed_part(struct disk *disk);   /* May a discard rewrite one block without waiting for room? */
 bool        space_waited_enough(struct disk *disk);   /* Notes that there is no room now. */
 int         space_refuse(struct error *err);          /* -ENOSPC. */
 bool        space_pack_may_use_reserve(const struct disk *disk);

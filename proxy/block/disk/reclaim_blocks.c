@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/mutant.h"
 #include "proxy/block/disk/scan.h"
+#include "storage/blob/blob_outage.h"
 
 COUNTER(disk_segments_cleared, "Segments and bundles of virtual disks that the cleaner freed.");
 
@@ -18,6 +20,7 @@ enum {
     FREEING_ROOM_PART = 2, /* The copies made meanwhile take at most this fraction of the room. */
     STEP_MS_MAX = 400,
     SMALL_PART = 8, /* A bundle below this fraction of a full one joins the next of its group. */
+    COUNTED_AT_ONCE = 128,
     FAILURES_MAX = 8
 };
 
@@ -27,6 +30,7 @@ struct victim {
     uint32_t stored, needed;
     uint32_t order; /* Decides ties, so that a simulation repeats. */
     bool chosen;
+    bool grows;  /* In an outage, its bundle would take more of the drives in service than it does. */
     bool merges; /* It has much padding, which it would share with others of its group in one bundle. */
 };
 
@@ -137,18 +141,60 @@ static uint16_t policy_of(const struct scan_group *g)
     return g->named ? g->about.policy : g->bundles->bundle[0].policy;
 }
 
+static struct blob_count blob_of_victim(const struct victim *v)
+{
+    uint32_t slot = (uint32_t)__builtin_ctzll(v->segments);
+    const struct bundle_entry *entry = entry_of(v->group, slot);
+    struct blob_count blob = {.size = v->stored * BLOCK_BYTES};
+
+    if (entry)
+        memcpy(blob.id, v->group->bundles->bundle[entry->bundle].id, BLOB_ID_BYTES);
+    else
+        group_blob(&v->group->about, slot, v->group->segment[slot].k, blob.id);
+    return blob;
+}
+
+/* Only the drives know whether a victim was written before the outage, and so has fewer fragments on them. */
+WAITS static void find_growing(struct disk *disk, struct victims *v)
+{
+    struct disk_service *s = disk->service;
+    const struct policy *policy =
+        policy_current(s->o.directory.policy(s->o.directory.ctx, disk->head.policy));
+    uint32_t fragments = named_mutant("outage-cleans-all") ? 0 : space_room(disk).outage_fragments;
+    struct blob_count blobs[COUNTED_AT_ONCE];
+    struct victim *asked[COUNTED_AT_ONCE];
+
+    for (uint32_t next = 0; fragments && next < v->count;) {
+        uint32_t count = 0;
+
+        for (; next < v->count && count < COUNTED_AT_ONCE; next++) {
+            struct victim *victim = &v->victim[next];
+
+            victim->grows = victim->needed && policy_of(victim->group) == policy->index;
+            if (!victim->grows || garbage_of(victim) == 0 || clean_interrupted(disk))
+                continue;
+            asked[count] = victim;
+            blobs[count++] = blob_of_victim(victim);
+        }
+        if (count)
+            blob_count_fragments(s->o.blobs, policy, blobs, count, disk_call_deadline(s));
+        for (uint32_t i = 0; i < count; i++)
+            asked[i]->grows = asked[i]->needed * fragments >= asked[i]->stored * blobs[i].fragments;
+    }
+}
+
 /* Would its bundle, with the padding, be smaller? */
 static bool shrinks(const struct disk *disk, const struct victim *v)
 {
     const struct blob_directory *directory = &disk->service->o.directory;
     const struct policy *policy = policy_current(directory->policy(directory->ctx, policy_of(v->group)));
 
-    return policy && segment_round(v->needed, policy->k) < v->stored;
+    return policy && !v->grows && segment_round(v->needed, policy->k) < v->stored;
 }
 
 static bool is_padded(const struct disk *disk, const struct victim *v)
 {
-    return v->needed && garbage_of(v) > v->stored / SMALL_PART && !shrinks(disk, v);
+    return v->needed && !v->grows && garbage_of(v) > v->stored / SMALL_PART && !shrinks(disk, v);
 }
 
 /* A guest that writes little leaves segments of a few blocks, each padded to a whole stripe. */
@@ -246,7 +292,7 @@ static bool joins(const struct step *step, const struct victim *v, uint32_t most
 {
     if (!copies) /* What frees space without needing any goes first, and alone. */
         return v->chosen && v->needed == 0;
-    if (step->needed + v->needed > most)
+    if (v->grows || step->needed + v->needed > most)
         return false;
     return v->chosen || v->merges || (v->segments && is_bundle(v) && v->stored < most / SMALL_PART);
 }
@@ -395,6 +441,7 @@ int reclaim_blocks(struct scan *scan, struct head_usage *io_sum, struct error *e
         io_sum->snapshot += needed > own ? needed - own : 0;
         io_sum->garbage += garbage;
         clean_note_scanned(disk, scan->next_group == 0);
+        find_growing(disk, &v);
         io_sum->stubborn += choose(disk, &v, garbage, target);
         rc = drop_replaced(scan, err);
     }

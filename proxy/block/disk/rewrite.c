@@ -23,7 +23,12 @@ bool defragment_wanted(struct disk_service *s, const struct head *head, const st
         return false;
     if (!wear_allows_moves(s, usage, usage->needed < WINDOW_BLOCKS ? usage->needed : WINDOW_BLOCKS))
         return false;
-    return space_room_of(s, head->policy).writable > 2 * (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES;
+    struct room room = space_room_of(s, head->policy);
+    uint64_t step = usage->needed < MOVES_MAX ? usage->needed : MOVES_MAX;
+    /* A step's segment may go to the fullest drive, before anything is freed. */
+    if (room.outage_fragments || room.even < 4 * step * BLOCK_BYTES)
+        return false;
+    return room.writable > 2 * (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES;
 }
 
 /* A block that is still in a draft is left to the next pass. */

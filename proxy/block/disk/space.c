@@ -6,8 +6,10 @@
 #include <math.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/pinned.h"
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/usage.h"
+#include "storage/blob/blob_outage.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes_slowed, "Writes to virtual disks that were delayed because the drives have little room.");
@@ -16,7 +18,8 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 enum {
     MEASURE_MS = 50,
     FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
-    DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often. */
+    FULL_EXPECTING_S = 60,        /* Likewise after disk_expect_room(), which lasts as long. */
+    DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often, unless they grow. */
     ZEROED_PARTS_MAX = 256,       /* Blocks that a disk's discards may write while the drives are full. */
     HORIZON_S = 2,                /* News of a drive's free space is up to this old. */
     BURST_MS = 20,                /* Shorter delays add up first. */
@@ -32,13 +35,14 @@ enum {
 #define MARGIN_PART 0.1
 #define MARGIN_PART_MAX 0.25
 #define MARGIN_BYTES_MIN (4.0 * 1024 * 1024 * 1024)
+#define OUTAGE_ROOM_PART 0.7 /* With more of each drive free, all data fits with its second copies. */
 #define ROOM_PLENTY (UINT64_C(1) << 50)
 
 /* --- Measuring. --- */
 
 struct drive_sums {
     uint64_t room, total;
-    uint32_t drives;
+    uint32_t drives, absent;
     double tightest; /* The smallest part of a drive that is room. */
 };
 
@@ -56,6 +60,7 @@ static bool sum_room(const struct blob_directory *d, const struct ring *ring, ui
         if (!d->device_room(d->ctx, (uint16_t)id, &room, &total) || total == 0) {
             if (d->device_up(d->ctx, (uint16_t)id))
                 return false;
+            ret->absent++;
             ret->room += level < ROOM_PLENTY ? level : 0; /* An outage is no lack of space. */
             continue;
         }
@@ -91,6 +96,14 @@ static uint64_t smallest_draft(const struct disk_service *s)
     return (uint64_t)s->o.limits.draft_blocks * BLOCK_BYTES / SMALLEST_DRAFT_PART;
 }
 
+static void count_second_copies(struct room *room, uint32_t fragments, uint32_t with_copies)
+{
+    if (with_copies <= fragments)
+        return;
+    room->outage_fragments = with_copies;
+    room->even = room->even / with_copies * fragments;
+}
+
 static struct room measure(const struct disk_service *s, uint16_t index)
 {
     const struct blob_directory *d = &s->o.directory;
@@ -99,7 +112,7 @@ static struct room measure(const struct disk_service *s, uint16_t index)
     struct drive_sums sums;
 
     if (!ring || !sum_room(d, ring, ROOM_PLENTY, &sums))
-        return (struct room){ROOM_PLENTY, ROOM_PLENTY, SHARE_WHOLE};
+        return (struct room){.writable = ROOM_PLENTY, .even = ROOM_PLENTY, .share = SHARE_WHOLE};
 
     /* A replicated disk goes on with a majority of its copies. */
     uint32_t fragments = policy_fragments(policy), fewest = policy->erasure ? fragments : fragments / 2 + 1;
@@ -113,6 +126,8 @@ static struct room measure(const struct disk_service *s, uint16_t index)
     struct room result = {.writable = fragment_room(d, ring, fewest, sums.room) * policy->k,
                           .even = (uint64_t)(part * total) / fragments * policy->k,
                           .share = share < SHARE_WHOLE ? (uint32_t)share : SHARE_WHOLE};
+    if (policy->erasure && sums.absent && sums.tightest < OUTAGE_ROOM_PART)
+        count_second_copies(&result, fragments, blob_estimate_fragments(s->o.blobs, ring, policy));
     if (result.writable < smallest_draft(s))
         result.writable = 0;
     if (result.share < SHARE_MIN || result.writable == 0)
@@ -171,7 +186,19 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
     return shortage;
 }
 
+uint64_t disk_measure_room(struct disk_service *s, uint16_t policy)
+{
+    struct room room = space_room_of(s, policy);
+
+    return room.even < room.writable ? room.even : room.writable;
+}
+
 /* --- Admitting writes. --- */
+
+void disk_expect_room(struct disk_service *s)
+{
+    s->first->room_expected_until = env_now(s->env) + FULL_EXPECTING_S * NS_PER_S;
+}
 
 static uint64_t unstored_bytes(const struct disk *disk)
 {
@@ -211,13 +238,26 @@ bool space_journal_may_use_reserve(const struct disk *disk)
     return space->journal_refused_at || space->abandoned || space->journal_uses_reserve;
 }
 
-/* The discard may make room, so the next writes are not refused at once. */
-void space_note_discard(struct disk *disk)
+/* The discard may make room, so the next writes are not refused at once. Small discards must not use up that
+ * effect before a large one comes. */
+void space_note_discard(struct disk *disk, uint64_t bytes)
 {
-    int64_t now = env_now(disk->service->env), last = disk->space.discarded_at;
+    struct space *space = &disk->space;
+    int64_t now = env_now(disk->service->env);
+    bool larger = bytes >= smallest_draft(disk->service) && bytes >= 2 * space->discarded_bytes;
 
-    if (last == 0 || now >= last + DISCARD_WAIT_EVERY_S * NS_PER_S)
-        disk->space.discarded_at = now;
+    if (space->discarded_at && now < space->discarded_at + DISCARD_WAIT_EVERY_S * NS_PER_S && !larger)
+        return;
+    space->discarded_at = now;
+    space->discarded_bytes = bytes;
+}
+
+/* Only the journals' answer shows whether they have room. */
+void space_note_append(struct disk *disk, const struct batch *batch)
+{
+    if (disk->space.zeroed_parts && batch->blocks && !disk->space.journal_uses_reserve &&
+        !space_is_full(disk))
+        disk->space.zeroed_parts = 0;
 }
 
 int space_refuse(struct error *err)
@@ -231,6 +271,8 @@ static bool wait_is_over(const struct disk *disk, int64_t began)
     int64_t now = env_now(disk->service->env);
     bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
 
+    if (now < disk->service->first->room_expected_until && !disk->service->stopping)
+        return now - began >= FULL_EXPECTING_S * NS_PER_S;
     return now - began >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS;
 }
 
@@ -259,7 +301,6 @@ int space_await_room(struct disk *disk, struct error *err)
             return error_set(err, rc, "the disk can't take more now: %s", error_text(rc));
     }
     disk->space.full_since = 0;
-    disk->space.zeroed_parts = 0;
     return 0;
 }
 
@@ -291,7 +332,7 @@ int space_admit(struct disk *disk, uint32_t blocks, struct error *err)
     if (disk->draft_last &&
         disk->draft_last->blocks * (uint64_t)BLOCK_BYTES > draft_bytes + smallest_draft(disk->service))
         draft_seal(disk);
-    uint64_t left = room.even < room.writable ? room.even : room.writable;
+    uint64_t left = disk_measure_room(disk->service, disk->head.policy);
     int64_t delay = delay_for(disk, (uint64_t)blocks * BLOCK_BYTES, left > unstored ? left - unstored : 0);
     if (delay > 0) {
         counter_inc(disk_writes_slowed);
@@ -306,10 +347,10 @@ int space_admit(struct disk *disk, uint32_t blocks, struct error *err)
 
 /* The ends of unaligned discards must not stop a guest that is making room. But they are writes, and without
  * a limit they would fill the reserve that the journals and the cleaner need. */
-int space_admit_zeroed_part(struct disk *disk, struct error *err)
+bool space_excuse_zeroed_part(struct disk *disk)
 {
-    if (!space_is_full(disk) || disk->space.zeroed_parts == ZEROED_PARTS_MAX)
-        return space_await_room(disk, err);
+    if (disk->space.zeroed_parts == ZEROED_PARTS_MAX)
+        return false;
     disk->space.zeroed_parts++;
-    return 0;
+    return true;
 }

@@ -72,7 +72,7 @@ WAITS static int write_some(struct disk *disk, uint64_t first, uint32_t count, s
     uint8_t       sums[BATCH_BLOCKS * sizeof(uint32_t)];
     uint32_t      block;
     struct batch *b;
-    int           rc = data->discards ? space_admit_zeroed_part(disk, err) : space_admit(disk, count, err);
+    int           rc = data->discards ? 0 : space_admit(disk, count, err);
 
     if (rc == 0)
         rc = disk_room(disk, ROOM_ALL, err);
@@ -115,7 +115,8 @@ WAITS static int write_part(struct disk *disk, uint64_t block, uint32_t from, ui
 {
     struct buf     *whole = buf_new(BLOCK_BYTES);
     struct buf_part part = { whole, 0, BLOCK_BYTES }, *old;
-    struct cursor   cursor = { .part = &part, .discards = !data };
+    struct cursor   cursor = { .part = &part, .discards = !data && space_excuse_zeroed_part(disk) };
+    bool            unexcused = !data && !cursor.discards;
     struct arena    arena;
     uint32_t        count;
     int             rc;
@@ -131,7 +132,9 @@ WAITS static int write_part(struct disk *disk, uint64_t block, uint32_t from, ui
             cursor_take(data, whole->data + from, size);
         else
             memset(whole->data + from, 0, size);
+        disk->space.discards -= unexcused;   /* It is a write like any other, also to the journals. */
         rc = blocks_write(disk, block, 1, &cursor, err);
+        disk->space.discards += unexcused;
     }
     buf_unref(whole);
     arena_done(&arena);
@@ -294,7 +297,7 @@ WAITS static int zero_range(struct disk *disk, uint64_t offset, uint64_t end, ui
     int rc = change(disk, from, to - from, NULL, zero_whole, &place, err);
     if (rc)
         return rc;
-    space_note_discard(disk);
+    space_note_discard(disk, to - from);
     if (offset < from)
         rc = change(disk, offset, from - offset, NULL, zero_whole, &place, err);
     if (rc == 0 && to < end)

@@ -1,5 +1,6 @@
 /* Discarding on full drives, behind writes that the journals have refused. */
 #include "base/counter.h"
+#include "proxy/block/disk/pinned.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"
@@ -156,9 +157,19 @@ static void endless_ends(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
-static void renewed_wait(struct disk_cluster *f)
+static void assert_writer_waits(struct model *m)
 {
     struct writers w;
+
+    start_writers(m, &w, 1, 0);
+    assert_int_equal(task_sleep(200 * NS_PER_MS), 0);
+    assert_compare(w.done.count, ==, 1);
+    report_full(m, false);
+    wait_group_wait_shielded(&w.done);
+}
+
+static void renewed_wait(struct disk_cluster *f)
+{
     struct model m;
 
     start_written(&m, f);
@@ -170,11 +181,51 @@ static void renewed_wait(struct disk_cluster *f)
     m.disk->space.discarded_at -= 11 * NS_PER_S;
     model_zero(&m, BLOCK_BYTES, BLOCK_BYTES);
     report_full(&m, true);
-    start_writers(&m, &w, 1, 0);
-    assert_int_equal(task_sleep(200 * NS_PER_MS), 0);
-    assert_compare(w.done.count, ==, 1);
-    report_full(&m, false);
-    wait_group_wait_shielded(&w.done);
+    assert_writer_waits(&m);
+    end_after_a_kill(&m);
+}
+
+static void ends_in_full_journals(struct disk_cluster *f)
+{
+    struct model m;
+    uint64_t block = 0;
+    int rc = 0;
+
+    start_written(&m, f);
+    set_full(f, true);
+    for (; rc == 0 && block < 300; block++) {
+        rc = disk_zero(m.disk, block * BLOCK_BYTES, DISK_SECTOR, false, NULL);
+        memset(m.bytes + block * BLOCK_BYTES, 0, DISK_SECTOR); /* The next discard commits the refused one. */
+    }
+    assert_int_equal(rc, -ENOSPC);
+    assert_compare(block - 1, ==, 256);
+    model_zero(&m, SIZE - MIB, MIB);
+    end_after_a_kill(&m);
+}
+
+static void large_after_small(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_written(&m, f);
+    report_full(&m, true);
+    model_zero(&m, 0, BLOCK_BYTES);
+    m.disk->space.discarded_at -= 10 * NS_PER_S;
+    model_zero(&m, MIB, (uint64_t)2 * MIB);
+    report_full(&m, true);
+    assert_writer_waits(&m);
+    end_after_a_kill(&m);
+}
+
+static void expected_room(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_written(&m, f);
+    report_full(&m, true);
+    m.disk->space.full_since += 40 * NS_PER_S;
+    disk_expect_room(f->service);
+    assert_writer_waits(&m);
     end_after_a_kill(&m);
 }
 
@@ -191,6 +242,9 @@ int main(void)
         {"full__a_discard_saves_the_writes_that_still_wait", run, NULL, NULL, early_discard},
         {"full__zeroing_parts_of_blocks_has_a_limit", run, NULL, NULL, endless_ends},
         {"full__a_discard_renews_the_wait_of_writers_once_in_20_seconds", run, NULL, NULL, renewed_wait},
+        {"full__so_does_a_large_discard_after_small_ones", run, NULL, NULL, large_after_small},
+        {"full__zeroed_parts_count_while_only_the_journals_refuse", run, NULL, NULL, ends_in_full_journals},
+        {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

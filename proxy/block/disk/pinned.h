@@ -1,0 +1,21 @@
+/* proxy/block/disk/pinned.h - the overwritten blocks that a snapshot keeps, and giving them up. */
+#ifndef PROXY_BLOCK_DISK_PINNED_H
+#define PROXY_BLOCK_DISK_PINNED_H
+
+#include "proxy/block/disk/disk.h"
+
+/* From now on the snapshot keeps only its map. It still serves as 'since' and for disk_count_data(), but reading
+ * its blocks may fail. disk_snapshot_delete() deletes the rest. -ENOENT: no such disk or snapshot. */
+WAITS int disk_snapshot_drop_data(struct disk_service *s, const struct disk_id *id,
+                                  const struct disk_id *snapshot, int64_t deadline, struct error *err);
+
+/* Counts the bytes of the snapshot that the disk has overwritten or discarded, until there are 'enough_bytes'. */
+WAITS int disk_count_pinned(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot,
+                            uint64_t enough_bytes, uint64_t *ret_bytes);
+
+/* Bytes that the policy takes until its fullest drive is full. */
+uint64_t disk_measure_room(struct disk_service *s, uint16_t policy);
+/* Space is about to be freed. For a while, this process's writers wait longer before they fail with ENOSPC. */
+void disk_expect_room(struct disk_service *s);
+
+#endif

@@ -1,0 +1,72 @@
+/* A snapshot that keeps only its map. */
+#include "proxy/block/disk/pinned.h"
+#include "proxy/block/disk/usage.h"
+#include "tests/lib/compare.h"
+#include "tests/lib/disk_model.h"
+#include "tests/lib/test.h"
+
+enum { SIZE = 8 * MIB, CHANGED = 3 * MIB };
+
+static const struct disk_id base = {{7}};
+
+static uint64_t count_snapshot_bytes(struct model *m)
+{
+    struct disk_cluster *f = m->f;
+    struct disk_usage usage;
+
+    disk_close(m->disk);
+    assert_int_equal(disk_usage(f->service, &m->id, f->soon, &usage, NULL), 0);
+    assert_int_equal(disk_maintain(f->service, &m->id, usage.epoch, f->soon, NULL), 0);
+    assert_int_equal(disk_usage(f->service, &m->id, f->soon, &usage, NULL), 0);
+    model_open(m);
+    return usage.snapshot_bytes;
+}
+
+static void drop_data(struct disk_cluster *f)
+{
+    struct model m;
+    uint64_t bytes;
+
+    disk_service_free(f->service);
+    f->limits = (struct disk_limits){.draft_blocks = 256, .batch_blocks = 64, .dead_blocks = 256};
+    f->service = disk_cluster_service(f);
+    model_start(&m, f, SIZE, 1);
+    for (uint32_t at = 0; at < SIZE - MIB; at += MIB / 8)
+        model_write(&m, at, MIB / 8);
+    assert_int_equal(disk_snapshot(f->service, &m.id, &base, 1, f->soon, NULL), 0);
+    model_write(&m, 0, CHANGED - MIB);
+    model_zero(&m, CHANGED - MIB, MIB); /* It pins without a write, ... */
+    model_write(&m, SIZE - MIB, MIB);   /* ... and a write to a hole pins nothing. */
+    assert_int_equal(disk_count_pinned(f->service, &m.id, &base, UINT64_MAX, &bytes), 0);
+    assert_compare(bytes, ==, CHANGED);
+    assert_compare(count_snapshot_bytes(&m), >=, CHANGED);
+
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(disk_snapshot_drop_data(f->service, &m.id, &base, f->soon, NULL), 0);
+    assert_compare(count_snapshot_bytes(&m), <, MIB / 8);
+    disk_cluster_kill(f);
+    model_open(&m);
+    struct disk_count changes = {.disk = m.id, .since = &base, .enough_bytes = UINT64_MAX};
+    assert_int_equal(disk_count_data(f->service, &changes, f->soon, &bytes, NULL), 0);
+    assert_compare(bytes, ==, CHANGED);
+    model_check_all(&m);
+
+    assert_int_equal(disk_snapshot_delete(f->service, &m.id, &base, f->soon, NULL), 0);
+    assert_int_equal(disk_snapshot_drop_data(f->service, &m.id, &base, f->soon, NULL), -ENOENT);
+    model_end(&m);
+}
+
+static void pinned__a_snapshot_without_data_still_tells_the_changes(void **state)
+{
+    (void)state;
+    disk_cluster_run(drop_data);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pinned__a_snapshot_without_data_still_tells_the_changes),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
