@@ -139,6 +139,13 @@ void       backup_note_damage(struct txn *txn, const Rs__CinderBackup *backup, s
 /* After a try, whose result 'rc' is. */
 void       backup_tell(const char *id, const struct backup_news *news, int rc);
 
+/* backup_work.c: ends a backup that is being made, with that error. The job itself may run elsewhere, and notices later. */
+WAITS int  backup_give_up(struct cinder *cinder, const char *id, int code, const struct error *why);
+
+/* backup_space.c */
+WAITS void backup_space_run(void *cinder);    /* A task that keeps the snapshots of backups from filling the drives. */
+WAITS int  backup_unpin(struct cinder *cinder, const char *id);   /* Frees the data of its own snapshot, unless it is still being made. */
+
 /* backup_audit.c */
 WAITS void backup_audit_run(void *cinder);    /* A task that compares the records with the targets. */
 

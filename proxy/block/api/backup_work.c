@@ -1,6 +1,6 @@
 /* proxy/block/api/backup_work.c - the agent that makes, restores and deletes backups.
  *
- * A backup is made of a snapshot that the disk gets for it, with the backup's id. After an incremental one that snapshot stays, so that
+ * A backup is made of a snapshot that the disk gets for it, with the backup's id. After an incremental one its map stays, so that
  * the next one need only read what changed since; it goes with that next one, with the backup or with the volume. A full backup keeps
  * none: who never makes incremental ones pays nothing for them. backup_sealed.c makes and deletes the sealed ones.
  *
@@ -453,6 +453,27 @@ WAITS static int report(struct backup_job *j, int result, const struct error *er
     return rc;
 }
 
+int backup_give_up(struct cinder *cinder, const char *id, int code, const struct error *why)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
+    struct arena                arena;
+    struct backup_job           j = { .cinder = cinder, .agent = cinder->sealed_backups, .arena = &arena };
+
+    if (record == NULL || backup_job_of(BACKUP_OF(record)) != RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
+        return 0;
+    arena_init(&arena, JOB_ARENA);
+    j.key = arena_str(&arena, slice_str(record->key));
+    j.b = record_copy(&arena, record->message);
+    int rc = j.key && j.b ? report(&j, code, why) : -ENOMEM;
+    if (rc == 0) {
+        log_warn("backup.failed", "backup=%s job=%d error=%s project=%s why=\"%s\"", id, (int)backup_job_of(j.b), error_name(code),
+                 j.b->project_id, why->text);
+        backup_sealed_wake(&j);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
 /* --- The agent. --- */
 
 WAITS static int save_in_turn(struct backup_job *j, struct error *err)
@@ -526,7 +547,7 @@ WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err
     if (rc == -ECANCELED || rc == -EAGAIN)
         return rc;
     const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
-    if (rc == -E_GONE || record == NULL)
+    if (rc == -E_GONE || record == NULL || (int)backup_job_of(BACKUP_OF(record)) != job)
         return 0;
     if (rc && is_worth_retrying(j, BACKUP_OF(record), rc, tries)) {
         /* A change of the record ends the agent's pause, so it is not made after every attempt. */
@@ -540,7 +561,10 @@ WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err
     else
         log_info("backup.done", "backup=%s job=%d ms=%lld disk_bytes=%llu stored_bytes=%llu objects=%u project=%s", j->b->id, job, (long long)ms,
                  (unsigned long long)j->progress.done, (unsigned long long)j->progress.stored_bytes, j->progress.objects, j->b->project_id);
-    return report(j, rc, err);
+    rc = report(j, rc, err);
+    if (rc == 0 && job == RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
+        (void)backup_unpin(j->cinder, j->b->id);   /* backup_space_run() tries again. */
+    return rc;
 }
 
 static bool wants(void *ctx, const struct mirror_record *record)
@@ -606,5 +630,7 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.verify", backup_verify_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.audit", backup_audit_run, cinder);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.space", backup_space_run, cinder);
     return rc ? error_set(err, rc, "the agent of sealed backups cannot start: %s", error_text(rc)) : 0;
 }
