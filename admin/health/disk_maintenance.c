@@ -31,6 +31,7 @@ enum {
     /* A disk stays closed so long first: a client of the NBD relay does not resume in another epoch. */
     CLOSED_MS = 8000,
     TURN_MS = 60 * 1000, /* Then other disks get theirs. */
+    TOTALS_MS = 2000,    /* Health waits for them. */
     CALL_MS = 10 * 1000
 };
 
@@ -45,6 +46,7 @@ struct disk_maintenance {
 struct pass {
     struct disk_totals totals;
     json_t *waiting;
+    struct outage_data by_policy[POLICIES_MAX];
     int64_t working_ns;
     bool urgent;
 };
@@ -94,6 +96,10 @@ WAITS static int visit(struct disk_maintenance *m, struct pass *pass, const char
     pass->totals.needed_bytes += usage.needed_bytes;
     pass->totals.snapshot_bytes += usage.snapshot_bytes;
     pass->totals.reclaimable_bytes += usage.reclaimable_bytes;
+    struct outage_data *data = &pass->by_policy[usage.policy % POLICIES_MAX];
+    data->writable_bytes +=
+        usage.needed_bytes > usage.snapshot_bytes ? usage.needed_bytes - usage.snapshot_bytes : 0;
+    data->garbage_bytes += usage.reclaimable_bytes;
     pass->urgent = pass->urgent || usage.urgent;
     if (!usage.due || !has_waited(m, pass, name, &usage) || !owner_may_answer(cloud, usage.owner))
         return 0;
@@ -124,6 +130,7 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
     json_decref(ids);
     json_decref(m->waiting);
     m->waiting = pass.waiting;
+    pass.totals.outage = outage_room_estimate(&cloud->directory, pass.by_policy);
     /* No disk is scanned before every node is upgraded. */
     if (pass.totals.known && !cloud->stopping && cluster_all_have(cloud, NODE_READS_BUNDLES))
         publish(m, pass.totals);
@@ -189,9 +196,11 @@ int disk_maintenance_report(struct cloud *cloud, const json_t *request, json_t *
 
     (void)request;
     *ret_answer =
-        json_pack("{s:b, s:I, s:I, s:I}", "known", totals.known, "needed_bytes",
+        json_pack("{s:b, s:I, s:I, s:I, s:I, s:I, s:I}", "known", totals.known, "needed_bytes",
                   (json_int_t)totals.needed_bytes, "snapshot_bytes", (json_int_t)totals.snapshot_bytes,
-                  "reclaimable_bytes", (json_int_t)totals.reclaimable_bytes);
+                  "reclaimable_bytes", (json_int_t)totals.reclaimable_bytes, "away_node",
+                  (json_int_t)totals.outage.away_node, "fullest_node", (json_int_t)totals.outage.fullest_node,
+                  "fill_percent", (json_int_t)totals.outage.fill_percent);
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 
@@ -199,14 +208,17 @@ int disk_maintenance_totals(struct cloud *cloud, struct disk_totals *ret_totals,
 {
     uint32_t node = cluster_first_proxy(cloud);
     json_t *request = json_object(), *answer = NULL;
-    int rc = node ? node_ask(cloud, node, "disk-totals", CALL_MS, request, &answer, err)
+    int rc = node ? node_ask(cloud, node, "disk-totals", TOTALS_MS, request, &answer, err)
                   : error_set(err, -E_UNAVAILABLE, "no proxy is up");
 
     if (rc == 0)
         *ret_totals = (struct disk_totals){json_is_true(json_object_get(answer, "known")),
                                            (uint64_t)json_number_of(answer, "needed_bytes"),
                                            (uint64_t)json_number_of(answer, "snapshot_bytes"),
-                                           (uint64_t)json_number_of(answer, "reclaimable_bytes")};
+                                           (uint64_t)json_number_of(answer, "reclaimable_bytes"),
+                                           {(uint32_t)json_number_of(answer, "away_node"),
+                                            (uint32_t)json_number_of(answer, "fullest_node"),
+                                            (uint32_t)json_number_of(answer, "fill_percent")}};
     json_decref(request);
     json_decref(answer);
     return rc;

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "admin/health/outage_room.h"
 #include "base/error.h"
 #include "base/task.h"
 
@@ -16,6 +17,7 @@ struct cloud;
 struct disk_totals {
     bool known; /* A pass over all disks has ended. */
     uint64_t needed_bytes, snapshot_bytes, reclaimable_bytes;
+    struct outage_room outage;
 };
 
 /* On a proxy, once it has its disk service. */

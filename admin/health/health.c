@@ -172,6 +172,8 @@ WAITS static int gather(void *arg)
         (void)event_queues_report_replication(cloud->services->events,
                                               env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
                                               facts.replication, &facts.replication_count);
+    if (cloud->operable)
+        (void)disk_maintenance_totals(cloud, &facts.disks, &err);
     facts.stalled_jobs = json_array();
     if (cloud->operable)
         facts.failures = health_requests_gather(cloud, facts.stalled_jobs);

@@ -239,6 +239,13 @@ static void check_filling(const struct judging *j)
         space_filling(j->facts->space, cause, sizeof cause))
         found(j, CHECK_DRIVES_FILLING, HEALTH_WARN,
               "delete data, or add a drive with 'ringstack cluster add-drive PATH'", "%s", cause);
+    const struct outage_room *outage = &j->facts->disks.outage;
+    if (j->verdict->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && outage->fill_percent > OUTAGE_FILL_PERCENT_MAX)
+        found(j, CHECK_OUTAGE_CAPACITY, HEALTH_WARN,
+              "add a machine, add drives with 'ringstack cluster add-drive PATH', or delete data",
+              "writes can fail while the machine of node %u is away: overwriting the erasure-coded volumes "
+              "would then need %u%% of the drives in the machine of node %u",
+              outage->away_node, outage->fill_percent, outage->fullest_node);
 }
 
 static void check_gc(const struct judging *j)

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "admin/health/disk_maintenance.h"
 #include "admin/health/health.h"
 #include "proxy/object/event_queue.h"
 
@@ -29,6 +30,7 @@ struct health_facts {
     json_t *schedules;        /* Of recovery_troubles(); NULL: unknown. */
     json_t *protection;       /* Of protection_troubles(); NULL: unknown. */
     json_t *volume_backups;   /* Of cinder_backup_troubles(); NULL: unknown. */
+    struct disk_totals disks;
 
     /* These two are on the heap, for their size. */
     struct event_report *webhooks;
@@ -53,6 +55,7 @@ enum health_check {
     CHECK_DRIVE_FULL,
     CHECK_DRIVE_NEARLY_FULL,
     CHECK_DRIVES_FILLING,
+    CHECK_OUTAGE_CAPACITY,
     CHECK_GC_BACKLOG_GROWING,
     CHECK_DISPERSION,
     CHECK_SINGLE_COPY,

@@ -31,6 +31,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     drive_full: ['ops.check.driveFull', DRIVES],
     drive_nearly_full: ['ops.check.driveNearlyFull', DRIVES],
     drives_filling: ['ops.check.drivesFilling', DRIVES],
+    outage_capacity: ['ops.check.outageCapacity', DRIVES],
     dispersion: ['ops.check.dispersion'],
     repair_paused: ['ops.check.repairPaused', REPAIR],
     repair_stalled: ['ops.check.repairStalled', REPAIR],

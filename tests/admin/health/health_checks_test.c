@@ -619,6 +619,13 @@ static json_t *full_in(int seconds)
                      "growth_bytes_per_day", (json_int_t)10 << 30);
 }
 
+static void outage_capacity(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.disks.outage = {1, 2, 90}));
+    judge(m, FACTS(.disks.outage = {1, 2, 91}), "outage_capacity WARN",
+          "need 91% of the drives in the machine of node 2");
+}
+
 static void drives_filling(struct cloud_model *m)
 {
     quiet_with(m, FACTS(.space = full_in(7 * DAY_S + 1)));
@@ -858,6 +865,7 @@ int main(void)
         ON_THREE_MACHINES(drive_nearly_full_and_full),
         ON_THREE_MACHINES(drive_full__of_this_node_goes_by_the_drive_itself),
         ON_THREE_MACHINES(drives_filling),
+        ON_THREE_MACHINES(outage_capacity),
         ON_THREE_MACHINES(gc_backlog_growing),
         ON_THREE_MACHINES(single_control_node),
         ON_THREE_MACHINES(single_proxy),

@@ -1,0 +1,108 @@
+#!/usr/bin/env tests/python
+"""Volumes on well-filled drives take every write: beside their backups, and while a machine is away.
+
+Arguments pick cases by name."""
+import contextlib
+import os
+import types
+from collections.abc import Iterator
+
+from testkit import s3_client
+from testkit.advice import names, picked
+from testkit.aged_volume import AgedVolume, export_name, verify
+from testkit.cinder import Api
+from testkit.cloud import Cloud, Nodes, Report, check, until
+from testkit.small_drives import MIB, data_file_bytes, dev_drives, node_drives, on_small_drives, private_mounts
+from testkit.target_backups import Record, Site, Wire
+
+DRIVE_MIB = 384
+RAW_MIB = 6 * (DRIVE_MIB - 32 - 56)   # Less the reserve, the journals and the ballast.
+
+
+def filled_volume(api: Api, port: int, policy: str, fill: float) -> tuple[Record, AgedVolume]:
+    api.ok(200, 'POST', '/types', {'volume_type': {'name': 't', 'extra_specs': {'ringstack:storage_policy': policy}}})
+    record = api.volume(size=1, volume_type='t')
+    mib = int(RAW_MIB * fill / (1.5 if policy == 'ec-4-2' else 3))
+    with AgedVolume(port, export_name(api, record['id']), mib) as volume:
+        volume.fill()
+    return record, volume
+
+
+@contextlib.contextmanager
+def backed_up_volume() -> Iterator[tuple[Site, Wire, Record, AgedVolume]]:
+    with Cloud('--no-compute') as far:
+        s3 = s3_client.clients(far)[0]
+        s3.create_bucket(Bucket='vault')
+        wire, cloud = Wire(far.base + 1), Cloud('--no-compute', '--no-access-log')
+        with on_small_drives(cloud, dev_drives(cloud), DRIVE_MIB):
+            site = Site(cloud, wire.url, s3.keys)
+            record, volume = filled_volume(site.api, cloud.base + 9, 'replicated-3', 0.65)
+            site.send(record)
+            yield site, wire, record, volume
+
+
+def check_next_backup(site: Site, wire: Wire, record: Record, volume: AgedVolume, changed: float) -> None:
+    sent, versions = wire.sent, list(volume.versions)
+    backup = site.send(record, incremental=True)
+    check(wire.sent - sent < (changed + 0.03) * len(versions) * 4096, wire.sent - sent)
+    with volume:
+        volume.trim(0, len(versions))
+    until('the discard frees space', lambda: sum(map(data_file_bytes, dev_drives(site.cloud))) < 300 * MIB, 90)
+    verify(volume.port, site.restore(backup)['id'], versions)
+
+
+def base_of_a_backup() -> None:
+    with backed_up_volume() as (site, wire, record, volume):
+        with volume:
+            volume.overwrite(0.8, 64)
+        check_next_backup(site, wire, record, volume, 0.8)
+
+
+def stuck_backup() -> None:
+    with backed_up_volume() as (site, wire, record, volume):
+        wire.cut()
+        path = site.begin(record, incremental=True)
+        site.until_retrying(path)
+        with volume:
+            volume.overwrite(0.8, 64)
+        stuck = site.show(path)
+        check(stuck['status'] == 'error' and 'nearly full' in stuck['fail_reason'], stuck)
+        wire.mend()
+        check_next_backup(site, wire, record, volume, 0.8)
+
+
+def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
+    nodes = Nodes()
+    with on_small_drives(nodes, node_drives(nodes), DRIVE_MIB):
+        storage_node = types.SimpleNamespace(data=os.path.join(nodes.dir, 'node2'))
+        _, volume = filled_volume(Api(nodes), nodes.base + 9, policy, fill)
+        if warns:
+            until('health warns', lambda: 'outage_capacity' in names(storage_node), 90)
+        with volume:
+            nodes.processes[4].kill()
+            volume.overwrite(overwritten, 64)
+            nodes.processes[4].start()
+            volume.overwrite(overwritten / 4, 64)
+        print('# longest write %.1f s' % volume.longest)
+        volume.verify()
+
+
+def outage_replicated() -> None:
+    outage('replicated-3', 0.81, 1, warns=False)
+
+
+def outage_erasure_coded() -> None:
+    outage('ec-4-2', 0.4, 1, warns=False)
+
+
+def outage_beyond_the_advised_fill() -> None:
+    outage('ec-4-2', 0.75, 0.1, warns=True)
+
+
+private_mounts()
+report = Report()
+for case in picked(base_of_a_backup, stuck_backup, outage_replicated, outage_erasure_coded,
+                   outage_beyond_the_advised_fill):
+    with report.test(case.__name__.replace('_', ' ')):
+        case()
+report.exit()
