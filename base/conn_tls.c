@@ -486,8 +486,8 @@ int conn_tls_write(struct conn *conn, const struct iovec *iov, int count, int64_
         size += iov[i].iov_len;
     if (size <= 2 * RECORD_BYTES)
         return write_records(conn, iov, count, deadline);
-    /* Requests of nodes gain nothing from the buffer, and thousands of stalled clients must not hold one each. */
-    if (conn->member && SSL_is_server(conn->ssl))
+    /* Only between nodes: thousands of stalled clients must not hold a buffer each. */
+    if (conn->member)
         return write_buffered(conn, iov, count, deadline);
     setsockopt(conn->pfd.fd, IPPROTO_TCP, TCP_CORK, &(int) { 1 }, sizeof(int));
     int rc = write_records(conn, iov, count, deadline);
