@@ -11,6 +11,7 @@
 #include "base/flow_share.h"
 #include "base/io_queue.h"
 #include "storage/disk_log/disk_log_private.h"
+#include "storage/disk_log/disk_log_share.h"
 #include "storage/device/journal_format.h"
 #include "storage/row/row_record.h"
 
@@ -154,6 +155,7 @@ struct commit {
     struct journal_entry entries[DISK_COMMIT_OPS];
     uint32_t             count, entry_count;
     size_t               bytes;   /* Of the append. */
+    struct dlog_shares   shares;
 };
 
 static size_t append_bytes(const struct dlog_op *op)
@@ -420,35 +422,6 @@ static void op_answer(struct dlog_op *op)
     task_unpark(task);
 }
 
-/* Moves the batches of projects that have filled their share of the next commit to the end of the queue. For a disk, that
- * is like a delay in the network. Returns how many operations stand before them. */
-static uint32_t defer_excess(struct disk_log *log)
-{
-    enum { SLOTS = 127 };   /* Projects that meet in one have one share. */
-    uint64_t        bytes[SLOTS] = { 0 };
-    struct dlog_op *deferred = NULL, *last = NULL, **at = &log->op_first;
-    uint32_t        kept = 0;
-
-    for (struct dlog_op *op; (op = *at) != NULL;) {
-        uint64_t *used = &bytes[op->flow.project % SLOTS];
-
-        if (op->kind != DLOG_OP_APPEND || *used < io_commit_share(log->device->queue, op->flow)) {
-            *used += op->bytes;
-            kept++;
-            at = &op->next;
-            continue;
-        }
-        *at = op->next;
-        op->next = NULL;
-        *(last ? &last->next : &deferred) = op;
-        last = op;
-    }
-    *at = deferred;
-    if (last)
-        log->op_last = last;
-    return kept;
-}
-
 /* Judges what is queued, up to the limits of an append. Without a journal there is nothing to judge by. */
 static void gather(struct disk_log *log, struct commit *c)
 {
@@ -458,7 +431,7 @@ static void gather(struct disk_log *log, struct commit *c)
         c->ops[c->count++] = queue_take(log);
     if (max > DISK_COMMIT_BYTES)
         max = DISK_COMMIT_BYTES;
-    uint32_t due = defer_excess(log);
+    uint32_t due = dlog_defer_excess(log, &c->shares);
     while (c->count < DISK_COMMIT_OPS && c->count < due && log->op_first &&
            (c->count == 0 || c->bytes + append_bytes(log->op_first) <= max)) {
         struct dlog_op *op = queue_take(log);
@@ -585,6 +558,7 @@ WAITS static void committer_task(void *arg)
         if (log->failed || !log->op_first)
             break;
         commit_ops(log, c);
+        dlog_anticipate_batch(log, &c->shares);
     }
     log->running = false;
     while (log->op_first) {

@@ -167,10 +167,14 @@ WAITS static void append_in_crowd(void *arg)
 
     task_set_flow((struct flow) { .project = disk == 7 ? 2 : 1 });
     assert_int_equal(append(c->w, disk, 1, 1, 2, 0, FLOW_SMALL_BYTES), 0);
+    for (uint32_t from = 2; disk == 7 && from < 7; from++) {
+        task_sleep(NS_PER_MS);   /* The round trip. */
+        assert_int_equal(append(c->w, disk, 1, from, from + 1, 0, FLOW_SMALL_BYTES), 0);
+    }
     wait_group_done(&c->done);
 }
 
-/* So that the drive's speed, which sets a project's share, is the same everywhere. */
+/* So that the drive's speed, which sets a project's share, is the same everywhere, and no wait for a batch runs out. */
 static int64_t frozen_at;
 
 static int64_t frozen_clock(struct env *env)
@@ -201,10 +205,10 @@ CASE(disk_log__projects_share_a_commit)
     for (int i = 0; i < 7; i++)
         assert_int_equal(env_spawn(&c.w->t->env, "writer", append_in_crowd, &c), 0);
     wait_group_wait_shielded(&c.done);
-    /* One batch fills a share, and that of the second project needs no commit of its own. */
+    /* One batch fills a share, and the second project has a batch in every commit. */
     assert_int_equal(counter_value("disk_log_commits") - commits, 6);
     for (uint32_t disk = 1; disk <= 7; disk++)
-        assert_int_equal(check(c.w, disk, 1, 0, NULL), 2);
+        assert_int_equal(check(c.w, disk, 1, 0, NULL), disk == 7 ? 7 : 2);
     device_close(c.w->device);
 }
 
