@@ -1,7 +1,8 @@
 /* storage/blob/blob_fetch.c - bytes as one device has them; see blob.h.
  *
  * One call, one read of the disk, no checksum: for callers who know each block's checksum themselves, and want one block, not
- * the 64 KiB around it that the devices' checksums cover. Whatever goes wrong is a blob_reader's business. */
+ * the 64 KiB around it that the devices' checksums cover. A short range of an absent fragment is decoded from the same range of
+ * the others. Whatever else goes wrong is a blob_reader's business. */
 #include <stdatomic.h>
 #include <string.h>
 
@@ -110,10 +111,10 @@ static const struct ring_device *choose(struct blob_client *client, const struct
     return best;
 }
 
-static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, const struct blob_fetch *f, _Atomic uint32_t **ret_queue)
+static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, const struct blob_fetch *f, struct spot spot,
+               _Atomic uint32_t **ret_queue)
 {
     const struct ring        *ring = client->directory.ring(client->directory.ctx, f->blob.policy);
-    struct spot               spot = spot_of(&f->blob, f->offset);
     const struct ring_device *device = ring ? choose(client, ring, f, &spot.fragment) : NULL;
     struct rpc_message       *message;
     Rs__BlobRead             *head;
@@ -122,7 +123,7 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
     if (!device)
         return -E_UNAVAILABLE;
     if (f->blob.erasure && !blob_far(client, device) && pace_slow(client->paces, device->id))
-        return -ETIMEDOUT;   /* It would be late: the caller has the others' fragments decoded. */
+        return -E_UNAVAILABLE;   /* It would be late. */
     if (f->size == 0 || f->size > spot.room)
         return -EINVAL;
     message = rpc_message_new();
@@ -176,6 +177,65 @@ static int take(const struct rpc_message *message, uint32_t size, struct buf_par
     return 0;
 }
 
+/* Gets the fetch's range of the other fragments, until k have come. Returns a bit for each that has. */
+WAITS static uint32_t fetch_others(struct blob_client *client, const struct blob_fetch *f, int64_t late, int64_t deadline,
+                                   struct buf_part parts[POLICY_FRAGMENTS_MAX])
+{
+    _Atomic uint32_t       *queue[POLICY_FRAGMENTS_MAX] = { 0 };
+    struct spot             spot = spot_of(&f->blob, f->offset);
+    uint32_t                absent = spot.fragment, fragments = f->blob.k + f->blob.m, have = 0, hoped = 0;
+    const struct rpc_reply *reply;
+    struct rpc_fan          fan;
+
+    rpc_fan_open(&fan, client->rpc, deadline);
+    for (spot.fragment = 0; __builtin_popcount(have) < f->blob.k;) {
+        for (; hoped < f->blob.k && spot.fragment < fragments; spot.fragment++)
+            hoped += spot.fragment != absent && ask(client, &fan, spot.fragment, f, spot, &queue[spot.fragment]) == 0;
+        if (hoped < f->blob.k || rpc_fan_next(&fan, late, &reply) != 0)
+            break;
+        if (reply->code == 0 && take(reply->message, f->size, &parts[reply->tag]) == 0)
+            have |= UINT32_C(1) << reply->tag;
+        else
+            hoped--;
+    }
+    rpc_fan_close(&fan);
+    for (uint32_t i = 0; i < fragments; i++)
+        leave_queue(&queue[i]);
+    return have;
+}
+
+/* A blob_reader would fetch the whole segment, and behind the bulk work of a rebuild. */
+WAITS static bool decode_range(struct blob_client *client, struct blob_fetch *f, int64_t patience, int64_t deadline)
+{
+    struct buf_part  parts[POLICY_FRAGMENTS_MAX] = { 0 };
+    uint8_t         *data[POLICY_FRAGMENTS_MAX] = { 0 };
+    int64_t          late = env_now(client->env) + patience;
+    uint32_t         absent = spot_of(&f->blob, f->offset).fragment;
+    uint32_t         have = fetch_others(client, f, late < deadline ? late : deadline, deadline, parts);
+    const struct ec *ec;
+
+    parts[absent] = (struct buf_part) { buf_new(f->size), 0, f->size };
+    for (uint32_t i = 0; i < POLICY_FRAGMENTS_MAX; i++)
+        if (parts[i].buf)
+            data[i] = parts[i].buf->data + parts[i].offset;
+    if (data[absent] && blob_ec(client, f->blob.k, f->blob.m, &ec, NULL) == 0 &&
+        ec_rebuild(ec, data, have, UINT32_C(1) << absent, f->size) == 0) {
+        f->part = parts[absent];
+        f->code = 0;
+        parts[absent].buf = NULL;
+        blob_count_degraded_read();
+    }
+    for (uint32_t i = 0; i < POLICY_FRAGMENTS_MAX; i++)
+        buf_unref(parts[i].buf);
+    return f->code == 0;
+}
+
+/* A late device is left to the blob_reader, which judges its pace. */
+static bool is_worth_decoding(const struct blob_fetch *f)
+{
+    return (f->code == -E_UNAVAILABLE || f->code == -ENOENT) && f->blob.erasure && f->size > 0 && f->size <= FLOW_SMALL_BYTES;
+}
+
 WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint32_t count, int64_t deadline)
 {
     const struct rpc_reply *reply;
@@ -194,7 +254,7 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
     for (uint32_t i = 0; i < count; i++) {
         fetch[i].part = (struct buf_part) { 0 };
         queue[i] = NULL;
-        fetch[i].code = ask(client, &fan, i, &fetch[i], &queue[i]);
+        fetch[i].code = ask(client, &fan, i, &fetch[i], spot_of(&fetch[i].blob, fetch[i].offset), &queue[i]);
         if (fetch[i].code == 0)
             fetch[i].code = -ETIMEDOUT;   /* Until its answer. */
     }
@@ -209,6 +269,9 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
     rpc_fan_close(&fan);
     for (uint32_t i = 0; i < count; i++)
         leave_queue(&queue[i]);
+    for (uint32_t i = 0; i < count; i++)
+        if (is_worth_decoding(&fetch[i]) && !decode_range(client, &fetch[i], late - begun, deadline))
+            break;
     counter_add(blob_fetches, count);
     for (uint32_t i = 0; i < count; i++)
         if (fetch[i].code)

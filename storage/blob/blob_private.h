@@ -161,4 +161,6 @@ WAITS int blob_recopy(const struct blob_recopy *job, struct error *err);
 /* In blob_writer.c: the writer writes these slots of an existing blob, and updates 'places' with those that fail. */
 void      blob_writer_slots(struct blob_writer *writer, const uint8_t id[BLOB_ID_BYTES], struct blob_places *places, uint64_t slots);
 
+void blob_count_degraded_read(void);
+
 #endif

@@ -546,6 +546,11 @@ static void decode_work(void *arg)
         job->rc = -E_CORRUPT;
 }
 
+void blob_count_degraded_read(void)
+{
+    counter_inc(blob_reads_degraded);
+}
+
 /* Was a data fragment left out for another reason than that a parity fragment is nearer? */
 static bool is_degraded(struct blob_reader *r, const struct segment_read *s, uint32_t missing)
 {

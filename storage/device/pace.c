@@ -23,13 +23,17 @@ GAUGE(pace_slow_devices, "Devices that are much slower than their peers, as this
 
 enum { PAGE = 256, PAGES = 65536 / PAGE, STEP = 64, UP = 9, COMPARED_MAX = 256, CREDIT = 100 };
 
+/* Each kind of call is timed twice: the interactive ones, then the others. A queue of bulk work says nothing about the calls that pass it. */
+enum { SERIES = 2 * PACE_KINDS };
+
 enum state { GOOD, SLOW, TRIED };
 
 struct pace {
-    int64_t    tail[PACE_KINDS];
-    uint32_t   samples[PACE_KINDS];
-    int64_t    late_at[PACE_KINDS];      /* The last sample above the limit. */
+    int64_t    tail[SERIES];
+    uint32_t   samples[SERIES];
+    int64_t    late_at[SERIES];      /* The last sample above the limit. */
     enum state state;
+    bool       slow_interactive;         /* The verdict holds for interactive calls too. */
     bool       reported;
     bool       hard_disk;                /* When it was last judged. */
     uint32_t   try_ms;                   /* So long without a late answer, and it is tried. */
@@ -41,7 +45,7 @@ struct paces {
     struct env  *env;
     uint32_t     refs;
     int64_t      judge_at;
-    int64_t      usual[2][PACE_KINDS];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
+    int64_t      usual[2][SERIES];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
     bool       (*hard_disk)(void *ctx, uint16_t device);
     void        *ctx;
     int32_t      budget[2];              /* Hedges, in hundredths; [1] of the classes that yield. */
@@ -94,7 +98,7 @@ static int order(const void *a, const void *b)
 }
 
 /* The median of the peers: one that is slow does not move it. */
-static int64_t usual_of(const struct paces *paces, bool hard_disk, enum pace_kind kind)
+static int64_t usual_of(const struct paces *paces, bool hard_disk, int kind)
 {
     int64_t  tail[COMPARED_MAX];
     uint32_t count = 0;
@@ -113,21 +117,21 @@ static bool is_known(const struct pace *p)
 {
     uint32_t samples = 0;
 
-    for (int kind = 0; kind < PACE_KINDS; kind++)
+    for (int kind = 0; kind < SERIES; kind++)
         samples |= p->samples[kind];
     return samples != 0;
 }
 
-static int64_t limit_of(const struct paces *paces, bool hard_disk, enum pace_kind kind)
+static int64_t limit_of(const struct paces *paces, bool hard_disk, int kind)
 {
     int64_t limit = PACE_SLOW_TIMES * paces->usual[hard_disk][kind];
 
     return limit > PACE_SLOW_MIN_MS * NS_PER_MS ? limit : PACE_SLOW_MIN_MS * NS_PER_MS;
 }
 
-static bool is_slow(const struct paces *paces, const struct pace *p)
+static bool is_slow(const struct paces *paces, const struct pace *p, int series_count)
 {
-    for (int kind = 0; kind < PACE_KINDS; kind++)
+    for (int kind = 0; kind < series_count; kind++)
         if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind))
             return true;
     return false;
@@ -145,9 +149,14 @@ static void set_state(struct pace *p, enum state state)
  * would need hundreds of quick answers, and a slow device is seldom asked. */
 static void forget(const struct paces *paces, struct pace *p, int64_t now)
 {
-    for (int kind = 0; kind < PACE_KINDS; kind++)
+    for (int kind = 0; kind < SERIES; kind++)
         if (p->tail[kind] > limit_of(paces, p->hard_disk, kind) / 2 && now - p->late_at[kind] >= p->try_ms * NS_PER_MS)
             p->tail[kind] = limit_of(paces, p->hard_disk, kind) / 2;
+}
+
+static int64_t longer_tail(const struct pace *p, int kind)
+{
+    return p->tail[kind] > p->tail[PACE_KINDS + kind] ? p->tail[kind] : p->tail[PACE_KINDS + kind];
 }
 
 static void report(struct pace *p, uint16_t device, int64_t now)
@@ -158,7 +167,8 @@ static void report(struct pace *p, uint16_t device, int64_t now)
         log_info("device.slow_over", "device=%u after_s=%lld", device, (long long)(ms / 1000));
     if (p->state == SLOW && !p->reported && ms >= PACE_REPORT_MS)
         log_warn("device.slow", "device=%u row_read_ms=%.1f blob_read_ms=%.1f blob_write_ms=%.1f why=\"much slower than its peers; it is asked last\"",
-                 device, (double)p->tail[PACE_ROW_READ] / 1e6, (double)p->tail[PACE_BLOB_READ] / 1e6, (double)p->tail[PACE_BLOB_WRITE] / 1e6);
+                 device, (double)longer_tail(p, PACE_ROW_READ) / 1e6, (double)longer_tail(p, PACE_BLOB_READ) / 1e6,
+                 (double)longer_tail(p, PACE_BLOB_WRITE) / 1e6);
     p->reported = p->state != GOOD && (p->reported || (p->state == SLOW && ms >= PACE_REPORT_MS));
 }
 
@@ -167,7 +177,8 @@ static void judge(const struct paces *paces, struct pace *p, uint16_t device, in
     p->hard_disk = pace_hard_disk(paces, device);
     if (p->state == SLOW)
         forget(paces, p, now);
-    bool slow = is_slow(paces, p);
+    p->slow_interactive = is_slow(paces, p, PACE_KINDS);
+    bool slow = is_slow(paces, p, SERIES);
     if (p->state == GOOD && slow) {
         p->slow_since = now;
         p->try_ms = PACE_TRY_MS;
@@ -189,7 +200,7 @@ static void judge(const struct paces *paces, struct pace *p, uint16_t device, in
 static void judge_all(struct paces *paces, int64_t now)
 {
     paces->judge_at = now + PACE_JUDGE_MS * NS_PER_MS;
-    for (int kind = 0; kind < PACE_KINDS; kind++) {
+    for (int kind = 0; kind < SERIES; kind++) {
         paces->usual[false][kind] = usual_of(paces, false, kind);
         paces->usual[true][kind] = usual_of(paces, true, kind);
     }
@@ -217,22 +228,28 @@ bool pace_task_yields(void)
     return flow_class != FLOW_INTERACTIVE && flow_class != FLOW_BULK;
 }
 
+static int series_of(enum pace_kind kind)
+{
+    return (int)kind + (task_flow().flow_class == FLOW_INTERACTIVE ? 0 : PACE_KINDS);
+}
+
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now)
 {
+    int          series = series_of(kind);
     struct pace *p = pace_task_yields() ? NULL : pace_get(paces, device);
 
     if (p) {
-        int64_t *tail = &p->tail[kind];
+        int64_t *tail = &p->tail[series];
 
         /* The first answer may have paid for a connection or a new file, and the estimate falls slowly. */
-        if (p->samples[kind]++ == 0 || (p->samples[kind] == 2 && ns < *tail))
+        if (p->samples[series]++ == 0 || (p->samples[series] == 2 && ns < *tail))
             *tail = ns;
         else if (ns > *tail)
             *tail += *tail * UP / STEP + UP;
         else
             *tail -= *tail / STEP;
-        if (ns > limit_of(paces, p->hard_disk, kind))
-            p->late_at[kind] = now;
+        if (ns > limit_of(paces, p->hard_disk, series))
+            p->late_at[series] = now;
     }
     if (now >= paces->judge_at)
         judge_all(paces, now);
@@ -241,14 +258,16 @@ void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_
 void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now)
 {
     /* How long it would have taken nobody waited to see: it counts as slow. */
-    pace_took(paces, device, kind, 2 * limit_of(paces, pace_hard_disk(paces, device), kind), now);
+    pace_took(paces, device, kind, 2 * limit_of(paces, pace_hard_disk(paces, device), series_of(kind)), now);
 }
 
 bool pace_slow(const struct paces *paces, uint16_t device)
 {
     const struct pace *page = paces->page[device / PAGE];
 
-    return page && page[device % PAGE].state == SLOW;
+    if (!page || page[device % PAGE].state != SLOW)
+        return false;
+    return page[device % PAGE].slow_interactive || task_flow().flow_class != FLOW_INTERACTIVE;
 }
 
 /* --- Hedges. --- */
@@ -260,7 +279,7 @@ int64_t pace_patience(struct paces *paces, enum pace_kind kind, const uint16_t *
     for (; asked && !hard_disk; asked &= asked - 1)
         hard_disk = pace_hard_disk(paces, devices[__builtin_ctz(asked)]);
 
-    int64_t ns = PACE_HEDGE_TIMES * paces->usual[hard_disk][kind];
+    int64_t ns = PACE_HEDGE_TIMES * paces->usual[hard_disk][series_of(kind)];
     if (paces->budget[pace_task_yields()] < PACE_HEDGE_BURST * CREDIT)
         paces->budget[pace_task_yields()] += PACE_HEDGE_PERCENT;
     if (pace_task_yields() && ns < PACE_HEDGE_YIELDING_MS * NS_PER_MS)
@@ -292,6 +311,6 @@ bool pace_look(struct paces *paces, uint16_t device, struct pace_view *ret_view)
         judge_all(paces, now);
     *ret_view = (struct pace_view) { .slow = p->state == SLOW, .slow_ms = p->slow_since ? (now - p->slow_since) / NS_PER_MS : 0 };
     for (int kind = 0; kind < PACE_KINDS; kind++)
-        ret_view->tail_ns[kind] = p->tail[kind];
+        ret_view->tail_ns[kind] = longer_tail(p, kind);
     return true;
 }

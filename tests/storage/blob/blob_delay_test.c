@@ -29,6 +29,11 @@ static void end_transfer(struct fixture *f, int rc)
     f->done = --f->running == 0;
 }
 
+static uint8_t byte_at(uint32_t blob, uint32_t offset)
+{
+    return (uint8_t)(blob + offset % MIB % 251);
+}
+
 WAITS static void upload(void *arg)
 {
     struct fixture *f = arg;
@@ -38,7 +43,8 @@ WAITS static void upload(void *arg)
     uint32_t number = f->begun++;
     int rc = blob_writer_new(f->life->blobs, f->policy, &shard, SLICE("o"), TASK_FOREVER, &writer, NULL);
 
-    memset(buf->data, (int)number, MIB);
+    for (uint32_t i = 0; i < MIB; i++)
+        buf->data[i] = byte_at(number, i);
     task_set_class(FLOW_BULK);
     for (int i = 0; i < BLOB_MIB && rc == 0; i++)
         rc = blob_write(writer, buf, 0, MIB, NULL);
@@ -63,7 +69,8 @@ WAITS static void download(void *arg)
         struct buf_part part = {0};
 
         rc = blob_read(reader, &part, NULL);
-        assert_true(rc || (part.buf && part.buf->data[part.offset] == number));
+        assert_true(rc ||
+                    (part.buf && part.buf->data[part.offset] == byte_at(number, BLOB_MIB * MIB - left)));
         left -= part.size;
         buf_unref(part.buf);
     }
@@ -200,12 +207,83 @@ static void delay__a_queue_at_a_hard_disk_makes_no_fetch_late(void **state)
     stop(f);
 }
 
+WAITS static void time_a_bulk_queue(void *arg)
+{
+    struct fixture *f = arg;
+    struct paces *paces = f->life->blobs->paces;
+
+    for (int i = 0; i < 200; i++) {
+        bool bulk = i % 2;
+
+        task_set_class(bulk ? FLOW_BULK : FLOW_INTERACTIVE);
+        for (int device = 1; device <= NODES; device++)
+            pace_took(paces, (uint16_t)device, PACE_BLOB_READ, (bulk && device == 1 ? 200 : 1) * NS_PER_MS,
+                      env_now(&f->life->env.env));
+        task_sleep(10 * NS_PER_MS);
+    }
+    assert_true(pace_slow(paces, 1));
+    task_set_class(FLOW_INTERACTIVE);
+    end_transfer(f, 0);
+}
+
+static void delay__a_bulk_queue_turns_no_small_request_away(void **state)
+{
+    struct fixture *f = start("ec-4-2");
+
+    (void)state;
+    run_transfers(f, time_a_bulk_queue, 1);
+    assert_int_equal(f->blamed, 0);
+    stop(f);
+}
+
+static uint16_t absent[2];
+
+static bool is_present(void *ctx, uint16_t device)
+{
+    (void)ctx;
+    return device != absent[0] && device != absent[1];
+}
+
+WAITS static void fetch_blocks(void *arg)
+{
+    struct fixture *f = arg;
+    struct blob_fetch fetch = {
+        .blob = {.size = BLOB_MIB * MIB, .policy = f->policy->index, .k = 4, .m = 2, .erasure = true},
+        .size = 1024};
+
+    memcpy(fetch.blob.id, f->extents[0][0]->blob.data, BLOB_ID_BYTES);
+    for (fetch.offset = 4096; fetch.offset < 2 * MIB && fetch.code == 0; fetch.offset += MIB / 4 + 512) {
+        blob_fetch(f->life->blobs, &fetch, 1, TASK_FOREVER);
+        for (uint32_t i = 0; i < fetch.size && fetch.code == 0; i++)
+            assert_int_equal(fetch.part.buf->data[fetch.part.offset + i], byte_at(0, fetch.offset + i));
+        buf_unref(fetch.part.buf);
+    }
+    end_transfer(f, fetch.code);
+}
+
+static void delay__small_reads_without_two_drives_fetch_no_segment(void **state)
+{
+    struct fixture *f = start("ec-4-2");
+
+    (void)state;
+    run_transfers(f, upload, 1);
+    f->life->blobs->directory.device_up = is_present;
+    for (absent[0] = 1; absent[0] <= NODES; absent[0]++)
+        for (absent[1] = 1; absent[1] <= absent[0]; absent[1]++) {
+            assert_int_equal(run_transfers(f, fetch_blocks, 1), 0); /* One segment takes over a second. */
+            assert_int_equal(f->failure, 0);
+        }
+    stop(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(delay__replicated_transfers_share_a_link),
         cmocka_unit_test(delay__erasure_coded_transfers_share_a_link),
         cmocka_unit_test(delay__a_queue_at_a_hard_disk_makes_no_fetch_late),
+        cmocka_unit_test(delay__a_bulk_queue_turns_no_small_request_away),
+        cmocka_unit_test(delay__small_reads_without_two_drives_fetch_no_segment),
         cmocka_unit_test(delay__silence_still_ends_a_transfer),
     };
 
