@@ -23,6 +23,7 @@ COUNTER(disk_tables_trimmed, "Of these, checkpoints that dropped its oldest page
 enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000, PREFETCH_LEAVES = 32 };
 enum {
     CLOSE_LEAVES_MAX = 128,   /* Each may cost a seek. It shrinks with the limit on indexes, so that simulations meet it. */
+    ROOT_LEAVES = 8,          /* Roots are merged one after another, so each further one costs the time of so many leaves. */
     OVERDUE_TIMES = 3,
     WHOLE_BYTES_PER_CHANGE = 512   /* A patch costs readers a second read, so a node that is no dearer than this is written whole. */
 };
@@ -207,6 +208,10 @@ WAITS static int merge_leaf(struct merge *m, uint64_t leaf, struct error *err)
 /* A long checkpoint is left to the next writer, unless short openings have done so too often. */
 bool checkpoint_may_delay_close(const struct disk *disk, uint32_t leaves)
 {
+    uint32_t roots = disk->map.frozen.count ? disk->map.frozen.changed_roots : disk->map.now.changed_roots;
+
+    if (roots > 1 && leaves > 1)
+        leaves += ((roots < leaves ? roots : leaves) - 1) * ROOT_LEAVES;
     return leaves <= CLOSE_LEAVES_MAX * disk->service->o.limits.indexes / INDEXES_MAX || disk->indexes >= OVERDUE_TIMES * INDEXES_MAX ||
            disk->map.now.bytes + disk->map.frozen.bytes >= OVERDUE_TIMES * DELTA_BYTES;
 }

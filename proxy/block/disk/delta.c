@@ -43,6 +43,7 @@ static struct delta_root *root_get(struct delta *d, uint64_t leaf)
         while (d->roots <= at)   /* Like the map's roots, these are not in 'bytes': they would be back after a checkpoint. */
             d->root[d->roots++] = (struct delta_root) { 0 };
     }
+    d->changed_roots += !d->root[at].changed;
     d->root[at].changed = true;
     return &d->root[at];
 }

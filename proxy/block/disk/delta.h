@@ -22,7 +22,7 @@ struct delta {
     struct overlay **slot;       /* Open addressing by leaf. */
     uint32_t         slots, overlays;
     struct delta_root *root;     /* One for each inner node. */
-    uint32_t         roots;
+    uint32_t         roots, changed_roots;
     uint32_t         count;      /* Changed leaves, with or without an overlay. */
     size_t           bytes;      /* Memory. */
 };

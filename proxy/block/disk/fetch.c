@@ -127,16 +127,41 @@ WAITS int bytes_fetch(struct disk *disk, const struct blob_ref *blob, uint32_t o
 
 /* --- Passages: what they say was written, or nothing. --- */
 
-WAITS int passage_read_unchecked(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
+static int passage_blob(const struct disk *disk, const struct passage *p, struct blob_ref *ret_blob, struct error *err)
 {
-    struct blob_ref blob;
-    int             rc = blob_of(&disk->service->o.directory, p->policy, p->k, p->blocks, &blob);
+    int rc = blob_of(&disk->service->o.directory, p->policy, p->k, p->blocks, ret_blob);
 
     if (rc)
         return error_set(err, rc, "storage policy %u is not known", p->policy);
-    memcpy(blob.id, p->blob, BLOB_ID_BYTES);
-    blob.segment = p->segment;
-    return bytes_read(disk, &blob, p->offset, p->size, ret_buf, err);
+    memcpy(ret_blob->id, p->blob, BLOB_ID_BYTES);
+    ret_blob->segment = p->segment;
+    return 0;
+}
+
+WAITS int passage_read_unchecked(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct error *err)
+{
+    struct blob_ref blob;
+    int             rc = passage_blob(disk, p, &blob, err);
+
+    return rc ? rc : bytes_read(disk, &blob, p->offset, p->size, ret_buf, err);
+}
+
+WAITS int passage_fetch(struct disk *disk, const struct passage *p, struct buf_part *ret_part)
+{
+    struct blob_ref blob;
+    struct buf_part part;
+    int             rc = passage_blob(disk, p, &blob, NULL);
+
+    if (rc == 0)
+        rc = bytes_fetch(disk, &blob, p->offset, p->size, &part);
+    if (rc)
+        return rc;
+    rc = passage_check(p, part.buf->data + part.offset, NULL);
+    if (rc)
+        buf_unref(part.buf);
+    else
+        *ret_part = part;
+    return rc;
 }
 
 int passage_check(const struct passage *p, const uint8_t *bytes, struct error *err)

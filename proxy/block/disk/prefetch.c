@@ -44,7 +44,7 @@ enum { READS_AT_ONCE = 48, RUN_BYTES_MAX = 2 * 1024 * 1024, READ_BYTES_AT_ONCE =
 struct passage_read {
     struct passage run;
     struct slice passages; /* Encoded. */
-    struct buf *buf;       /* NULL unless 'code' is 0. */
+    struct buf_part part;  /* Empty unless 'code' is 0. */
     int code;
 };
 
@@ -58,7 +58,11 @@ WAITS static void read_next_passage(void *arg)
     struct passage_reads *reads = arg;
     struct passage_read *r = reads->next++;
 
-    r->code = passage_read_unchecked(reads->disk, &r->run, &r->buf, NULL);
+    /* A read costs a seek on each drive of a stripe. Only a single passage has the checksum that a fetch needs. */
+    if (r->passages.size == PASSAGE_BYTES && passage_fetch(reads->disk, &r->run, &r->part) == 0)
+        r->code = 0;
+    else
+        r->code = passage_read_unchecked(reads->disk, &r->run, &r->part.buf, NULL);
 }
 
 /* Unlike env_parallel(), a task group passes a cancellation on to the reads. */
@@ -100,7 +104,7 @@ WAITS static int apply_run(struct disk *disk, const struct passage_read *read, p
         rc = passage_decode(slice_of(read->passages.data + at, PASSAGE_BYTES), &p);
         if (rc)
             break;
-        const uint8_t *bytes = read->buf->data + (p.offset - read->run.offset);
+        const uint8_t *bytes = read->part.buf->data + read->part.offset + (p.offset - read->run.offset);
         rc = passage_check(&p, bytes, NULL);
         int failure = rc ? 0 : apply(disk, &p, slice_of(bytes, p.size), err);
         if (failure)
@@ -138,7 +142,7 @@ WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passage
     for (uint32_t i = 0; i < count; i++) {
         if (rc == 0)
             rc = apply_run(disk, &read[i], apply, err);
-        buf_unref(read[i].buf);
+        buf_unref(read[i].part.buf);
     }
     return rc;
 }

@@ -839,6 +839,8 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
 WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
                           int64_t deadline, struct error *err);
 WAITS int passage_read_unchecked(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
+/* From only the drives that hold these bytes, in one try. */
+WAITS int passage_fetch(struct disk *disk, const struct passage *passage, struct buf_part *ret_part);
 int       passage_check(const struct passage *passage, const uint8_t *bytes, struct error *err);   /* -E_CORRUPT. */
 WAITS int passage_read(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
 

@@ -105,10 +105,11 @@ static void reopen_with_snapshots(struct disk_cluster *f)
         write_block(disk, 0, i);
         assert_int_equal(disk_snapshot(f->service, &id, &(struct disk_id){{i}}, 1, f->soon, NULL), 0);
     }
-    int64_t reads = counter_value("disk_reads_repeated"); /* Each index is read in that way. */
+    int64_t reads =
+        counter_value("disk_reads_repeated"); /* The last index of each view is read in that way. */
     disk_close(disk);
     disk = open_disk(f);
-    assert_compare(counter_value("disk_reads_repeated") - reads, <=, SNAPSHOTS);
+    assert_compare(counter_value("disk_reads_repeated") - reads, <, SNAPSHOTS);
     assert_int_equal(disk_checkpoint(disk, NULL), 0);
     disk_close(disk);
     for (uint8_t i = 1; i <= (uint8_t)SNAPSHOTS; i++) {
@@ -123,6 +124,26 @@ static void close__loads_no_snapshots(void **state)
 {
     (void)state;
     disk_cluster_run(reopen_with_snapshots);
+}
+
+static void close_after_scattered_writes(struct disk_cluster *f)
+{
+    struct disk *disk = create_disk(f);
+
+    for (uint64_t root = 0; root < FETCHES; root++)
+        write_block(disk, root * NODE_SPOTS, 1);
+    assert_false(checkpoint_may_delay_close(disk, disk->map.now.count));
+    assert_int_equal(disk_checkpoint(disk, NULL), 0);
+    for (uint64_t leaf = 0; leaf < FETCHES; leaf++)
+        write_block(disk, leaf, 1);
+    assert_true(checkpoint_may_delay_close(disk, disk->map.now.count));
+    disk_close(disk);
+}
+
+static void close__waits_for_no_checkpoint_of_many_roots(void **state)
+{
+    (void)state;
+    disk_cluster_run(close_after_scattered_writes);
 }
 
 static bool say_yes(void *ctx, uint16_t device)
@@ -185,6 +206,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(discard__makes_no_client_wait_for_the_old_leaves),
         cmocka_unit_test(close__loads_no_snapshots),
+        cmocka_unit_test(close__waits_for_no_checkpoint_of_many_roots),
         cmocka_unit_test(fetch__spreads_over_busy_hard_disks_only),
     };
 
