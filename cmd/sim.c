@@ -135,6 +135,7 @@ static const struct {
 
 /* Those of base/mutant.h. */
 static const char *const mutants_by_name[] = {
+    "disk-writes-uncounted", "disk-base-unmarked",
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
     "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
     "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",

@@ -13,6 +13,7 @@
 #include "proxy/block/disk/private.h"
 #include "tools/sim/disks_scan.h"
 #include "tools/sim/disks_space.h"
+#include "tools/sim/meter.h"
 
 COUNTER(sim_disk_takeovers, "Simulator: virtual disks opened while another process may have had them.");
 COUNTER(sim_disk_fenced, "Simulator: requests to virtual disks refused because the disk was opened elsewhere.");
@@ -343,9 +344,11 @@ WAITS static void do_write(struct request *q, bool zeros)
     int             rc;
 
     if (zeros) {
+        meter_count_guest_discard(q->first * DISK_SECTOR, (uint64_t)q->count * DISK_SECTOR);
         rc = disk_zero(o->disk, q->first * DISK_SECTOR, (uint64_t)q->count * DISK_SECTOR, rng_chance(run_rng(q->run), 1, 2), &err);
     } else {
         parts_count = make_parts(q->run, q, value, parts);
+        meter_count_guest_write(q->first * DISK_SECTOR, (uint64_t)q->count * DISK_SECTOR);
         rc = disk_write(o->disk, q->first * DISK_SECTOR, parts, parts_count, &err);
     }
     for (uint32_t i = 0; i < parts_count; i++)

@@ -7,10 +7,13 @@
 #include "base/counter.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_space.h"
+#include "tools/sim/meter.h"
 
 enum {
     WRITTEN_TIMES_MAX = 8,
     FLUSH_BLOCKS = 8, /* An index and a map, each padded to a stripe. */
+    STREAM_RATES = 5,
+    LONE_WRITE_BLOCKS = 3, /* Two in a journal, and one in a segment. */
     FILL_BLOCKS = 64,
     START_S = 4, /* The node has polled all drives by then. */
     WRITING_S = 200,
@@ -40,12 +43,24 @@ static const struct disk_id guest_disk = {{1}};
 
 struct wear_counts disks_wear_count(void)
 {
-    return (struct wear_counts){
-        .guest_blocks = counter_value("disk_write_bytes") / DISK_BLOCK + counter_value("disk_writes_partial"),
-        .drive_blocks = counter_value("disk_drive_write_bytes") / DISK_BLOCK,
-        .migrated_blocks = counter_value("disk_blocks_moved") + counter_value("disk_blocks_not_moved") -
-                           counter_value("disk_blocks_defragmented"),
-        .flushes = counter_value("disk_opens") + counter_value("disk_checkpoints")};
+    return (struct wear_counts){.guest_blocks = meter_get().guest_bytes / DISK_BLOCK,
+                                .drive_blocks = meter_get().disk_bytes / DISK_BLOCK,
+                                .migrated_blocks = counter_value("disk_blocks_moved") +
+                                                   counter_value("disk_blocks_not_moved") -
+                                                   counter_value("disk_blocks_defragmented"),
+                                .flushes = counter_value("disk_opens") + counter_value("disk_checkpoints") +
+                                           counter_value("disk_checkpoints_failed")};
+}
+
+uint64_t disks_wear_draw_think_us(const struct run *run, uint64_t usual_us)
+{
+    static const uint64_t think_us[] = {1, 2000, 200 * 1000, 2000 * 1000};
+    struct rng rng;
+
+    rng_init(&rng, run->cluster.seed, STREAM_RATES);
+    if (rng_chance(&rng, 1, 2))
+        return usual_us;
+    return think_us[rng_below(&rng, sizeof think_us / sizeof think_us[0])];
 }
 
 static void check_bound(struct run *run, const struct wear_counts *before, int64_t allowance)
@@ -77,6 +92,7 @@ WAITS static int write_blocks(struct guest *g, uint32_t first, uint32_t count)
 
     assert(part.buf);
     memset(part.buf->data, (int)(++g->writes | 1), part.size);
+    meter_count_guest_write(0, part.size);
     int rc = disk_write(g->disk, (uint64_t)first * DISK_BLOCK, &part, 1, NULL);
     buf_unref(part.buf);
     g->run->ok += rc == 0;
@@ -132,8 +148,7 @@ WAITS static int overwrite_disk(struct guest *g)
 
 static int64_t count_work(void)
 {
-    return counter_value("disk_drive_write_bytes") + counter_value("disk_scans") +
-           counter_value("blob_fetches");
+    return meter_get().disk_bytes + counter_value("disk_scans") + counter_value("blob_fetches");
 }
 
 WAITS static int check_idle(struct guest *g)
@@ -164,6 +179,9 @@ WAITS static void guest_task(void *arg)
     if (rc)
         sim_fail(&g->run->cluster.sim, "without any fault, a guest got %s", error_name(rc));
     check_bound(g->run, &filled, 0);
+    struct wear_counts now = disks_wear_count();
+    if (now.drive_blocks - filled.drive_blocks < LONE_WRITE_BLOCKS * (now.guest_blocks - filled.guest_blocks))
+        sim_fail(&g->run->cluster.sim, "the meter misses writes");
     g->done = true;
 }
 

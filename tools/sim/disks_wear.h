@@ -6,12 +6,14 @@
 
 /* Counts of the whole process. */
 struct wear_counts {
-    int64_t guest_blocks, drive_blocks;
-    int64_t migrated_blocks; /* By flattening and migration, which users ask for. */
-    int64_t flushes;         /* Openings and checkpoints. */
+    int64_t guest_blocks, drive_blocks; /* By tools/sim/meter.h. */
+    int64_t migrated_blocks;            /* By flattening and migration, which users ask for. */
+    int64_t flushes;                    /* Openings and checkpoints. */
 };
 
 struct wear_counts disks_wear_count(void);
+/* The longest pause of this run's clients: from none to two seconds, or in half of the runs the scenario's own. */
+uint64_t disks_wear_draw_think_us(const struct run *run, uint64_t usual_us);
 /* For any scenario. Shrunken limits and faults force flushes, so each flush is allowed a few blocks. */
 void disks_wear_judge(struct run *run, const struct wear_counts *before);
 

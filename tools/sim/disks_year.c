@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_space.h"
+#include "tools/sim/meter.h"
 
 enum {
     BLOCKS = 512,
@@ -79,6 +80,7 @@ WAITS static int write_blocks(struct disk *disk, uint32_t first, uint32_t count,
     assert(part.buf);
     for (uint32_t i = 0; i < count; i++)
         block_fill(part.buf->data + (size_t)i * DISK_BLOCK, first + i, version);
+    meter_count_guest_write(0, part.size);
     int rc = disk_write(disk, (uint64_t)first * DISK_BLOCK, &part, 1, NULL);
     buf_unref(part.buf);
     return rc;

@@ -14,6 +14,7 @@
 #include "base/worker.h"
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "tools/sim/meter.h"
 
 COUNTER(sim_syncs_failed, "Simulator: syncs that failed.");
 
@@ -23,6 +24,7 @@ struct file_sim {
     struct drive  *disk;
     uint64_t      path_hash;
     uint32_t      drive_index;
+    enum meter_file kind;
 };
 
 static struct env_sim *sim_of(struct env *env)
@@ -129,7 +131,7 @@ static WAITS int op_open(struct env *env, const char *path, int flags, struct fi
     f = calloc(1, sizeof *f);
     assert(f);
     *f = (struct file_sim) { .file = { .env = env }, .inode = inode, .disk = e->disk,
-                             .path_hash = XXH3_64bits(path, strlen(path)), .drive_index = drive_index_of(path) };
+                             .path_hash = XXH3_64bits(path, strlen(path)), .drive_index = drive_index_of(path), .kind = meter_classify_file(path) };
     *ret_file = &f->file;
     return 0;
 }
@@ -153,6 +155,7 @@ static WAITS int op_read(struct file *file, const struct iovec *iov, int count, 
         if (n < iov[i].iov_len)
             break;
     }
+    meter_count_read(file_of(file)->kind, done);
     *ret_size = done;
     return 0;
 }
@@ -162,6 +165,7 @@ static int write_now(struct file *file, const struct iovec *iov, int count, uint
     struct env_sim *e = sim_of(file->env);
     int             rc = 0;
 
+    meter_count_write(file_of(file)->kind, iov, count, offset);
     for (int i = 0; rc == 0 && i < count; i++) {
         rc = inode_write(e->disk, file_of(file)->inode, iov[i].iov_base, iov[i].iov_len, offset);
         offset += iov[i].iov_len;

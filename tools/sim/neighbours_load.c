@@ -8,6 +8,7 @@
 #include "storage/repair/mend.h"
 #include "storage/repair/scrub.h"
 #include "tools/sim/objects_workload.h"
+#include "tools/sim/meter.h"
 
 enum {
     LOAD_S = 600,
@@ -75,6 +76,7 @@ WAITS static int write_volume(struct load *load, struct disk *disk, uint64_t off
     assert(part.buf);
     memset(part.buf->data, 'v', size);
     set_flow(load, size);
+    meter_count_guest_write(0, part.size);
     int rc = disk_write(disk, offset, &part, 1, &(struct error){0});
     buf_unref(part.buf);
     return rc;

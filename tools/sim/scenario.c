@@ -22,6 +22,7 @@
 #include "tools/sim/outage.h"
 #include "tools/sim/site_run.h"
 #include "tools/sim/site_servers.h"
+#include "tools/sim/meter.h"
 
 COUNTER(sim_sectors_spoiled, "Simulator: sectors of volume files lost or rotted.");
 COUNTER(sim_devices_lost, "Simulator: devices that could not be opened again after damage.");
@@ -102,6 +103,8 @@ static WAITS void client_task(void *arg)
     uint64_t      think_us = run->scenario->think_ms ? run->scenario->think_ms * 1000 : 20000;
 
     free(arg);
+    if (run->scenario->options.disks)
+        think_us = disks_wear_draw_think_us(run, think_us);
     while (!run->stop && run->steps_left > 0 && !task_cancelled()) {
         run->steps_left--;
         run->scenario->step(run, c.life, c.id);
@@ -541,6 +544,8 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     }
     struct run *run = calloc(1, sizeof *run);
     struct sim *sim;
+
+    meter_reset();
     struct wear_counts wear = disks_wear_count();
 
     assert(run);
