@@ -6,6 +6,7 @@
 #include "storage/blob/blob_delay.h"
 
 COUNTER(disk_reads_repeated, "Reads of segments that one device alone could not answer rightly.");
+COUNTER(disk_passages_read, "Roots, table pages and indexes of virtual disks that were read.");
 
 enum { AGAIN_MS = 200, IMPATIENT_MS = 3000, EXPLAIN_TRIES = 10 };
 
@@ -166,6 +167,7 @@ WAITS int passage_fetch(struct disk *disk, const struct passage *p, struct buf_p
 
 int passage_check(const struct passage *p, const uint8_t *bytes, struct error *err)
 {
+    counter_inc(disk_passages_read);
     if (XXH3_64bits(bytes, p->size) != p->checksum)
         return error_set(err, -E_CORRUPT, "metadata of a disk in segment %llu is damaged", (unsigned long long)p->segment);
     return 0;

@@ -234,12 +234,12 @@ static int64_t count_with_snapshots(struct disk_cluster *f, uint8_t snapshots)
         assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
         take_snapshot(&v, i);
     }
-    int64_t reads = counter_value("disk_reads_repeated");
+    int64_t reads = counter_value("disk_passages_read");
     assert_compare(force_scan(&v), <=, SMALL_LEAVES + 4 * snapshots);
-    assert_compare(counter_value("disk_reads_repeated") - reads, <,
+    assert_compare(counter_value("disk_passages_read") - reads, <,
                    2 * snapshots); /* Roots, and no tables. */
 
-    reads = counter_value("disk_reads_repeated");
+    reads = counter_value("disk_passages_read");
     open_volume(&v);
     write_leaf(&v, 0, 1, 0);
     assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
@@ -247,7 +247,7 @@ static int64_t count_with_snapshots(struct disk_cluster *f, uint8_t snapshots)
     delete_snapshot(&v, 1);
     v.disk = disk_close(v.disk);
     assert_int_equal(disk_revert(f->service, &v.id, &(struct disk_id){{2}}, f->soon, NULL), 0);
-    reads = counter_value("disk_reads_repeated") - reads;
+    reads = counter_value("disk_passages_read") - reads;
 
     maintain(&v);
     for (uint8_t i = 2; i <= snapshots; i++) {

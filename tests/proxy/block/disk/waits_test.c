@@ -105,11 +105,10 @@ static void reopen_with_snapshots(struct disk_cluster *f)
         write_block(disk, 0, i);
         assert_int_equal(disk_snapshot(f->service, &id, &(struct disk_id){{i}}, 1, f->soon, NULL), 0);
     }
-    int64_t reads =
-        counter_value("disk_reads_repeated"); /* The last index of each view is read in that way. */
+    int64_t reads = counter_value("disk_passages_read");
     disk_close(disk);
     disk = open_disk(f);
-    assert_compare(counter_value("disk_reads_repeated") - reads, <, SNAPSHOTS);
+    assert_compare(counter_value("disk_passages_read") - reads, <=, SNAPSHOTS);
     assert_int_equal(disk_checkpoint(disk, NULL), 0);
     disk_close(disk);
     for (uint8_t i = 1; i <= (uint8_t)SNAPSHOTS; i++) {
