@@ -17,7 +17,7 @@
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
 
-enum { DRIVES = 6, MACHINES = 3, HARD_DISK = 0, TEN_GBIT = 2, ERASURE_CODED = 1 };
+enum { DRIVES = 6, MACHINES = 3, HARD_DISK = 0, TEN_GBIT = 2, REPLICATED = 0, ERASURE_CODED = 1 };
 enum { DEPTH = 32, START_S = 5, QUIET_S = 25, STEP_S = 36000, SAMPLE_MS = 20, FILL_BYTES = 256 * 1024 };
 
 struct bench;
@@ -453,13 +453,14 @@ static void try_large_table(struct bench *b, uint32_t scale)
     open_full_volume(b, scale, MIB / BLOCK_BYTES, "Open, filled by 1 MiB writes");
 }
 
-/* 'percent' of what erasure-coded drives of that size hold. */
-static void fill_cluster(struct bench *b, uint32_t scale, uint32_t percent)
+/* To 'percent' of what the drives hold in that policy. */
+static void fill_cluster(struct bench *b, uint32_t scale, uint16_t policy, uint32_t percent)
 {
     uint64_t capacity = 64 * MIB * scale, journals = 64 * MIB;
+    uint64_t data_drives = policy == ERASURE_CODED ? 4 : 2;
 
-    b->shape.policy = ERASURE_CODED;
-    start_cluster(b, capacity + journals, 4 * capacity * percent / 100 / MIB * MIB);
+    b->shape.policy = policy;
+    start_cluster(b, capacity + journals, data_drives * capacity * percent / 100 / MIB * MIB);
     fill_volume(b, MIB, MIB);
     b->load = (struct load){.count = b->shape.size / FILL_BYTES, .bytes = FILL_BYTES, .depth = 4};
 }
@@ -484,17 +485,30 @@ WAITS static int overwrite_protected(struct bench *b)
 
 static void try_protected_volume(struct bench *b, uint32_t scale)
 {
-    fill_cluster(b, scale, 65);
+    fill_cluster(b, scale, ERASURE_CODED, 65);
     run_step(b, make_snapshot);
     measure(b, "Overwrite with a backup's base, 65% full", overwrite_protected);
 }
 
-static void try_machine_away(struct bench *b, uint32_t scale)
+static void stop_machine(struct bench *b)
 {
-    fill_cluster(b, scale, 75);
     cluster_kill(&b->cluster, MACHINES, false);
     cluster_kill(&b->cluster, 2 * MACHINES, false);
-    measure(b, "Overwrite with a machine away, 75% full", apply_load);
+}
+
+/* These two fills are the highest that docs/operations/sizing.md allows. */
+static void try_outage_erasure_coded(struct bench *b, uint32_t scale)
+{
+    fill_cluster(b, scale, ERASURE_CODED, 40);
+    stop_machine(b);
+    measure(b, "Overwrite with a machine away, `ec-4-2` 40% full", apply_load);
+}
+
+static void try_outage_replicated(struct bench *b, uint32_t scale)
+{
+    fill_cluster(b, scale, REPLICATED, 81);
+    stop_machine(b);
+    measure(b, "Overwrite with a machine away, `replicated-3` 81% full", apply_load);
 }
 
 static void try_random_reads(struct bench *b, uint32_t scale)
@@ -518,7 +532,8 @@ static const struct {
     {"small-table", try_small_table},
     {"large-table", try_large_table},
     {"protected", try_protected_volume},
-    {"away", try_machine_away},
+    {"away-ec", try_outage_erasure_coded},
+    {"away-replicated", try_outage_replicated},
     {"reads", try_random_reads},
 };
 enum { CASES = sizeof cases / sizeof cases[0] };

@@ -236,8 +236,7 @@ static int64_t count_with_snapshots(struct disk_cluster *f, uint8_t snapshots)
     }
     int64_t reads = counter_value("disk_passages_read");
     assert_compare(force_scan(&v), <=, SMALL_LEAVES + 4 * snapshots);
-    assert_compare(counter_value("disk_passages_read") - reads, <,
-                   2 * snapshots); /* Roots, and no tables. */
+    assert_compare(counter_value("disk_passages_read") - reads, <, 2 * snapshots); /* Roots, and no tables. */
 
     reads = counter_value("disk_passages_read");
     open_volume(&v);
