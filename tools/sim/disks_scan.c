@@ -55,12 +55,26 @@ WAITS static void compare_scans(struct run *run, struct disk *disk)
     scan_done(&full);
 }
 
+/* A block that only snapshots needed is still charged to one of them, or counts towards the next scan. */
+static void check_charges(struct sim *sim, const struct disk *disk)
+{
+    uint64_t blocks = retained_count_released(&disk->head, &disk->usage);
+
+    for (uint32_t i = 0; i < disk->head.snapshot_count; i++)
+        if (disk->head.retained[i] != RETAINED_RELEASED)
+            blocks += disk->head.retained[i];
+    if (disk->usage.releases == disk->head.releases && blocks < disk->usage.snapshot)
+        sim_fail(sim, "%llu blocks of deleted snapshots would never start a scan",
+                 (unsigned long long)(disk->usage.snapshot - blocks));
+}
+
 void disks_scan_compare(struct run *run, struct disk *disk)
 {
     struct task_visit visit;
 
     task_visit(&visit, disk->service->env);
     if (!disk->share && !disk->holds && credit_try(&disk->clean_lock, 1)) {
+        check_charges(&run->cluster.sim, disk);
         compare_scans(run, disk);
         credit_give(&disk->clean_lock, 1);
     }

@@ -6,9 +6,6 @@
 
 #include "base/mutant.h"
 
-/* In place of a charge. A scan that ran during the deletion must not charge the snapshot again. */
-#define RELEASED UINT64_MAX
-
 int retained_add(struct retained *retained, const struct retained_charge *charge)
 {
     for (uint32_t i = 0; i < retained->count; i++)
@@ -36,7 +33,7 @@ static int set_charges(void *ctx, bool exists, struct head *head, struct error *
         const struct retained_charge *charge = &retained->charge[i];
         int at = snapshot_at(head, &charge->snapshot);
 
-        if (at < 0 || (charge->whole && head->retained[at] == RELEASED))
+        if (at < 0 || (charge->whole && head->retained[at] == RETAINED_RELEASED))
             head->released += charge->blocks;
         else
             head->retained[at] = charge->blocks;
@@ -57,9 +54,9 @@ void retained_release(struct head *head, uint32_t index)
     assert(index < head->snapshot_count);
     if (!head->retained_known) /* The writer may be of release 0.4, which looks only at this count. */
         head->releases++;
-    if (head->retained[index] != RELEASED && !named_mutant("disk-release-uncounted"))
+    if (head->retained[index] != RETAINED_RELEASED && !named_mutant("disk-release-uncounted"))
         head->released += head->retained[index];
-    head->retained[index] = RELEASED;
+    head->retained[index] = RETAINED_RELEASED;
 }
 
 void retained_remove(struct head *head, uint32_t index)

@@ -7,6 +7,9 @@
 
 #include "proxy/block/disk/private.h"
 
+/* In place of a charge. A scan that ran during the deletion must not charge the snapshot again. */
+#define RETAINED_RELEASED UINT64_MAX
+
 struct retained_charge {
     struct disk_id snapshot;
     uint64_t blocks;
