@@ -44,12 +44,18 @@ struct scan_group {
     struct scan_segment segment[GROUP_SEGMENTS];
 };
 
+/* The lowest segment number of a node that has to be read. */
+struct scan_bound {
+    uint64_t any;
+    uint64_t own; /* In the disk's own map, a node must reach this number too. */
+};
+
 /* The nodes that can name a marked segment, by the number of the node's own segment. Zeros: all nodes. */
 struct scan_reach {
     uint64_t inner_from;
-    uint64_t leaves_from;
-    uint64_t own_leaves_from; /* In the disk's own map, a leaf must reach this number too. */
-    uint8_t *leaves;          /* A bit for each leaf that can name a marked run, whatever the last two say. */
+    struct scan_bound bases; /* For the bases of patches. */
+    struct scan_bound data;
+    uint8_t *leaves; /* A bit for each leaf that can name a marked run, whatever 'data' says. */
     uint32_t leaf_count;
 };
 

@@ -170,16 +170,22 @@ static struct seen_root *find_seen(struct marker *m, uint32_t root, uint64_t ref
     return m->seen[root];
 }
 
+static bool is_within(const struct marker *m, const struct scan_bound *bound, uint64_t ref)
+{
+    uint64_t segment = node_ref_segment(ref);
+
+    return segment >= bound->any && (m->view->inspected || segment >= bound->own);
+}
+
 static bool reaches_leaf(const struct marker *m, uint64_t leaf, uint64_t ref)
 {
     const struct scan_reach *reach = &m->scan->reach;
-    uint64_t segment = node_ref_segment(ref);
 
-    if (!place_stored(ref) || segment < reach->inner_from)
+    if (!place_stored(ref) || node_ref_segment(ref) < reach->inner_from)
         return false;
     if (leaf >= reach->leaf_count || bit_get(reach->leaves, (uint32_t)leaf))
         return true;
-    return segment >= reach->leaves_from && (m->view->inspected || segment >= reach->own_leaves_from);
+    return is_within(m, &reach->data, ref);
 }
 
 /* A patch needs its base. */
@@ -188,12 +194,13 @@ WAITS static int mark_base(struct marker *m, uint64_t ref, uint32_t sum, uint64_
 {
     struct node *node;
 
-    if (!node_ref_is_patch(ref) || node_ref_segment(ref) < m->scan->reach.inner_from ||
+    if (!node_ref_is_patch(ref) || !is_within(m, &m->scan->reach.bases, ref) ||
         named_mutant("disk-base-unmarked"))
         return 0;
     int rc = nodes_get(m->view, ref, sum, number, leaf, &node, err);
     if (rc)
         return rc;
+    counter_add(disk_nodes_scanned, leaf); /* An inner node was counted just before. */
     rc = mark_node(m, node->view.base_ref);
     nodes_put(m->view->service->nodes, node);
     return rc;

@@ -128,7 +128,7 @@ struct planned_blob {
     uint64_t segments; /* Bits. */
     uint32_t stored, needed;
     bool scattered; /* Any younger leaf of the disk's map may name its blocks. */
-    bool has_data;
+    bool has_nodes; /* Any younger patch may name them. */
 };
 
 static bool is_run(const struct scan_segment *s)
@@ -154,7 +154,7 @@ static struct planned_blob take_blob(const struct scan_group *g, uint64_t *io_le
         const struct scan_segment *s = &g->segment[__builtin_ctzll(left)];
 
         blob.needed += scan_estimate_needed(s);
-        blob.has_data = blob.has_data || s->leaf != SEGMENT_MAP;
+        blob.has_nodes = blob.has_nodes || s->leaf == SEGMENT_MAP;
         blob.scattered = blob.scattered || (s->leaf != SEGMENT_MAP && !is_run(s));
     }
     *io_left &= ~blob.segments;
@@ -170,9 +170,9 @@ static int64_t margin_of(const struct planned_blob *blob, int64_t ratio)
 static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
                           const struct planned_blob *blob, int64_t ratio)
 {
-    if (!blob->has_data || group_outdated(disk, bundle_key_group(&g->key)))
+    if (!(blob->segments & g->in_tree) || group_outdated(disk, bundle_key_group(&g->key)))
         return false;
-    if (blob->scattered)
+    if (blob->scattered || blob->has_nodes)
         return true;
     /* Only marking tells garbage from what snapshots need, and a run costs few leaves. */
     if (disk->head.snapshot_count &&
@@ -256,11 +256,13 @@ static void reach_segment(struct scan_reach *reach, const struct scan_group *g, 
             more = 0;
         for (uint32_t leaf = s->leaf; leaf <= s->leaf + more && leaf < reach->leaf_count; leaf++)
             bit_set(reach->leaves, leaf);
-    } else if (s->leaf != SEGMENT_MAP) {
-        lower(&reach->leaves_from, number);
-        if (g->in_tree >> slot & 1)
-            lower(&reach->own_leaves_from, number);
+        return;
     }
+    struct scan_bound *bound = s->leaf == SEGMENT_MAP ? &reach->bases : &reach->data;
+    lower(&bound->any, number);
+    lower(&reach->bases.any, number); /* A segment that the table lacks may hold nodes. */
+    if (g->in_tree >> slot & 1)
+        lower(&bound->own, number);
 }
 
 int scan_plan(struct scan *scan, struct error *err)
@@ -271,9 +273,9 @@ int scan_plan(struct scan *scan, struct error *err)
     assert(!reach->leaves);
     if (scan->kind == SCAN_EVERYTHING)
         return 0;
-    /* The table's counts say nothing about the leaves of later checkpoints. */
-    reach->own_leaves_from = disk->bases ? disk->base[disk->bases - 1].segment + 1 : 0;
-    reach->inner_from = reach->leaves_from = UINT64_MAX;
+    /* The table's counts say nothing about the nodes of later checkpoints. */
+    reach->data.own = reach->bases.own = disk->bases ? disk->base[disk->bases - 1].segment + 1 : 0;
+    reach->inner_from = reach->data.any = reach->bases.any = UINT64_MAX;
     reach->leaf_count = disk->map.roots * NODE_SPOTS;
     reach->leaves = calloc(disk->map.roots + 1, NODE_SPOTS / 8);
     if (!reach->leaves)

@@ -178,6 +178,29 @@ static void scan__reads_only_the_leaves_near_changes(void **state)
     disk_cluster_run(change_little);
 }
 
+static void patch_every_leaf(struct disk_cluster *f)
+{
+    struct volume v = fill(f, LARGE_LEAVES, false);
+    uint64_t ref;
+
+    for (uint32_t leaf = 0; leaf < LARGE_LEAVES; leaf++)
+        write_leaf(&v, leaf, RUN_BLOCKS, 1);
+    assert_int_equal(disk_pack(v.disk, false), 0);
+    f->service->o.limits.indexes = 0; /* Then even the smallest leaves are patched. */
+    assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+    f->service->o.limits.indexes = INDEXES_MAX;
+    assert_int_equal(map_ref(v.disk, 1, true, &ref, NULL), 0);
+    assert_true(node_ref_is_patch(ref));
+    assert_compare(force_scan(&v), <, SMALL_LEAVES / 4);
+    check_untouched(&v, 0);
+}
+
+static void scan__reads_no_patch_whose_base_stays_anyway(void **state)
+{
+    (void)state;
+    disk_cluster_run(patch_every_leaf);
+}
+
 static int drop_charges(void *ctx, bool exists, struct head *head, struct error *err)
 {
     (void)ctx;
@@ -302,6 +325,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(scan__reads_only_the_leaves_near_changes),
         cmocka_unit_test(scan__follows_the_deletion_that_frees_much),
         cmocka_unit_test(snapshots__cost_clients_and_checkpoints_no_reads),
+        cmocka_unit_test(scan__reads_no_patch_whose_base_stays_anyway),
         cmocka_unit_test(scan__holds_up_no_writer),
     };
 
