@@ -128,6 +128,22 @@ WAITS static int add_leaf(struct tally *t, struct disk *view, uint64_t leaf)
     return rc;
 }
 
+/* Holding the inner node spares a seek for each leaf when the map cache is tiny. */
+WAITS static int add_leaves(struct tally *t, struct disk *view, uint32_t root)
+{
+    struct node *inner = NULL;
+    int rc = 0;
+
+    if (place_stored(view->map.ref[root]))
+        rc = nodes_get(view, view->map.ref[root], view->map.sum[root], root, false, &inner, NULL);
+    for (uint64_t leaf = (uint64_t)root * NODE_SPOTS;
+         leaf / NODE_SPOTS == root && leaf < map_leaves(view->head.view.size) && rc == 0; leaf++)
+        if (!map_hole(&view->map, leaf * NODE_SPOTS))
+            rc = add_leaf(t, view, leaf);
+    nodes_put(view->service->nodes, inner);
+    return rc;
+}
+
 WAITS static int add_view(void *ctx, struct disk *view, int code)
 {
     struct tally *t = ctx;
@@ -139,9 +155,8 @@ WAITS static int add_view(void *ctx, struct disk *view, int code)
         add_bytes(t, view, view->index[i].segment, view->index[i].offset, view->index[i].size);
     for (uint32_t i = 0; i < view->map.roots && rc == 0; i++)
         rc = add_node(t, view, i, false);
-    for (uint64_t leaf = 0; leaf < map_leaves(view->head.view.size) && rc == 0; leaf++)
-        if (!map_hole(&view->map, leaf * NODE_SPOTS))
-            rc = add_leaf(t, view, leaf);
+    for (uint32_t root = 0; root < view->map.roots && rc == 0; root++)
+        rc = add_leaves(t, view, root);
     return rc;
 }
 
