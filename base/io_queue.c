@@ -15,6 +15,8 @@ enum {
     RECENT_ACCESSES =
         2000,         /* ... or for so many access times, since a hard disk's clients come more rarely. */
     ALONE_MS = 60000, /* Without another user for so long, large work needs no window. */
+    PRESENCE_TIMES =
+        8,            /* Beyond RECENT_MS, a user counts for at most so many times as long as it was here. */
     SEEK_MS = 2,      /* A drive with such an access time seeks. */
     SETTLE_MS = 100,  /* After large operations, until a drive counts as idle. */
     HOLD_TARGETS = 4, /* A piece waits for a small operation for at most so many tight targets. */
@@ -24,8 +26,10 @@ enum {
 
 /* Enough to tell whether anybody but a given user was here lately. */
 struct recent_users {
-    uint64_t last;
-    int64_t last_seen, other_seen; /* 0: never. */
+    uint64_t last_key;
+    struct presence {
+        int64_t began, seen; /* 0: never. */
+    } last, other;
 };
 
 /* The reads and writes of the interactive class, or of all the others. */
@@ -159,17 +163,20 @@ static bool share_a_disk(const struct io_queue *a, const struct io_queue *b)
 
 static void note_user(struct recent_users *users, uint64_t key, int64_t now)
 {
-    if (users->last != key)
-        users->other_seen = users->last_seen;
-    users->last = key;
-    users->last_seen = now;
+    if (users->last_key != key)
+        *users = (struct recent_users){.last_key = key, .last = users->other, .other = users->last};
+    if (users->last.seen == 0 || now - users->last.seen > ALONE_MS * NS_PER_MS)
+        users->last.began = now;
+    users->last.seen = now;
 }
 
-static bool has_other_user(const struct recent_users *users, uint64_t key, int64_t since)
+/* The few requests that prepare an upload must not slow it down for long. */
+static bool has_other_user(const struct recent_users *users, uint64_t key, int64_t since, int64_t now)
 {
-    int64_t seen = users->last == key ? users->other_seen : users->last_seen;
+    struct presence user = users->last_key == key ? users->other : users->last;
 
-    return seen != 0 && seen > since;
+    return user.seen != 0 && user.seen > since &&
+           now - user.seen < RECENT_MS * NS_PER_MS + PRESENCE_TIMES * (user.seen - user.began);
 }
 
 static int64_t recent_since(const struct io_queue *queue, int64_t now)
@@ -211,8 +218,8 @@ static enum io_window choose_window(const struct io_queue *queue, struct flow fl
 {
     if (flow.flow_class == FLOW_INTERACTIVE)
         return IO_WINDOW_SMALL;
-    return has_other_user(&queue->clients, owner_key(flow), recent_since(queue, now)) ? IO_WINDOW_TIGHT
-                                                                                      : IO_WINDOW_LOOSE;
+    return has_other_user(&queue->clients, owner_key(flow), recent_since(queue, now), now) ? IO_WINDOW_TIGHT
+                                                                                           : IO_WINDOW_LOOSE;
 }
 
 bool io_queue_must_share(struct io_queue *queue)
@@ -224,7 +231,7 @@ bool io_queue_must_share(struct io_queue *queue)
     int64_t now = env_now(queue->env);
     note_user(&queue->writers, share_key(flow), now);
     return choose_window(queue, flow, now) == IO_WINDOW_TIGHT ||
-           has_other_user(&queue->writers, share_key(flow), recent_since(queue, now));
+           has_other_user(&queue->writers, share_key(flow), recent_since(queue, now), now);
 }
 
 uint64_t io_commit_share(struct io_queue *queue, struct flow flow)
@@ -233,7 +240,7 @@ uint64_t io_commit_share(struct io_queue *queue, struct flow flow)
         return UINT64_MAX;
     int64_t now = env_now(queue->env);
     note_user(&queue->committers, flow.project, now);
-    if (!has_other_user(&queue->committers, flow.project, recent_since(queue, now)))
+    if (!has_other_user(&queue->committers, flow.project, recent_since(queue, now), now))
         return UINT64_MAX;
     return io_cost(&queue->windows, IO_PIECE_BYTES);
 }
@@ -256,7 +263,7 @@ static bool has_room_for_small(const struct io_queue *queue, const struct io_tic
     if (queue->small.count + (queue->large.count ? queue->large.count : 1) >= IO_DATA_MAX)
         return false;
     /* A lone user has nobody to be fair to, and a hard disk seeks less with a long queue. */
-    return !has_other_user(&queue->sharers, share_key(ticket->flow), recent_since(queue, now)) ||
+    return !has_other_user(&queue->sharers, share_key(ticket->flow), recent_since(queue, now), now) ||
            queue->small.cost + ticket->item.cost <= queue->windows.size[IO_WINDOW_SMALL];
 }
 
@@ -267,8 +274,8 @@ static bool has_room_for_large(const struct io_queue *queue, const struct io_tic
     if (queue->large.count >= LARGE_MAX || queue->large.count + queue->small.count >= IO_DATA_MAX)
         return false;
     int64_t since = now - ALONE_MS * NS_PER_MS;
-    if (!has_other_user(&queue->clients, owner_key(ticket->flow), since) &&
-        !has_other_user(&queue->large_sharers, share_key(ticket->flow), since))
+    if (!has_other_user(&queue->clients, owner_key(ticket->flow), since, now) &&
+        !has_other_user(&queue->large_sharers, share_key(ticket->flow), since, now))
         return true;
     return queue->large.cost + ticket->item.cost <=
            queue->windows.size[choose_window(queue, ticket->flow, now)];

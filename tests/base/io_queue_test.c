@@ -224,6 +224,31 @@ static void commits_beside_uploads(void **state)
     stop_loads();
 }
 
+WAITS static void request_once(void *arg)
+{
+    struct load *load = arg;
+
+    task_set_flow(load->flow);
+    load->done += request(load) == 0;
+}
+
+static void a_brief_client_is_soon_forgotten(void **state)
+{
+    struct load small = {.flow.project = 1, .kind = IO_COMMIT, .bytes = BLOCK};
+    struct load bulk = {.flow = {.project = 2, .flow_class = FLOW_BULK}, .kind = IO_WRITE, .bytes = MIB};
+
+    (void)state;
+    assert_int_equal(env_spawn(&world.env, "brief", request_once, &small), 0);
+    start_load(&bulk, 40);
+    run_for(3);
+    assert_int_equal(io_queue_waiting(world.file.queue), 0);
+    assert_int_equal(env_spawn(&world.env, "again", request_once, &small), 0);
+    run_for(10);
+    assert_int_equal(small.done, 2);
+    assert_compare(io_queue_waiting(world.file.queue), >, 30);
+    stop_loads();
+}
+
 /* The percentage of the operations that go to 'few' streams, beside 200 of another flow. */
 static uint32_t share_beside(struct flow few, struct flow many, int streams)
 {
@@ -376,7 +401,7 @@ int main(void)
         ON(caching_ssd, commits_beside_uploads),    ON(network_drive, commits_beside_uploads),
         ON(hard_disk, shares_of_a_drive),           ON(caching_ssd, pieces_move_the_same_bytes),
         ON(nvme, projects_share_a_budget),          ON(nvme, turns_are_short_among_projects),
-        ON(nvme, the_loop_turns_to_small_requests),
+        ON(nvme, the_loop_turns_to_small_requests), ON(hard_disk, a_brief_client_is_soon_forgotten),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
