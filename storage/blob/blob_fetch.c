@@ -122,8 +122,10 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
 
     if (!device)
         return -E_UNAVAILABLE;
-    if (f->blob.erasure && !blob_far(client, device) && pace_slow(client->paces, device->id))
-        return -E_UNAVAILABLE;   /* It would be late. */
+    if (f->blob.erasure && !blob_far(client, device) && pace_slow(client->paces, device->id)) {
+        pace_look(client->paces, device->id, &(struct pace_view) { 0 });   /* Lets the verdict end. */
+        return -E_UNAVAILABLE;
+    }
     if (f->size == 0 || f->size > spot.room)
         return -EINVAL;
     message = rpc_message_new();

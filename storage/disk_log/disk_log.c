@@ -436,6 +436,7 @@ static void gather(struct disk_log *log, struct commit *c)
            (c->count == 0 || c->bytes + append_bytes(log->op_first) <= max)) {
         struct dlog_op *op = queue_take(log);
 
+        dlog_charge_share(&c->shares, op);
         op->code = append_bytes(op) > max ? -E_LIMIT : judge(log, op);
         c->ops[c->count++] = op;
         if (op->write)

@@ -35,6 +35,8 @@ static void settle_debts(struct disk_log *log, struct dlog_shares *shares)
 uint32_t dlog_defer_excess(struct disk_log *log, struct dlog_shares *shares)
 {
     struct dlog_op *deferred = NULL, *last = NULL, **at = &log->op_first;
+    uint64_t bytes[DLOG_SHARE_SLOTS] = {0};
+    bool has_small[DLOG_SHARE_SLOTS] = {0};
     uint32_t kept = 0;
 
     settle_debts(log, shares);
@@ -42,13 +44,16 @@ uint32_t dlog_defer_excess(struct disk_log *log, struct dlog_shares *shares)
     memset(shares->bytes, 0, sizeof shares->bytes);
     memset(shares->deferred, 0, sizeof shares->deferred);
     for (struct dlog_op *op; (op = *at) != NULL;) {
-        uint64_t *used = &shares->bytes[slot_of(op)];
+        uint64_t *used = &bytes[slot_of(op)];
         uint64_t share =
             op->kind == DLOG_OP_APPEND ? io_commit_share(log->device->queue, op->flow) : UINT64_MAX;
 
         if (share < shares->share)
             shares->share = share;
-        if (*used + shares->debt[slot_of(op)] < share) {
+        /* A project's database must not wait for the debt of the project's other disks. */
+        bool first_small = op->bytes < BUSY_BYTES && !has_small[slot_of(op)];
+        if (first_small || *used + shares->debt[slot_of(op)] < share) {
+            has_small[slot_of(op)] |= first_small;
             *used += op->bytes;
             kept++;
             at = &op->next;
@@ -69,10 +74,15 @@ uint32_t dlog_defer_excess(struct disk_log *log, struct dlog_shares *shares)
     return kept;
 }
 
+void dlog_charge_share(struct dlog_shares *shares, const struct dlog_op *op)
+{
+    shares->bytes[slot_of(op)] += op->bytes;
+}
+
 static bool has_only_excess(const struct disk_log *log, const struct dlog_shares *shares)
 {
     for (const struct dlog_op *op = log->op_first; op; op = op->next)
-        if (op->kind != DLOG_OP_APPEND || !shares->deferred[slot_of(op)])
+        if (op->kind != DLOG_OP_APPEND || op->bytes < BUSY_BYTES || !shares->deferred[slot_of(op)])
             return false;
     return !log->closing && !log->failed;
 }

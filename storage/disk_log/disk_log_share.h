@@ -20,6 +20,8 @@ struct dlog_shares {
 /* Moves the batches of projects that have filled their share of the next commit to the end of the queue. For a disk,
  * that is like a delay in the network. Returns how many operations stand before them. */
 uint32_t dlog_defer_excess(struct disk_log *log, struct dlog_shares *shares);
+/* For each operation that the commit then takes. */
+void dlog_charge_share(struct dlog_shares *shares, const struct dlog_op *op);
 /* Between commits. A disk sends its next batch only when the last one is answered, so a busy project with one disk
  * would miss most commits. This waits briefly for that batch, while only the excess of other projects is queued. */
 WAITS void dlog_anticipate_batch(struct disk_log *log, struct dlog_shares *shares);
