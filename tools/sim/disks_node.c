@@ -44,6 +44,14 @@ WAITS static bool answers(const struct watch *w)
     return up;
 }
 
+/* Patches come a release after bundles, and each node learns of that release at another time. */
+static bool has_seen_second_upgrade(const struct life *life)
+{
+    const struct cluster *cluster = life->node->cluster;
+
+    return cluster->sim.now >= cluster->upgraded_at + cluster->upgraded_at * life->node->id / 2;
+}
+
 WAITS static void watch_task(void *arg)
 {
     struct watch w = *(struct watch *)arg;
@@ -51,10 +59,10 @@ WAITS static void watch_task(void *arg)
     free(arg);
     do {
         w.life->away[w.node] = !answers(&w);
-        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at) {
+        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at)
             disk_service_allow_bundles(w.life->disks);
+        if (w.life->disks && has_seen_second_upgrade(w.life))
             disk_service_allow_patches(w.life->disks);
-        }
     } while (task_sleep(ASK_MS * NS_PER_MS) == 0);
 }
 
@@ -84,7 +92,7 @@ WAITS void disks_start(struct life *life)
     options = (struct disk_service_options) {
         .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
         .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
-        .loops = loops, .await_upgrade = cluster->sim.now < cluster->upgraded_at,
+        .loops = loops, .await_upgrade = !has_seen_second_upgrade(life),
         .cache_bytes = cluster->options.timed ? 1024 * 1024 : 0,   /* Timed reads must reach the drives. */
     };
     for (uint32_t i = 1; i < life->loops; i++)

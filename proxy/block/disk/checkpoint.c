@@ -24,7 +24,8 @@ enum { SLICE_NS = 300 * 1000, AGAIN_MS = 1000, PREFETCH_LEAVES = 32 };
 enum {
     CLOSE_LEAVES_MAX = 128,   /* Each may cost a seek. It shrinks with the limit on indexes, so that simulations meet it. */
     ROOT_LEAVES = 8,          /* Roots are merged one after another, so each further one costs the time of so many leaves. */
-    OVERDUE_TIMES = 3,
+    OVERDUE_TIMES = 3, OVERDUE_LEAVES_MAX = 1024,
+    LISTED_INDEXES_MAX = 4096,   /* An index lists the earlier ones, and has room for little more. */
     WHOLE_BYTES_PER_CHANGE = 512   /* A patch costs readers a second read, so a node that is no dearer than this is written whole. */
 };
 
@@ -212,7 +213,9 @@ bool checkpoint_may_delay_close(const struct disk *disk, uint32_t leaves)
 
     if (roots > 1 && leaves > 1)
         leaves += ((roots < leaves ? roots : leaves) - 1) * ROOT_LEAVES;
-    return leaves <= CLOSE_LEAVES_MAX * disk->service->o.limits.indexes / INDEXES_MAX || disk->indexes >= OVERDUE_TIMES * INDEXES_MAX ||
+    if (disk->indexes >= OVERDUE_TIMES * INDEXES_MAX && leaves <= OVERDUE_LEAVES_MAX)
+        return true;
+    return leaves <= CLOSE_LEAVES_MAX * disk->service->o.limits.indexes / INDEXES_MAX || disk->indexes >= LISTED_INDEXES_MAX ||
            disk->map.now.bytes + disk->map.frozen.bytes >= OVERDUE_TIMES * DELTA_BYTES;
 }
 

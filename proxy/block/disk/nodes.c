@@ -247,7 +247,9 @@ WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t numb
 
     if (rc)
         return rc;
-    if (n->view.base_ref && !n->base)
+    if ((n->view.base_ref != PLACE_HOLE) != node_ref_is_patch(ref))   /* The cleaner goes by the reference. */
+        rc = error_set(err, -E_CORRUPT, "a node of the disk's map is not of the kind that its reference says");
+    else if (n->view.base_ref && !n->base)
         rc = attach_base(disk, n, number, leaf, err);
     if (rc)
         nodes_put(disk->service->nodes, n);

@@ -136,6 +136,9 @@ static void close_after_scattered_writes(struct disk_cluster *f)
     for (uint64_t leaf = 0; leaf < FETCHES; leaf++)
         write_block(disk, leaf, 1);
     assert_true(checkpoint_may_delay_close(disk, disk->map.now.count));
+    disk->indexes += 4 * INDEXES_MAX; /* As after many writes beside the checkpoint of a large discard. */
+    assert_false(checkpoint_may_delay_close(disk, LARGE_BYTES / LEAF_BYTES));
+    disk->indexes -= 4 * INDEXES_MAX;
     disk_close(disk);
 }
 
