@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "proxy/block/disk/pinned.h"
 #include "proxy/block/disk/private.h"
-#include "proxy/block/disk/usage.h"
 #include "tools/sim/cluster.h"
 #include "tools/sim/meter.h"
 
@@ -465,29 +465,20 @@ static void fill_cluster(struct bench *b, uint32_t scale, uint16_t policy, uint3
     b->load = (struct load){.count = b->shape.size / FILL_BYTES, .bytes = FILL_BYTES, .depth = 4};
 }
 
-/* Gives the base up when the drives are short of room, as the work on backups does. */
-WAITS static int overwrite_protected(struct bench *b)
+/* As a finished backup does with its base. */
+WAITS static int drop_snapshot_data(struct bench *b)
 {
-    enum { PARTS = 50 };
-    bool has_base = true;
-    int rc = 0;
+    struct disk_id id = name_snapshot(b->snapshots);
 
-    b->load.count /= PARTS;
-    for (uint32_t i = 0; i < PARTS && rc == 0; i++) {
-        rc = apply_load(b);
-        if (rc || !has_base || disk_measure_shortage(life_of(b)->disks, b->shape.policy).bytes == 0)
-            continue;
-        has_base = false;
-        rc = delete_first_snapshot(b);
-    }
-    return rc;
+    return disk_snapshot_drop_data(life_of(b)->disks, &volume, &id, deadline_of(b), NULL);
 }
 
 static void try_protected_volume(struct bench *b, uint32_t scale)
 {
     fill_cluster(b, scale, ERASURE_CODED, 65);
     run_step(b, make_snapshot);
-    measure(b, "Overwrite with a backup's base, 65% full", overwrite_protected);
+    run_step(b, drop_snapshot_data);
+    measure(b, "Overwrite with a backup's base, 65% full", apply_load);
 }
 
 static void stop_machine(struct bench *b)
