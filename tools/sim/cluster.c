@@ -77,7 +77,8 @@ static void add_policy(struct cluster *cluster, const char *name)
         policy_fragments(policy) > cluster->options.nodes)
         abort();
     policy->is_default = cluster->policies == 0;
-    cluster->policy_ring[cluster->policies] = make_ring(cluster, policy_fragments(policy), 3, 77 + cluster->policies,
+    uint8_t part_power = cluster->options.hosts && cluster->options.aged ? 7 : 3;   /* Such drives must fill evenly. */
+    cluster->policy_ring[cluster->policies] = make_ring(cluster, policy_fragments(policy), part_power, 77 + cluster->policies,
                                                          &cluster->motion[cluster->policies].builder);
     cluster->policies++;
 }

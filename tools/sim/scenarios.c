@@ -4,6 +4,7 @@
 #include "tools/sim/control_workload.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/disks_audit.h"
+#include "tools/sim/disks_outage.h"
 #include "tools/sim/disks_removal.h"
 #include "tools/sim/disks_wear.h"
 #include "tools/sim/disks_year.h"
@@ -522,6 +523,13 @@ const struct scenario scenarios[] = {
         .faults = FAULT_KILL | FAULT_POWER, .script = disks_year_faults,
         .keys = 1, .clients = 1, .steps = 365, .step = disks_year_step, .prepare = disks_year_prepare,
         .verify = disks_year_verify, .orphans = disks_year_excess, .free_workload = disks_year_free,
+    },
+    {
+        .name = "disks-outage", .summary = "a volume on well-filled drives takes every write while a machine is away, and after its return",
+        .options = { .nodes = 9, .row_replicas = 5, .objects = true, .disks = true, .hosts = true, .to_scale = true, .aged = true,
+                     .disk_bytes = 48 * 1024 * 1024, .journal_segment_bytes = 256 * 1024, .journal_segments = 3,
+                     .volume_bytes = 8 * 1024 * 1024, .gc_ms = 2000, .purge_ms = 20000 },
+        .faults = FAULT_POWER, .script = disks_outage_script, .steps = 1,
     },
     {
         .name = "nodes-crash", .summary = "whole nodes with health, rebuild, ok-to-stop and the public address; kills, power cuts",
