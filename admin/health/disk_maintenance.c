@@ -13,6 +13,7 @@
 #include "admin/disk_owners.h"
 #include "admin/node_ask.h"
 #include "admin/control_backup/reconcile.h"
+#include "admin/policies/map_policy.h"
 #include "admin/services.h"
 #include "cluster/upgraded.h"
 #include "proxy/block/disk/usage.h"
@@ -137,6 +138,9 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
 
     /* A pass that met an outage was slow for another reason than its size. */
     int64_t looked_ms = pass.totals.known ? (env_now(cloud->env) - began - pass.working_ns) / NS_PER_MS : 0;
+    for (uint32_t i = 0; i < cloud->plan->policy_count && pass.totals.known && !cloud->stopping; i++)
+        if (pass.by_policy[i].writable_bytes)
+            map_policy_provide(cloud, (uint16_t)i);
     int64_t rest_ms =
         pass.urgent ? URGENT_PASS_MS + looked_ms * URGENT_REST_TIMES : PASS_MS + looked_ms * REST_TIMES;
     return (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX) * NS_PER_MS;

@@ -57,6 +57,10 @@ def run(report, rack):
     with report.test('journals__of_an_open_volume_go_to_ssds'):
         until_seen('the journals move', lambda: journals(rack, write_block()), lambda seen: seen == SSDS, 30)
 
+    with report.test('maps__get_a_policy_on_the_ssds_and_move_there', essential=True):
+        settle(a, {'object-ec-1-2': SSDS})
+        until('the map moves', lambda: a.counter('disk_map_segments_apart') > 0, 90)
+
     with report.test('bind__moves_policies_while_they_are_written', essential=True):
         check('only 3 of 6 replicas' in b.command('cluster', 'bind', 'ec-4-2', 'ssd', status=1).stderr)
         b.command('cluster', 'bind', 'ec-4-2', 'hdd')
@@ -64,7 +68,8 @@ def run(report, rack):
         sums |= fill(b, 'moving', 16)
         settle(a, {'object-ec-4-2': HARD_DISKS, 'object-replicated-3': SSDS})
         check('object-ec-4-2: bound to hdd, 100% there' in (text := a.command('cluster', 'status').stdout), text)
-        check([p['capacity']['raw_bytes'] >> 20 for p in a.status()['policies']] == [3 * DRIVE_MIB, 6 * DRIVE_MIB])
+        sizes = [p['capacity']['raw_bytes'] >> 20 for p in a.status()['policies']]
+        check(sizes == [3 * DRIVE_MIB, 6 * DRIVE_MIB, 3 * DRIVE_MIB], sizes)
 
     with report.test('failed_ssd__is_rebuilt_on_the_hard_disks_of_its_machine', essential=True):
         a.command('cluster', 'auto-rebuild', '--after', '3s')

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/blob.pb-c.h"
+#include "proxy/block/disk/map_class.h"
 #include "proxy/block/disk/usage.h"
 
 enum { ASK_MS = 1000, ANSWER_MS = 2000 };
@@ -52,6 +53,14 @@ static bool has_seen_second_upgrade(const struct life *life)
     return cluster->sim.now >= cluster->upgraded_at + cluster->upgraded_at * life->node->id / 2;
 }
 
+/* With some seeds, maps have a policy of their own, which comes and goes at first. */
+static bool maps_are_apart(const struct cluster *cluster)
+{
+    int64_t s = cluster->sim.now / NS_PER_S;
+
+    return cluster->seed % 4 == 2 && !cluster->options.to_scale && !cluster->options.timed && (s > 30 || s % 7 < 4);
+}
+
 WAITS static void watch_task(void *arg)
 {
     struct watch w = *(struct watch *)arg;
@@ -63,6 +72,8 @@ WAITS static void watch_task(void *arg)
             disk_service_allow_bundles(w.life->disks);
         if (w.life->disks && has_seen_second_upgrade(w.life))
             disk_service_allow_patches(w.life->disks);
+        if (w.life->disks)
+            disk_maps_ignore_classes(w.life->disks, maps_are_apart(w.life->node->cluster));
     } while (task_sleep(ASK_MS * NS_PER_MS) == 0);
 }
 

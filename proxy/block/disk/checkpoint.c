@@ -124,7 +124,7 @@ static uint32_t make_patch(struct merge *m, const struct edit *e, uint32_t whole
 {
     if (!m->disk->map.patched && !m->disk->service->first->patches_allowed)
         return 0;
-    if (e->whole || e->base.ref == PLACE_HOLE || group_outdated(m->disk, node_ref_segment(e->base.ref) / GROUP_SEGMENTS))
+    if (e->whole || e->base.ref == PLACE_HOLE || map_group_outdated(m->disk, node_ref_segment(e->base.ref) / GROUP_SEGMENTS))
         return 0;
     /* The price shrinks with the limit on indexes, so that the small nodes of simulations are patched too. */
     if (whole_size <= (uint64_t)(e->changes + 1) * WHOLE_BYTES_PER_CHANGE * m->disk->service->o.limits.indexes / INDEXES_MAX)
@@ -277,7 +277,7 @@ static uint32_t pages_unwanted(const struct disk *disk)
     for (uint32_t n = disk->bases ? disk->bases - 1 : 0; n > 0; n--) {
         uint64_t group = disk->base[n - 1].segment / GROUP_SEGMENTS;
 
-        if (group < disk->head.own_group || group_outdated(disk, group))
+        if (group < disk->head.own_group || map_group_outdated(disk, group))
             return n;
     }
     return 0;
@@ -473,14 +473,14 @@ WAITS static int checkpoint(struct disk *disk, struct merge *m, struct error *er
     memcpy(m->ref, disk->map.ref, m->roots * sizeof *m->ref);
     memcpy(m->sum, disk->map.sum, m->roots * sizeof *m->sum);
     table_count_anew(&disk->table);
-    uint64_t first_segment = disk->next_segment;
+    map_class_choose(disk);
     rc = merge_all(m, err);
     if (rc == 0)
         rc = write_table(m, &blocks, err);
     if (rc == 0)
         rc = write_roots(m, blocks, &n.checkpoint, err);
     if (rc)
-        return give_up_segments(disk, first_segment, rc);
+        return m->scribe.first ? give_up_segments(disk, m->scribe.first, rc) : rc;
     n.stored_blocks = table_data_blocks(&disk->table, disk->head.own_group);
     if (rc == 0 && mutant(MUTANT_DISK_FREE_EARLY)) {
         switch_over(m, &n.checkpoint);

@@ -441,6 +441,7 @@ int64_t clean_tick(struct disk *disk)
         c->period_ends = now + disk->service->o.limits.settle_ms * NS_PER_MS;
         c->period_blocks = 0;
         pressure_tick(disk);
+        map_class_tick(disk);
         look_for_releases(disk);
     } else if (tight && now >= c->looked_at + LOOK_MS * NS_PER_MS) {
         look_for_releases(disk);

@@ -153,10 +153,19 @@ static void make_ids(struct disk *disk, uint8_t id[BLOB_ID_BYTES])
     env_random(disk->service->env, id + 12, 4);
 }
 
-static int group_begin(struct disk *disk)
+/* The segments from 'next' on will never be written, so they must not keep their group in the table, or its row. */
+static void group_end(struct disk *disk, uint64_t next)
+{
+    struct group *group = next % GROUP_SEGMENTS ? table_group(&disk->table, next / GROUP_SEGMENTS) : NULL;
+
+    if (group)
+        group->gone |= UINT64_MAX << next % GROUP_SEGMENTS;
+}
+
+static int group_begin(struct disk *disk, uint16_t index, uint64_t *io_next)
 {
     const struct blob_directory *d = &disk->service->o.directory;
-    const struct policy         *policy = policy_current(d->policy(d->ctx, disk->head.policy));
+    const struct policy         *policy = policy_current(d->policy(d->ctx, index));
     struct naming               *n;
     int                          rc;
 
@@ -182,7 +191,8 @@ static int group_begin(struct disk *disk)
     record_put_group(&disk->notes, &n->about);
     n->next = disk->namings;
     disk->namings = n;
-    disk->next_segment = disk->next_group++ * GROUP_SEGMENTS;
+    group_end(disk, *io_next);
+    *io_next = disk->next_group++ * GROUP_SEGMENTS;
     counter_inc(disk_groups);
     return 0;
 }
@@ -190,11 +200,28 @@ static int group_begin(struct disk *disk)
 int segment_begin(struct disk *disk, uint64_t *ret_number)
 {
     bool full = disk->next_segment % GROUP_SEGMENTS == 0;
-    int  rc = full || group_outdated(disk, disk->next_segment / GROUP_SEGMENTS) ? group_begin(disk) : 0;
+    int  rc = full || group_outdated(disk, disk->next_segment / GROUP_SEGMENTS) ? group_begin(disk, disk->head.policy, &disk->next_segment) : 0;
 
     if (rc == 0)
         *ret_number = disk->next_segment++;
     return rc;
+}
+
+/* The cleaner relies on it that no node names a segment with a higher number than its own. So only the newest group will do. */
+int segment_begin_map(struct disk *disk, uint64_t *ret_number)
+{
+    struct map_class *c = &disk->map_class;
+    uint64_t         *next = c->in_use ? &c->next_segment : &disk->next_segment, group = *next / GROUP_SEGMENTS;
+    bool              fits = *next % GROUP_SEGMENTS && group + 1 == disk->next_group &&
+                             !(c->in_use ? map_group_outdated(disk, group) : group_outdated(disk, group));
+    int               rc = fits ? 0 : group_begin(disk, c->in_use ? c->policy : disk->head.policy, next);
+
+    if (rc)
+        return rc;
+    if (!c->in_use || c->clean_policy != c->policy + 1u)
+        c->clean_policy = 0;
+    *ret_number = (*next)++;
+    return 0;
 }
 
 WAITS int segment_named(struct disk *disk, uint64_t number)

@@ -262,15 +262,20 @@ WAITS static int touch_if_unwanted(struct disk *disk, uint64_t number, bool leaf
     return rc;
 }
 
+WAITS int leaf_touch_if_unwanted(struct disk *disk, uint64_t leaf, segment_test unwanted, struct error *err)
+{
+    int rc = touch_if_unwanted(disk, leaf, true, unwanted, err);
+
+    return rc || leaf % NODE_SPOTS ? rc : touch_if_unwanted(disk, leaf / NODE_SPOTS, false, unwanted, err);
+}
+
 WAITS static int find_unwanted(struct disk *disk, uint64_t leaf, struct moves *m, struct error *err)
 {
     segment_test unwanted = m->unwanted;
     uint64_t places[WINDOW_BLOCKS];
     uint32_t sums[WINDOW_BLOCKS];
-    int      rc = touch_if_unwanted(disk, leaf, true, unwanted, err);
+    int      rc = leaf_touch_if_unwanted(disk, leaf, unwanted, err);
 
-    if (rc == 0 && leaf % NODE_SPOTS == 0)
-        rc = touch_if_unwanted(disk, leaf / NODE_SPOTS, false, unwanted, err);
     for (uint32_t at = 0; at < NODE_SPOTS && rc == 0; at += WINDOW_BLOCKS) {
         rc = map_look(disk, leaf * NODE_SPOTS + at, WINDOW_BLOCKS, places, sums, err);
         for (uint32_t i = 0; i < WINDOW_BLOCKS && rc == 0; i++)

@@ -232,6 +232,17 @@ struct space {
     int64_t  full_since, full_seen_at;
 };
 
+/* See map_class.c. */
+struct map_class {
+    bool     has_policy, in_use;                  /* The map belongs in 'policy'; new segments go there. */
+    uint16_t policy;
+    uint32_t clean_policy;                        /* One more than the policy that is known to have all nodes; 0: none. */
+    uint64_t next_segment;                        /* In the map's own group; 0: it has none. */
+    int64_t  not_before, look_at;                 /* For new segments; for the next pass. */
+    bool     moving;
+    uint32_t touched;                             /* Leaves, by that pass since its last checkpoint. */
+};
+
 /* Of the drives of one storage policy, in bytes of a disk. */
 struct room {
     uint64_t writable;                            /* Until writes fail. */
@@ -315,6 +326,7 @@ struct disk {
     struct credit        clean_lock;              /* Scanning and reclaiming exclude the release of segments. */
     struct head_usage    usage;                   /* Each change of the head stores it. */
     struct space         space;
+    struct map_class     map_class;
     uint64_t             written_seq;             /* Likewise. */
     struct disk         *newer;                   /* A handle, or NULL; see follow.c. */
     uint64_t             moving_segment;          /* The last one that blocks were moved into, while batches may come to name it. */
@@ -403,6 +415,7 @@ struct disk_service {
     _Atomic uint64_t            lent_bytes;       /* Of the cache's share, to gathers. */
     atomic_bool                 tables_over;      /* They do not fit. */
     atomic_bool                 has_successor;
+    atomic_bool                 maps_ignore_classes;
     atomic_bool                 bundles_allowed;  /* Every node reads them. */
     atomic_bool                 patches_allowed;  /* Likewise: no node is older than 0.5. */
     _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
@@ -481,6 +494,7 @@ WAITS int own_head_refresh(struct disk *disk, struct error *err);   /* Changes n
 
 /* --- group.c: segments' blobs are named before there are any. --- */
 int       segment_begin(struct disk *disk, uint64_t *ret_number);     /* -ENOMEM, -E_OVERLOAD. */
+int       segment_begin_map(struct disk *disk, uint64_t *ret_number); /* Likewise. Its number is above all others so far. */
 WAITS int segment_named(struct disk *disk, uint64_t number);          /* Returns when a row names its blob. */
 struct slice group_row(const struct group_about *group, uint8_t out[GROUP_ROW_BYTES]);
 /* Names those segments (bits). What is not 'known' (may be NULL) is named with each k that it may come to have. */
@@ -574,6 +588,8 @@ WAITS int moves_from_leaves(struct disk *disk, leaf_search find, uint64_t *io_le
 /* The same for the blocks in segments that 'unwanted' picks. */
 typedef bool (*segment_test)(const struct disk *disk, uint64_t segment);
 WAITS int moves_rewrite(struct disk *disk, segment_test unwanted, uint64_t *io_leaf, uint64_t leaves, struct error *err);
+/* Has the next checkpoint rewrite the leaf, and with the first leaf its inner node, if they are in such segments. */
+WAITS int leaf_touch_if_unwanted(struct disk *disk, uint64_t leaf, segment_test unwanted, struct error *err);
 static inline uint64_t map_leaves(uint64_t size) { return (size + NODE_SPOTS * BLOCK_BYTES - 1) / (NODE_SPOTS * BLOCK_BYTES); }
 
 /* --- migrate.c --- */
@@ -581,6 +597,12 @@ static inline uint64_t map_leaves(uint64_t size) { return (size + NODE_SPOTS * B
 struct ask;
 bool      group_outdated(const struct disk *disk, uint64_t number);   /* It is not stored as the head asks. */
 WAITS int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct error *err);
+
+/* --- map_class.c --- */
+void      map_class_choose(struct disk *disk);    /* Where the map's next segments go. */
+void      map_class_note_failure(struct disk *disk);
+bool      map_group_outdated(const struct disk *disk, uint64_t number);   /* group_outdated(), for the parts of a map. */
+void      map_class_tick(struct disk *disk);      /* Every few seconds. */
 
 /* --- encrypted.c --- */
 struct ciphered {
@@ -609,6 +631,7 @@ WAITS void pack_task(void *disk);
 struct scribe {
     struct disk         *disk;
     struct segment_about about;                   /* Of the one being filled; number 0: none. */
+    uint64_t             first;                   /* Of all that it has begun; 0: none. */
     uint32_t             used, room;              /* Bytes. */
     struct buf          *chunk[DRAFT_CHUNKS];
 };

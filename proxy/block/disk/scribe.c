@@ -1,6 +1,9 @@
 /* proxy/block/disk/scribe.c - segments for what a disk's map is made of, filled piece by piece. */
 #include "proxy/block/disk/private.h"
+#include "base/counter.h"
 #include "base/hash.h"
+
+COUNTER(disk_map_segments_apart, "Segments of disk maps stored in a policy on the metadata's drive class, apart from their data.");
 
 void scribe_done(struct scribe *w)
 {
@@ -11,10 +14,12 @@ void scribe_done(struct scribe *w)
 
 static int begin(struct scribe *w)
 {
-    int rc = segment_begin(w->disk, &w->about.number);
+    int rc = segment_begin_map(w->disk, &w->about.number);
 
     if (rc)
         return rc;
+    if (!w->first)
+        w->first = w->about.number;
     w->room = pressure_scribe_bytes(w->disk->service);
     w->about.blocks = SEGMENT_BLOCKS;   /* Until it is known. */
     w->about.k = segment_k(w->disk, w->about.number);
@@ -50,6 +55,12 @@ WAITS int scribe_store(struct scribe *w, struct error *err)
     rc = segment_store_chunks(w->disk, &w->about, w->chunk, err);
     if (rc == 0)
         table_change(&w->disk->table, w->about.number)->blocks = w->about.blocks;
+    bool apart = segment_policy(w->disk, w->about.number) != disk_policy_current(w->disk->service, w->disk->head.policy);
+    counter_add(disk_map_segments_apart, apart && rc == 0);
+    if (rc && apart) {
+        map_class_note_failure(w->disk);
+        rc = rc == -ENOSPC ? -E_UNAVAILABLE : rc;   /* The next try has the room of the disk's own policy. */
+    }
     scribe_done(w);
     return rc;
 }
