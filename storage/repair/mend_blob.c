@@ -472,12 +472,6 @@ WAITS static int give(struct mend *mend, struct mend_device *d, const struct men
     return rc;
 }
 
-/* A stand-in keeps its fragment while any device of the blob is away. Sending that fragment home would take scarce room twice. */
-static bool only_duplicates(const struct mend_device *d, const struct mend_look *look)
-{
-    return look->answered != mend_all(look) && !look->joins && !(look->reach & ~look->anywhere) && device_space_short(d->device);
-}
-
 WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, const uint8_t blob[16], bool late)
 {
     struct mend_outcome outcome = { 0 };
@@ -499,7 +493,7 @@ WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, co
             outcome.complete = rc == 0;
             break;
         }
-        if ((missing & look.reach) == 0 || only_duplicates(d, &look))
+        if ((missing & look.reach) == 0)
             return outcome;   /* It stays in the backlog until its device is back. */
         rc = round < 2 ? give(mend, d, &look, late, &outcome) : -EAGAIN;
         if (rc == 0 && !look.strays && missing == to_write(&look, late)) {   /* All are durable: no need to ask again. */
