@@ -263,6 +263,9 @@ const char *drive_class_of_ring(const struct drive_classes *classes, const char 
     const Rs__ClassBinding *binding =
         find_binding(classes, is_index(ring) ? CLASS_OF_METADATA : ring + strlen(OBJECT_RING));
 
+    /* A policy for maps follows the metadata, unless the operator has bound it. */
+    if (!binding && strstr(ring, MAP_POLICY_SUFFIX))
+        binding = find_binding(classes, CLASS_OF_METADATA);
     return binding ? binding->name : "";
 }
 

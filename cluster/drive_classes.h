@@ -12,6 +12,7 @@
 
 #define DRIVE_CLASSES_KEY "ring-classes"
 #define DRIVE_CLASS_ANY "any"
+#define MAP_POLICY_SUFFIX "-maps"    /* Of the name of a policy for the maps of volumes. */
 #define CLASS_OF_METADATA "metadata" /* In place of a policy's name: all index rings. */
 
 struct cloud;

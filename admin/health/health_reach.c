@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "admin/services.h"
+#include "cluster/drive_classes.h"
 #include "base/json.h"
 #include "base/mutant.h"
 #include "cluster/ring_report.h"
@@ -31,6 +32,8 @@ static bool holds_disks(const struct cloud *cloud, const struct policy *policy)
 {
     const struct cinder *cinder = cloud->services->cinder;
 
+    if (!policy->removed && strstr(policy->name, MAP_POLICY_SUFFIX))
+        return true;
     for (; policy && !policy->removed; policy = policy->successor)
         if (policy->is_default || (cinder && cinder_policy_gib(cinder, policy) > 0))
             return true;

@@ -1,6 +1,7 @@
 /* admin/policies/map_policy.c - see map_policy.h.
  *
- * ec-1-M tolerates M lost drives on the fewest drives. Its binding is stored first, so it is never without one. */
+ * ec-1-M tolerates M lost drives on the fewest drives. The new policy tolerates
+ * what the volumes' policy does, so it needs no new index ring. */
 #include "admin/policies/map_policy.h"
 
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include "base/log.h"
 #include "cluster/drive_classes.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/upgraded.h"
 #include "proxy/block/disk/map_class.h"
 
 static bool has_policy(const struct cloud_plan *plan, const char *name)
@@ -20,60 +22,59 @@ static bool has_policy(const struct cloud_plan *plan, const char *name)
     return false;
 }
 
-/* For the fragments in the class, and for the replicas of the policy's own index ring. */
-static bool has_drives(const struct drive_classes *classes, const char *class_name, uint32_t losses)
+/* Could a ring on the metadata's class hold so many fragments, without borrowing other drives? */
+WAITS static bool class_suffices(struct cloud *cloud, uint32_t fragments, uint32_t losses,
+                                 struct arena *arena)
 {
-    const struct cloud_plan *plan = classes->cloud->plan;
-    uint32_t all = 0, of_class = 0;
+    struct builder_options options = {.part_power = CLOUD_PART_POWER, .replicas = fragments};
+    struct builder *builder = NULL;
+    struct class_fit fit = {0};
+    struct class_rule rule;
+    struct error err;
+    int rc = cloud_class_rule(cloud, cloud_ring_recipe(cloud->plan->policies, true).name, arena, &rule, &err);
 
-    for (const struct cloud_device *d = plan->devices; d < plan->devices + plan->device_count; d++) {
-        if (d->left || cluster_left(plan, d->node))
-            continue;
-        all++;
-        of_class += strcmp(drive_class_of(classes, d), class_name) == 0;
+    if (rc || rule.end == 0)
+        return false;
+    rule.index = false;
+    rule.losses = losses;
+    rc = builder_new(&options, &builder, &err);
+    for (uint32_t i = 0; rc == 0 && i < cloud->plan->device_count; i++) {
+        char name[DEVICE_NAME_BYTES];
+        struct ring_device drive = cloud_ring_device(&cloud->plan->devices[i], name);
+
+        if (!cloud->plan->devices[i].left && !cluster_left(cloud->plan, drive.node))
+            rc = builder_add(builder, &drive, NULL, &err);
     }
-    return class_name[0] && of_class > losses && of_class < all && all > 2 * losses;
-}
-
-/* -ENODEV: the metadata has no class with enough drives. */
-WAITS static int bind_like_metadata(struct cloud *cloud, const char *name, uint32_t losses,
-                                    struct arena *arena, struct error *err)
-{
-    const char *ring = arena_printf(arena, "object-%s", name);
-    struct drive_classes classes;
-    int rc = ring ? drive_classes_read(cloud, arena, &classes, err) : -ENOMEM;
-
-    if (rc)
-        return rc;
-    const char *class_name =
-        drive_class_of_ring(&classes, cloud_ring_recipe(cloud->plan->policies, true).name);
-    if (!has_drives(&classes, class_name, losses))
-        return -ENODEV;
-    if (strcmp(drive_class_of_ring(&classes, ring), class_name) == 0)
-        return 0;
-    rc = drive_classes_bind(&classes, name, class_name);
-    return rc ? rc : drive_classes_write(&classes, err);
+    if (rc == 0)
+        rc = class_confine(builder, &rule, &fit);
+    builder_free(builder);
+    return rc == 0 && fit.confined && fit.borrowed == 0;
 }
 
 void map_policy_provide(struct cloud *cloud, uint16_t index)
 {
-    uint32_t losses = cloud->plan->policies[index].m ? cloud->plan->policies[index].m : 1;
+    const struct policy *data = &cloud->plan->policies[index];
     char name[POLICY_NAME_MAX];
     struct error err = {0};
     struct arena arena;
 
-    snprintf(name, sizeof name, "ec-1-%u", losses);
-    if (!cloud->plan->stored || has_policy(cloud->plan, name) ||
+    if (data->erasure)
+        snprintf(name, sizeof name, "ec-1-%u" MAP_POLICY_SUFFIX, data->m);
+    else
+        snprintf(name, sizeof name, "replicated-%u" MAP_POLICY_SUFFIX, policy_fragments(data));
+    /* Release 0.4, the last without that feature, cannot parse the name. */
+    if (!cloud->plan->stored || has_policy(cloud->plan, name) || !upgraded_all_have(cloud, NODE_KEEPS_CUTS) ||
         !disk_maps_lack_policy(cloud->services->disks, index))
         return;
-    json_t *request = json_pack("{s:s}", "name", name), *answer = NULL;
     arena_init(&arena, MEMBERS_ARENA);
-    int rc = bind_like_metadata(cloud, name, losses, &arena, &err);
-    if (rc == 0)
-        rc = cluster_add_policy(cloud, request, &answer, &err);
-    if (rc && rc != -ENODEV && rc != -E_CONFLICT && !cloud->stopping)
-        log_warn("cloud.policy_refused", "policy=%s why=\"%s\"", name, err.text);
+    bool suffices = class_suffices(cloud, data->m + 1U, policy_losses(data), &arena);
     arena_done(&arena);
+    if (!suffices)
+        return;
+    json_t *request = json_pack("{s:s}", "name", name), *answer = NULL;
+    int rc = cluster_add_policy(cloud, request, &answer, &err);
+    if (rc && rc != -E_CONFLICT && !cloud->stopping)
+        log_warn("cloud.policy_refused", "policy=%s why=\"%s\"", name, err.text);
     json_decref(request);
     json_decref(answer);
 }

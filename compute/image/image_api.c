@@ -13,7 +13,7 @@ static void add_headers(struct rest_call *call, const char *id)
     const char          *stores = "";
 
     for (uint32_t i = 0; i < g->options.policy_count; i++)
-        if (!g->options.policies[i].successor)
+        if (!g->options.policies[i].deprecated)
             stores = rest_str(call, arena_printf(call->arena, "%s%s%s", stores, stores[0] ? "," : "", g->options.policies[i].name));
     rest_header(call, "Location", rest_str(call, arena_printf(call->arena, "%s/v2/images/%s", rest_host_url(call), id)));
     rest_header(call, "OpenStack-image-store-ids", stores);

@@ -44,7 +44,7 @@ static int read_stores(struct rest_call *call, const Rs__GlanceImage *image, Rs_
                                      header.size ? glance_store_open(g, header) : glance_store_default(g);
         if (store == NULL)
             return rest_fail(call, 409, "Unknown scheme '%.100s' found in URI", name ? name : "");
-        if (!store->successor && !has_copy(g, image, store->name))
+        if (!store->deprecated && !has_copy(g, image, store->name))
             import->left[import->n_left++] = rest_str(call, store->name);
         else if (copies && !all)
             return rest_fail(call, 400, "Image is already present at store '%s'", store->name);

@@ -84,7 +84,7 @@ int glance_info_stores(struct rest_call *call)
     json_t              *stores = json_array();
 
     for (uint32_t i = 0; i < g->options.policy_count; i++) {
-        if (g->options.policies[i].removed)
+        if (g->options.policies[i].removed || (g->options.policies[i].deprecated && !g->options.policies[i].successor))
             continue;
         json_t *store = json_pack("{s:s}", "id", g->options.policies[i].name);
         if (&g->options.policies[i] == standard)

@@ -17,7 +17,7 @@ const struct policy *glance_store_open(const struct glance *g, struct slice name
 {
     const struct policy *store = glance_store(g, name);
 
-    return store && !store->successor ? store : NULL;
+    return store && !store->deprecated ? store : NULL;
 }
 
 const char *glance_store_of(const struct glance *g, const Rs__GlanceCopy *copy)

@@ -43,7 +43,8 @@ int policy_parse(const char *name, uint16_t index, struct policy *ret_policy, st
         goto bad;
     }
     p.async = strcmp(at, "-async") == 0;
-    if (*at && !p.async)
+    p.deprecated = strcmp(at, "-maps") == 0;   /* It is for the maps of volumes, so clients are not offered it. */
+    if (*at && !p.async && !p.deprecated)
         goto bad;
     p.k = (uint8_t)k;
     p.m = (uint8_t)m;

@@ -58,7 +58,7 @@ def run(report, rack):
         until_seen('the journals move', lambda: journals(rack, write_block()), lambda seen: seen == SSDS, 30)
 
     with report.test('maps__get_a_policy_on_the_ssds_and_move_there', essential=True):
-        settle(a, {'object-ec-1-2': SSDS})
+        settle(a, {'object-ec-1-2-maps': SSDS})
         until('the map moves', lambda: a.counter('disk_map_segments_apart') > 0, 90)
 
     with report.test('bind__moves_policies_while_they_are_written', essential=True):

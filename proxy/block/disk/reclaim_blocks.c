@@ -141,6 +141,12 @@ static uint16_t policy_of(const struct scan_group *g)
     return g->named ? g->about.policy : g->bundles->bundle[0].policy;
 }
 
+/* The allowance follows the data, and would be far too much for the metadata's drives. */
+static bool is_map_apart(const struct disk *disk, const struct victim *v)
+{
+    return disk->map_class.has_policy && policy_of(v->group) == disk->map_class.policy;
+}
+
 static struct blob_count blob_of_victim(const struct victim *v)
 {
     uint32_t slot = (uint32_t)__builtin_ctzll(v->segments);
@@ -225,7 +231,8 @@ static uint64_t choose(const struct disk *disk, struct victims *v, uint64_t garb
     find_merges(disk, v);
     for (uint32_t i = 0; i < v->count; i++) {
         struct victim *next = v->cheapest[i];
-        bool wanted = garbage > target || (tight && next->needed <= next->stored / 2);
+        bool wanted =
+            garbage > target || ((tight || is_map_apart(disk, next)) && next->needed <= next->stored / 2);
 
         next->chosen = next->needed == 0 || (wanted && (next->merges || shrinks(disk, next)));
         if (next->chosen)
@@ -245,9 +252,9 @@ struct step {
 };
 
 /* In bytes. Full drives take no other writes, so the cleaner may as well work in their reserve. */
-static uint64_t working_room(const struct disk *disk)
+static uint64_t working_room(const struct disk *disk, uint16_t policy)
 {
-    struct room room = space_room(disk);
+    struct room room = space_room_of(disk->service, policy);
 
     return room.even + (room.writable ? 0 : (uint64_t)disk->service->o.limits.draft_blocks * BLOCK_BYTES);
 }
@@ -299,7 +306,7 @@ static bool joins(const struct step *step, const struct victim *v, uint32_t most
 
 static int step_plan(const struct disk *disk, struct victims *v, struct victim *first, struct step *step)
 {
-    uint64_t room = working_room(disk) / BLOCK_BYTES / BUNDLE_ROOM_PART;
+    uint64_t room = working_room(disk, policy_of(first->group)) / BLOCK_BYTES / BUNDLE_ROOM_PART;
     uint32_t most = disk->service->o.limits.draft_blocks;
     struct victim *at = first;
     bool copies = first->needed > 0;
@@ -356,7 +363,7 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
             own->unneeded |= step->plan.segments & UINT64_C(1) << slot;
 
     /* The copies made while the drives free their originals have to fit, so a step lasts at least this long. */
-    int64_t room = (int64_t)(working_room(disk) / FREEING_ROOM_PART);
+    int64_t room = (int64_t)(working_room(disk, step->plan.policy) / FREEING_ROOM_PART);
     int64_t ms = (int64_t)step->needed * BLOCK_BYTES * FREEING_MS / (room + 1);
     return ms ? task_sleep_until(began + (ms < STEP_MS_MAX ? ms : STEP_MS_MAX) * NS_PER_MS) : 0;
 }
@@ -389,7 +396,8 @@ WAITS static int run_steps(struct disk *disk, struct victims *v, struct error *e
     if (!step)
         return error_set(err, -ENOMEM, "no memory to clean a disk");
     for (uint32_t i = 0; i < v->count && failures < FAILURES_MAX; i++) {
-        if (!v->cheapest[i]->chosen || (v->cheapest[i]->needed && clean_has_freed_enough(disk)))
+        if (!v->cheapest[i]->chosen ||
+            (v->cheapest[i]->needed && !is_map_apart(disk, v->cheapest[i]) && clean_has_freed_enough(disk)))
             continue;
         int rc = clean_interrupted(disk) ? -ECANCELED : step_plan(disk, v, v->cheapest[i], step);
         if (rc == 0)
