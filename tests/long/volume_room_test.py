@@ -71,6 +71,18 @@ def stuck_backup() -> None:
         check_next_backup(site, wire, record, volume, 0.8)
 
 
+def backup_into_the_cluster() -> None:
+    with backed_up_volume() as (site, _, record, volume):
+        made = site.api.ok(202, 'POST', '/backups', {'backup': {'volume_id': record['id']}})
+        path = '/backups/' + made['backup']['id']
+        until('the backup ends', lambda: site.show(path)['status'] != 'creating', 90)
+        check('nearly full' in site.show(path)['fail_reason'], site.show(path))
+        check('device.full' not in site.cloud.log())
+        with volume:
+            volume.overwrite(0.3, 64)
+        volume.verify()
+
+
 def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
     nodes = Nodes()
     with on_small_drives(nodes, node_drives(nodes), DRIVE_MIB):
@@ -101,8 +113,8 @@ def outage_beyond_the_advised_fill() -> None:
 
 private_mounts()
 report = Report()
-for case in picked(base_of_a_backup, stuck_backup, outage_replicated, outage_erasure_coded,
-                   outage_beyond_the_advised_fill):
+for case in picked(base_of_a_backup, stuck_backup, backup_into_the_cluster, outage_replicated,
+                   outage_erasure_coded, outage_beyond_the_advised_fill):
     with report.test(case.__name__.replace('_', ' ')):
         case()
 report.exit()

@@ -2,6 +2,8 @@
  *
  * A finished backup needs only the map of its snapshot, which tells the next backup what has changed. A backup that
  * is being made needs the data too. When that data threatens the writes of others, the backup fails instead. */
+#include <stdlib.h>
+
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/disk/pinned.h"
 #include "proxy/block/disk/usage.h"
@@ -20,7 +22,7 @@ enum {
 
 struct watcher {
     struct cinder *cinder;
-    json_t *unpinned; /* By ID: the backups whose snapshots are known to keep no data. */
+    json_t *unpinned; /* By ID: true if its snapshot keeps no data; false if this sweep has failed at it. */
     int64_t sweep_at;
 };
 
@@ -49,12 +51,22 @@ int backup_unpin(struct cinder *cinder, const char *id)
     return rc == -ENOENT ? 0 : rc;
 }
 
+static void end_sweep(struct watcher *w)
+{
+    for (void *at = json_object_iter(w->unpinned), *next; at; at = next) {
+        next = json_object_iter_next(w->unpinned, at);
+        if (json_is_false(json_object_iter_value(at)))
+            json_object_del(w->unpinned, json_object_iter_key(at));
+    }
+    w->sweep_at = env_now(w->cinder->options.env) + SWEEP_S * NS_PER_S;
+}
+
 /* Finds what release 0.4, a crash or a reset of a backup's status has left. */
 WAITS static void sweep_ended(struct watcher *w)
 {
     const struct mirror *mirror = &w->cinder->rest.mirror;
     char due[SWEEP_BACKUPS][UUID_TEXT_MAX];
-    uint32_t count = 0, done = 0, records = 0;
+    uint32_t count = 0, records = 0;
 
     for (const struct mirror_record *r = mirror->first[BACKUP]; r; r = r->after, records++)
         if (count < SWEEP_BACKUPS && !is_running(BACKUP_OF(r)) &&
@@ -64,10 +76,9 @@ WAITS static void sweep_ended(struct watcher *w)
         json_object_clear(w->unpinned);
     int64_t deadline = call_deadline(w->cinder);
     for (uint32_t i = 0; i < count && env_now(w->cinder->options.env) < deadline; i++)
-        if (backup_unpin(w->cinder, due[i]) == 0)
-            done += json_object_set_new(w->unpinned, due[i], json_true()) == 0;
-    if (done == 0)
-        w->sweep_at = env_now(w->cinder->options.env) + SWEEP_S * NS_PER_S;
+        json_object_set_new(w->unpinned, due[i], json_boolean(backup_unpin(w->cinder, due[i]) == 0));
+    if (count == 0)
+        end_sweep(w);
 }
 
 /* --- Backups that are being made. --- */
@@ -80,56 +91,54 @@ static bool any_policy_is_short(const struct cinder *cinder)
     return false;
 }
 
+struct running {
+    struct disk_id *id; /* Of the backups, and so of their snapshots. */
+    size_t count;
+};
+
 /* The part of the allowance that the backup takes. 0 also if that is not known. */
-WAITS static double measure_share(struct cinder *cinder, const char *id)
+WAITS static double measure_share(struct cinder *cinder, const struct running *running, const char *id)
 {
     const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
     struct disk_service *disks = cinder->options.disks;
     struct disk_usage usage;
+    uint64_t taken;
 
     if (!record)
         return 0;
-    struct disk_id disk = disk_id_of(BACKUP_OF(record)->volume_id), snapshot = disk_id_of(id);
-    uint64_t stored_here = BACKUP_OF(record)->target[0] ? 0 : (uint64_t)BACKUP_OF(record)->stored_bytes;
-    if (disk_usage(disks, &disk, call_deadline(cinder), &usage, NULL))
+    struct disk_pinned count = {.disk = disk_id_of(BACKUP_OF(record)->volume_id),
+                                .snapshot = disk_id_of(id),
+                                .expendable = running->id,
+                                .expendable_count = running->count};
+    if (disk_usage(disks, &count.disk, call_deadline(cinder), &usage, NULL) ||
+        disk_measure_shortage(disks, usage.policy).bytes == 0)
         return 0;
-    struct disk_shortage shortage = disk_measure_shortage(disks, usage.policy);
-    if (shortage.bytes == 0)
-        return 0;
-    uint64_t allowed = disk_measure_room(disks, usage.policy) / ROOM_PART + TAKEN_BYTES_MIN, taken = 0;
-    int rc = disk_count_pinned(disks, &disk, &snapshot, allowed, &taken);
-    if (rc && rc != -ENOENT && shortage.urgent) /* The cleaner of a busy disk can outrun the count. */
-        taken = usage.snapshot_bytes;
-    if (shortage.urgent)
-        taken += stored_here;
-    return (double)taken / (double)allowed;
+    count.enough_bytes = disk_measure_room(disks, usage.policy) / ROOM_PART + TAKEN_BYTES_MIN;
+    return disk_count_pinned(disks, &count, &taken) ? 0 : (double)taken / (double)count.enough_bytes;
 }
 
 WAITS static void give_up(struct watcher *w, const char *id)
 {
     struct error why;
     int code =
-        error_set(&why, -ENOSPC,
-                  "the drives are nearly full, so the backup was stopped to leave its space to writes; "
-                  "add drives, or back up while the volume changes less");
+        error_set(&why, -ENOSPC, BACKUP_GAVE_WAY "; add drives, or back up while the volume changes less");
 
     if (backup_give_up(w->cinder, id, code, &why) == 0 && backup_unpin(w->cinder, id) != 0)
         w->sweep_at = 0;
 }
 
-WAITS static void give_up_largest(struct watcher *w, const json_t *running)
+WAITS static void give_up_largest(struct watcher *w, const struct running *running)
 {
-    const char *largest = NULL;
+    char id[UUID_TEXT_MAX], largest[UUID_TEXT_MAX] = "";
     double sum = 0, most = 0;
 
-    for (size_t i = 0; i < json_array_size(running) && most < 1; i++) {
-        const char *id = json_string_value(json_array_get(running, i));
-        double share = measure_share(w->cinder, id);
-
+    for (size_t i = 0; i < running->count && most < 1; i++) {
+        uuid_text(running->id[i].bytes, id);
+        double share = measure_share(w->cinder, running, id);
         sum += share;
         if (share > most) {
             most = share;
-            largest = id;
+            memcpy(largest, id, sizeof id);
         }
     }
     if (sum >= 1)
@@ -139,16 +148,22 @@ WAITS static void give_up_largest(struct watcher *w, const json_t *running)
 /* Every proxy makes its writers wait, and one decides. */
 WAITS static void relieve_drives(struct watcher *w)
 {
-    json_t *running = json_array();
+    const struct mirror_record *first = w->cinder->rest.mirror.first[BACKUP];
+    size_t count = 0;
 
-    for (const struct mirror_record *r = w->cinder->rest.mirror.first[BACKUP]; r; r = r->after)
+    for (const struct mirror_record *r = first; r; r = r->after)
+        count += is_running(BACKUP_OF(r));
+    if (count == 0)
+        return;
+    disk_expect_room(w->cinder->options.disks);
+    if (!agent_works(w->cinder->sealed_backups))
+        return;
+    struct running running = {.id = calloc(count, sizeof *running.id)};
+    for (const struct mirror_record *r = first; r && running.id; r = r->after)
         if (is_running(BACKUP_OF(r)))
-            json_array_append_new(running, json_string(BACKUP_OF(r)->id));
-    if (json_array_size(running))
-        disk_expect_room(w->cinder->options.disks);
-    if (agent_works(w->cinder->sealed_backups))
-        give_up_largest(w, running);
-    json_decref(running);
+            running.id[running.count++] = disk_id_of(BACKUP_OF(r)->id);
+    give_up_largest(w, &running);
+    free(running.id);
 }
 
 void backup_space_run(void *cinder)

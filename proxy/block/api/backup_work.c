@@ -538,6 +538,21 @@ static void watch_job(const struct backup_job *j)
     }
 }
 
+/* No backup builds on one that gave way. What fails here goes when its record is deleted. */
+WAITS static void free_if_gave_way(struct backup_job *j)
+{
+    const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
+    struct backup_access        access;
+    struct error                err;
+
+    if (record == NULL || backup_job_of(j->b) != RS__CINDER_BACKUP_JOB__BACKUP_CREATE || j->b->target[0] || j->b->prefix[0] == '\0' ||
+        strcmp(BACKUP_OF(record)->status, "error") != 0 || !slice_starts(slice_str(BACKUP_OF(record)->fail_reason), SLICE(BACKUP_GAVE_WAY)))
+        return;
+    if (backup_access_open(j->cinder, j->b, &access, &err) == 0)
+        (void)backup_delete(&access.tools, &access.place, &err);
+    backup_access_close(&access);
+}
+
 WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err)
 {
     watch_job(j);
@@ -589,6 +604,8 @@ WAITS static int make_by(struct cinder *cinder, bool sealed, const char *key, ui
     arena_init(&arena, JOB_ARENA);
     j.b = record_copy(&arena, record->message);
     int rc = j.b ? run_job(&j, tries, err) : -ENOMEM;
+    if (rc == 0)
+        free_if_gave_way(&j);
     if (rc == 0 && sealed)
         backup_sealed_wake(&j);
     arena_done(&arena);

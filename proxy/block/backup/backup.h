@@ -24,6 +24,7 @@ enum {
 };
 
 #define BACKUP_KEY_CONTEXT SLICE("volume-backup")   /* Of a series' key under the recovery key. */
+#define BACKUP_GAVE_WAY "the drives are nearly full, so the backup was stopped to leave its space to writes"   /* Begins an error. */
 #define BACKUP_STAGED "staged/"      /* Begins the prefix of a document that waits for its backup. It needs no room in a quota. */
 
 struct backups {                     /* What does the work; all borrowed. */
@@ -65,7 +66,7 @@ struct backup_request {
     struct slice               document;    /* Sealed ones: for backup_document_read(). */
     struct backup_watch        watch;
 };
-/* -EDQUOT: the account or container is full. -E_LIMIT: the chain is too long. */
+/* -EDQUOT: the account or container is full. -E_LIMIT: the chain is too long, or BACKUP_GAVE_WAY. */
 WAITS int backup_make(const struct backups *b, const struct backup_request *request, struct backup_progress *ret_made, struct error *err);
 
 struct backup_info {

@@ -11,6 +11,7 @@
 
 #include "base/counter.h"
 #include "proxy/block/backup/private.h"
+#include "proxy/block/disk/usage.h"
 
 COUNTER(backup_read_bytes, "Bytes of disks that backups have read.");
 COUNTER(backup_stored_bytes, "Bytes that backups have stored.");
@@ -248,6 +249,18 @@ WAITS static int put_bytes(struct mind *m, struct slice bytes, struct error *err
     return rc ? rc : store_of(b)->put_bytes(m->put, bytes, err);
 }
 
+/* A backup in the cluster leaves the last room to other writers. */
+WAITS static int check_room(const struct backups *b, const struct backup_place *place, struct error *err)
+{
+    struct container *container;
+
+    if (b->target || container_open(b->objects, place->account, place->container, false, soon(b, BACKUP_CALL_MS), &container, NULL))
+        return 0;
+    bool scarce = disk_measure_shortage(b->disks, container->data_policy->index).urgent;
+    container_unref(container);
+    return scarce ? error_set(err, -E_LIMIT, BACKUP_GAVE_WAY "; add drives, or back up to a target") : 0;
+}
+
 /* What the worker found, into the object and its index. */
 WAITS static int add_batch(struct mind *m, uint32_t first, struct error *err)
 {
@@ -299,7 +312,8 @@ WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, stru
     counter_add(backup_read_bytes, size);
     if (rc || b->failed)
         return error_set(err, rc ? rc : -ENOMEM, "a backup can't hash what it has read: %s", error_text(rc ? rc : -ENOMEM));
-    return add_batch(m, first, err);
+    rc = check_room(k->team.b, &k->r->place, err);
+    return rc ? rc : add_batch(m, first, err);
 }
 
 static bool needs_reading(const struct mind *m, uint32_t chunk)

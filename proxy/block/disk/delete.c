@@ -283,7 +283,7 @@ WAITS int disk_snapshot_drop_data(struct disk_service *s, const struct disk_id *
     free(state.child);
     if (rc == 0 && !state.dying)
         rc = snapshot_update(s, &shard, snapshot, &(struct snapshot_update) { .change = mark_dying }, deadline, err);
-    if (rc == 0 && !state.dying)
+    if (rc == 0)   /* An earlier call may have ended in between. */
         rc = head_note_snapshot_deleted(s, &shard, snapshot, deadline, err);
     disk_shard_drop(&shard);
     return rc == -EALREADY ? 0 : rc;

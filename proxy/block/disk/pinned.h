@@ -9,9 +9,14 @@
 WAITS int disk_snapshot_drop_data(struct disk_service *s, const struct disk_id *id,
                                   const struct disk_id *snapshot, int64_t deadline, struct error *err);
 
-/* Counts the bytes of the snapshot that the disk has overwritten or discarded, until there are 'enough_bytes'. */
-WAITS int disk_count_pinned(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot,
-                            uint64_t enough_bytes, uint64_t *ret_bytes);
+struct disk_pinned {
+    struct disk_id disk, snapshot;
+    const struct disk_id *expendable; /* Snapshots, of any disks, that can drop their data too. */
+    size_t expendable_count;
+    uint64_t enough_bytes; /* The count may end here. */
+};
+/* Counts the bytes of the snapshot that neither the disk nor a snapshot that has to stay can read. */
+WAITS int disk_count_pinned(struct disk_service *s, const struct disk_pinned *count, uint64_t *ret_bytes);
 
 /* Bytes that the policy takes until its fullest drive is full. */
 uint64_t disk_measure_room(struct disk_service *s, uint16_t policy);

@@ -18,7 +18,7 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 enum {
     MEASURE_MS = 50,
     FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
-    FULL_EXPECTING_S = 60,        /* Likewise after disk_expect_room(), which lasts as long. */
+    FULL_EXPECTING_S = 25,        /* Likewise for so long after disk_expect_room(). Guests wait 30 s. */
     DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often, unless they grow. */
     ZEROED_PARTS_MAX = 256,       /* Blocks that a disk's discards may write while the drives are full. */
     HORIZON_S = 2,                /* News of a drive's free space is up to this old. */

@@ -223,7 +223,7 @@ static void expected_room(struct disk_cluster *f)
 
     start_written(&m, f);
     report_full(&m, true);
-    m.disk->space.full_since += 40 * NS_PER_S;
+    m.disk->space.full_since += 50 * NS_PER_S;
     disk_expect_room(f->service);
     assert_writer_waits(&m);
     end_after_a_kill(&m);

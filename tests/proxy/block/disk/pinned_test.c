@@ -7,7 +7,7 @@
 
 enum { SIZE = 8 * MIB, CHANGED = 3 * MIB };
 
-static const struct disk_id base = {{7}};
+static const struct disk_id base = {{7}}, other = {{8}};
 
 static uint64_t count_snapshot_bytes(struct model *m)
 {
@@ -33,12 +33,18 @@ static void drop_data(struct disk_cluster *f)
     model_start(&m, f, SIZE, 1);
     for (uint32_t at = 0; at < SIZE - MIB; at += MIB / 8)
         model_write(&m, at, MIB / 8);
+    assert_int_equal(disk_snapshot(f->service, &m.id, &other, 1, f->soon, NULL), 0);
     assert_int_equal(disk_snapshot(f->service, &m.id, &base, 1, f->soon, NULL), 0);
     model_write(&m, 0, CHANGED - MIB);
     model_zero(&m, CHANGED - MIB, MIB); /* It pins without a write, ... */
     model_write(&m, SIZE - MIB, MIB);   /* ... and a write to a hole pins nothing. */
-    assert_int_equal(disk_count_pinned(f->service, &m.id, &base, UINT64_MAX, &bytes), 0);
-    assert_compare(bytes, ==, CHANGED);
+    for (size_t expendable = 0; expendable < 2; expendable++) {
+        struct disk_pinned count = {m.id, base, &other, expendable, UINT64_MAX};
+
+        assert_int_equal(disk_count_pinned(f->service, &count, &bytes), 0);
+        assert_compare(bytes, ==, expendable ? CHANGED : 0);
+    }
+    assert_int_equal(disk_snapshot_delete(f->service, &m.id, &other, f->soon, NULL), 0);
     assert_compare(count_snapshot_bytes(&m), >=, CHANGED);
 
     for (int i = 0; i < 2; i++)
