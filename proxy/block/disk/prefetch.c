@@ -1,4 +1,6 @@
 /* proxy/block/disk/prefetch.c - reads the leaves, indexes or table pages of a map, several at once. */
+#include <assert.h>
+
 #include "proxy/block/disk/private.h"
 
 struct prefetch {
@@ -98,6 +100,7 @@ WAITS static int apply_run(struct disk *disk, const struct passage_read *read, p
 {
     int rc = read->code;
 
+    assert(rc || read->part.buf);
     for (size_t at = 0; at < read->passages.size && rc == 0; at += PASSAGE_BYTES) {
         struct passage p;
 
