@@ -24,8 +24,11 @@ struct volume {
 /* Only maintain() cleans, so that the counts repeat. */
 static void open_volume(struct volume *v)
 {
-    assert_int_equal(disk_open(v->f->service, &v->id, NULL, 0, v->f->soon, &v->disk, NULL), 0);
-    v->disk->cleaner.not_before = v->f->soon;
+    struct disk *disk;
+
+    assert_int_equal(disk_open(v->f->service, &v->id, NULL, 0, v->f->soon, &disk, NULL), 0);
+    disk->cleaner.not_before = v->f->soon;
+    v->disk = disk;
 }
 
 static void write_leaf(struct volume *v, uint64_t leaf, uint32_t blocks, uint8_t value)
