@@ -278,7 +278,7 @@ WAITS static int bundle_round(struct disk *disk, struct error *err)
     credit_give(&disk->clean_lock, 1);
     if (rc == 0)
         rc = own_head_refresh(disk, err); /* It stores the usage. */
-    return rc || !disk->head.cloned ? rc : parent_may_need_less(disk, err);
+    return rc || !disk->head.cloned ? rc : parent_may_need_less(disk->service, &disk->head, err);
 }
 
 /* Old map nodes and indexes are garbage only after a checkpoint. Full drives have no room for one.

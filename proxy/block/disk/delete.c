@@ -220,9 +220,9 @@ WAITS static int erase_rows(struct disk_service *s, const struct shard *shard, b
 
 static int mark_dying(struct snapshot_update *u, Rs__DiskSnapshot *m, struct arena *arena, struct error *err)
 {
-    (void)u;
     (void)arena;
     (void)err;
+    (void)view_in(m->view, &u->view);   /* A damaged snapshot can be deleted too. */
     m->dying = true;
     return 0;
 }
@@ -248,6 +248,22 @@ WAITS static int snapshot_erase(struct disk_service *s, const struct shard *shar
     return rc && rc != -EALREADY ? rc : erase_row(s, shard, snapshot_row(snapshot, name), deadline, err);
 }
 
+/* A snapshot's charge leaves out the blocks of a parent, and says nothing about the drives of a former policy. */
+WAITS static int release_uncharged(struct disk_service *s, const struct shard *shard, const struct view *view, int64_t deadline,
+                                   struct error *err)
+{
+    struct head head = { 0 };
+    int         rc = disk_head_read(s, shard, deadline, &head, err);
+
+    if (rc == 0 && view->index.segment / GROUP_SEGMENTS >= head.own_group &&
+        disk_policy_current(s, view->index.policy) != disk_policy_current(s, head.policy))
+        rc = head_note_release(s, shard, deadline, err);
+    if (rc == 0 && head.cloned)
+        rc = parent_may_need_less(s, &head, err);
+    head_done(&head);
+    return rc == -ENOENT ? 0 : rc;
+}
+
 WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int64_t deadline,
                                struct error *err)
 {
@@ -264,6 +280,8 @@ WAITS int disk_snapshot_delete(struct disk_service *s, const struct disk_id *id,
         rc = head_note_snapshot_deleted(s, &shard, snapshot, deadline, err);
     else if (rc == -ENOENT)   /* One that was cut short may have left its name. */
         rc = disk_head_change(s, &shard, forget_snapshot, (void *)(uintptr_t)snapshot, deadline, NULL, err);
+    if (rc == 0)
+        rc = release_uncharged(s, &shard, &u.view, deadline, err);
     counter_add(disk_snapshots_kept, rc == 0 && u.children > 0);
     disk_shard_drop(&shard);
     return rc == -EALREADY ? 0 : rc;
@@ -285,6 +303,8 @@ WAITS int disk_snapshot_drop_data(struct disk_service *s, const struct disk_id *
         rc = snapshot_update(s, &shard, snapshot, &(struct snapshot_update) { .change = mark_dying }, deadline, err);
     if (rc == 0)   /* An earlier call may have ended in between. */
         rc = head_note_snapshot_deleted(s, &shard, snapshot, deadline, err);
+    if (rc == 0 && !state.dying)
+        rc = release_uncharged(s, &shard, &state.view, deadline, err);
     disk_shard_drop(&shard);
     return rc == -EALREADY ? 0 : rc;
 }

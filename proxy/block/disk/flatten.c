@@ -59,13 +59,12 @@ WAITS int parent_leave(struct disk *disk, struct error *err)
     return rc;
 }
 
-WAITS int parent_may_need_less(struct disk *disk, struct error *err)
+WAITS int parent_may_need_less(struct disk_service *s, const struct head *clone, struct error *err)
 {
-    struct disk_service  *s = disk->service;
-    struct disk_id        id = disk->head.parent_snapshot;
+    struct disk_id        id = clone->parent_snapshot;
     struct snapshot_state snapshot;
     struct shard          shard;
-    int                   rc = disk_shard(s, &disk->head.parent, &shard, err);
+    int                   rc = disk_shard(s, &clone->parent, &shard, err);
 
     if (rc)
         return rc;

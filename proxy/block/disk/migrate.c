@@ -87,6 +87,8 @@ int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct er
     /* The first may only finish a checkpoint that was begun before the last move. */
     for (int i = 0; i < 2 && rc == 0; i++)
         rc = disk_checkpoint(disk, err);
+    if (rc == 0 && disk->head.snapshot_count) /* Then only a scan frees the old segments. */
+        rc = head_note_release(disk->service, &disk->shard, deadline, err);
     ask->leaf = MIGRATION_DONE;
     return rc;
 }

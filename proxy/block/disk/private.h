@@ -618,7 +618,7 @@ void      ciphered_done(struct ciphered *data);
 /* --- flatten.c --- */
 WAITS int flatten(struct disk *disk, int64_t deadline, struct error *err);
 WAITS int parent_leave(struct disk *disk, struct error *err);   /* If it needs nothing of its parent. The lock is held. */
-WAITS int parent_may_need_less(struct disk *disk, struct error *err);   /* Has the parent scanned again, if the snapshot stays only for clones. */
+WAITS int parent_may_need_less(struct disk_service *s, const struct head *clone, struct error *err);   /* Has the parent scanned again, if the snapshot stays only for clones. */
 
 /* --- pack.c --- */
 int       indexes_add(struct disk *disk, const struct passage *index);
@@ -759,6 +759,7 @@ struct snapshot_update {
     const struct disk_id *child;
     uint32_t              children;               /* As written. */
     bool                  dying;                  /* Before. */
+    struct view           view;                   /* Of a snapshot that is marked as deleted. */
 };
 WAITS int snapshot_update(struct disk_service *s, const struct shard *shard, const struct disk_id *snapshot, struct snapshot_update *u,
                           int64_t deadline, struct error *err);

@@ -43,7 +43,8 @@ struct scan_group *scan_find_group(const struct scan *scan, const struct group *
 
 bool scan_is_interrupted(const struct scan *scan)
 {
-    return scan->disk->stopping || scan->disk->failed || scan->disk->service->stopping;
+    return scan->disk->stopping || scan->disk->failed || scan->disk->service->stopping ||
+           scan->disk->clean_lock.waiting;
 }
 
 static struct scan_group *group_add(struct scan *scan, const struct bundle_key *key)

@@ -19,6 +19,7 @@ struct recount {
     uint64_t *ref;
     uint32_t *sum;
     uint8_t *changed; /* A bit for each leaf. */
+    uint64_t changed_count;
     uint64_t inner[NODE_SPOTS], old[NODE_SPOTS], place[NODE_SPOTS];
     uint32_t inner_sum[NODE_SPOTS], place_sum[NODE_SPOTS];
 };
@@ -37,6 +38,7 @@ static int copy_checkpoint(struct recount *c, const struct map *map)
         for (uint32_t d = 0; d < 2 && place_stored(map->ref[root]); d++)
             for (uint32_t n = delta_list_leaves(deltas[d], root, c->place); n-- > 0;) {
                 bit_set(c->changed, (uint32_t)c->place[n]);
+                c->changed_count++;
                 c->ref[root] = map->ref[root];
             }
         c->sum[root] = map->sum[root];
@@ -92,6 +94,40 @@ WAITS static int count_root(struct recount *c, uint32_t root, struct error *err)
     return rc;
 }
 
+static uint64_t count_live_nodes(const struct table *table)
+{
+    uint64_t nodes = 0;
+
+    for (uint32_t i = 0; i < table->count; i++)
+        for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
+            if (table->group[i]->segment[slot].leaf == SEGMENT_MAP)
+                nodes += table->group[i]->segment[slot].live;
+    return nodes;
+}
+
+/* -E_LIMIT: most stored leaves have changed, as after a large discard, so marking everything reads less. */
+WAITS static int check_changed_leaves(struct recount *c, struct error *err)
+{
+    uint64_t most = count_live_nodes(&c->scan->disk->table) / 2, nodes = 0;
+
+    if (2 * c->changed_count <= most) /* A patched leaf is two nodes. */
+        return 0;
+    for (uint32_t root = 0; root < c->roots && nodes <= most; root++) {
+        if (!place_stored(c->ref[root]))
+            continue;
+        if (scan_is_interrupted(c->scan))
+            return -ECANCELED;
+        int rc = scan_read_node(c->scan->disk, c->ref[root], c->sum[root], root, false, c->inner,
+                                c->inner_sum, err);
+        if (rc)
+            return rc;
+        for (uint32_t spot = 0; spot < NODE_SPOTS; spot++)
+            if (bit_get(c->changed, root * NODE_SPOTS + spot) && place_stored(c->inner[spot]))
+                nodes += 1U + node_ref_is_patch(c->inner[spot]);
+    }
+    return nodes > most ? -E_LIMIT : 0;
+}
+
 /* The table's counts are those of the last checkpoint, and full drives have no room for another. */
 WAITS static int subtract_replaced(struct scan *scan, struct error *err)
 {
@@ -101,6 +137,8 @@ WAITS static int subtract_replaced(struct scan *scan, struct error *err)
         return -ENOMEM;
     c->scan = scan;
     int rc = copy_checkpoint(c, &scan->disk->map);
+    if (rc == 0)
+        rc = check_changed_leaves(c, err);
     for (uint32_t root = 0; root < c->roots && rc == 0; root++)
         if (place_stored(c->ref[root]))
             rc = count_root(c, root, err);
@@ -225,14 +263,12 @@ static void leave_out_live_blobs(struct scan *scan)
     }
 }
 
-/* A small disk gets exact counts. On nearly full drives, counting a large discard would only delay the freeing. */
-static bool estimates_pay(const struct scan *scan)
+/* A small disk gets exact counts. */
+static bool may_estimate(const struct scan *scan)
 {
     const struct disk *disk = scan->disk;
 
-    if (scan->kind != SCAN_GARBAGE || disk->head.view.stored_blocks <= disk->service->o.limits.dead_blocks)
-        return false;
-    return !space_is_tight(disk) || disk->usage.changed <= disk->usage.needed / 2;
+    return scan->kind == SCAN_GARBAGE && disk->head.view.stored_blocks > disk->service->o.limits.dead_blocks;
 }
 
 /* --- Where the others can be named. --- */
@@ -280,12 +316,13 @@ int scan_plan(struct scan *scan, struct error *err)
     reach->leaves = calloc(disk->map.roots + 1, NODE_SPOTS / 8);
     if (!reach->leaves)
         return -ENOMEM;
-    if (estimates_pay(scan)) {
+    if (may_estimate(scan)) {
         int rc = subtract_replaced(scan, err);
 
-        if (rc)
+        if (rc == 0)
+            leave_out_live_blobs(scan);
+        else if (rc != -E_LIMIT)
             return rc;
-        leave_out_live_blobs(scan);
     }
     for (uint32_t i = 0; i < scan->count; i++)
         for (uint64_t left = scan_marked_segments(scan->group[i]); left; left &= left - 1)

@@ -298,6 +298,55 @@ static void snapshots__cost_clients_and_checkpoints_no_reads(void **state)
     disk_cluster_run(keep_snapshots);
 }
 
+static void discard_everything(struct disk_cluster *f)
+{
+    for (uint32_t leaves = SMALL_LEAVES; leaves <= LARGE_LEAVES; leaves *= 10) {
+        struct volume v = fill(f, leaves, false);
+        int64_t nodes = counter_value("disk_nodes_scanned"), cleared = counter_value("disk_segments_cleared");
+
+        assert_int_equal(disk_zero(v.disk, 0, (uint64_t)leaves * LEAF_BYTES, false, NULL), 0);
+        assert_int_equal(clean_once(v.disk, NULL), 0);
+        assert_compare(counter_value("disk_nodes_scanned") - nodes, <=, 2);
+        assert_compare(counter_value("disk_segments_cleared"), >, cleared);
+        disk_close(v.disk);
+    }
+}
+
+static void scan__reads_no_leaf_after_a_whole_discard(void **state)
+{
+    (void)state;
+    disk_cluster_run(discard_everything);
+}
+
+static void delete_snapshot_of_clone(struct disk_cluster *f)
+{
+    struct volume parent = fill(f, SMALL_LEAVES, false), clone = {.f = f, .id = {{0, 1}}};
+    struct disk_shape shape = {
+        .size = disk_size(parent.disk), .parent = &parent.id, .snapshot = &(struct disk_id){{1}}};
+    const uint64_t data = SMALL_LEAVES * RUN_BLOCKS * BLOCK_BYTES;
+
+    take_snapshot(&parent, 1);
+    parent.disk = disk_close(parent.disk);
+    assert_int_equal(disk_create(f->service, &clone.id, &shape, f->soon, NULL), 0);
+    assert_int_equal(disk_delete(f->service, &parent.id, f->soon, NULL), 0);
+    take_snapshot(&clone, 2);
+    open_volume(&clone);
+    for (uint32_t leaf = 1; leaf < SMALL_LEAVES; leaf++)
+        write_leaf(&clone, leaf, RUN_BLOCKS, 2);
+    maintain(&clone);
+    maintain(&parent);
+    assert_compare(read_usage(&parent).needed_bytes, >=, data);
+    delete_snapshot(&clone, 2);
+    maintain(&parent);
+    assert_compare(read_usage(&parent).needed_bytes, <, data / 4);
+}
+
+static void scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot(void **state)
+{
+    (void)state;
+    disk_cluster_run(delete_snapshot_of_clone);
+}
+
 static void write_during_scan(struct disk_cluster *f)
 {
     struct volume v = fill(f, SMALL_LEAVES, false);
@@ -329,6 +378,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(scan__follows_the_deletion_that_frees_much),
         cmocka_unit_test(snapshots__cost_clients_and_checkpoints_no_reads),
         cmocka_unit_test(scan__reads_no_patch_whose_base_stays_anyway),
+        cmocka_unit_test(scan__reads_no_leaf_after_a_whole_discard),
+        cmocka_unit_test(scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot),
         cmocka_unit_test(scan__holds_up_no_writer),
     };
 
