@@ -287,10 +287,9 @@ static void reach_segment(struct scan_reach *reach, const struct scan_group *g, 
     lower(&reach->inner_from, number);
     if (is_run(s)) {
         uint32_t more = ((s->packed ? s->packed : s->blocks) + NODE_SPOTS - 2) / NODE_SPOTS;
+        uint32_t first = s->leaf + named_mutant("disk-scan-run-cut");
 
-        if (named_mutant("disk-scan-run-cut"))
-            more = 0;
-        for (uint32_t leaf = s->leaf; leaf <= s->leaf + more && leaf < reach->leaf_count; leaf++)
+        for (uint32_t leaf = first; leaf <= s->leaf + more && leaf < reach->leaf_count; leaf++)
             bit_set(reach->leaves, leaf);
         return;
     }
