@@ -197,6 +197,7 @@ void disks_outage_script(struct run *run)
 
     g.policy = &cluster->policy[rng_below(run_rng(run), cluster->policies)];
     struct outage_plan plan = draw_plan(&g, away);
+    assert(plan.fill_percent > 0);
     sim_note(&cluster->sim, "outage: %s, %u%% full", g.policy->name, plan.fill_percent);
     cluster->repair_paused = false;
     cluster_pause_repair(cluster, false);

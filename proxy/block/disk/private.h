@@ -14,6 +14,7 @@
 #include "proxy/block/disk/disk.h"
 #include "proxy/block/disk/flights.h"
 #include "proxy/block/disk/frames.h"
+#include "proxy/block/disk/map_class.h"
 #include "proxy/block/disk/table.h"
 
 enum {
@@ -230,17 +231,6 @@ struct space {
     uint64_t discarded_bytes;                     /* By that discard. */
     bool     journal_uses_reserve;                /* In the latest try to append the first batch. */
     int64_t  full_since, full_seen_at;
-};
-
-/* See map_class.c. */
-struct map_class {
-    bool     has_policy, in_use;                  /* The map belongs in 'policy'; new segments go there. */
-    uint16_t policy;
-    uint32_t clean_policy;                        /* One more than the policy that is known to have all nodes; 0: none. */
-    uint64_t next_segment;                        /* In the map's own group; 0: it has none. */
-    int64_t  not_before, look_at;                 /* For new segments; for the next pass. */
-    bool     moving;
-    uint32_t touched;                             /* Leaves, by that pass since its last checkpoint. */
 };
 
 /* Of the drives of one storage policy, in bytes of a disk. */
@@ -597,12 +587,6 @@ static inline uint64_t map_leaves(uint64_t size) { return (size + NODE_SPOTS * B
 struct ask;
 bool      group_outdated(const struct disk *disk, uint64_t number);   /* It is not stored as the head asks. */
 WAITS int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct error *err);
-
-/* --- map_class.c --- */
-void      map_class_choose(struct disk *disk);    /* Where the map's next segments go. */
-void      map_class_note_failure(struct disk *disk);
-bool      map_group_outdated(const struct disk *disk, uint64_t number);   /* group_outdated(), for the parts of a map. */
-void      map_class_tick(struct disk *disk);      /* Every few seconds. */
 
 /* --- encrypted.c --- */
 struct ciphered {
