@@ -61,7 +61,7 @@ static void make_table(struct disk *disk, uint64_t first, uint64_t segments)
         put_u64be(group.blob, first + n);
         if (n % GROUP_SEGMENTS == 0)
             assert_int_equal(table_add_group(&disk->table, &group), 0);
-        table_group(&disk->table, group.number)->segment[n % GROUP_SEGMENTS] =
+        table_expand(&disk->table, table_group(&disk->table, group.number))[n % GROUP_SEGMENTS] =
             (struct segment){.blocks = RUN_BLOCKS,
                              .live = RUN_BLOCKS,
                              .next = RUN_BLOCKS,
@@ -84,7 +84,7 @@ WAITS static void make_map(struct bench *b)
     b->leaf_stride = segments / LEAF_RUNS / LEAVES;
     for (uint64_t i = 0; i < LEAVES; i++) {
         for (uint64_t n = i * b->leaf_stride * LEAF_RUNS; n < (i * b->leaf_stride + 1) * LEAF_RUNS; n++) {
-            struct segment *s = table_segment(&disk->table, first + n);
+            struct segment *s = table_change(&disk->table, first + n);
 
             s->live = s->next = 0; /* The checkpoint counts them. */
             assert_int_equal(delta_put(&disk->map.now, n * RUN_BLOCKS, RUN_BLOCKS, place_make(first + n, 0),
@@ -171,7 +171,7 @@ WAITS static void run(struct disk_cluster *f)
     int64_t begun = now(&b);
     assert_int_equal(disk_open(f->service, &id, NULL, 0, f->soon, &b.disk, NULL), 0);
     printf("open of %llu TiB: %.0f ms, table of %.0f MiB in memory\n", (unsigned long long)tib,
-           (double)(now(&b) - begun) / NS_PER_MS, (double)b.disk->table.count * sizeof(struct group) / MIB);
+           (double)(now(&b) - begun) / NS_PER_MS, (double)table_bytes(&b.disk->table) / MIB);
     measure_checkpoints(&b);
     measure_writes(&b);
     disk_cluster_kill(f);

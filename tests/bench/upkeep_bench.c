@@ -204,7 +204,7 @@ WAITS static int invent_table(struct bench *b)
             return rc;
         struct group *group = table_group(&disk->table, about.number);
         for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-            group->segment[i] =
+            table_expand(&disk->table, group)[i] =
                 (struct segment){.blocks = blocks,
                                  .live = blocks,
                                  .next = blocks,
@@ -212,6 +212,7 @@ WAITS static int invent_table(struct bench *b)
                                  .state = SEGMENT_SETTLED,
                                  .leaf = (uint32_t)((at / BLOCK_BYTES + (uint64_t)i * blocks) / NODE_SPOTS)};
         group_summarize(group);
+        table_compact(&disk->table, group);
     }
     int rc = own_head_update(disk, skip_groups, disk, deadline_of(b), NULL);
     return rc ? rc : checkpoint_volume(b);

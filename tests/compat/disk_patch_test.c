@@ -55,7 +55,7 @@ static void table__has_a_compressed_page(void **state)
     (void)state;
     assert_int_equal(table_decode(&table, slice_of(page.data, page.size - 1)), -E_CORRUPT);
     assert_int_equal(table_decode(&table, page), 0);
-    assert_int_equal(table_segment(&table, GROUP_SEGMENTS)->live, 7);
+    assert_int_equal(table_segment(&table, GROUP_SEGMENTS).live, 7);
     table_clear(&table);
 }
 

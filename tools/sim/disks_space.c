@@ -103,10 +103,9 @@ WAITS static int add_node(struct tally *t, struct disk *view, uint64_t number, b
 /* A compressed block keeps its whole frame. */
 static void add_place(struct tally *t, const struct disk *view, uint64_t place)
 {
-    const struct segment *segment = table_segment(&view->table, place_segment(place));
     uint32_t first = place_block(place), count = 1;
 
-    if (segment && segment->packed) {
+    if (table_segment(&view->table, place_segment(place)).packed) {
         first = SEGMENT_BLOCKS + first / FRAME_BLOCKS * (FRAME_BLOCKS + 2);
         count = FRAME_BLOCKS + 2;
     }

@@ -62,9 +62,13 @@ struct merge {
 static int count(struct merge *m, uint64_t segment, int n, struct error *err)
 {
     if (!m->last || m->last_number != segment) {
+        if (m->last && m->last_number / GROUP_SEGMENTS != segment / GROUP_SEGMENTS)
+            table_end_change(&m->disk->table, m->last_number);
         m->last = table_change(&m->disk->table, segment);
         m->last_number = segment;
     }
+    if (!m->last && table_segment(&m->disk->table, segment).state != SEGMENT_NONE)
+        return error_set(err, -ENOMEM, "no memory for a checkpoint");
     if (!m->last)
         return error_set(err, -E_CORRUPT, "the map names segment %llu, which is not known", (unsigned long long)segment);
     m->last->next = (uint16_t)(m->last->next + n);
@@ -358,7 +362,7 @@ WAITS static int write_roots(struct merge *m, uint32_t blocks, struct passage *r
 
     for (struct passage *p = m->base; p < m->base + m->pages; p++) {
         /* Those in the segment that ends now: its size was not known when they were written. */
-        p->blocks = p->segment == m->scribe.about.number ? (uint16_t)blocks : table_segment(&m->disk->table, p->segment)->blocks;
+        p->blocks = p->segment == m->scribe.about.number ? (uint16_t)blocks : table_segment(&m->disk->table, p->segment).blocks;
         p->seq = m->seq;
     }
     roots_encode(&roots, m->ref, m->sum, m->roots, m->base, m->pages);
@@ -439,10 +443,9 @@ WAITS static int freeze(struct disk *disk)
 static int give_up_segments(struct disk *disk, uint64_t from, int rc)
 {
     for (uint32_t i = 0; i < disk->table.fresh_count; i++) {
-        uint64_t        number = disk->table.fresh[i].number;
-        struct segment *s = table_segment(&disk->table, number);
+        uint64_t number = disk->table.fresh[i].number;
 
-        if (number < from || s->leaf != SEGMENT_MAP)
+        if (number < from || table_segment(&disk->table, number).leaf != SEGMENT_MAP)
             continue;
         table_group(&disk->table, number / GROUP_SEGMENTS)->failed |= UINT64_C(1) << number % GROUP_SEGMENTS;
         disk->usage.changed++;

@@ -164,9 +164,12 @@ static int apply_one(struct disk *disk, const struct record *r, uint64_t seq)
 
     switch (r->kind) {
     case RECORD_AT:
-        s = table_segment(&disk->table, place_segment(r->place));
-        if (s && s->leaf == SEGMENT_RUN && place_block(r->place) == 0)
-            table_change(&disk->table, place_segment(r->place))->leaf = (uint32_t)(r->first / NODE_SPOTS);
+        if (place_block(r->place) == 0 && table_segment(&disk->table, place_segment(r->place)).leaf == SEGMENT_RUN) {
+            s = table_change(&disk->table, place_segment(r->place));
+            if (!s)
+                return -ENOMEM;
+            s->leaf = (uint32_t)(r->first / NODE_SPOTS);
+        }
         return delta_put(&disk->map.now, r->first, (uint32_t)r->count, r->place, r->sums);
     case RECORD_ZERO:
         return map_zero(&disk->map, r->first, r->count, r->place);

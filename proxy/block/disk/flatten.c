@@ -20,7 +20,7 @@ static bool needs_parent(const struct disk *disk)
         if (disk->table.group[i]->base || pinned(disk, disk->table.group[i]->about.number))
             return true;
         for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            if (disk->table.group[i]->segment[n].live > 0)
+            if (group_segment(disk->table.group[i], n).live > 0)
                 return true;
     }
     for (uint32_t i = 0; i < disk->indexes; i++)

@@ -164,7 +164,7 @@ WAITS static void find_span(struct disk *disk, const struct disk_gather *g, uint
     ret->count = ret->runs = 0;
     if (table_blob(&disk->table, &disk->service->o.directory, number, &segment) != 0)
         return;
-    ret->compressed = table_segment(&disk->table, number)->packed != 0;
+    ret->compressed = table_segment(&disk->table, number).packed != 0;
     for (uint32_t i = first; i < g->count && place_segment(g->page[i]) == number; i++) {
         uint32_t offset = place_block(g->page[i]) * BLOCK_BYTES;
         uint32_t last = ret->count ? ret->offset[ret->count - 1] : 0;

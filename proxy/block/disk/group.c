@@ -60,7 +60,7 @@ int group_value(const struct group_about *group, const struct group *known, uint
     if (!value->extents)
         return -ENOMEM;
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++) {
-        uint8_t k = known ? known->segment[i].k : 0;
+        uint8_t k = group_segment(known, i).k;
 
         if (!(segments >> i & 1))
             continue;

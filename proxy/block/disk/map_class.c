@@ -151,11 +151,8 @@ static bool has_misplaced_nodes(const struct disk *disk, uint16_t policy)
     for (uint32_t i = 0; i < disk->table.count; i++) {
         const struct group *g = disk->table.group[i];
 
-        if (g->about.policy == policy || g->about.number < disk->head.own_group)
-            continue;
-        for (const struct segment *s = g->segment; s < g->segment + GROUP_SEGMENTS; s++)
-            if (s->state == SEGMENT_SETTLED && s->leaf == SEGMENT_MAP && s->live)
-                return true;
+        if (g->about.policy != policy && g->about.number >= disk->head.own_group && g->summary.nodes > 0)
+            return true;
     }
     return false;
 }

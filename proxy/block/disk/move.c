@@ -245,7 +245,7 @@ WAITS int moves_make(struct disk *disk, struct moves *m, struct error *err)
 /* A draft becomes outdated when its policy is removed during the pass. It is then stored in the policy's successor. */
 static bool is_unstored(const struct disk *disk, uint64_t segment)
 {
-    return !table_segment(&disk->table, segment) && draft_find(disk, segment);
+    return table_segment(&disk->table, segment).state == SEGMENT_NONE && draft_find(disk, segment);
 }
 
 /* An inner node is rewritten with any of its leaves. */

@@ -84,8 +84,9 @@ static int add_view(struct disk_needs *needs, struct disk *view)
         for (uint32_t s = 0; s < GROUP_SEGMENTS; s++) {
             if (!(segments >> s & 1) || (entry->k[s] && entry->k[s] != ANY_K))
                 continue;
-            entry->k[s] = group->segment[s].k ? group->segment[s].k : ANY_K;
-            entry->blocks[s] = group->segment[s].blocks;
+            struct segment segment = group_segment(group, s);
+            entry->k[s] = segment.k ? segment.k : ANY_K;
+            entry->blocks[s] = segment.blocks;
         }
     }
     return rc;

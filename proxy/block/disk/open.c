@@ -99,8 +99,13 @@ static int base_add(struct disk *disk, const struct passage *p)
 
     disk->base = more ? more : disk->base;
     if (rc == 0) {
-        if (table_segment(&disk->table, p->segment)->blocks != p->blocks)
-            table_change(&disk->table, p->segment)->blocks = p->blocks;
+        if (table_segment(&disk->table, p->segment).blocks != p->blocks) {
+            struct segment *s = table_change(&disk->table, p->segment);
+
+            if (!s)
+                return -ENOMEM;
+            s->blocks = p->blocks;
+        }
         table_set_base(&disk->table, p->segment, true);
         disk->base[disk->bases++] = *p;
     }

@@ -12,13 +12,13 @@ enum { FEW = 4 };                    /* Need no memory of their own. */
 
 int piece_at(struct disk *disk, uint64_t place, uint32_t blocks, const uint32_t *sums, struct piece *ret, struct error *err)
 {
-    const struct segment *segment = table_segment(&disk->table, place_segment(place));
-    struct piece          p = { .packed = segment ? segment->packed : 0, .block = place_block(place), .blocks = blocks, .sums = sums };
+    const struct segment  segment = table_segment(&disk->table, place_segment(place));
+    struct piece          p = { .packed = segment.packed, .block = place_block(place), .blocks = blocks, .sums = sums };
     int                   rc = table_blob(&disk->table, &disk->service->o.directory, place_segment(place), &p.blob);
 
     if (rc)
         return error_set(err, rc, "the map of the disk names segment %llu, which is not known", (unsigned long long)place_segment(place));
-    if (p.block + blocks > segment_data(segment))
+    if (p.block + blocks > segment_data(&segment))
         return error_set(err, -E_CORRUPT, "the map of the disk names a block behind the end of a segment");
     *ret = p;
     return 0;

@@ -328,12 +328,13 @@ static int step_plan(const struct disk *disk, struct victims *v, struct victim *
 
 WAITS static int drop_originals(struct disk *disk, struct scan_group *g, uint64_t segments, struct error *err)
 {
-    struct group known = {.about = g->about};
+    struct segment slots[GROUP_SEGMENTS] = {0};
+    struct group known = {.about = g->about, .expanded = slots};
 
     if (segments == 0)
         return 0;
     for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
-        known.segment[slot].k = g->segment[slot].k;
+        slots[slot].k = g->segment[slot].k;
     return group_drop_segments(disk, &known, segments, err);
 }
 

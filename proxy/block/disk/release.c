@@ -64,7 +64,7 @@ static uint64_t needed(const struct group *g)
     uint64_t bits = g->base | (g->summary.settled & ~g->summary.unused);
 
     for (uint32_t i = 0; i < GROUP_SEGMENTS && g->summary.settled != UINT64_MAX; i++)
-        if (g->segment[i].state == SEGMENT_FRESH)
+        if (group_segment(g, i).state == SEGMENT_FRESH)
             bits |= UINT64_C(1) << i;
     return bits;
 }
@@ -303,7 +303,7 @@ static uint64_t kept(const struct disk *disk, const struct group *g, uint64_t go
     if (g->about.epoch == disk->head.epoch)   /* Some may just be written. */
         return ~(g->gone | gone);
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        if (g->segment[i].state != SEGMENT_NONE && !(gone >> i & 1))
+        if (group_segment(g, i).state != SEGMENT_NONE && !(gone >> i & 1))
             keep |= UINT64_C(1) << i;
     return keep;
 }

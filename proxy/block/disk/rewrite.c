@@ -125,14 +125,14 @@ int defragment(struct disk *disk, struct error *err)
 
 static bool is_sparse(const struct disk *disk, uint64_t number)
 {
-    const struct segment *s = table_segment(&disk->table, number);
+    struct segment s = table_segment(&disk->table, number);
     uint64_t group = number / GROUP_SEGMENTS;
 
-    if (!s || s->state != SEGMENT_SETTLED || group < disk->head.own_group)
+    if (s.state != SEGMENT_SETTLED || group < disk->head.own_group)
         return false;
     if ((table_group(&disk->table, group)->base | pinned(disk, group)) >> number % GROUP_SEGMENTS & 1)
         return false;
-    return segment_live(s, s->live) * 4 <= s->blocks * 3U;
+    return segment_live(&s, s.live) * 4 <= s.blocks * 3U;
 }
 
 int rewrite_sparse_segments(struct disk *disk, struct error *err)

@@ -114,7 +114,7 @@ static int take_group_row(struct scan *scan, const struct row_entry *row, uint64
     *io_bytes += sizeof *g;
     for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
         if (named >> slot & 1)
-            *io_bytes += (known ? known->segment[slot].blocks : SEGMENT_BLOCKS) / 8;
+            *io_bytes += (known ? group_segment(known, slot).blocks : SEGMENT_BLOCKS) / 8;
     return 0;
 }
 
@@ -189,20 +189,20 @@ WAITS static int list(struct scan *scan, struct slice prefix,
 static bool is_complete(const struct disk *disk, const struct scan_group *g, const struct group *own,
                         uint32_t slot)
 {
-    const struct segment *s = own ? &own->segment[slot] : &(struct segment){0};
+    struct segment s = group_segment(own, slot);
     uint64_t number = g->about.number * GROUP_SEGMENTS + slot;
 
     /* While the journals disagree, the next writer may find other batches than this one did. */
     if (disk->journals.must_renew)
-        return s->state == SEGMENT_SETTLED && g->about.epoch < disk->head.epoch;
+        return s.state == SEGMENT_SETTLED && g->about.epoch < disk->head.epoch;
     if (g->about.epoch < disk->head.epoch)
         return true;
-    if (s->state == SEGMENT_NONE || draft_find(disk, number))
+    if (s.state == SEGMENT_NONE || draft_find(disk, number))
         return false;
-    if (s->state == SEGMENT_SETTLED || (own && own->failed >> slot & 1))
+    if (s.state == SEGMENT_SETTLED || (own && own->failed >> slot & 1))
         return true;
     /* A checkpoint or a move may be under way, or may have an unknown outcome. */
-    return s->leaf != SEGMENT_MAP && number != disk->moving_segment;
+    return s.leaf != SEGMENT_MAP && number != disk->moving_segment;
 }
 
 static void judge_group(const struct scan *scan, struct scan_group *g)
@@ -217,17 +217,16 @@ static void judge_group(const struct scan *scan, struct scan_group *g)
     if (own && g->bundles)
         own->bundled = true;
     for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++) {
-        const struct segment *s = own ? &own->segment[slot] : &(struct segment){0};
+        struct segment s = group_segment(own, slot);
         bool bundled = g->bundles && g->bundles->entry[slot].kept, named = g->named >> slot & 1;
 
-        g->segment[slot] =
-            (struct scan_segment){.blocks = s->blocks,
-                                  .packed = s->packed,
-                                  .live = s->live,
-                                  .k = s->k,
-                                  .leaf = s->state == SEGMENT_NONE ? SEGMENT_INDEXED : s->leaf};
-        g->in_tree |= (uint64_t)(s->live > 0) << slot;
-        if (scan->kind == SCAN_LEFTOVERS && (bundled || s->state != SEGMENT_NONE))
+        g->segment[slot] = (struct scan_segment){.blocks = s.blocks,
+                                                 .packed = s.packed,
+                                                 .live = s.live,
+                                                 .k = s.k,
+                                                 .leaf = s.state == SEGMENT_NONE ? SEGMENT_INDEXED : s.leaf};
+        g->in_tree |= (uint64_t)(s.live > 0) << slot;
+        if (scan->kind == SCAN_LEFTOVERS && (bundled || s.state != SEGMENT_NONE))
             continue;
         if (bundled || (named && is_complete(disk, g, own, slot)))
             g->complete |= UINT64_C(1) << slot;

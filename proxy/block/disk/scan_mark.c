@@ -59,15 +59,15 @@ static int select_segment(struct marker *m, uint64_t number)
     struct scan_group *g = scan_find_group(m->scan, group);
     if (!g || !(scan_marked_segments(g) >> slot & 1))
         return 0;
-    const struct segment *known = &group->segment[slot];
+    struct segment known = group_segment(group, slot);
     struct scan_segment *s = &g->segment[slot];
     if (!s->needed) {
-        if (known->state == SEGMENT_NONE)
+        if (known.state == SEGMENT_NONE)
             return -E_CORRUPT;
-        *s = (struct scan_segment){.needed = calloc(1, bytes_for(known->blocks) + bytes_for(known->packed)),
-                                   .blocks = known->blocks,
-                                   .packed = known->packed,
-                                   .k = known->k};
+        *s = (struct scan_segment){.needed = calloc(1, bytes_for(known.blocks) + bytes_for(known.packed)),
+                                   .blocks = known.blocks,
+                                   .packed = known.packed,
+                                   .k = known.k};
     }
     m->last = s;
     return s->needed ? 0 : -ENOMEM;

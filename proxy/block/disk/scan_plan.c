@@ -99,9 +99,7 @@ static uint64_t count_live_nodes(const struct table *table)
     uint64_t nodes = 0;
 
     for (uint32_t i = 0; i < table->count; i++)
-        for (uint32_t slot = 0; slot < GROUP_SEGMENTS; slot++)
-            if (table->group[i]->segment[slot].leaf == SEGMENT_MAP)
-                nodes += table->group[i]->segment[slot].live;
+        nodes += table->group[i]->summary.nodes;
     return nodes;
 }
 

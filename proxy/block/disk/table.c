@@ -3,10 +3,68 @@
 
 #include <stdlib.h>
 
+#include "proxy/block/disk/columns.h"
+
+enum { EXPANDED_GROUPS_MAX = 1024, EXPANDED_BYTES = GROUP_SEGMENTS * sizeof(struct segment) };
+
+static void drop_segments(struct table *t, struct group *g)
+{
+    t->expanded_groups -= g->expanded != NULL;
+    t->columns_bytes -= g->columns ? columns_bytes(g->columns) : 0;
+    free(g->expanded);
+    free(g->columns);
+    g->expanded = NULL;
+    g->columns = NULL;
+}
+
+static void free_group(struct table *t, struct group *g)
+{
+    drop_segments(t, g);
+    free(g);
+}
+
+struct segment group_segment(const struct group *g, uint32_t slot)
+{
+    if (g && g->expanded)
+        return g->expanded[slot];
+    return g && g->columns ? columns_get(g->columns, slot) : (struct segment) { 0 };
+}
+
+/* Gives 'g' the segments of 'from', which may be the same group. */
+static struct segment *expand_from(struct table *t, struct group *g, const struct group *from)
+{
+    struct segment *segments = calloc(1, EXPANDED_BYTES);
+
+    if (!segments)
+        return NULL;
+    for (uint32_t n = 0; (from->expanded || from->columns) && n < GROUP_SEGMENTS; n++)
+        segments[n] = group_segment(from, n);
+    drop_segments(t, g);
+    t->expanded_groups++;
+    g->expanded = segments;
+    return segments;
+}
+
+struct segment *table_expand(struct table *t, struct group *g)
+{
+    return g->expanded ? g->expanded : expand_from(t, g, g);
+}
+
+void table_compact(struct table *t, struct group *g)
+{
+    struct columns *columns = g->expanded ? columns_pack(g->expanded) : NULL;
+
+    if (!columns)
+        return;
+    drop_segments(t, g);
+    t->columns_bytes += columns_bytes(columns);
+    g->columns = columns;
+}
+
 void table_clear(struct table *t)
 {
     for (uint32_t i = 0; i < t->count; i++)
-        free(t->group[i]);
+        free_group(t, t->group[i]);
     free(t->group);
     free(t->fresh);
     *t = (struct table) { 0 };
@@ -14,7 +72,8 @@ void table_clear(struct table *t)
 
 uint64_t table_bytes(const struct table *t)
 {
-    return t->count * sizeof(struct group) + t->capacity * sizeof(struct group *) + t->fresh_capacity * sizeof(struct fresh);
+    return t->count * sizeof(struct group) + t->capacity * sizeof(struct group *) + t->fresh_capacity * sizeof(struct fresh) +
+           t->expanded_groups * EXPANDED_BYTES + t->columns_bytes;
 }
 
 /* The first group at or behind 'number'. */
@@ -72,8 +131,16 @@ int table_add_group(struct table *t, const struct group_about *about)
     if (!g)
         return -ENOMEM;
     const struct group *lent = t->lender ? table_group(t->lender, about->number) : NULL;
-    if (lent && memcmp(lent->about.blob, about->blob, BLOB_ID_BYTES) == 0)
+    if (lent && memcmp(lent->about.blob, about->blob, BLOB_ID_BYTES) == 0) {
         *g = *lent;
+        g->expanded = NULL;
+        g->columns = NULL;
+        if (!expand_from(t, g, lent)) {
+            free(g);
+            return -ENOMEM;
+        }
+        table_compact(t, g);
+    }
     g->about = *about;
     memmove(t->group + at + 1, t->group + at, (t->count - at) * sizeof(struct group *));
     t->group[at] = g;
@@ -81,40 +148,38 @@ int table_add_group(struct table *t, const struct group_about *about)
     return 0;
 }
 
-static struct segment *slot(const struct table *t, uint64_t segment)
+struct segment table_segment(const struct table *t, uint64_t segment)
 {
-    struct group *g = table_group(t, segment / GROUP_SEGMENTS);
-
-    return g ? &g->segment[segment % GROUP_SEGMENTS] : NULL;
-}
-
-struct segment *table_segment(const struct table *t, uint64_t segment)
-{
-    struct segment *s = slot(t, segment);
-
-    return s && s->state != SEGMENT_NONE ? s : NULL;
+    return group_segment(table_group(t, segment / GROUP_SEGMENTS), segment % GROUP_SEGMENTS);
 }
 
 struct segment *table_change(struct table *t, uint64_t segment)
 {
     struct group *g = table_group(t, segment / GROUP_SEGMENTS);
 
-    if (!g || g->segment[segment % GROUP_SEGMENTS].state == SEGMENT_NONE)
+    if (group_segment(g, segment % GROUP_SEGMENTS).state == SEGMENT_NONE || !table_expand(t, g))
         return NULL;
     g->changed |= UINT64_C(1) << segment % GROUP_SEGMENTS;
-    return &g->segment[segment % GROUP_SEGMENTS];
+    return &g->expanded[segment % GROUP_SEGMENTS];
+}
+
+void table_end_change(struct table *t, uint64_t segment)
+{
+    if (t->expanded_groups > EXPANDED_GROUPS_MAX)
+        table_compact(t, table_group(t, segment / GROUP_SEGMENTS));
 }
 
 int table_add_segment(struct table *t, const struct segment_about *about, uint64_t seq, uint32_t leaf)
 {
-    struct segment *s = slot(t, about->number);
+    struct group *g = table_group(t, about->number / GROUP_SEGMENTS);
 
-    if (!s)
+    if (!g)
         return -E_CORRUPT;
-    if (s->state != SEGMENT_NONE)
+    if (group_segment(g, about->number % GROUP_SEGMENTS).state != SEGMENT_NONE)
         return 0;
-    if (grow(&t->fresh, &t->fresh_capacity, t->fresh_count, sizeof *t->fresh))
+    if (!table_expand(t, g) || grow(&t->fresh, &t->fresh_capacity, t->fresh_count, sizeof *t->fresh))
         return -ENOMEM;
+    struct segment *s = &g->expanded[about->number % GROUP_SEGMENTS];
     t->fresh[t->fresh_count++] = (struct fresh) { about->number, seq, seq };
     t->fresh_blocks += about->blocks;
     *s = (struct segment) { .blocks = about->blocks, .packed = about->packed, .k = about->k, .state = SEGMENT_FRESH, .leaf = leaf };
@@ -148,7 +213,7 @@ static bool empty(const struct group *g, uint64_t epoch)
     if (g->about.epoch == epoch)
         return g->gone == UINT64_MAX;   /* Of others some may just be written. */
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        if (g->segment[i].state != SEGMENT_NONE)
+        if (group_segment(g, i).state != SEGMENT_NONE)
             return false;
     return true;
 }
@@ -159,7 +224,7 @@ void table_shrink(struct table *t, uint64_t epoch)
 
     for (uint32_t i = 0; i < t->count; i++)
         if (empty(t->group[i], epoch))
-            free(t->group[i]);
+            free_group(t, t->group[i]);
         else
             t->group[kept++] = t->group[i];
     t->count = kept;
@@ -171,7 +236,7 @@ void group_summarize(struct group *g)
     uint32_t             least_live = 1, least_blocks = 0;
 
     for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
-        const struct segment *s = &g->segment[n];
+        const struct segment  segment = group_segment(g, n), *s = &segment;
         uint32_t              live = segment_live(s, s->live);
 
         sum.data += s->leaf == SEGMENT_MAP ? 0 : live;
@@ -181,6 +246,7 @@ void group_summarize(struct group *g)
         sum.unused |= (uint64_t)(s->live == 0) << n;
         sum.blocks += s->blocks;
         sum.live += live;
+        sum.nodes += s->leaf == SEGMENT_MAP ? s->live : 0;
         if (live * least_blocks < least_live * s->blocks) {
             sum.emptiest = (uint8_t)n;
             least_live = live;
@@ -194,9 +260,11 @@ void group_remove(struct group *g, uint64_t segments)
 {
     g->gone |= segments;
     g->changed |= segments;
-    for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
+    if (g->columns)
+        columns_remove(g->columns, segments);
+    for (uint32_t n = 0; g->expanded && n < GROUP_SEGMENTS; n++)
         if (segments >> n & 1)
-            g->segment[n] = (struct segment) { 0 };
+            g->expanded[n] = (struct segment) { 0 };
     group_summarize(g);
 }
 
@@ -217,8 +285,11 @@ uint64_t table_data_blocks(const struct table *t, uint64_t first_group)
 
         if (!(g->changed | g->writing))
             blocks += g->summary.data;
-        for (uint32_t n = 0; (g->changed | g->writing) && n < GROUP_SEGMENTS; n++)
-            blocks += g->segment[n].leaf == SEGMENT_MAP ? 0 : segment_live(&g->segment[n], g->segment[n].next);
+        for (uint32_t n = 0; (g->changed | g->writing) && n < GROUP_SEGMENTS; n++) {
+            struct segment s = group_segment(g, n);
+
+            blocks += s.leaf == SEGMENT_MAP ? 0 : segment_live(&s, s.next);
+        }
     }
     return blocks;
 }
@@ -230,8 +301,10 @@ void table_count_anew(struct table *t)
 
         g->changed |= g->writing;   /* By a checkpoint that failed. */
         g->writing = g->page_next = 0;
-        for (uint32_t n = 0; g->changed && n < GROUP_SEGMENTS; n++)
-            g->segment[n].next = g->segment[n].live;
+        if (g->changed && g->columns)
+            columns_reset_counts(g->columns);
+        for (uint32_t n = 0; g->changed && g->expanded && n < GROUP_SEGMENTS; n++)
+            g->expanded[n].next = g->expanded[n].live;
     }
 }
 
@@ -242,7 +315,7 @@ void table_settle(struct table *t, uint64_t seq)
     t->fresh_blocks = 0;
     for (uint32_t i = 0; i < t->fresh_count; i++) {
         struct group   *g = table_group(t, t->fresh[i].number / GROUP_SEGMENTS);
-        struct segment *s = &g->segment[t->fresh[i].number % GROUP_SEGMENTS];
+        struct segment *s = &g->expanded[t->fresh[i].number % GROUP_SEGMENTS];
 
         if (t->fresh[i].last <= seq) {
             s->state = SEGMENT_SETTLED;
@@ -260,10 +333,13 @@ void table_settle(struct table *t, uint64_t seq)
             g->page = g->page_next;
         if (!(g->changed | g->writing))
             continue;
-        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++)
-            g->segment[n].live = g->segment[n].next;
+        if (g->columns)
+            columns_commit_counts(g->columns);
+        for (uint32_t n = 0; g->expanded && n < GROUP_SEGMENTS; n++)
+            g->expanded[n].live = g->expanded[n].next;
         g->writing = 0;
         group_summarize(g);
+        table_compact(t, g);
     }
 }
 
@@ -282,12 +358,12 @@ int blob_of(const struct blob_directory *directory, uint16_t policy, uint8_t k, 
 int table_blob(const struct table *t, const struct blob_directory *directory, uint64_t segment, struct blob_ref *ret_blob)
 {
     const struct group   *g = table_group(t, segment / GROUP_SEGMENTS);
-    const struct segment *s = g ? &g->segment[segment % GROUP_SEGMENTS] : NULL;
-    int                   rc = s && s->state != SEGMENT_NONE ? blob_of(directory, g->about.policy, s->k, s->blocks, ret_blob) : -E_CORRUPT;
+    const struct segment  s = group_segment(g, segment % GROUP_SEGMENTS);
+    int                   rc = s.state != SEGMENT_NONE ? blob_of(directory, g->about.policy, s.k, s.blocks, ret_blob) : -E_CORRUPT;
 
     if (rc)
         return rc;
-    group_blob(&g->about, segment, s->k, ret_blob->id);
+    group_blob(&g->about, segment, s.k, ret_blob->id);
     ret_blob->segment = segment;
     return 0;
 }

@@ -3,7 +3,9 @@
  *   (none) -- record committed --> FRESH -- checkpoint that covers it --> SETTLED -- nothing in use --> given back
  *
  * 'live' counts blocks (of the map's own segments: nodes) that the map names as of the last checkpoint. So a fresh segment may
- * have none and be in use. 16 bytes a segment: 1 MiB of memory for each TiB in whole segments. */
+ * have none and be in use.
+ *
+ * A group is compact (columns.h) unless it has a fresh segment or is being changed. */
 #ifndef PROXY_BLOCK_TABLE_H
 #define PROXY_BLOCK_TABLE_H
 
@@ -33,6 +35,7 @@ struct group_summary {
     uint64_t settled, unused;    /* Bit per segment; 'unused': settled, with nothing live. */
     uint32_t blocks, live;       /* Of the settled ones, by segment_live(). */
     uint32_t data;               /* Live blocks of all segments but the map's. */
+    uint32_t nodes : 24;         /* Live ones of the map, in the settled segments. */
     uint8_t  emptiest;           /* The settled one with the smallest part live. */
 };
 
@@ -49,7 +52,8 @@ struct group {
     uint64_t           unneeded; /* Bit per segment of which the cleaner has left nothing, not even in a bundle. */
     bool               bundled;  /* It was seen to have a bundle row. */
     struct group_summary summary;
-    struct segment     segment[GROUP_SEGMENTS];
+    struct segment    *expanded; /* GROUP_SEGMENTS of them; NULL while the group is compact. */
+    struct columns    *columns;  /* NULL while it is expanded. Without either, it has no segments. */
 };
 
 struct fresh {
@@ -63,6 +67,7 @@ struct table {
     struct fresh  *fresh;
     uint32_t       fresh_count, fresh_capacity;
     uint64_t       fresh_blocks;
+    uint64_t       expanded_groups, columns_bytes;
     uint64_t       pages, pages_dropped;   /* Numbered from 1 since it was read: the last checkpoint has (pages_dropped, pages]. */
     const struct table *lender;  /* Not NULL: groups are copied from there on first use. Their counts then mean nothing. */
 };
@@ -71,15 +76,19 @@ void            table_clear(struct table *table);
 uint64_t        table_bytes(const struct table *table);   /* Of memory. */
 struct group   *table_group(const struct table *table, uint64_t number);      /* NULL. */
 int             table_add_group(struct table *table, const struct group_about *about);   /* 0 also when it is there; -E_CORRUPT: another one is. */
-struct segment *table_segment(const struct table *table, uint64_t segment);   /* NULL; also while SEGMENT_NONE. */
+struct segment  table_segment(const struct table *table, uint64_t segment);   /* Zeros (SEGMENT_NONE) if there is none. */
+struct segment  group_segment(const struct group *group, uint32_t slot);      /* The same. Accepts NULL. */
 /* It is durable as of batch 'seq'. -E_CORRUPT: its group is not known; -ENOMEM. */
 int             table_add_segment(struct table *table, const struct segment_about *about, uint64_t seq, uint32_t leaf);
 
 /* Batches up to 'last' may still come to name blocks of it. Directly after table_add_segment(). */
 void            table_expect(struct table *table, uint64_t segment, uint64_t last);
 
-/* The same as table_segment(), for who changes it. */
+/* Valid until the group is made compact, which only checkpoints and decoding do. NULL: there is none, or no memory for a settled one. */
 struct segment *table_change(struct table *table, uint64_t segment);
+void            table_end_change(struct table *table, uint64_t segment);   /* Makes its group compact if many are not. */
+struct segment *table_expand(struct table *table, struct group *group);    /* All its segments, to change them. NULL: no memory. */
+void            table_compact(struct table *table, struct group *group);   /* If it can. */
 void            group_remove(struct group *group, uint64_t segments);   /* Bits; their blobs are deleted. */
 void            group_summarize(struct group *group);
 void            table_set_base(struct table *table, uint64_t segment, bool base);

@@ -66,7 +66,7 @@ static uint64_t covered(const struct table *t, const struct group *g, uint64_t s
     uint64_t bits = 0, later = 0;
 
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        bits |= (uint64_t)(g->segment[i].state != SEGMENT_NONE) << i;
+        bits |= (uint64_t)(group_segment(g, i).state != SEGMENT_NONE) << i;
     for (uint32_t i = 0; bits != g->summary.settled && i < t->fresh_count; i++)
         if (t->fresh[i].seq > seq && t->fresh[i].number / GROUP_SEGMENTS == g->about.number)
             later |= UINT64_C(1) << t->fresh[i].number % GROUP_SEGMENTS;
@@ -74,20 +74,20 @@ static uint64_t covered(const struct table *t, const struct group *g, uint64_t s
     return bits & ~later;
 }
 
-static void put_entry(struct text *to, const struct group *g, const struct segment *s)
+static void put_entry(struct text *to, const struct group *g, struct segment s)
 {
     uint8_t out[PACKED_ENTRY_BYTES] = {0};
 
-    if (s->state == SEGMENT_NONE) {
+    if (s.state == SEGMENT_NONE) {
         /* A release that does not know removals sees an unused segment, and deletes it once more. */
         put_u16le(out, 1);
         out[4] = g->about.k | PACKED;
     } else {
-        put_u16le(out, s->blocks);
-        put_u16le(out + 2, s->next);
-        out[4] = s->k | (s->packed ? PACKED : 0);
-        put_u32le(out + 5, s->leaf);
-        put_u16le(out + 9, s->packed);
+        put_u16le(out, s.blocks);
+        put_u16le(out + 2, s.next);
+        out[4] = s.k | (s.packed ? PACKED : 0);
+        put_u32le(out + 5, s.leaf);
+        put_u16le(out + 9, s.packed);
     }
     text_add(to, slice_of(out, out[4] & PACKED ? PACKED_ENTRY_BYTES : ENTRY_BYTES));
 }
@@ -105,7 +105,7 @@ static void put_group(struct text *to, const struct group *g, uint64_t segments)
     text_add(to, slice_of(out, sizeof out));
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
         if (segments >> i & 1)
-            put_entry(to, g, &g->segment[i]);
+            put_entry(to, g, group_segment(g, i));
 }
 
 static void encode_group(const struct table *t, const struct table_plan *plan, struct group *g,
@@ -193,12 +193,15 @@ static int decode_group(struct table *t, struct bytes_reader *r)
         return rc;
 
     struct group *g = table_group(t, about.number);
+    if (!table_expand(t, g))
+        return -ENOMEM;
     if ((segments & g->summary.settled) == g->summary.settled)
         g->page = t->pages;
     for (uint32_t i = 0; i < GROUP_SEGMENTS; i++)
-        if ((segments >> i & 1) && decode_entry(r, &g->segment[i]))
+        if ((segments >> i & 1) && decode_entry(r, &g->expanded[i]))
             return -E_CORRUPT;
     group_summarize(g);
+    table_compact(t, g);
     return r->failed ? -E_CORRUPT : 0;
 }
 

@@ -168,7 +168,7 @@ static void check_counts(struct model *m)
                     live[g * GROUP_SEGMENTS + place_segment(places[i]) % GROUP_SEGMENTS]++;
     }
     for (uint32_t i = 0; i < segments; i++) {
-        const struct segment *s = &disk->table.group[i / GROUP_SEGMENTS]->segment[i % GROUP_SEGMENTS];
+        const struct segment segment = group_segment(disk->table.group[i / GROUP_SEGMENTS], i % GROUP_SEGMENTS), *s = &segment;
 
         if (s->leaf != SEGMENT_MAP && s->live != live[i])
             fail_msg("segment %llu of %u blocks, leaf %x, state %u: %u blocks are said to be in use, and %u are",
@@ -567,7 +567,7 @@ static void migrations(struct disk_cluster *f)
             const struct group *group = child.disk->table.group[g];
             bool                outdated = group->about.policy != to.policy || group->about.number < child.disk->head.rewrite_below;
             for (uint32_t i = 0; outdated && i < GROUP_SEGMENTS; i++)   /* The parent's stay in the table. */
-                assert_true(group->about.number < child.disk->head.own_group ? !group->segment[i].live : group->segment[i].state == SEGMENT_NONE);
+                assert_true(group->about.number < child.disk->head.own_group ? !group_segment(group, i).live : group_segment(group, i).state == SEGMENT_NONE);
         }
         model_check_all(&child);
     }

@@ -187,11 +187,11 @@ static void tables__are_read_as_written(void **state)
     assert_int_equal(plan.next_group, 3);
     assert_int_equal(table_decode(&got, text_slice(&page)), 0);
     for (uint64_t n = 1; n <= 3; n++) {
-        const struct segment *s = table_segment(&got, n * GROUP_SEGMENTS + 63);
+        struct segment s = table_segment(&got, n * GROUP_SEGMENTS + 63);
 
-        assert_non_null(s);
-        assert_true(s->blocks == 12 && s->k == 4 && s->leaf == n && s->packed == (n == 2 ? 40 : 0));
-        assert_null(table_segment(&got, n * GROUP_SEGMENTS + 62));   /* Batch 3 did not know it. */
+        assert_int_equal(s.state, SEGMENT_SETTLED);
+        assert_true(s.blocks == 12 && s.k == 4 && s.leaf == n && s.packed == (n == 2 ? 40 : 0));
+        assert_int_equal(table_segment(&got, n * GROUP_SEGMENTS + 62).state, SEGMENT_NONE);   /* Batch 3 did not know it. */
     }
     table_clear(&got);
     for (size_t cut = 1; cut < page.size; cut += 3) {

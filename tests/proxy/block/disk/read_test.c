@@ -227,7 +227,8 @@ static void segment_tables_take_memory_from_the_cache(struct host *h)
 
     disk_close(last->disk);
     int64_t tables = counter_value("disk_segment_table_bytes");
-    assert_in_range(tables, CLONES * sizeof(struct group), CLONES * 8 * sizeof(struct group));
+    assert_in_range(tables, CLONES * sizeof(struct group),
+                    CLONES * 8 * GROUP_SEGMENTS * sizeof(struct segment));
     s->cache_share = s->o.cache_bytes + tables; /* No room for one more table. */
     assert_int_equal(cache_after_scan(h), s->o.cache_bytes);
 

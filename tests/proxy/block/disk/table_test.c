@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/rng.h"
-#include "proxy/block/disk/table.h"
+#include "proxy/block/disk/columns.h"
 
 enum { GROUPS = 400, SEGMENTS = GROUPS * GROUP_SEGMENTS, PAGES_MAX = 4096, PAGE_BYTES = 2048, EPOCH = 9 };
 
@@ -115,13 +115,12 @@ static void check(const struct world *w)
     for (uint32_t i = 0; i < w->pages; i++)
         read_as_3adf6de(text_slice(&w->page[i]), live);
     for (uint64_t n = 0; n < w->next_segment; n++) {
-        const struct segment *a = table_segment(&w->table, n), *b = table_segment(&got, n);
+        struct segment a = table_segment(&w->table, n), b = table_segment(&got, n);
 
-        assert_compare(!a, ==, !b);
-        assert_compare(live[n], ==, (a ? a->live : 0));
-        assert_true(!a || !b ||
-                    (a->live == b->live && a->blocks == b->blocks && a->packed == b->packed && a->k == b->k &&
-                     a->leaf == b->leaf));
+        assert_compare(a.state, ==, b.state);
+        assert_compare(live[n], ==, a.live);
+        assert_true(a.live == b.live && a.blocks == b.blocks && a.packed == b.packed && a.k == b.k &&
+                    a.leaf == b.leaf);
     }
     assert_int_equal(table_data_blocks(&got, 0), table_data_blocks(&w->table, 0));
     table_clear(&got);
@@ -169,6 +168,73 @@ static void pages__read_back_and_stay_few(void **state)
         run(seed);
 }
 
+/* A volume that was filled by writes of 1 MiB, and is then overwritten all over. */
+static void table__stays_small_in_memory(void **state)
+{
+    enum { COUNT = 512 * 1024, END = GROUP_SEGMENTS + COUNT };
+    struct table table = {0};
+
+    (void)state;
+    for (uint32_t n = GROUP_SEGMENTS; n < END; n++) {
+        struct segment_about segment = {.number = n, .blocks = 256, .k = 4};
+
+        assert_int_equal(table_add_group(&table, &(struct group_about){.number = n / GROUP_SEGMENTS}), 0);
+        assert_int_equal(table_add_segment(&table, &segment, 1, n / 4), 0);
+        table_change(&table, n)->next = 256;
+        if (n % 4096 == GROUP_SEGMENTS - 1)
+            table_settle(&table, 1);
+    }
+    assert_compare(table_bytes(&table), <, 5 * COUNT);
+    for (int try = 0; try < 2; try++) { /* The first checkpoint fails. */
+        table_count_anew(&table);
+        for (uint32_t n = 70; n < END; n += 35) {
+            table_change(&table, n)->next -= n % 257;
+            table_end_change(&table, n);
+        }
+        assert_compare(table_bytes(&table), <, 8 * COUNT);
+    }
+    table_settle(&table, 1);
+    for (uint32_t n = GROUP_SEGMENTS; n < END; n++) {
+        assert_compare(table_segment(&table, n).live, ==, (n % 35 ? 256 : 256 - n % 257));
+        assert_compare(table_segment(&table, n).leaf, ==, n / 4);
+    }
+    table_clear(&table);
+}
+
+static uint32_t draw_bits(struct rng *rng, uint32_t width)
+{
+    return (uint32_t)rng_below(rng, UINT64_C(1) << width);
+}
+
+static void columns__keep_values_of_every_width(void **state)
+{
+    struct rng rng;
+
+    (void)state;
+    rng_init(&rng, 1, 1);
+    for (uint32_t round = 0; round < 2000; round++) {
+        struct segment segments[GROUP_SEGMENTS] = {0};
+
+        for (uint32_t i = 0; i < round % 200; i++)
+            segments[rng_below(&rng, GROUP_SEGMENTS)] =
+                (struct segment){.state = SEGMENT_SETTLED,
+                                 .blocks = (uint16_t)draw_bits(&rng, round % 17),
+                                 .packed = (uint16_t)~draw_bits(&rng, round % 19),
+                                 .live = (uint16_t)draw_bits(&rng, round % 18),
+                                 .next = (uint16_t)draw_bits(&rng, round % 21),
+                                 .k = (uint8_t)draw_bits(&rng, round % 9),
+                                 .leaf = draw_bits(&rng, round % 33) - round % 5};
+        struct columns *columns = columns_pack(segments);
+        for (uint32_t i = 0; i < GROUP_SEGMENTS; i++) {
+            struct segment a = segments[i], b = columns_get(columns, i);
+
+            assert_true(a.state == b.state && a.blocks == b.blocks && a.packed == b.packed &&
+                        a.live == b.live && a.next == b.next && a.k == b.k && a.leaf == b.leaf);
+        }
+        free(columns);
+    }
+}
+
 /* Stored bytes, which every later release has to read: two segments of group 1, then a removal and a new count. */
 static void pages__sample(void **state)
 {
@@ -185,22 +251,23 @@ static void pages__sample(void **state)
 
     (void)state;
     assert_int_equal(table_decode(&table, older), 0);
-    assert_int_equal(table_segment(&table, GROUP_SEGMENTS)->live, 256);
+    assert_int_equal(table_segment(&table, GROUP_SEGMENTS).live, 256);
     assert_int_equal(table_decode(&table, newer), 0);
-    assert_null(table_segment(&table, GROUP_SEGMENTS));
-    const struct segment *s = table_segment(&table, GROUP_SEGMENTS + 1);
-    assert_compare(s->blocks, ==, 16);
-    assert_compare(s->live, ==, 32);
-    assert_compare(s->packed, ==, 64);
-    assert_compare(s->k, ==, 4);
-    assert_compare(s->leaf, ==, 8);
+    assert_int_equal(table_segment(&table, GROUP_SEGMENTS).state, SEGMENT_NONE);
+    struct segment s = table_segment(&table, GROUP_SEGMENTS + 1);
+    assert_compare(s.blocks, ==, 16);
+    assert_compare(s.live, ==, 32);
+    assert_compare(s.packed, ==, 64);
+    assert_compare(s.k, ==, 4);
+    assert_compare(s.leaf, ==, 8);
     table_clear(&table);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(pages__read_back_and_stay_few),
-                                       cmocka_unit_test(pages__sample)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pages__read_back_and_stay_few), cmocka_unit_test(table__stays_small_in_memory),
+        cmocka_unit_test(columns__keep_values_of_every_width), cmocka_unit_test(pages__sample)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
