@@ -162,6 +162,10 @@ class FakeS3:
         if method == 'PUT':
             parts[int(query['partNumber'])] = body
             return 200, {'ETag': '"%s"' % hashlib.md5(body).hexdigest()}, b''
+        if method == 'GET':
+            listed = [element('Part', PartNumber=number, Size=len(part), ETag='"%s"' % hashlib.md5(part).hexdigest())
+                      for number, part in sorted(parts.items()) if number > int(query.get('part-number-marker', 0))]
+            return 200, {}, element('ListPartsResult', *listed[:int(query.get('max-parts', 1000))])
         if method == 'POST' and self.hollow_completions:
             self.hollow_completions -= 1
             return 200, {'x-amz-version-id': str(uuid.uuid4())}, PROLOG
