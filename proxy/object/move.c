@@ -35,6 +35,7 @@ struct moving {
     struct object_move       *move;
     const struct policy      *policy;
     int64_t                   deadline;
+    int64_t                   reported_at;
     int                       stopped;      /* By the caller's progress(). */
     struct arena              arena;
     struct object             object;       /* As it was read. */
@@ -195,6 +196,7 @@ static bool there_already(const struct moving *m, Rs__Extent *const *extents, si
 WAITS static int report(struct moving *m, uint64_t bytes)
 {
     m->stopped = m->move->progress ? m->move->progress(m->move->ctx, bytes) : 0;
+    m->reported_at = env_now(m->service->options.env);
     return m->stopped;
 }
 
@@ -254,9 +256,13 @@ WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count
     for (uint64_t at = 0; rc == 0 && at < size; at += step) {
         int64_t until = 0;
 
-        do
+        do {
+            int64_t began = m->reported_at;
+
             rc = copy_blob(m, extents, count, at, size - at < step ? size - at : step, owner, ret, err);
-        while (at > 0 && !m->stopped && env_now(env) < m->deadline && resume_await_retry(env, rc, &until) && report(m, 0) == 0);
+            if (until)   /* Time in which bytes moved is no outage. */
+                until += m->reported_at - began;
+        } while (at > 0 && !m->stopped && env_now(env) < m->deadline && resume_await_retry(env, rc, &until) && report(m, 0) == 0);
     }
     return rc;
 }
@@ -317,12 +323,34 @@ WAITS static int copy_part(struct moving *m, struct slice row, Rs__PartEntry *en
     return rc;
 }
 
+/* Reads the last byte of each blob. */
+WAITS static int probe(struct moving *m, Rs__Extent *const *extents, size_t count, struct error *err)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        struct object_body body = { 0 };
+        struct slice       byte;
+
+        if (extents[i]->size == 0)
+            continue;
+        rc = body_open_stored(m->service, &extents[i], 1, extents[i]->size - 1, 1, m->deadline, &body, err);
+        if (rc == 0)
+            rc = object_body_next(&body, &byte, err);
+        object_body_close(&body);
+    }
+    return rc;
+}
+
+/* The copy may have been lost since it was made, and must not replace a good original then. -ESTALE: only the original can be read. */
 WAITS static int adopt_part(struct moving *m, const Rs__RowValue *found, Rs__PartEntry *entry, struct error *err)
 {
     const Rs__RowValue *value = record_copy(&m->arena, &found->base);
 
     if (!value)
         return error_set(err, -ENOMEM, "out of memory");
+    if (probe(m, value->extents, value->n_extents, err))
+        return probe(m, entry->extents, entry->n_extents, err) ?: -ESTALE;
     entry->extents = value->extents;
     entry->n_extents = value->n_extents;
     progress_add_bytes(1);
@@ -378,7 +406,7 @@ WAITS static int table_there(struct moving *m, bool *ret_there, struct error *er
     return rc;
 }
 
-WAITS static int move_parts(struct moving *m, struct error *err)
+WAITS static int move_parts(struct moving *m, bool may_resume, struct error *err)
 {
     Rs__PartTable *table = NULL;
     uint8_t        group[UPLOAD_ID_BYTES];
@@ -391,7 +419,7 @@ WAITS static int move_parts(struct moving *m, struct error *err)
         rc = table_there(m, &there, err);
     if (rc || there)
         return rc ? rc : take(m, err);
-    bool resumed = find_begun_group(m, group);
+    bool resumed = may_resume && find_begun_group(m, group);
     if (!resumed) {
         put_u64be(group, service_now_us(m->service));
         env_random(m->service->options.env, group + 8, PART_SUFFIX_BYTES - 8);
@@ -449,9 +477,11 @@ int object_move(struct object_service *s, struct container *c, struct slice name
     arena_init(&m.arena, PARTS_ARENA);
     rc = move_read(&m, err);
     if (rc == 0)
-        rc = m.object.meta->upload.len ? move_parts(&m, err) : move_plain(&m, err);
+        rc = m.object.meta->upload.len ? move_parts(&m, true, err) : move_plain(&m, err);
     else if (rc == -E_CONDITION && move->same_class)
         rc = 0;
+    if (rc == -ESTALE && !m.stopped && m.extents && m.object.meta->upload.len)
+        rc = move_parts(&m, false, err);
     arena_done(&m.arena);
     held_drop(&m.held);
     return rc;

@@ -302,6 +302,41 @@ static int interrupt_move(void *ctx, uint64_t bytes)
     return i->rival ? move_to(i->f, i->rival, i->meta, coded) : -ECANCELED;
 }
 
+static int lose_part(void *ctx, const struct row_entry *entry, uint32_t number, struct slice suffix)
+{
+    struct object_cluster *f = ctx;
+
+    (void)suffix;
+    return number == 2 ? blob_delete(f->blobs, entry->value->extents[0], f->soon, NULL) : 0;
+}
+
+static void resume_after_loss(struct object_cluster *f)
+{
+    struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
+    struct object     o;
+
+    with_classes(f);
+    struct interruption i = { f, NULL, upload(f, c, 5, PART), .after = 3 * PART };
+    struct object_move  move = { .modified_us = i.meta->modified_us, .storage_class = coded, .progress = interrupt_move, .ctx = &i };
+    assert_int_equal(object_move(f->service, c, SLICE("o"), &move, f->soon, NULL), -ECANCELED);
+    assert_int_equal(object_read_version(f->service, c, SLICE("o"), &move.version, ROW_FULL, f->soon, &f->arena, &o, NULL), 0);
+    struct held held;
+    assert_int_equal(held_container(f->service, c->shard.id, c->policy, c->shard.config, &held, NULL), 0);
+    assert_int_equal(upload_each_part(f->service, &held.shard, o.value->extents[1]->blob.data, 0, f->soon, &f->arena, lose_part, f, NULL), 0);
+    held_drop(&held);
+    assert_int_equal(move_to(f, c, i.meta, coded), 0);
+    object_cluster_collect(f, ROUNDS);
+    stored_as(f, c, NULL, 1, "COLD");
+    assert_int_equal(object_cluster_check(f, c, "o", NULL, 7, 5 * PART), 0);
+    container_unref(c);
+}
+
+static void move__adopts_no_part_that_was_lost(void **state)
+{
+    (void)state;
+    object_cluster_run(resume_after_loss);
+}
+
 static void resume_parts(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -369,6 +404,7 @@ static void move__keeps_its_blobs_through_an_outage(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(move__adopts_no_part_that_was_lost),
         cmocka_unit_test(move__keeps_the_parts_of_an_earlier_move),
         cmocka_unit_test(move__keeps_its_blobs_through_an_outage),
         cmocka_unit_test(class__is_a_name_and_a_policy),
