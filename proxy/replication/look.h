@@ -139,6 +139,7 @@ struct s3_copy {
     char id[VERSION_TEXT_MAX + 1]; /* replica_id() */
     const char *remote;            /* Its version at the target; NULL: there is none yet. */
     const char *upload;            /* Open at the target; NULL: none is. */
+    uint64_t upload_stamp;         /* A hash of the headers that began 'upload'; 0: not known. */
     bool other_etag;               /* As in Rs__ReplicaState. */
     /* Records 'upload' with the version, before a part is sent. */
     int (*note_upload)(void *ctx);

@@ -1,4 +1,5 @@
 /* Sends the versions of a name to an S3 target, oldest first, and notes in each what came of it; see look.h. */
+#include "base/bytes.h"
 #include "base/counter.h"
 #include "base/hex.h"
 #include "base/mutant.h"
@@ -152,6 +153,25 @@ static uint32_t edits_of(const struct look *look, const Rs__ObjectMeta *meta)
     return look->container->config->lock ? EDITS : REPLICA_TAGS;
 }
 
+/* Release 0.4 reads the ID as a C string, and so ignores the stamp behind its NUL. */
+static struct slice pack_upload(const struct s3_copy *copy, struct arena *arena)
+{
+    size_t size = strlen(copy->upload) + 1;
+    uint8_t *bytes = arena_alloc(arena, size + sizeof copy->upload_stamp);
+
+    if (!bytes)
+        return slice_str(copy->upload);
+    memcpy(bytes, copy->upload, size);
+    put_u64be(bytes + size, copy->upload_stamp);
+    return slice_of(bytes, size + sizeof copy->upload_stamp);
+}
+
+static void unpack_upload(struct s3_copy *copy, struct slice stored)
+{
+    copy->upload = arena_str(&copy->look->arena, slice_cut(&stored, '\0'));
+    copy->upload_stamp = stored.size == sizeof copy->upload_stamp ? get_u64be(stored.data) : 0;
+}
+
 static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
 {
     const struct outcome *outcome = ctx;
@@ -170,7 +190,7 @@ static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, 
     state->owed = outcome->owed | since;
     state->failed = outcome->failed;
     bool open = copy->upload && strlen(copy->upload) <= UPLOAD_ID_MAX;
-    state->upload = pb_data(open ? slice_str(copy->upload) : SLICE_NONE);
+    state->upload = pb_data(open ? pack_upload(copy, arena) : SLICE_NONE);
     if (copy->remote) {
         state->unconfirmed = false;
         state->other_etag = copy->other_etag;
@@ -456,7 +476,7 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     copy.note_upload = note_upload;
     copy.ctx = &outcome;
     if (state && state->upload.len)
-        copy.upload = arena_str(&look->arena, pb_slice(state->upload));
+        unpack_upload(&copy, pb_slice(state->upload));
     name_copy(&copy, s);
     if (state && state->unconfirmed && copy.remote)
         return settle_presumption(s, due, &copy, state->owed);

@@ -3,8 +3,8 @@
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
-#include "base/bytes.h"
 #include "base/hex.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/xml.h"
@@ -492,11 +492,20 @@ WAITS static void abort_upload(struct sending *s)
     s->look->err = why;
 }
 
-/* An upload has the metadata of its beginning. A Swift POST or a symlink's new target may have changed that. */
-static bool has_first_metadata(const struct sending *s)
+/* An upload keeps the metadata, tags, lock, class and key of its beginning. 0: no memory. */
+static uint64_t stamp_headers(struct sending *s)
 {
-    return s->shown == s->meta && s->meta->version.len == VERSION_BYTES &&
-           s->meta->modified_us <= get_u64be(s->meta->version.data);
+    struct look_request *request = s3_copy_request(s->copy, "POST");
+    uint64_t stamp = 0;
+
+    describe(s, request);
+    for (uint32_t i = 0; request && !request->failed && i < request->call.header_count; i++) {
+        const struct target_header *header = &request->call.headers[i];
+
+        stamp = XXH3_64bits_withSeed(header->name, strlen(header->name), stamp);
+        stamp = XXH3_64bits_withSeed(header->value, strlen(header->value), stamp);
+    }
+    return stamp;
 }
 
 /* Goes on with the upload of an earlier attempt, or else aborts it. */
@@ -504,7 +513,7 @@ WAITS static int resume_upload(struct sending *s)
 {
     struct xml_node *root = NULL;
 
-    if (!has_first_metadata(s))
+    if (s->copy->upload_stamp == 0 || s->copy->upload_stamp != stamp_headers(s))
         return s3_copy_abort(s->copy);
     int rc = list_part(s, 1, &root);
     if (rc)
@@ -534,7 +543,8 @@ WAITS static int send_multipart(struct sending *s, bool own_parts)
     if (rc)
         return rc;
     xml_begin(&s->parts, "CompleteMultipartUpload");
-    rc = s->copy->note_upload(s->copy->ctx);
+    s->copy->upload_stamp = stamp_headers(s);
+    rc = s->resuming ? 0 : s->copy->note_upload(s->copy->ctx);
     bool noted = rc == 0;
     if (rc == 0)
         rc = own_parts ? send_own_parts(s) : send_new_parts(s);

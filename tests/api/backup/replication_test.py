@@ -274,6 +274,15 @@ def test_interrupted_upload():
     wire.mend()
     agree(here, source, there, destination)
     check(wire.sent - before < 6 << 20, 'the first part went twice')
+    failures = counter(near, 'target_failures')
+    wire.cut(after=7 << 20)
+    upload(here, source, 'changed', [payload(n, 5 << 20) for n in range(2)])
+    until('that copy has failed', lambda: counter(near, 'target_failures') > failures)
+    here.put_object_tagging(Bucket=source, Key='changed', Tagging=tags(set='meanwhile'))
+    before = wire.sent
+    wire.mend()
+    agree(here, source, there, destination)
+    check(wire.sent - before > 10 << 20, 'an upload with outdated headers was resumed')
     check(open_uploads() == {others})
 
 
