@@ -12,6 +12,7 @@
 #include "admin/services.h"
 #include "base/progress.h"
 #include "base/resume.h"
+#include "base/task_each.h"
 #include "cluster/drives/drives.h"
 #include "proxy/target/client.h"
 #include "proxy/target/keep_until.h"
@@ -22,6 +23,7 @@
 
 enum {
     NODES_WITH_BACKUPS = 5,
+    DRIVES_AT_ONCE = 16,
     PART_BYTES = 512 * 1024, /* In base 64 it fits the head of a call. */
     CALL_MS = 20000,
     PART_MS = 120000, /* For a part after the first, once the node has shown that it answers. */
@@ -143,13 +145,33 @@ WAITS static int write_part(struct env *env, const char *drive, const struct sea
     return rc;
 }
 
+struct receiving {
+    struct cloud *cloud;
+    const struct sealed_dump *about;
+    uint64_t offset;
+    struct slice bytes;
+    bool stored;
+    int rc;
+    struct error *err;
+};
+
+WAITS static void write_to_drive(void *arg, uint32_t place)
+{
+    struct receiving *r = arg;
+    const char *drive = own_drive(r->cloud, place);
+    int rc = drive ? write_part(r->cloud->env, drive, r->about, r->offset, r->bytes) : 0;
+
+    r->stored |= drive && rc == 0;
+    if (rc)
+        r->rc = error_set(r->err, rc, "drive %u: %s", r->cloud->plan->devices[place].id, error_text(rc));
+}
+
 int control_backup_receive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     uint64_t offset = (uint64_t)json_number_of(request, "offset");
     struct sealed_dump about;
-    struct slice bytes;
+    struct slice bytes = SLICE_NONE;
     struct arena arena;
-    bool stored = false;
 
     (void)ret_answer;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -160,16 +182,12 @@ int control_backup_receive(struct cloud *cloud, const json_t *request, json_t **
     good = good && about.size <= SEALED_DUMP_BYTES_MAX && offset + bytes.size <= about.size;
     int rc = good ? error_set(err, -E_DEVICE, "node %u has no drive in service", cloud->plan->node_id)
                   : error_set(err, -E_SYNTAX, "this is no part of a backup of this cluster");
-    for (uint32_t i = 0; good && i < cloud->plan->device_count; i++) {
-        const char *drive = own_drive(cloud, i);
-        int failed = drive ? write_part(cloud->env, drive, &about, offset, bytes) : 0;
-
-        stored |= drive && !failed;
-        if (failed)
-            rc = error_set(err, failed, "drive %u: %s", cloud->plan->devices[i].id, error_text(failed));
-    }
+    struct receiving r = {cloud, &about, offset, bytes, false, rc, err};
+    if (good)
+        task_each(cloud->env->sched, "backup.part", cloud->plan->device_count, DRIVES_AT_ONCE, write_to_drive,
+                  &r);
     arena_done(&arena);
-    return stored ? 0 : rc;
+    return r.stored ? 0 : r.rc;
 }
 
 int control_backups_here(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -331,8 +349,11 @@ WAITS static int send_to_target(struct cloud *cloud, const char *target, const c
             rc = file.size - at > TARGET_PART_BYTES
                      ? target_upload_add(&upload, slice_of(file.data + at, TARGET_PART_BYTES), err)
                      : target_upload_finish(&upload, slice_from(file, at), err);
-        while (at > 0 && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
+        while (at > 0 && !upload.forgotten && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
     }
+    if (upload.forgotten &&
+        upload.has_last) /* Perhaps only an answer was lost. The caller reads the backup back. */
+        rc = 0;
     target_upload_end(&upload);
     target_pool_free(upload.target);
     arena_done(&arena);

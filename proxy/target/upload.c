@@ -66,8 +66,9 @@ WAITS static int begin_upload(struct target_upload *u, struct error *err)
 }
 
 /* A target that restarts may forget an upload. That is no missing object: the part is sent again. */
-static int upload_result(int rc)
+static int upload_result(struct target_upload *u, int rc)
 {
+    u->forgotten = rc == -ENOENT;
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
 }
 
@@ -86,7 +87,7 @@ int target_upload_add(struct target_upload *u, struct slice bytes, struct error 
     struct target_answer answer;
     rc = target_pool_call(u->target, &call, u->arena, &answer, err);
     if (rc)
-        return upload_result(rc);
+        return upload_result(u, rc);
     const char *etag = target_answer_header(&answer, "etag");
     if (etag[0] == '\0' || strpbrk(etag, "<>&"))
         return error_set(err, -E_SYNTAX, "the target took a part of an upload without a valid ETag");
@@ -115,7 +116,7 @@ WAITS static int complete_upload(struct target_upload *u, struct error *err)
     text_done(&xml);
     if (rc == 0)
         u->id = SLICE_NONE;
-    return upload_result(rc);
+    return upload_result(u, rc);
 }
 
 int target_upload_finish(struct target_upload *u, struct slice bytes, struct error *err)
@@ -124,7 +125,7 @@ int target_upload_finish(struct target_upload *u, struct slice bytes, struct err
     struct target_answer answer;
 
     if (u->count == 0)
-        return upload_result(target_pool_call(u->target, &call, u->arena, &answer, err));
+        return upload_result(u, target_pool_call(u->target, &call, u->arena, &answer, err));
     int rc = u->has_last ? 0 : target_upload_add(u, bytes, err);
     u->has_last = rc == 0;
     return rc ? rc : complete_upload(u, err);

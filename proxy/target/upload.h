@@ -15,6 +15,7 @@ struct target_upload {
     const char *etag[TARGET_PARTS_MAX];
     uint32_t count;
     bool has_last;
+    bool forgotten; /* The target no longer knows the upload, so a repeat is futile. */
 };
 
 WAITS int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err);
