@@ -272,6 +272,7 @@ WAITS static void run_handler(struct http_connection *c)
     c->handling = true;
     http_server_serve(server, rq);
     c->handling = false;
+    c->idle_since = env_now(server->env);   /* So it is the last to be evicted while its answer leaves. */
     c->project = rq->project.size ? task_flow().project : 0;
     http_pause(c);
     turn_end(&server->turns, &c->turn);
