@@ -10,6 +10,7 @@
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
 
+COUNTER(blob_reads_degraded, "Segments and ranges that were decoded because a data fragment was missing or late.");
 COUNTER(blob_fetches, "Ranges of blobs fetched for callers who verify them.");
 COUNTER(blob_fetches_failed, "Of these, ranges that did not come, or not soon.");
 
@@ -177,6 +178,11 @@ static int take(const struct rpc_message *message, uint32_t size, struct buf_par
     }
     *ret_part = (struct buf_part) { buf, 0, size };
     return 0;
+}
+
+void blob_count_degraded_read(void)
+{
+    counter_inc(blob_reads_degraded);
 }
 
 /* Gets the fetch's range of the other fragments, until k have come. Returns a bit for each that has. */

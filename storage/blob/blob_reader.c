@@ -27,7 +27,6 @@
 #include "storage/device/device.h"
 #include "base/hash.h"
 
-COUNTER(blob_reads_degraded, "Segments that were decoded because a data fragment was missing or late.");
 COUNTER(blob_reads_hedged, "Chunk reads that were asked for again elsewhere because an answer was late.");
 COUNTER(blob_reads_retried, "Chunk reads that failed and were asked for elsewhere.");
 COUNTER(blob_reads_failed, "Segments that could not be read.");
@@ -546,11 +545,6 @@ static void decode_work(void *arg)
         job->rc = -E_CORRUPT;
 }
 
-void blob_count_degraded_read(void)
-{
-    counter_inc(blob_reads_degraded);
-}
-
 /* Was a data fragment left out for another reason than that a parity fragment is nearer? */
 static bool is_degraded(struct blob_reader *r, const struct segment_read *s, uint32_t missing)
 {
@@ -581,7 +575,8 @@ WAITS static int segment_finish(struct blob_reader *r, struct segment_read *s, s
         job.missing = ((UINT32_C(1) << s->shape.k) - 1) & ~s->good;
     }
     if (job.missing) {
-        counter_add(blob_reads_degraded, is_degraded(r, s, job.missing));
+        if (is_degraded(r, s, job.missing))
+            blob_count_degraded_read();
         rc = blob_ec(r->client, s->shape.k, s->shape.m, &job.ec, err);
         for (uint32_t i = 0; i < s->shape.k && rc == 0; i++)
             if (job.missing >> i & 1) {
