@@ -21,6 +21,9 @@ static uint8_t measure_column(const uint32_t *values, uint64_t present, uint32_t
 {
     uint32_t least = UINT32_MAX, most = 0;
 
+    *ret_least = values[0];
+    if (memcmp(values, values + 1, (GROUP_SEGMENTS - 1) * sizeof *values) == 0) /* Most are constant. */
+        return 0;
     for (; present; present &= present - 1) {
         uint32_t value = values[__builtin_ctzll(present)];
 

@@ -116,6 +116,19 @@ static void fit_nodes(struct disk_service *s, uint32_t disks)
         nodes_resize(s->nodes, disks ? bytes * disks / all : bytes / IDLE_NODES_PART / s->first->homes);
 }
 
+static uint64_t spare_cache_bytes(const struct disk_service *s)
+{
+    return s->first->cache_share - s->o.cache_bytes / CACHE_PART_MIN;
+}
+
+/* What the read cache cannot give to the tables comes from the write buffers, which keep at least half. */
+uint64_t pressure_buffers_bytes(const struct disk_service *s)
+{
+    uint64_t tables = s->first->tables_bytes, bytes = s->o.limits.buffers_bytes;
+
+    return bytes - smaller(bytes / 2, tables - smaller(tables, spare_cache_bytes(s)));
+}
+
 void pressure_tables(struct disk_service *s)
 {
     struct disk_service *first = s->first;
@@ -132,7 +145,7 @@ void pressure_tables(struct disk_service *s)
     s->own_tables_bytes = bytes;
     bytes = atomic_fetch_add(&first->tables_bytes, grown) + grown;
 
-    uint64_t allowed = first->cache_share - s->o.cache_bytes / CACHE_PART_MIN;
+    uint64_t allowed = spare_cache_bytes(s);
     if (!atomic_exchange(&first->tables_over, bytes > allowed) && bytes > allowed)
         log_warn("disk.tables_over_budget", "allowed_bytes=%llu", (unsigned long long)allowed);
     bytes += first->lent_bytes;
@@ -144,7 +157,7 @@ void pressure_tables(struct disk_service *s)
 uint64_t pressure_borrow_cache(struct disk_service *s)
 {
     struct disk_service *first = s->first;
-    uint64_t allowed = first->cache_share - s->o.cache_bytes / CACHE_PART_MIN;
+    uint64_t allowed = spare_cache_bytes(s);
     uint64_t lent = atomic_load(&first->lent_bytes), bytes;
 
     do {
@@ -178,7 +191,7 @@ void pressure_measure(struct disk_service *s)
 
     /* Disks overshoot a level that has just fallen, so each pool aims at a part of its memory. */
     counter_add(disk_write_buffer_bytes, pool_measure(&s->drafts, &s->first->drafts, s, drafts_held,
-                                                      limits->buffers_bytes / 3, DRAFTS_LEVEL_MIN));
+                                                      pressure_buffers_bytes(s) / 3, DRAFTS_LEVEL_MIN));
     counter_add(disk_map_change_bytes, pool_measure(&s->changes, &s->first->changes, s, changes_held,
                                                     limits->changes_bytes / 2, CHANGES_LEVEL_MIN));
     pressure_tables(s);

@@ -650,6 +650,7 @@ uint64_t  pressure_borrow_cache(struct disk_service *s);   /* Most of what the r
 void      pressure_return_cache(struct disk_service *s, uint64_t bytes);
 void      pressure_tick(struct disk *disk);       /* Every few seconds. */
 uint64_t  pressure_changes_limit(const struct disk *disk);
+uint64_t pressure_buffers_bytes(const struct disk_service *s);
 uint32_t  pressure_scribe_bytes(const struct disk_service *s);   /* Of a segment of the map that is begun now. */
 
 /* --- release.c --- */

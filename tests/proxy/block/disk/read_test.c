@@ -242,9 +242,12 @@ static void segment_tables_take_memory_from_the_cache(struct host *h)
 
     /* A disk opens although its table does not fit. */
     assert_false(s->tables_over);
+    assert_int_equal(pressure_buffers_bytes(s), s->o.limits.buffers_bytes);
     s->cache_share = s->o.cache_bytes / 4 + tables;
     model_open(last);
     assert_true(s->tables_over);
+    assert_int_equal(s->o.limits.buffers_bytes - pressure_buffers_bytes(s),
+                     counter_value("disk_segment_table_bytes") - tables);
     assert_int_equal(s->cache_room, s->o.cache_bytes / 4);
     model_check(last, 0, MIB);
 }
