@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "base/progress.h"
 #include "storage/blob/blob_private.h"
 #include "storage/device/device.h"
 
@@ -284,4 +285,6 @@ WAITS void blob_fetch(struct blob_client *client, struct blob_fetch *fetch, uint
     for (uint32_t i = 0; i < count; i++)
         if (fetch[i].code)
             counter_inc(blob_fetches_failed);
+        else
+            progress_add_bytes(fetch[i].size);
 }

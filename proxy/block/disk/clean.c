@@ -13,6 +13,7 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "proxy/block/disk/scan.h"
 #include "storage/device/mutant.h"
 
@@ -179,6 +180,7 @@ void clean_note_freed(struct disk *disk, uint64_t blocks)
     c->sum.garbage -= blocks < c->sum.garbage ? blocks : c->sum.garbage;
     c->credit += (int64_t)(blocks * 3 / 4);
     c->freed += blocks;
+    progress_finish_step();
     c->progress_at = now_of(disk);
     waitq_wake_all(&c->progress_q);
 }
@@ -337,6 +339,9 @@ int clean_once(struct disk *disk, struct error *err)
     bool writers_may_wait = space_is_tight(disk) || !disk->cleaner.resting;
     struct flow former =
         task_set_job(FLOW_JOB_VOLUME_CLEANING, writers_may_wait ? FLOW_BULK : FLOW_BACKGROUND);
+    char name[2 * DISK_ID_BYTES + 1];
+
+    progress_begin(disk->service->env, "cleaning", "disk %s", disk_name(&disk->id, name));
     /* Defragmenting makes garbage of whole segments, so cleaning them to the limit at rest would be in vain. */
     bool defragments = defragment_due(disk) && !clean_wanted(disk->service, &disk->head, &disk->usage, false);
     int rc = defragments ? defragment(disk, err) : round_run(disk, err);
@@ -345,6 +350,7 @@ int clean_once(struct disk *disk, struct error *err)
         round_due(disk)) /* An unreadable block must not keep all garbage. */
         (void)round_run(disk, NULL);
     disk->cleaner.round_rests = disk->cleaner.scanning = false;
+    progress_end(disk->failed ? -ECANCELED : rc, err, PROGRESS_RETRY_S);
     task_set_flow(former);
     return rc;
 }

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "base/progress.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/disk/usage.h"
 #include "tests/lib/compare.h"
@@ -84,6 +85,14 @@ static void clean__takes_a_disk_only_from_a_writer_that_is_gone(void **state)
     disk_cluster_run(in_use);
 }
 
+static void expect_watched_cleaner(void *env)
+{
+    struct stalled_job job;
+
+    assert_int_equal(progress_list_stalled(env, 0, &job, 1), 1);
+    assert_string_equal(job.job, "cleaning");
+}
+
 static void turn(struct disk_cluster *f)
 {
     struct model m;
@@ -95,7 +104,9 @@ static void turn(struct disk_cluster *f)
     m.disk->cleaner.not_before = m.disk->cleaner.until = f->soon;
     m.disk->cleaner.resting = false;
     int64_t scans = counter_value("disk_scans"), began = env_now(f->service->env);
+    assert_int_equal(env_spawn(f->service->env, "health", expect_watched_cleaner, f->service->env), 0);
     assert_int_equal(clean_once(m.disk, NULL), 0);
+    assert_int_equal(progress_list_stalled(f->service->env, 0, &(struct stalled_job){0}, 1), 0);
     assert_compare(counter_value("disk_scans"), >, scans);
     assert_in_range(m.disk->cleaner.until - f->soon, 1, env_now(f->service->env) - began);
     model_check_all(&m);
