@@ -70,7 +70,7 @@ WAITS static int open_neighbour(struct disk *own, const struct head *head, const
         if (rc)
             return rc;
         free(state.child);
-        if (!state.dying && !is_expendable(count, id))
+        if ((!state.dying || state.children) && !is_expendable(count, id))
             return disk_open(s, &count->disk, id, DISK_READ_ONLY, disk_call_deadline(s), ret_view, NULL);
     }
     return 0;

@@ -7,7 +7,7 @@
 
 enum { SIZE = 8 * MIB, CHANGED = 3 * MIB };
 
-static const struct disk_id base = {{7}}, other = {{8}};
+static const struct disk_id base = {{7}}, other = {{8}}, child = {{9}};
 
 static uint64_t count_snapshot_bytes(struct model *m)
 {
@@ -44,7 +44,13 @@ static void drop_data(struct disk_cluster *f)
         assert_int_equal(disk_count_pinned(f->service, &count, &bytes), 0);
         assert_compare(bytes, ==, expendable ? CHANGED : 0);
     }
+    struct disk_shape shape = {.size = SIZE, .policy = 1, .parent = &m.id, .snapshot = &other};
+    struct disk_pinned beside_clone = {m.id, base, NULL, 0, UINT64_MAX};
+    assert_int_equal(disk_create(f->service, &child, &shape, f->soon, NULL), 0);
     assert_int_equal(disk_snapshot_delete(f->service, &m.id, &other, f->soon, NULL), 0);
+    assert_int_equal(disk_count_pinned(f->service, &beside_clone, &bytes), 0);
+    assert_compare(bytes, ==, 0); /* The deleted snapshot keeps the blocks for its clone. */
+    assert_int_equal(disk_delete(f->service, &child, f->soon, NULL), 0);
     assert_compare(count_snapshot_bytes(&m), >=, CHANGED);
 
     for (int i = 0; i < 2; i++)
