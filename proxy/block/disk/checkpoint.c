@@ -563,7 +563,14 @@ WAITS static int checkpoint_and_release(struct disk *disk, bool background, stru
 
 WAITS int disk_checkpoint(struct disk *disk, struct error *err)
 {
-    return checkpoint_and_release(disk, false, err);
+    int64_t not_before = disk->map_class.not_before;
+    int     rc = checkpoint_and_release(disk, false, err);
+
+    if (rc == 0 || rc == -ECANCELED || disk->map_class.not_before == not_before)
+        return rc;
+    if (err)
+        *err = (struct error) { 0 };
+    return checkpoint_and_release(disk, false, err);   /* The maps' policy refused, so this one writes beside the data. */
 }
 
 /* --- In the background. --- */

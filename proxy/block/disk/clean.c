@@ -300,6 +300,7 @@ WAITS static int round_run(struct disk *disk, struct error *err)
 {
     struct cleaner *c = &disk->cleaner;
 
+    map_class_choose(disk);
     c->round_rests = c->resting;
     c->progress_at = now_of(disk);
     c->credit = 0;

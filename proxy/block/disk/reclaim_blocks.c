@@ -387,25 +387,33 @@ WAITS static int drop_replaced(struct scan *scan, struct error *err)
     return rc;
 }
 
-/* A step that fails is passed over, so that one unreadable segment does not keep all garbage. */
+/* A step that fails is passed over, so that one unreadable segment does not keep all garbage.
+ * The maps' policy gets one try: its refusals must not end the round before the data is cleaned. */
 WAITS static int run_steps(struct disk *disk, struct victims *v, struct error *err)
 {
     struct step *step = malloc(sizeof *step);
     uint32_t failures = 0;
+    bool maps_refused = false;
     int failure = 0;
 
     if (!step)
         return error_set(err, -ENOMEM, "no memory to clean a disk");
     for (uint32_t i = 0; i < v->count && failures < FAILURES_MAX; i++) {
-        if (!v->cheapest[i]->chosen ||
-            (v->cheapest[i]->needed && !is_map_apart(disk, v->cheapest[i]) && clean_has_freed_enough(disk)))
+        struct victim *next = v->cheapest[i];
+
+        if (!next->chosen)
             continue;
-        int rc = clean_interrupted(disk) ? -ECANCELED : step_plan(disk, v, v->cheapest[i], step);
+        bool copies_map = next->needed && is_map_apart(disk, next);
+        if (next->needed && (copies_map ? maps_refused : clean_has_freed_enough(disk)))
+            continue;
+        int rc = clean_interrupted(disk) ? -ECANCELED : step_plan(disk, v, next, step);
         if (rc == 0)
             rc = step_run(disk, step, err);
         failures = rc ? failures + 1 : 0;
         if (rc)
             failure = rc;
+        if (copies_map && rc && rc != -E_CORRUPT)
+            maps_refused = true;
         if (rc == -ECANCELED || rc == -E_CONFLICT)
             break;
     }
