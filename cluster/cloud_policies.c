@@ -4,6 +4,7 @@
 
 #include "base/config.h"
 #include "cluster/cloud.h"
+#include "storage/device/policy_use.h"
 
 static struct policy *policy_named(struct cloud_plan *plan, const char *name)
 {
@@ -69,7 +70,7 @@ int cloud_set_policies(struct cloud_plan *plan, const char *names, const char *s
     }
     for (uint32_t i = 0; i < plan->policy_count; i++)
         if (plan->policies[i].is_default)
-            return 0;
+            return policy_check_takes_data(&plan->policies[i], err);
     return error_set(err, -E_SYNTAX, "default-policy is not among policies");
 }
 

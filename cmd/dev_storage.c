@@ -16,6 +16,7 @@
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_form.h"
 #include "cmd/node/assembly.h"
+#include "storage/device/policy_use.h"
 
 enum { DRIVES_DEFAULT = 6, REPLICATED_3_DRIVES = 3, EC_4_2_DRIVES = 6, EXIT_USAGE = 2 };
 
@@ -220,10 +221,11 @@ static int take_policy(struct settling *s, bool has_data)
 
     if (!name)
         return 0;
-    kept->standard = name;
     int rc = policy_parse(name, 0, &policy, s->err);
     if (rc || (rc = policy_check_drives(&policy, s->cloud->plan->device_count, s->err)) != 0)
         return rc;
+    if (!policy_is_for_maps(&policy))
+        kept->standard = name;
     if (policy_is_listed(kept->policies, name))
         return 0;
     bool mark = has_data && !policy_is_listed(kept->policies, POLICIES_ADDED);

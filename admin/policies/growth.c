@@ -4,6 +4,7 @@
 #include "admin/settings.h"
 #include "cluster/drives/drive_parts.h"
 #include "cluster/drives/ring_direct.h"
+#include "storage/device/policy_use.h"
 
 enum { LOOK_MS = 20, FOLLOW_MS = 10000 };
 
@@ -105,6 +106,8 @@ int growth_set_default(struct cloud *cloud, const json_t *request, json_t **ret_
     (void)ret_answer;
     if (!policy)
         return -ENOENT;
+    if (policy_check_takes_data(policy, err))
+        return -EINVAL;
     if (!cloud->plan->stored)
         return error_set(err, -E_CONFLICT,
                          "this cluster has a static configuration; edit 'default-policy' there, or restart "

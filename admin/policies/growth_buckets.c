@@ -10,6 +10,7 @@
 #include "admin/proxy_call.h"
 #include "cluster/drives/drive_parts.h"
 #include "proxy/object/migration.h"
+#include "storage/device/policy_use.h"
 #include "storage/row/row_move.h"
 
 /* Written before each migration. A cluster without it never looks for any. */
@@ -210,6 +211,8 @@ int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answ
         m.from = growth_policy(cloud, request, "from", err);
     if (!m.to || (bucket.size == 0 && !m.from))
         return -ENOENT;
+    if (policy_check_takes_data(m.to, err))
+        return -EINVAL;
     m.answer = json_object();
     rc = bucket.size ? migrate_bucket(&m, bucket, err) : migrate_page(&m, text_of(request, "after"), err);
     json_object_set_new(m.answer, "buckets", json_integer(m.begun));

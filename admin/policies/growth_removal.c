@@ -19,6 +19,7 @@
 #include "base/progress.h"
 #include "cluster/members/cluster_members.h"
 #include "proxy/block/disk/relocate.h"
+#include "storage/device/policy_use.h"
 
 #define PROGRESS_KEY "policy-removal/%s"
 
@@ -370,6 +371,8 @@ int growth_remove_policy(struct cloud *cloud, const json_t *request, json_t **re
         return rc;
     if (json_object_get(request, "to")) {
         to = growth_policy(cloud, request, "to", err);
+        if (to && !policy_is_for_maps(policy) && policy_check_takes_data(to, err))
+            return -EINVAL;
         rc = to ? growth_check_metadata(cloud, policy, to, err) : -ENOENT;
     } else {
         to = object_service_policy(cloud->services->objects, SLICE_NONE);

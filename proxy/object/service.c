@@ -5,6 +5,8 @@
 
 #include <xxhash.h>
 
+#include "storage/device/policy_use.h"
+
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
                        struct error *err)
 {
@@ -51,7 +53,7 @@ const struct policy *object_service_policy(const struct object_service *s, struc
 {
     for (uint32_t i = 0; i < s->options.policy_count; i++) {
         const struct policy *p = &s->options.policies[i];
-        if (name.size == 0 ? p->is_default : slice_equal(name, slice_str(p->name)))
+        if (!policy_is_for_maps(p) && (name.size == 0 ? p->is_default : slice_equal(name, slice_str(p->name))))
             return policy_current(p);
     }
     return name.size == 0 ? &s->options.policies[0] : NULL;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "storage/device/policy_use.h"
+
 /* A decimal number without sign or leading zeros, 1..max, that ends at '*end'. */
 static bool number(const char **at, unsigned max, unsigned *ret)
 {
@@ -54,6 +56,18 @@ int policy_parse(const char *name, uint16_t index, struct policy *ret_policy, st
 bad:
     return error_set(err, -EINVAL, "storage policy \"%.40s\": expected replicated-R or ec-K-M, perhaps with -async; at most %d devices", name,
                      POLICY_FRAGMENTS_MAX);
+}
+
+bool policy_is_for_maps(const struct policy *policy)
+{
+    return strstr(policy->name, "-maps") != NULL;
+}
+
+int policy_check_takes_data(const struct policy *policy, struct error *err)
+{
+    if (policy_is_for_maps(policy))
+        return error_set(err, -EINVAL, "policy %s holds only the maps of volumes; choose another policy", policy->name);
+    return 0;
 }
 
 const char *policy_shown(const struct policy *policies, uint32_t count, const char *name)

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "storage/device/policy_use.h"
+
 bool storage_class_is_standard(struct slice name)
 {
     return name.size == 0 || slice_equal(name, SLICE("STANDARD"));
@@ -31,6 +33,8 @@ int storage_class_parse(const char *text, const struct policy *policies, uint32_
                          "storage class '%s' is not CLASS=POLICY (STANDARD is the bucket's policy)", text);
     for (uint32_t i = 0; i < count; i++)
         if (!strcmp(policies[i].name, equals + 1)) {
+            if (policy_check_takes_data(&policies[i], err))
+                return -EINVAL;
             *ret_class = (struct storage_class){.policy = &policies[i]};
             memcpy(ret_class->name, name.data, name.size);
             return 0;

@@ -103,4 +103,18 @@ with Rack(machines=1, drives=4, policies='replicated-3 ec-3-1 ec-2-1 replicated-
         for bucket in 'classed', 'copied', 'located':
             got = s3.get_object(Bucket=bucket, Key='o')
             check(got['Body'].read() == IMAGE and got['StorageClass'] == 'replicated-3', bucket)
+    with report.test('a_policy_for_maps__takes_nothing_else'):
+        maps = 'replicated-3-maps'
+        a.command('cluster', 'add-policy', maps)
+        for words in f'set-default {maps}', f'migrate {maps} --from ec-2-1', f'remove-policy ec-2-1 --move-to {maps}':
+            refused(words, 'only the maps')
+        pools = [pool['name'].partition('#')[2] for pool in cinder(a, 'GET', '/scheduler-stats/get_pools')['pools']]
+        check(pools == ['ec-3-1', 'ec-2-1'], pools)
+        cinder(a, 'POST', '/types', {'volume_type': {'name': 'maps', 'extra_specs': {'ringstack:storage_policy': maps}}}, refusal=400)
+        check(put_bucket('/maps', maps) == 400)
+        try:
+            answer = s3.put_object(Bucket='located', Key='o', Body=b'x', StorageClass=maps)
+        except s3.exceptions.ClientError as error:
+            answer = error.response['Error']['Code']
+        check(answer == 'InvalidStorageClass', answer)
 report.exit()

@@ -44,6 +44,8 @@ with DevRuns() as dev:
     with report.test('the sample of the record'):
         plant(dev, SAMPLE)
         check(dev.run() == 'ec-2-2' and dev.policies == ['replicated-3', 'ec-2-1', 'ec-2-2'], dev.policies)
+    with report.test('a policy for maps does not become the default'):
+        check(dev.run('--policy', 'ec-1-2-maps') == 'ec-2-2')
 
 for conflict, first, second in (('two policies had one index', 'ec-2-1', 'ec-3-1'),
                                 ('a later policy moved the accounts', 'replicated-3', 'ec-2-2')):

@@ -19,9 +19,22 @@ static void map_policy__is_read_and_not_offered(void **state)
     }
 }
 
+static void map_policy__is_no_default_and_no_storage_class(void **state)
+{
+    static struct cloud_plan first, named, plan;
+
+    (void)state;
+    assert_int_equal(cloud_set_policies(&first, "ec-1-2-maps ec-4-2", NULL, NULL), -EINVAL);
+    assert_int_equal(cloud_set_policies(&named, "ec-4-2 ec-1-2-maps", "ec-1-2-maps", NULL), -EINVAL);
+    assert_int_equal(cloud_set_policies(&plan, "ec-1-2-maps ec-1-2", "ec-1-2", NULL), 0);
+    assert_int_equal(cloud_add_class(&plan, "GLACIER=ec-1-2-maps", NULL), -EINVAL);
+    assert_int_equal(cloud_add_class(&plan, "GLACIER=ec-1-2", NULL), 0);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(map_policy__is_read_and_not_offered)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(map_policy__is_read_and_not_offered),
+                                       cmocka_unit_test(map_policy__is_no_default_and_no_storage_class)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include "base/http/failure.h"
 #include "control/large_txn.h"
 #include "proxy/block/api/private.h"
+#include "storage/device/policy_use.h"
 
 #define UPDATED "2026-01-01T00:00:00Z"
 
@@ -344,6 +345,8 @@ int cinder_pool_list(struct rest_call *call)
 
     rest_bool_parse(http_query(call->rq, "detail"), &detail);
     for (uint32_t i = 0; i < cinder->options.policy_count; i++) {
+        if (policy_is_for_maps(&cinder->options.policies[i]))
+            continue;
         const char *pool = rest_str(call, arena_printf(call->arena, CINDER_HOST "#%s", cinder->options.policies[i].name));
         bool named = call->version < 28 || name.data == NULL || slice_equal(name, slice_str(pool));
         if (!named || cinder->options.policies[i].removed || (call->version >= 35 && type.size && only != &cinder->options.policies[i]))

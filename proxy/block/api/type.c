@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "proxy/block/api/private.h"
+#include "storage/device/policy_use.h"
 
 #define SPEC_POLICY "ringstack:storage_policy"
 #define SPEC_COMPRESS "ringstack:compression"
@@ -63,7 +64,7 @@ const struct policy *cinder_policy_named(const struct cinder *cinder, const char
 
     for (uint32_t i = 0; i < cinder->options.policy_count; i++) {
         const struct policy *p = &cinder->options.policies[i];
-        if (name ? strcmp(p->name, name) == 0 : p->is_default)
+        if (!policy_is_for_maps(p) && (name ? strcmp(p->name, name) == 0 : p->is_default))
             standard = p;
     }
     return policy_current(standard);   /* Records keep the name of one that was removed. */

@@ -40,12 +40,12 @@ def read_back(machine, sums):
     check(not bad, '%d of %d objects are unreadable: %s' % (len(bad), len(sums), bad[:3]))
 
 
-def cinder(machine, method, path, body=None):
+def cinder(machine, method, path, body=None, refusal=None):
     with contextlib.closing(machine.client()) as swift, contextlib.closing(Client(BASE + 2)) as client:
         client.host = machine.address
         status, _, answer = client.raw(method, '/v3/' + swift.path.rpartition('_')[2] + path, body and json.dumps(body),
                                        {'X-Auth-Token': swift.token, 'Content-Type': 'application/json'})
-    check(status < 300, '%s %s: %d %r' % (method, path, status, answer))
+    check(status == refusal if refusal else status < 300, '%s %s: %d %r' % (method, path, status, answer))
     return json.loads(answer)
 
 
