@@ -36,6 +36,7 @@ struct sending {
     enum checksum_kind checksum;
     struct text parts; /* CompleteMultipartUpload */
     bool resuming;     /* The target has had every part so far. */
+    bool opaque_etags; /* The ETags of its parts are no MD5s, as under a KMS key. */
 };
 
 struct look_request *s3_copy_request(struct s3_copy *copy, const char *method)
@@ -332,19 +333,23 @@ WAITS static int list_part(struct sending *s, uint32_t number, struct xml_node *
     return rc;
 }
 
-static bool is_md5_of(struct slice etag, struct slice bytes)
+static bool is_md5_of(struct slice etag, const Rs__PartEntry *part, struct slice bytes)
 {
     uint8_t md5[EVP_MAX_MD_SIZE];
     char hex[2 * EVP_MAX_MD_SIZE + 1];
     unsigned size = 0;
 
+    if (etag.size == 0)
+        return false;
+    if (!bytes.data)
+        return part->etag.len == 16 &&
+               memmem(etag.data, etag.size, hex, hex_encode(hex, part->etag.data, part->etag.len));
     return EVP_Digest(bytes.data, bytes.size, md5, &size, EVP_md5(), NULL) &&
            memmem(etag.data, etag.size, hex, hex_encode(hex, md5, size));
 }
 
-/* Ends 'resuming' unless the target has the part. A version's own bytes never change, but a manifest's segments may. */
-WAITS static int find_part(struct sending *s, const Rs__PartEntry *part, struct slice bytes,
-                           struct slice *ret_etag)
+/* Ends 'resuming' unless the target has a part of that number and size. */
+WAITS static int find_part(struct sending *s, const Rs__PartEntry *part, struct slice *ret_etag)
 {
     struct xml_node *root = NULL;
     uint64_t number, size;
@@ -353,8 +358,7 @@ WAITS static int find_part(struct sending *s, const Rs__PartEntry *part, struct 
 
     *ret_etag = found ? xml_word(found, "ETag") : SLICE_NONE;
     s->resuming = ret_etag->size && slice_u64(xml_word(found, "PartNumber"), &number) &&
-                  number == part->number && slice_u64(xml_word(found, "Size"), &size) && size == part->size &&
-                  (s->manifest.kind == MANIFEST_NONE || is_md5_of(*ret_etag, bytes));
+                  number == part->number && slice_u64(xml_word(found, "Size"), &size) && size == part->size;
     return rc;
 }
 
@@ -382,6 +386,17 @@ WAITS static int upload_part(struct sending *s, const Rs__PartEntry *part, uint6
     return rc;
 }
 
+/* Where ETags tell nothing, the size has to do. A version's own bytes never change, but a manifest's segments may. */
+WAITS static int replace_if_different(struct sending *s, const Rs__PartEntry *part, uint64_t offset,
+                                      struct slice bytes, struct slice *io_etag)
+{
+    if (is_md5_of(*io_etag, part, bytes) || (s->opaque_etags && s->manifest.kind == MANIFEST_NONE))
+        return 0;
+    int rc = upload_part(s, part, offset, bytes, io_etag);
+    s->opaque_etags = rc == 0 && !is_md5_of(*io_etag, part, bytes);
+    return rc;
+}
+
 /* From the object if 'bytes' has none. */
 WAITS static int send_part(struct sending *s, const Rs__PartEntry *part, uint64_t offset, struct slice bytes)
 {
@@ -391,8 +406,10 @@ WAITS static int send_part(struct sending *s, const Rs__PartEntry *part, uint64_
     char text[CHECKSUM_TEXT_MAX], element[32];
 
     arena_init(&look->arena, ARENA_LIMIT_DEFAULT);
-    int rc = s->resuming ? find_part(s, part, bytes, &etag) : 0;
-    if (rc == 0 && !s->resuming)
+    int rc = s->resuming ? find_part(s, part, &etag) : 0;
+    if (rc == 0 && s->resuming)
+        rc = replace_if_different(s, part, offset, bytes, &etag);
+    else if (rc == 0)
         rc = upload_part(s, part, offset, bytes, &etag);
     if (rc == 0) {
         xml_open(&s->parts, "Part");

@@ -283,6 +283,16 @@ def test_interrupted_upload():
     wire.mend()
     agree(here, source, there, destination)
     check(wire.sent - before > 10 << 20, 'an upload with outdated headers was resumed')
+    parts = [payload(n, 5 << 20) for n in range(2)]
+    wire.cut(after=7 << 20)
+    upload(here, source, 'replaced', parts)
+    until('the wire is cut', lambda: wire.sent >= wire.cut_at)
+    begun, = open_uploads() - {others}
+    there.upload_part(Bucket=destination, Key='replaced', UploadId=begun, PartNumber=1, Body=parts[1])
+    wire.mend()
+    reaches('COMPLETED', here, source, 'replaced')
+    same = there.get_object(Bucket=destination, Key='replaced')['Body'].read() == b''.join(parts)
+    check(same, 'a part with other bytes was kept')
     check(open_uploads() == {others})
 
 
