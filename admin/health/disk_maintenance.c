@@ -40,6 +40,7 @@ struct disk_maintenance {
     struct cloud *cloud;
     struct periodic job;
     int64_t next_pass;
+    int64_t next_urgent_pass; /* If drives become nearly full meanwhile. */
     struct disk_totals totals;
     json_t *waiting; /* By disk: its epoch and owner, and since when it has had work in that state. */
 };
@@ -141,9 +142,20 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
     for (uint32_t i = 0; i < cloud->plan->policy_count && pass.totals.known && !cloud->stopping; i++)
         if (pass.by_policy[i].writable_bytes)
             map_policy_provide(cloud, (uint16_t)i);
-    int64_t rest_ms =
-        pass.urgent ? URGENT_PASS_MS + looked_ms * URGENT_REST_TIMES : PASS_MS + looked_ms * REST_TIMES;
+    int64_t urgent_ms = URGENT_PASS_MS + looked_ms * URGENT_REST_TIMES;
+    int64_t rest_ms = pass.urgent ? urgent_ms : PASS_MS + looked_ms * REST_TIMES;
+    m->next_urgent_pass = env_now(cloud->env) + urgent_ms * NS_PER_MS;
     return (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX) * NS_PER_MS;
+}
+
+static bool is_pass_due(const struct disk_maintenance *m)
+{
+    int64_t now = env_now(m->cloud->env);
+
+    for (uint32_t i = 0; i < m->cloud->plan->policy_count && now >= m->next_urgent_pass; i++)
+        if (disk_measure_shortage(m->cloud->services->disks, (uint16_t)i).urgent)
+            return true;
+    return now >= m->next_pass;
 }
 
 WAITS static int tick(void *arg)
@@ -155,7 +167,7 @@ WAITS static int tick(void *arg)
         disk_service_allow_bundles(cloud->services->disks);
     if (upgraded_all_have(cloud, NODE_KEEPS_CUTS)) /* Patches came with the same release. */
         disk_service_allow_patches(cloud->services->disks);
-    if (!cloud->ready || env_now(cloud->env) < m->next_pass)
+    if (!cloud->ready || !is_pass_due(m))
         return 0;
     if (cluster_first_proxy(cloud) != cloud->plan->node_id) {
         publish(m, (struct disk_totals){0});

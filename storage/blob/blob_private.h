@@ -21,6 +21,11 @@ enum {
 
 enum { BLOB_FETCHING_SLOTS = 1024 };
 
+/* See blob_room.c. */
+struct blob_room {
+    _Atomic int64_t expected_until, admitted_until, wait_until, forget_at;
+};
+
 struct blob_client {
     struct rpc            *rpc;
     struct env            *env;
@@ -38,6 +43,7 @@ struct blob_client {
     struct blob_delays     delays[2];    /* [1]: of the classes that yield, whose waits say nothing about the link. */
     int64_t                fetch_ns[FLOW_CLASSES];   /* Usual time of a blob_fetch(), smoothed. */
     _Atomic uint32_t       fetching[BLOB_FETCHING_SLOTS];   /* In 'first': fetches under way, by hard disk. */
+    struct blob_room       room;         /* In 'first'. */
     uint32_t               readers_waiting;   /* For devices. */
     struct { uint16_t device; int64_t until; } full[BLOB_FULL_SLOTS];
     struct ec             *ec[POLICY_FRAGMENTS_MAX][POLICY_FRAGMENTS_MAX];   /* By k and m; made and checked at first use. */

@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "storage/blob/blob_lifetime.h"
 #include "storage/blob/blob_resume.h"
+#include "storage/blob/blob_room.h"
 #include "storage/blob/blob_segment.h"
 #include "storage/device/device.h"
 #include "storage/device/mutant.h"
@@ -187,7 +188,7 @@ static int place_around_full(struct blob_writer *w, struct blob_places *at)
     if (!complete_layout(w, &ideal, ideally))
         return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
     if (!w->use_reserve)
-        return give_up(w, -ENOSPC, "too many devices are full for this storage policy");
+        return -ENOSPC;
     *at = ideal;
     return 0;
 }
@@ -210,6 +211,23 @@ static int place(struct blob_writer *w, struct run *run)
     run->deferred = at->defers ? blob_place_near(at) : 0;
     counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
     return 0;
+}
+
+/* Virtual disks wait by themselves, and a probe reports what it finds. */
+static bool waits_for_room(const struct blob_writer *w)
+{
+    return !w->urgent && !w->use_reserve && !w->probe;
+}
+
+WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
+{
+    int rc = place(w, run);
+
+    while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, w->deadline)) {
+        blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
+        rc = place(w, run);
+    }
+    return rc == -ENOSPC ? give_up(w, rc, "too many devices are full for this storage policy") : rc;
 }
 
 WAITS static int settle_one(struct blob_writer *w);
@@ -241,7 +259,7 @@ WAITS static int start_run(struct blob_writer *w)
     w->last = run;
     run->epoch = ring_epoch(w->ring);
     blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
-    return w->mends ? place_mended(w, run) : place(w, run);
+    return w->mends ? place_mended(w, run) : place_or_wait(w, run);
 }
 
 /* --- Answers. --- */
@@ -588,6 +606,8 @@ WAITS static int segment_send(struct blob_writer *w, bool end)
     if (rc)
         return rc;
     run = w->last;
+    if (waits_for_room(w))
+        blob_pace_write(w->client, &run->at, shape_chunk(&w->shape, w->stage.bytes), w->deadline);
     s = blob_segment_new(&w->stage, &w->shape, w->ec);
     if (!s)
         return give_up(w, -ENOMEM, "no memory for a segment");

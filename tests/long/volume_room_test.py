@@ -6,12 +6,13 @@ import contextlib
 import os
 import types
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 from testkit import s3_client
 from testkit.advice import names, picked
 from testkit.aged_volume import AgedVolume, export_name, verify
 from testkit.cinder import Api
-from testkit.cloud import Cloud, Nodes, Report, check, until
+from testkit.cloud import Cloud, Nodes, Report, check, payload, until
 from testkit.small_drives import MIB, data_file_bytes, dev_drives, node_drives, on_small_drives, private_mounts
 from testkit.target_backups import Record, Site, Wire
 
@@ -29,14 +30,14 @@ def filled_volume(api: Api, port: int, policy: str, fill: float) -> tuple[Record
 
 
 @contextlib.contextmanager
-def backed_up_volume() -> Iterator[tuple[Site, Wire, Record, AgedVolume]]:
+def backed_up_volume(fill: float = 0.65) -> Iterator[tuple[Site, Wire, Record, AgedVolume]]:
     with Cloud('--no-compute') as far:
         s3 = s3_client.clients(far)[0]
         s3.create_bucket(Bucket='vault')
         wire, cloud = Wire(far.base + 1), Cloud('--no-compute', '--no-access-log')
         with on_small_drives(cloud, dev_drives(cloud), DRIVE_MIB):
             site = Site(cloud, wire.url, s3.keys)
-            record, volume = filled_volume(site.api, cloud.base + 9, 'replicated-3', 0.65)
+            record, volume = filled_volume(site.api, cloud.base + 9, 'replicated-3', fill)
             site.send(record)
             yield site, wire, record, volume
 
@@ -69,6 +70,29 @@ def stuck_backup() -> None:
         check(stuck['status'] == 'error' and 'nearly full' in stuck['fail_reason'], stuck)
         wire.mend()
         check_next_backup(site, wire, record, volume, 0.8)
+
+
+def objects_beside_a_stuck_backup() -> None:
+    with backed_up_volume(0.35) as (site, wire, record, volume):
+        wire.cut()
+        path = site.begin(record, incremental=True)
+        site.until_retrying(path)
+        with volume:
+            volume.trim(0, len(volume.versions))
+        check(site.show(path)['status'] == 'creating', site.show(path))
+        site.cloud.client().call('PUT', '/c', headers={'X-Storage-Policy': 'replicated-3'})
+        body = payload(1, 4 * MIB)
+
+        def put(writer: int) -> None:
+            client = site.cloud.client()
+            for n in range(writer, int(RAW_MIB * 0.85 / 3 / 4), 4):
+                for size in len(body), 1000:   # The small one lies in its row.
+                    status = client.call('PUT', f'/c/{n}-{size}', body[:size])[0]
+                    check(status == 201, (n, size, status))
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(put, range(4)))
+        check('nearly full' in site.show(path)['fail_reason'], site.show(path))
 
 
 def backup_into_the_cluster() -> None:
@@ -113,8 +137,8 @@ def outage_beyond_the_advised_fill() -> None:
 
 private_mounts()
 report = Report()
-for case in picked(base_of_a_backup, stuck_backup, backup_into_the_cluster, outage_replicated,
-                   outage_erasure_coded, outage_beyond_the_advised_fill):
+for case in picked(base_of_a_backup, stuck_backup, objects_beside_a_stuck_backup, backup_into_the_cluster,
+                   outage_replicated, outage_erasure_coded, outage_beyond_the_advised_fill):
     with report.test(case.__name__.replace('_', ' ')):
         case()
 report.exit()

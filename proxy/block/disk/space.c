@@ -10,6 +10,7 @@
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/usage.h"
 #include "storage/blob/blob_outage.h"
+#include "storage/blob/blob_room.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes_slowed, "Writes to virtual disks that were delayed because the drives have little room.");
@@ -198,6 +199,7 @@ uint64_t disk_measure_room(struct disk_service *s, uint16_t policy)
 void disk_expect_room(struct disk_service *s)
 {
     s->first->room_expected_until = env_now(s->env) + FULL_EXPECTING_S * NS_PER_S;
+    blob_expect_room(s->o.blobs);
 }
 
 static uint64_t unstored_bytes(const struct disk *disk)

@@ -1,0 +1,21 @@
+/* storage/blob/blob_room.h - holds writers back on nearly full drives while space is about to be freed.
+ *
+ * A writer cannot repeat a blob that a full drive has cut short, so it has to wait before a drive is full. */
+#ifndef STORAGE_BLOB_ROOM_H
+#define STORAGE_BLOB_ROOM_H
+
+#include "storage/blob/blob.h"
+
+struct blob_places;
+
+/* For a while, this process's writers of objects slow down as the room runs out, and then wait for room. */
+void blob_expect_room(struct blob_client *client);
+
+/* Waits a moment for room. False: none is expected, writers have waited long enough, or the task is cancelled. */
+WAITS bool blob_await_room(struct blob_client *client, int64_t deadline);
+
+/* Call before 'bytes' go to each of the places. Returns at once unless room is expected. */
+WAITS void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,
+                           int64_t deadline);
+
+#endif
