@@ -1,4 +1,4 @@
-/* storage/blob/blob_room.h - holds writers back on nearly full drives while space is about to be freed.
+/* storage/blob/blob_room.h - what writers do on nearly full drives.
  *
  * A writer cannot repeat a blob that a full drive has cut short, so it has to wait before a drive is full. */
 #ifndef STORAGE_BLOB_ROOM_H
@@ -17,5 +17,9 @@ WAITS bool blob_await_room(struct blob_client *client, int64_t deadline);
 /* Call before 'bytes' go to each of the places. Returns at once unless room is expected. */
 WAITS void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,
                            int64_t deadline);
+
+/* In an outage, a fragment that avoids a full drive is soon stored twice: it needs a second copy, or repair sends it
+ * home while the stand-in must keep it. That fills more drives. 'ideal' is the layout if no drive were full. */
+bool blob_detour_wastes_room(const struct blob_places *unplaced, const struct blob_places *ideal);
 
 #endif

@@ -221,6 +221,14 @@ static bool waits_for_room(const struct blob_writer *w)
 
 WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
 {
+    struct blob_places ideal = run->at;
+
+    ideal.use_reserve = true;
+    if (w->use_reserve && complete_layout(w, &ideal, blob_place(&ideal, BLOB_UP)) && blob_detour_wastes_room(&run->at, &ideal)) {
+        run->at = ideal;
+        blob_places_save_room(&run->at);
+        return 0;
+    }
     int rc = place(w, run);
 
     while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, w->deadline)) {
