@@ -243,7 +243,7 @@ static void check_filling(const struct judging *j)
     if (j->verdict->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && outage->fill_percent > OUTAGE_FILL_PERCENT_MAX)
         found(j, CHECK_OUTAGE_CAPACITY, HEALTH_WARN,
               "add a machine, add drives with 'ringstack cluster add-drive PATH', or delete data",
-              "writes can fail while the machine of node %u is away: overwriting the erasure-coded volumes "
+              "writes can fail while the machine of node %u is away: overwriting the volumes "
               "would then need %u%% of the drives in the machine of node %u",
               outage->away_node, outage->fill_percent, outage->fullest_node);
 }

@@ -1,6 +1,7 @@
 /* admin/health/outage_room.c - see outage_room.h.
  *
- * Only erasure codes count. A replicated volume does without its third copy when room is short. */
+ * A replicated volume does without its third copy when room is short. It grows only by the copies that avoid a
+ * full drive, and are then stored twice. */
 #include "admin/health/outage_room.h"
 
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 
 /* With more machines, each takes so little of an absent one's data that the warning of full drives comes first. */
 enum { HOSTS_MAX = 18, DRIVE_IDS = UINT16_MAX + 1 };
+enum { STORED_TWICE_PART = 16 }; /* The allowance for those copies. */
 
 struct estimate {
     const struct blob_directory *directory;
@@ -23,7 +25,7 @@ static const struct ring *find_growing_ring(const struct estimate *e, uint32_t i
 {
     const struct policy *policy = e->directory->policy(e->directory->ctx, (uint16_t)index);
 
-    if (!policy || !policy->erasure || e->data[index].writable_bytes == 0)
+    if (!policy || e->data[index].writable_bytes == 0)
         return NULL;
     return e->directory->ring(e->directory->ctx, policy->index);
 }
@@ -62,7 +64,10 @@ static int add_growth(struct estimate *e, const struct ring_device *away)
 
         if (!ring)
             continue;
-        rc = blob_estimate_load(ring, policy, away, writable, e->growth);
+        if (policy->erasure)
+            rc = blob_estimate_load(ring, policy, away, writable, e->growth);
+        else
+            rc = blob_estimate_load(ring, policy, NULL, writable + writable / STORED_TWICE_PART, e->growth);
         if (rc == 0)
             rc = blob_estimate_load(ring, policy, NULL, -writable - (double)e->data[i].garbage_bytes,
                                     e->growth);
@@ -106,7 +111,7 @@ static void try_outages(struct estimate *e, const struct ring *ring)
         for (uint32_t i = 0; i < count; i++) {
             uint32_t percent = estimate_fill(e, ring, hosts[i]);
 
-            if (percent > e->worst.fill_percent)
+            if (i != away && percent > e->worst.fill_percent)
                 e->worst = (struct outage_room){hosts[away]->node, hosts[i]->node, percent};
         }
     }

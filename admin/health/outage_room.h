@@ -4,7 +4,7 @@
 
 #include "storage/blob/blob.h"
 
-enum { OUTAGE_FILL_PERCENT_MAX = 90 };
+enum { OUTAGE_FILL_PERCENT_MAX = 85 };
 
 /* Of the virtual disks of one policy, before copies or parity. */
 struct outage_data {

@@ -621,9 +621,9 @@ static json_t *full_in(int seconds)
 
 static void outage_capacity(struct cloud_model *m)
 {
-    quiet_with(m, FACTS(.disks.outage = {1, 2, 90}));
-    judge(m, FACTS(.disks.outage = {1, 2, 91}), "outage_capacity WARN",
-          "need 91% of the drives in the machine of node 2");
+    quiet_with(m, FACTS(.disks.outage = {1, 2, 85}));
+    judge(m, FACTS(.disks.outage = {1, 2, 86}), "outage_capacity WARN",
+          "need 86% of the drives in the machine of node 2");
 }
 
 static void drives_filling(struct cloud_model *m)

@@ -76,7 +76,8 @@ static void outage_room__follows_the_sizing_rules(void **state)
     assert_in_range(estimate("ec-4-2", 5, 64, 0), 79, 87);
     assert_in_range(estimate("ec-8-3", 4, 50, 0), 72, 90);
     assert_int_equal(estimate("ec-4-2", 2, 75, 0), 0);
-    assert_int_equal(estimate("replicated-3", 3, 81, 0), 0);
+    assert_in_range(estimate("replicated-3", 3, 80, 0), 84, OUTAGE_FILL_PERCENT_MAX);
+    assert_true(estimate("replicated-3", 3, 82, 0) > OUTAGE_FILL_PERCENT_MAX);
 }
 
 int main(void)
