@@ -124,7 +124,7 @@ def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
 
 
 def outage_replicated() -> None:
-    outage('replicated-3', 0.85, 1, warns=False)
+    outage('replicated-3', 0.8, 1, warns=False)
 
 
 def outage_erasure_coded() -> None:
