@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "proxy/block/disk/shared.h"
 #include "tools/sim/disks.h"
+#include "tools/sim/meter.h"
 
 enum { SECTORS = 12, STEPS = 30, REQUESTS = 24, WRITES_MAX = STEPS * REQUESTS + 1, GUESTS = 8 };
 enum { SPARE_SEEDS = 6 };
@@ -90,6 +91,7 @@ WAITS static int write_sector(struct run *run, const struct user *user, uint32_t
     *w = (struct write){sector, ++m->now, NEVER, NEVER, false};
     memset(part.buf->data, 0, DISK_SECTOR);
     put_u32le(part.buf->data, m->count);
+    meter_count_guest_write((uint64_t)sector * DISK_SECTOR, DISK_SECTOR);
     int rc = disk_write(user->disk, (uint64_t)sector * DISK_SECTOR, &part, 1, NULL);
     buf_unref(part.buf);
     w->abandoned = rc == -ECANCELED;
