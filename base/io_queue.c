@@ -16,11 +16,12 @@ enum {
         2000,         /* ... or for so many access times, since a hard disk's clients come more rarely. */
     ALONE_MS = 60000, /* Without another user for so long, large work needs no window. */
     PRESENCE_TIMES =
-        8,            /* Beyond RECENT_MS, a user counts for at most so many times as long as it was here. */
-    SEEK_MS = 2,      /* A drive with such an access time seeks. */
-    SETTLE_MS = 100,  /* After large operations, until a drive counts as idle. */
-    HOLD_TARGETS = 4, /* A piece waits for a small operation for at most so many tight targets. */
-    HOLD_TIGHT_PERCENT = 150,       /* A drive that bears more of the tight target does both at once. */
+        8, /* Beyond RECENT_MS, a user counts for at most so many times as long as it was here. */
+    BACKGROUND_GAP_MS = 20,   /* Between two operations of a job that does not pause. */
+    SEEK_MS = 2,              /* A drive with such an access time seeks. */
+    SETTLE_MS = 100,          /* After large operations, until a drive counts as idle. */
+    HOLD_TARGETS = 4,         /* A piece waits for a small operation for at most so many tight targets. */
+    HOLD_TIGHT_PERCENT = 150, /* A drive that bears more of the tight target does both at once. */
     LARGE_MAX = IO_DATA_MAX * 3 / 4 /* The other slots stay free for interactive work. */
 };
 
@@ -55,6 +56,7 @@ struct io_queue {
     uint64_t unflushed;        /* Bytes of pieces since the last commit or flush. */
     uint32_t background_count; /* Reads and writes in progress. */
     int64_t background_debt;   /* The cost of other work that goes before the next of them. */
+    int64_t background_until;  /* The next of them may be about to come. */
     int64_t large_until;       /* The drive may still be busy with large writes in its cache. */
     int64_t last_end;          /* Of any operation. */
     uint32_t waiting[FLOW_CLASSES];
@@ -204,7 +206,7 @@ static void note_arrival(struct io_queue *queue, const struct io_ticket *ticket,
 {
     if (ticket->flow.project != 0 || (!is_small(ticket) && has_window(ticket->kind)))
         note_user(&queue->sharers, share_key(ticket->flow), now);
-    /* A scrub is always there, and does not mind a long queue. */
+    /* A routine scrub comes now and then, so background work counts only while it is here. */
     if (!is_small(ticket) && has_window(ticket->kind) && ticket->flow.flow_class != FLOW_BACKGROUND)
         note_user(&queue->large_sharers, share_key(ticket->flow), now);
     if (!is_client_waiting(ticket->flow))
@@ -267,6 +269,13 @@ static bool has_room_for_small(const struct io_queue *queue, const struct io_tic
            queue->small.cost + ticket->item.cost <= queue->windows.size[IO_WINDOW_SMALL];
 }
 
+/* Behind a long queue in the drive, a job with one operation at a time would not get its share. */
+static bool delays_background(const struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
+{
+    return ticket->flow.flow_class != FLOW_BACKGROUND &&
+           (queue->background_count > 0 || now < queue->background_until);
+}
+
 static bool has_room_for_large(const struct io_queue *queue, const struct io_ticket *ticket, int64_t now)
 {
     if (queue->large.count == 0)
@@ -274,7 +283,8 @@ static bool has_room_for_large(const struct io_queue *queue, const struct io_tic
     if (queue->large.count >= LARGE_MAX || queue->large.count + queue->small.count >= IO_DATA_MAX)
         return false;
     int64_t since = now - ALONE_MS * NS_PER_MS;
-    if (!has_other_user(&queue->clients, owner_key(ticket->flow), since, now) &&
+    if (!delays_background(queue, ticket, now) &&
+        !has_other_user(&queue->clients, owner_key(ticket->flow), since, now) &&
         !has_other_user(&queue->large_sharers, share_key(ticket->flow), since, now))
         return true;
     return queue->large.cost + ticket->item.cost <=
@@ -356,7 +366,10 @@ static void give_room(struct io_queue *queue, const struct io_ticket *ticket, in
     assert(side->count > 0 && side->cost >= ticket->item.cost);
     side->count--;
     side->cost -= ticket->item.cost;
-    queue->background_count -= ticket->flow.flow_class == FLOW_BACKGROUND;
+    if (ticket->flow.flow_class == FLOW_BACKGROUND) {
+        queue->background_count--;
+        queue->background_until = now + BACKGROUND_GAP_MS * NS_PER_MS;
+    }
     admit_waiting(queue, now);
 }
 

@@ -276,6 +276,8 @@ static void shares_of_a_drive(void **state)
     assert_in_range(share_beside((struct flow){.flow_class = FLOW_BACKGROUND}, bulk, 16), 8, 14);
     assert_in_range(share_beside(bulk, small, 16), 10, 30);
     assert_in_range(share_beside((struct flow){.flow_class = FLOW_BACKGROUND}, small, 16), 1, 12);
+    run_for(100);
+    assert_in_range(share_beside((struct flow){.flow_class = FLOW_BACKGROUND}, bulk, 1), 6, 14);
 }
 
 WAITS static void write_and_read_back(void *arg)
