@@ -17,6 +17,7 @@ COUNTER(blob_fetches_failed, "Of these, ranges that did not come, or not soon.")
 
 enum {
     SEEK_BOUND_BYTES = 128 * 1024,   /* A larger range would cost the network more than it spares a hard disk. */
+    BUSY_MS = 4,                     /* While small fetches usually take longer, drives of any kind count as seeking. */
     LATE_QUEUED_MS = 500,            /* In place of the next for large and background reads, which wait in queues. */
     LATE_MIN_MS = 30,                /* A device that takes longer, ... */
     LATE_TIMES_USUAL = 8             /* ... and so many times the usual, is late. */
@@ -57,12 +58,13 @@ void blob_ref_extent(const struct blob_ref *blob, Rs__Extent *e)
     e->unit = blob->erasure ? EC_UNIT_BYTES : REPLICA_CHUNK_BYTES;
 }
 
-/* The number of the process's fetches that wait for a hard disk. NULL for other drives, which serve many at once. */
+/* The number of the process's fetches that wait for a hard disk or a busy drive. NULL for other drives, which serve many at once. */
 static _Atomic uint32_t *queue_of(struct blob_client *client, uint16_t device)
 {
     const struct blob_directory *d = &client->directory;
+    bool                         busy = client->fetch_ns[FLOW_INTERACTIVE] > BUSY_MS * NS_PER_MS;
 
-    return d->hard_disk && d->hard_disk(d->ctx, device) ? &client->first->fetching[device % BLOB_FETCHING_SLOTS] : NULL;
+    return busy || (d->hard_disk && d->hard_disk(d->ctx, device)) ? &client->first->fetching[device % BLOB_FETCHING_SLOTS] : NULL;
 }
 
 static void leave_queue(_Atomic uint32_t **io_queue)

@@ -276,6 +276,35 @@ static void delay__small_reads_without_two_drives_fetch_no_segment(void **state)
     stop(f);
 }
 
+WAITS static void fetch_one_block_often(void *arg)
+{
+    struct fixture *f = arg;
+    struct blob_fetch fetch = {.blob = {.size = BLOB_MIB * MIB, .policy = f->policy->index, .k = 1, .m = 2},
+                               .size = 512};
+
+    memcpy(fetch.blob.id, f->extents[0][0]->blob.data, BLOB_ID_BYTES);
+    for (int i = 0; i < 100; i++) {
+        blob_fetch(f->life->blobs, &fetch, 1, TASK_FOREVER);
+        buf_unref(fetch.part.buf);
+    }
+    end_transfer(f, fetch.code);
+}
+
+static void delay__busy_drives_of_unknown_kind_share_the_reads(void **state)
+{
+    struct fixture *f = start("replicated-3");
+
+    (void)state;
+    run_transfers(f, upload, 1);
+    f->life->blobs->directory.hard_disk = NULL;
+    f->cluster.hardware.drive =
+        (struct drive_speed){.bytes_per_s = 180 * MIB, .seek_us = 8000, .channels = 1};
+    assert_in_range(run_transfers(f, fetch_one_block_often, TRANSFERS), 2,
+                    5); /* One drive needs 9 seconds. */
+    assert_int_equal(f->failure, 0);
+    stop(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +313,7 @@ int main(void)
         cmocka_unit_test(delay__a_queue_at_a_hard_disk_makes_no_fetch_late),
         cmocka_unit_test(delay__a_bulk_queue_turns_no_small_request_away),
         cmocka_unit_test(delay__small_reads_without_two_drives_fetch_no_segment),
+        cmocka_unit_test(delay__busy_drives_of_unknown_kind_share_the_reads),
         cmocka_unit_test(delay__silence_still_ends_a_transfer),
     };
 
