@@ -156,7 +156,8 @@ static bool say_yes(void *ctx, uint16_t device)
 }
 
 /* Each drive in turn refuses its share of equal fetches. Returns the largest share. */
-static uint32_t count_busiest_share(struct disk_cluster *f, const struct blob_ref *blob, bool hard_disks)
+static uint32_t count_busiest_share(struct disk_cluster *f, const struct blob_ref *blob, bool hard_disks,
+                                    int64_t usual_ms)
 {
     struct blob_directory directory = f->service->o.directory;
     struct blob_fetch fetch[FETCHES];
@@ -170,7 +171,8 @@ static uint32_t count_busiest_share(struct disk_cluster *f, const struct blob_re
 
         for (uint32_t i = 0; i < FETCHES; i++)
             fetch[i] = (struct blob_fetch){.blob = *blob, .size = BLOCK_BYTES};
-        client->fetch_ns[FLOW_INTERACTIVE] = NS_PER_S; /* No answer is late. */
+        client->fetch_ns[FLOW_INTERACTIVE] = usual_ms * NS_PER_MS;
+        client->fetch_ns[FLOW_BULK] = NS_PER_S; /* No answer is late. */
         f->rows->device[drive]->state = DEVICE_FAILED;
         blob_fetch(client, fetch, FETCHES, f->soon);
         f->rows->device[drive]->state = DEVICE_IN_SERVICE;
@@ -193,11 +195,13 @@ static void fetch_from_replicas(struct disk_cluster *f)
     assert_int_equal(disk_pack(disk, false), 0);
     assert_int_equal(table_blob(&disk->table, &f->service->o.directory, disk->index[0].segment, &blob), 0);
     disk_close(disk);
-    assert_compare(count_busiest_share(f, &blob, false), ==, FETCHES);
-    assert_compare(count_busiest_share(f, &blob, true), ==, FETCHES / 3);
+    task_set_class(FLOW_BULK);
+    assert_compare(count_busiest_share(f, &blob, false, 1), ==, FETCHES);
+    assert_compare(count_busiest_share(f, &blob, false, 8), ==, FETCHES / 3);
+    assert_compare(count_busiest_share(f, &blob, true, 1), ==, FETCHES / 3);
 }
 
-static void fetch__spreads_over_busy_hard_disks_only(void **state)
+static void fetch__spreads_over_hard_disks_and_busy_drives_only(void **state)
 {
     (void)state;
     disk_cluster_run(fetch_from_replicas);
@@ -209,7 +213,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(discard__makes_no_client_wait_for_the_old_leaves),
         cmocka_unit_test(close__loads_no_snapshots),
         cmocka_unit_test(close__waits_for_no_checkpoint_of_many_roots),
-        cmocka_unit_test(fetch__spreads_over_busy_hard_disks_only),
+        cmocka_unit_test(fetch__spreads_over_hard_disks_and_busy_drives_only),
     };
 
     if (argc > 1)
