@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit import s3_client
-from testkit.advice import names, picked
+from testkit.advice import following, names, picked
 from testkit.aged_volume import AgedVolume, export_name, verify
 from testkit.cinder import Api
 from testkit.cloud import Cloud, Nodes, Report, check, payload, until
@@ -121,6 +121,9 @@ def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
             volume.overwrite(overwritten / 4, 64)
         print('# longest write %.1f s' % volume.longest)
         volume.verify()
+        if warns:
+            with following(storage_node, outage_capacity='delete data'), volume:
+                volume.trim(0, len(volume.versions) * 2 // 3)
 
 
 def outage_replicated() -> None:
