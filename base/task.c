@@ -225,6 +225,9 @@ static void ready_push(struct sched *sched, struct task *task)
      * project that wakes it. With a turn of its own, it would run before they can add to its batch. */
     if (flow.project == 0 && sched->running)
         flow.project = sched->running->flow.project;
+    /* A request has no project until it is authenticated. With a lone project, two turns would only break up batches. */
+    if (sched->slice && flow.flow_class == FLOW_INTERACTIVE && flow.project == sched->last_project && sched->now_seen >= sched->shared_until)
+        flow.project = 0;
     task->state = TASK_READY;
     fair_queue_push(&sched->ready, &task->turn, flow, flow.flow_class == FLOW_INTERACTIVE ? SWITCH_COST_SMALL : SWITCH_COST_LARGE);
 }

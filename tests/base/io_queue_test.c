@@ -391,6 +391,31 @@ static void turns_are_short_among_projects(void **state)
     stop_loads();
 }
 
+/* The first of several requests that wake a connection's writer must not have it write at once. */
+WAITS static void authenticate_and_yield(void *arg)
+{
+    uint32_t *unread = arg;
+
+    --*unread;
+    task_set_flow((struct flow){.project = 1});
+    assert_int_equal(task_yield(), 0);
+    assert_int_equal(*unread, 0);
+}
+
+static void a_lone_project_keeps_its_batches(void **state)
+{
+    (void)state;
+    sched_set_slice(world.env.sched, 200 * NS_PER_US);
+    for (uint32_t requests = 1; requests <= 16; requests *= 16) {
+        uint32_t unread = requests;
+
+        for (uint32_t i = 0; i < requests; i++)
+            assert_int_equal(env_spawn(&world.env, "request", authenticate_and_yield, &unread), 0);
+        run_for(1);
+        assert_int_equal(world.env.group.count, 0);
+    }
+}
+
 #define ON(drive, test)                                                                                      \
     {                                                                                                        \
 #test " on " #drive, test, set_up, tear_down, &(drive)                                               \
@@ -404,6 +429,7 @@ int main(void)
         ON(hard_disk, shares_of_a_drive),           ON(caching_ssd, pieces_move_the_same_bytes),
         ON(nvme, projects_share_a_budget),          ON(nvme, turns_are_short_among_projects),
         ON(nvme, the_loop_turns_to_small_requests), ON(hard_disk, a_brief_client_is_soon_forgotten),
+        ON(nvme, a_lone_project_keeps_its_batches),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
