@@ -110,7 +110,8 @@ with Rack(machines=1, drives=4, policies='replicated-3 ec-3-1 ec-2-1 replicated-
             refused(words, 'only the maps')
         pools = [pool['name'].partition('#')[2] for pool in cinder(a, 'GET', '/scheduler-stats/get_pools')['pools']]
         check(pools == ['ec-3-1', 'ec-2-1'], pools)
-        cinder(a, 'POST', '/types', {'volume_type': {'name': 'maps', 'extra_specs': {'ringstack:storage_policy': maps}}},
+        cinder(a, 'POST', '/types',
+               {'volume_type': {'name': 'maps', 'extra_specs': {'ringstack:storage_policy': maps}}},
                refusal=400)
         check(put_bucket('/maps', maps) == 400)
         try:
