@@ -12,9 +12,11 @@
 #include "proxy/block/disk/cache.h"
 #include "proxy/block/disk/delta.h"
 #include "proxy/block/disk/disk.h"
+#include "proxy/block/disk/fetch.h"
 #include "proxy/block/disk/flights.h"
 #include "proxy/block/disk/frames.h"
 #include "proxy/block/disk/map_class.h"
+#include "proxy/block/disk/nodes.h"
 #include "proxy/block/disk/table.h"
 
 enum {
@@ -814,58 +816,6 @@ WAITS int before_open(struct disk *disk, const struct disk_id *snapshot, struct 
 WAITS void before_forget(struct disk *disk);
 /* So many blocks from this one on are certainly as they were; 0: look. */
 WAITS int before_same(struct disk *disk, struct disk *before, uint64_t block, uint64_t *ret_count, struct error *err);
-
-/* --- nodes.c: nodes of maps in memory, for all disks. --- */
-struct node {
-    struct node     *hash_next, *newer, *older;
-    uint8_t          blob[BLOB_ID_BYTES];
-    uint32_t         offset, size;
-    uint32_t         refs;
-    int              state;                       /* 1: being read; 0: there; or why not. */
-    struct node_view view;
-    struct node     *base;                        /* Of a patch that nodes_get() has returned: a reference. */
-    struct waitq     q;
-    uint8_t          data[];
-};
-struct nodes *nodes_new(size_t bytes_max);
-struct nodes *nodes_free(struct nodes *nodes);
-size_t    nodes_bytes(const struct nodes *nodes);
-void      nodes_resize(struct nodes *nodes, size_t bytes_max);
-WAITS int nodes_get(struct disk *disk, uint64_t ref, uint32_t sum, uint64_t number, bool leaf, struct node **ret_node,
-                   struct error *err);
-/* The head of a segment with so many compressed blocks. */
-WAITS int nodes_get_frames(struct disk *disk, const struct blob_ref *blob, uint32_t blocks, struct node **ret_node, struct error *err);
-void      nodes_put(struct nodes *nodes, struct node *node);   /* Accepts NULL. */
-void      nodes_offer(struct nodes *nodes, const uint8_t blob[BLOB_ID_BYTES], uint32_t offset, struct slice data, uint64_t number,
-                     bool leaf);
-
-/* --- fetch.c --- */
-/* Bytes of a segment as one device has them, not verified; those that were verified. */
-WAITS int bytes_fetch(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf_part *ret_part);
-WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf **ret_buf,
-                     struct error *err);
-/* One try of bytes_read(), at exactly this blob. */
-WAITS int bytes_read_once(struct disk_service *s, const struct blob_ref *blob, uint32_t offset, uint32_t size, struct buf *buf,
-                          int64_t deadline, struct error *err);
-WAITS int passage_read_unchecked(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
-/* From only the drives that hold these bytes, in one try. */
-WAITS int passage_fetch(struct disk *disk, const struct passage *passage, struct buf_part *ret_part);
-int       passage_check(const struct passage *passage, const uint8_t *bytes, struct error *err);   /* -E_CORRUPT. */
-WAITS int passage_read(struct disk *disk, const struct passage *passage, struct buf **ret_buf, struct error *err);
-
-/* --- piece.c --- */
-struct piece {                                    /* Blocks that lie together in a segment. */
-    struct blob_ref blob;
-    uint32_t        packed;                       /* As in struct segment. */
-    uint32_t        block, blocks;
-    const uint32_t *sums;
-    struct buf_part part;                         /* When fetched: the caller's reference. */
-};
-int       piece_at(struct disk *disk, uint64_t place, uint32_t blocks, const uint32_t *sums, struct piece *ret_piece, struct error *err);
-void      piece_cut(struct piece *piece, uint32_t blocks);   /* To so many, and to what can be fetched as one. */
-WAITS int pieces_fetch(struct disk *disk, struct piece *pieces, uint32_t count, struct error *err);   /* BLOB_FETCH_MAX at most; all or none. */
-bool      piece_good(const struct piece *piece, const struct buf_part *part);   /* Their checksums are right. */
-int       blocks_corrupt(struct error *err);      /* Counts it, and says it. */
 
 /* --- compress.c, unpack.c: segments of disks that want it, and pieces of them. --- */
 /* Head and frames of 'blocks' blocks, into chunks that have nothing yet. -E_LIMIT: not worth it. */
