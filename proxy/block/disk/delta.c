@@ -16,6 +16,7 @@ struct zeroed_leaves {
 struct delta_root {
     struct zeroed_leaves *bits;   /* NULL: none. */
     bool                  changed;
+    uint16_t              overlaid;   /* A bit for each 64 leaves among which one has an overlay. */
 };
 
 static uint32_t word_of(uint64_t leaf)
@@ -115,6 +116,7 @@ static struct overlay *overlay_get(struct delta *d, uint64_t leaf)
         o->under = zeroed ? zeroed->under : PLACE_UNKNOWN;
         d->slot[at] = o;
         d->overlays++;
+        root->overlaid |= (uint16_t)(1U << word_of(leaf));
         d->bytes += sizeof *o;
         d->count += !zeroed;
     }
@@ -124,6 +126,34 @@ static struct overlay *overlay_get(struct delta *d, uint64_t leaf)
 static struct overlay *overlay_find(const struct delta *d, uint64_t leaf)
 {
     return d->slots ? d->slot[slot_of(d, leaf)] : NULL;
+}
+
+uint64_t delta_next_overlay(const struct delta *d, uint64_t leaf, uint64_t end)
+{
+    for (; leaf < end && leaf / NODE_SPOTS < d->roots; leaf++) {
+        uint32_t words = d->root[leaf / NODE_SPOTS].overlaid >> word_of(leaf);
+
+        if (!(words & 1))
+            leaf |= words ? 63 : NODE_SPOTS - 1;
+        else if (overlay_find(d, leaf))
+            return leaf;
+    }
+    return end;
+}
+
+/* Of the 64 leaves from 'first' on, which is a multiple of 64. */
+static uint64_t overlay_bits(const struct delta *d, uint64_t first)
+{
+    uint64_t bits = 0, end = first + 64;
+
+    for (uint64_t leaf = first; (leaf = delta_next_overlay(d, leaf, end)) < end; leaf++)
+        bits |= bit_of(leaf);
+    return bits;
+}
+
+bool delta_changes_root(const struct delta *d, uint32_t root)
+{
+    return root < d->roots && d->root[root].changed;
 }
 
 const struct overlay *delta_find(const struct delta *d, uint64_t leaf)
@@ -222,24 +252,30 @@ int delta_put(struct delta *d, uint64_t first, uint32_t count, uint64_t place, c
     return 0;
 }
 
-static int zero_leaf(struct delta *d, uint64_t leaf, uint64_t place)
+/* 'leaves' has a bit for each of the 64 from 'first' on, which is a multiple of 64. */
+static int zero_leaves(struct delta *d, uint64_t first, uint64_t leaves, uint64_t place)
 {
-    struct overlay    *o = overlay_find(d, leaf);
-    struct delta_root *root = root_get(d, leaf);
-
+    if (leaves == 0)
+        return 0;
+    struct delta_root *root = root_get(d, first);
     if (root && !root->bits && (root->bits = calloc(1, sizeof *root->bits)))
         d->bytes += sizeof *root->bits;
     if (!root || !root->bits)
         return -ENOMEM;
-    d->count += !o && !(root->bits->zeroed[word_of(leaf)] & bit_of(leaf));
-    root->bits->zeroed[word_of(leaf)] |= bit_of(leaf);
-    root->bits->allocated[word_of(leaf)] &= ~bit_of(leaf);
+    uint64_t overlaid = leaves & overlay_bits(d, first);
+    uint32_t word = word_of(first);
+
+    d->count += (uint32_t)__builtin_popcountll(leaves & ~overlaid & ~root->bits->zeroed[word]);
+    root->bits->zeroed[word] |= leaves;
+    root->bits->allocated[word] &= ~leaves;
     if (place == PLACE_ZERO)
-        root->bits->allocated[word_of(leaf)] |= bit_of(leaf);
-    if (o) {
+        root->bits->allocated[word] |= leaves;
+    for (; overlaid; overlaid &= overlaid - 1) {
+        struct overlay *o = overlay_find(d, first + (uint32_t)__builtin_ctzll(overlaid));
+
         d->bytes -= o->capacity * (size_t)ENTRY_BYTES;
         free(o->place);
-        *o = (struct overlay) { .leaf = leaf, .under = place, .touched = o->touched };
+        *o = (struct overlay) { .leaf = o->leaf, .under = place, .touched = o->touched };
     }
     return 0;
 }
@@ -261,15 +297,24 @@ static int zero_blocks(struct delta *d, uint64_t leaf, uint32_t block, uint32_t 
     /* The requests of one large discard seldom meet at the border of a leaf. */
     while (o->count == NODE_SPOTS && same < NODE_SPOTS && o->place[same] == place)
         same++;
-    return same == NODE_SPOTS ? zero_leaf(d, leaf, place) : 0;
+    return same == NODE_SPOTS ? zero_leaves(d, leaf - leaf % 64, bit_of(leaf), place) : 0;
 }
 
 int delta_zero(struct delta *d, uint64_t first, uint64_t count, uint64_t place)
 {
     while (count > 0) {
         uint32_t block = first % NODE_SPOTS, n = NODE_SPOTS - block < count ? NODE_SPOTS - block : (uint32_t)count;
-        int      rc = n == NODE_SPOTS ? zero_leaf(d, first / NODE_SPOTS, place) : zero_blocks(d, first / NODE_SPOTS, block, n, place);
+        uint64_t leaf = first / NODE_SPOTS;
+        int      rc;
 
+        if (n == NODE_SPOTS) {
+            uint64_t leaves = count / NODE_SPOTS < 64 - leaf % 64 ? count / NODE_SPOTS : 64 - leaf % 64;
+
+            n = (uint32_t)leaves * NODE_SPOTS;
+            rc = zero_leaves(d, leaf - leaf % 64, UINT64_MAX >> (64 - leaves) << leaf % 64, place);
+        } else {
+            rc = zero_blocks(d, leaf, block, n, place);
+        }
         if (rc)
             return rc;
         first += n;
@@ -314,10 +359,52 @@ uint32_t delta_list_leaves(const struct delta *d, uint32_t root, uint64_t ret_le
 {
     uint32_t n = 0;
 
-    if (root >= d->roots || !d->root[root].changed)
+    if (!delta_changes_root(d, root))
         return 0;
-    for (uint64_t leaf = (uint64_t)root * NODE_SPOTS; leaf / NODE_SPOTS == root; leaf++)
-        if (delta_find(d, leaf))
-            ret_leaves[n++] = leaf;
+    const struct zeroed_leaves *bits = d->root[root].bits;
+    for (uint64_t first = (uint64_t)root * NODE_SPOTS; first / NODE_SPOTS == root; first += 64)
+        for (uint64_t left = overlay_bits(d, first) | (bits ? bits->zeroed[word_of(first)] : 0); left; left &= left - 1)
+            ret_leaves[n++] = first + (uint32_t)__builtin_ctzll(left);
     return n;
+}
+
+/* --- Two of them. --- */
+
+static int merge_blocks(struct delta *d, const struct overlay *later)
+{
+    struct overlay *o = overlay_get(d, later->leaf);
+
+    if (!o)
+        return -ENOMEM;
+    o->touched = o->touched || later->touched;
+    for (uint32_t i = 0, at; i < later->count; i++) {
+        int rc = splice(d, o, later->block[i], later->block[i] + 1U, 1, &at);
+
+        if (rc)
+            return rc;
+        o->place[at] = later->place[i];
+        o->sum[at] = later->sum[i];
+        o->block[at] = later->block[i];
+    }
+    return 0;
+}
+
+int delta_merge(struct delta *d, const struct delta *later)
+{
+    int rc = 0;
+
+    /* These bits also say what lies under each overlay. */
+    for (uint64_t root = 0; root < later->roots && rc == 0; root++) {
+        const struct zeroed_leaves *bits = later->root[root].bits;
+
+        for (uint64_t word = 0; bits && word < NODE_SPOTS / 64 && rc == 0; word++) {
+            rc = zero_leaves(d, root * NODE_SPOTS + word * 64, bits->zeroed[word] & ~bits->allocated[word], PLACE_HOLE);
+            if (rc == 0)
+                rc = zero_leaves(d, root * NODE_SPOTS + word * 64, bits->allocated[word], PLACE_ZERO);
+        }
+    }
+    for (uint32_t i = 0; i < later->slots && rc == 0; i++)
+        if (later->slot[i])
+            rc = merge_blocks(d, later->slot[i]);
+    return rc;
 }

@@ -40,5 +40,10 @@ bool delta_fill(const struct delta *delta, uint64_t leaf, uint32_t first, uint32
 const struct overlay *delta_find(const struct delta *delta, uint64_t leaf);   /* NULL. Its 'leaf' is not for callers. */
 /* The changed leaves below one inner node, ascending. Returns their number. */
 uint32_t delta_list_leaves(const struct delta *delta, uint32_t root, uint64_t ret_leaves[NODE_SPOTS]);
+bool     delta_changes_root(const struct delta *delta, uint32_t root);
+/* The first of the leaves [leaf, end) that may list blocks, or else 'end'. The others are unchanged or zeroed whole. */
+uint64_t delta_next_overlay(const struct delta *delta, uint64_t leaf, uint64_t end);
+/* Adds the changes of 'later', which take precedence. -ENOMEM. */
+int      delta_merge(struct delta *delta, const struct delta *later);
 
 #endif

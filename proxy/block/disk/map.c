@@ -37,6 +37,22 @@ int map_roots(struct map *map, uint64_t size)
     return 0;
 }
 
+/* Makes holes of the leaves below a root that have 'changes'. */
+static int zero_changed_leaves(struct map *map, const struct delta *changes, uint32_t root)
+{
+    uint64_t leaves[NODE_SPOTS];
+    uint32_t count = delta_list_leaves(changes, root, leaves);
+    int      rc = 0;
+
+    for (uint32_t i = 0, run; i < count && rc == 0; i += run) {
+        run = 1;
+        while (i + run < count && leaves[i + run] == leaves[i] + run)
+            run++;
+        rc = delta_zero(&map->now, leaves[i] * NODE_SPOTS, (uint64_t)run * NODE_SPOTS, PLACE_HOLE);
+    }
+    return rc;
+}
+
 int map_zero(struct map *map, uint64_t first, uint64_t count, uint64_t place)
 {
     const uint64_t below = (uint64_t)NODE_SPOTS * NODE_SPOTS;
@@ -48,10 +64,8 @@ int map_zero(struct map *map, uint64_t first, uint64_t count, uint64_t place)
         /* What never had a block needs no mention: trimming a large new disk costs nothing. */
         if (n < below || place != PLACE_HOLE || root >= map->roots || map->ref[root] != PLACE_HOLE)
             rc = delta_zero(&map->now, first, n, place);
-        else if (map->now.count || map->frozen.count)
-            for (uint64_t leaf = root * NODE_SPOTS; leaf < (root + 1) * NODE_SPOTS && rc == 0; leaf++)
-                if (delta_find(&map->now, leaf) || delta_find(&map->frozen, leaf))
-                    rc = delta_zero(&map->now, leaf * NODE_SPOTS, NODE_SPOTS, place);
+        else if ((rc = zero_changed_leaves(map, &map->now, (uint32_t)root)) == 0)
+            rc = zero_changed_leaves(map, &map->frozen, (uint32_t)root);
         first += n;
         count -= n;
     }

@@ -70,9 +70,74 @@ static void delta__is_like_a_plain_array(void **state)
     }
 }
 
+static void delta__merged_is_like_one_with_all_changes(void **state)
+{
+    uint64_t model[BLOCKS];
+    struct rng rng;
+
+    (void)state;
+    rng_init(&rng, 2, 1);
+    for (int round = 0; round < 200; round++) {
+        struct delta delta = {0}, later = {0};
+
+        for (uint32_t i = 0; i < BLOCKS; i++)
+            model[i] = PLACE_UNKNOWN;
+        for (int step = 1; step <= 20; step++) {
+            change_at_random(&later, model, &rng);
+            if (step % 4)
+                continue;
+            assert_int_equal(delta_merge(&delta, &later), 0);
+            delta_clear(&later);
+            compare_with_model(&delta, model);
+        }
+        delta_clear(&delta);
+    }
+}
+
+static void delta__zeroes_and_finds_leaves_across_roots(void **state)
+{
+    enum { WIDE = 3 * NODE_SPOTS };
+    static const uint8_t sum[sizeof(uint32_t)];
+    struct rng rng;
+
+    (void)state;
+    rng_init(&rng, 3, 1);
+    for (int round = 0; round < 100; round++) {
+        uint64_t model[WIDE]; /* The first block of each leaf. */
+        struct delta delta = {0};
+        uint32_t changed = 0, ignored;
+
+        memset(model, UINT8_MAX, sizeof model);
+        for (uint32_t step = 0; step < 20; step++) {
+            uint64_t first = rng_below(&rng, WIDE - 300), count = rng_between(&rng, 1, 300),
+                     leaf = rng_below(&rng, WIDE);
+
+            assert_int_equal(delta_zero(&delta, first * NODE_SPOTS, count * NODE_SPOTS, step % 2), 0);
+            while (count-- > 0)
+                model[first + count] = step % 2;
+            model[leaf] = place_make(GROUP_SEGMENTS, step);
+            assert_int_equal(delta_put(&delta, leaf * NODE_SPOTS, 1, model[leaf], sum), 0);
+        }
+        for (uint64_t leaf = WIDE, written = WIDE; leaf-- > 0;) {
+            uint64_t place = PLACE_UNKNOWN;
+
+            delta_fill(&delta, leaf, 0, 1, &place, &ignored);
+            assert_int_equal(place, model[leaf]);
+            changed += place != PLACE_UNKNOWN;
+            if (place != PLACE_UNKNOWN && place_stored(place))
+                written = leaf;
+            assert_in_range(delta_next_overlay(&delta, leaf, WIDE), leaf, written);
+        }
+        assert_int_equal(delta.count, changed);
+        delta_clear(&delta);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(delta__is_like_a_plain_array)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(delta__is_like_a_plain_array),
+                                       cmocka_unit_test(delta__merged_is_like_one_with_all_changes),
+                                       cmocka_unit_test(delta__zeroes_and_finds_leaves_across_roots)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
