@@ -42,29 +42,6 @@ WAITS static int index_load(struct disk *disk, const struct passage *p, struct b
     return rc;
 }
 
-/* Of a segment that has one: its last bytes tell where. */
-WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_index, struct error *err)
-{
-    const struct group *group = table_group(&disk->table, segment / GROUP_SEGMENTS);
-    struct blob_ref     blob;
-    struct buf         *buf;
-    int                 rc = table_blob(&disk->table, &disk->service->o.directory, segment, &blob);
-
-    if (rc)
-        return error_set(err, rc, "segment %llu is not known", (unsigned long long)segment);
-    *ret_index = (struct passage) { .segment = segment, .policy = group->about.policy, .k = blob.k,
-                                    .blocks = (uint16_t)(blob.size / BLOCK_BYTES) };
-    memcpy(ret_index->blob, blob.id, BLOB_ID_BYTES);
-    rc = bytes_read(disk, &blob, blob.size - INDEX_TAIL_BYTES, INDEX_TAIL_BYTES, &buf, err);
-    if (rc)
-        return rc;
-    index_from_tail(buf->data, ret_index);
-    buf_unref(buf);
-    if (ret_index->size == 0 || (uint64_t)ret_index->offset + ret_index->size > blob.size || ret_index->size > BUF_SIZE_MAX)
-        return error_set(err, -E_CORRUPT, "segment %llu does not end as it should", (unsigned long long)segment);
-    return 0;
-}
-
 static bool names_own_group(const struct passage *index, struct slice records)
 {
     struct bytes_reader reader;
@@ -189,6 +166,55 @@ WAITS int view_load(struct disk *disk, const struct view *view, struct error *er
     rc = passages_apply(disk, earlier, view->checkpoint.seq + 1, apply_read_index, err);
     if (rc == 0)
         rc = index_apply(disk, &view->index, records, err);
+    buf_unref(last);
+    return rc;
+}
+
+/* --- From one view to a later one. --- */
+
+static bool same_passage(const struct passage *a, const struct passage *b)
+{
+    if (!passage_is(a) || !passage_is(b))
+        return passage_is(a) == passage_is(b);
+    return a->segment == b->segment && a->offset == b->offset && a->checksum == b->checksum && a->seq == b->seq;
+}
+
+/* Takes the indexes that the disk has applied off the list. False: the list does not begin with them. */
+static bool skip_applied(const struct disk *disk, struct slice *io_list)
+{
+    for (uint32_t matched = 0; matched < disk->indexes; *io_list = slice_from(*io_list, PASSAGE_BYTES)) {
+        struct passage p;
+
+        if (io_list->size == 0 || passage_decode(slice_of(io_list->data, PASSAGE_BYTES), &p) != 0)
+            return false;
+        if (p.seq > disk->head.view.checkpoint.seq && !same_passage(&p, &disk->index[matched++]))
+            return false;
+    }
+    return true;
+}
+
+WAITS int view_advance(struct disk *disk, const struct view *later, bool *ret_advanced, struct error *err)
+{
+    const struct view *view = &disk->head.view;
+    struct slice       earlier, records;
+    struct buf        *last;
+
+    *ret_advanced = false;
+    if (!same_passage(&view->checkpoint, &later->checkpoint) || view->size != later->size)
+        return 0;
+    *ret_advanced = same_passage(&view->index, &later->index);
+    if (*ret_advanced || !passage_is(&later->index) || later->index.seq <= later->checkpoint.seq)
+        return 0;
+    int rc = index_load(disk, &later->index, &last, &earlier, &records, err);
+    if (rc)
+        return rc;
+    *ret_advanced = skip_applied(disk, &earlier);
+    if (*ret_advanced) {
+        disk->head.view = *later;
+        rc = passages_apply(disk, earlier, later->checkpoint.seq + 1, apply_read_index, err);
+        if (rc == 0)
+            rc = index_apply(disk, &later->index, records, err);
+    }
     buf_unref(last);
     return rc;
 }

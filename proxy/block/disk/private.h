@@ -716,7 +716,8 @@ WAITS int group_recover(struct disk *disk, const struct passage *index, struct e
 
 /* --- open.c --- */
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err);
-WAITS int index_find(struct disk *disk, uint64_t segment, struct passage *ret_index, struct error *err);
+/* Makes an inspected view the 'later' one, if that only adds indexes to it. Otherwise the view stays. After a failure it is of no use. */
+WAITS int view_advance(struct disk *disk, const struct view *later, bool *ret_advanced, struct error *err);
 WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);   /* A background disk has its expected epoch in 'head'. */
 
 /* --- snapshot.c --- */
