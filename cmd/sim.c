@@ -51,7 +51,7 @@ static const char *const marks[] = {
     "disk_recoveries", "disk_batches_replayed", "disk_journals_replaced", "disk_checkpoints", "disk_checkpoints_failed",
     "disk_segments_failed", "disk_segments_released", "disk_segments_cleared", "disk_blocks_not_moved", "disk_writes_waited",
     "disk_bundles", "disk_maintenances", "disk_blocks_defragmented", "disk_writes_throttled", "disk_writes_slowed", "disk_writes_no_space",
-    "disk_writes_paced", "disk_tables_appended", "disk_tables_trimmed", "sim_scans_compared", "sim_estimates_compared",
+    "disk_writes_paced", "disk_tables_appended", "disk_tables_trimmed", "sim_scans_compared", "sim_estimates_compared", "disk_segments_traced",
     "disk_writes_partial", "disk_writes_direct", "disk_writes_direct_failed", "disk_snapshots_kept", "sim_disk_takeovers",
     "sim_disk_fenced", "sim_disk_stale", "sim_disk_snapshots", "sim_disk_clones", "sim_disk_reverts", "sim_disk_flattened",
     "sim_disk_stills", "sim_sectors_spoiled", "sim_syncs_failed", "sim_devices_lost", "sim_partitions", "sim_outages_readable", "sim_outages_unreadable", "sim_stops_allowed", "sim_stops_refused", "sim_blackouts", "sim_large_sites",
@@ -139,7 +139,7 @@ static const char *const mutants_by_name[] = {
     "gate-late", "router-unfenced", "disk-any-host", "outage-unexcused", "stranded-unnamed", "router-stays",
     "router-unreleased", "router-to-stopped", "crash-only-named", "link-ignored", "replay-skipped",
     "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",
-    "disk-scan-run-cut", "disk-scan-hidden-seen", "disk-release-uncounted",
+    "disk-scan-run-cut", "disk-scan-series-last", "disk-scan-trace-off", "disk-scan-hidden-seen", "disk-release-uncounted",
     "drive-fifo", "link-fifo", "class-starved", "projects-merged",
     "outage-third-copy", "outage-cleans-all", "outage-avoids-full",
 };

@@ -72,6 +72,7 @@ static struct group_needs *group_add(struct disk_needs *needs, const struct grou
 
 static int add_view(struct disk_needs *needs, struct disk *view)
 {
+    pins_free(view);
     int rc = pins_add_view(view, view, &view->id);
 
     for (uint32_t i = 0; rc == 0 && i < view->table.count; i++) {
@@ -117,6 +118,35 @@ static int64_t step_until(const struct disk_service *s, int64_t deadline)
     return until < deadline ? until : deadline;
 }
 
+struct snapshot_walk {
+    struct disk_needs *needs;
+    const struct head *head;
+    uint32_t next; /* Snapshot. */
+    int64_t deadline;
+};
+
+/* Also takes the following snapshots that continue this one. One that fails here is loaded by itself, which tells why. */
+WAITS static int take_snapshots(void *ctx, struct disk *view, int code)
+{
+    struct snapshot_walk *walk = ctx;
+    struct disk_service *s = view->service;
+    int rc = take_view(&(struct loading){.needs = walk->needs}, view, code);
+
+    for (; rc == 0 && walk->next < walk->head->snapshot_count && !s->stopping; walk->next++) {
+        struct view later;
+        bool advanced = false;
+
+        view->snapshot = walk->head->snapshots[walk->next];
+        view->impatient = true;
+        if (snapshot_read(s, &view->shard, &view->snapshot, step_until(s, walk->deadline), &later, NULL,
+                          NULL) != 0 ||
+            view_advance(view, &later, &advanced, NULL) != 0 || !advanced)
+            break;
+        rc = add_view(walk->needs, view);
+    }
+    return rc;
+}
+
 /* Sets needs->unreadable for a view that fails. -EAGAIN: a writer may have deleted what was being read. */
 WAITS static int load_views(struct disk_service *s, const struct shard *shard, struct disk_needs *needs,
                             int64_t deadline)
@@ -129,11 +159,12 @@ WAITS static int load_views(struct disk_service *s, const struct shard *shard, s
         needs->unreadable = rc != -ENOENT;
         return rc == -ECANCELED ? rc : 0;
     }
-    for (uint32_t i = 0; i <= before.snapshot_count && rc == 0; i++) {
-        struct loading snapshot = {.needs = needs};
+    struct snapshot_walk walk = {.needs = needs, .head = &before, .deadline = deadline};
+    for (bool first = true; (first || walk.next < before.snapshot_count) && rc == 0; first = false) {
         int64_t until = step_until(s, deadline);
-        int one = i == 0 ? disk_inspect(s, &needs->id, NULL, until, take_view, &own)
-                         : disk_inspect(s, &needs->id, &before.snapshots[i - 1], until, take_view, &snapshot);
+        int one =
+            first ? disk_inspect(s, &needs->id, NULL, until, take_view, &own)
+                  : disk_inspect(s, &needs->id, &before.snapshots[walk.next++], until, take_snapshots, &walk);
 
         if (one == -ENOMEM || one == -ECANCELED || s->stopping)
             rc = s->stopping ? -ECANCELED : one;

@@ -272,5 +272,9 @@ int scan_run(struct scan *scan, struct error *err)
         note_unneeded(scan);
     }
     rc = scan_plan(scan, err);
-    return rc ? rc : scan_mark(scan, err);
+    if (rc == 0)
+        rc = scan_mark(scan, err);
+    if (rc == 0)
+        scan_keep_indexes(scan);
+    return rc;
 }

@@ -29,6 +29,7 @@ struct scan_segment {
         needed; /* A bit for each block of its blob; NULL: none. If compressed, then one for each location. */
     uint16_t blocks, packed; /* As in struct segment; 0: no table has it. */
     uint16_t live;           /* Likewise, less what the disk has replaced since its checkpoint. */
+    uint16_t index_blocks;   /* At the end of its blob, if the segment is traced; else 0. */
     uint8_t k;
     uint32_t leaf; /* Likewise; SEGMENT_INDEXED if the disk's table lacks the segment. */
 };
@@ -40,6 +41,7 @@ struct scan_group {
     uint64_t complete;        /* Bits of those that no further batch can name. */
     uint64_t estimated;       /* Of these, those that are neither marked nor freed. */
     uint64_t in_tree;         /* Bits of the segments that the disk's last checkpoint names. */
+    uint64_t unframed;        /* Bits of compressed ones whose marked locations may not be blocks yet. */
     struct bundles *bundles;  /* NULL: none. */
     struct scan_segment segment[GROUP_SEGMENTS];
 };
@@ -55,8 +57,9 @@ struct scan_reach {
     uint64_t inner_from;
     struct scan_bound bases; /* For the bases of patches. */
     struct scan_bound data;
-    uint8_t *leaves; /* A bit for each leaf that can name a marked run, whatever 'data' says. */
-    uint32_t leaf_count;
+    uint8_t
+        *leaves; /* A bit for each leaf that can name a marked run or traced segment, whatever 'data' says. */
+    uint32_t leaf_count, traced_leaves;
 };
 
 struct scan {
@@ -96,11 +99,21 @@ bool scan_is_interrupted(const struct scan *scan);
 WAITS int scan_plan(struct scan *scan, struct error *err);
 uint32_t scan_estimate_needed(const struct scan_segment *s); /* At least so many blocks of its blob. */
 
+/* --- scan_index.c --- */
+/* True: the segment is *traced*, so the reach has every leaf that can name it. */
+WAITS bool scan_trace_segment(struct scan *scan, struct scan_group *g, uint32_t slot);
+/* Adds the leaves for which the records name segment 'number'. True: they name each of its 'blocks'. */
+bool scan_reach_records(struct scan_reach *reach, uint64_t number, uint32_t blocks, struct slice records);
+/* After marking. A segment whose bundle keeps the index can be traced again. */
+void scan_keep_indexes(struct scan *scan);
+
 /* --- scan_mark.c --- */
 /* A leaf's changes since the checkpoint, and PLACE_UNKNOWN elsewhere. True: no place is unknown. */
 bool scan_fill_changes(const struct map *map, uint64_t leaf, uint64_t *places, uint32_t *sums);
 WAITS int scan_read_node(struct disk *view, uint64_t ref, uint32_t sum, uint64_t number, bool leaf,
                          uint64_t *places, uint32_t *sums, struct error *err);
+
+/* --- scan_views.c --- */
 WAITS int scan_mark(struct scan *scan, struct error *err);
 
 /* --- reclaim_blocks.c: frees garbage down to clean_target(), and adds what the scan found to '*io_sum'. --- */

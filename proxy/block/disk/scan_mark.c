@@ -1,40 +1,21 @@
-/* proxy/block/disk/scan_mark.c - walks the maps of a disk, its snapshots and their clones; see scan.h. */
+/* proxy/block/disk/scan_mark.c - see scan_mark.h. */
+#include "proxy/block/disk/scan_mark.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
 #include "base/mutant.h"
-#include "proxy/block/disk/scan.h"
-#include "storage/device/mutant.h"
 
 COUNTER(disk_nodes_scanned, "Nodes of disk maps that the cleaner's scans read or found in memory.");
+COUNTER(disk_leaves_scanned, "Leaves of disk maps, stored or changed, that the cleaner's scans looked at.");
 
-enum {
-    SLICE_NS = 300 * 1000,
-    CLONE_DEPTH_MAX = 8 /* Below so many deleted snapshots, the next one counts as needed whole. */
-};
+enum { SLICE_NS = 300 * 1000 };
 
 /* The latest nodes below one root whose blocks are all marked. Neighbouring views share most nodes. */
 struct seen_root {
     uint64_t ref;
     uint64_t leaf[NODE_SPOTS];
-};
-
-struct marker {
-    struct scan *scan;
-    struct disk *view;
-    bool data;     /* False: only what it takes to open the view. */
-    int64_t since; /* The loop was given to others. */
-    uint64_t last_number;
-    struct scan_segment *last; /* Of 'last_number', in this view; NULL: it is not the scan's. */
-    uint64_t marked;           /* Blocks. */
-    bool has_packed;           /* Locations in compressed segments await mark_compressed(). */
-    struct seen_root **seen;   /* By root. A missing one only costs a second walk. */
-    uint32_t seen_count;
-    uint64_t
-        shared_below; /* From this group on, a reference means different nodes in this view and the disk. */
-    uint64_t inner[NODE_SPOTS], place[NODE_SPOTS];
-    uint32_t inner_sum[NODE_SPOTS], sum[NODE_SPOTS];
 };
 
 static uint32_t bytes_for(uint32_t bits)
@@ -67,9 +48,11 @@ static int select_segment(struct marker *m, uint64_t number)
         *s = (struct scan_segment){.needed = calloc(1, bytes_for(known.blocks) + bytes_for(known.packed)),
                                    .blocks = known.blocks,
                                    .packed = known.packed,
+                                   .index_blocks = s->blocks == known.blocks ? s->index_blocks : 0,
                                    .k = known.k};
     }
     m->last = s;
+    g->unframed |= (uint64_t)(s->packed != 0) << slot;
     return s->needed ? 0 : -ENOMEM;
 }
 
@@ -188,6 +171,38 @@ static bool reaches_leaf(const struct marker *m, uint64_t leaf, uint64_t ref)
     return is_within(m, &reach->data, ref);
 }
 
+static bool reaches_inner(const struct marker *m, uint32_t root, uint64_t ref)
+{
+    const struct scan_reach *reach = &m->scan->reach;
+
+    if (!place_stored(ref) || node_ref_segment(ref) < reach->inner_from)
+        return false;
+    if (root >= reach->leaf_count / NODE_SPOTS || is_within(m, &reach->bases, ref) ||
+        is_within(m, &reach->data, ref))
+        return true;
+    if (m->seen &&
+        node_ref_segment(ref) >= reach->bases.any) /* So snapshots can skip the leaves that they share. */
+        return true;
+    return bits_below(reach->leaves + (size_t)root * NODE_SPOTS / 8, NODE_SPOTS) > 0;
+}
+
+/* The first leaf from 'spot' on that is stored by m->inner, or whose changes may name blocks. NODE_SPOTS: none. */
+static uint32_t next_spot(const struct marker *m, uint32_t root, uint32_t spot, bool has_inner)
+{
+    uint64_t first = (uint64_t)root * NODE_SPOTS;
+    uint32_t stored = has_inner ? spot : NODE_SPOTS;
+
+    while (stored < NODE_SPOTS && !place_stored(m->inner[stored]))
+        stored++;
+    uint64_t next = delta_next_overlay(&m->view->map.now, first + spot, first + stored);
+    return (uint32_t)(delta_next_overlay(&m->view->map.frozen, first + spot, next) - first);
+}
+
+static bool is_zeroed_whole(const struct overlay *o)
+{
+    return o && o->count == 0 && o->under != PLACE_UNKNOWN;
+}
+
 /* A patch needs its base. */
 WAITS static int mark_base(struct marker *m, uint64_t ref, uint32_t sum, uint64_t number, bool leaf,
                            struct error *err)
@@ -217,13 +232,17 @@ WAITS static int mark_leaf(struct marker *m, uint64_t leaf, bool *io_whole, stru
     bool known = seen && seen->leaf[spot] == ref;
     int rc = known ? 0 : mark_node(m, ref);
 
+    counter_inc(disk_leaves_scanned);
     if (rc)
         return rc;
     if (!m->data)
         return known ? 0 : mark_base(m, ref, m->inner_sum[spot], leaf, true, err);
-    bool changed = delta_find(&map->now, leaf) || delta_find(&map->frozen, leaf);
+    const struct overlay *latest = delta_find(&map->now, leaf);
+    if (!latest)
+        latest = delta_find(&map->frozen, leaf);
+    bool changed = latest != NULL;
     bool reads = !known && reaches_leaf(m, leaf, ref);
-    if (changed || reads) {
+    if ((changed || reads) && !is_zeroed_whole(latest)) {
         if (!scan_fill_changes(map, leaf, m->place, m->sum) && reads)
             rc = fill_from_node(m->view, ref, m->inner_sum[spot], leaf, true, m->place, m->sum, err);
         for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++)
@@ -257,24 +276,25 @@ WAITS static int mark_inner(struct marker *m, uint32_t root, uint32_t *io_spot, 
 {
     const struct map *map = &m->view->map;
     uint64_t ref = map->ref[root];
-    bool reached = place_stored(ref) && node_ref_segment(ref) >= m->scan->reach.inner_from;
+    bool reached = reaches_inner(m, root, ref);
     struct seen_root *seen = reached ? find_seen(m, root, ref) : NULL;
     bool whole = m->data && *io_spot == 0;
+    bool reads = reached && !(seen && seen->ref == ref);
     int rc = 0;
 
-    if (reached && !(seen && seen->ref == ref)) {
+    if (reads) {
         uint32_t sum = map->sum[root];
 
         rc = scan_read_node(m->view, ref, sum, root, false, m->inner, m->inner_sum, err);
         if (rc == 0)
             rc = mark_base(m, ref, sum, root, false, err);
-    } else if (delta_list_leaves(&map->now, root, m->place) ||
-               delta_list_leaves(&map->frozen, root, m->place)) {
-        memset(m->inner, 0, sizeof m->inner);
-    } else {
-        *io_spot = NODE_SPOTS;
     }
     while (rc == 0 && *io_spot < NODE_SPOTS && map->ref[root] == ref) {
+        *io_spot = next_spot(m, root, *io_spot, reads);
+        if (*io_spot == NODE_SPOTS)
+            break;
+        if (!reads)
+            m->inner[*io_spot] = PLACE_HOLE;
         rc = mark_leaf(m, (uint64_t)root * NODE_SPOTS + (*io_spot)++, &whole, err);
         if (rc == 0)
             rc = give_way(m);
@@ -335,19 +355,24 @@ WAITS static int mark_compressed(struct marker *m, struct error *err)
 {
     int rc = 0;
 
-    for (uint32_t i = 0; i < m->scan->count * GROUP_SEGMENTS && rc == 0; i++) {
-        struct scan_group *g = m->scan->group[i / GROUP_SEGMENTS];
-        struct scan_segment *s = &g->segment[i % GROUP_SEGMENTS];
+    for (uint32_t i = 0; i < m->scan->count && rc == 0; i++) {
+        struct scan_group *g = m->scan->group[i];
 
-        if (s->needed && s->packed)
-            rc = mark_frames(m, bundle_key_group(&g->key) * GROUP_SEGMENTS + i % GROUP_SEGMENTS, s, err);
+        for (uint64_t left = g->unframed; left && rc == 0; left &= left - 1) {
+            uint32_t slot = (uint32_t)__builtin_ctzll(left);
+
+            if (g->segment[slot].needed)
+                rc =
+                    mark_frames(m, bundle_key_group(&g->key) * GROUP_SEGMENTS + slot, &g->segment[slot], err);
+        }
+        if (rc == 0)
+            g->unframed = 0;
     }
     m->has_packed = rc != 0;
     return rc;
 }
 
-/* The scan goes on after a clone has failed, and must not rely on what that walk only began. */
-static void forget_unfinished(struct marker *m)
+void marker_forget_unfinished(struct marker *m)
 {
     m->scan->clones_unknown = true;
     forget_seen(m);
@@ -359,9 +384,9 @@ static void forget_unfinished(struct marker *m)
     }
 }
 
-WAITS static int mark_view(void *ctx, struct disk *view, struct error *err)
+int marker_add_view(void *marker, struct disk *view, struct error *err)
 {
-    struct marker *m = ctx;
+    struct marker *m = marker;
 
     m->view = view;
     m->last_number = 0;
@@ -372,163 +397,78 @@ WAITS static int mark_view(void *ctx, struct disk *view, struct error *err)
     return rc || !m->has_packed ? rc : mark_compressed(m, err);
 }
 
-/* --- Snapshots and clones. --- */
+/* --- What a view has and the next one lacks. --- */
 
-struct family {
-    struct disk_id id;
-    struct shard shard;
-    struct head head;
-    uint32_t depth;
-};
-
-WAITS static int mark_snapshots(struct marker *m, const struct family *f, struct error *err);
-
-static int same_epoch(void *ctx, bool exists, struct head *head, struct error *err)
+/* 'ref' is PLACE_HOLE if the stored leaf has nothing to mark. */
+WAITS static int mark_replaced_leaf(struct marker *m, uint64_t leaf, uint64_t ref, struct error *err)
 {
-    if (!exists || head->epoch != *(const uint64_t *)ctx)
-        return error_set(err, -EAGAIN, "a clone was opened or reverted meanwhile");
-    return 0;
-}
-
-WAITS static int mark_clone_views(struct marker *m, struct family *f, struct error *err)
-{
-    struct disk_service *s = m->scan->disk->service;
-    int rc = disk_head_read(s, &f->shard, disk_call_deadline(s), &f->head, err);
-    uint64_t epoch = f->head.epoch;
-
-    m->data = true;
-    /* Without its journals the view is an older one, which needs no less of the parent. */
-    if (rc == 0 && !f->head.dying)
-        rc = disk_inspect_view(s, &f->id, &f->head, &f->head.view, NULL, mark_view, m, err);
-    if (rc == 0 && f->head.owner)
-        rc = disk_ask_owner(s, &f->id, f->head.owner, RS__DISK_ASK__WHAT__QUIESCE, err);
-    if (rc == 0 && f->head.owner)
-        rc = disk_head_read(s, &f->shard, disk_call_deadline(s), &f->head, err);
-    if (rc == 0)
-        rc = mark_snapshots(m, f, err);
-    return rc ? rc : disk_head_change(s, &f->shard, same_epoch, &epoch, disk_call_deadline(s), NULL, err);
-}
-
-/* False: what some clone needs is not known. */
-WAITS static bool mark_clones(struct marker *m, const struct snapshot_state *snapshot, uint32_t depth)
-{
-    int rc = depth < CLONE_DEPTH_MAX ? 0 : -E_LIMIT;
-
-    if (depth == 0)
-        m->shared_below = snapshot->view.next_group;
-    for (uint32_t i = 0; i < snapshot->children && rc == 0 && !mutant(MUTANT_DISK_SCAN_CLONES); i++) {
-        struct family f = {.id = snapshot->child[i], .depth = depth + 1};
-
-        rc = disk_shard(m->scan->disk->service, &f.id, &f.shard, NULL);
-        if (rc)
-            break;
-        rc = mark_clone_views(m, &f, NULL);
-        head_done(&f.head);
-        disk_shard_drop(&f.shard);
-    }
-    if (depth == 0)
-        m->shared_below = UINT64_MAX;
-    if (rc)
-        forget_unfinished(m);
-    return rc == 0;
-}
-
-/* The disk has applied the same checkpoint and indexes, so its table has every segment that the view names. */
-static bool is_prefix_of_disk(const struct disk *disk, const struct view *view)
-{
-    if (view->checkpoint.segment != (disk->bases ? disk->base[disk->bases - 1].segment : 0))
-        return false;
-    for (uint32_t i = 0; i < disk->indexes; i++)
-        if (disk->index[i].segment == view->index.segment)
-            return true;
-    return false;
-}
-
-static bool may_name_marked(const struct scan *scan, const struct view *view)
-{
-    if (view->next_group && view->next_group <= scan->reach.inner_from / GROUP_SEGMENTS)
-        return false;
-    return scan->kind != SCAN_LEFTOVERS || !is_prefix_of_disk(scan->disk, view);
-}
-
-WAITS static int mark_snapshot(struct marker *m, const struct family *f,
-                               const struct snapshot_state *snapshot, struct error *err)
-{
-    struct disk *disk = m->scan->disk;
-    int rc = -E_CORRUPT;
-
-    if (f->depth == 0 && !may_name_marked(m->scan, &snapshot->view))
-        return 0;
-    bool whole = !snapshot->dying || !mark_clones(m, snapshot, f->depth);
-    m->data = whole;
-    /* The disk's table has the segments of its snapshots, unless the disk was reverted to an older one. */
-    if (f->depth == 0 && disk->table.count && m->scan->kind != SCAN_EVERYTHING)
-        rc = disk_inspect_view(disk->service, &f->id, &f->head, &snapshot->view, &disk->table, mark_view, m,
-                               err);
-    if (rc == -E_CORRUPT)
-        rc = disk_inspect_view(disk->service, &f->id, &f->head, &snapshot->view, NULL, mark_view, m, err);
-    return rc;
-}
-
-WAITS static int mark_snapshots(struct marker *m, const struct family *f, struct error *err)
-{
-    struct disk_service *s = m->scan->disk->service;
+    const struct map *map = &m->view->map;
+    const struct overlay *earlier = delta_find(&map->frozen, leaf);
+    bool reads = false;
     int rc = 0;
 
-    for (uint32_t i = f->head.snapshot_count; i-- > 0 && rc == 0;) { /* The newest first; see retained.h. */
-        uint64_t before = m->marked;
-        struct snapshot_state snapshot;
-
-        rc = snapshot_state_read(s, &f->shard, &f->head.snapshots[i], disk_call_deadline(s), &snapshot, err);
-        if (rc == -ENOENT) { /* A snapshot's row is written before the head names it, and erased for good. */
-            rc = 0;
-            continue;
-        }
-        if (rc)
-            break;
-        rc = scan_is_interrupted(m->scan) ? -ECANCELED : mark_snapshot(m, f, &snapshot, err);
-        if (rc == 0 && f->depth == 0 && m->scan->retained)
-            rc = retained_add(
-                m->scan->retained,
-                &(struct retained_charge){f->head.snapshots[i], m->marked - before, !snapshot.dying});
-        free(snapshot.child);
-    }
-    return rc;
+    if (earlier ? is_zeroed_whole(earlier) : ref == PLACE_HOLE)
+        return 0;
+    counter_inc(disk_leaves_scanned);
+    for (uint32_t i = 0; i < NODE_SPOTS; i++)
+        m->place[i] = m->later[i] = PLACE_UNKNOWN;
+    (void)delta_fill(&map->now, leaf, 0, NODE_SPOTS, m->later, m->sum);
+    (void)delta_fill(&map->frozen, leaf, 0, NODE_SPOTS, m->place, m->sum);
+    for (uint32_t i = 0; i < NODE_SPOTS && !reads; i++)
+        reads = m->later[i] != PLACE_UNKNOWN && m->place[i] == PLACE_UNKNOWN;
+    if (reads && ref != PLACE_HOLE)
+        rc = fill_from_node(m->view, ref, m->inner_sum[leaf % NODE_SPOTS], leaf, true, m->place, m->sum, err);
+    for (uint32_t i = 0; i < NODE_SPOTS && rc == 0; i++)
+        if (m->later[i] != PLACE_UNKNOWN && m->place[i] != PLACE_UNKNOWN && place_stored(m->place[i]))
+            rc = mark_place(m, m->place[i]);
+    return rc ? rc : give_way(m);
 }
 
-/* --- All of them. --- */
-
-WAITS static int mark_all(struct marker *m, struct error *err)
+WAITS static int mark_replaced_root(struct marker *m, uint32_t root, struct error *err)
 {
-    struct disk *disk = m->scan->disk;
-    struct family f = {.id = disk->id, .shard = disk->shard};
-    struct view stored = disk->head.view;
-    bool undecided = disk->journals.must_renew;
-    int rc = disk->head.dying ? 0 : mark_view(m, disk, err);
+    const struct map *map = &m->view->map;
+    bool reads = reaches_inner(m, root, map->ref[root]);
+    const struct seen_root *seen = reads ? find_seen(m, root, map->ref[root]) : NULL;
+    int rc = 0;
 
-    if (rc == 0 && undecided) /* The batches that were replayed may yet be lost. */
-        rc = disk_inspect_view(disk->service, &disk->id, &disk->head, &stored, NULL, mark_view, m, err);
-    m->scan->own_blocks = m->marked;
-    if (rc == 0)
-        rc = disk_quiesce(disk, err);
-    if (rc == 0)
-        rc = head_copy(&disk->head, &f.head);
-    if (rc)
-        return rc;
-    m->scan->releases = f.head.releases;
-    m->scan->has_snapshots = f.head.snapshot_count > 0;
-    rc = mark_snapshots(m, &f, err);
-    head_done(&f.head);
-    /* After a revert, the disk would need a snapshot that may have been deleted since. */
-    return rc || !m->scan->has_snapshots ? rc : own_head_refresh(disk, err);
+    if (seen && seen->ref == map->ref[root])
+        reads = false;
+    if (reads)
+        rc =
+            scan_read_node(m->view, map->ref[root], map->sum[root], root, false, m->inner, m->inner_sum, err);
+    for (uint32_t spot = 0; rc == 0 && (spot = next_spot(m, root, spot, reads)) < NODE_SPOTS; spot++) {
+        uint64_t leaf = (uint64_t)root * NODE_SPOTS + spot;
+        uint64_t ref = reads ? m->inner[spot] : PLACE_HOLE;
+
+        if (!reaches_leaf(m, leaf, ref) || (seen && seen->leaf[spot] == ref))
+            ref = PLACE_HOLE;
+        if (delta_find(&map->now, leaf))
+            rc = mark_replaced_leaf(m, leaf, ref, err);
+    }
+    return rc ? rc : give_way(m);
 }
 
-int scan_mark(struct scan *scan, struct error *err)
+int marker_add_replaced(struct marker *m, struct disk *view, struct error *err)
+{
+    int rc = 0;
+
+    assert(view->inspected && m->data);
+    m->view = view;
+    m->last_number = 0;
+    for (uint32_t root = 0; root < view->map.roots && rc == 0; root++)
+        if (delta_changes_root(&view->map.now, root))
+            rc = mark_replaced_root(m, root, err);
+    return rc || !m->has_packed ? rc : mark_compressed(m, err);
+}
+
+/* --- The marker. --- */
+
+struct marker *marker_new(struct scan *scan)
 {
     struct marker *m = calloc(1, sizeof *m);
 
     if (!m)
-        return error_set(err, -ENOMEM, "no memory to scan a disk");
+        return NULL;
     m->scan = scan;
     m->data = true;
     m->since = env_now(scan->disk->service->env);
@@ -539,9 +479,12 @@ int scan_mark(struct scan *scan, struct error *err)
         m->seen = calloc(roots, sizeof *m->seen);
         m->seen_count = m->seen ? roots : 0;
     }
-    int rc = mark_all(m, err);
+    return m;
+}
+
+void marker_free(struct marker *m)
+{
     forget_seen(m);
     free(m->seen);
     free(m);
-    return rc;
 }

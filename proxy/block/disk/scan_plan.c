@@ -8,7 +8,7 @@
 #include "base/mutant.h"
 #include "proxy/block/disk/scan.h"
 
-enum { YIELD_LEAVES = 32 };
+enum { YIELD_LEAVES = 32, TRACE_READS = 2 /* A segment's tail and its index. */ };
 
 /* --- Live blocks. --- */
 
@@ -217,7 +217,7 @@ static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
     return margin_of(blob, ratio) >= 0;
 }
 
-/* Marking one scattered blob costs all younger leaves. So the oldest groups are left out together, up to where the
+/* Marking one scattered blob can cost all younger leaves. So the oldest groups are left out together, up to where the
  * garbage becomes dense. Returns their number. */
 static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
 {
@@ -241,10 +241,54 @@ static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
     return cold;
 }
 
-static void leave_out_live_blobs(struct scan *scan)
+struct tracing {
+    uint64_t younger_nodes; /* Of the disk's map, behind the blob at hand. */
+    uint64_t reads;
+};
+
+/* Tracing ends where it would save less than half of the reads. Its price shrinks with the limit on indexes, so that
+ * the small maps of simulations are traced too. */
+static bool is_worth_tracing(const struct scan *scan, const struct tracing *t)
+{
+    uint64_t reads = t->reads + TRACE_READS + scan->reach.traced_leaves;
+
+    return reads * scan->disk->service->o.limits.indexes / INDEXES_MAX < t->younger_nodes / 2;
+}
+
+/* False: any younger leaf may name the blob. */
+WAITS static bool trace_blob(struct scan *scan, struct scan_group *g, const struct planned_blob *blob,
+                             struct tracing *t)
+{
+    for (uint64_t left = blob->segments & g->in_tree; left; left &= left - 1) {
+        uint32_t slot = (uint32_t)__builtin_ctzll(left);
+
+        if (is_run(&g->segment[slot]) || g->segment[slot].leaf == SEGMENT_MAP)
+            continue;
+        if (!is_worth_tracing(scan, t) || scan_is_interrupted(scan) || !scan_trace_segment(scan, g, slot))
+            return false;
+        t->reads += TRACE_READS;
+    }
+    return true;
+}
+
+static uint64_t count_nodes_in(const struct scan_group *g, uint64_t segments)
+{
+    uint64_t nodes = 0;
+
+    for (; segments; segments &= segments - 1) {
+        const struct scan_segment *s = &g->segment[__builtin_ctzll(segments)];
+
+        nodes += s->leaf == SEGMENT_MAP ? s->live : 0;
+    }
+    return nodes;
+}
+
+WAITS static void leave_out_live_blobs(struct scan *scan)
 {
     const struct disk *disk = scan->disk;
+    struct tracing t = {.younger_nodes = count_live_nodes(&disk->table)};
     int64_t ratio = scan->ignored_ratio;
+    int64_t spare = 0; /* The margin of the blobs that are left out behind a traced one. */
     uint32_t cold = count_cold_groups(scan, ratio);
 
     for (uint32_t i = 0; i < scan->count; i++) {
@@ -252,11 +296,17 @@ static void leave_out_live_blobs(struct scan *scan)
 
         for (uint64_t left = g->complete; left;) {
             struct planned_blob blob = take_blob(g, &left);
+            int64_t margin = margin_of(&blob, ratio);
+            uint64_t nodes = count_nodes_in(g, blob.segments);
 
-            if (may_leave_out(disk, g, &blob, ratio) && (i < cold || margin_of(&blob, ratio) >= 0))
+            if (may_leave_out(disk, g, &blob, ratio) &&
+                (i < cold || margin + (blob.has_nodes ? spare : 0) >= 0)) {
                 g->estimated |= blob.segments;
-            else if (blob.scattered) /* The younger leaves are read anyway. */
-                return;
+                spare += t.reads && i >= cold ? margin : 0;
+            } else if (blob.scattered && !trace_blob(scan, g, &blob, &t)) {
+                return; /* The younger leaves are read anyway. */
+            }
+            t.younger_nodes -= nodes < t.younger_nodes ? nodes : t.younger_nodes;
         }
     }
 }
@@ -283,6 +333,8 @@ static void reach_segment(struct scan_reach *reach, const struct scan_group *g, 
     uint64_t number = bundle_key_group(&g->key) * GROUP_SEGMENTS + slot;
 
     lower(&reach->inner_from, number);
+    if (s->index_blocks)
+        return;
     if (is_run(s)) {
         uint32_t more = ((s->packed ? s->packed : s->blocks) + NODE_SPOTS - 2) / NODE_SPOTS;
         uint32_t first = s->leaf + named_mutant("disk-scan-run-cut");

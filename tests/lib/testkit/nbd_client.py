@@ -37,6 +37,12 @@ class Disk:
     def trim(self, offset, size):
         self.request(4, offset, size)
 
+    def trim_each(self, offsets, size):
+        """Sends all requests before it reads an answer."""
+        self.socket.sendall(b''.join(struct.pack('>IHHQQI', 0x25609513, 0, 4, at, at, size) for at in offsets))
+        for _ in offsets:
+            assert struct.unpack('>IIQ', self.read_exactly(16))[:2] == (0x67446698, 0)
+
     def __enter__(self):
         return self
 

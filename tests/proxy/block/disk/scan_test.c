@@ -1,5 +1,6 @@
 /* The cleaner's reads follow what changed: each case is counted at two sizes, ten times apart. */
 #include "base/counter.h"
+#include "proxy/block/disk/scan.h"
 #include "proxy/block/disk/usage.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
@@ -298,6 +299,203 @@ static void snapshots__cost_clients_and_checkpoints_no_reads(void **state)
     disk_cluster_run(keep_snapshots);
 }
 
+static struct disk_id snapshot_id(uint32_t number)
+{
+    return (struct disk_id){{(uint8_t)number, (uint8_t)(number >> 8), 1}};
+}
+
+static void add_snapshot(const struct volume *v, uint32_t number)
+{
+    struct disk_id id = snapshot_id(number);
+
+    v->f->soon = env_now(v->f->service->env) + 60 * NS_PER_S;
+    assert_int_equal(disk_snapshot(v->f->service, &v->id, &id, 1, v->f->soon, NULL), 0);
+}
+
+static void run_scan(struct scan *scan)
+{
+    struct disk *disk = scan->disk;
+
+    assert_int_equal(credit_take(&disk->checkpoint_lock, 1, TASK_FOREVER), 0);
+    assert_int_equal(credit_take(&disk->clean_lock, 1, TASK_FOREVER), 0);
+    assert_int_equal(scan_run(scan, NULL), 0);
+    credit_give(&disk->clean_lock, 1);
+    credit_give(&disk->checkpoint_lock, 1);
+}
+
+static int ignore_segment(void *ctx, const struct group_about *group, const struct blob_ref *segment)
+{
+    (void)ctx;
+    (void)group;
+    (void)segment;
+    return 0;
+}
+
+static void snapshot_often(struct disk_cluster *f)
+{
+    enum { WRITES = 2 };
+    struct volume v = fill(f, 1, false);
+    struct rng rng;
+
+    rng_init(&rng, 1, 1);
+    v.disk->cleaner.not_before = TASK_FOREVER;
+    for (uint32_t count = 1; count <= 500; count++) {
+        for (int i = 0; i < WRITES; i++)
+            write_leaf(&v, rng_below(&rng, map_leaves(disk_size(v.disk))), 1, 1);
+        if (count % 150 == 10)
+            assert_int_equal(disk_zero(v.disk, 0, disk_size(v.disk) / 8, true, NULL), 0);
+        add_snapshot(&v, count);
+        if (count != 20 && count != 200 && count != 500)
+            continue;
+        struct scan scan = {.disk = v.disk};
+        int64_t reads = counter_value("disk_passages_read"), nodes = counter_value("disk_nodes_scanned");
+        int64_t leaves = counter_value("disk_leaves_scanned");
+        run_scan(&scan);
+        scan_done(&scan);
+        assert_compare(counter_value("disk_passages_read") - reads, <, 2 * count);
+        assert_compare(counter_value("disk_nodes_scanned") - nodes, <, 3 * WRITES * count);
+        assert_in_range(counter_value("disk_leaves_scanned") - leaves, 1, 4 * WRITES * count);
+
+        reads = counter_value("disk_passages_read");
+        assert_int_equal(needs_each(f->service, &v.id, ignore_segment, NULL), 0);
+        assert_compare(counter_value("disk_passages_read") - reads, <, 4 * count);
+    }
+    disk_close(v.disk);
+}
+
+static void scan__costs_each_snapshot_only_its_own_changes(void **state)
+{
+    (void)state;
+    disk_cluster_run(snapshot_often);
+}
+
+/* After a revert, a block may be charged to another of the snapshots that need it. */
+static void compare_with_full_scan(struct disk *disk, bool reverted)
+{
+    struct retained charges[2] = {0};
+    struct scan quick = {.disk = disk, .retained = &charges[0]};
+    struct scan full = {.disk = disk, .kind = SCAN_EVERYTHING, .retained = &charges[1]};
+
+    run_scan(&quick);
+    run_scan(&full);
+    for (uint32_t i = 0; i < quick.count * GROUP_SEGMENTS; i++) {
+        const struct scan_group *g = quick.group[i / GROUP_SEGMENTS];
+        const struct scan_segment *q = &g->segment[i % GROUP_SEGMENTS];
+        const struct scan_segment *all = &scan_find(&full, &g->key)->segment[i % GROUP_SEGMENTS];
+
+        assert_int_equal(scan_needed(q), scan_needed(all));
+        if (q->needed)
+            assert_memory_equal(q->needed, all->needed, (q->blocks + 7) / 8);
+    }
+    assert_int_equal(charges[0].count, charges[1].count);
+    for (const struct retained_charge *a = charges[0].charge; a < charges[0].charge + charges[0].count; a++)
+        for (const struct retained_charge *b = charges[1].charge; b < charges[1].charge + charges[1].count;
+             b++)
+            if (memcmp(&a->snapshot, &b->snapshot, sizeof a->snapshot) == 0 && !reverted)
+                assert_int_equal(a->blocks, b->blocks);
+    free(charges[0].charge);
+    free(charges[1].charge);
+    scan_done(&quick);
+    scan_done(&full);
+}
+
+static void change_at_random(struct volume *v, struct rng *rng)
+{
+    uint64_t leaf = rng_below(rng, 4) + rng_below(rng, 2) * (NODE_SPOTS - 2);
+    uint64_t zeroed[] = {BLOCK_BYTES, LEAF_BYTES + 2 * BLOCK_BYTES, 2 * MAP_ROOT_BYTES};
+
+    if (rng_chance(rng, 1, 5))
+        assert_int_equal(
+            disk_zero(v->disk, leaf * LEAF_BYTES, zeroed[rng_below(rng, 3)], rng_chance(rng, 1, 2), NULL), 0);
+    else
+        write_leaf(v, leaf, (uint32_t)rng_between(rng, 1, RUN_BLOCKS), 1);
+    if (rng_chance(rng, 1, 4))
+        assert_int_equal(disk_pack(v->disk, false), 0);
+    if (rng_chance(rng, 1, 30))
+        assert_int_equal(disk_checkpoint(v->disk, NULL), 0);
+}
+
+static void snapshot_at_random(struct disk_cluster *f)
+{
+    for (uint32_t seed = 1; seed <= 3; seed++) {
+        struct volume v = fill(f, 4, true);
+        struct rng rng;
+
+        rng_init(&rng, seed, 1);
+        f->service->o.limits.dead_blocks = DEAD_BLOCKS; /* So no segment is left out. */
+        for (uint32_t count = 1; count <= 60; count++) {
+            for (uint64_t n = rng_below(&rng, 5); n > 0; n--)
+                change_at_random(&v, &rng);
+            add_snapshot(&v, count);
+            if (count % 30 == 0)
+                compare_with_full_scan(v.disk, count > 30);
+            if (count < 30 || count % 7)
+                continue;
+            struct disk_id earlier = snapshot_id(count - (uint32_t)rng_between(&rng, 1, 6));
+            disk_close(v.disk);
+            assert_int_equal(disk_revert(f->service, &v.id, &earlier, f->soon, NULL), 0);
+            open_volume(&v);
+        }
+        disk_close(v.disk);
+    }
+}
+
+static void scan__of_a_series_marks_exactly_what_its_snapshots_need(void **state)
+{
+    (void)state;
+    disk_cluster_run(snapshot_at_random);
+}
+
+/* The second round cleans the bundle that the first has made. */
+static void clean_oldest_segment(struct disk_cluster *f)
+{
+    enum { OLD_LEAVES = 16, OLD_BLOCKS = 128, DISCARDED = 7, ROUNDS = 2, YOUNG_BLOCKS = 1000 };
+
+    for (uint32_t leaves = YOUNG_BLOCKS / 10; leaves <= YOUNG_BLOCKS; leaves *= 10) {
+        struct volume v = fill(f, 0, false);
+
+        f->service->o.limits.direct_blocks = OLD_BLOCKS + 1;
+        v.leaves = OLD_LEAVES;
+        for (uint32_t leaf = 0; leaf < OLD_LEAVES; leaf++)
+            write_leaf(&v, leaf, OLD_BLOCKS, 1);
+        assert_int_equal(disk_pack(v.disk, false), 0);
+        for (uint32_t leaf = 0; leaf < leaves; leaf++)
+            write_leaf(&v, OLD_LEAVES + leaf, YOUNG_BLOCKS / leaves, 1);
+        for (uint64_t round = 1; round <= ROUNDS; round++) {
+            assert_int_equal(disk_zero(v.disk, 0, round * DISCARDED * LEAF_BYTES, false, NULL), 0);
+            assert_int_equal(disk_checkpoint(v.disk, NULL), 0);
+            assert_in_range(force_scan(&v), 1, 2 * OLD_LEAVES);
+            assert_compare(read_usage(&v).reclaimable_bytes, <, 2 * OLD_BLOCKS * BLOCK_BYTES);
+            open_volume(&v);
+        }
+        disk_close(v.disk);
+        check_untouched(&v, ROUNDS * DISCARDED);
+    }
+}
+
+static void scan__reads_only_the_leaves_of_an_old_segment(void **state)
+{
+    (void)state;
+    disk_cluster_run(clean_oldest_segment);
+}
+
+static void scan__trusts_no_index_that_lacks_a_block(void **state)
+{
+    static const uint8_t sums[2 * sizeof(uint32_t)];
+    uint8_t leaves = 0;
+    struct scan_reach reach = {.leaves = &leaves, .leaf_count = 8};
+    struct text records = {.limit = BLOCK_BYTES};
+
+    (void)state;
+    record_put_at(&records, NODE_SPOTS - 1, 2, place_make(GROUP_SEGMENTS, 0), sums);
+    record_put_at(&records, 3 * NODE_SPOTS, 1, place_make(GROUP_SEGMENTS + 1, 2), sums);
+    assert_true(scan_reach_records(&reach, GROUP_SEGMENTS, 2, text_slice(&records)));
+    assert_int_equal(leaves, 3);
+    assert_false(scan_reach_records(&reach, GROUP_SEGMENTS, 3, text_slice(&records)));
+    assert_false(scan_reach_records(&reach, GROUP_SEGMENTS, 1, text_slice(&records)));
+    text_done(&records);
+}
+
 static void discard_everything(struct disk_cluster *f)
 {
     for (uint32_t leaves = SMALL_LEAVES; leaves <= LARGE_LEAVES; leaves *= 10) {
@@ -380,6 +578,10 @@ int main(int argc, char **argv)
         cmocka_unit_test(scan__reads_no_patch_whose_base_stays_anyway),
         cmocka_unit_test(scan__reads_no_leaf_after_a_whole_discard),
         cmocka_unit_test(scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot),
+        cmocka_unit_test(scan__costs_each_snapshot_only_its_own_changes),
+        cmocka_unit_test(scan__of_a_series_marks_exactly_what_its_snapshots_need),
+        cmocka_unit_test(scan__reads_only_the_leaves_of_an_old_segment),
+        cmocka_unit_test(scan__trusts_no_index_that_lacks_a_block),
         cmocka_unit_test(scan__holds_up_no_writer),
     };
 
