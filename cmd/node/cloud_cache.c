@@ -1,9 +1,12 @@
-/* The read cache of objects: it has a share of the memory budget, and what volumes leave of theirs. */
+/* The read cache of objects: it has a share of the memory budget, and what volumes leave of theirs.
+ * The caches of metadata shrink when volumes need more than that. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/budget.h"
+#include "cluster/cloud_memory.h"
 #include "cmd/node/assembly.h"
+#include "proxy/block/disk/table_memory.h"
 #include "storage/blob/blob_cache.h"
 
 #define CACHE_VARIABLE "RINGSTACK_OBJECT_CACHE"
@@ -20,11 +23,13 @@ static uint64_t allowed_bytes(struct cloud *cloud)
     return bytes > stranded ? bytes - stranded : 0;
 }
 
-static int fit(void *arg)
+WAITS static int fit(void *arg)
 {
     struct cloud *cloud = arg;
 
-    blob_cache_set_limit(cloud->process->object_cache, allowed_bytes(cloud));
+    if (cloud->process->object_cache)
+        blob_cache_set_limit(cloud->process->object_cache, allowed_bytes(cloud));
+    cloud_lend_memory(cloud, tables_excess_bytes(cloud->services->disks));
     return 0;
 }
 
@@ -32,13 +37,15 @@ int cloud_object_cache_start(struct cloud *cloud, struct error *err)
 {
     const char *wanted = getenv(CACHE_VARIABLE);
 
+    if (cloud_every(cloud, "caches", fit, FIT_MS, RUN_AT_ONCE) != 0)
+        return error_set(err, -ENOMEM, "no memory for the caches");
     if (wanted && strcmp(wanted, "no") == 0)
         return 0;
     if (wanted && strcmp(wanted, "yes") != 0)
         return error_set(err, -EINVAL, CACHE_VARIABLE " must be yes or no");
     cloud->process->object_cache =
         blob_cache_new(budget_share(BUDGET_OBJECT_CACHE) + budget_share(BUDGET_DISK_CACHE));
-    if (!cloud->process->object_cache || cloud_every(cloud, "object-cache", fit, FIT_MS, RUN_AT_ONCE) != 0)
+    if (!cloud->process->object_cache)
         return error_set(err, -ENOMEM, "no memory for the object cache");
     blob_client_cache(cloud->blobs, cloud->process->object_cache);
     return 0;

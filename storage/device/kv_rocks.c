@@ -66,6 +66,18 @@ static void shared_init(void)
     shared.env = rocksdb_create_default_env();
 }
 
+uint64_t kv_rocks_cache_capacity(void)
+{
+    pthread_once(&shared.once, shared_init);
+    return rocksdb_cache_get_capacity(shared.cache);
+}
+
+void kv_rocks_resize_cache(uint64_t bytes)
+{
+    pthread_once(&shared.once, shared_init);
+    rocksdb_cache_set_capacity(shared.cache, bytes);
+}
+
 /* Background threads are shared by all instances, and one on a drive that hangs keeps those it has: one that compacts,
  * one that flushes, and one that deletes files. */
 static void fit_threads(int more_drives)

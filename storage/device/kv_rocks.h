@@ -9,5 +9,8 @@ bool kv_rocks_is_reopening(const struct kv *kv);
 /* Bytes of values that were deleted, less those written. While they shrink quickly, kv_reclaim() waits unless it is
  * urgent. Ignores other backends. */
 void kv_rocks_note_shrunk(struct kv *kv, int64_t bytes);
+/* Of the block cache that all indexes share. Any thread. */
+void kv_rocks_resize_cache(uint64_t bytes);
+uint64_t kv_rocks_cache_capacity(void);
 
 #endif

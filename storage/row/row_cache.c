@@ -1,5 +1,6 @@
 /* storage/row/row_cache.c - the hot rows of the devices, in memory. */
 #include "storage/row/row_cache.h"
+#include "storage/row/row_memory.h"
 
 #include <stdlib.h>
 #include <xxhash.h>
@@ -173,8 +174,13 @@ void row_cache_put(struct row_cache *cache, struct slice key, const struct row_h
     *bucket_of(cache, hash) = row;
     link_newest(cache->memory, row);
     cache->memory->bytes += size_of(row);
-    while (cache->memory->bytes > cache->memory->limit)
-        remove_oldest(cache->memory);
+    row_memory_trim(cache->memory);
+}
+
+void row_memory_trim(struct row_memory *memory)
+{
+    while (memory->bytes > memory->limit)
+        remove_oldest(memory);
 }
 
 void row_cache_update(struct row_cache *cache, struct slice key, const struct row_head *head, bool data_changed,

@@ -4,6 +4,7 @@
  * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
 #include "base/counter.h"
 #include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/table_memory.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes, "Writes to virtual disks.");
@@ -204,7 +205,7 @@ WAITS static int write_whole(struct disk *disk, uint64_t first, uint64_t count, 
     int rc = 0;
 
     (void)ctx;
-    while (count >= disk->service->o.limits.direct_blocks && rc == 0) {
+    while (count >= disk->service->o.limits.direct_blocks && !table_is_oversized(disk) && rc == 0) {
         uint32_t n = count < DIRECT_BLOCKS_MAX ? (uint32_t)count : DIRECT_BLOCKS_MAX;
 
         rc = direct_write(disk, first, n, data, err);
