@@ -169,9 +169,11 @@ WAITS static void run(struct disk_cluster *f)
     f->limits.delta_bytes = DELTA_BYTES / 6; /* So that a short run has several checkpoints. */
     disk_cluster_kill(f);
     int64_t begun = now(&b);
+    double cpu = cpu_ms();
     assert_int_equal(disk_open(f->service, &id, NULL, 0, f->soon, &b.disk, NULL), 0);
-    printf("open of %llu TiB: %.0f ms, table of %.0f MiB in memory\n", (unsigned long long)tib,
-           (double)(now(&b) - begun) / NS_PER_MS, (double)table_bytes(&b.disk->table) / MIB);
+    printf("open of %llu TiB: %.0f ms, %.0f ms of CPU, table of %.0f MiB in memory\n",
+           (unsigned long long)tib, (double)(now(&b) - begun) / NS_PER_MS, cpu_ms() - cpu,
+           (double)table_bytes(&b.disk->table) / MIB);
     measure_checkpoints(&b);
     measure_writes(&b);
     disk_cluster_kill(f);

@@ -59,6 +59,45 @@ static void table__has_a_compressed_page(void **state)
     table_clear(&table);
 }
 
+static void table__has_a_group_in_columns(void **state)
+{
+    /* Two segments of 9 blocks in leaf 5, of which 7 and 8 are in use. */
+    struct slice page = SLICE("\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0abcdefghijklmnop\0\0\201\3\0\0\0\0\0\0\0"
+                              "\0\0\0\0\0\0\0\0\22\0\0\0\17\0\0\0\17\0\0\0\0\0\0\0\0"
+                              "\11\0\0\0\0\0\0\0\0\0\1\0\0\0\0\10\0\0\0\0\7\0\0\0\1"
+                              "\2\0\0\0\0\0\0\0");
+    struct table table = {0};
+
+    (void)state;
+    for (size_t size = 1; size < page.size; size++)
+        assert_int_equal(table_decode(&table, slice_of(page.data, size)), -E_CORRUPT);
+    assert_int_equal(table_decode(&table, page), 0);
+    struct segment s = table_segment(&table, GROUP_SEGMENTS + 1);
+    assert_true(s.blocks == 9 && s.live == 8 && s.next == 8 && s.k == 1 && s.leaf == 5 && s.packed == 0);
+    assert_int_equal(table_data_blocks(&table, 0), 15);
+    assert_int_equal(table_group(&table, 1)->about.k, 1);
+    table_clear(&table);
+}
+
+static void index__has_a_copy_of_an_earlier_one(void **state)
+{
+    struct slice bytes = SLICE("RSDI\2\0\1\0"
+                               "abcdefghijklmnop\100\0\0\0\0\0\0\0\0\0\1\0\1\1\0\0\0\0\0\0\13\0\0\0"
+                               "checksum\1\0\0\0\0\0\0\0"
+                               "\17\0\0\0checksum\3\0\0\0old"
+                               "new");
+    struct index_view index;
+    struct passage earlier;
+    struct slice records;
+
+    (void)state;
+    assert_int_equal(index_decode(bytes, &index), 0);
+    assert_int_equal(passage_decode(index.earlier, &earlier), 0);
+    assert_true(earlier.copied);
+    assert_true(index_copy_find(index.copies, earlier.checksum, &records));
+    assert_true(slice_equal(records, SLICE("old")) && slice_equal(index.records, SLICE("new")));
+}
+
 static void head__holds_the_place_of_a_pass(void **state)
 {
     struct slice bytes = SLICE("\222\1\5\170\3\200\1\11");
@@ -76,6 +115,8 @@ int main(void)
         cmocka_unit_test(patch__is_read_and_written_as_the_sample),
         cmocka_unit_test(roots__name_a_patch),
         cmocka_unit_test(table__has_a_compressed_page),
+        cmocka_unit_test(table__has_a_group_in_columns),
+        cmocka_unit_test(index__has_a_copy_of_an_earlier_one),
         cmocka_unit_test(head__holds_the_place_of_a_pass),
     };
 

@@ -223,6 +223,15 @@ bool checkpoint_may_delay_close(const struct disk *disk, uint32_t leaves)
            disk->map.now.bytes + disk->map.frozen.bytes >= OVERDUE_TIMES * DELTA_BYTES;
 }
 
+WAITS static int yield_if_due(struct merge *m)
+{
+    if (env_now(m->disk->service->env) - m->since <= SLICE_NS)
+        return 0;
+    int rc = task_yield();
+    m->since = env_now(m->disk->service->env);
+    return rc;
+}
+
 WAITS static int give_way(struct merge *m, struct error *err)
 {
     struct disk *disk = m->disk;
@@ -234,11 +243,7 @@ WAITS static int give_way(struct merge *m, struct error *err)
         disk->usage.wants_checkpoint = true;   /* So the disk is maintained, if it stays closed. */
         return error_set(err, -ECANCELED, "the disk is being closed");
     }
-    if (env_now(disk->service->env) - m->since <= SLICE_NS)
-        return 0;
-    int rc = task_yield();
-    m->since = env_now(disk->service->env);
-    return rc;
+    return yield_if_due(m);
 }
 
 /* All leaves with changes below one root. */
@@ -318,7 +323,7 @@ WAITS static int write_page(struct merge *m, struct error *err)
     if (rc)
         return rc;
     table_encode(&m->disk->table, &m->plan, &page);
-    if (!m->plan.small && m->disk->service->first->patches_allowed) {   /* An open reads all pages. */
+    if (m->plan.columnar) {   /* An open reads all pages. */
         table_compress_page(&page);
         m->disk->map.patched = true;
     }
@@ -338,6 +343,7 @@ WAITS static int write_table(struct merge *m, uint32_t *ret_blocks, struct error
     uint32_t      page_bytes = m->disk->service->o.limits.table_page_bytes;
 
     m->plan = table_plan(t, m->seq, page_bytes, pages_unwanted(m->disk));
+    m->plan.columnar = !m->plan.small && m->disk->service->first->patches_allowed;
     int rc = pages_keep(m, err);
     /* Pages that stay must not keep dead nodes with them. */
     if (rc == 0 && !m->plan.small)
@@ -345,6 +351,8 @@ WAITS static int write_table(struct merge *m, uint32_t *ret_blocks, struct error
     while (rc == 0) {
         if (m->plan.next_group < t->count) {
             rc = write_page(m, err);
+            if (rc == 0)
+                rc = yield_if_due(m);
             continue;
         }
         rc = scribe_room(&m->scribe, roots_size(m->roots, m->pages), ret_blocks, err);

@@ -9,7 +9,14 @@
 /* One allocation, for free(). NULL: no memory, or a segment is fresh. */
 struct columns *columns_pack(const struct segment segments[GROUP_SEGMENTS]);
 size_t columns_bytes(const struct columns *columns);
+void columns_unpack(const struct columns *columns, struct segment ret_segments[GROUP_SEGMENTS]);
 struct segment columns_get(const struct columns *columns, uint32_t slot);
+
+/* As in a page of the table, which has no 'next'. */
+size_t columns_stored_bytes(const struct columns *columns);
+void columns_encode(const struct columns *columns, struct text *to);
+int columns_decode(struct bytes_reader *from, uint64_t present,
+                   struct columns **ret_columns); /* -E_CORRUPT, -ENOMEM. */
 
 /* These changes need no memory, so they cannot fail. */
 void columns_remove(struct columns *columns, uint64_t slots);

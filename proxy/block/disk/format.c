@@ -187,7 +187,8 @@ void passage_encode(uint8_t out[PASSAGE_BYTES], const struct passage *p)
     put_u64le(out + 16, p->segment);
     put_u16le(out + 24, p->policy);
     put_u16le(out + 26, p->blocks);
-    put_u16le(out + 28, p->k);
+    out[28] = p->k;
+    out[29] = p->copied;
     put_u16le(out + 30, p->packed);
     put_u32le(out + 32, p->offset);
     put_u32le(out + 36, p->size);
@@ -206,6 +207,7 @@ int passage_decode(struct slice in, struct passage *ret)
     p.policy = get_u16le(in.data + 24);
     p.blocks = get_u16le(in.data + 26);
     p.k = in.data[28];
+    p.copied = in.data[29] != 0;
     p.packed = get_u16le(in.data + 30);
     p.offset = get_u32le(in.data + 32);
     p.size = get_u32le(in.data + 36);
@@ -219,6 +221,8 @@ int passage_decode(struct slice in, struct passage *ret)
 }
 
 /* --- Indexes. --- */
+
+enum { INDEX_VERSION_COPIES = 2 };
 
 void index_begin(struct text *to, const struct passage *earlier, uint32_t count)
 {
@@ -234,20 +238,57 @@ void index_begin(struct text *to, const struct passage *earlier, uint32_t count)
     }
 }
 
-int index_decode(struct slice in, struct slice *ret_earlier, struct slice *ret_records)
+void index_copy_put(struct text *copies, uint64_t checksum, struct slice records)
 {
-    size_t earlier;
+    uint8_t head[INDEX_COPY_HEAD_BYTES];
+
+    put_u64le(head, checksum);
+    put_u32le(head + 8, (uint32_t)records.size);
+    text_add(copies, slice_of(head, sizeof head));
+    text_add(copies, records);
+}
+
+bool index_copy_find(struct slice copies, uint64_t checksum, struct slice *ret_records)
+{
+    struct bytes_reader r;
+
+    bytes_reader_init(&r, copies);
+    while (!r.failed && bytes_left(&r) > 0) {
+        uint64_t found = bytes_u64le(&r);
+
+        *ret_records = bytes_take(&r, bytes_u32le(&r));
+        if (found == checksum)
+            return !r.failed;
+    }
+    return false;
+}
+
+void index_put_copies(struct text *to, struct slice copies)
+{
+    uint8_t size[sizeof(uint32_t)];
+
+    if (to->failed || copies.size == 0)
+        return;
+    put_u16le((uint8_t *)to->data + 4, INDEX_VERSION_COPIES);
+    put_u32le(size, (uint32_t)copies.size);
+    text_add(to, slice_of(size, sizeof size));
+    text_add(to, copies);
+}
+
+int index_decode(struct slice in, struct index_view *ret_view)
+{
+    struct bytes_reader r;
 
     if (in.size < INDEX_HEADER_BYTES || memcmp(in.data, index_magic, 4) != 0)
         return -E_CORRUPT;
-    if (get_u16le(in.data + 4) != FORMAT_VERSION)
+    bytes_reader_init(&r, slice_from(in, 4));
+    uint16_t version = bytes_u16le(&r);
+    if (version != FORMAT_VERSION && version != INDEX_VERSION_COPIES)
         return -E_TOO_NEW;
-    earlier = get_u16le(in.data + 6) * (size_t)PASSAGE_BYTES;
-    if (in.size - INDEX_HEADER_BYTES < earlier)
-        return -E_CORRUPT;
-    *ret_earlier = slice_of(in.data + INDEX_HEADER_BYTES, earlier);
-    *ret_records = slice_from(in, INDEX_HEADER_BYTES + earlier);
-    return 0;
+    ret_view->earlier = bytes_take(&r, bytes_u16le(&r) * (size_t)PASSAGE_BYTES);
+    ret_view->copies = bytes_take(&r, version == INDEX_VERSION_COPIES ? bytes_u32le(&r) : 0);
+    ret_view->records = bytes_take(&r, bytes_left(&r));
+    return r.failed ? -E_CORRUPT : 0;
 }
 
 void index_tail(uint8_t out[INDEX_TAIL_BYTES], const struct passage *index)

@@ -90,6 +90,7 @@ struct passage {
     uint64_t segment;
     uint16_t policy, blocks, packed;  /* Of the segment, as in struct segment_about. */
     uint8_t  k;
+    bool     copied;                  /* In a list of indexes: the next one without this mark has a copy of its records. */
     uint32_t offset, size;            /* Bytes. */
     uint64_t checksum;                /* XXH3-64. */
     uint64_t seq;                     /* What it describes is the disk after this batch. */
@@ -101,8 +102,16 @@ static inline bool passage_is(const struct passage *passage) { return passage->s
 /* --- Indexes: what they are the continuation of, then records. --- */
 enum { INDEX_TAIL_BYTES = 16 };       /* The last bytes of a segment that has one tell where it is. */
 void index_begin(struct text *to, const struct passage *earlier, uint32_t count);
-/* '*ret_earlier': 'count' encoded passages. -E_CORRUPT, -E_TOO_NEW. */
-int  index_decode(struct slice in, struct slice *ret_earlier, struct slice *ret_records);
+/* Copies of the records of earlier indexes, each under its index's checksum. See index_copies.c. */
+enum { INDEX_COPY_HEAD_BYTES = 12 };
+void index_copy_put(struct text *copies, uint64_t checksum, struct slice records);
+bool index_copy_find(struct slice copies, uint64_t checksum, struct slice *ret_records);
+void index_put_copies(struct text *to, struct slice copies);   /* Directly after index_begin(). Release 0.4 refuses the result. */
+struct index_view {
+    struct slice earlier;             /* Encoded passages. */
+    struct slice copies, records;
+};
+int  index_decode(struct slice in, struct index_view *ret_view);   /* -E_CORRUPT, -E_TOO_NEW. */
 void index_tail(uint8_t out[INDEX_TAIL_BYTES], const struct passage *index);
 void index_from_tail(const uint8_t in[INDEX_TAIL_BYTES], struct passage *index);
 

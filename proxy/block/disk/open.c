@@ -27,14 +27,14 @@ WAITS static int view_read(struct disk *disk, const struct passage *p, struct bu
     return rc;
 }
 
-WAITS static int index_load(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct slice *ret_earlier,
-                            struct slice *ret_records, struct error *err)
+WAITS static int index_load(struct disk *disk, const struct passage *p, struct buf **ret_buf, struct index_view *ret_view,
+                            struct error *err)
 {
     int rc = view_read(disk, p, ret_buf, err);
 
     if (rc)
         return rc;
-    rc = index_decode(slice_of((*ret_buf)->data, p->size), ret_earlier, ret_records);
+    rc = index_decode(slice_of((*ret_buf)->data, p->size), ret_view);
     if (rc) {
         buf_unref(*ret_buf);
         error_set(err, rc, "an index of the disk can't be read: %s", error_text(rc));
@@ -51,12 +51,12 @@ static bool names_own_group(const struct passage *index, struct slice records)
     return record_next(&reader, &r) == 1 && r.kind == RECORD_GROUP && r.group.number == index->segment / GROUP_SEGMENTS;
 }
 
-WAITS static int index_apply(struct disk *disk, const struct passage *p, struct slice records, struct error *err)
+WAITS static int index_apply(struct disk *disk, const struct passage *p, const struct index_view *index, struct error *err)
 {
     struct segment_about about = { .number = p->segment, .blocks = p->blocks, .packed = p->packed, .k = p->k };
-    int                  rc = disk_apply(disk, records, p->seq);
+    int                  rc = disk_apply(disk, index->records, p->seq);
 
-    if (rc == 0 && disk->table.lender && !names_own_group(p, records))   /* Only the view's own table tells whether it needs repair. */
+    if (rc == 0 && disk->table.lender && !names_own_group(p, index->records))   /* Only the view's own table tells whether it needs repair. */
         rc = -E_CORRUPT;
     if (rc == 0 && !table_group(&disk->table, p->segment / GROUP_SEGMENTS))
         rc = group_recover(disk, p, err);
@@ -64,6 +64,8 @@ WAITS static int index_apply(struct disk *disk, const struct passage *p, struct 
         rc = table_add_segment(&disk->table, &about, p->seq, SEGMENT_INDEXED);
     if (rc == 0)
         rc = indexes_add(disk, p);
+    if (rc == 0)
+        index_copies_note(disk, p, index);
     return rc ? error_set(err, rc, "an index of the disk can't be applied: %s", error_text(rc)) : 0;
 }
 
@@ -89,10 +91,11 @@ static int base_add(struct disk *disk, const struct passage *p)
     return rc;
 }
 
-WAITS static int apply_read_page(struct disk *disk, const struct passage *page, struct slice bytes, struct error *err)
+WAITS static int apply_read_page(struct disk *disk, void *ctx, const struct passage *page, struct slice bytes, struct error *err)
 {
     int rc = table_decode(&disk->table, bytes);
 
+    (void)ctx;
     (void)page;
     (void)err;
     pressure_tables(disk->service);   /* The cache makes room as the table grows. */
@@ -101,7 +104,7 @@ WAITS static int apply_read_page(struct disk *disk, const struct passage *page, 
 
 WAITS static int table_load(struct disk *disk, struct slice pages, struct error *err)
 {
-    int rc = disk->table.lender ? 0 : passages_apply(disk, pages, 0, apply_read_page, err);
+    int rc = disk->table.lender ? 0 : passages_apply(disk, pages, 0, apply_read_page, NULL, err);
 
     for (size_t at = 0; at < pages.size && rc == 0; at += PASSAGE_BYTES) {   /* Only now all groups are known. */
         struct passage p;
@@ -139,33 +142,75 @@ WAITS static int checkpoint_load(struct disk *disk, const struct passage *checkp
     return rc ? error_set(err, rc, "the disk's checkpoint can't be read: %s", error_text(rc)) : 0;
 }
 
-WAITS static int apply_read_index(struct disk *disk, const struct passage *index, struct slice bytes, struct error *err)
+/* The listed indexes that are still to be applied. */
+struct index_list {
+    struct slice passages;
+    uint64_t     first_seq;
+};
+
+WAITS static int apply_copied_index(struct disk *disk, const struct passage *p, struct slice copies, struct error *err)
 {
-    struct slice earlier, records;
-    int          rc = index_decode(bytes, &earlier, &records);
+    struct index_view index = { 0 };
+    struct buf       *original = NULL;
+    int               rc = index_copy_find(copies, p->checksum, &index.records) ? 0 : index_load(disk, p, &original, &index, err);
 
     if (rc)
-        return error_set(err, rc, "the disk's index in segment %llu can't be read: %s", (unsigned long long)index->segment, error_text(rc));
-    return index_apply(disk, index, records, err);
+        return rc;
+    rc = index_apply(disk, p, &index, err);
+    buf_unref(original);
+    return rc;
+}
+
+/* The copied indexes before 'p' were not read, and go first. */
+WAITS static int apply_up_to(struct disk *disk, struct index_list *list, const struct passage *p, const struct index_view *index,
+                             struct error *err)
+{
+    while (list->passages.size > 0) {
+        struct passage next;
+        int            rc = passage_decode(slice_of(list->passages.data, PASSAGE_BYTES), &next);
+
+        if (rc)
+            return rc;
+        list->passages = slice_from(list->passages, PASSAGE_BYTES);
+        if (next.seq < list->first_seq)
+            continue;
+        if (!next.copied)
+            break;
+        rc = apply_copied_index(disk, &next, index->copies, err);
+        if (rc)
+            return rc;
+    }
+    return index_apply(disk, p, index, err);
+}
+
+WAITS static int apply_read_index(struct disk *disk, void *list, const struct passage *p, struct slice bytes, struct error *err)
+{
+    struct index_view index;
+    int               rc = index_decode(bytes, &index);
+
+    if (rc)
+        return error_set(err, rc, "the disk's index in segment %llu can't be read: %s", (unsigned long long)p->segment, error_text(rc));
+    return apply_up_to(disk, list, p, &index, err);
 }
 
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err)
 {
-    struct slice earlier, records;
-    struct buf  *last;
-    int          rc = map_roots(&disk->map, view->size);
+    struct index_view index;
+    struct buf       *last;
+    int               rc = map_roots(&disk->map, view->size);
 
     disk->seq = view->seq;
     if (rc == 0 && passage_is(&view->checkpoint))
         rc = checkpoint_load(disk, &view->checkpoint, err);
     if (rc || !passage_is(&view->index) || view->index.seq <= view->checkpoint.seq)
         return rc;   /* What the checkpoint covers may be gone. */
-    rc = index_load(disk, &view->index, &last, &earlier, &records, err);
+    rc = index_load(disk, &view->index, &last, &index, err);
     if (rc)
         return rc;
-    rc = passages_apply(disk, earlier, view->checkpoint.seq + 1, apply_read_index, err);
+    struct index_list list = { index.earlier, view->checkpoint.seq + 1 };
+    rc = passages_apply(disk, list.passages, list.first_seq, apply_read_index, &list, err);
     if (rc == 0)
-        rc = index_apply(disk, &view->index, records, err);
+        rc = apply_up_to(disk, &list, &view->index, &index, err);
     buf_unref(last);
     return rc;
 }

@@ -37,12 +37,15 @@ WAITS static int draft_finish(struct disk *disk, struct draft *draft)
     border = holds_border(disk, draft->number);
     while (marks < disk->marks && disk->mark[marks].draft <= border)
         marks++;
-    index_begin(&text, disk->index, disk->indexes);
+    index_begin_next(disk, &text, bytes, GROUP_BYTES + (marks ? disk->mark[marks - 1].end : 0));
     /* The batch that names the segment's own group may come later than those of this index, or never. */
     record_put_group(&text, &table_group(&disk->table, draft->number / GROUP_SEGMENTS)->about);
     if (marks)
         text_add(&text, slice_of(disk->history.data, disk->mark[marks - 1].end));
     rc = text.failed ? -ENOMEM : segment_close(disk, draft->number, chunks_of(draft), bytes, text_slice(&text), &draft->index);
+    struct index_view view;
+    if (rc == 0 && index_decode(text_slice(&text), &view) == 0)
+        index_copies_note(disk, &draft->index, &view);
     text_done(&text);
     if (rc)
         return rc;

@@ -95,7 +95,7 @@ static bool extend_run(struct passage_read *read, const struct passage *next, st
     return true;
 }
 
-WAITS static int apply_run(struct disk *disk, const struct passage_read *read, passage_visit apply,
+WAITS static int apply_run(struct disk *disk, const struct passage_read *read, passage_visit apply, void *ctx,
                            struct error *err)
 {
     int rc = read->code;
@@ -109,7 +109,7 @@ WAITS static int apply_run(struct disk *disk, const struct passage_read *read, p
             break;
         const uint8_t *bytes = read->part.buf->data + read->part.offset + (p.offset - read->run.offset);
         rc = passage_check(&p, bytes, NULL);
-        int failure = rc ? 0 : apply(disk, &p, slice_of(bytes, p.size), err);
+        int failure = rc ? 0 : apply(disk, ctx, &p, slice_of(bytes, p.size), err);
         if (failure)
             return failure;
     }
@@ -121,7 +121,7 @@ WAITS static int apply_run(struct disk *disk, const struct passage_read *read, p
 }
 
 WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passages, uint64_t first_seq,
-                                     passage_visit apply, struct error *err)
+                                     passage_visit apply, void *ctx, struct error *err)
 {
     struct passage_read read[READS_AT_ONCE];
     uint32_t count = 0, bytes = 0;
@@ -135,7 +135,7 @@ WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passage
         if (rc)
             return rc;
         *io_passages = slice_from(*io_passages, PASSAGE_BYTES);
-        if (next.seq < first_seq)
+        if (next.seq < first_seq || next.copied)
             continue;
         bytes += next.size;
         if (count == 0 || !extend_run(&read[count - 1], &next, encoded))
@@ -144,18 +144,18 @@ WAITS static int apply_next_passages(struct disk *disk, struct slice *io_passage
     read_passages(disk, read, count);
     for (uint32_t i = 0; i < count; i++) {
         if (rc == 0)
-            rc = apply_run(disk, &read[i], apply, err);
+            rc = apply_run(disk, &read[i], apply, ctx, err);
         buf_unref(read[i].part.buf);
     }
     return rc;
 }
 
 int passages_apply(struct disk *disk, struct slice passages, uint64_t first_seq, passage_visit apply,
-                   struct error *err)
+                   void *ctx, struct error *err)
 {
     int rc = 0;
 
     while (passages.size > 0 && rc == 0)
-        rc = apply_next_passages(disk, &passages, first_seq, apply, err);
+        rc = apply_next_passages(disk, &passages, first_seq, apply, ctx, err);
     return rc;
 }

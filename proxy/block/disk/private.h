@@ -299,6 +299,7 @@ struct disk {
     uint32_t             marks, marks_capacity;
     struct passage      *index;                   /* Indexes since the last checkpoint. */
     uint32_t             indexes, indexes_capacity;
+    struct text          copies;                  /* Of the last ones' records; see index_copies.c. */
     struct draft        *draft_first, *draft_last;
     uint64_t             draft_bytes;
     size_t               changes_step;            /* Of map.now.bytes, when pressure.c last looked. */
@@ -613,6 +614,10 @@ int       indexes_add(struct disk *disk, const struct passage *index);
 WAITS int disk_pack(struct disk *disk, bool now);
 WAITS void pack_task(void *disk);
 
+/* --- index_copies.c --- */
+void index_begin_next(struct disk *disk, struct text *to, size_t data_bytes, size_t record_bytes);   /* All but its records. */
+void index_copies_note(struct disk *disk, const struct passage *index, const struct index_view *view);   /* Of each, in order. */
+
 /* --- scribe.c: pieces of the map into segments of their own. Zeros but for 'disk' to begin with. --- */
 struct scribe {
     struct disk         *disk;
@@ -639,9 +644,10 @@ void      checkpoint_if_due(struct disk *disk);
 /* --- prefetch.c --- */
 /* Into the cache. The leaves are below one inner node with those references and sums. */
 WAITS void leaves_prefetch(struct disk *disk, const uint64_t *leaves, uint32_t count, const uint64_t *refs, const uint32_t *sums);
-/* Applies, in order, those of the encoded passages whose batch is 'first_seq' or later. A failed read sets disk->unreadable. */
-typedef int (*passage_visit)(struct disk *disk, const struct passage *passage, struct slice bytes, struct error *err);
-WAITS int passages_apply(struct disk *disk, struct slice passages, uint64_t first_seq, passage_visit apply, struct error *err);
+/* Applies, in order, those of the encoded passages whose batch is 'first_seq' or later and that are not 'copied'.
+ * A failed read sets disk->unreadable. */
+typedef int (*passage_visit)(struct disk *disk, void *ctx, const struct passage *passage, struct slice bytes, struct error *err);
+WAITS int passages_apply(struct disk *disk, struct slice passages, uint64_t first_seq, passage_visit apply, void *ctx, struct error *err);
 
 /* --- pressure.c --- */
 enum memory { ROOM_DRAFTS = 1, ROOM_CHANGES = 2 /* Not with the checkpoint lock. */, ROOM_ALL = 3, ROOM_TO_DISCARD = 7 };

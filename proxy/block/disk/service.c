@@ -189,6 +189,7 @@ static void disk_free(struct disk *disk)
     table_clear(&disk->table);
     text_done(&disk->history);
     text_done(&disk->notes);
+    text_done(&disk->copies);
     free(disk->senders);
     free(disk->mark);
     free(disk->index);

@@ -6,6 +6,7 @@
 #include "proxy/block/disk/columns.h"
 
 enum { EXPANDED_GROUPS_MAX = 1024, EXPANDED_BYTES = GROUP_SEGMENTS * sizeof(struct segment) };
+enum { ALLOCATOR_BYTES = 24 };   /* Headers and padding of a group's two allocations. */
 
 static void drop_segments(struct table *t, struct group *g)
 {
@@ -30,15 +31,24 @@ struct segment group_segment(const struct group *g, uint32_t slot)
     return g && g->columns ? columns_get(g->columns, slot) : (struct segment) { 0 };
 }
 
+void group_unpack(const struct group *g, struct segment ret_segments[GROUP_SEGMENTS])
+{
+    if (g->expanded)
+        memcpy(ret_segments, g->expanded, EXPANDED_BYTES);
+    else if (g->columns)
+        columns_unpack(g->columns, ret_segments);
+    else
+        memset(ret_segments, 0, EXPANDED_BYTES);
+}
+
 /* Gives 'g' the segments of 'from', which may be the same group. */
 static struct segment *expand_from(struct table *t, struct group *g, const struct group *from)
 {
-    struct segment *segments = calloc(1, EXPANDED_BYTES);
+    struct segment *segments = malloc(EXPANDED_BYTES);
 
     if (!segments)
         return NULL;
-    for (uint32_t n = 0; (from->expanded || from->columns) && n < GROUP_SEGMENTS; n++)
-        segments[n] = group_segment(from, n);
+    group_unpack(from, segments);
     drop_segments(t, g);
     t->expanded_groups++;
     g->expanded = segments;
@@ -54,8 +64,12 @@ void table_compact(struct table *t, struct group *g)
 {
     struct columns *columns = g->expanded ? columns_pack(g->expanded) : NULL;
 
-    if (!columns)
-        return;
+    if (columns)
+        table_set_columns(t, g, columns);
+}
+
+void table_set_columns(struct table *t, struct group *g, struct columns *columns)
+{
     drop_segments(t, g);
     t->columns_bytes += columns_bytes(columns);
     g->columns = columns;
@@ -72,8 +86,8 @@ void table_clear(struct table *t)
 
 uint64_t table_bytes(const struct table *t)
 {
-    return t->count * sizeof(struct group) + t->capacity * sizeof(struct group *) + t->fresh_capacity * sizeof(struct fresh) +
-           t->expanded_groups * EXPANDED_BYTES + t->columns_bytes;
+    return t->count * (sizeof(struct group) + ALLOCATOR_BYTES) + t->capacity * sizeof(struct group *) +
+           t->fresh_capacity * sizeof(struct fresh) + t->expanded_groups * EXPANDED_BYTES + t->columns_bytes;
 }
 
 /* The first group at or behind 'number'. */
@@ -81,6 +95,14 @@ static uint32_t group_at(const struct table *t, uint64_t number)
 {
     uint32_t low = 0, high = t->count;
 
+    if (high == 0 || t->group[high - 1]->about.number < number)
+        return high;
+    /* Numbers are distinct, so the distances to both ends bound the position. Without gaps, they tell it. */
+    uint64_t to_last = t->group[high - 1]->about.number - number, from_first = number - t->group[0]->about.number;
+    if (to_last < high)
+        low = high - 1 - (uint32_t)to_last;
+    if (from_first < high)
+        high = (uint32_t)from_first;
     while (low < high) {
         uint32_t middle = (low + high) / 2;
 
@@ -197,7 +219,7 @@ void table_expect(struct table *t, uint64_t segment, uint64_t last)
         }
 }
 
-uint32_t segment_live(const struct segment *s, uint32_t live)
+inline uint32_t segment_live(const struct segment *s, uint32_t live)
 {
     if (s->leaf == SEGMENT_MAP)
         live *= NODE_BYTES_MAX / BLOCK_BYTES;
@@ -232,21 +254,28 @@ void table_shrink(struct table *t, uint64_t epoch)
 
 void group_summarize(struct group *g)
 {
-    struct group_summary sum = { 0 };
-    uint32_t             least_live = 1, least_blocks = 0;
+    struct segment        unpacked[GROUP_SEGMENTS];
+    const struct segment *s = g->expanded ? g->expanded : unpacked;
+    struct group_summary  sum = { .settled = UINT64_MAX };
+    uint32_t              least_live = 1, least_blocks = 0;
 
-    for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
-        const struct segment  segment = group_segment(g, n), *s = &segment;
-        uint32_t              live = segment_live(s, s->live);
+    if (!g->expanded)
+        group_unpack(g, unpacked);
+    for (uint32_t n = 0; n < GROUP_SEGMENTS; n++, s++) {
+        uint32_t live = segment_live(s, s->live);
 
-        sum.data += s->leaf == SEGMENT_MAP ? 0 : live;
-        if (s->state != SEGMENT_SETTLED)
+        if (s->leaf != SEGMENT_MAP)
+            sum.data += live;
+        if (s->state != SEGMENT_SETTLED) {
+            sum.settled &= ~(UINT64_C(1) << n);
             continue;
-        sum.settled |= UINT64_C(1) << n;
-        sum.unused |= (uint64_t)(s->live == 0) << n;
+        }
+        if (s->live == 0)
+            sum.unused |= UINT64_C(1) << n;
+        if (s->leaf == SEGMENT_MAP)
+            sum.nodes += s->live;
         sum.blocks += s->blocks;
         sum.live += live;
-        sum.nodes += s->leaf == SEGMENT_MAP ? s->live : 0;
         if (live * least_blocks < least_live * s->blocks) {
             sum.emptiest = (uint8_t)n;
             least_live = live;

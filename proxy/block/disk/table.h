@@ -78,6 +78,7 @@ struct group   *table_group(const struct table *table, uint64_t number);      /*
 int             table_add_group(struct table *table, const struct group_about *about);   /* 0 also when it is there; -E_CORRUPT: another one is. */
 struct segment  table_segment(const struct table *table, uint64_t segment);   /* Zeros (SEGMENT_NONE) if there is none. */
 struct segment  group_segment(const struct group *group, uint32_t slot);      /* The same. Accepts NULL. */
+void            group_unpack(const struct group *group, struct segment ret_segments[GROUP_SEGMENTS]);
 /* It is durable as of batch 'seq'. -E_CORRUPT: its group is not known; -ENOMEM. */
 int             table_add_segment(struct table *table, const struct segment_about *about, uint64_t seq, uint32_t leaf);
 
@@ -89,6 +90,7 @@ struct segment *table_change(struct table *table, uint64_t segment);
 void            table_end_change(struct table *table, uint64_t segment);   /* Makes its group compact if many are not. */
 struct segment *table_expand(struct table *table, struct group *group);    /* All its segments, to change them. NULL: no memory. */
 void            table_compact(struct table *table, struct group *group);   /* If it can. */
+void            table_set_columns(struct table *table, struct group *group, struct columns *columns);   /* Takes them. */
 void            group_remove(struct group *group, uint64_t segments);   /* Bits; their blobs are deleted. */
 void            group_summarize(struct group *group);
 void            table_set_base(struct table *table, uint64_t segment, bool base);
@@ -109,6 +111,7 @@ struct table_plan {
     uint64_t dropped;            /* Pages up to this one. */
     uint32_t page_bytes;
     bool     small;              /* The table fits one page, which the next checkpoint will replace. */
+    bool     columnar;           /* Set by the caller: whole groups are stored as in memory. Release 0.4 cannot read that. */
     uint64_t page;               /* The next to be written, ... */
     uint32_t next_group;         /* ... from this index on. */
 };

@@ -58,15 +58,18 @@ static void node(struct slice in, bool leaf)
 
 static void indexes(struct slice in)
 {
-    struct slice      earlier, rest;
+    struct index_view index;
+    struct slice      copy;
     struct roots_view view;
     struct passage    p;
 
-    if (index_decode(in, &earlier, &rest) == 0) {
-        for (size_t at = 0; at < earlier.size; at += PASSAGE_BYTES)
-            if (passage_decode(slice_of(earlier.data + at, PASSAGE_BYTES), &p) == 0)
+    if (index_decode(in, &index) == 0) {
+        for (size_t at = 0; at < index.earlier.size; at += PASSAGE_BYTES)
+            if (passage_decode(slice_of(index.earlier.data + at, PASSAGE_BYTES), &p) == 0)
                 assert((uint64_t)p.offset + p.size <= (uint64_t)p.blocks * BLOCK_BYTES);
-        records(rest);
+        records(index.records);
+        if (index_copy_find(index.copies, 0, &copy))
+            records(copy);
     }
     if (roots_decode(in, &view) == 0)
         assert(view.roots.size % ROOT_BYTES == 0 && view.pages.size % PASSAGE_BYTES == 0 &&
@@ -81,6 +84,7 @@ static void table(struct slice in)
     if (table_decode(&t, in) == 0 && t.count > 0) {
         struct table_plan plan = table_plan(&t, UINT64_MAX, TABLE_PAGE_BYTES, 1);
 
+        plan.columnar = in.size % 2;
         table_encode(&t, &plan, &page);
         assert(table_decode(&again, text_slice(&page)) == 0 && again.count == plan.next_group);
     }

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/counter.h"
 #include "base/rng.h"
 #include "proxy/block/disk/columns.h"
 
@@ -15,6 +16,8 @@ struct world {
     struct text page[PAGES_MAX];
     uint32_t pages;
     uint64_t next_segment, seq;
+    bool columnar;
+    uint32_t page_bytes;
     size_t written; /* By the last checkpoint. */
 };
 
@@ -50,7 +53,8 @@ static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
     uint32_t end = w->pages;
 
     count_anew(w, overwritten);
-    struct table_plan plan = table_plan(&w->table, w->seq, PAGE_BYTES, 0);
+    struct table_plan plan = table_plan(&w->table, w->seq, w->page_bytes, 0);
+    plan.columnar = w->columnar;
     for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
         assert_compare(end, <, PAGES_MAX);
         w->page[end] = (struct text){.limit = PAGE_BYTES + TABLE_GROUP_BYTES_MAX + 1};
@@ -112,19 +116,33 @@ static void check(const struct world *w)
     struct table got = read_back(w);
     uint16_t *live = calloc(SEGMENTS, sizeof *live);
 
-    for (uint32_t i = 0; i < w->pages; i++)
+    for (uint32_t i = 0; i < w->pages && !w->columnar; i++)
         read_as_3adf6de(text_slice(&w->page[i]), live);
     for (uint64_t n = 0; n < w->next_segment; n++) {
         struct segment a = table_segment(&w->table, n), b = table_segment(&got, n);
 
         assert_compare(a.state, ==, b.state);
-        assert_compare(live[n], ==, a.live);
+        assert_true(w->columnar || live[n] == a.live);
         assert_true(a.live == b.live && a.blocks == b.blocks && a.packed == b.packed && a.k == b.k &&
                     a.leaf == b.leaf);
+    }
+    for (uint32_t i = 0; i < got.count; i++) {
+        struct group_summary stored = got.group[i]->summary;
+
+        group_summarize(got.group[i]);
+        assert_memory_equal(&stored, &got.group[i]->summary, sizeof stored);
     }
     assert_int_equal(table_data_blocks(&got, 0), table_data_blocks(&w->table, 0));
     table_clear(&got);
     free(live);
+}
+
+static void free_world(struct world *w)
+{
+    while (w->pages > 0)
+        text_done(&w->page[--w->pages]);
+    table_clear(&w->table);
+    free(w);
 }
 
 static void run(uint64_t seed)
@@ -134,10 +152,12 @@ static void run(uint64_t seed)
     uint32_t rounds = 400;
 
     rng_init(&w->rng, seed, 1);
+    w->page_bytes = PAGE_BYTES;
     w->next_segment = GROUP_SEGMENTS;
     add_segments(w, SEGMENTS / 2);
     checkpoint(w, 0, true);
     size_t whole = w->written;
+    w->columnar = seed > 2;
     for (uint32_t i = 0; i < rounds; i++) {
         add_segments(w, (uint32_t)rng_below(&w->rng, 30));
         if (rng_chance(&w->rng, 1, 8))
@@ -155,17 +175,34 @@ static void run(uint64_t seed)
             release(w);
     }
     assert_compare(total / rounds, <, whole / 20);
-    while (w->pages > 0)
-        text_done(&w->page[--w->pages]);
-    table_clear(&w->table);
-    free(w);
+    free_world(w);
 }
 
 static void pages__read_back_and_stay_few(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 2; seed++)
+    for (uint64_t seed = 1; seed <= 3; seed++)
         run(seed);
+}
+
+static void pages__of_a_large_table_are_mostly_read_as_they_are(void **state)
+{
+    struct world *w = calloc(1, sizeof *w);
+
+    (void)state;
+    rng_init(&w->rng, 1, 1);
+    w->columnar = true;
+    w->page_bytes = PAGE_BYTES / 2;
+    w->next_segment = GROUP_SEGMENTS;
+    add_segments(w, SEGMENTS);
+    for (uint32_t i = 0; i < 100; i++) {
+        int64_t repacked = counter_value("disk_table_groups_repacked");
+
+        checkpoint(w, 40, true);
+        check(w);
+        assert_compare(counter_value("disk_table_groups_repacked") - repacked, <, GROUPS / 2);
+    }
+    free_world(w);
 }
 
 /* A volume that was filled by writes of 1 MiB, and is then overwritten all over. */
@@ -267,7 +304,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages__read_back_and_stay_few), cmocka_unit_test(table__stays_small_in_memory),
-        cmocka_unit_test(columns__keep_values_of_every_width), cmocka_unit_test(pages__sample)};
+        cmocka_unit_test(columns__keep_values_of_every_width), cmocka_unit_test(pages__sample),
+        cmocka_unit_test(pages__of_a_large_table_are_mostly_read_as_they_are)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,6 +125,50 @@ static void close__loads_no_snapshots(void **state)
     disk_cluster_run(reopen_with_snapshots);
 }
 
+/* Returns how many indexes the last open has read. */
+static int64_t reopen_after_indexes(struct disk_cluster *f, bool upgraded)
+{
+    enum { INDEXES = 180, PER_OPEN = 20, OVERWRITTEN = INDEXES };
+    struct disk *disk = create_disk(f);
+    int64_t reads = 0;
+
+    for (uint32_t i = 0; i < INDEXES; i++) {
+        f->service->patches_allowed = upgraded;
+        write_block(disk, i, 1);
+        write_block(disk, OVERWRITTEN, (uint8_t)i);
+        assert_int_equal(disk_pack(disk, false), 0);
+        if (i % PER_OPEN != PER_OPEN - 1)
+            continue;
+        disk_cluster_kill(f);
+        reads = -counter_value("disk_reads_repeated") - counter_value("disk_passages_read");
+        disk = open_disk(f);
+        reads += counter_value("disk_reads_repeated") + counter_value("disk_passages_read");
+        assert_compare(disk->indexes, >, i);
+        assert_int_equal(read_block(disk, OVERWRITTEN), i);
+    }
+    for (uint32_t i = 0; i < INDEXES; i++)
+        assert_int_equal(read_block(disk, i), 1);
+    disk_close(disk);
+    return reads / 2; /* Each is counted twice. */
+}
+
+static void reopen_upgraded(struct disk_cluster *f)
+{
+    assert_compare(reopen_after_indexes(f, true), <=, 16);
+}
+
+static void reopen_beside_old_nodes(struct disk_cluster *f)
+{
+    assert_compare(reopen_after_indexes(f, false), >=, 180);
+}
+
+static void open__reads_few_of_many_indexes(void **state)
+{
+    (void)state;
+    disk_cluster_run(reopen_upgraded);
+    disk_cluster_run(reopen_beside_old_nodes);
+}
+
 static void close_after_scattered_writes(struct disk_cluster *f)
 {
     struct disk *disk = create_disk(f);
@@ -211,6 +255,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(discard__makes_no_client_wait_for_the_old_leaves),
+        cmocka_unit_test(open__reads_few_of_many_indexes),
         cmocka_unit_test(close__loads_no_snapshots),
         cmocka_unit_test(close__waits_for_no_checkpoint_of_many_roots),
         cmocka_unit_test(fetch__spreads_over_hard_disks_and_busy_drives_only),
