@@ -193,6 +193,15 @@ WAITS static int apply_read_index(struct disk *disk, void *list, const struct pa
     return apply_up_to(disk, list, p, &index, err);
 }
 
+/* The view's last index, after those that it lists. */
+WAITS static int apply_indexes(struct disk *disk, const struct view *view, const struct index_view *last, struct error *err)
+{
+    struct index_list list = { last->earlier, view->checkpoint.seq + 1 };
+    int               rc = passages_apply(disk, list.passages, list.first_seq, apply_read_index, &list, err);
+
+    return rc ? rc : apply_up_to(disk, &list, &view->index, last, err);
+}
+
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err)
 {
     struct index_view index;
@@ -207,10 +216,7 @@ WAITS int view_load(struct disk *disk, const struct view *view, struct error *er
     rc = index_load(disk, &view->index, &last, &index, err);
     if (rc)
         return rc;
-    struct index_list list = { index.earlier, view->checkpoint.seq + 1 };
-    rc = passages_apply(disk, list.passages, list.first_seq, apply_read_index, &list, err);
-    if (rc == 0)
-        rc = apply_up_to(disk, &list, &view->index, &index, err);
+    rc = apply_indexes(disk, view, &index, err);
     buf_unref(last);
     return rc;
 }
@@ -241,7 +247,7 @@ static bool skip_applied(const struct disk *disk, struct slice *io_list)
 WAITS int view_advance(struct disk *disk, const struct view *later, bool *ret_advanced, struct error *err)
 {
     const struct view *view = &disk->head.view;
-    struct slice       earlier, records;
+    struct index_view  index;
     struct buf        *last;
 
     *ret_advanced = false;
@@ -250,15 +256,13 @@ WAITS int view_advance(struct disk *disk, const struct view *later, bool *ret_ad
     *ret_advanced = same_passage(&view->index, &later->index);
     if (*ret_advanced || !passage_is(&later->index) || later->index.seq <= later->checkpoint.seq)
         return 0;
-    int rc = index_load(disk, &later->index, &last, &earlier, &records, err);
+    int rc = index_load(disk, &later->index, &last, &index, err);
     if (rc)
         return rc;
-    *ret_advanced = skip_applied(disk, &earlier);
+    *ret_advanced = skip_applied(disk, &index.earlier);
     if (*ret_advanced) {
         disk->head.view = *later;
-        rc = passages_apply(disk, earlier, later->checkpoint.seq + 1, apply_read_index, err);
-        if (rc == 0)
-            rc = index_apply(disk, &later->index, records, err);
+        rc = apply_indexes(disk, later, &index, err);
     }
     buf_unref(last);
     return rc;

@@ -63,7 +63,7 @@ bool scan_trace_segment(struct scan *scan, struct scan_group *g, uint32_t slot)
 {
     uint64_t number = bundle_key_group(&g->key) * GROUP_SEGMENTS + slot;
     struct scan_segment *s = &g->segment[slot];
-    struct slice earlier, records;
+    struct index_view view;
     struct passage index;
     struct buf_part part;
 
@@ -71,8 +71,8 @@ bool scan_trace_segment(struct scan *scan, struct scan_group *g, uint32_t slot)
         return false;
     uint32_t blocks = s->packed ? s->packed : index.offset / BLOCK_BYTES;
     bool traced = blocks <= SEGMENT_BLOCKS &&
-                  index_decode(slice_of(part.buf->data + part.offset, index.size), &earlier, &records) == 0 &&
-                  scan_reach_records(&scan->reach, number, blocks, records);
+                  index_decode(slice_of(part.buf->data + part.offset, index.size), &view) == 0 &&
+                  scan_reach_records(&scan->reach, number, blocks, view.records);
     buf_unref(part.buf);
     if (traced)
         s->index_blocks = (uint16_t)(s->blocks - index.offset / BLOCK_BYTES);
