@@ -104,6 +104,7 @@ def run(site):
     disk.socket.close()
     members.wait(members.start(site.machines[0]))
     all_in_service(site.machines[0], 6)
+    checkpoints = site.work()['disk_checkpoints']
     with site.counted('a crash, a discard and deletions'):
         discard_all(site, name)
         for index in range(SNAPSHOTS - 1, 0, -10):
@@ -111,6 +112,7 @@ def run(site):
                 api.delete('/snapshots/' + snapshots.pop(index)[0])
         with site.opened(name) as disk:
             check(disk.read(0, BLOCK) == bytes(BLOCK))
+        until('the discard is in a checkpoint', lambda: site.work()['disk_checkpoints'] > checkpoints, 180)
 
     for snapshot, versions in rng.sample(snapshots, 3):
         with site.opened(export_name(api, api.volume(size=SIZE // GIB, snapshot_id=snapshot)['id'])) as disk:
