@@ -16,6 +16,7 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "storage/blob/blob_store_private.h"
 
 COUNTER(compact_volumes, "Volumes emptied and removed.");
@@ -156,6 +157,7 @@ WAITS static int moves_commit(struct compaction *c)
         return rc;
     c->store->unflushed += bytes;
     counter_add(compact_bytes, bytes);
+    progress_finish_step();
     return 0;
 }
 
@@ -196,6 +198,7 @@ WAITS static int copy(void *ctx, struct volume *source, uint64_t position, const
     struct place       place;
     int                rc;
 
+    progress_add_bytes(1);
     if (!part)
         return 0;   /* If the index names it, prove_empty() finds out. */
     m->id = (struct chunk_id) { .fragment = record->fragment, .segment = record->segment };
@@ -341,6 +344,7 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
     c->store = store;
     c->source = volume_ref(source);
     c->began = env_now(store->env);
+    progress_begin(store->env, "compaction", "drive %u", store->device->id);
     rc = source->live ? store_check(store, volume_load(source), "opening a volume", source, 0) : 0;
     if (rc == 0 && source->live)
         rc = volume_scan(source, 0, copy, c, NULL);
@@ -357,7 +361,9 @@ WAITS static int compact_one(struct blob_store *store, bool copies, bool *ret_do
     moves_drop(c);
     volume_unref(source);
     free(c);
-    return rc == -E_CORRUPT || rc == -EAGAIN ? 0 : rc;
+    rc = rc == -E_CORRUPT || rc == -EAGAIN ? 0 : rc;
+    progress_end(rc, NULL, PROGRESS_RETRY_S);
+    return rc;
 }
 
 WAITS static int compact(struct blob_store *store, bool copies, bool *ret_done)

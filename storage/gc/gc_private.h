@@ -66,6 +66,8 @@ struct gc_device {
     struct gc_queue queue;
     struct gc_walk repair, pieces;
     struct gc_spared spared[GC_SPARED_SHARDS];
+    uint8_t        failing[SHARD_ID_BYTES];     /* The shard whose failed repairs health hears of, ... */
+    int64_t        failing_until;               /* ... up to this time. */
     int64_t        count_at, orphan_at;         /* Not before. */
     uint8_t        orphan_next[BLOB_ID_BYTES];
     uint32_t       orphans;                     /* Deleted in this walk. */

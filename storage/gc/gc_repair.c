@@ -9,6 +9,8 @@
 #include <assert.h>
 
 #include "base/counter.h"
+#include "base/progress.h"
+#include "base/uuid.h"
 #include "storage/device/mutant.h"
 #include "storage/gc/gc_cut.h"
 #include "storage/gc/gc_repair.h"
@@ -171,7 +173,7 @@ static bool is_left_to_mover(const struct gc *gc, const struct row_walk *w, uint
 }
 
 /* Clears '*io_clean' if the replicas differ by more than a write on its way. */
-WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean)
+WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_division *division, bool *io_clean, int *io_failure)
 {
     uint32_t     members;
     struct slice name = SLICE_NONE;
@@ -195,17 +197,23 @@ WAITS static int walk_page(struct gc *gc, struct row_walk *w, const struct row_d
             target.placed = division != NULL;   /* This replica may not have heard yet that there are pieces. */
             if (!(members >> target.order[0] & 1))
                 ask_first(&target, (uint8_t)__builtin_ctz(members));
-            if (row_repair(&target, mutant(MUTANT_REPAIR_TIMID) ? 0 : UINT64_MAX, gc_deadline(gc)) == 0)
+            int failure = row_repair(&target, mutant(MUTANT_REPAIR_TIMID) ? 0 : UINT64_MAX, gc_deadline(gc));
+            if (failure == 0) {
                 counter_inc(repair_rows);
-            else
+                progress_finish_step();
+            } else {
                 counter_inc(repair_rows_failed);
+                progress_add_bytes(1);
+                *io_failure = failure;
+            }
         }
     }
     return rc;
 }
 
 /* Returns its pages if only writes on their way differed, else 0. */
-WAITS static uint32_t walk_shard(struct gc *gc, struct row_target *target, const struct row_division *division, struct arena *arena)
+WAITS static uint32_t walk_shard(struct gc *gc, struct row_target *target, const struct row_division *division, struct arena *arena,
+                                 int *io_failure)
 {
     struct row_walk *w = arena_new(arena, struct row_walk);
     bool             more = w != NULL, clean = more;
@@ -214,7 +222,9 @@ WAITS static uint32_t walk_shard(struct gc *gc, struct row_target *target, const
     if (w)
         row_walk_init(w, target);
     while (more) {
-        int rc = walk_page(gc, w, division, &clean);
+        int rc = walk_page(gc, w, division, &clean, io_failure);
+        *io_failure = rc ? rc : *io_failure;
+        progress_add_bytes(rc == 0);
         clean = clean && rc == 0;
         pages++;
         more = row_walk_end(w) && rc == 0 && !gc->stopping && task_yield() == 0;
@@ -222,7 +232,8 @@ WAITS static uint32_t walk_shard(struct gc *gc, struct row_target *target, const
     return clean ? pages : 0;
 }
 
-WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, struct arena *arena)
+/* Returns why the replicas still differ although all of them answer. */
+WAITS static int repair_shard(struct gc *gc, struct gc_device *d, const struct shard *shard, const struct row_division *division, struct arena *arena)
 {
     struct row_target config, target;
     struct shard      any = *shard;
@@ -230,17 +241,17 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     uint8_t           slot = gc_slot(shard, d->device->id);
 
     if (slot == ROW_REPLICAS_MAX || row_target_init(&target, gc->o.rows, shard, SLICE_NONE, NULL))
-        return;
+        return 0;
     any.config = (struct ballot) { 0 };
     target.shard = &any;   /* Whatever configuration they have. */
     fetch_sums(gc, &target, gc_deadline(gc), &sums);
     /* The first that knows the shard does it. */
     for (uint8_t i = 0; i < slot; i++)
         if ((sums.got & (UINT32_C(1) << i)) && sums.known[i])
-            return;
+            return 0;
     counter_inc(repair_shards_compared);
     if (is_spared(gc, d, &target, &sums) || !keep_differing(gc, &target, &sums))
-        return;
+        return 0;
     target.shard = shard;
     counter_inc(repair_shards_differ);
     config = target;
@@ -251,7 +262,9 @@ WAITS static void repair_shard(struct gc *gc, struct gc_device *d, const struct 
     else
         for (uint8_t i = 0; i < target.members.count; i++)   /* A piece has what its root has. */
             row_repair_config(&target, i, gc_deadline(gc));
-    spare(d, shard, &sums, walk_shard(gc, &target, division, arena));
+    int failure = 0;
+    spare(d, shard, &sums, walk_shard(gc, &target, division, arena, &failure));
+    return __builtin_popcount(sums.got) == target.members.count ? failure : 0;
 }
 
 /* A bucket that was once backed up has a range map. Nobody need read that map while the replicas agree. */
@@ -268,18 +281,36 @@ WAITS static bool is_whole_and_level(struct gc *gc, struct gc_device *d, const u
     return !sums_differ(&sums);
 }
 
-WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
+WAITS static int sync_shard(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
 {
     struct row_division *division;
     struct shard         shard;
     struct arena         arena;
 
     if (is_whole_and_level(gc, d, id, replicas) || gc_place(gc, d, id, replicas, true, &shard, &division))
-        return false;
+        return 0;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    repair_shard(gc, d, &shard, division, &arena);
+    int rc = repair_shard(gc, d, &shard, division, &arena);
     arena_done(&arena);
     row_division_unref(division);
+    return rc;
+}
+
+/* Health hears of one failing shard of a drive at a time, since it can watch only so many jobs. */
+WAITS static bool visit(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas)
+{
+    uint32_t retry_s = 2 * (gc->o.repair_ms / 1000) + PROGRESS_STALLED_S;
+    char     text[UUID_TEXT_MAX];
+
+    uuid_text(id, text);
+    progress_begin(gc->env, "row-sync", "index %s on drive %u", text, d->device->id);
+    int  rc = sync_shard(gc, d, id, replicas);
+    bool reported = env_now(gc->env) >= d->failing_until || memcmp(d->failing, id, SHARD_ID_BYTES) == 0;
+    if (reported) {
+        memcpy(d->failing, id, SHARD_ID_BYTES);
+        d->failing_until = rc ? env_now(gc->env) + retry_s * NS_PER_S : 0;
+    }
+    progress_end(reported ? rc : 0, NULL, retry_s);
     return false;
 }
 

@@ -15,6 +15,7 @@
 #include "base/hex.h"
 #include "base/io_queue.h"
 #include "base/log.h"
+#include "base/progress.h"
 #include "storage/blob/blob_store.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/node/watchdog.h"
@@ -285,8 +286,10 @@ WAITS static void reclaim_task(void *arg)
         if (waitq_wait(&private(device)->close_q, until) != -ETIMEDOUT)
             continue;
         task_set_job(FLOW_JOB_COMPACTION, device_space_short(device) ? FLOW_BULK : FLOW_BACKGROUND);
+        progress_begin(device->env, "compaction", "the index of drive %u", device->id);
         bool damaged = device->state == DEVICE_IN_SERVICE &&
                        kv_reclaim(device->kv, device_space_short(device), device->free_bytes) == -E_CORRUPT;
+        progress_end(0, NULL, 0);   /* An error shows in the next write. */
         if (damaged)
             find_damaged_values(device);
         rest = env_now(device->env) - until + (damaged ? RESTORE_WAIT_S * NS_PER_S : 0);

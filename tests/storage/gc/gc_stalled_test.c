@@ -1,0 +1,107 @@
+/* Health hears of a compaction that hangs, and of a row-sync that keeps failing while its peers answer. */
+#include "base/progress.h"
+#include "storage/blob/blob_store_private.h"
+#include "tests/storage/gc/gc_fixture.h"
+
+static uint32_t count_stalled(struct fixture *f)
+{
+    struct stalled_job jobs[2 * CLUSTER_DEVICES_MAX];
+    uint32_t found = 0;
+
+    later(f, 2 * PROGRESS_FUTILE_MAX);
+    for (uint32_t i = progress_list_stalled(f->c->env, 0, jobs, 2 * CLUSTER_DEVICES_MAX); i-- > 0;)
+        found += strcmp(jobs[i].job, "row-sync") == 0;
+    return found;
+}
+
+static void fail_walks(struct row_cluster *c, void *arg)
+{
+    struct rpc_method *range = &c->rpc->methods[METHOD_ROW_RANGE];
+    rpc_handler handler = range->handler;
+    struct fixture f;
+
+    (void)arg;
+    setup(&f, c);
+    row_cluster_down(row_cluster_holder(c, 1));
+    assert_int_equal(put(c, "missed", "one", NULL, 0, 0), 0);
+    assert_int_equal(count_stalled(&f), 0);
+
+    range->handler = NULL;
+    row_cluster_up(row_cluster_holder(c, 1));
+    row_cluster_down(row_cluster_holder(c, 2));
+    assert_int_equal(count_stalled(&f), 0);
+    row_cluster_up(row_cluster_holder(c, 2));
+    assert_int_equal(count_stalled(&f), 1);
+
+    range->handler = handler;
+    assert_int_equal(count_stalled(&f), 0);
+    teardown(&f);
+}
+
+static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, fail_walks, NULL);
+}
+
+static bool is_compaction_watched(struct row_cluster *c)
+{
+    struct stalled_job jobs[2 * CLUSTER_DEVICES_MAX];
+    bool found = false;
+
+    for (uint32_t i = progress_list_stalled(c->env, 0, jobs, 2 * CLUSTER_DEVICES_MAX); i-- > 0;)
+        found |= strcmp(jobs[i].job, "compaction") == 0 && strcmp(jobs[i].subject, "drive 0") == 0;
+    return found;
+}
+
+static void release_compaction(void *arg)
+{
+    struct row_cluster *c = arg;
+
+    assert_true(is_compaction_watched(c));
+    index_unlock(c->device[0]->blobs);
+}
+
+static void hang_compaction(struct row_cluster *c, void *arg)
+{
+    struct blob_store *store = c->device[0]->blobs;
+    struct fixture f;
+    struct arena arena;
+    bool done;
+
+    (void)arg;
+    setup(&f, c);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (int i = 0; i < 4; i++) {
+        Rs__Extent **extents;
+        uint32_t chunks;
+
+        write_blob(&f, &arena, "owner", &extents);
+        row_cluster_quiet(c);
+        if (i > 0)
+            assert_int_equal(blob_store_delete(store, extents[0]->blob.data, &chunks), 0);
+    }
+    assert_int_equal(store_roll(store), 0);
+    assert_int_equal(index_lock(store), 0);
+    assert_int_equal(env_spawn(c->env, "health", release_compaction, c), 0);
+    assert_int_equal(blob_store_compact(store, &done), 0);
+    assert_true(done);
+    assert_false(is_compaction_watched(c));
+    arena_done(&arena);
+    teardown(&f);
+}
+
+static void compaction__is_watched_until_it_ends(void **state)
+{
+    (void)state;
+    row_cluster_run(3, 3, hang_compaction, NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(compaction__is_watched_until_it_ends),
+        cmocka_unit_test(row_sync__is_stalled_only_if_it_fails_with_all_replicas_present)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
