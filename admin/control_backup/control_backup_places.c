@@ -26,7 +26,9 @@ enum {
     DRIVES_AT_ONCE = 16,
     PART_BYTES = 512 * 1024, /* In base 64 it fits the head of a call. */
     CALL_MS = 20000,
-    PART_MS = 120000, /* For a part after the first, once the node has shown that it answers. */
+    PART_MS = 120000,    /* For a part after the first, once the node has shown that it answers. */
+    RESTART_S = 90,      /* The other nodes wait so long for one that was interrupted, ... */
+    TARGET_TURN_S = 600, /* ... and the other targets so long. */
     DRIVE_DAYS = 7,
     TARGET_DAYS = 30,
     UPLOAD_LEFT_S = 86400, /* An older multipart upload belongs to a proxy that has died. */
@@ -215,13 +217,14 @@ static bool is_control(const struct cloud *cloud, uint32_t place)
     return cloud->detector->view[place].roles & NODE_CONTROL;
 }
 
+/* '*io_sent': the bytes that the node has. */
 WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct sealed_dump *about,
-                              struct slice file, struct error *err)
+                              struct slice file, size_t *io_sent, struct error *err)
 {
     char *text = malloc(BASE64_SIZE((size_t)PART_BYTES));
     int rc = text ? 0 : error_set(err, -ENOMEM, "no memory");
 
-    for (size_t offset = 0; rc == 0 && offset < file.size; offset += PART_BYTES) {
+    for (size_t offset = *io_sent; rc == 0 && offset < file.size; offset += PART_BYTES) {
         size_t size = file.size - offset < PART_BYTES ? file.size - offset : PART_BYTES;
         json_t *answer = NULL;
         json_t *request =
@@ -233,18 +236,26 @@ WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct s
             rc = request ? node_ask(cloud, node, "store-backup", offset ? PART_MS : CALL_MS, request, &answer,
                                     err)
                          : error_set(err, -ENOMEM, "no memory");
-        while (offset > 0 && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
+        while (offset > 0 && !cloud->stopping && resume_await_retry(cloud->env, rc, RESTART_S, &until));
         json_decref(request);
         json_decref(answer);
         progress_add_bytes(rc ? 0 : size);
+        if (!resume_is_interruption(rc))
+            *io_sent = rc ? 0 : offset + size;
     }
     free(text);
     return rc;
 }
 
+/* Of the interrupted transfers, the one that got furthest. */
+struct partial {
+    uint32_t node;
+    size_t sent;
+};
+
 /* Control nodes come first, since a restore runs there. */
-WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *about, struct slice file,
-                                 struct error *err)
+WAITS static int send_to_nodes(struct cloud *cloud, const struct sealed_dump *about, struct slice file,
+                               struct partial *best, struct error *err)
 {
     int rc = error_set(err, -E_UNAVAILABLE, "no node has drives");
     uint32_t stored = 0;
@@ -256,7 +267,10 @@ WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *
             if (!readiness_has_drives(cloud->plan, cloud->plan->nodes[i].id) ||
                 is_control(cloud, i) != control)
                 continue;
-            rc = send_to_node(cloud, node, about, file, err);
+            size_t sent = node == best->node ? best->sent : 0;
+            rc = send_to_node(cloud, node, about, file, &sent, err);
+            if (rc && (node == best->node || sent > best->sent))
+                *best = (struct partial){node, sent};
             if (rc == -ECANCELED)
                 return rc;
             if (rc)
@@ -265,6 +279,21 @@ WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *
         }
     }
     return stored ? 0 : rc;
+}
+
+/* Waits for the end of an outage only while no node takes the backup. */
+WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *about, struct slice file,
+                                 struct error *err)
+{
+    struct partial best = {0};
+    int64_t until = 0;
+    int rc;
+
+    do
+        rc = send_to_nodes(cloud, about, file, &best, err);
+    while (best.sent > 0 && !cloud->stopping &&
+           resume_await_retry(cloud->env, rc, RESUME_PATIENCE_S, &until));
+    return rc;
 }
 
 WAITS static int list_drives(struct cloud *cloud, struct sealed_dumps *list, struct error *err)
@@ -303,6 +332,19 @@ int control_backups_of(struct target_client *client, struct sealed_dumps *list, 
     return rc;
 }
 
+/* Targets get their backups in turn. */
+WAITS static bool await_target(struct cloud *cloud, int rc, int64_t *io_until)
+{
+    uint32_t count = 0;
+
+    if (cloud->stopping)
+        return false;
+    for (const Rs__Target *t = target_next(cloud->services->targets, NULL); t;
+         t = target_next(cloud->services->targets, t->name))
+        count += t->bucket[0] != '\0';
+    return resume_await_retry(cloud->env, rc, count > 1 ? TARGET_TURN_S : RESUME_PATIENCE_S, io_until);
+}
+
 /* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
 WAITS static int read_back(struct cloud *cloud, struct target_client *client, const char *key,
                            struct slice file, struct error *err)
@@ -321,8 +363,7 @@ WAITS static int read_back(struct cloud *cloud, struct target_client *client, co
         do {
             arena_reset(&arena);
             rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
-        } while (file.size > TARGET_PART_BYTES && !cloud->stopping &&
-                 resume_await_retry(cloud->env, rc, &until));
+        } while (file.size > TARGET_PART_BYTES && await_target(cloud, rc, &until));
         if (rc == 0 && !slice_equal(got, sent))
             rc = error_set(err, -E_CORRUPT, "the target returns other bytes than it was sent for %s", key);
     }
@@ -349,7 +390,7 @@ WAITS static int send_to_target(struct cloud *cloud, const char *target, const c
             rc = file.size - at > TARGET_PART_BYTES
                      ? target_upload_add(&upload, slice_of(file.data + at, TARGET_PART_BYTES), err)
                      : target_upload_finish(&upload, slice_from(file, at), err);
-        while (at > 0 && !upload.forgotten && !cloud->stopping && resume_await_retry(cloud->env, rc, &until));
+        while (at > 0 && !upload.forgotten && await_target(cloud, rc, &until));
     }
     if (upload.forgotten &&
         upload.has_last) /* Perhaps only an answer was lost. The caller reads the backup back. */

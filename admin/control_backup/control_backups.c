@@ -133,14 +133,12 @@ struct renewal {
     struct wait_group running;
 };
 
-/* While the backup moves, no other proxy begins one, and health does not call it failing. A backup that stands
- * still is left to control_backup_failing, so its job ends here. */
+/* While the backup moves, no other proxy begins one, and health does not call it failing. */
 WAITS static void renew_claim(void *arg)
 {
     struct renewal *r = arg;
 
-    while (event_wait(&r->ended, env_now(r->cloud->env) + RENEW_S * NS_PER_S) == -ETIMEDOUT &&
-           progress_idle_time() < UNFINISHED_S / 2 * NS_PER_S) {
+    while (event_wait(&r->ended, env_now(r->cloud->env) + RENEW_S * NS_PER_S) == -ETIMEDOUT) {
         if (progress_idle_time() >= RENEW_S * NS_PER_S)
             continue;
         r->status.attempt_s = r->status.begun_s = cloud_wall_s(r->cloud);

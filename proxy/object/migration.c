@@ -188,9 +188,11 @@ struct pass {
     uint8_t at[OBJECT_NAME_MAX]; /* Of 'range'. */
     uint64_t next_lease_us;
     int64_t saved;
-    uint64_t copied;  /* Bytes of the version at hand. */
-    int failure;      /* Of a version that was passed over. */
-    int interruption; /* Why the pass cannot go on. */
+    uint64_t copied;       /* Bytes of the version at hand. */
+    uint64_t size;         /* Of that version; 0 between versions. */
+    uint64_t moved_before; /* Bytes of the finished ones. */
+    int failure;           /* Of a version that was passed over. */
+    int interruption;      /* Why the pass cannot go on. */
     bool finished;
     struct arena page;
     struct error err;
@@ -249,12 +251,17 @@ WAITS static int store(struct pass *p, int (*edit)(void *ctx, Rs__ContainerMigra
     return rc;
 }
 
+/* The lease only saves work, so a large version that is partly copied is finished without it. */
 WAITS static int renew(struct pass *p)
 {
     if (env_now(p->s->options.env) < p->saved + SAVE_MS * NS_PER_MS)
         return 0;
     p->next_lease_us = wall_us_in(p->s, LEASE_MS);
-    return store(p, edit_save);
+    int rc = store(p, edit_save);
+    if (rc == -ECANCELED || p->size == 0 || p->copied < BLOB_SIZE_MAX / 2)
+        return rc;
+    p->saved = env_now(p->s->options.env);
+    return 0;
 }
 
 /* A second at a time, since the limit may change and the lease must not end. */
@@ -275,27 +282,34 @@ WAITS static int note_copied(void *ctx, uint64_t bytes)
     struct pass *p = ctx;
 
     p->copied += bytes;
+    /* A blob is copied again after an interruption. */
+    p->state.moved_bytes = p->moved_before + (p->copied < p->size ? p->copied : p->size);
     if (bytes == 0 && p->interruption == 0)
         p->interruption = renew(p);
     return take_time(p, bytes);
 }
 
 /* One that fails is passed over, so that it does not keep the others in the old policy. */
-WAITS static void move_version(struct pass *p, struct slice name, const struct version_ref *version)
+WAITS static void move_version(struct pass *p, const struct version_item *item,
+                               const struct version_ref *version)
 {
     struct object_move move = {.version = *version, .same_class = true, .progress = note_copied, .ctx = p};
 
     assert(p->container && !p->finished && p->interruption == 0);
     p->copied = 0;
-    int rc = object_move(p->s, p->container, name, &move,
+    p->size = item->stored;
+    p->moved_before = p->state.moved_bytes;
+    int rc = object_move(p->s, p->container, item->name, &move,
                          env_now(p->s->options.env) + BLOB_TRANSFER_MAX_S * NS_PER_S, &p->err);
+    p->size = 0;
+    p->state.moved_bytes = p->moved_before;
     p->state.checked++;
     p->state.again = p->state.again || rc || p->copied;
     if (rc == 0) {
         if (p->copied)
             progress_finish_step();
         p->state.moved += p->copied > 0;
-        p->state.moved_bytes += p->copied;
+        p->state.moved_bytes += p->copied ? item->stored : 0;
     } else if (rc != -E_CONDITION && p->interruption == 0) {
         if (p->failure == 0)
             log_warn("migration.passed_over", "container=\"%.*s\" code=%s", SLICE_ARG(p->name),
@@ -322,7 +336,7 @@ WAITS static int move_page(struct pass *p, bool *ret_more)
         if (!slice_equal(item->name, p->range.after))
             set_after(p, p->range.after);
         if (!item->meta->delete_marker && (item->current || !mutant(MUTANT_MIGRATE_CURRENT_ONLY)))
-            move_version(p, item->name, &version);
+            move_version(p, item, &version);
         memcpy(p->at, item->name.data, item->name.size);
         p->range.after = slice_of(p->at, item->name.size);
         p->range.after_version = version_position(item->meta);

@@ -37,6 +37,7 @@ struct moving {
     int64_t                   deadline;
     int64_t                   reported_at;
     int                       stopped;      /* By the caller's progress(). */
+    bool                      interrupted;  /* It has waited for the end of an outage. */
     struct arena              arena;
     struct object             object;       /* As it was read. */
     Rs__Extent              **extents;      /* Its new ones; NULL: they stay. */
@@ -237,11 +238,45 @@ WAITS static int copy_blob(struct moving *m, Rs__Extent *const *extents, size_t 
     return 0;
 }
 
+/* Reads the last byte of each blob. */
+WAITS static int probe(struct moving *m, Rs__Extent *const *extents, size_t count, struct error *err)
+{
+    int rc = 0;
+
+    for (size_t i = 0; rc == 0 && i < count; i++) {
+        struct object_body body = { 0 };
+        struct slice       byte;
+
+        if (extents[i]->size == 0)
+            continue;
+        rc = body_open_stored(m->service, &extents[i], 1, extents[i]->size - 1, 1, m->deadline, &body, err);
+        if (rc == 0)
+            rc = object_body_next(&body, &byte, err);
+        object_body_close(&body);
+    }
+    return rc;
+}
+
+WAITS static bool await_retry(struct moving *m, int rc, int64_t *io_until)
+{
+    struct env *env = m->service->options.env;
+
+    if (m->stopped || env_now(env) >= m->deadline || !resume_await_retry(env, rc, RESUME_PATIENCE_S, io_until))
+        return false;
+    m->interrupted = true;
+    return report(m, 0) == 0;
+}
+
+/* Copies that an outage has destroyed must not replace the original. */
+WAITS static int check_survival(struct moving *m, const struct copied *copied, struct error *err)
+{
+    return m->interrupted ? probe(m, copied->extents, copied->count, err) : 0;
+}
+
 /* '*ret' is to be released, also after a failure. Once a blob is finished, an interruption costs only the blob at hand. */
 WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count, struct slice owner, struct copied *ret,
                       struct error *err)
 {
-    struct env          *env = m->service->options.env;
     const struct policy *policy = policy_current(m->policy);
     uint64_t             segment = (uint64_t)policy_unit(policy) * (policy->erasure ? policy->k : 1);
     uint64_t             step = BLOB_SIZE_MAX / segment * segment, size = 0;
@@ -253,6 +288,8 @@ WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count
                              .extents = arena_array(&m->arena, Rs__Extent *, size / step + 1) };
     if (!ret->writers || !ret->extents)
         return error_set(err, -ENOMEM, "out of memory");
+    if (size > step)   /* An object with a blob that is lost must not use up the patience in every pass. */
+        rc = probe(m, extents, count, err);
     for (uint64_t at = 0; rc == 0 && at < size; at += step) {
         int64_t until = 0;
 
@@ -262,7 +299,7 @@ WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count
             rc = copy_blob(m, extents, count, at, size - at < step ? size - at : step, owner, ret, err);
             if (until)   /* Time in which bytes moved is no outage. */
                 until += m->reported_at - began;
-        } while (at > 0 && !m->stopped && env_now(env) < m->deadline && resume_await_retry(env, rc, &until) && report(m, 0) == 0);
+        } while (at > 0 && await_retry(m, rc, &until));
     }
     return rc;
 }
@@ -283,8 +320,13 @@ WAITS static int move_plain(struct moving *m, struct error *err)
         rc = copy(m, value->extents, value->n_extents, m->name, &copied, err);
     m->extents = copied.extents;
     m->extent_count = copied.count;
-    if (rc == 0)
-        rc = take(m, err);
+    if (rc == 0) {
+        int64_t until = 0;
+
+        do
+            rc = check_survival(m, &copied, err) ?: take(m, err);
+        while (copied.count > 1 && await_retry(m, rc, &until));
+    }
     release(&copied);
     return rc;
 }
@@ -320,25 +362,6 @@ WAITS static int copy_part(struct moving *m, struct slice row, Rs__PartEntry *en
     release(&copied);
     if (rc == 0)
         progress_finish_step();
-    return rc;
-}
-
-/* Reads the last byte of each blob. */
-WAITS static int probe(struct moving *m, Rs__Extent *const *extents, size_t count, struct error *err)
-{
-    int rc = 0;
-
-    for (size_t i = 0; rc == 0 && i < count; i++) {
-        struct object_body body = { 0 };
-        struct slice       byte;
-
-        if (extents[i]->size == 0)
-            continue;
-        rc = body_open_stored(m->service, &extents[i], 1, extents[i]->size - 1, 1, m->deadline, &body, err);
-        if (rc == 0)
-            rc = object_body_next(&body, &byte, err);
-        object_body_close(&body);
-    }
     return rc;
 }
 
@@ -432,6 +455,8 @@ WAITS static int move_parts(struct moving *m, bool may_resume, struct error *err
     rc = resumed ? 0 : edit(m, group_edit, err);   /* A group that has lost its name must not get it back. */
     for (size_t i = 0; rc == 0 && i < table->n_parts; i++)
         rc = move_part(m, group, resumed, table->parts[i], err);
+    for (size_t i = 0; rc == 0 && m->interrupted && i < table->n_parts; i++)
+        rc = probe(m, table->parts[i]->extents, table->parts[i]->n_extents, err);
     if (rc == 0)
         rc = table_place(m->service, m->container.data_policy, &m->held.shard, group, m->name, table, step_until(m), &m->arena,
                          &m->table_meta, &m->table, err);

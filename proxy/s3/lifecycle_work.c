@@ -56,6 +56,7 @@ struct visit {
     struct pass                    *pass;
     uint64_t                        holder;
     int64_t                         leased;      /* env_now() of the last renewal. */
+    int64_t                         renew_after; /* Within a move, after a renewal has failed. */
     int64_t                         moves_end;   /* env_now(); 0: there was none. */
     bool                            cut;         /* Moves were left to the next pass. */
     int                             trouble;     /* Why a removal failed that was passed over. */
@@ -287,11 +288,17 @@ WAITS static int remove_all(struct visit *v, struct action *actions, uint32_t co
     return r.rc;
 }
 
-/* Between two pieces of an object that moves: the worker's lease of the bucket. */
+/* Between two pieces of an object that moves: the worker's lease of the bucket. A move is a conditional write, so it is
+ * finished even if an outage has cost the lease. */
 WAITS static int move_progress(void *ctx, uint64_t bytes)
 {
+    struct visit *v = ctx;
+
     (void)bytes;
-    return visit_renew(ctx);
+    int rc = env_now(v->env) < v->renew_after ? 0 : visit_renew(v);
+    if (rc)
+        v->renew_after = step_deadline(v);
+    return rc == -ECANCELED ? rc : 0;
 }
 
 /* Not always the longest time, because the event of a worker that dies stays undecided until the deadline. */
@@ -307,8 +314,10 @@ WAITS static int move_version(struct visit *v, const struct version_item *item, 
     struct object_move move = { .version = version_of(item->meta), .modified_us = item->meta->modified_us,
                                 .storage_class = storage_class, .progress = move_progress, .ctx = v };
     int64_t            now = env_now(v->env);
-    int                rc;
+    int                rc = visit_renew(v);
 
+    if (rc)
+        return rc;
     if (v->moves_end == 0)
         v->moves_end = now + (v->options->moves_ms ? v->options->moves_ms : LIFECYCLE_MOVES_MS) * NS_PER_MS;
     if (now > v->moves_end) {
