@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/hex.h"
 #include "base/progress.h"
+#include "base/resume.h"
 #include "proxy/block/disk/reclaim.h"
 
 COUNTER(image_bytes_written, "Bytes of images that were uploaded, also those that are zero and take no room.");
@@ -415,6 +416,18 @@ void image_source_close(struct image_source *s)
     arena_done(&s->arena);
 }
 
+/* A sum that was begun waits for the end of an outage. */
+WAITS static int read_patiently(struct env *env, struct image_source *source, struct slice *ret, struct error *err)
+{
+    int64_t until = 0;
+    int     rc;
+
+    do
+        rc = image_source_next(source, ret, err);
+    while (source->at > 0 && resume_await_retry(env, rc, RESUME_PATIENCE_S, &until));
+    return rc;
+}
+
 int image_sums_of(struct env *env, struct disk_service *disks, const struct disk_id *disk, uint64_t size, struct image_sums *ret,
                   struct error *err)
 {
@@ -429,7 +442,7 @@ int image_sums_of(struct env *env, struct disk_service *disks, const struct disk
         rc = image_source_open(disks, disk, 0, size, env_now(env) + SINK_CALL_MS * NS_PER_MS, &source, err);
     do {
         if (rc == 0)
-            rc = image_source_next(&source, &bytes, err);
+            rc = read_patiently(env, &source, &bytes, err);
         h.part[0] = bytes;
         if (rc == 0 && bytes.size)
             rc = env_work(env, WORK_CPU, hash, &h);

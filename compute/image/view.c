@@ -13,8 +13,10 @@
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
+#include "base/resume.h"
 #include "base/text.h"
 #include "compute/image/private.h"
+#include "compute/image/slices.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/nbd/activity.h"
 
@@ -161,6 +163,7 @@ WAITS static int run_qemu_img(struct glance *g, const struct conversion *c, cons
     struct watchdog    dog = { .glance = g, .conversion = c };
     const struct child child = { .argv = argv, .socket = g->socket, .memory_max = VIEW_MEMORY_MAX, .cpu_s_max = VIEW_CPU_S_MAX, .stop = &dog.stop };
     struct task_group  group;
+    uint64_t           interruptions = nbd_count_interruptions(g->nbd);
 
     task_group_init(&group, env->sched);
     int rc = task_spawn(env->sched, &group, "image.watchdog", watch_requests, &dog);
@@ -168,7 +171,9 @@ WAITS static int run_qemu_img(struct glance *g, const struct conversion *c, cons
         rc = child_run(env, &child, deadline, ret_end, err);
     bool hung = rc == -ECANCELED && atomic_load(&dog.stop) && !atomic_load(&g->stopping);
     task_group_close(&group);
-    return hung ? error_set(err, -ETIMEDOUT, "qemu-img read and wrote nothing for %ju seconds", (uintmax_t)idle_limit_s()) : rc;
+    if (rc == 0 && ret_end->status && nbd_count_interruptions(g->nbd) != interruptions)   /* That is no verdict on the image. */
+        return error_set(err, -E_UNAVAILABLE, "the image's storage is unavailable");
+    return hung ? error_set(err, -E_LIMIT, "qemu-img read and wrote nothing for %ju seconds", (uintmax_t)idle_limit_s()) : rc;
 }
 
 /* Its first line, without our own description of the source. */
@@ -181,10 +186,24 @@ static int unreadable(const struct child_end *ended, struct error *err)
     return error_set(err, -EINVAL, "qemu-img cannot read it: %.*s", (int)strcspn(why, "\n"), why);
 }
 
-WAITS static int convert(struct glance *g, const struct conversion *c, const struct image_disk *disk, struct arena *arena, struct error *err)
+/* 'size' 0: up to the end. Accepts NULL. */
+static const char *slice_source(const char *whole, uint64_t offset, uint64_t size, struct arena *arena)
 {
-    const char *from = source_of(c, disk, arena);
-    const char *to = arena_printf(arena, "driver=raw,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET ",file.export=%s", c->to);
+    char limit[32] = "";
+
+    if (whole == NULL || (offset == 0 && size == 0))
+        return whole;
+    if (size)
+        snprintf(limit, sizeof limit, "\"size\":%ju,", (uintmax_t)size);
+    return arena_printf(arena, "json:{\"driver\":\"raw\",\"offset\":%ju,%s\"file\":%s}", (uintmax_t)offset, limit, whole + strlen("json:"));
+}
+
+WAITS static int convert(struct glance *g, const struct conversion *c, const struct image_disk *disk, uint64_t offset, uint64_t size,
+                         struct arena *arena, struct error *err)
+{
+    const char *from = slice_source(source_of(c, disk, arena), offset, size, arena);
+    const char *to = arena_printf(arena, "driver=raw,offset=%ju,file.driver=nbd,file.server.type=unix,file.server.path=" CHILD_SOCKET
+                                         ",file.export=%s", (uintmax_t)offset, c->to);
     const char *const argv[] = { QEMU_IMG, "convert", "-n", "--target-is-zero", "-W", "--target-image-opts", from, to, NULL };
     struct child_end *ended = arena_new(arena, struct child_end);
     int               rc = from && to && ended ? run_qemu_img(g, c, argv, TASK_FOREVER, ended, err) : -ENOMEM;
@@ -271,11 +290,63 @@ static int finish(void *ctx, struct txn *txn, Rs__GlanceImage *image)
     return 0;
 }
 
+static int64_t call_deadline(const struct glance *g)
+{
+    return env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS;
+}
+
+/* Keeps the finished slices of an earlier attempt. '*ret_from' is where they end. */
+WAITS static int prepare_target(struct glance *g, const struct disk_id *target, const struct image_slices *slices, uint16_t policy,
+                                uint64_t *ret_from, struct error *err)
+{
+    struct disk_shape shape = { .size = image_slice_end(slices, 0), .policy = policy };
+    struct disk_info  info;
+    int               rc = disk_info(g->options.disks, target, call_deadline(g), &info, err);
+
+    if (rc && rc != -ENOENT)
+        return rc;
+    *ret_from = rc ? 0 : image_slice_unfinished(slices, info.size);
+    if (*ret_from)
+        return disk_reclaim(g->options.disks, target, call_deadline(g), err);
+    rc = disk_discard(g->options.disks, target, call_deadline(g), err);
+    return rc ? rc : disk_create(g->options.disks, target, &shape, call_deadline(g), err);
+}
+
+WAITS static int grow_target(struct glance *g, const struct disk_id *target, uint64_t from, uint64_t to, struct error *err)
+{
+    struct disk_info info;
+    int              rc = disk_info(g->options.disks, target, call_deadline(g), &info, err);
+
+    if (rc == 0 && info.size != from)
+        return error_set(err, -EBUSY, "another proxy unpacks the image");
+    return rc ? rc : disk_resize(g->options.disks, target, to, call_deadline(g), err);
+}
+
+WAITS static int convert_slices(struct glance *g, const struct conversion *c, const struct image_disk *disk, const struct image_slices *slices,
+                                uint64_t from, struct error *err)
+{
+    for (;;) {
+        uint64_t     to = image_slice_end(slices, from);
+        bool         last = to == slices->disk_bytes;
+        struct arena arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        int rc = convert(g, c, disk, from, last ? 0 : to - from, &arena, err);
+        arena_done(&arena);
+        if (rc == 0 && !last)
+            rc = grow_target(g, &c->target, to, image_slice_end(slices, to), err);
+        if (rc || last)
+            return rc;
+        progress_reach(to);
+        from = to;
+    }
+}
+
 WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct arena *arena, struct error *err)
 {
     struct glance_options *o = &v->glance->options;
     struct conversion      c = { .source = disk_id_of(image->copies[0]->disk), .target = disk_id_of(image->view->disk), .writes = true };
-    int64_t                soon = env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS;
+    uint64_t               from = 0;
     const struct policy   *policy = glance_store(v->glance, slice_str(image->view->store));
     struct image_disk      disk = { 0 };
 
@@ -284,18 +355,16 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
     int rc = glance_locate(v->glance, &c.source, (uint64_t)image->size, image, &disk, err);
     if (rc == 0 && disk.inside.size == 0)
         rc = error_set(err, -EINVAL, "the image is empty");
+    struct image_slices slices = { (uint64_t)image->size, (disk.inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR };
     if (rc == 0)
-        rc = disk_discard(o->disks, &c.target, soon, err);   /* What an earlier attempt has left. */
-    struct disk_shape shape = { .size = (disk.inside.size + DISK_SECTOR - 1) / DISK_SECTOR * DISK_SECTOR, .policy = policy->index };
-    if (rc == 0)
-        rc = disk_create(o->disks, &c.target, &shape, soon, err);
+        rc = prepare_target(v->glance, &c.target, &slices, policy->index, &from, err);
     if (rc)
         return rc;
     begin(v->glance, &c);
     bool sound;
-    rc = check(v->glance, &c, &disk, TASK_FOREVER, arena, &sound, err);
+    rc = from ? 0 : check(v->glance, &c, &disk, TASK_FOREVER, arena, &sound, err);
     if (rc == 0)
-        rc = convert(v->glance, &c, &disk, arena, err);
+        rc = convert_slices(v->glance, &c, &disk, &slices, from, err);
     end(v->glance, &c);
     if (rc == 0)
         rc = disk_snapshot(o->disks, &c.target, &c.target, 1, env_now(o->env) + GLANCE_CALL_MS * NS_PER_MS, err);
@@ -305,7 +374,7 @@ WAITS static int unpack(struct view *v, const Rs__GlanceImage *image, struct are
 
 static bool may_pass(int rc, uint32_t tries)
 {
-    return rc == -ECANCELED || rc == -EBUSY || (tries < VIEW_TRIES_MAX && !glance_unusable(rc));
+    return rc == -ECANCELED || rc == -EBUSY || resume_is_interruption(rc) || (tries < VIEW_TRIES_MAX && !glance_unusable(rc));
 }
 
 /* The record names the disk before there is one. */

@@ -7,4 +7,8 @@
 /* The requests of the disk's open connections. The count falls when a connection closes. */
 uint64_t nbd_count_requests(const struct nbd_server *server, const struct disk_id *id);
 
+/* Requests and opens that failed because storage was away or the disk was taken over. Clients only learn of an I/O error. */
+uint64_t nbd_count_interruptions(const struct nbd_server *server);
+void nbd_note_failure(struct nbd_server *server, int rc); /* On any loop. */
+
 #endif

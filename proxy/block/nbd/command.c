@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/failures.h"
+#include "proxy/block/nbd/activity.h"
 #include "proxy/block/nbd/private.h"
 
 COUNTER(nbd_requests, "NBD requests answered.");
@@ -259,6 +260,8 @@ void nbd_request_run(void *request)
         rc = -ECANCELED;
     if (rc == 0)
         rc = command->run(r, &err);
+    if (rc)
+        nbd_note_failure(r->connection->server, rc);
     bool asks_again = r->connection->server->stopping || r->connection->client.guest || r->connection->client.way == NBD_BY_HOST;
     /* Fenced by this server's successor, or by a detour that was given up: the next handshake decides whose disk it is. */
     if (rc == -ECANCELED || (rc == -E_FENCED && asks_again))

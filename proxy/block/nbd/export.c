@@ -1,6 +1,7 @@
 /* proxy/block/nbd/export.c - from the names of exports to open disks. */
 #include "base/bytes.h"
 #include "base/log.h"
+#include "proxy/block/nbd/activity.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
@@ -240,6 +241,7 @@ enum nbd_step nbd_answer_export(struct nbd_connection *c, int64_t deadline, stru
 
     if (rc != 0) {
         char name[NBD_EXPORT_NAME_MAX + 1];
+        nbd_note_failure(c->server, rc);
         nbd_connection_return(c);
         log_info("nbd.refused", "peer=%s export=\"%s\" rc=%s", c->client.peer,
                  nbd_logged_name(c, name), error_name(rc));

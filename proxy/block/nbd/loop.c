@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/resume.h"
 #include "proxy/block/nbd/activity.h"
 #include "proxy/block/nbd/private.h"
 
@@ -212,6 +213,17 @@ uint64_t nbd_count_requests(const struct nbd_server *server, const struct disk_i
          c = next_to(LIST_NEXT(c, in_server), id))
         count += c->served;
     return count;
+}
+
+uint64_t nbd_count_interruptions(const struct nbd_server *server)
+{
+    return server->interruptions;
+}
+
+void nbd_note_failure(struct nbd_server *server, int rc)
+{
+    if (resume_is_interruption(rc) || rc == -E_FENCED)
+        server->interruptions++;
 }
 
 uint32_t nbd_connections(const struct nbd_server *server, const struct disk_id *id)

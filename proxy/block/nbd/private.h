@@ -61,6 +61,7 @@ struct nbd_server {
     LIST_HEAD(, nbd_connection) connections;
     uint32_t              connection_count;
     _Atomic uint32_t      busy;    /* Those with requests in flight. */
+    _Atomic uint64_t      interruptions;   /* See activity.h. */
     struct nbd_loop      *loops;
     struct fair_credit    large;   /* Bytes of requests that are more than their connection's share. */
     struct fair_credit    journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */
