@@ -84,6 +84,22 @@ def test_control_backup_on_drives():
     check({md5(copy.read_bytes()) for copy in Path(cloud.dir).rglob(whole.name)} == {md5(whole.read_bytes())})
 
 
+def test_control_backup_through_long_outage():
+    with ThreadPoolExecutor() as pool:
+        pool.submit(on, cloud, 'cluster', 'backups', '--now')   # The command may give up waiting.
+
+        def find_part():
+            return [p for p in Path(cloud.dir).glob('drive1/control-backups/*.part') if p.stat().st_size > MIB]
+        part = until('the first node has some parts', find_part, 60, pause=0.001)[0]
+        for node in cloud.STORAGE:
+            cloud.processes[node].kill()
+        check(part.exists())
+        until('the backup passes the last node over', lambda: 'backup_skipped node=4' in cloud.log(), 300)
+        for node in cloud.STORAGE:
+            cloud.processes[node].start()
+        until('the same backup is complete', part.with_suffix('').exists)
+
+
 def test_control_backup():
     fill_control_store()
     with Cloud('--no-compute') as far, ThreadPoolExecutor() as pool:
@@ -112,7 +128,8 @@ with Cloud('--no-compute') as cloud:
 with Cloud('--no-compute') as cloud, report.test('the control store is sent to a target'):
     lab = Lab(cloud)
     test_control_backup()
-with Nodes() as cloud, report.test('the control store is sent to a node that crashes'):
+with Nodes() as cloud, report.test('the control store is sent to nodes that crash'):
     lab = Lab(cloud)
     test_control_backup_on_drives()
+    test_control_backup_through_long_outage()
 report.exit()

@@ -75,9 +75,12 @@ static void hang_compaction(struct row_cluster *c, void *arg)
     for (int i = 0; i < 4; i++) {
         Rs__Extent **extents;
         uint32_t chunks;
+        struct blob_usage before, now;
 
+        blob_store_usage(store, &before);
         write_blob(&f, &arena, "owner", &extents);
-        row_cluster_quiet(c);
+        for (now = before; now.live_bytes == before.live_bytes; blob_store_usage(store, &now))
+            assert_int_equal(task_sleep(NS_PER_MS), 0); /* This drive's copy may be the last. */
         if (i > 0)
             assert_int_equal(blob_store_delete(store, extents[0]->blob.data, &chunks), 0);
     }
