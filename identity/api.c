@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/flow_usage.h"
+#include "base/http/admission.h"
 #include "base/text.h"
 #include "identity/api_target.h"
 #include "identity/policy.h"
@@ -21,6 +22,10 @@ bool api_authenticated(struct identity *identity, struct http_request *rq, struc
     rq->user = arena_dup(&rq->arena, slice_str(ret_who->user_id));
     rq->project = arena_dup(&rq->arena, slice_str(ret_who->project_id));
     task_charge_project(rq->project);
+    if (http_check_share(rq)) {
+        reply_error(identity, rq, 503, "The project has too many requests in progress; try again.");
+        return false;
+    }
     return true;
 }
 

@@ -235,7 +235,7 @@ WAITS static int check_password(struct identity *identity, const struct identity
         token->methods |= TOKEN_BY_PASSWORD;
         bool more = user && strstr(user->options, "multi_factor_auth_rules");
         rc = user && user->directory_dn[0] ? directory_login(identity, user, login->user_name, login->password, err)
-                                           : password_check(identity->guard, hash, login->password, more);   /* 'user' may be gone afterwards. */
+                                           : password_check_from(identity->guard, login->address, hash, login->password, more);   /* 'user' may be gone afterwards. */
         explicit_bzero(hash, sizeof hash);
     }
     if (rc == 0 && login->passcode.data) {

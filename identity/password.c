@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
+#include "base/fair_share.h"
 
 COUNTER(identity_password_checks, "Passwords checked.");
 COUNTER(identity_password_known, "Passwords that were right a moment ago, and not hashed again.");
@@ -34,6 +35,7 @@ struct password_guard {
     struct env     *env;
     bool            weak;
     struct credit   credit;
+    uint32_t        checks, checks_from[SETS];   /* That run or wait: in all, and by the hash of the client's address. */
     uint64_t        seed;        /* So that nobody can choose names that collide. */
     char            dummy[PASSWORD_HASH_MAX];   /* Of no password: the work for users that do not exist. */
     uint8_t         known_key[32];
@@ -90,6 +92,20 @@ WAITS static int work(struct password_guard *guard, struct job *job, struct slic
     if (job->result == ARGON2_OK)
         return 0;
     return job->result == ARGON2_MEMORY_ALLOCATION_ERROR ? -ENOMEM : -E_UNAUTHORIZED;
+}
+
+WAITS static int work_within_share(struct password_guard *guard, struct slice address, struct job *job, struct slice password)
+{
+    uint32_t *held = &guard->checks_from[XXH3_64bits_withSeed(address.data, address.size, guard->seed) % SETS];
+
+    if (!fair_share_admits(*held, guard->checks, PASSWORD_AT_ONCE + PASSWORD_WAITING_MAX, 1))
+        return -E_OVERLOAD;
+    ++*held;
+    guard->checks++;
+    int rc = work(guard, job, password);
+    --*held;
+    guard->checks--;
+    return rc;
 }
 
 /* --- Known ones. --- */
@@ -174,7 +190,7 @@ int password_hash(struct password_guard *guard, struct slice password, char ret_
                        .passes = guard->weak ? 1 : PASSWORD_PASSES };
 
     env_random(guard->env, job.salt, sizeof job.salt);
-    int rc = work(guard, &job, password);
+    int rc = work_within_share(guard, SLICE_NONE, &job, password);
     if (rc == 0)
         memcpy(ret_hash, job.encoded, PASSWORD_HASH_MAX);
     if (rc == 0)
@@ -183,6 +199,11 @@ int password_hash(struct password_guard *guard, struct slice password, char ret_
 }
 
 int password_check(struct password_guard *guard, const char *hash, struct slice password, bool anew)
+{
+    return password_check_from(guard, SLICE_NONE, hash, password, anew);
+}
+
+int password_check_from(struct password_guard *guard, struct slice address, const char *hash, struct slice password, bool anew)
 {
     char       copy[PASSWORD_HASH_MAX];
     bool       known = hash && hash[0] && strlen(hash) < sizeof copy;
@@ -196,7 +217,7 @@ int password_check(struct password_guard *guard, const char *hash, struct slice 
         return 0;
     }
     counter_inc(identity_password_checks);
-    int rc = work(guard, &job, password);
+    int rc = work_within_share(guard, address, &job, password);
     if (rc == 0 && known)
         make_known(guard, copy, password);
     explicit_bzero(copy, sizeof copy);

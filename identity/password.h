@@ -19,7 +19,7 @@ enum {
     PASSWORD_PASSES = 3,               /* 50 to 60 ms on a core of 2023. */
     PASSWORD_HASH_MAX = 192,           /* Bytes of the encoded form, with its NUL. */
     PASSWORD_AT_ONCE = 2,
-    PASSWORD_WAITING_MAX = 64,
+    PASSWORD_WAITING_MAX = 130,
     PASSWORD_WAIT_MS = 10000,
     PASSWORD_FAILURES_MAX = 10,
     PASSWORD_FAILURES_USER_MAX = 200,
@@ -37,6 +37,8 @@ WAITS int password_hash(struct password_guard *guard, struct slice password, cha
 /* 'hash' NULL or "": the same work, then -E_UNAUTHORIZED. 'anew': also what is known, for who needs more than the password:
  * a quick refusal would tell that it was right. -E_OVERLOAD, -ETIMEDOUT. */
 WAITS int password_check(struct password_guard *guard, const char *hash, struct slice password, bool anew);
+/* The same for a login from 'address'. One address gets at most half of the queue, so that it cannot lock out the others. */
+WAITS int password_check_from(struct password_guard *guard, struct slice address, const char *hash, struct slice password, bool anew);
 
 /* Who tries: 'user' is any text that names the user, known or not. False: refuse without a check. */
 bool password_may_try(struct password_guard *guard, struct slice user, struct slice address);

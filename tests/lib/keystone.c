@@ -139,7 +139,7 @@ void ks_open(struct ks *f)
     assert_int_equal(control_open_embedded(f->env, f->dir, NULL, &f->control, &err), 0);
     if (identity_new(f->env, f->control, &options, &f->identity, &f->arena, &f->admin_password, &f->demo_password, &err))
         fail_msg("identity_new: %s", err.text);
-    struct http_server_options server = { .name = "identity", .access_log = true };
+    struct http_server_options server = { .name = "identity", .access_log = true, .limits.requests_max = f->requests_max };
     f->server = http_server_new(f->env, &server, handle, f->identity);
     assert_non_null(f->server);
     assert_int_equal(http_server_listen(f->server, "127.0.0.1:0", &err), 0);

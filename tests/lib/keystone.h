@@ -21,6 +21,7 @@ struct ks {
     char                address[64];
     char                token[TOKEN_TEXT_MAX];   /* Of the admin. */
     const char         *password_rules;          /* From the next ks_open() on. */
+    uint32_t            requests_max;            /* The same. 0: the server's default. */
 };
 
 struct ks_answer {
