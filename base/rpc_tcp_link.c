@@ -27,7 +27,6 @@ enum {
     TLS_DIRECT_BYTES = 1024,   /* The same with TLS, which has a buffer of its own. */
     STEP_BYTES = 128 * 1024,   /* Of a batch of frames, and the least between two turns of a bulk reader. */
     UNSENT_BYTES = 256 * 1024, /* In the kernel, where frames can no longer overtake each other. */
-    PING_LINK_SHARED = 1,      /* A bit of a ping's epoch. */
     TELL_MS = 500,
     SCRATCH_KEEP = 256 * 1024 /* A larger head's memory is given back. */
 };
@@ -305,7 +304,7 @@ static WAITS int finish_bulk_read(struct link *link, size_t bytes)
 
     /* The sender cannot see what other nodes send over this node's link. */
     if (now >= link->tell_at && link->twin && conn_link_is_shared(link->conn) &&
-        push_ping(link->twin, PING_LINK_SHARED) == 0)
+        push_ping(link->twin, RPC_PING_LINK_SHARED) == 0)
         link->tell_at = now + TELL_MS * NS_PER_MS;
     conn_keep_acks_prompt(link->conn, bytes);
     link->step_read += bytes;
@@ -320,7 +319,7 @@ static void note_arrival(struct link *link, const struct rpc_header *header)
     if (header->kind != RPC_PING)
         conn_note_flow(link->conn, flow_of_transfer(header->flow, header->head_size + header->payload_size),
                        header->payload_size);
-    else if ((header->epoch & PING_LINK_SHARED) && link->twin && link->twin->conn)
+    else if ((header->epoch & RPC_PING_LINK_SHARED) && link->twin && link->twin->conn)
         conn_note_peer_link_shared(link->twin->conn);
 }
 

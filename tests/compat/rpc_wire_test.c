@@ -7,6 +7,7 @@
 #include "base/env_kernel.h"
 #include "base/hex.h"
 #include "base/log.h"
+#include "base/rpc_order.h"
 #include "base/rpc_private.h"
 #include "base/rpc_tcp.h"
 #include "tests/lib/test.h"
@@ -35,6 +36,14 @@ static const char header_with_flow[] = "5253520101000300000000000000000000000000
                                        "05000000000000000600000000000000e8030000010000007478310000000000"
                                        "0000000000000000000000000000000000000000000000000000000000000000"
                                        "00000000000000008877665544332211ddccbbaa020300008ffbe1b30370ad60";
+static const char header_demoted[] = "5253520101000300000000000000000000000000020000003412000000000000"
+                                     "05000000000000000600000000000000e8030000010000007478310000000000"
+                                     "0000000000000000000000000000000000000000000000000000000000000000"
+                                     "00000000000000008877665544332211ddccbbaa010001003bd13a3ab6197e07";
+static const char ping_link_shared[] = "5253520103000000000000000000000000000000020000003412000000000000"
+                                       "0100000000000000000000000000000000000000010000000000000000000000"
+                                       "0000000000000000000000000000000000000000000000000000000000000000"
+                                       "00000000000000000000000000000000000000000000000011d6fc02a95e9542";
 static const char header_with_long_trace[] =
     "5253520101000300000000000000000000000000020000003412000000000000"
     "05000000000000000600000000000000e8030000010000007474747474747474"
@@ -74,6 +83,18 @@ static void header__carries_the_flow(void **state)
     assert_int_equal(rpc_frame_pack(&header, SLICE_NONE, NULL, &frame, &packed), 0);
     assert_memory_equal(packed, bytes, sizeof bytes);
     free(packed);
+}
+
+static void header__carries_the_flags(void **state)
+{
+    uint8_t bytes[RPC_FRAME_HEADER_BYTES];
+    struct rpc_header ping = unpack_sample(ping_link_shared, bytes);
+
+    (void)state;
+    assert_int_equal(ping.kind, RPC_PING);
+    assert_int_equal(ping.epoch, RPC_PING_LINK_SHARED);
+    assert_true(unpack_sample(header_demoted, bytes).flow.demoted);
+    assert_false(unpack_sample(header_with_flow, bytes).flow.demoted);
 }
 
 static void header__long_trace_of_0_4_is_no_flow(void **state)
@@ -293,6 +314,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(header__carries_the_flow),
+        cmocka_unit_test(header__carries_the_flags),
         cmocka_unit_test(header__long_trace_of_0_4_is_no_flow),
         ON_NODE(pair__small_frames_pass_unread_bulk_frames),
         ON_NODE(pair__large_reply_waits_for_its_own_bulk_connection),
