@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/conn_bulk.h"
 #include "base/conn_private.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
@@ -563,6 +564,7 @@ void conn_tls_names(const struct conn *conn, const char **ret_version, const cha
 
 void conn_detach(struct conn *conn)
 {
+    conn_leave_path(conn);
     poller_remove(&conn->kernel->poller, &conn->pfd);
     conn->kernel = NULL;
 }
@@ -604,6 +606,7 @@ struct conn *conn_free(struct conn *conn)
     conn_tls_free(conn);
     poller_close(&conn->kernel->poller, &conn->pfd);
     counter_add(conn_open, -1);
+    conn_leave_path(conn);
     free(conn->pace);
     free(conn);
     return NULL;

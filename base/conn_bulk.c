@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "base/conn_buffers.h"
 #include "base/conn_paced.h"
+#include "base/conn_path.h"
 #include "base/conn_private.h"
 #include "base/counter.h"
 #include "base/link_clients.h"
@@ -17,24 +19,26 @@ enum {
     FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
     NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
+    BURST_MS = 200,     /* A queue that lasts longer is no burst. */
     WINDOW_FIT_MS = 20,
     SPARE_LOOK_MS = 2,
     LONE_STEP_BYTES = 2 * 1024 * 1024,
+    REQUEST_HEAD_BYTES = 1200, /* Usually at most. */
     READ_STEP_BYTES = 64 * 1024,
     NODE_BUFFER_BYTES = 2 * 1024 * 1024
 };
 
 struct conn_pace {
-    bool loopback, running;
+    bool loopback;
     bool to_node;
-    bool for_client; /* The bytes that are written next are a client's transfer, and no job's. */
-    struct link_pacer pacer;
-    struct link_sender sender;
-    double weight;
-    size_t step_bytes; /* That may be written now. */
+    bool nearby;            /* Once its round trip has been short. */
+    bool for_client;        /* The bytes that are written next are a client's transfer, and no job's. */
+    struct conn_path *path; /* Of a download. */
+    struct pacing own;      /* Without a path. */
+    size_t step_bytes;      /* That may be written now. 0: the step is not paced. */
     int64_t peer_shared_until;
-    int64_t retry_at; /* After the pacer has given up. */
 
+    struct conn_buffers buffers;
     int wide_window; /* What to restore; 0: the window is not narrowed. */
     int64_t fitted_at;
     uint64_t read_bytes; /* Since then. */
@@ -69,6 +73,29 @@ static struct conn_pace *get_pace(struct conn *conn)
     return conn->pace->loopback ? NULL : conn->pace;
 }
 
+static struct pacing *pacing_of(struct conn_pace *pace)
+{
+    return pace->path ? &pace->path->pacing : &pace->own;
+}
+
+void conn_leave_path(struct conn *conn)
+{
+    if (!conn->pace || !conn->pace->path)
+        return;
+    conn_path_leave(conn->pace->path, conn);
+    conn->pace->path = NULL;
+}
+
+static bool is_nearby(struct conn *conn)
+{
+    struct conn_pace *pace = get_pace(conn);
+    struct tcp_progress progress;
+
+    if (pace && !pace->nearby && conn_read_progress(conn, &progress))
+        pace->nearby = progress.round_trip_min < NEAR_US * NS_PER_US;
+    return pace && pace->nearby;
+}
+
 void conn_note_flow(struct conn *conn, struct flow flow, size_t bytes)
 {
     link_users_note(&users, now_of(conn), flow, bytes);
@@ -80,7 +107,8 @@ void conn_note_bulk_write(struct conn *conn, struct flow flow, size_t bytes)
     if (!get_pace(conn))
         return;
     conn->pace->for_client = flow.flow_class == FLOW_BULK && flow.job == FLOW_JOB_NONE;
-    conn->pace->weight = link_users_weigh(&users, &conn->pace->sender, now_of(conn), flow);
+    struct pacing *pacing = pacing_of(conn->pace);
+    pacing->weight = link_users_weigh(&users, &pacing->sender, now_of(conn), flow);
 }
 
 bool conn_link_is_shared(struct conn *conn)
@@ -107,41 +135,50 @@ static void suspend_pacing(struct conn *conn)
     int64_t period = LINK_RETRY_S * NS_PER_S;
 
     counter_inc(link_pacing_suspended);
-    conn->pace->retry_at = now_of(conn) + period - env_wall(&conn->kernel->env) % period;
+    pacing_of(conn->pace)->retry_at = now_of(conn) + period - env_wall(&conn->kernel->env) % period;
     if (conn->pace->to_node)
         node_cut.valid_until = 0; /* Narrow windows would lose against that traffic too. */
 }
 
-static bool needs_pacing(struct conn *conn, int64_t now, struct tcp_progress *ret_progress)
+static bool needs_pacing(struct conn_pace *pace, int64_t now)
 {
-    const struct conn_pace *pace = conn->pace;
-
-    if (now < pace->retry_at || (now >= pace->peer_shared_until && !link_users_is_shared(&users, now)))
-        return false;
-    return conn_read_progress(conn, ret_progress) &&
-           (pace->to_node || ret_progress->round_trip_min < NEAR_US * NS_PER_US);
+    return now >= pacing_of(pace)->retry_at &&
+           (now < pace->peer_shared_until || link_users_is_shared(&users, now));
 }
 
-static int64_t poll_pacer(struct conn_pace *pace, int64_t now, const struct tcp_progress *progress)
+static void note_cut(struct conn_pace *pace, struct last_cut *cut, int64_t now)
 {
+    const struct link_pacer *pacer = &pacing_of(pace)->pacer;
+
+    cut->rate = (uint64_t)pacer->regain_rate;
+    cut->valid_until = now + FULL_MS * NS_PER_MS;
+    pthread_mutex_lock(&clients_lock);
+    if (now - pacer->row_at >= BURST_MS * NS_PER_MS)
+        link_clients_note_lasting_queue(&clients, now);
+    if (pace->to_node)
+        link_clients_note_queue(&clients, now);
+    pthread_mutex_unlock(&clients_lock);
+}
+
+static int64_t poll_pacer(struct conn *conn, int64_t now, struct tcp_progress progress)
+{
+    struct conn_pace *pace = conn->pace;
+    struct pacing *pacing = pacing_of(pace);
+    struct link_pacer *pacer = &pacing->pacer;
     struct last_cut *cut = pace->to_node ? &node_cut : &client_cut;
 
-    if (!pace->running)
-        link_pacer_start(&pace->pacer, now, now < cut->valid_until ? cut->rate : 0);
-    pace->running = true;
-    pace->pacer.weight = pace->weight;
+    if (!pacing->running)
+        link_pacer_start(pacer, now, now < cut->valid_until ? cut->rate : 0);
+    pacing->running = true;
+    pacer->weight = pacing->weight;
+    if (pace->path)
+        conn_path_merge_progress(pace->path, conn, now, &progress);
 
-    double before = pace->pacer.rate;
-    int64_t next = link_pacer_poll(&pace->pacer, now, progress);
-    if (pace->pacer.rate < before) {
-        cut->rate = (uint64_t)pace->pacer.regain_rate;
-        cut->valid_until = now + FULL_MS * NS_PER_MS;
-    }
-    if (pace->pacer.rate < before && pace->to_node) {
-        pthread_mutex_lock(&clients_lock);
-        link_clients_note_queue(&clients, now);
-        pthread_mutex_unlock(&clients_lock);
-    }
+    double before = pacer->rate;
+    int64_t next = link_pacer_poll(pacer, now, &progress);
+    if (pacer->rate < before)
+        note_cut(pace, cut, now);
+    pace->step_bytes = link_pacer_step_bytes(pacer);
     return next;
 }
 
@@ -151,34 +188,38 @@ static bool use_spare_rate(struct conn_pace *pace, int64_t now)
         return false;
     pthread_mutex_lock(&clients_lock);
     uint64_t spare = link_clients_spare_bytes(&clients, now);
+    if (spare == 0 && pace->path)
+        spare = link_clients_owed_bytes(&clients, now, task_flow().project);
     pthread_mutex_unlock(&clients_lock);
     if (spare == 0)
         return false;
     if (spare > pace->step_bytes)
         pace->step_bytes = spare < LINK_STEP_BYTES_MAX ? spare : LINK_STEP_BYTES_MAX;
-    pace->pacer.send_at = now; /* Such steps must not add up to a debt of the pacer. */
+    pacing_of(pace)->pacer.send_at = now; /* Such steps must not add up to a debt of the pacer. */
     return true;
 }
 
-/* Leaves pace->running false if the step is not paced. */
+/* Sets pace->step_bytes. */
 static WAITS int wait_for_pacer(struct conn *conn)
 {
     struct conn_pace *pace = conn->pace;
+    struct pacing *pacing = pacing_of(pace);
 
     for (int64_t began = now_of(conn), now = began;; now = now_of(conn)) {
         struct tcp_progress progress;
 
-        if (pace->running && (link_pacer_is_futile(&pace->pacer) || now - began > STEP_WAIT_MS * NS_PER_MS))
+        if (pacing->running &&
+            (link_pacer_is_futile(&pacing->pacer) || now - began > STEP_WAIT_MS * NS_PER_MS))
             suspend_pacing(conn);
-        if (!needs_pacing(conn, now, &progress)) {
-            pace->running = false;
+        if (!needs_pacing(pace, now) || !conn_read_progress(conn, &progress)) {
+            pacing->running = false;
+            pace->step_bytes = 0;
             return 0;
         }
-        int64_t next = poll_pacer(pace, now, &progress);
-        pace->step_bytes = link_pacer_step_bytes(&pace->pacer);
+        int64_t next = poll_pacer(conn, now, progress);
         if (next <= now || (progress.unsent < LINK_STEP_BYTES_MAX && use_spare_rate(pace, now)))
             return 0;
-        if (pace->to_node && next > now + SPARE_LOOK_MS * NS_PER_MS)
+        if (next > now + SPARE_LOOK_MS * NS_PER_MS)
             next = now + SPARE_LOOK_MS * NS_PER_MS;
         if (task_sleep_until(next) != 0)
             return -ECANCELED;
@@ -187,7 +228,36 @@ static WAITS int wait_for_pacer(struct conn *conn)
 
 static bool is_paced(const struct conn *conn)
 {
-    return conn->pace && conn->pace->running;
+    return conn->pace && conn->pace->step_bytes > 0;
+}
+
+/* Before the write, which may wait while other connections look at the same pacer and floor. */
+static void charge_step(struct conn *conn, size_t bytes)
+{
+    if (!is_paced(conn))
+        return;
+    link_pacer_charge(&pacing_of(conn->pace)->pacer, now_of(conn), bytes);
+    counter_add(link_paced_bytes, bytes);
+    pthread_mutex_lock(&clients_lock);
+    if (conn->pace->to_node)
+        link_clients_note_write(&clients, now_of(conn), bytes);
+    else
+        link_clients_note_download(&clients, now_of(conn), task_flow().project, bytes);
+    pthread_mutex_unlock(&clients_lock);
+}
+
+static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
+{
+    struct conn_pace *pace = conn->pace;
+
+    if (fair_credit_take(&pace->path->turn, 1) != 0)
+        return -ECANCELED;
+    int rc = wait_for_pacer(conn);
+    if (is_paced(conn) && pace->step_bytes < *io_bytes)
+        *io_bytes = pace->step_bytes;
+    charge_step(conn, *io_bytes);
+    fair_credit_give(&pace->path->turn, 1);
+    return rc;
 }
 
 WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
@@ -199,15 +269,19 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
             &users, now_of(conn)); /* Also over loopback: the request may have called other nodes. */
     if (flow.flow_class == FLOW_INTERACTIVE || !get_pace(conn))
         return 0;
+    struct conn_pace *pace = conn->pace;
+    pace->step_bytes = 0;
+    if (!pace->path && is_nearby(conn))
+        pace->path = conn_path_join(conn);
     conn_note_bulk_write(conn, flow, LINK_STEP_BYTES_MAX);
-    int rc = wait_for_pacer(conn);
-    if (is_paced(conn) && conn->pace->step_bytes < *io_bytes)
-        *io_bytes = conn->pace->step_bytes;
-    return rc;
+    if (!pace->path)
+        return 0;
+    conn_buffers_fit_send(&pace->buffers, conn, conn_link_is_shared(conn));
+    return await_turn(conn, io_bytes);
 }
 
-/* Small requests use the link too. On top of the floor, they would fill it. */
-static void note_small_write(struct conn *conn, size_t bytes)
+/* Small requests and distant clients use the link too. On top of the floor, they would fill it. */
+static void note_unpaced_write(struct conn *conn, size_t bytes)
 {
     if (!get_pace(conn))
         return;
@@ -215,7 +289,7 @@ static void note_small_write(struct conn *conn, size_t bytes)
     if (now >= node_cut.valid_until && now >= client_cut.valid_until)
         return;
     pthread_mutex_lock(&clients_lock);
-    link_clients_note_write(&clients, now, bytes, false);
+    link_clients_note_write(&clients, now, bytes);
     pthread_mutex_unlock(&clients_lock);
 }
 
@@ -223,17 +297,18 @@ void conn_finish_step(struct conn *conn, size_t bytes)
 {
     struct tcp_progress progress;
 
-    if (task_flow().flow_class == FLOW_INTERACTIVE) {
-        note_small_write(conn, bytes);
+    if (task_flow().flow_class == FLOW_INTERACTIVE || !is_paced(conn))
+        note_unpaced_write(conn, bytes);
+    if (task_flow().flow_class == FLOW_INTERACTIVE)
         return;
-    }
+    if (conn->pace && conn->pace->nearby)
+        conn_buffers_note_bytes(&conn->pace->buffers, now_of(conn), bytes);
     if (!is_paced(conn) || !conn_read_progress(conn, &progress))
         return;
-    link_pacer_note_write(&conn->pace->pacer, now_of(conn), bytes, &progress);
-    counter_add(link_paced_bytes, bytes);
-    pthread_mutex_lock(&clients_lock);
-    link_clients_note_write(&clients, now_of(conn), bytes, !conn->pace->to_node);
-    pthread_mutex_unlock(&clients_lock);
+    if (conn->pace->path)
+        conn_path_note_write(conn->pace->path, conn, now_of(conn), bytes, &progress);
+    else
+        link_pacer_begin_probe(&conn->pace->own.pacer, now_of(conn), &progress);
 }
 
 WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count, int64_t timeout_ns)
@@ -251,6 +326,7 @@ WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count,
         if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
             step = bytes - done;
         int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
+        charge_step(conn, step);
         int rc = conn_write_patiently(conn, rest, parts, timeout_ns);
         if (rc != 0)
             return rc;
@@ -323,9 +399,14 @@ size_t conn_limit_read(const struct conn *conn, size_t bytes)
 WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
 {
     fit_window(conn, bytes_read);
+    int64_t now = now_of(conn);
+    /* In any class, because an upload begins as a small request, and the kernel grows the buffer at once. */
+    if (bytes_read > REQUEST_HEAD_BYTES && is_nearby(conn)) {
+        conn_buffers_note_bytes(&conn->pace->buffers, now, bytes_read);
+        conn_buffers_fit_receive(&conn->pace->buffers, conn);
+    }
     if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
         return;
-    int64_t now = now_of(conn);
     pthread_mutex_lock(&clients_lock);
     int64_t next = link_clients_note_read(&clients, now, task_flow().project, bytes_read);
     pthread_mutex_unlock(&clients_lock);

@@ -22,6 +22,7 @@ WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count,
  * conn_finish_step() follows the write, and also an interactive one to a node. -ECANCELED. */
 WAITS int conn_await_step(struct conn *conn, size_t *io_bytes);
 void conn_finish_step(struct conn *conn, size_t bytes);
+void conn_leave_path(struct conn *conn); /* Before the connection closes, or moves to another loop. */
 
 /* From a client, after each read of a body. While the link is shared and full, a small receive window keeps the
  * client from sending in bursts, and a pause keeps all uploads below the link's rate. */

@@ -63,7 +63,7 @@ int conn_write_paced(struct conn *conn, const struct iovec *iov, int count, size
     assert(timeout_ns > 0 && step_bytes > 0 && step_bytes <= OFFER_BYTES_MAX);
     for (size_t done = 0; done < total;) {
         struct iovec offer[ENV_IOV_MAX];
-        size_t allowed = most;
+        size_t allowed = total - done < most ? total - done : most;
 
         if (conn_await_step(conn, &allowed) != 0)
             return -ECANCELED;

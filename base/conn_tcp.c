@@ -28,17 +28,30 @@ int conn_limit_window(struct conn *conn, int bytes)
     return former;
 }
 
+static int receive_buffer_bytes(const struct conn *conn)
+{
+    int size = 0;
+
+    getsockopt(conn_socket(conn), SOL_SOCKET, SO_RCVBUF, &size, &(socklen_t){sizeof size});
+    return size;
+}
+
+void conn_lock_receive_buffer(struct conn *conn, bool locked)
+{
+    setsockopt(conn_socket(conn), SOL_SOCKET, SO_BUF_LOCK, &(int){locked ? SOCK_RCVBUF_LOCK : 0},
+               sizeof(int));
+}
+
 /* SO_RCVBUF would end the kernel's own sizing, and stop at net.core.rmem_max. A low-water mark does neither. */
 int conn_grow_receive_buffer(struct conn *conn, int bytes)
 {
-    int fd = conn_socket(conn), size = 0;
+    int fd = conn_socket(conn), size = receive_buffer_bytes(conn);
 
-    if (getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, &(socklen_t){sizeof size}) != 0 || size >= bytes)
+    if (size >= bytes)
         return size;
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));
-    getsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, &(socklen_t){sizeof size});
-    return size;
+    return receive_buffer_bytes(conn);
 }
 
 bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progress)

@@ -17,6 +17,8 @@ int conn_limit_window(struct conn *conn, int bytes);
 
 /* Grows the receive buffer for at least 'bytes', as far as net.ipv4.tcp_rmem allows. Returns its size. */
 int conn_grow_receive_buffer(struct conn *conn, int bytes);
+/* Stops or resumes the kernel's growing of that buffer. Has no effect before Linux 5.14. */
+void conn_lock_receive_buffer(struct conn *conn, bool locked);
 
 struct tcp_progress {
     uint64_t sent, acked;   /* Bytes since the connection began, without retransmissions. */

@@ -9,7 +9,8 @@
 enum {
     RATE_MIN = 256 * 1024,
     CUT_APART_MS = 200,
-    SAMPLE_MS = 300,
+    SAMPLE_MS = 150,
+    PRESENT_MS = 300,
     PERIOD_MS = 10000,
     ABSENT_MS = 2000, /* Without a client's transfer; then the floor is forgotten. */
     CATCH_UP_MS = 3,  /* The event loop's timers are coarse. */
@@ -38,7 +39,10 @@ static void finish_sample(struct link_clients *clients, int64_t now)
         clients->best[0] = 0;
         clients->period_at = now;
     }
-    clients->best[0] = fmax(clients->best[0], bytes * NS_PER_S / (double)(now - clients->sample_at));
+    /* A rate must last for two samples, since socket buffers take a burst faster than the link does. */
+    double rate = bytes * NS_PER_S / (double)(now - clients->sample_at);
+    clients->best[0] = fmax(clients->best[0], fmin(rate, clients->last_rate));
+    clients->last_rate = rate;
     if (now - clients->client_at >= ABSENT_MS * NS_PER_MS)
         clients->best[0] = clients->best[1] = 0;
     clients->in_bytes = clients->out_bytes = 0;
@@ -73,13 +77,11 @@ static void advance_time(struct link_clients *clients, int64_t now)
         finish_sample(clients, now);
 }
 
-void link_clients_note_write(struct link_clients *clients, int64_t now, uint64_t bytes, bool to_client)
+void link_clients_note_write(struct link_clients *clients, int64_t now, uint64_t bytes)
 {
     advance_time(clients, now);
     clients->out_rate += (double)bytes / AVERAGE_S;
     clients->out_bytes += bytes;
-    if (to_client)
-        clients->client_at = now;
     if (floor_rate(clients) >= RATE_MIN)
         charge_bytes(&clients->write_at, now, bytes, floor_rate(clients), DRAIN_MS);
 }
@@ -103,12 +105,20 @@ void link_clients_note_queue(struct link_clients *clients, int64_t now)
     clients->cut_at = now;
 }
 
-static uint32_t count_other_uploaders(const struct link_clients *clients, int64_t now, uint32_t own_slot)
+void link_clients_note_lasting_queue(struct link_clients *clients, int64_t now)
+{
+    advance_time(clients, now);
+    if (clients->last_rate < FLOOR * floor_rate(clients))
+        clients->best[0] = clients->best[1] = clients->last_rate;
+}
+
+static uint32_t count_other_projects(const int64_t share_at[LINK_PROJECT_SLOTS], int64_t now,
+                                     uint32_t own_slot)
 {
     uint32_t count = 0;
 
-    for (uint32_t slot = 0; slot < LINK_UPLOADER_SLOTS; slot++)
-        count += slot != own_slot && clients->share_at[slot] > now - SAMPLE_MS * NS_PER_MS;
+    for (uint32_t slot = 0; slot < LINK_PROJECT_SLOTS; slot++)
+        count += slot != own_slot && share_at[slot] > now - PRESENT_MS * NS_PER_MS;
     return count;
 }
 
@@ -122,11 +132,33 @@ int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint32
         return now;
     charge_bytes(&clients->read_at, now, bytes, clients->limit, WAIT_MAX_MS);
     /* A project within its share does not wait behind the many connections of another. */
-    uint32_t slot = project % LINK_UPLOADER_SLOTS;
-    int64_t *share_at = &clients->share_at[slot];
-    charge_bytes(share_at, now, bytes * (1 + count_other_uploaders(clients, now, slot)), clients->limit,
-                 WAIT_MAX_MS);
+    uint32_t slot = project % LINK_PROJECT_SLOTS;
+    int64_t *share_at = &clients->read_share_at[slot];
+    charge_bytes(share_at, now, bytes * (1 + count_other_projects(clients->read_share_at, now, slot)),
+                 clients->limit, WAIT_MAX_MS);
     return *share_at < clients->read_at ? *share_at : clients->read_at;
+}
+
+void link_clients_note_download(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes)
+{
+    uint32_t slot = project % LINK_PROJECT_SLOTS;
+
+    link_clients_note_write(clients, now, bytes);
+    clients->client_at = now;
+    if (floor_rate(clients) >= RATE_MIN)
+        charge_bytes(&clients->write_share_at[slot], now,
+                     bytes * (1 + count_other_projects(clients->write_share_at, now, slot)),
+                     floor_rate(clients), DRAIN_MS);
+}
+
+uint64_t link_clients_owed_bytes(const struct link_clients *clients, int64_t now, uint32_t project)
+{
+    uint32_t slot = project % LINK_PROJECT_SLOTS;
+
+    if (floor_rate(clients) < RATE_MIN || clients->write_share_at[slot] > now ||
+        count_other_projects(clients->write_share_at, now, slot) == 0)
+        return 0;
+    return (uint64_t)(floor_rate(clients) * NS_PER_MS / NS_PER_S);
 }
 
 bool link_clients_is_below_floor(const struct link_clients *clients)

@@ -11,28 +11,35 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { LINK_UPLOADER_SLOTS = 31 }; /* Projects that meet in a slot have one share. */
+enum { LINK_PROJECT_SLOTS = 31 }; /* Projects that meet in a slot have one share. */
 
 /* Begins as zeros. The caller serializes its use. Rates are in bytes a second. */
 struct link_clients {
     double in_rate, out_rate; /* Just now: of uploads, and of writes. */
     double limit;             /* Of uploads; 0: none. */
     int64_t updated_at, cut_at, read_at;
-    int64_t share_at
-        [LINK_UPLOADER_SLOTS]; /* From then on, a project has read less than its share of the limit. */
+    /* From then on, a project has moved less than its share of the limit, or of the floor. */
+    int64_t read_share_at[LINK_PROJECT_SLOTS], write_share_at[LINK_PROJECT_SLOTS];
 
     double best[2];               /* In this period, and in the one before. */
+    double last_rate;             /* Of the sample before. */
     uint64_t in_bytes, out_bytes; /* Of this sample. */
     int64_t sample_at, period_at;
     int64_t client_at; /* A client's transfer last moved. */
     int64_t write_at;  /* From then on, writes are below the floor. */
 };
 
-void link_clients_note_write(struct link_clients *clients, int64_t now, uint64_t bytes, bool to_client);
+void link_clients_note_write(struct link_clients *clients, int64_t now, uint64_t bytes);
+/* The same for a client's download. */
+void link_clients_note_download(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes);
 /* The bytes that may be written now, whatever the connection's pacer says. */
 uint64_t link_clients_spare_bytes(struct link_clients *clients, int64_t now);
+/* The same for a project whose downloads are below their share of the floor. The others' pacers then give way. */
+uint64_t link_clients_owed_bytes(const struct link_clients *clients, int64_t now, uint32_t project);
 /* A pacer has met a queue. The limit falls if uploads are the busier direction. */
 void link_clients_note_queue(struct link_clients *clients, int64_t now);
+/* A queue has outlasted any burst. If the link is far below the floor meanwhile, the floor was that of a faster link. */
+void link_clients_note_lasting_queue(struct link_clients *clients, int64_t now);
 /* Returns when the reader may go on. */
 int64_t link_clients_note_read(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes);
 bool link_clients_is_below_floor(const struct link_clients *clients); /* Clearly, and in both directions. */

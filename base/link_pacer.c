@@ -182,13 +182,16 @@ size_t link_pacer_step_bytes(const struct link_pacer *pacer)
                         fmax(STEP_BYTES_MIN, pacer->rate * to_seconds(STEP_US * NS_PER_US)));
 }
 
-void link_pacer_note_write(struct link_pacer *pacer, int64_t now, size_t bytes,
-                           const struct tcp_progress *progress)
+void link_pacer_charge(struct link_pacer *pacer, int64_t now, size_t bytes)
 {
     if (pacer->send_at < now - CATCH_UP_US * NS_PER_US)
         pacer->send_at = now - CATCH_UP_US * NS_PER_US;
     if (pacer->rate < RATE_MAX)
         pacer->send_at += (int64_t)((double)bytes * NS_PER_S / pacer->rate);
+}
+
+void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct tcp_progress *progress)
+{
     if (pacer->probe_end)
         return;
     pacer->probe_end = progress->sent;

@@ -47,9 +47,9 @@ void link_pacer_start(struct link_pacer *pacer, int64_t now, uint64_t rate);
 /* Returns when to ask again. A time up to 'now' permits one step. */
 int64_t link_pacer_poll(struct link_pacer *pacer, int64_t now, const struct tcp_progress *progress);
 size_t link_pacer_step_bytes(const struct link_pacer *pacer);
-/* 'progress' is from after the write. */
-void link_pacer_note_write(struct link_pacer *pacer, int64_t now, size_t bytes,
-                           const struct tcp_progress *progress);
+void link_pacer_charge(struct link_pacer *pacer, int64_t now, size_t bytes); /* For a step. */
+/* Times the step, unless a probe is under way. 'progress' is from after the write. */
+void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct tcp_progress *progress);
 /* True if the queue stays although the pacer yields. Foreign traffic fills it then, and would take the whole link. */
 bool link_pacer_is_futile(const struct link_pacer *pacer);
 

@@ -48,7 +48,8 @@ static size_t step_sender(const struct scene *scene, struct sender *s, int64_t n
     s->progress.sent += bytes;
     s->ends[s->next % WRITES_MAX] = s->progress.sent;
     s->acked_at[s->next++ % WRITES_MAX] = *io_free_at + s->progress.round_trip_min;
-    link_pacer_note_write(&s->pacer, now, bytes, &s->progress);
+    link_pacer_charge(&s->pacer, now, bytes);
+    link_pacer_begin_probe(&s->pacer, now, &s->progress);
     return bytes;
 }
 
@@ -200,7 +201,7 @@ static double run_uploads(double link, double out_per_byte, int64_t *ret_full_ms
 
         if (reads) {
             read_at = link_clients_note_read(&clients, now, 1, (uint64_t)(link / 1000));
-            link_clients_note_write(&clients, now, (uint64_t)(link / 1000 * out_per_byte), false);
+            link_clients_note_write(&clients, now, (uint64_t)(link / 1000 * out_per_byte));
         }
         full_run = reads ? full_run + 1 : 0;
         if (full_run > 20 || out_per_byte >= 1)
@@ -232,7 +233,7 @@ static void clients__bursts_take_neither_direction_below_the_floor(void **state)
     for (now = NS_PER_S; now < 11 * NS_PER_S; now += NS_PER_MS) {
         uint64_t spare = link_clients_spare_bytes(&clients, now); /* The pacers allow nothing. */
 
-        link_clients_note_write(&clients, now, spare, false);
+        link_clients_note_write(&clients, now, spare);
         written += spare;
         link_clients_note_queue(&clients, now);
         if (read_at > now)
@@ -263,6 +264,45 @@ static void clients__projects_share_the_limit_on_uploads(void **state)
     assert_in_range(100 * reads[1] / (reads[0] + reads[1]), 45, 55);
 }
 
+/* Returns the time at the end. */
+static int64_t download_for(struct link_clients *clients, int64_t now, int ms, uint64_t bytes_per_ms)
+{
+    for (int i = 0; i < ms; i++, now += NS_PER_MS)
+        link_clients_note_download(clients, now, 1, bytes_per_ms);
+    return now;
+}
+
+static void clients__the_floor_ignores_a_burst_and_a_faster_link(void **state)
+{
+    struct link_clients clients = {0};
+    int64_t now = download_for(&clients, NS_PER_S, 1, 20000000);
+
+    (void)state;
+    now = download_for(&clients, now, 1000, 30000) + 50 * NS_PER_MS;
+    assert_in_range(link_clients_spare_bytes(&clients, now), 23000, 25000);
+    now = download_for(&clients, now, 1000, 3000);
+    link_clients_note_lasting_queue(&clients, now);
+    assert_in_range(link_clients_spare_bytes(&clients, now), 2300, 2500);
+}
+
+static void clients__a_project_is_owed_its_share_of_the_floor(void **state)
+{
+    struct link_clients clients = {0};
+    int64_t now = download_for(&clients, NS_PER_S, 1000, 30000);
+    uint64_t total = 0;
+
+    (void)state;
+    for (int ms = 0; ms < 1000; ms++) {
+        uint64_t owed = link_clients_owed_bytes(&clients, now, 2);
+
+        link_clients_note_download(&clients, now, 2, owed);
+        total += owed;
+        now = download_for(&clients, now, 1, 30000 - owed);
+        assert_int_equal(link_clients_owed_bytes(&clients, now, 1), 0);
+    }
+    assert_in_range(total, 11e6, 13e6);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +311,8 @@ int main(void)
         cmocka_unit_test(pacer__background_yields_and_does_not_starve),
         cmocka_unit_test(pacer__more_connections_gain_a_project_little),
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
+        cmocka_unit_test(clients__the_floor_ignores_a_burst_and_a_faster_link),
+        cmocka_unit_test(clients__a_project_is_owed_its_share_of_the_floor),
         cmocka_unit_test(clients__stays_just_below_a_link_that_uploads_fill),
         cmocka_unit_test(clients__bursts_take_neither_direction_below_the_floor),
         cmocka_unit_test(clients__projects_share_the_limit_on_uploads),

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Small requests beside bulk work, on three nodes with replicated-3. See docs/performance.md.
 
-    tools/isolate tests/bench/neighbour_bench.py loopback|limited [rebuild] [scrub] [backup] [copy] [uploads]
+    tools/isolate tests/bench/neighbour_bench.py loopback|limited [rebuild] [scrub] [backup] [copy] [downloads] [uploads]
 
   limited   each node's link carries 250 Mbit/s in each direction
   T         seconds per measurement (5), which also sets how much data is stored
@@ -21,7 +21,7 @@ import small_requests as small
 from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, check, until
 from testkit.hosts import BASE, enclose, run
-from testkit.keystone import keystone
+from testkit.projects import add_admin_project
 from testkit.rack import Rack
 
 MIB = 1 << 20
@@ -29,6 +29,8 @@ SECONDS = float(os.environ.get('T', '5'))
 LINK_BITS_PER_S = {'loopback': None, 'limited': 250_000_000}
 REBUILD_MIB_PER_S = {'loopback': 200, 'limited': 40}   # The size of one rebuild, for each of those seconds.
 WRITE_BYTES, BEGUN_BYTES = 4 * MIB, 2 * MIB
+DOWNLOADED_OBJECTS = 16
+RECEIVED_COLUMN, SENT_COLUMN = 9, 1   # Of /proc/net/dev, for the far end of a machine's link.
 LOOK_S, REBUILD_S = 0.1, 120
 
 
@@ -37,6 +39,11 @@ def fill(uri, offset, size):
     for at in range(offset, offset + size, WRITE_BYTES):
         handle.pwrite(data, at)
     handle.shutdown()
+
+
+def link_bytes(machine, column):
+    lines = map(str.split, Path('/proc/net/dev').read_text().splitlines())
+    return next(int(words[column]) for words in lines if words[0] == machine.link + ':')
 
 
 @contextlib.contextmanager
@@ -60,7 +67,8 @@ class Site:
         self.bits_per_s = LINK_BITS_PER_S[links]
         self.first.public_address = self.first.address
         admin = self.log_in('admin')
-        self.add_project(admin, 'bulk')
+        add_admin_project(self.first, 'bulk')
+        run(*transfers(self, '--op=put', f'--count={DOWNLOADED_OBJECTS}'))
         self.api = self.log_in('bulk')
         self.half_bytes = max(4, int(SECONDS * REBUILD_MIB_PER_S[links] * MIB / WRITE_BYTES)) * WRITE_BYTES
         self.source, self.stored_bytes = self.api.volume(size=1 + (2 * self.half_bytes >> 30)), 0
@@ -79,13 +87,6 @@ class Site:
         api = Api(self.first, project=project)
         api.base = api.base.replace('127.0.0.1', self.first.address)
         return api
-
-    def add_project(self, admin, name):
-        def call(method, path, body=None):
-            return keystone(self.first, method, path, body, admin.token)[0]
-        project = call('POST', '/projects', {'project': {'name': name}})['project']['id']
-        role = call('GET', '/roles?name=admin')['roles'][0]['id']
-        call('PUT', f'/projects/{project}/users/{admin.user}/roles/{role}')
 
     def uri(self, volume):
         return f'nbd+unix:///{volume["id"]}?socket={self.first.data}/nbd.sock'
@@ -120,8 +121,7 @@ class Site:
 
     def received_bytes(self):
         """By the last machine, which gets one copy of all that is written."""
-        lines = map(str.split, Path('/proc/net/dev').read_text().splitlines())
-        return next(int(words[9]) for words in lines if words[0] == self.last.link + ':')
+        return link_bytes(self.last, RECEIVED_COLUMN)
 
     def await_rest(self):
         def is_at_rest():
@@ -170,18 +170,27 @@ def copy(site):
                    '--destination-is-zero', site.uri(site.source), site.uri(target))
 
 
+def transfers(site, *options):
+    return (PROGRAM, 'bench', f'--auth-url=http://{site.first.address}:{BASE + 1}/auth/v1.0', '--user=bulk:admin',
+            f'--key={PASSWORD}', '--size=16m', '--concurrency=16', *options)
+
+
 def uploads(site):
-    return running(PROGRAM, 'bench', f'--auth-url=http://{site.first.address}:{BASE + 1}/auth/v1.0',
-                   '--user=bulk:admin', f'--key={PASSWORD}', '--op=put', '--size=16m', '--concurrency=16', '--secs=1h',
-                   f'--prefix={time.monotonic_ns()}-')
+    return running(*transfers(site, '--op=put', '--secs=1h', f'--prefix={time.monotonic_ns()}-'))
 
 
-WORKS = {work.__name__: work for work in (rebuild, scrub, backup, copy, uploads)}
+def downloads(site):
+    return running(*transfers(site, '--op=get', '--secs=1h', f'--objects={DOWNLOADED_OBJECTS}'))
+
+
+WORKS = {work.__name__: work for work in (rebuild, scrub, backup, copy, downloads, uploads)}
 
 
 def measure(site, work, kinds):
     """Runs the work beside these small requests: a rebuild to its end, and others for SECONDS at most."""
     def progress():
+        if work is downloads:
+            return link_bytes(site.first, SENT_COLUMN)
         return site.total('scrub_bytes') if work is scrub else site.received_bytes()
     if work is rebuild:
         site.miss_writes()
@@ -198,7 +207,9 @@ def measure(site, work, kinds):
                   REBUILD_S + SECONDS, pause=LOOK_S)
             after, seconds = progress(), time.monotonic() - began
             latencies = requests.stop()
-    if kinds and work is not scrub:
+    if kinds and work is downloads:
+        after -= 2 * latencies['write']['count'] * small.BLOCK + latencies['get']['count'] * small.OBJECT_BYTES
+    elif kinds and work is not scrub:
         after -= latencies['write']['count'] * small.BLOCK
     result = {'mb_per_s': round((after - before) / seconds / 1e6, 1), 'seconds': round(seconds, 1), **latencies}
     if work is rebuild:

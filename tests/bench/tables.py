@@ -23,8 +23,8 @@ PAUSES = {('pause', 'control_s'): ('Pause of control-plane writes', 3),
           ('evacuation', 'starting_s'): ('Until its server has a new host', 30),
           ('evacuation', 'active_s'): ('Until that server is `ACTIVE`', None)}
 RELOAD_GOAL_S = 2
-WORKS = {'uploads': 'Uploads', 'copy': "A volume's copy", 'backup': 'A backup', 'scrub': 'A scrub',
-         'rebuild': 'A rebuild'}
+WORKS = {'uploads': 'Uploads', 'downloads': 'Downloads', 'copy': "A volume's copy", 'backup': 'A backup',
+         'scrub': 'A scrub', 'rebuild': 'A rebuild'}
 SMALL_REQUESTS = {'write': 'Write', 'read': 'Read', 'get': 'GET'}
 MEDIAN_GOAL, P99_GOAL, P99_GOAL_MS, BULK_SHARE_GOAL = 3, 5, 20, 0.7   # The first two are multiples of the idle time.
 LINK_SHARE_GOAL, SENT_GOAL = 0.8, 1.2
