@@ -4,6 +4,7 @@
 
 #include "base/flow_usage.h"
 #include "base/http/admission.h"
+#include "base/http/forwarded.h"
 #include "base/text.h"
 #include "identity/api_target.h"
 #include "identity/policy.h"
@@ -69,6 +70,14 @@ bool api_allowed(struct identity *identity, struct http_request *rq, const char 
                  struct identity_context *ret_who)
 {
     return api_authenticated(identity, rq, ret_who) && api_permitted(identity, rq, ret_who, owner);
+}
+
+struct slice api_client_address(struct http_request *rq)
+{
+    char text[CONN_ADDRESS_MAX];
+
+    http_client_address(rq, text);
+    return rq->conn ? arena_dup(&rq->arena, slice_str(text)) : SLICE_NONE;
 }
 
 const char *api_param(struct http_request *rq, const struct http_params *params, uint32_t index)

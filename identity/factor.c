@@ -114,7 +114,7 @@ bool factor_enough(const Rs__IdentityUser *user, uint8_t methods)
 
 /* --- Application credentials. --- */
 
-int factor_application(struct identity *identity, const char *id, struct slice secret, struct token *token)
+int factor_application(struct identity *identity, const char *id, struct slice secret, struct slice address, struct token *token)
 {
     const Rs__IdentityApplicationCredential *application = model_application(identity, id);
     char                                     hash[PASSWORD_HASH_MAX] = "", made[SHA256_TEXT];
@@ -135,7 +135,7 @@ int factor_application(struct identity *identity, const char *id, struct slice s
             return 0;
         hash[0] = '\0';
     }
-    return password_check(identity->guard, hash, secret, false);
+    return password_check_from(identity->guard, address, hash, secret, false);
 }
 
 /* --- Uses of trusts. --- */

@@ -274,7 +274,7 @@ WAITS static int check_application(struct identity *identity, const struct ident
     named = slice_str(id[0] ? id : "application");
     if (!password_may_try(identity->guard, named, login->address))
         return error_set(err, -E_UNAUTHORIZED, "too many failed logins; wait a minute");
-    int rc = factor_application(identity, id, login->secret, token);
+    int rc = factor_application(identity, id, login->secret, login->address, token);
     if (rc == -E_UNAUTHORIZED)
         password_failed(identity->guard, named, login->address);
     return rc ? error_set(err, rc, "wrong application credential") : 0;

@@ -180,7 +180,7 @@ bool factor_passcode(struct identity *identity, const char *user_id, struct slic
 /* Whether the methods that were used are enough for the user: his option multi_factor_auth_rules. */
 bool factor_enough(const Rs__IdentityUser *user, uint8_t methods);
 /* The secret of an application credential; as long for wrong ones as for those that do not exist. Sets user and 'via'. */
-WAITS int factor_application(struct identity *identity, const char *id, struct slice secret, struct token *token);
+WAITS int factor_application(struct identity *identity, const char *id, struct slice secret, struct slice address, struct token *token);
 /* Takes one use of a trust that has so many. -E_FORBIDDEN: none is left. */
 WAITS int trust_spend(struct identity *identity, const char *id);
 
@@ -427,6 +427,7 @@ WAITS bool api_allowed(struct identity *identity, struct http_request *rq, const
                        struct identity_context *ret_who);   /* Both. */
 /* A path parameter as text of the arena; "" when it cannot be an id. */
 const char *api_param(struct http_request *rq, const struct http_params *params, uint32_t index);
+struct slice api_client_address(struct http_request *rq);   /* In the request's arena. */
 /* The body's member 'name' (NULL: the body itself), an object; NULL: answered already. '*ret_root' is to be decref'ed. */
 WAITS const json_t *api_body(struct identity *identity, struct http_request *rq, const char *name, json_t **ret_root);
 WAITS const json_t *api_body_up_to(struct identity *identity, struct http_request *rq, const char *name, size_t limit, json_t **ret_root);

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/http/forwarded.h"
 #include "identity/api/federation_api.h"
 #include "identity/names.h"
 #include "identity/private.h"
@@ -253,21 +252,13 @@ int auth_parse(const json_t *auth, struct auth *ret)
     return ret->by_password || ret->by_token || ret->by_passcode || ret->by_application || ret->by_oauth ? 0 : -E_UNAUTHORIZED;
 }
 
-static struct slice peer_address(struct http_request *rq)
-{
-    char text[CONN_ADDRESS_MAX];
-
-    http_client_address(rq, text);
-    return rq->conn ? arena_dup(&rq->arena, slice_str(text)) : SLICE_NONE;
-}
-
 WAITS static void answer_login(struct identity *identity, struct http_request *rq, struct auth *auth)
 {
     struct identity_context *who = arena_new(&rq->arena, struct identity_context);
     char                     text[TOKEN_TEXT_MAX];
     struct error             err = { 0 };
 
-    auth->login.address = peer_address(rq);
+    auth->login.address = api_client_address(rq);
     int rc = who == NULL ? -ENOMEM
              : auth->by_oauth ? oauth_login(identity, rq, &rq->arena, text, who, &err)
              : auth->by_password || auth->by_passcode || auth->by_application

@@ -110,7 +110,7 @@ WAITS static void change_password(struct identity *identity, struct http_request
 {
     bool                  bad = false;
     struct slice          old = json_text(body, "original_password", &bad), new = json_text(body, "password", &bad);
-    struct identity_login login = { .user_id = slice_str(id), .password = old, .unscoped = true };
+    struct identity_login login = { .user_id = slice_str(id), .password = old, .unscoped = true, .address = api_client_address(rq) };
     char                  token[TOKEN_TEXT_MAX];
     struct error          err;
 
