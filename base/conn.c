@@ -22,7 +22,6 @@ GAUGE(conn_open, "Connections open now.");
 enum {
     CALLS_WITHOUT_WAIT = 16,
     SEND_ON_LOOP_MAX = 128 * 1024,   /* Copying more into the socket would hold up the others. */
-    UNSENT_BYTES_MAX = 256 * 1024,   /* In the kernel, for an accepted connection. Bytes in flight do not count. */
     ACCEPT_PAUSE_MS = 100
 };
 
@@ -110,7 +109,7 @@ static int listener_of(struct env *env, int fd, const char *address, const struc
         return rc;
     }
     /* Accepted sockets inherit the limit. Without it, a writer sees a slow client's progress only in steps of megabytes, and times out. */
-    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int) { UNSENT_BYTES_MAX }, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int) { CONN_UNSENT_BYTES_MAX }, sizeof(int));
     heir_add(listener);
     *ret_listener = listener;
     return 0;

@@ -5,7 +5,11 @@
 
 #include "base/conn_tcp.h"
 
-enum { SHARED_UNSENT_MIN = 32 * 1024, BYTES_MIN = 256 * 1024, BYTES_MAX = 64 * 1024 * 1024 };
+enum {
+    UNSENT_BYTES_MIN = 32 * 1024,
+    UNREAD_BYTES_PER_MS = 256 * 1024, /* At least, for each millisecond of the round trip. */
+    UNREAD_BYTES_MAX = 64 * 1024 * 1024
+};
 
 static const double AVERAGE_S = 0.5, BUFFERED_S = 0.06;
 
@@ -16,19 +20,20 @@ void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now, size_t b
     buffers->updated_at = now;
 }
 
-/* A power of two, so that it seldom changes. */
-static int suitable_bytes(const struct conn_buffers *buffers, int bytes_min)
+/* The result grows by doubling, so that it seldom changes. */
+static int suitable_bytes(const struct conn_buffers *buffers, int bytes_min, int bytes_max)
 {
     int bytes = bytes_min;
 
-    while (bytes < BYTES_MAX && bytes < buffers->recent_bytes / AVERAGE_S * BUFFERED_S)
+    while (bytes < bytes_max && bytes < buffers->recent_bytes / AVERAGE_S * BUFFERED_S)
         bytes *= 2;
     return bytes;
 }
 
 void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared)
 {
-    int bytes = suitable_bytes(buffers, link_shared ? SHARED_UNSENT_MIN : BYTES_MIN);
+    int bytes = link_shared ? suitable_bytes(buffers, UNSENT_BYTES_MIN, CONN_UNSENT_BYTES_MAX)
+                            : CONN_UNSENT_BYTES_MAX;
 
     if (bytes != buffers->unsent_max)
         conn_limit_unsent(conn, bytes);
@@ -36,9 +41,10 @@ void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool
 }
 
 /* The buffer never shrinks, because the kernel would drop bytes that it has invited. */
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn)
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, int64_t round_trip)
 {
-    int bytes = suitable_bytes(buffers, BYTES_MIN);
+    int bytes =
+        suitable_bytes(buffers, UNREAD_BYTES_PER_MS * (int)(1 + round_trip / NS_PER_MS), UNREAD_BYTES_MAX);
 
     if (bytes <= buffers->unread_max)
         return;

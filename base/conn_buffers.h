@@ -1,7 +1,7 @@
 /* base/conn_buffers.h - keeps a nearby client's socket buffers to a fraction of a second of its transfer.
  *
- * Linux gives each connection megabytes. Many connections on a slow link fill those at the link's full rate for
- * seconds, and no queue or pacer of ours has a say meanwhile. */
+ * Many connections with large buffers keep a slow link full for seconds, and no queue or pacer of ours has a say
+ * meanwhile. */
 #ifndef BASE_CONN_BUFFERS_H
 #define BASE_CONN_BUFFERS_H
 
@@ -17,6 +17,6 @@ struct conn_buffers {
 void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now,
                              size_t bytes); /* In either direction. */
 void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared);
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn);
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, int64_t round_trip);
 
 #endif

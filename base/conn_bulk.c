@@ -31,7 +31,9 @@ enum {
 struct conn_pace {
     bool loopback;
     bool to_node;
-    bool nearby;            /* Once its round trip has been short. */
+    bool spare_step; /* The floor has permitted the step, and not the pacer. */
+    bool nearby;     /* Once the round trip has been short. */
+    int64_t round_trip;
     bool for_client;        /* The bytes that are written next are a client's transfer, and no job's. */
     struct conn_path *path; /* Of a download. */
     struct pacing own;      /* Without a path. */
@@ -91,8 +93,10 @@ static bool is_nearby(struct conn *conn)
     struct conn_pace *pace = get_pace(conn);
     struct tcp_progress progress;
 
-    if (pace && !pace->nearby && conn_read_progress(conn, &progress))
-        pace->nearby = progress.round_trip_min < NEAR_US * NS_PER_US;
+    if (pace && !pace->nearby && conn_read_progress(conn, &progress)) {
+        pace->round_trip = progress.round_trip_min;
+        pace->nearby = pace->round_trip < NEAR_US * NS_PER_US;
+    }
     return pace && pace->nearby;
 }
 
@@ -195,7 +199,6 @@ static bool use_spare_rate(struct conn_pace *pace, int64_t now)
         return false;
     if (spare > pace->step_bytes)
         pace->step_bytes = spare < LINK_STEP_BYTES_MAX ? spare : LINK_STEP_BYTES_MAX;
-    pacing_of(pace)->pacer.send_at = now; /* Such steps must not add up to a debt of the pacer. */
     return true;
 }
 
@@ -217,7 +220,8 @@ static WAITS int wait_for_pacer(struct conn *conn)
             return 0;
         }
         int64_t next = poll_pacer(conn, now, progress);
-        if (next <= now || (progress.unsent < LINK_STEP_BYTES_MAX && use_spare_rate(pace, now)))
+        pace->spare_step = next > now && progress.unsent < LINK_STEP_BYTES_MAX && use_spare_rate(pace, now);
+        if (next <= now || pace->spare_step)
             return 0;
         if (next > now + SPARE_LOOK_MS * NS_PER_MS)
             next = now + SPARE_LOOK_MS * NS_PER_MS;
@@ -236,7 +240,8 @@ static void charge_step(struct conn *conn, size_t bytes)
 {
     if (!is_paced(conn))
         return;
-    link_pacer_charge(&pacing_of(conn->pace)->pacer, now_of(conn), bytes);
+    if (!conn->pace->spare_step)
+        link_pacer_charge(&pacing_of(conn->pace)->pacer, now_of(conn), bytes);
     counter_add(link_paced_bytes, bytes);
     pthread_mutex_lock(&clients_lock);
     if (conn->pace->to_node)
@@ -386,6 +391,7 @@ static void fit_window(struct conn *conn, size_t bytes_read)
         now_of(conn) < node_cut.valid_until && conn_link_is_shared(conn)) {
         narrow_window(conn, window);
     } else if (conn->pace->wide_window) {
+        narrow_window(conn, conn->pace->wide_window); /* Learns whether the buffer has grown. */
         conn_limit_window(conn, conn->pace->wide_window);
         conn->pace->wide_window = 0;
     }
@@ -403,7 +409,7 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     /* In any class, because an upload begins as a small request, and the kernel grows the buffer at once. */
     if (bytes_read > REQUEST_HEAD_BYTES && is_nearby(conn)) {
         conn_buffers_note_bytes(&conn->pace->buffers, now, bytes_read);
-        conn_buffers_fit_receive(&conn->pace->buffers, conn);
+        conn_buffers_fit_receive(&conn->pace->buffers, conn, conn->pace->round_trip);
     }
     if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
         return;

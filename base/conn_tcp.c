@@ -47,7 +47,7 @@ int conn_grow_receive_buffer(struct conn *conn, int bytes)
 {
     int fd = conn_socket(conn), size = receive_buffer_bytes(conn);
 
-    if (size >= bytes)
+    if (size / 2 >= bytes) /* Up to half is the kernel's overhead. */
         return size;
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes);
     setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &(int){1}, sizeof(int));

@@ -7,6 +7,7 @@
 /* In conn.c: the kernel's <linux/tcp.h> clashes with the headers that conn_private.h needs. */
 int conn_socket(const struct conn *conn);
 
+enum { CONN_UNSENT_BYTES_MAX = 256 * 1024 }; /* Of an accepted connection. */
 /* Writes wait while the kernel holds so many bytes that it has not sent. Bytes in flight do not count. */
 void conn_limit_unsent(struct conn *conn, int bytes);
 /* The connection's packets go first in queueing disciplines with bands, such as pfifo_fast and fq. */

@@ -71,7 +71,7 @@ static void transfer_for_a_second(struct conn_buffers *buffers, struct conn *con
     for (int ms = 0; ms < 1000; ms++) {
         conn_buffers_note_bytes(buffers, buffers->updated_at + NS_PER_MS, bytes_per_ms);
         conn_buffers_fit_send(buffers, conn, true);
-        conn_buffers_fit_receive(buffers, conn);
+        conn_buffers_fit_receive(buffers, conn, 0);
     }
 }
 
@@ -86,7 +86,7 @@ static void buffers__follow_the_rate(void **state)
     assert_in_range(option_of(&conn, SOL_SOCKET, SO_RCVBUF), 256 * KIB, 1024 * KIB);
     assert_int_not_equal(option_of(&conn, SOL_SOCKET, SO_BUF_LOCK), 0);
     transfer_for_a_second(&buffers, &conn, STEP_BYTES);
-    assert_int_equal(option_of(&conn, IPPROTO_TCP, TCP_NOTSENT_LOWAT), 2048 * KIB);
+    assert_int_equal(option_of(&conn, IPPROTO_TCP, TCP_NOTSENT_LOWAT), CONN_UNSENT_BYTES_MAX);
     assert_true(option_of(&conn, SOL_SOCKET, SO_RCVBUF) >= 2048 * KIB);
 }
 

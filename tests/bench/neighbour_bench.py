@@ -1,8 +1,9 @@
 #!/usr/bin/env tests/python
 """Small requests beside bulk work, on three nodes with replicated-3. See docs/performance.md.
 
-    tools/isolate tests/bench/neighbour_bench.py loopback|limited [rebuild] [scrub] [backup] [copy] [downloads] [uploads]
+    tools/isolate tests/bench/neighbour_bench.py loopback|limited [WORK]...
 
+  WORK      rebuild, scrub, backup, copy, downloads or uploads (all)
   limited   each node's link carries 250 Mbit/s in each direction
   T         seconds per measurement (5), which also sets how much data is stored
   RINGSTACK another program to measure, such as the previous release's
