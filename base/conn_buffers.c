@@ -41,10 +41,9 @@ void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool
 }
 
 /* The buffer never shrinks, because the kernel would drop bytes that it has invited. */
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, int64_t round_trip)
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms)
 {
-    int bytes =
-        suitable_bytes(buffers, UNREAD_BYTES_PER_MS * (int)(1 + round_trip / NS_PER_MS), UNREAD_BYTES_MAX);
+    int bytes = suitable_bytes(buffers, UNREAD_BYTES_PER_MS * (int)(1 + round_trip_ms), UNREAD_BYTES_MAX);
 
     if (bytes <= buffers->unread_max)
         return;

@@ -17,6 +17,6 @@ struct conn_buffers {
 void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now,
                              size_t bytes); /* In either direction. */
 void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared);
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, int64_t round_trip);
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms);
 
 #endif

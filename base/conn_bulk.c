@@ -18,7 +18,6 @@ COUNTER(link_pacing_suspended, "Times that a connection stopped pacing because i
 enum {
     FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
-    NEAR_US = 5000,     /* A client with a longer round trip most likely has its bottleneck elsewhere. */
     BURST_MS = 200,     /* A queue that lasts longer is no burst. */
     WINDOW_FIT_MS = 20,
     SPARE_LOOK_MS = 2,
@@ -33,7 +32,7 @@ struct conn_pace {
     bool to_node;
     bool spare_step; /* The floor has permitted the step, and not the pacer. */
     bool nearby;     /* Once the round trip has been short. */
-    int64_t round_trip;
+    uint32_t distance_ms;
     bool for_client;        /* The bytes that are written next are a client's transfer, and no job's. */
     struct conn_path *path; /* Of a download. */
     struct pacing own;      /* Without a path. */
@@ -94,8 +93,9 @@ static bool is_nearby(struct conn *conn)
     struct tcp_progress progress;
 
     if (pace && !pace->nearby && conn_read_progress(conn, &progress)) {
-        pace->round_trip = progress.round_trip_min;
-        pace->nearby = pace->round_trip < NEAR_US * NS_PER_US;
+        pace->distance_ms =
+            conn_path_distance_ms(conn, progress.round_trip_min, now_of(conn) < node_cut.valid_until);
+        pace->nearby = pace->distance_ms < CONN_NEAR_MS;
     }
     return pace && pace->nearby;
 }
@@ -359,7 +359,7 @@ static int measure_window(struct conn *conn, size_t bytes_read)
     if (now - pace->fitted_at < WINDOW_FIT_MS * NS_PER_MS)
         return 0;
     if (conn_read_progress(conn, &progress) &&
-        (pace->wide_window || progress.round_trip_min < NEAR_US * NS_PER_US))
+        (pace->wide_window || progress.round_trip_min < CONN_NEAR_MS * NS_PER_MS))
         window = link_window_bytes(pace->read_bytes, now - pace->fitted_at, &progress);
     pace->fitted_at = now;
     pace->read_bytes = 0;
@@ -409,7 +409,7 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     /* In any class, because an upload begins as a small request, and the kernel grows the buffer at once. */
     if (bytes_read > REQUEST_HEAD_BYTES && is_nearby(conn)) {
         conn_buffers_note_bytes(&conn->pace->buffers, now, bytes_read);
-        conn_buffers_fit_receive(&conn->pace->buffers, conn, conn->pace->round_trip);
+        conn_buffers_fit_receive(&conn->pace->buffers, conn, conn->pace->distance_ms);
     }
     if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
         return;

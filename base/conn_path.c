@@ -9,11 +9,14 @@
 
 enum {
     BUCKETS = 256,
+    DISTANCES = 4096,
+    QUEUE_MS = 25, /* What a full link may add to a round trip. */
     PROBE_WAIT_MS =
         10 /* For another member's probe. A client that stops reading must not stop the whole path. */
 };
 
 static _Thread_local struct conn_path *paths[BUCKETS];
+static _Atomic uint64_t distances[DISTANCES]; /* A cache: an address's hash, and its least round trip. */
 
 static struct in6_addr address_of(const struct conn *conn)
 {
@@ -21,6 +24,21 @@ static struct in6_addr address_of(const struct conn *conn)
         return ((const struct sockaddr_in6 *)&conn->peer)->sin6_addr;
     return (struct in6_addr){
         .s6_addr32 = {0, 0, htonl(0xffff), ((const struct sockaddr_in *)&conn->peer)->sin_addr.s_addr}};
+}
+
+uint32_t conn_path_distance_ms(const struct conn *conn, int64_t measured, bool link_full)
+{
+    struct in6_addr address = address_of(conn);
+    uint32_t hash = (uint32_t)XXH3_64bits(&address, sizeof address), ms = (uint32_t)(measured / NS_PER_MS);
+    uint64_t known = distances[hash % DISTANCES];
+
+    if (ms >= CONN_NEAR_MS + QUEUE_MS)
+        return ms;
+    if (known >> 32 == hash && (uint32_t)known <= ms)
+        ms = (uint32_t)known;
+    else
+        distances[hash % DISTANCES] = (uint64_t)hash << 32 | ms;
+    return link_full ? 0 : ms;
 }
 
 static struct conn_path **find_place(const struct in6_addr *address)

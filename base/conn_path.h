@@ -12,6 +12,8 @@
 #include "base/link_pacer.h"
 #include "base/link_users.h"
 
+enum { CONN_NEAR_MS = 5 }; /* A more distant client most likely has its bottleneck elsewhere. */
+
 /* What paces a path, or a bulk connection to a node. Begins as zeros. */
 struct pacing {
     bool running;
@@ -32,6 +34,10 @@ struct conn_path {
     const struct conn *probed; /* Carries the pacer's probe, ... */
     uint64_t probe_end;        /* ... which ends here in that connection's own stream. */
 };
+
+/* The client's round trip in whole ms, without queues. A connection that was opened on a full link has 'measured' that
+ * link's queue too, so the address's other connections count as well. Any thread. */
+uint32_t conn_path_distance_ms(const struct conn *conn, int64_t measured, bool link_full);
 
 struct conn_path *conn_path_join(const struct conn *conn); /* NULL: no memory. */
 void conn_path_leave(struct conn_path *path, const struct conn *conn);

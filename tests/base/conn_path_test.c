@@ -41,6 +41,18 @@ static void path__is_one_for_each_address(void **state)
     conn_path_leave(other_path, &other);
 }
 
+static void path__stays_short_behind_a_queue(void **state)
+{
+    struct conn first = conn_to(1), later = conn_to(1), other = conn_to(2);
+
+    (void)state;
+    assert_int_equal(conn_path_distance_ms(&first, NS_PER_MS, false), 1);
+    assert_int_equal(conn_path_distance_ms(&later, 10 * NS_PER_MS, false), 1);
+    assert_int_equal(conn_path_distance_ms(&other, 10 * NS_PER_MS, false), 10);
+    assert_int_equal(conn_path_distance_ms(&other, 10 * NS_PER_MS, true), 0);
+    assert_int_equal(conn_path_distance_ms(&later, 50 * NS_PER_MS, true), 50);
+}
+
 static void path__waits_only_briefly_for_a_silent_member(void **state)
 {
     struct conn silent = conn_to(1);
@@ -95,6 +107,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(path__is_one_for_each_address),
         cmocka_unit_test(path__waits_only_briefly_for_a_silent_member),
+        cmocka_unit_test(path__stays_short_behind_a_queue),
         cmocka_unit_test(buffers__follow_the_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
