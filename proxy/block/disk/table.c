@@ -3,7 +3,10 @@
 
 #include <stdlib.h>
 
+#include "base/counter.h"
 #include "proxy/block/disk/columns.h"
+
+COUNTER(disk_table_groups_shifted, "Groups of segment tables that were moved in memory, to insert others before them.");
 
 enum { EXPANDED_GROUPS_MAX = 1024, EXPANDED_BYTES = GROUP_SEGMENTS * sizeof(struct segment) };
 enum { ALLOCATOR_BYTES = 24 };   /* Headers and padding of a group's two allocations. */
@@ -140,6 +143,34 @@ static int grow(void *array, uint32_t *capacity, uint32_t count, size_t size)
     return 0;
 }
 
+/* Opens a gap before the groups from 'at' on. */
+static void shift_groups(struct table *t, uint32_t at, uint32_t by)
+{
+    memmove(t->group + at + by, t->group + at, (t->count - at) * sizeof(struct group *));
+    counter_add(disk_table_groups_shifted, t->count - at);
+}
+
+int table_merge(struct table *t, struct table *from)
+{
+    uint32_t count = t->count + from->count;
+
+    while (t->capacity < count)
+        if (grow(&t->group, &t->capacity, t->capacity, sizeof *t->group))
+            return -ENOMEM;
+    for (; from->count > 0; from->count--) {   /* From the end, so that each group moves once. */
+        struct group *g = from->group[from->count - 1];
+        uint32_t      at = group_at(t, g->about.number);
+
+        shift_groups(t, at, from->count);
+        t->group[at + from->count - 1] = g;
+        t->count = at;
+    }
+    t->count = count;
+    t->expanded_groups += from->expanded_groups;
+    t->columns_bytes += from->columns_bytes;
+    return 0;
+}
+
 int table_add_group(struct table *t, const struct group_about *about)
 {
     uint32_t      at = group_at(t, about->number);
@@ -164,7 +195,7 @@ int table_add_group(struct table *t, const struct group_about *about)
         table_compact(t, g);
     }
     g->about = *about;
-    memmove(t->group + at + 1, t->group + at, (t->count - at) * sizeof(struct group *));
+    shift_groups(t, at, 1);
     t->group[at] = g;
     t->count++;
     return 0;

@@ -76,6 +76,7 @@ void            table_clear(struct table *table);
 uint64_t        table_bytes(const struct table *table);   /* Of memory. */
 struct group   *table_group(const struct table *table, uint64_t number);      /* NULL. */
 int             table_add_group(struct table *table, const struct group_about *about);   /* 0 also when it is there; -E_CORRUPT: another one is. */
+int             table_merge(struct table *table, struct table *from);   /* Takes groups that it lacks; 'from' is to be cleared. -ENOMEM. */
 struct segment  table_segment(const struct table *table, uint64_t segment);   /* Zeros (SEGMENT_NONE) if there is none. */
 struct segment  group_segment(const struct group *group, uint32_t slot);      /* The same. Accepts NULL. */
 void            group_unpack(const struct group *group, struct segment ret_segments[GROUP_SEGMENTS]);

@@ -275,7 +275,7 @@ static int decode_columns(struct table *t, struct group *g, uint64_t segments, s
     return 0;
 }
 
-static int decode_group(struct table *t, struct bytes_reader *r)
+static int decode_group(struct table *known, struct table *added, struct bytes_reader *r)
 {
     struct group_about about;
 
@@ -289,6 +289,7 @@ static int decode_group(struct table *t, struct bytes_reader *r)
     if (r->failed || about.number == 0)
         return -E_CORRUPT;
     memcpy(about.blob, id.data, BLOB_ID_BYTES);
+    struct table *t = table_group(known, about.number) ? known : added;
     int rc = table_add_group(t, &about);
     if (rc)
         return rc;
@@ -297,15 +298,19 @@ static int decode_group(struct table *t, struct bytes_reader *r)
     return k & COLUMNAR ? decode_columns(t, g, segments, r) : decode_entries(t, g, segments, r);
 }
 
+/* A log whose oldest pages were dropped has its groups out of order. Inserting them one by one would take seconds. */
 static int decode_groups(struct table *t, struct slice page)
 {
+    struct table added = {.pages = ++t->pages};
     struct bytes_reader r;
     int rc = 0;
 
-    t->pages++;
     bytes_reader_init(&r, page);
     while (rc == 0 && bytes_left(&r) > 0)
-        rc = decode_group(t, &r);
+        rc = decode_group(t, &added, &r);
+    if (rc == 0)
+        rc = table_merge(t, &added);
+    table_clear(&added);
     return rc;
 }
 

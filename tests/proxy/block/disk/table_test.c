@@ -57,7 +57,7 @@ static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
     plan.columnar = w->columnar;
     for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
         assert_compare(end, <, PAGES_MAX);
-        w->page[end] = (struct text){.limit = PAGE_BYTES + TABLE_GROUP_BYTES_MAX + 1};
+        w->page[end] = (struct text){.limit = w->page_bytes + TABLE_GROUP_BYTES_MAX + 1};
         table_encode(&w->table, &plan, &w->page[end]);
         assert_false(w->page[end].failed);
         w->written += w->page[end].size;
@@ -205,6 +205,26 @@ static void pages__of_a_large_table_are_mostly_read_as_they_are(void **state)
     free_world(w);
 }
 
+static void pages__out_of_order_shift_each_group_once(void **state)
+{
+    struct world *w = calloc(1, sizeof *w);
+
+    (void)state;
+    rng_init(&w->rng, 1, 1);
+    w->next_segment = GROUP_SEGMENTS;
+    w->page_bytes = GROUPS / 2 * TABLE_GROUP_BYTES_MAX;
+    add_segments(w, SEGMENTS);
+    checkpoint(w, 0, true);
+    assert_int_equal(w->pages, 2);
+    struct text first = w->page[0];
+    w->page[0] = w->page[1];
+    w->page[1] = first;
+    int64_t shifted = counter_value("disk_table_groups_shifted");
+    check(w);
+    assert_compare(counter_value("disk_table_groups_shifted") - shifted, <, GROUPS);
+    free_world(w);
+}
+
 /* A volume that was filled by writes of 1 MiB, and is then overwritten all over. */
 static void table__stays_small_in_memory(void **state)
 {
@@ -302,10 +322,12 @@ static void pages__sample(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages__read_back_and_stay_few), cmocka_unit_test(table__stays_small_in_memory),
-        cmocka_unit_test(columns__keep_values_of_every_width), cmocka_unit_test(pages__sample),
-        cmocka_unit_test(pages__of_a_large_table_are_mostly_read_as_they_are)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(pages__read_back_and_stay_few),
+                                       cmocka_unit_test(table__stays_small_in_memory),
+                                       cmocka_unit_test(columns__keep_values_of_every_width),
+                                       cmocka_unit_test(pages__sample),
+                                       cmocka_unit_test(pages__out_of_order_shift_each_group_once),
+                                       cmocka_unit_test(pages__of_a_large_table_are_mostly_read_as_they_are)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
