@@ -139,8 +139,18 @@ uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_
 
 enum { STAND_INS_MAX = 16 };   /* The scan for orphans finds what is on others. */
 
+/* The scan for orphans stops while any replica of the owner's row is away, and comes too late for full drives. */
+static bool orphans_may_pile_up(const struct blob_client *client, const struct ring *ring)
+{
+    for (uint32_t id = 0; id < ring_device_end(ring); id++)
+        if (ring_device(ring, (uint16_t)id) &&
+            (!client->directory.device_up(client->directory.ctx, (uint16_t)id) || blob_is_full(client, (uint16_t)id)))
+            return true;
+    return false;
+}
+
 /* Without a record of where a blob was written, a fragment that its own device lacks may be on a stand-in. If none has any, the
- * blob was most likely never written. But the scan for orphans cannot make up for that guess while a device is away. */
+ * blob was most likely never written. If all have theirs, the stand-ins have most likely dropped their copies. */
 static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent, uint32_t found, bool all_answered)
 {
     const struct policy *policy = client->directory.policy(client->directory.ctx, (uint16_t)extent->policy);
@@ -148,7 +158,9 @@ static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent,
     struct blob_places   places;
     struct ring_handoff  walk;
 
-    if (!policy || !ring || extent->n_devices || (found == 0 && all_answered) || found >= policy_fragments(policy))
+    if (!policy || !ring || extent->n_devices)
+        return;
+    if (((found == 0 && all_answered) || found >= policy_fragments(policy)) && !orphans_may_pile_up(client, ring))
         return;
     blob_places_init(&places, client, ring, policy, extent->blob.data);
     ring_handoff_init(&walk, ring, places.partition);

@@ -522,6 +522,74 @@ static void blob_place__asynchronous_writes_stay_in_a_region_of_one_host(void **
     run(NULL, one_host_region_task);
 }
 
+WAITS static uint32_t find_holders(struct world *w, const Rs__Extent *extent)
+{
+    uint32_t holders = 0;
+    struct blob_stat stat;
+
+    for (uint32_t id = 0; id < w->devices; id++)
+        if (!w->down[id] && blob_store_stat(w->device[id]->blobs, extent->blob.data, &stat) == 0)
+            holders |= (uint32_t)(stat.chunks[0] || stat.chunks[1] || stat.chunks[2]) << id;
+    return holders;
+}
+
+/* As a virtual disk writes a segment. */
+WAITS static void put_named(struct world *w, const uint8_t id[BLOB_ID_BYTES], uint32_t full_drives)
+{
+    struct buf *buf = buf_new(BUF_ALIGN);
+    struct blob_writer *writer;
+    Rs__Extent **extents;
+    size_t count;
+
+    for (uint32_t drive = 0; drive < w->devices; drive++)
+        w->full[drive] = full_drives >> drive & 1;
+    forget_paces(w);
+    memset(buf->data, 1, BUF_ALIGN);
+    assert_int_equal(
+        blob_writer_new(w->client, &w->policy, &(struct shard){0}, SLICE("s"), soon(w), &writer, NULL), 0);
+    blob_writer_id(writer, id);
+    assert_int_equal(blob_write(writer, buf, 0, BUF_ALIGN, NULL), 0);
+    assert_int_equal(blob_writer_finish(writer, &w->arena, &extents, &count, NULL), 0);
+    blob_writer_free(writer);
+    buf_unref(buf);
+    memset(w->full, 0, sizeof w->full);
+}
+
+/* The blob's own drives have all copies or none, while another drive is away or full. */
+static void hidden_copies_task(void *arg)
+{
+    struct world *w = arg;
+
+    setup_hosts(w);
+    for (uint8_t i = 0; i < 4; i++) {
+        uint8_t id[BLOB_ID_BYTES] = {1, i};
+        Rs__Extent extent = {.blob = {BLOB_ID_BYTES, id}};
+        struct ring_set set;
+
+        ring_lookup(w->ring, ring_partition(w->ring, slice_of(id, sizeof id)), &set);
+        uint32_t homes = 1U << set.device[0] | 1U << set.device[1] | 1U << set.device[2];
+        put_named(w, id, homes);
+        if (i % 2)
+            put_named(w, id, 0);
+        assert_int_equal(__builtin_popcount(find_holders(w, &extent)), i % 2 ? 6 : 3);
+        bool *trouble = &(i / 2 ? w->down : w->full)[__builtin_ctz(~(homes | find_holders(w, &extent)))];
+        *trouble = true;
+        assert_int_equal(blob_delete(w->client, &extent, soon(w), NULL), 0);
+        for (int tries = 0; find_holders(w, &extent); tries++) {
+            assert_true(tries < 2000);
+            task_sleep(10 * NS_PER_MS);
+        }
+        *trouble = false;
+    }
+    teardown(w);
+}
+
+static void blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce(void **state)
+{
+    (void)state;
+    run("replicated-3", hidden_copies_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -532,6 +600,7 @@ int main(void)
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
         cmocka_unit_test(blob_place__a_stand_in_is_read_after_it_lost_its_weight),
+        cmocka_unit_test(blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce),
         cmocka_unit_test(blob_place__falls_back_to_a_slow_drive),
         cmocka_unit_test(blob_place__asynchronous_writes_stay_in_a_region_of_one_host),
     };
