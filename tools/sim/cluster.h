@@ -137,6 +137,7 @@ struct cluster {
     struct hardware        hardware;
     struct cluster_node    node[CLUSTER_NODES_MAX + 1];   /* By id. */
     struct ring           *index3, *index5;   /* The newest. */
+    struct ring           *replaced3, *replaced5;   /* What virtual disks see instead: tools/sim/disks_replace.h. */
     struct ring          **old_rings;         /* tools/sim/moves.c */
     uint32_t               old_rings_count;
     uint64_t               whole[CLUSTER_NODES_MAX + 1];   /* By device: the epoch in which it said so last. */

@@ -185,6 +185,7 @@ WAITS static int opening_open(struct run *run, struct life *life, uint32_t numbe
     d->opens++;
     rc = disk_open(life->disks, &d->id, NULL, 0, disks_deadline(life), &disk, &err);
     d->opens--;
+    w->refusal = rc ? err : (struct error) { 0 };
     sim_note(&run->cluster.sim, "  node %u opens disk %u: %s %s (%u)", life->node->id, number, error_name(rc), rc ? err.text : "", w->now);
     if (rc)
         return rc;

@@ -110,6 +110,7 @@ struct disks {
     struct moment   *moments[STILLS_MAX];
     uint32_t         moment_count;
     bool             within_bound;   /* Of space, at the end. */
+    struct error     refusal;        /* Of the last opening or job; empty if that worked. */
     struct opening  *openings;
     struct content **contents;       /* To be freed. */
     uint32_t         content_count;

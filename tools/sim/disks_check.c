@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "tools/sim/disks_replace.h"
 #include "tools/sim/disks_scan.h"
 #include "tools/sim/disks_space.h"
 
@@ -73,8 +74,9 @@ WAITS int disks_verify(struct run *run, struct life *life, uint32_t number)
     struct sim_disk *d = &w->disk[number];
     struct opening  *o;
     uint32_t         sector;
-    int              rc = jobs_finish(run, life);
 
+    disks_replace_awaited_drive(run, life);
+    int rc = jobs_finish(run, life);
     if (rc || number >= w->disk_count || d->there != THERE)
         return rc;
     if (rng_chance(run_rng(run), 1, 4))

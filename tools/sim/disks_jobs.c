@@ -205,6 +205,7 @@ WAITS static int job_run(struct run *run, struct life *life, struct job *j)
     rc = kinds[j->kind].run(run, life, j, disks_deadline(life), &err);
     j->running = false;
     j->done = rc == 0;
+    w->refusal = rc ? err : (struct error) { 0 };
     sim_note(&run->cluster.sim, "  job %u node %u: %s disk %u still %u: %s %s (%u)", (uint32_t)(j - w->job), life->node->id,
              kinds[j->kind].name, j->disk[0], j->still[0], error_name(rc), rc ? err.text : "", w->now);
     if (rc == -E_CORRUPT || rc == -EINVAL || rc == -EEXIST)

@@ -12,9 +12,13 @@ enum { ASK_MS = 1000, ANSWER_MS = 2000 };
 
 static const struct ring *index_ring(void *ctx, uint8_t replicas)
 {
-    const struct life *life = ctx;
+    const struct cluster *cluster = ((const struct life *)ctx)->node->cluster;
 
-    return replicas == 3 ? life->node->cluster->index3 : replicas == 5 ? life->node->cluster->index5 : NULL;
+    if (replicas == 3)
+        return cluster->replaced3 ? cluster->replaced3 : cluster->index3;
+    if (replicas == 5)
+        return cluster->replaced5 ? cluster->replaced5 : cluster->index5;
+    return NULL;
 }
 
 /* --- Which devices answer: the same as a real process does. --- */

@@ -174,6 +174,8 @@ void moves_done(struct cluster *cluster)
     for (uint32_t i = 0; i < cluster->old_rings_count; i++)
         ring_unref(cluster->old_rings[i]);
     free(cluster->old_rings);
+    ring_unref(cluster->replaced3);
+    ring_unref(cluster->replaced5);
 }
 
 /* --- A life --- */

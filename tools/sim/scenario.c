@@ -318,7 +318,7 @@ static bool wait_up(struct run *run, int64_t seconds)
 }
 
 /* The node with the bad disk may stay out: broken at start, or when compaction or a read met the rot later. */
-static bool weak_is_out(const struct run *run)
+bool run_weak_is_out(const struct run *run)
 {
     const struct life *life = run->cluster.node[run->weak].life;
 
@@ -576,7 +576,7 @@ void scenario_run(const struct scenario *scenario, uint64_t seed, uint32_t steps
     if (!sim_failed(sim))
         drain(run);
     if (!sim_failed(sim) && !wait_up(run, START_S) &&
-        !(scenario->faults & (FAULT_SYNC | FAULT_ROT) && weak_is_out(run) &&
+        !(scenario->faults & (FAULT_SYNC | FAULT_ROT) && run_weak_is_out(run) &&
           cluster_up(&run->cluster) + 1 == scenario->options.nodes))
         sim_fail(sim, "liveness: only %u of %u nodes came back", cluster_up(&run->cluster), scenario->options.nodes);
     counter_add(sim_devices_lost, scenario->options.nodes - cluster_up(&run->cluster));

@@ -85,4 +85,6 @@ uint32_t run_begin(struct run *run, uint32_t client, uint32_t key, enum history_
 void     run_end(struct run *run, uint32_t op, enum history_outcome outcome, uint64_t value, int rc);
 void *run_workload(struct run *run, size_t size);   /* The workload's state; zeroed at the first call. */
 
+bool run_weak_is_out(const struct run *run);   /* After healing: the damaged drive stays dead. */
+
 #endif

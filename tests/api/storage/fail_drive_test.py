@@ -1,7 +1,8 @@
 #!/usr/bin/env tests/python
 """Goal: an operator marks a drive as failed and replaces it, and is refused where that would make data unreadable."""
+from testkit.advice import findings
 from testkit.cloud import Report, check, until
-from testkit.lab import Lab, all_in_service, on, settle
+from testkit.lab import Lab, all_in_service, on, rings, settle
 
 report = Report()
 with Lab() as lab:
@@ -33,11 +34,14 @@ with Lab() as lab:
         lab.read_all(a)
 
     with report.test('fail_drive__an_empty_drive_takes_its_place'):
+        until('health names the drive', lambda: f'ringstack repair replace {of_c}' in str(findings(a)), 30)
         lab.swap(c.drives[0], 512)
         if 'Reload the node' in on(c, 'repair', 'replace', of_c):
             c.process.stop()
             c.process.start()
         until('the new drive serves', lambda: drive_of(c)['id'] != int(of_c) and drive_of(c)['state'] == 'in service')
         settle(a)
+        until('no ring has the old drive, so no volume waits for its journals',
+              lambda: all(d['id'] != int(of_c) for r in rings(a).values() for d in r['devices']), 30)
         lab.read_all(c)
 report.exit()

@@ -1,4 +1,6 @@
 /* Discarding on full drives, behind writes that the journals have refused. */
+#include <stdio.h>
+
 #include "base/counter.h"
 #include "proxy/block/disk/pinned.h"
 #include "tests/lib/compare.h"
@@ -217,6 +219,69 @@ static void large_after_small(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+/* As after a recovery on full drives that showed a batch which only one journal had. */
+static int show_one_more(void *disk, bool exists, struct head *head, struct error *err)
+{
+    (void)exists;
+    (void)err;
+    head->shown_seq = ((const struct disk *)disk)->seq + 1;
+    return 0;
+}
+
+/* Another drive takes its place among the shard's replicas. */
+static struct ring *ring_without(const struct shard *shard, uint16_t gone)
+{
+    struct ring_device drives[6];
+    uint16_t slots[2 * 3];
+    struct ring_spec spec = {.epoch = ring_epoch(shard->ring),
+                             .part_power = 1,
+                             .replicas = 3,
+                             .full = 2,
+                             .devices = drives,
+                             .device = slots};
+    struct ring_set set;
+    struct ring *ring;
+    uint16_t spare = 0;
+
+    ring_lookup(shard->ring, shard_partition(shard), &set);
+    for (uint16_t id = 0; id < 6; id++) {
+        if (id != gone)
+            drives[spec.device_count++] = *ring_device(shard->ring, id);
+        if (id != set.device[0] && id != set.device[1] && id != set.device[2])
+            spare = id;
+    }
+    for (uint32_t i = 0; i < 2 * 3; i++)
+        slots[i] = set.device[i % 3] == gone ? spare : set.device[i % 3];
+    assert_int_equal(ring_new(&spec, &ring, NULL), 0);
+    return ring;
+}
+
+static void awaited_drive(struct disk_cluster *f)
+{
+    struct error err = {0};
+    struct model m;
+    char advice[32];
+
+    start_written(&m, f);
+    uint16_t dead = m.disk->head.journal[1];
+    struct ring *replaced = ring_without(&m.disk->shard, dead);
+    assert_int_equal(own_head_update(m.disk, show_one_more, m.disk, f->soon, NULL), 0);
+    disk_cluster_kill(f);
+    row_cluster_down(f->rows->device[dead]);
+    assert_int_equal(disk_open(f->service, &m.id, NULL, 0, f->soon, &m.disk, &err), -E_UNAVAILABLE);
+    snprintf(advice, sizeof advice, "drive %u may have", dead);
+    assert_non_null(strstr(err.text, advice));
+
+    f->later = replaced;
+    model_open(&m);
+    model_write(&m, MIB, BLOCK_BYTES);
+    model_check_all(&m);
+    row_cluster_up(f->rows->device[dead]);
+    model_end(&m);
+    f->later = NULL;
+    ring_unref(replaced);
+}
+
 static void expected_room(struct disk_cluster *f)
 {
     struct model m;
@@ -244,6 +309,7 @@ int main(void)
         {"full__a_discard_renews_the_wait_of_writers_once_in_20_seconds", run, NULL, NULL, renewed_wait},
         {"full__so_does_a_large_discard_after_small_ones", run, NULL, NULL, large_after_small},
         {"full__zeroed_parts_count_while_only_the_journals_refuse", run, NULL, NULL, ends_in_full_journals},
+        {"full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring", run, NULL, NULL, awaited_drive},
         {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
     };
 
