@@ -1,7 +1,6 @@
 /* storage/blob/blob_room.c - see blob_room.h. */
 #include "storage/blob/blob_room.h"
 
-#include "base/mutant.h"
 #include "storage/blob/blob_private.h"
 
 enum {
@@ -75,19 +74,4 @@ void blob_pace_write(struct blob_client *client, const struct blob_places *place
             return;
         }
     }
-}
-
-bool blob_detour_wastes_room(const struct blob_places *unplaced, const struct blob_places *ideal)
-{
-    struct blob_places around = *unplaced;
-    struct ring_set set;
-
-    if (blob_places_home(ideal, ideal->ring, ideal->partition) || named_mutant("outage-avoids-full"))
-        return false;
-    ring_lookup(ideal->ring, ideal->partition, &set);
-    for (uint32_t i = 0; i < set.count && i < ideal->count; i++)
-        if (ideal->device[i] == set.device[i] && blob_is_full(ideal->client, set.device[i]))
-            return true;
-    blob_place(&around, BLOB_TAKES);
-    return blob_places_complete(&around) && around.count > ideal->count;
 }

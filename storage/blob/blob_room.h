@@ -18,8 +18,4 @@ WAITS bool blob_await_room(struct blob_client *client, int64_t deadline);
 WAITS void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,
                            int64_t deadline);
 
-/* In an outage, a fragment that avoids a full drive is soon stored twice: it needs a second copy, or repair sends it
- * home while the stand-in must keep it. That fills more drives. 'ideal' is the layout if no drive were full. */
-bool blob_detour_wastes_room(const struct blob_places *unplaced, const struct blob_places *ideal);
-
 #endif

@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "storage/blob/blob_layout.h"
 #include "storage/blob/blob_lifetime.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_room.h"
@@ -129,14 +130,9 @@ static uint32_t slots_alive(const struct run *run)
     return (uint32_t)__builtin_popcountll(run->at.alive);
 }
 
-/* Without sharing a device. */
 static bool enough(const struct blob_writer *w, const struct blob_places *at)
 {
-    uint32_t n = (uint32_t)__builtin_popcount(blob_places_fragments(at)), all = shape_fragments(&w->shape);
-
-    if (w->mends)
-        return n > 0;
-    return w->shape.erasure ? n == all : n > all / 2;
+    return w->mends ? at->alive != 0 : blob_layout_has_quorum(at);
 }
 
 /* The strict rule is for objects: a virtual disk's guest can't wait. */
@@ -166,53 +162,6 @@ static int place_mended(struct blob_writer *w, struct run *run)
     return run->at.alive ? 0 : give_up(w, -E_UNAVAILABLE, "the devices where the fragments belong are not in the ring");
 }
 
-/* After blob_place(), which has given 'placed' fragments a device of their own. */
-static bool complete_layout(const struct blob_writer *w, struct blob_places *at, uint32_t placed)
-{
-    return (enough(w, at) || (may_degrade(w) && (w->urgent || placed >= w->shape.k))) && blob_places_complete(at);
-}
-
-/* Compares the layout on the devices with room to the layout if none were full. A lack of space must not be retried like an outage. */
-static int place_around_full(struct blob_writer *w, struct blob_places *at)
-{
-    struct blob_places ideal = *at;
-
-    ideal.use_reserve = true;
-    uint32_t placed = blob_place(at, BLOB_TAKES), ideally = blob_place(&ideal, BLOB_UP);
-    /* Unlike an outage, a lack of space does not pass by itself, so the blob would stay degraded. A virtual disk goes on if it is
-     * replicated, or degraded anyway: its guest can't wait, and it must write to free space. */
-    bool makes_do = w->urgent && !w->use_reserve && (!w->shape.erasure || !blob_places_home(&ideal, at->ring, at->partition));
-
-    if ((placed >= ideally || makes_do) && complete_layout(w, at, placed))
-        return 0;
-    if (!complete_layout(w, &ideal, ideally))
-        return give_up(w, -E_UNAVAILABLE, "too few devices are in service for this storage policy");
-    if (!w->use_reserve)
-        return -ENOSPC;
-    *at = ideal;
-    return 0;
-}
-
-/* Full devices get nothing; slow ones neither, if others can stand in at no cost in redundancy or space. A blob that its row names
- * beforehand is looked for by the ring alone, so nothing of it is deferred. */
-static int place(struct blob_writer *w, struct run *run)
-{
-    struct blob_places *at = &run->at;
-    uint32_t            fragments = shape_fragments(&w->shape);
-
-    at->defers = w->policy.async && !w->id_given;
-    bool quick = !at->defers && blob_place(at, BLOB_QUICK) == fragments && blob_places_suffice(at);
-    int  rc = quick ? 0 : place_around_full(w, at);
-    if (rc)
-        return rc;
-    at->use_reserve = w->use_reserve;
-    if (w->urgent)
-        blob_places_save_room(at);
-    run->deferred = at->defers ? blob_place_near(at) : 0;
-    counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
-    return 0;
-}
-
 /* Virtual disks wait by themselves, and a probe reports what it finds. */
 static bool waits_for_room(const struct blob_writer *w)
 {
@@ -221,20 +170,18 @@ static bool waits_for_room(const struct blob_writer *w)
 
 WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
 {
-    struct blob_places ideal = run->at;
-
-    ideal.use_reserve = true;
-    if (w->use_reserve && complete_layout(w, &ideal, blob_place(&ideal, BLOB_UP)) && blob_detour_wastes_room(&run->at, &ideal)) {
-        run->at = ideal;
-        blob_places_save_room(&run->at);
-        return 0;
-    }
-    int rc = place(w, run);
+    /* A blob that its row names beforehand is looked for by the ring alone, so nothing of it is deferred. */
+    struct blob_layout_rules rules = { .urgent = w->urgent, .use_reserve = w->use_reserve, .may_degrade = may_degrade(w),
+                                       .defers = w->policy.async && !w->id_given };
+    int                      rc = blob_layout_choose(&run->at, &rules, &run->deferred);
 
     while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, w->deadline)) {
         blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
-        rc = place(w, run);
+        rc = blob_layout_choose(&run->at, &rules, &run->deferred);
     }
+    counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
+    if (rc == -E_UNAVAILABLE)
+        return give_up(w, rc, "too few devices are in service for this storage policy");
     return rc == -ENOSPC ? give_up(w, rc, "too many devices are full for this storage policy") : rc;
 }
 
