@@ -23,7 +23,7 @@ enum { BLOB_FETCHING_SLOTS = 1024 };
 
 /* See blob_room.c. */
 struct blob_room {
-    _Atomic int64_t expected_until, admitted_until, wait_until, forget_at;
+    _Atomic int64_t expected_until, freeing_at, admitted_until, full_since, forget_at;
 };
 
 struct blob_client {

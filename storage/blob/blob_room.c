@@ -4,18 +4,53 @@
 #include "storage/blob/blob_private.h"
 
 enum {
-    WAIT_S = 25,   /* For all writers together, so that drives which stay full refuse at once. */
-    FORGET_S = 60, /* After so long without a lack of room, writers wait anew. */
+    WAIT_S = 25,   /* Without a sign that room is being made. */
+    FORGET_S = 60, /* After so long without a lack of room, writers of objects wait anew. */
     HORIZON_S = 2, /* News of a drive's free space is up to this old. */
     LOOK_MS = 50,
-    COST_MS_MAX = 500 /* Of one segment. */
+    DELAY_MS_MAX = 500
 };
+#define UNPACED_ROOM UINT64_C(16000000000) /* It allows 8 GB a second. */
+#define UNPACED_DRIVE_ROOM                                                                                   \
+    UINT64_C(4000000000) /* Writers to such drives must not wait for those to fuller ones. */
 
 void blob_expect_room(struct blob_client *client)
 {
     client->first->room.expected_until = env_now(client->env) + WAIT_S * NS_PER_S;
 }
 
+void blob_note_freeing(struct blob_client *client)
+{
+    client->first->room.freeing_at = env_now(client->env);
+    blob_expect_room(client);
+}
+
+bool blob_room_may_come(const struct blob_client *client, int64_t waiting_since)
+{
+    const struct blob_room *room = &client->first->room;
+    int64_t now = env_now(client->env), freeing_at = room->freeing_at;
+    int64_t since = freeing_at > waiting_since ? freeing_at : waiting_since;
+
+    return now < room->expected_until && now < since + WAIT_S * NS_PER_S;
+}
+
+int64_t blob_book_write(_Atomic int64_t *admitted_until, int64_t now, uint64_t bytes, uint64_t room)
+{
+    if (room >= UNPACED_ROOM)
+        return 0;
+    int64_t cost = (int64_t)(bytes * HORIZON_S * NS_PER_S / (room + 1));
+    int64_t latest = now + DELAY_MS_MAX * NS_PER_MS, before = *admitted_until, begin, end;
+
+    do {
+        begin = before > now ? before : now;
+        end = begin + cost < latest ? begin + cost : latest;
+    } while (!atomic_compare_exchange_weak(admitted_until, &before, end));
+    return begin - now;
+}
+
+/* --- Writers of objects. --- */
+
+/* They share one wait, so that drives which stay full refuse at once. */
 bool blob_await_room(struct blob_client *client, int64_t deadline)
 {
     struct blob_room *room = &client->first->room;
@@ -24,9 +59,10 @@ bool blob_await_room(struct blob_client *client, int64_t deadline)
     if (now >= room->expected_until)
         return false;
     if (now >= room->forget_at)
-        room->wait_until = now + WAIT_S * NS_PER_S;
+        room->full_since = now;
     room->forget_at = now + FORGET_S * NS_PER_S;
-    return next_look < room->wait_until && next_look < deadline && task_sleep_until(next_look) == 0;
+    return blob_room_may_come(client, room->full_since) && next_look < deadline &&
+           task_sleep_until(next_look) == 0;
 }
 
 static uint64_t find_least_room(const struct blob_directory *d, const struct blob_places *places)
@@ -40,31 +76,26 @@ static uint64_t find_least_room(const struct blob_directory *d, const struct blo
     return least;
 }
 
-/* All writers share a rate that would use up the room in HORIZON_S. */
+/* Any number of uploads may wait, so each books only when its turn has come. */
 static bool take_turn(struct blob_client *client, uint32_t bytes, uint64_t room)
 {
-    _Atomic int64_t *clock = &client->first->room.admitted_until;
-    int64_t now = env_now(client->env), before = *clock;
-    int64_t cost = (int64_t)((uint64_t)bytes * HORIZON_S * NS_PER_S / room);
+    _Atomic int64_t *admitted_until = &client->first->room.admitted_until;
+    int64_t now = env_now(client->env);
 
-    if (cost < bytes / 2) /* Above 2 GB a second. Writers to other drives must not wait. */
+    if (room > UNPACED_DRIVE_ROOM)
         return true;
-    if (cost > COST_MS_MAX * NS_PER_MS)
-        cost = COST_MS_MAX * NS_PER_MS;
-    while (before <= now + LOOK_MS * NS_PER_MS)
-        if (atomic_compare_exchange_weak(clock, &before, (before > now ? before : now) + cost))
-            return true;
-    return false;
+    if (*admitted_until > now + LOOK_MS * NS_PER_MS)
+        return false;
+    (void)blob_book_write(admitted_until, now, bytes, room);
+    return true;
 }
 
 void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,
                      int64_t deadline)
 {
-    int64_t latest = env_now(client->env) + WAIT_S * NS_PER_S;
+    int64_t began = env_now(client->env);
 
-    if (deadline > latest)
-        deadline = latest;
-    while (env_now(client->env) < client->first->room.expected_until && env_now(client->env) < deadline) {
+    while (blob_room_may_come(client, began) && env_now(client->env) < deadline) {
         uint64_t room = find_least_room(&client->directory, places);
 
         if (room <= bytes) {

@@ -144,6 +144,7 @@ WAITS int  backup_give_up(struct cinder *cinder, const char *id, int code, const
 
 /* backup_space.c */
 WAITS void backup_space_run(void *cinder);    /* A task that keeps the snapshots of backups from filling the drives. */
+WAITS void backup_space_hold_writers(void *arg);   /* A task of the cinder: writers wait for the space of those snapshots. */
 WAITS int  backup_unpin(struct cinder *cinder, const char *id);   /* Frees the data of its own snapshot, unless it is still being made. */
 
 /* backup_audit.c */

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/disk/freeing.h"
 #include "proxy/block/disk/pinned.h"
-#include "proxy/block/disk/usage.h"
 
 enum {
     TICK_MS = 500,
@@ -15,15 +15,23 @@ enum {
     SWEEP_S = 60,
     SWEEP_BACKUPS = 64, /* In one tick. */
     CALL_S = 10,
-    ROOM_PART =
-        2, /* On nearly full drives, running backups may take this fraction of the room that is left. */
-    TAKEN_BYTES_MIN = 1024 * 1024 /* Less is not worth a backup. */
+    FOLLOWED_MAX = 256, /* Volumes. */
+    FOLLOW_MS = 2000,
+    FOLLOW_S_MIN = 60,      /* After its backup has ended. The snapshot's data is dropped by then. */
+    FOLLOW_S_MAX = 8 * 3600 /* A scan of 16 TiB on hard disks. */
+};
+
+struct running {
+    struct disk_id *id; /* Of the backups, and so of their snapshots. */
+    struct disk_forecast *forecast;
+    size_t count;
 };
 
 struct watcher {
     struct cinder *cinder;
     json_t *unpinned; /* By ID: true if its snapshot keeps no data; false if this sweep has failed at it. */
     int64_t sweep_at;
+    struct running running;
 };
 
 static int64_t call_deadline(const struct cinder *cinder)
@@ -83,24 +91,54 @@ WAITS static void sweep_ended(struct watcher *w)
 
 /* --- Backups that are being made. --- */
 
-static bool any_policy_is_short(const struct cinder *cinder)
+static void running_done(struct running *running)
 {
-    for (uint32_t i = 0; i < POLICIES_MAX; i++)
-        if (disk_measure_shortage(cinder->options.disks, (uint16_t)i).bytes)
-            return true;
-    return false;
+    free(running->id);
+    free(running->forecast);
+    *running = (struct running){0};
 }
 
-struct running {
-    struct disk_id *id; /* Of the backups, and so of their snapshots. */
-    size_t count;
-};
+static struct disk_forecast find_forecast(const struct running *running, const struct disk_id *id)
+{
+    for (size_t i = 0; i < running->count; i++)
+        if (memcmp(&running->id[i], id, sizeof *id) == 0)
+            return running->forecast[i];
+    return (struct disk_forecast){0};
+}
+
+static void list_running(struct watcher *w)
+{
+    const struct mirror_record *first = w->cinder->rest.mirror.first[BACKUP];
+    size_t most = 1;
+
+    for (const struct mirror_record *r = first; r; r = r->after)
+        most += is_running(BACKUP_OF(r));
+    struct running next = {.id = calloc(most, sizeof *next.id),
+                           .forecast = calloc(most, sizeof *next.forecast)};
+    for (const struct mirror_record *r = first; r && next.id && next.forecast; r = r->after) {
+        if (!is_running(BACKUP_OF(r)))
+            continue;
+        next.id[next.count] = disk_id_of(BACKUP_OF(r)->id);
+        next.forecast[next.count] = find_forecast(&w->running, &next.id[next.count]);
+        next.count++;
+    }
+    running_done(&w->running);
+    w->running = next;
+}
+
+static uint64_t measure_allowance(struct cinder *cinder, struct disk_forecast *forecast)
+{
+    struct disk_service *disks = cinder->options.disks;
+
+    disk_forecast_update(forecast, env_now(cinder->options.env), disk_measure_room(disks, forecast->policy));
+    return disk_forecast_allowance(forecast, disk_measure_shortage(disks, forecast->policy).bytes > 0);
+}
 
 /* The part of the allowance that the backup takes. 0 also if that is not known. */
-WAITS static double measure_share(struct cinder *cinder, const struct running *running, const char *id)
+WAITS static double measure_share(struct watcher *w, const char *id, struct disk_forecast *forecast)
 {
-    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, BACKUP, id);
-    struct disk_service *disks = cinder->options.disks;
+    const struct mirror_record *record = mirror_get(&w->cinder->rest.mirror, BACKUP, id);
+    struct disk_service *disks = w->cinder->options.disks;
     struct disk_usage usage;
     uint64_t taken;
 
@@ -108,13 +146,18 @@ WAITS static double measure_share(struct cinder *cinder, const struct running *r
         return 0;
     struct disk_pinned count = {.disk = disk_id_of(BACKUP_OF(record)->volume_id),
                                 .snapshot = disk_id_of(id),
-                                .expendable = running->id,
-                                .expendable_count = running->count};
-    if (disk_usage(disks, &count.disk, call_deadline(cinder), &usage, NULL) ||
-        disk_measure_shortage(disks, usage.policy).bytes == 0)
+                                .expendable = w->running.id,
+                                .expendable_count = w->running.count};
+    if (forecast->scan_s == 0) {
+        if (disk_usage(disks, &count.disk, call_deadline(w->cinder), &usage, NULL))
+            return 0;
+        disk_forecast_start(forecast, &usage);
+    }
+    count.enough_bytes = measure_allowance(w->cinder, forecast);
+    if (count.enough_bytes == UINT64_MAX || disk_count_pinned(disks, &count, &taken))
         return 0;
-    count.enough_bytes = disk_measure_room(disks, usage.policy) / ROOM_PART + TAKEN_BYTES_MIN;
-    return disk_count_pinned(disks, &count, &taken) ? 0 : (double)taken / (double)count.enough_bytes;
+    uint64_t allowed = measure_allowance(w->cinder, forecast); /* The count took time. */
+    return (double)taken / (double)(allowed < count.enough_bytes ? allowed : count.enough_bytes);
 }
 
 WAITS static void give_up(struct watcher *w, const char *id)
@@ -127,14 +170,15 @@ WAITS static void give_up(struct watcher *w, const char *id)
         w->sweep_at = 0;
 }
 
-WAITS static void give_up_largest(struct watcher *w, const struct running *running)
+WAITS static void give_up_largest(struct watcher *w)
 {
+    const struct running *running = &w->running;
     char id[UUID_TEXT_MAX], largest[UUID_TEXT_MAX] = "";
     double sum = 0, most = 0;
 
     for (size_t i = 0; i < running->count && most < 1; i++) {
         uuid_text(running->id[i].bytes, id);
-        double share = measure_share(w->cinder, running, id);
+        double share = measure_share(w, id, &running->forecast[i]);
         sum += share;
         if (share > most) {
             most = share;
@@ -143,27 +187,6 @@ WAITS static void give_up_largest(struct watcher *w, const struct running *runni
     }
     if (sum >= 1)
         give_up(w, largest);
-}
-
-/* Every proxy makes its writers wait, and one decides. */
-WAITS static void relieve_drives(struct watcher *w)
-{
-    const struct mirror_record *first = w->cinder->rest.mirror.first[BACKUP];
-    size_t count = 0;
-
-    for (const struct mirror_record *r = first; r; r = r->after)
-        count += is_running(BACKUP_OF(r));
-    if (count == 0)
-        return;
-    disk_expect_room(w->cinder->options.disks);
-    if (!agent_works(w->cinder->sealed_backups))
-        return;
-    struct running running = {.id = calloc(count, sizeof *running.id)};
-    for (const struct mirror_record *r = first; r && running.id; r = r->after)
-        if (is_running(BACKUP_OF(r)))
-            running.id[running.count++] = disk_id_of(BACKUP_OF(r)->id);
-    give_up_largest(w, &running);
-    free(running.id);
 }
 
 void backup_space_run(void *cinder)
@@ -175,11 +198,82 @@ void backup_space_run(void *cinder)
     while (task_sleep((TICK_MS + (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX)) * NS_PER_MS) == 0) {
         int64_t began = env_now(env);
 
-        if (w.cinder->rest.mirror.first[BACKUP] && any_policy_is_short(w.cinder))
-            relieve_drives(&w);
+        if (agent_works(w.cinder->sealed_backups)) {
+            list_running(&w);
+            give_up_largest(&w);
+        }
         rest_ms = REST_TIMES * (env_now(env) - began) / NS_PER_MS;
         if (began >= w.sweep_at && agent_works(w.cinder->sealed_backups))
             sweep_ended(&w);
     }
+    running_done(&w.running);
     json_decref(w.unpinned);
+}
+
+/* --- Writers. One proxy decides, but every proxy makes its writers wait. --- */
+
+struct followed {
+    struct {
+        struct disk_freeing freeing;
+        int64_t running_at; /* When a backup of it was last seen running. */
+    } volume[FOLLOWED_MAX];
+    uint32_t count;
+};
+
+static bool any_policy_is_short(const struct cinder *cinder)
+{
+    for (uint32_t i = 0; i < POLICIES_MAX; i++)
+        if (disk_measure_shortage(cinder->options.disks, (uint16_t)i).bytes)
+            return true;
+    return false;
+}
+
+static void note_running(struct followed *f, struct disk_id disk, int64_t now)
+{
+    uint32_t at = 0;
+
+    while (at < f->count && memcmp(&f->volume[at].freeing.disk, &disk, sizeof disk) != 0)
+        at++;
+    if (at == FOLLOWED_MAX)
+        return;
+    if (at == f->count)
+        f->volume[f->count++].freeing = (struct disk_freeing){.disk = disk};
+    f->volume[at].running_at = now;
+}
+
+WAITS static void follow_volumes(struct cinder *cinder, struct followed *f)
+{
+    for (uint32_t i = f->count; i-- > 0;) {
+        int64_t ended_s = (env_now(cinder->options.env) - f->volume[i].running_at) / NS_PER_S;
+        bool has_more = disk_follow_freeing(cinder->options.disks, &f->volume[i].freeing);
+
+        if (ended_s >= (has_more ? FOLLOW_S_MAX : FOLLOW_S_MIN))
+            f->volume[i] = f->volume[--f->count];
+    }
+}
+
+void backup_space_hold_writers(void *arg)
+{
+    struct cinder *cinder = arg;
+    struct followed *f = calloc(1, sizeof *f);
+    int64_t followed_at = 0;
+
+    while (f && task_sleep(TICK_MS * NS_PER_MS) == 0) {
+        const struct mirror_record *first = cinder->rest.mirror.first[BACKUP];
+        bool is_short = (first || f->count) && any_policy_is_short(cinder);
+        int64_t now = env_now(cinder->options.env);
+
+        for (const struct mirror_record *r = first; r; r = r->after) {
+            if (!is_running(BACKUP_OF(r)))
+                continue;
+            note_running(f, disk_id_of(BACKUP_OF(r)->volume_id), now);
+            if (is_short)
+                disk_expect_room(cinder->options.disks);
+        }
+        if (now >= followed_at + (is_short ? FOLLOW_MS * NS_PER_MS : FOLLOW_S_MIN * NS_PER_S)) {
+            follow_volumes(cinder, f);
+            followed_at = env_now(cinder->options.env);
+        }
+    }
+    free(f);
 }

@@ -649,5 +649,7 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.audit", backup_audit_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.space", backup_space_run, cinder);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.writers", backup_space_hold_writers, cinder);
     return rc ? error_set(err, rc, "the agent of sealed backups cannot start: %s", error_text(rc)) : 0;
 }

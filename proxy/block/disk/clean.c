@@ -38,6 +38,7 @@ enum {
     THROTTLE_MS = 250,      /* The longest that one write waits, ... */
     STALL_MS = 2000,        /* ... and no write or close waits for a round that has been stuck for so long. */
     LOOK_MS = 1000,         /* Between two looks for deleted snapshots, while writes wait for space. */
+    REPORT_MS = 5000,       /* A longer round on nearly full drives stores its counts at each look. */
     CLOSE_PERIOD_PART = 20, /* A close waits for a round for this fraction of a period, ... */
     CLOSE_SCAN_BLOCKS = 4 * 1024 * 1024, /* ... and only if the scan is as small as this. */
     CLOSE_SNAPSHOTS_MAX = 2
@@ -302,7 +303,7 @@ WAITS static int round_run(struct disk *disk, struct error *err)
 
     map_class_choose(disk);
     c->round_rests = c->resting;
-    c->progress_at = now_of(disk);
+    c->round_began = c->progress_at = now_of(disk);
     c->credit = 0;
     c->changed_before = disk->usage.changed;
     c->scanning = true;
@@ -351,6 +352,7 @@ int clean_once(struct disk *disk, struct error *err)
         round_due(disk)) /* An unreadable block must not keep all garbage. */
         (void)round_run(disk, NULL);
     disk->cleaner.round_rests = disk->cleaner.scanning = false;
+    disk->cleaner.round_began = 0;
     progress_end(disk->failed ? -ECANCELED : rc, err, PROGRESS_RETRY_S);
     task_set_flow(former);
     return rc;
@@ -410,6 +412,22 @@ void clean_if_due(struct disk *disk)
         start_round(disk);
 }
 
+/* Writers in any process may wait for this round, and see only the head (freeing.h). Each of the round's calls has a
+ * deadline, so a round that lasts is advancing, unless it repeats one that failed. */
+static bool owes_report(const struct disk *disk)
+{
+    const struct cleaner *c = &disk->cleaner;
+
+    return c->round_began && c->retry_ms == 0 && now_of(disk) >= c->round_began + REPORT_MS * NS_PER_MS &&
+           space_is_tight(disk);
+}
+
+static bool has_new_releases(const struct disk *disk, const struct head *head)
+{
+    return head->releases != disk->head.releases || head->released != disk->head.released ||
+           head->snapshot_count != disk->head.snapshot_count;
+}
+
 /* Any process may delete a snapshot, and tells only the head. */
 WAITS static void look_task(void *arg)
 {
@@ -417,9 +435,7 @@ WAITS static void look_task(void *arg)
     struct head head = {0};
 
     if (disk_head_read(disk->service, &disk->shard, disk_call_deadline(disk->service), &head, NULL) == 0 &&
-        head.epoch == disk->head.epoch &&
-        (head.releases != disk->head.releases || head.released != disk->head.released ||
-         head.snapshot_count != disk->head.snapshot_count))
+        head.epoch == disk->head.epoch && (has_new_releases(disk, &head) || owes_report(disk)))
         (void)own_head_refresh(disk, NULL);
     head_done(&head);
     disk->cleaner.looking = false;
@@ -430,8 +446,9 @@ WAITS static void look_task(void *arg)
 static void look_for_releases(struct disk *disk)
 {
     struct cleaner *c = &disk->cleaner;
+    bool may_release = disk->head.snapshot_count && !disk->background;
 
-    if (c->looking || disk->head.snapshot_count == 0 || disk->state != DISK_OPEN || disk->background)
+    if (c->looking || disk->state != DISK_OPEN || (!may_release && !owes_report(disk)))
         return;
     c->looking = disk_task_begin(disk, "disk-look", look_task, disk) == 0;
     c->looked_at = now_of(disk);

@@ -30,6 +30,12 @@ WAITS static int count_window(const struct views *v, uint64_t first, uint64_t *i
     return rc;
 }
 
+/* The drives can fill during a long count. */
+static bool exceeds_room(const struct disk *disk, uint64_t bytes)
+{
+    return bytes >= disk_measure_room(disk->service, disk->head.policy) + DISK_PINNED_BYTES_MIN;
+}
+
 WAITS static int compare_maps(const struct views *v, uint64_t enough_bytes, uint64_t *io_bytes)
 {
     int rc = 0;
@@ -37,6 +43,8 @@ WAITS static int compare_maps(const struct views *v, uint64_t enough_bytes, uint
     for (uint64_t at = 0; rc == 0 && at * BLOCK_BYTES < disk_size(v->own) && *io_bytes < enough_bytes;) {
         uint64_t same = 0;
 
+        if (exceeds_room(v->own, *io_bytes))
+            break;
         rc = before_same(v->newer, v->own, at, &same, NULL);
         if (rc == 0 && same == 0)
             rc = count_window(v, at, io_bytes);

@@ -208,6 +208,7 @@ struct cleaner {
     bool     looking;                             /* For deleted snapshots. */
     bool     release_postponed;                   /* A checkpoint met a round. */
     int64_t  looked_at, scan_began, progress_at, not_before, retry_ms;
+    int64_t  round_began;                         /* 0: none runs. */
     int64_t  until;                               /* Of disk_maintain(); else 0. */
     uint64_t changed_before;                      /* Of usage.changed, what the running scan accounts for. */
     uint64_t discarded;                           /* Of usage.changed, what took no space. */
@@ -412,7 +413,6 @@ struct disk_service {
     atomic_bool                 bundles_allowed;  /* Every node reads them. */
     atomic_bool                 patches_allowed;  /* Likewise: no node is older than 0.5. */
     _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
-    _Atomic int64_t             room_expected_until;            /* See disk_expect_room(). */
 };
 
 static inline int64_t disk_call_deadline(const struct disk_service *s) { return env_now(s->env) + CALL_MS * NS_PER_MS; }

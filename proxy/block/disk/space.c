@@ -19,12 +19,9 @@ COUNTER(disk_writes_no_space, "Writes to virtual disks that were refused because
 enum {
     MEASURE_MS = 50,
     FULL_CLEANING_MS = 8 * 1000,  /* In place of FULL_MS while the cleaner is making room. */
-    FULL_EXPECTING_S = 25,        /* Likewise for so long after disk_expect_room(). Guests wait 30 s. */
     DISCARD_WAIT_EVERY_S = 20,    /* Discards make writers wait anew at most so often, unless they grow. */
     ZEROED_PARTS_MAX = 256,       /* Blocks that a disk's discards may write while the drives are full. */
-    HORIZON_S = 2,                /* News of a drive's free space is up to this old. */
     BURST_MS = 20,                /* Shorter delays add up first. */
-    DELAY_MS = 500,               /* The longest for one request. */
     GARBAGE_ROOM_TIMES = 20,      /* With less room than this fraction, disks keep less garbage, ... */
     SHARE_MIN = SHARE_WHOLE / 32, /* ... down to this. */
     UNEVEN_PART = 8,              /* One full drive makes the room count as no less than this fraction. */
@@ -37,7 +34,6 @@ enum {
 #define MARGIN_PART_MAX 0.25
 #define MARGIN_BYTES_MIN (4.0 * 1024 * 1024 * 1024)
 #define OUTAGE_ROOM_PART 0.7 /* With more of each drive free, all data fits with its second copies. */
-#define ROOM_PLENTY (UINT64_C(1) << 50)
 
 /* --- Measuring. --- */
 
@@ -62,7 +58,7 @@ static bool sum_room(const struct blob_directory *d, const struct ring *ring, ui
             if (d->device_up(d->ctx, (uint16_t)id))
                 return false;
             ret->absent++;
-            ret->room += level < ROOM_PLENTY ? level : 0; /* An outage is no lack of space. */
+            ret->room += level < DISK_ROOM_UNKNOWN ? level : 0; /* An outage is no lack of space. */
             continue;
         }
         ret->room += room < level ? room : level;
@@ -112,8 +108,8 @@ static struct room measure(const struct disk_service *s, uint16_t index)
     const struct ring *ring = policy && d->device_room ? d->ring(d->ctx, policy->index) : NULL;
     struct drive_sums sums;
 
-    if (!ring || !sum_room(d, ring, ROOM_PLENTY, &sums))
-        return (struct room){.writable = ROOM_PLENTY, .even = ROOM_PLENTY, .share = SHARE_WHOLE};
+    if (!ring || !sum_room(d, ring, DISK_ROOM_UNKNOWN, &sums))
+        return (struct room){.writable = DISK_ROOM_UNKNOWN, .even = DISK_ROOM_UNKNOWN, .share = SHARE_WHOLE};
 
     /* A replicated disk goes on with a majority of its copies. */
     uint32_t fragments = policy_fragments(policy), fewest = policy->erasure ? fragments : fragments / 2 + 1;
@@ -198,7 +194,6 @@ uint64_t disk_measure_room(struct disk_service *s, uint16_t policy)
 
 void disk_expect_room(struct disk_service *s)
 {
-    s->first->room_expected_until = env_now(s->env) + FULL_EXPECTING_S * NS_PER_S;
     blob_expect_room(s->o.blobs);
 }
 
@@ -273,8 +268,8 @@ static bool wait_is_over(const struct disk *disk, int64_t began)
     int64_t now = env_now(disk->service->env);
     bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
 
-    if (now < disk->service->first->room_expected_until && !disk->service->stopping)
-        return now - began >= FULL_EXPECTING_S * NS_PER_S;
+    if (blob_room_may_come(disk->service->o.blobs, began) && !disk->service->stopping && !disk->stopping)
+        return false;
     return now - began >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS;
 }
 
@@ -310,16 +305,8 @@ int space_await_room(struct disk *disk, struct error *err)
 static int64_t delay_for(struct disk *disk, uint64_t bytes, uint64_t room)
 {
     _Atomic int64_t *clock = &disk->service->first->admitted_until[disk->head.policy % POLICIES_MAX];
-    int64_t now = env_now(disk->service->env), before = atomic_load(clock), begin, end;
-    int64_t cost = (int64_t)(bytes * HORIZON_S * NS_PER_S / (room + 1));
 
-    if (cost < (int64_t)bytes / 8) /* Above 8 GB a second. */
-        return 0;
-    do {
-        begin = before > now ? before : now;
-        end = begin + cost < now + DELAY_MS * NS_PER_MS ? begin + cost : now + DELAY_MS * NS_PER_MS;
-    } while (!atomic_compare_exchange_weak(clock, &before, end));
-    return begin - now - BURST_MS * NS_PER_MS;
+    return blob_book_write(clock, env_now(disk->service->env), bytes, room) - BURST_MS * NS_PER_MS;
 }
 
 int space_admit(struct disk *disk, uint32_t blocks, struct error *err)

@@ -2,7 +2,10 @@
 #include <stdio.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/freeing.h"
 #include "proxy/block/disk/pinned.h"
+#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_room.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"
@@ -294,6 +297,62 @@ static void expected_room(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+/* Returns whether writers that have waited for a minute go on after one look at the head. */
+static bool writers_go_on(struct model *m, struct disk_freeing *freeing)
+{
+    struct disk_cluster *f = m->f;
+    int64_t now = env_now(f->service->env);
+
+    report_full(m, true);
+    f->blobs->room.freeing_at = f->blobs->room.full_since = now - 60 * NS_PER_S;
+    f->blobs->room.forget_at = TASK_FOREVER;
+    disk_expect_room(f->service);
+    assert_true(disk_follow_freeing(f->service, freeing));
+    bool volumes_wait = !space_waited_enough(m->disk);
+    assert_true(blob_await_room(f->blobs, f->soon) == volumes_wait);
+    return volumes_wait;
+}
+
+static void let_cleaner_look(struct disk *disk)
+{
+    disk->cleaner.looked_at = 0;
+    (void)clean_tick(disk);
+    while (disk->cleaner.looking)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+}
+
+/* The lock holds the round up, as a long scan would. */
+static void long_freeing(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_written(&m, f);
+    struct disk_freeing freeing = {.disk = m.id};
+    struct cleaner *cleaner = &m.disk->cleaner;
+    assert_int_equal(credit_take(&m.disk->clean_lock, 1, f->soon), 0);
+    model_write(&m, 0, MIB);
+    assert_int_equal(disk_pack(m.disk, true), 0);
+    report_full(&m, true);
+    while (!m.disk->clean_lock.waiting || !cleaner->round_began) {
+        let_cleaner_look(m.disk);
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    }
+    cleaner->round_began -= 60 * NS_PER_S;
+    for (int i = 0; i < 3; i++) {
+        let_cleaner_look(m.disk);
+        assert_true(writers_go_on(&m, &freeing));
+    }
+
+    cleaner->retry_ms = 1000; /* The round repeats one that failed. */
+    let_cleaner_look(m.disk);
+    (void)writers_go_on(&m, &freeing);
+    let_cleaner_look(m.disk);
+    assert_false(writers_go_on(&m, &freeing));
+    credit_give(&m.disk->clean_lock, 1);
+    report_full(&m, false);
+    end_after_a_kill(&m);
+}
+
 static void run(void **state)
 {
     disk_cluster_run((void (*)(struct disk_cluster *)) * state);
@@ -311,6 +370,7 @@ int main(void)
         {"full__zeroed_parts_count_while_only_the_journals_refuse", run, NULL, NULL, ends_in_full_journals},
         {"full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring", run, NULL, NULL, awaited_drive},
         {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
+        {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

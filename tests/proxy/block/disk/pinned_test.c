@@ -1,6 +1,6 @@
 /* A snapshot that keeps only its map. */
+#include "proxy/block/disk/freeing.h"
 #include "proxy/block/disk/pinned.h"
-#include "proxy/block/disk/usage.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"
@@ -74,10 +74,39 @@ static void pinned__a_snapshot_without_data_still_tells_the_changes(void **state
     disk_cluster_run(drop_data);
 }
 
+#define TIB (UINT64_C(1) << 40)
+
+/* A guest overwrites 4 TiB beside a snapshot, on drives of 7 TiB. Returns the room at which the snapshot is given up, or 0. */
+static uint64_t overwrite(uint64_t bytes_per_s, int64_t seconds)
+{
+    struct disk_forecast forecast;
+    uint64_t room = 3 * TIB;
+
+    disk_forecast_start(&forecast, &(struct disk_usage){.needed_bytes = 4 * TIB});
+    for (int64_t s = 0; s < seconds && room > bytes_per_s; s++, room -= bytes_per_s) {
+        disk_forecast_update(&forecast, s * NS_PER_S, s % 100 == 0 ? DISK_ROOM_UNKNOWN : room);
+        if (3 * TIB - room >= disk_forecast_allowance(&forecast, room < 7 * TIB / 10))
+            return room;
+    }
+    return 0;
+}
+
+static void pinned__data_is_given_up_a_scan_before_the_drives_are_full(void **state)
+{
+    enum { SCAN_S = 96 * 60 };
+
+    (void)state;
+    for (uint64_t rate = (uint64_t)10 * MIB; rate <= (uint64_t)320 * MIB; rate *= 2)
+        assert_compare(overwrite(rate, INT32_MAX) / rate, >, SCAN_S);
+    assert_compare(overwrite((uint64_t)10 * MIB, INT32_MAX), <, 7 * TIB / 10);
+    assert_compare(overwrite((uint64_t)2000 * MIB, 120), ==, 0); /* A burst costs no backup. */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pinned__a_snapshot_without_data_still_tells_the_changes),
+        cmocka_unit_test(pinned__data_is_given_up_a_scan_before_the_drives_are_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
