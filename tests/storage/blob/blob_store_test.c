@@ -622,6 +622,25 @@ CASE(blob_store__holes_return_space_on_a_full_drive)
     device_close(w->device);
 }
 
+CASE(blob_store__little_dead_space_is_freed_once_deletions_end)
+{
+    struct world *w = arg;
+    uint32_t      chunks;
+
+    reopen(w);
+    struct blob_store *store = w->device->blobs;
+    for (uint32_t blob = 0; blob < 50; blob++)
+        assert_int_equal(put(w, blob, 0, 5000, true), 0);
+    assert_int_equal(credit_take(&store->space_lock, 1, TASK_FOREVER), 0);   /* No pass runs meanwhile. */
+    assert_int_equal(blob_store_delete(store, id_of(7, 0, 0).blob, &chunks), 0);
+    store->deleted_at = env_now(store->env);
+    assert_false(store_reclaim_due(store, false));
+    store->deleted_at -= BLOB_TICK_MS * NS_PER_MS;
+    assert_true(store_reclaim_due(store, false));
+    credit_give(&store->space_lock, 1);
+    device_close(w->device);
+}
+
 CASE(blob_store__a_drive_without_room_for_its_index_is_given_some)
 {
     struct world *w = arg;
@@ -860,6 +879,7 @@ int main(void)
         cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
         cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
+        cmocka_unit_test(blob_store__little_dead_space_is_freed_once_deletions_end),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
         cmocka_unit_test(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
