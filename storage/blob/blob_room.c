@@ -2,6 +2,7 @@
 #include "storage/blob/blob_room.h"
 
 #include "storage/blob/blob_private.h"
+#include "storage/device/device.h"
 
 enum {
     WAIT_S = 25,   /* Without a sign that room is being made. */
@@ -13,6 +14,29 @@ enum {
 #define UNPACED_ROOM UINT64_C(16000000000) /* It allows 8 GB a second. */
 #define UNPACED_DRIVE_ROOM                                                                                   \
     UINT64_C(4000000000) /* Writers to such drives must not wait for those to fuller ones. */
+
+static bool has_scarce_room(const struct blob_directory *d, const struct ring_device *drive)
+{
+    uint64_t room, total;
+
+    return drive && drive->weight > 0 && d->device_up(d->ctx, drive->id) &&
+           d->device_room(d->ctx, drive->id, &room, &total) && room < device_default_reserve(total);
+}
+
+bool blob_room_is_scarce(const struct blob_client *client)
+{
+    const struct blob_directory *d = &client->directory;
+
+    for (uint32_t policy = 0; policy < POLICIES_MAX && d->device_room; policy++) {
+        const struct ring *ring =
+            d->policy(d->ctx, (uint16_t)policy) ? d->ring(d->ctx, (uint16_t)policy) : NULL;
+
+        for (uint32_t id = 0; ring && id < ring_device_end(ring); id++)
+            if (has_scarce_room(d, ring_device(ring, (uint16_t)id)))
+                return true;
+    }
+    return false;
+}
 
 void blob_expect_room(struct blob_client *client)
 {

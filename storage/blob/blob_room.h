@@ -8,6 +8,9 @@
 
 struct blob_places;
 
+/* Whether a drive that takes new blobs has less room than its reserve. */
+bool blob_room_is_scarce(const struct blob_client *client);
+
 /* For a while, this process's writers slow down as the room runs out, and then wait for room. */
 void blob_expect_room(struct blob_client *client);
 /* The work that makes the expected room has advanced, so their wait begins anew. */

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
+#include "storage/blob/blob_room.h"
 #include "storage/device/mutant.h"
 #include "storage/gc/gc_private.h"
 
@@ -81,7 +82,11 @@ uint64_t gc_queue_age_ms(const struct gc *gc, enum gc_job job)
         return 0;
     if (job == GC_PURGE)
         return gc->o.purge_age_ms;
-    return gc->device.device->full && gc->o.grace_ms > GC_GRACE_FULL_MS ? GC_GRACE_FULL_MS : gc->o.grace_ms;
+    if (gc->o.grace_ms <= GC_GRACE_FULL_MS)
+        return gc->o.grace_ms;
+    /* The blobs may be on other drives than their rows, and volumes are refused before any drive is full. */
+    bool hurries = gc->device.device->full || (gc->o.blobs && blob_room_is_scarce(gc->o.blobs));
+    return hurries ? GC_GRACE_FULL_MS : gc->o.grace_ms;
 }
 
 /* --- Scanning. --- */

@@ -4,6 +4,7 @@
 Space is what the file systems say. Arguments pick cases by name."""
 import contextlib
 import errno
+import os
 import re
 import socket
 import sys
@@ -206,6 +207,60 @@ def filled_by_objects():
         volume.verify()
 
 
+def deletions_end_the_refusals():
+    """Volumes are refused before any drive counts as full."""
+    with site_of('ec-4-2', 256) as site:
+        container(site.cloud, 'c', 'ec-4-2')
+        objects = ['/c/%d' % i for i in range(16)]
+        check(set(put(site.cloud, objects, 4 * MIB)) == {201})
+        with site.volume(64) as other:
+            other.fill()
+        with site.volume(1024) as volume:
+            write_until_refused(volume, 0, 1024)
+            stored = site.stored()
+            site.api.delete('/volumes/' + other.name)
+            until("a deleted volume's space returns", lambda: site.stored() < stored - 56 * MIB, 60)
+            write_until_refused(volume, volume.versions.index(0), 1024)
+            stored = site.stored()
+            for path in objects:
+                check(site.cloud.client().call('DELETE', path)[0] == 204)
+            until("deleted objects' space returns", lambda: site.stored() < stored - 56 * MIB, 60)
+            until('writes resume', lambda: writes(volume, 0), 30)
+
+
+def take_the_last_bytes(drive):
+    """Returns whether only the released ballast is left."""
+    left = 7 * MIB if os.path.getsize(os.path.join(drive, 'ballast')) < MIB else 0
+    with open(os.path.join(drive, 'foreign'), 'ab') as file, contextlib.suppress(OSError):   # The node writes too.
+        os.posix_fallocate(file.fileno(), file.tell(), free_bytes(drive) - left)
+    return left and free_bytes(drive) <= left
+
+
+def no_byte_left(free_space):
+    with site_of('ec-4-2', 256) as site:
+        with site.volume(256) as large:
+            large.fill()
+        with site.volume(8) as volume:
+            volume.fill()
+            until('no space is preallocated', lambda: site.stored() < 1.025 * 264 * MIB, 60)
+            until('the drives are exhausted', lambda: all([take_the_last_bytes(drive) for drive in site.drives]), 30)
+            free_space(site, large)
+            until('the space returns', lambda: site.stored() < 48 * MIB, 90)
+            until('writes resume', lambda: writes(volume, 0), 60)
+            volume.verify()
+
+
+def deletion_with_no_byte_left():
+    no_byte_left(lambda site, volume: site.api.delete('/volumes/' + volume.name))
+
+
+def discard_with_no_byte_left():
+    def discard(_, volume):
+        with volume:
+            volume.trim(0, len(volume.versions))
+    no_byte_left(discard)
+
+
 def scattered_volume_is_put_in_order():
     with site_of('ec-4-2', 512) as site:
         def reads_per_mib():
@@ -284,7 +339,7 @@ private_mounts()
 report = Report()
 for case in (rotating_snapshots, clone_of_a_deleted_volume, nearly_full_replicated, nearly_full_erasure_coded,
              full_of_small_writes, full_of_large_writes, filled_by_objects, scattered_volume_is_put_in_order,
-             quiet_database,
+             quiet_database, deletions_end_the_refusals, deletion_with_no_byte_left, discard_with_no_byte_left,
              bloated_by_release_0_3, wedged_by_overwrites_in_release_0_3, wedged_by_a_thin_volume_in_release_0_3):
     if case.__name__ in sys.argv[1:] or len(sys.argv) == 1:
         with report.test(case.__name__.replace('_', ' ')):
