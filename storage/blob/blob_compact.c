@@ -25,7 +25,8 @@ COUNTER(compact_bytes, "Bytes of live chunks copied by compaction.");
 
 enum { MOVES_MAX = 256, SEAL_PART = 4 /* Of a volume's size: less is not worth a seal. */ };
 enum {
-    IDLE_TICKS = 2,           /* Without a write: then preallocated space is given back. */
+    IDLE_TICKS = 2,           /* With at most a trickle: then preallocated space is given back. */
+    TRICKLE_BYTES = 512 * 1024,   /* In one tick. */
     RECLAIM_REST_TIMES = 8,   /* A pass's own time, before the next one; once when space is short. */
     DYING_PART = 16,          /* A volume that loses this fraction of its live bytes in a tick is not copied yet, ... */
     UNCOPIED_TICKS_MAX = 6,   /* ... but that holds up copying for so long at most. */
@@ -401,8 +402,10 @@ WAITS static void trim_if_idle(struct blob_store *store, struct maintenance *m)
 
     if (!v)
         return;
-    m->idle_ticks = v->position == m->position ? m->idle_ticks + 1 : 0;
+    m->idle_ticks = v->position >= m->position && v->position < m->position + TRICKLE_BYTES ? m->idle_ticks + 1 : 0;
     m->position = v->position;
+    if (m->idle_ticks >= IDLE_TICKS)
+        store->rests_below = v->position + TRICKLE_BYTES;
     if (v->allocated > v->position && !store->rolling && (m->idle_ticks >= IDLE_TICKS || store->device->full))
         store_trim(store);
 }

@@ -23,8 +23,8 @@ enum {
     PAGE_ENTRIES = 65536,  /* Of the index, for one worker job. */
     WORTH_LIVE_PART = 32,  /* With space to spare, a pass waits for this fraction of the live bytes, ... */
     WORTH_FILE_PART = 256, /* ... and this fraction of one data file. */
-    REST_LIVE_PART =
-        64 /* In place of both, once deletions have ended. The space bound of volumes counts on it. */
+    REST_LIVE_PART = 64,   /* The same at rest. The space bound of volumes counts on these two. */
+    REST_FILE_PART = 4096
 };
 
 struct target {
@@ -295,8 +295,9 @@ bool store_reclaim_due(const struct blob_store *store, bool hurry)
                 open->chunk[i].bytes < usage.dead_bytes ? open->chunk[i].bytes : usage.dead_bytes;
     if (hurry)
         return usage.dead_bytes > 0;
-    if (env_now(store->env) >= store->deleted_at + BLOB_TICK_MS * NS_PER_MS)
-        return usage.dead_bytes > usage.live_bytes / REST_LIVE_PART;
+    if (store_rests(store))
+        return usage.dead_bytes > usage.live_bytes / REST_LIVE_PART &&
+               usage.dead_bytes > store->volume_bytes / REST_FILE_PART;
     return usage.dead_bytes > usage.live_bytes / WORTH_LIVE_PART &&
            usage.dead_bytes > store->volume_bytes / WORTH_FILE_PART;
 }

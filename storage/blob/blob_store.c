@@ -16,7 +16,7 @@ COUNTER(blob_chunks_written, "Chunks that blob writers stored here.");
 COUNTER(blob_chunks_repeated, "Chunk writes that came again.");
 COUNTER(blob_reads_corrupt, "Reads that met a checksum mismatch.");
 
-enum { STEP_BYTES_MIN = 4 * 1024 * 1024, STEP_LIVE_PART = 16 };   /* Of preallocation. */
+enum { STEP_BYTES_MIN = 4 * 1024 * 1024, STEP_LIVE_PART = 16, REST_STEP_BYTES = 128 * 1024 };   /* Of preallocation. */
 
 /* --- Faults. --- */
 
@@ -119,6 +119,7 @@ WAITS int store_roll(struct blob_store *store)
     header.number = store->volumes ? store->volume[store->volumes - 1]->header.number + 1 : 1;
     memcpy(header.device, store->device->uuid, sizeof header.device);
     header.seed = env_random64(store->env);
+    store->rests_below = 0;
     rc = store->active && store->active->allocated > store->active->position ? volume_trim(store->active) : 0;
     if (rc == 0)
         rc = volume_create(store->env, store->dir, &header, &v);
@@ -159,6 +160,8 @@ WAITS static int extend_active(struct blob_store *store, uint32_t bytes, uint64_
         step = STEP_BYTES_MIN + usage.live_bytes / STEP_LIVE_PART;
     if (step > VOLUME_STEP_BYTES)
         step = VOLUME_STEP_BYTES;
+    if (step > REST_STEP_BYTES && store_rests(store))
+        step = REST_STEP_BYTES;
     return volume_extend(store->active, step > bytes ? step : bytes);
 }
 

@@ -59,6 +59,7 @@ struct blob_store {
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
     int64_t           deleted_at;        /* The last chunk. */
+    uint64_t          rests_below;   /* The drive rests until the active volume is written up to here. */
     bool              flushing, closing;
     uint32_t          quarantined;       /* Chunks, in this life. */
     bool              holes;             /* Of some fragments only a part may be here. */
@@ -123,6 +124,8 @@ WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, cons
 /* blob_reclaim.c */
 uint64_t  volume_dead_bytes(const struct volume *volume);   /* That still take space. */
 bool      store_reclaim_due(const struct blob_store *store, bool hurry);
+/* Only a trickle is written, such as the probes of health. The drive then keeps little space that holds no data. */
+static inline bool store_rests(const struct blob_store *store) { return store->active && store->active->position < store->rests_below; }
 /* Punches the dead space before a checkpoint, without writing to the index. */
 WAITS int store_punch_before(struct blob_store *store, uint32_t number, uint64_t position);
 

@@ -622,7 +622,7 @@ CASE(blob_store__holes_return_space_on_a_full_drive)
     device_close(w->device);
 }
 
-CASE(blob_store__little_dead_space_is_freed_once_deletions_end)
+CASE(blob_store__a_resting_drive_keeps_little_unused_space)
 {
     struct world *w = arg;
     uint32_t      chunks;
@@ -633,10 +633,17 @@ CASE(blob_store__little_dead_space_is_freed_once_deletions_end)
         assert_int_equal(put(w, blob, 0, 5000, true), 0);
     assert_int_equal(credit_take(&store->space_lock, 1, TASK_FOREVER), 0);   /* No pass runs meanwhile. */
     assert_int_equal(blob_store_delete(store, id_of(7, 0, 0).blob, &chunks), 0);
-    store->deleted_at = env_now(store->env);
+    store->rests_below = 0;
     assert_false(store_reclaim_due(store, false));
-    store->deleted_at -= BLOB_TICK_MS * NS_PER_MS;
+    store->rests_below = store->active->position + 100000;
     assert_true(store_reclaim_due(store, false));
+
+    assert_int_equal(store_trim(store), 0);
+    assert_int_equal(put(w, 50, 0, 5000, true), 0);
+    assert_in_range(store->active->allocated - store->active->position, 0, 128 * 1024);
+    for (uint32_t blob = 51; blob < 53; blob++)   /* More than a trickle. */
+        assert_int_equal(put(w, blob, 0, 300000, true), 0);
+    assert_in_range(store->active->allocated - store->active->position, VOLUME / 2, VOLUME);
     credit_give(&store->space_lock, 1);
     device_close(w->device);
 }
@@ -879,7 +886,7 @@ int main(void)
         cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
         cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
-        cmocka_unit_test(blob_store__little_dead_space_is_freed_once_deletions_end),
+        cmocka_unit_test(blob_store__a_resting_drive_keeps_little_unused_space),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
         cmocka_unit_test(blob_store__without_holes_a_nearly_full_drive_compacts_more),
         cmocka_unit_test(blob_store__compaction_gives_way_to_holes_on_a_nearly_full_drive),
