@@ -19,6 +19,7 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "storage/device/journal_private.h"
+#include "storage/device/journal_room.h"
 
 COUNTER(journal_appends, "Synced appends to journals.");
 COUNTER(journal_records, "Records appended to journals.");
@@ -129,6 +130,11 @@ uint32_t journal_segments_left(const struct journal *j, bool grow)
     uint32_t there = journal_segments(j);
 
     return count_in(j, SEGMENT_FREE) + (grow && there < j->segments_max ? j->segments_max - there : 0);
+}
+
+uint64_t journal_bytes_left(const struct journal *j)
+{
+    return count_in(j, SEGMENT_FREE) * j->segment_bytes + (j->active < 0 ? 0 : j->segment_bytes - j->position);
 }
 
 WAITS int journal_add(struct journal *j)

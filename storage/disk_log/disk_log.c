@@ -2,6 +2,7 @@
  *
  * One committer task takes what is queued, judges it in order, makes what it decided durable by one append to the journal,
  * and only then changes what is known of the disks and answers: also a refusal, since it may rest on a change of the same batch. */
+#include "storage/device/journal_room.h"
 #include "storage/disk_log/disk_log.h"
 
 #include <assert.h>
@@ -214,7 +215,7 @@ static bool may_use_reserve(const struct disk_log *log, const struct dlog_op *op
     const struct device *device = log->device;
 
     if (device->exhausted)
-        return false;
+        return op->bytes < BUF_ALIGN && journal_bytes_left(log->journal) > journal_segment_bytes(log->journal) / 4;
     if (op->bytes < BUF_ALIGN)
         return true;
     if (!op->use_reserve)

@@ -371,6 +371,17 @@ static int decide(struct commit *c, struct batch_shard *shard, struct batch_row 
     return 0;
 }
 
+/* Deleting or discarding a volume changes its rows first. That adds no entry, so it may use most of the released ballast. */
+static bool has_room_for(const struct device *device, const struct row_op *op, struct slice name)
+{
+    enum { KEPT_BYTES = 3 * 1024 * 1024 };
+    bool internal = name.size > 0 && name.data[0] == 0;
+
+    if (op->data.size)
+        return !device->full;
+    return !device->exhausted || (internal && op->existed && device->free_bytes >= KEPT_BYTES);
+}
+
 static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard *shard, struct batch_row *row)
 {
     struct row_acceptor acceptor = row_batch_acceptor(row);
@@ -401,7 +412,7 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
         return -E_GONE;
     /* A full device still takes deletions, which make room, and what reads need to settle. Rows without data may use some
      * of the reserve: deleting a volume, a version or an upload writes one first. A deletion may also have to end a cut. */
-    if ((op->data.size ? device->full : device->exhausted) && !op->repair && !(op->flags & (ROW_FLAG_TOMBSTONE | ROW_FLAG_DIVIDED)))
+    if (!has_room_for(device, op, row->name) && !op->repair && !(op->flags & (ROW_FLAG_TOMBSTONE | ROW_FLAG_DIVIDED)))
         return -ENOSPC;
     if (device->exhausted && op->data.size)
         return -ENOSPC;
