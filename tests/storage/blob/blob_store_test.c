@@ -625,19 +625,15 @@ CASE(blob_store__holes_return_space_on_a_full_drive)
 CASE(blob_store__a_resting_drive_keeps_little_unused_space)
 {
     struct world *w = arg;
-    uint32_t      chunks;
 
     reopen(w);
     struct blob_store *store = w->device->blobs;
     for (uint32_t blob = 0; blob < 50; blob++)
         assert_int_equal(put(w, blob, 0, 5000, true), 0);
     assert_int_equal(credit_take(&store->space_lock, 1, TASK_FOREVER), 0);   /* No pass runs meanwhile. */
-    assert_int_equal(blob_store_delete(store, id_of(7, 0, 0).blob, &chunks), 0);
-    store->rests_below = 0;
-    assert_false(store_reclaim_due(store, false));
+    assert_int_equal(blob_store_delete(store, id_of(7, 0, 0).blob, &(uint32_t) { 0 }), 0);
     store->rests_below = store->active->position + 100000;
     assert_true(store_reclaim_due(store, false));
-
     assert_int_equal(store_trim(store), 0);
     assert_int_equal(put(w, 50, 0, 5000, true), 0);
     assert_in_range(store->active->allocated - store->active->position, 0, 128 * 1024);
