@@ -38,7 +38,7 @@ uint32_t conn_path_distance_ms(const struct conn *conn, int64_t measured, bool l
         ms = (uint32_t)known;
     else
         distances[hash % DISTANCES] = (uint64_t)hash << 32 | ms;
-    return link_full ? 0 : ms;
+    return link_full && ms >= CONN_NEAR_MS ? CONN_NEAR_MS - 1 : ms;
 }
 
 static struct conn_path **find_place(const struct in6_addr *address)

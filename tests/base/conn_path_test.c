@@ -49,7 +49,7 @@ static void path__stays_short_behind_a_queue(void **state)
     assert_int_equal(conn_path_distance_ms(&first, NS_PER_MS, false), 1);
     assert_int_equal(conn_path_distance_ms(&later, 10 * NS_PER_MS, false), 1);
     assert_int_equal(conn_path_distance_ms(&other, 10 * NS_PER_MS, false), 10);
-    assert_int_equal(conn_path_distance_ms(&other, 10 * NS_PER_MS, true), 0);
+    assert_int_equal(conn_path_distance_ms(&other, 10 * NS_PER_MS, true), CONN_NEAR_MS - 1);
     assert_int_equal(conn_path_distance_ms(&later, 50 * NS_PER_MS, true), 50);
 }
 
