@@ -13,6 +13,7 @@ enum { CACHED_DISKS = 8, CACHE_MS = 5000, LOAD_TRIES = 4, ASKERS_MAX = 256, ANY_
 
 struct group_needs {
     struct group_about about;
+    uint64_t known;            /* Bits of the segments about which no further view tells more. */
     uint8_t k[GROUP_SEGMENTS]; /* Data fragments of each segment that is needed; 0: it is not. */
     uint16_t blocks[GROUP_SEGMENTS];
 };
@@ -82,10 +83,11 @@ static int add_view(struct disk_needs *needs, struct disk *view)
 
         if (!entry)
             return -ENOMEM;
-        for (uint32_t s = 0; s < GROUP_SEGMENTS; s++) {
-            if (!(segments >> s & 1) || (entry->k[s] && entry->k[s] != ANY_K))
-                continue;
+        for (segments &= ~entry->known; segments; segments &= segments - 1) {
+            uint32_t s = (uint32_t)__builtin_ctzll(segments);
             struct segment segment = group_segment(group, s);
+
+            entry->known |= (uint64_t)(segment.k != 0) << s;
             entry->k[s] = segment.k ? segment.k : ANY_K;
             entry->blocks[s] = segment.blocks;
         }

@@ -136,17 +136,6 @@ static int victims_list(struct victims *v, const struct scan *scan)
     return 0;
 }
 
-static uint16_t policy_of(const struct scan_group *g)
-{
-    return g->named ? g->about.policy : g->bundles->bundle[0].policy;
-}
-
-/* The allowance follows the data, and would be far too much for the metadata's drives. */
-static bool is_map_apart(const struct disk *disk, const struct victim *v)
-{
-    return disk->map_class.has_policy && policy_of(v->group) == disk->map_class.policy;
-}
-
 static struct blob_count blob_of_victim(const struct victim *v)
 {
     uint32_t slot = (uint32_t)__builtin_ctzll(v->segments);
@@ -176,7 +165,7 @@ WAITS static void find_growing(struct disk *disk, struct victims *v)
         for (; next < v->count && count < COUNTED_AT_ONCE; next++) {
             struct victim *victim = &v->victim[next];
 
-            victim->grows = victim->needed && policy_of(victim->group) == policy->index;
+            victim->grows = victim->needed && scan_policy_of(victim->group) == policy->index;
             if (!victim->grows || garbage_of(victim) == 0 || clean_interrupted(disk))
                 continue;
             asked[count] = victim;
@@ -193,7 +182,7 @@ WAITS static void find_growing(struct disk *disk, struct victims *v)
 static bool shrinks(const struct disk *disk, const struct victim *v)
 {
     const struct blob_directory *directory = &disk->service->o.directory;
-    const struct policy *policy = policy_current(directory->policy(directory->ctx, policy_of(v->group)));
+    const struct policy *policy = policy_current(directory->policy(directory->ctx, scan_policy_of(v->group)));
 
     return policy && !v->grows && segment_round(v->needed, policy->k) < v->stored;
 }
@@ -231,8 +220,8 @@ static uint64_t choose(const struct disk *disk, struct victims *v, uint64_t garb
     find_merges(disk, v);
     for (uint32_t i = 0; i < v->count; i++) {
         struct victim *next = v->cheapest[i];
-        bool wanted =
-            garbage > target || ((tight || is_map_apart(disk, next)) && next->needed <= next->stored / 2);
+        bool wanted = garbage > target ||
+                      ((tight || scan_is_map_apart(disk, next->group)) && next->needed <= next->stored / 2);
 
         next->chosen = next->needed == 0 || (wanted && (next->merges || shrinks(disk, next)));
         if (next->chosen)
@@ -306,7 +295,7 @@ static bool joins(const struct step *step, const struct victim *v, uint32_t most
 
 static int step_plan(const struct disk *disk, struct victims *v, struct victim *first, struct step *step)
 {
-    uint64_t room = working_room(disk, policy_of(first->group)) / BLOCK_BYTES / BUNDLE_ROOM_PART;
+    uint64_t room = working_room(disk, scan_policy_of(first->group)) / BLOCK_BYTES / BUNDLE_ROOM_PART;
     uint32_t most = disk->service->o.limits.draft_blocks;
     struct victim *at = first;
     bool copies = first->needed > 0;
@@ -316,7 +305,7 @@ static int step_plan(const struct disk *disk, struct victims *v, struct victim *
     if (most < STEP_BLOCKS_MIN)
         most = STEP_BLOCKS_MIN;
     *step = (struct step){.group = first->group,
-                          .plan = {.policy = policy_of(first->group), .frees_space = true}};
+                          .plan = {.policy = scan_policy_of(first->group), .frees_space = true}};
     int rc = step_add(disk, step, first);
     while (at > v->victim && at[-1].group == step->group)
         at--;
@@ -403,7 +392,7 @@ WAITS static int run_steps(struct disk *disk, struct victims *v, struct error *e
 
         if (!next->chosen)
             continue;
-        bool copies_map = next->needed && is_map_apart(disk, next);
+        bool copies_map = next->needed && scan_is_map_apart(disk, next->group);
         if (next->needed && (copies_map ? maps_refused : clean_has_freed_enough(disk)))
             continue;
         int rc = clean_interrupted(disk) ? -ECANCELED : step_plan(disk, v, next, step);

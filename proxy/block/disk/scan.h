@@ -85,6 +85,17 @@ static inline uint64_t scan_marked_segments(const struct scan_group *group)
     return group->complete & ~group->estimated;
 }
 
+static inline uint16_t scan_policy_of(const struct scan_group *g)
+{
+    return g->named ? g->about.policy : g->bundles->bundle[0].policy;
+}
+
+/* The allowance of garbage follows the data, and would be far too much for the metadata's drives. */
+static inline bool scan_is_map_apart(const struct disk *disk, const struct scan_group *g)
+{
+    return disk->map_class.has_policy && g->complete && scan_policy_of(g) == disk->map_class.policy;
+}
+
 /* --- scan.c --- */
 /* The disk's clean_lock is held. scan_done() follows also after a failure. */
 WAITS int scan_run(struct scan *scan, struct error *err);

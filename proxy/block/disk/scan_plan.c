@@ -206,7 +206,11 @@ static int64_t margin_of(const struct planned_blob *blob, int64_t ratio)
 static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
                           const struct planned_blob *blob, int64_t ratio)
 {
-    if (!(blob->segments & g->in_tree) || group_outdated(disk, bundle_key_group(&g->key)))
+    uint64_t number = bundle_key_group(&g->key);
+    bool outdated =
+        scan_is_map_apart(disk, g) ? map_group_outdated(disk, number) : group_outdated(disk, number);
+
+    if (!(blob->segments & g->in_tree) || outdated)
         return false;
     if (blob->scattered || blob->has_nodes)
         return true;
@@ -219,7 +223,7 @@ static bool may_leave_out(const struct disk *disk, const struct scan_group *g,
 
 /* Marking one scattered blob can cost all younger leaves. So the oldest groups are left out together, up to where the
  * garbage becomes dense. Returns their number. */
-static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
+static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio, bool of_maps)
 {
     int64_t margin = 0, best = 0;
     uint32_t cold = 0;
@@ -227,6 +231,8 @@ static uint32_t count_cold_groups(const struct scan *scan, int64_t ratio)
     for (uint32_t i = 0; i < scan->count; i++) {
         const struct scan_group *g = scan->group[i];
 
+        if (scan_is_map_apart(scan->disk, g) != of_maps)
+            continue;
         for (uint64_t left = g->complete; left;) {
             struct planned_blob blob = take_blob(g, &left);
 
@@ -283,26 +289,34 @@ static uint64_t count_nodes_in(const struct scan_group *g, uint64_t segments)
     return nodes;
 }
 
+struct allowance {
+    int64_t ratio;
+    int64_t spare; /* The margin of the blobs that are left out behind a traced one. */
+    uint32_t cold;
+};
+
 WAITS static void leave_out_live_blobs(struct scan *scan)
 {
     const struct disk *disk = scan->disk;
     struct tracing t = {.younger_nodes = count_live_nodes(&disk->table)};
-    int64_t ratio = scan->ignored_ratio;
-    int64_t spare = 0; /* The margin of the blobs that are left out behind a traced one. */
-    uint32_t cold = count_cold_groups(scan, ratio);
+    /* Maps on their own drives are cleaned when half of a blob is garbage. */
+    struct allowance data = {.ratio = scan->ignored_ratio}, maps = {.ratio = SCAN_RATIO_WHOLE};
 
+    data.cold = count_cold_groups(scan, data.ratio, false);
+    maps.cold = count_cold_groups(scan, maps.ratio, true);
     for (uint32_t i = 0; i < scan->count; i++) {
         struct scan_group *g = scan->group[i];
+        struct allowance *a = scan_is_map_apart(disk, g) ? &maps : &data;
 
         for (uint64_t left = g->complete; left;) {
             struct planned_blob blob = take_blob(g, &left);
-            int64_t margin = margin_of(&blob, ratio);
+            int64_t margin = margin_of(&blob, a->ratio);
             uint64_t nodes = count_nodes_in(g, blob.segments);
 
-            if (may_leave_out(disk, g, &blob, ratio) &&
-                (i < cold || margin + (blob.has_nodes ? spare : 0) >= 0)) {
+            if (may_leave_out(disk, g, &blob, a->ratio) &&
+                (i < a->cold || margin + (blob.has_nodes ? a->spare : 0) >= 0)) {
                 g->estimated |= blob.segments;
-                spare += t.reads && i >= cold ? margin : 0;
+                a->spare += t.reads && i >= a->cold ? margin : 0;
             } else if (blob.scattered && !trace_blob(scan, g, &blob, &t)) {
                 return; /* The younger leaves are read anyway. */
             }

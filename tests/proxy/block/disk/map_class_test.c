@@ -156,6 +156,42 @@ static void cleaner_reaches_data(struct disk_cluster *f)
     model_end(&m);
 }
 
+static void maps_count_apart(struct disk_cluster *f)
+{
+    enum { GROUPS = 3, BLOCKS = 256 };
+    static struct scan_group groups[GROUPS];
+    struct scan_group *listed[] = {&groups[0], &groups[1], &groups[2]};
+    struct model m;
+
+    for (uint32_t i = 0; i < GROUPS; i++) {
+        groups[i] = (struct scan_group){.about.policy = REPLICATED, .named = 1, .complete = 1, .in_tree = 1};
+        groups[i].segment[0] =
+            (struct scan_segment){.blocks = BLOCKS, .live = BLOCKS, .k = 1, .leaf = SEGMENT_INDEXED};
+    }
+    groups[0].about.policy = CODED;
+    groups[0].segment[0] =
+        (struct scan_segment){.blocks = BLOCKS / 8, .live = 1, .k = 1, .leaf = SEGMENT_MAP};
+    f->service->o.limits.dead_blocks = 1;
+    disk_maps_ignore_classes(f->service, true);
+    model_start(&m, f, (uint64_t)LEAVES * LEAF_BYTES, REPLICATED);
+    for (uint64_t leaf = 0; leaf < LEAVES; leaf++)
+        change_leaf(&m, leaf);
+    groups[0].key = bundle_key_of(segment_of_leaf(&m, 0), groups[0].about.blob);
+    struct scan scan = {
+        .disk = m.disk, .group = listed, .count = GROUPS, .ignored_ratio = SCAN_RATIO_WHOLE / 8};
+    assert_int_equal(scan_plan(&scan, NULL), 0);
+    assert_int_equal(groups[1].estimated & groups[2].estimated, 1);
+    assert_int_equal(groups[0].estimated, 0);
+    free(scan.reach.leaves);
+
+    scan.reach = (struct scan_reach){0};
+    groups[0].segment[0].live = groups[0].segment[0].blocks * BLOCK_BYTES / NODE_UNIT;
+    assert_int_equal(scan_plan(&scan, NULL), 0);
+    assert_int_equal(groups[0].estimated, 1);
+    free(scan.reach.leaves);
+    model_end(&m);
+}
+
 static void round_knows_policy(struct disk_cluster *f)
 {
     struct error err = {0};
@@ -185,6 +221,7 @@ int main(void)
         {"map_class__a_less_redundant_policy_gets_no_map", run, NULL, NULL, keeps_redundancy},
         {"map_class__a_refused_checkpoint_goes_beside_the_data", run, NULL, NULL, checkpoint_falls_back},
         {"map_class__a_round_without_a_checkpoint_knows_the_policy", run, NULL, NULL, round_knows_policy},
+        {"map_class__scans_judge_maps_by_their_own_garbage", run, NULL, NULL, maps_count_apart},
         {"map_class__refused_maps_do_not_end_a_round", run, NULL, NULL, cleaner_reaches_data},
     };
 
