@@ -257,6 +257,20 @@ WAITS static int probe(struct moving *m, Rs__Extent *const *extents, size_t coun
     return rc;
 }
 
+/* -E_CONDITION: the version was deleted, replaced or moved meanwhile. */
+WAITS static int check_source(struct moving *m, struct error *err)
+{
+    struct arena  arena;
+    struct object now;
+
+    arena_init(&arena, PARTS_ARENA);
+    int rc = object_read_version(m->service, &m->container, m->name, &m->move->version, ROW_FULL, step_until(m), &arena, &now, err);
+    if (rc == -ENOENT || (rc == 0 && !names(now.value, 0, m->object.value->extents[0])))
+        rc = error_set(err, -E_CONDITION, "the object was changed meanwhile");
+    arena_done(&arena);
+    return rc;
+}
+
 WAITS static bool await_retry(struct moving *m, int rc, int64_t *io_until)
 {
     struct env *env = m->service->options.env;
@@ -320,13 +334,15 @@ WAITS static int move_plain(struct moving *m, struct error *err)
         rc = copy(m, value->extents, value->n_extents, m->name, &copied, err);
     m->extents = copied.extents;
     m->extent_count = copied.count;
-    if (rc == 0) {
+    if (rc == 0 && copied.count > 1) {
         int64_t until = 0;
 
         do
-            rc = check_survival(m, &copied, err) ?: take(m, err);
-        while (copied.count > 1 && await_retry(m, rc, &until));
+            rc = check_source(m, err) ?: check_survival(m, &copied, err);
+        while (await_retry(m, rc, &until));
     }
+    if (rc == 0)   /* Only once: a write that fails may leave the copies to garbage collection. */
+        rc = take(m, err);
     release(&copied);
     return rc;
 }
