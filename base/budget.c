@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/budget_reserve.h"
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/machine.h"
@@ -18,6 +19,9 @@ GAUGE(cpu_cores, "Cores that the process may use.");
 enum { RESERVED_PERCENT = 10 };
 /* So many streams can open their windows at once, before any of their buffers is counted. */
 enum { WINDOWS_AT_ONCE = 16 };
+#define TRANSFER_BYTES MIB  /* What a transfer holds without a window. */
+enum { RESERVE_RATIO = 4 }; /* A project leaves free so many times what it holds. */
+enum { PROJECT_SLOTS = 1021 };
 
 static const struct {
     uint32_t percent;
@@ -33,6 +37,7 @@ static uint64_t total_bytes = 2 * GIB;
 static uint32_t total_cores = 2;
 static bool is_set;
 static _Atomic uint64_t cached_bytes;
+static _Atomic uint32_t transfers_of[PROJECT_SLOTS];
 
 uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hosts_guests)
 {
@@ -108,9 +113,35 @@ uint64_t budget_window(uint64_t bytes)
     return live < limit ? bytes * (limit - live) / (limit - limit / 2) : 0;
 }
 
+static uint64_t buffer_bytes_max(void)
+{
+    return budget_share(BUDGET_TRANSFERS) + budget_share(BUDGET_DISK_WRITES) + budget_share(BUDGET_NBD) +
+           budget_share(BUDGET_REPAIR) + budget_share(BUDGET_FREE_BUFFERS);
+}
+
 bool budget_exhausted(void)
 {
-    return is_set && bytes_in_transfer() > budget_share(BUDGET_TRANSFERS) + budget_share(BUDGET_DISK_WRITES) +
-                                               budget_share(BUDGET_NBD) + budget_share(BUDGET_REPAIR) +
-                                               budget_share(BUDGET_FREE_BUFFERS);
+    return is_set && bytes_in_transfer() > buffer_bytes_max();
+}
+
+void budget_begin_transfer(uint32_t project)
+{
+    transfers_of[project % PROJECT_SLOTS]++;
+}
+
+void budget_end_transfer(uint32_t project)
+{
+    assert(transfers_of[project % PROJECT_SLOTS] > 0);
+    transfers_of[project % PROJECT_SLOTS]--;
+}
+
+/* The reserve lies beyond the shares, in the part of the budget that is not shared out. */
+bool budget_admits_transfer(uint32_t project)
+{
+    if (!budget_exhausted())
+        return true;
+    uint64_t most = buffer_bytes_max() + total_bytes / 100 * RESERVED_PERCENT;
+
+    return bytes_in_transfer() + RESERVE_RATIO * TRANSFER_BYTES * transfers_of[project % PROJECT_SLOTS] <=
+           most;
 }

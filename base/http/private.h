@@ -82,6 +82,8 @@ struct http_connection {
     bool     counted;            /* In server->connection_count, against the limit. */
     bool     handling;           /* In server->request_count. */
     uint32_t project;            /* flow_project_key() of its last request; 0: anonymous. */
+    uint32_t transfer_project;
+    bool     transferring;       /* The request counts in base/budget_reserve.h, for that project. */
     struct http_head head;
     struct buf *in;              /* Bytes received; NULL while idle. */
     uint32_t in_start, in_end;   /* Unread part of 'in'. */

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/budget_reserve.h"
 #include "base/failures.h"
 #include "base/flow_usage.h"
 #include "base/http/admission.h"
@@ -236,6 +237,11 @@ void http_pause(struct http_connection *c)
 {
     uint64_t moved = c->received + c->reply.sent;
 
+    if (c->handling && !c->transferring && (!c->body.done || task_flow().flow_class != FLOW_INTERACTIVE)) {
+        c->transferring = true;
+        c->transfer_project = task_flow().project;
+        budget_begin_transfer(c->transfer_project);
+    }
     turn_bytes(&c->server->turns, &c->turn, moved - c->paid, env_now(c->server->env));
     c->paid = moved;
     turn_pause(&c->server->turns, &c->turn);
@@ -272,6 +278,9 @@ WAITS static void run_handler(struct http_connection *c)
     c->handling = true;
     http_server_serve(server, rq);
     c->handling = false;
+    if (c->transferring)
+        budget_end_transfer(c->transfer_project);
+    c->transferring = false;
     c->idle_since = env_now(server->env);   /* So it is the last to be evicted while its answer leaves. */
     c->project = rq->project.size ? task_flow().project : 0;
     http_pause(c);

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
+#include "base/budget_reserve.h"
+#include "base/flow.h"
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
@@ -217,7 +219,7 @@ WAITS static int body_open(struct object_service *s, const struct object *o, uin
         return rc;
     if (!parts && o->value->n_extents == 0)
         return open_inline(body, o, offset, size, err);
-    if (size > BUDGET_SMALL_BYTES && budget_exhausted())
+    if (size > BUDGET_SMALL_BYTES && !budget_admits_transfer(task_flow().project))
         return error_set(err, -E_OVERLOAD, "too many transfers are in progress");
     body->at = offset;
     body->end = offset + size;

@@ -10,6 +10,8 @@
  * Dropped before COMPLETE the blob writer asks the devices to forget; after it,
  * bytes that no row names are for garbage collection. */
 #include "base/budget.h"
+#include "base/budget_reserve.h"
+#include "base/flow.h"
 #include "proxy/object/put_private.h"
 
 #include <stdlib.h>
@@ -175,7 +177,7 @@ int object_put_room(struct object_put *put, uint8_t **ret_data, size_t *ret_capa
         if (left < BUFFER_MIN)
             left = BUFFER_MIN;
         put->capacity = left < put->unit ? (uint32_t)left : put->unit;
-        if (put->size == 0 && put->capacity > BUDGET_SMALL_BYTES && budget_exhausted())
+        if (put->size == 0 && put->capacity > BUDGET_SMALL_BYTES && !budget_admits_transfer(task_flow().project))
             return error_set(err, -E_OVERLOAD, "too many transfers are in progress");
         put->buf = buf_new(put->capacity);
         put->filled = 0;

@@ -82,6 +82,7 @@ enclose()
 report = Report()
 with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares') as rack:
     machine = rack.machines[0]
+    machine.public_address = machine.address
     add_admin_project(machine, 'greedy')
     modest, greedy = machine.client(), machine.client().login('greedy:admin', PASSWORD)
     for user in modest, greedy:

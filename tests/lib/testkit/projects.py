@@ -16,10 +16,9 @@ def make_project(machine, name):
 
 
 def add_admin_project(machine, name):
-    """On a rack's machine. The user admin gets the role admin in the project."""
+    """The user admin gets the role admin in the project."""
     def call(method, path, body=None):
         return keystone(machine, method, path, body, token)[0]
-    machine.public_address = machine.address
     login, token = keystone(machine, 'POST', '/auth/tokens', password_auth('admin', PASSWORD, 'admin'))
     project = call('POST', '/projects', {'project': {'name': name}})['project']['id']
     role = call('GET', '/roles?name=admin')['roles'][0]['id']
