@@ -251,6 +251,7 @@ WAITS static int send_to_node(struct cloud *cloud, uint32_t node, const struct s
 struct partial {
     uint32_t node;
     size_t sent;
+    int failure;
 };
 
 /* Control nodes come first, since a restore runs there. */
@@ -270,7 +271,7 @@ WAITS static int send_to_nodes(struct cloud *cloud, const struct sealed_dump *ab
             size_t sent = node == best->node ? best->sent : 0;
             rc = send_to_node(cloud, node, about, file, &sent, err);
             if (rc && (node == best->node || sent > best->sent))
-                *best = (struct partial){node, sent};
+                *best = (struct partial){node, sent, rc};
             if (rc == -ECANCELED)
                 return rc;
             if (rc)
@@ -287,12 +288,17 @@ WAITS static int store_on_drives(struct cloud *cloud, const struct sealed_dump *
 {
     struct partial best = {0};
     int64_t until = 0;
+    size_t furthest = 0;
     int rc;
 
-    do
+    do {
         rc = send_to_nodes(cloud, about, file, &best, err);
-    while (best.sent > 0 && !cloud->stopping &&
-           resume_await_retry(cloud->env, rc, RESUME_PATIENCE_S, &until));
+        if (best.sent > furthest) {
+            furthest = best.sent;
+            until = 0;
+        }
+    } while (rc && rc != -ECANCELED && best.sent > 0 && !cloud->stopping &&
+             resume_await_retry(cloud->env, best.failure, RESUME_PATIENCE_S, &until));
     return rc;
 }
 

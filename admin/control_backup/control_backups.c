@@ -29,6 +29,7 @@ enum {
     WATCH_AGAIN_MS = 1000,
     STOP_MS = 5000, /* A task on a hung drive is left behind. */
     DUMP_TRIES = 3,
+    STATUS_TRIES = 5,
     NAME_BYTES = sizeof TARGET + TARGET_NAME_MAX,
     KEY_BYTES = sizeof BACKUP_STATUS_PREFIX + NAME_BYTES
 };
@@ -100,6 +101,34 @@ WAITS static int write_status(struct cloud *cloud, struct status *s, bool claim)
     return rc;
 }
 
+/* Writes nothing if a backup that began after 'claim' has succeeded meanwhile. */
+WAITS static int update_status(struct cloud *cloud, const char *destination, const struct status *claim,
+                               struct status next)
+{
+    bool succeeded = !next.begun_s && !next.failure.text[0];
+    int rc = -E_CONDITION;
+    char time[24];
+
+    snprintf(time, sizeof time, "%lld", next.done_s);
+    for (int i = 0; rc == -E_CONDITION && i < STATUS_TRIES; i++) {
+        struct status now;
+
+        rc = read_status(cloud, destination, &now);
+        if (rc || (now.done_s != claim->done_s && now.done_s > claim->attempt_s))
+            return rc;
+        next.stored_at = now.stored_at;
+        if (!succeeded) {
+            next.done_s = now.done_s;
+            next.revision = now.revision;
+        } else if (target_of(destination)) {
+            rc = control_put(cloud->control, SLICE(BACKUP_TIME_KEY), slice_str(time), NULL);
+        }
+        if (rc == 0)
+            rc = write_status(cloud, &next, true);
+    }
+    return rc;
+}
+
 /* --- One backup. --- */
 
 WAITS static int make_and_store(struct cloud *cloud, const char *destination,
@@ -128,7 +157,8 @@ WAITS static int make_and_store(struct cloud *cloud, const char *destination,
 
 struct renewal {
     struct cloud *cloud;
-    struct status status;
+    const char *destination;
+    struct status claim;
     struct event ended;
     struct wait_group running;
 };
@@ -141,8 +171,9 @@ WAITS static void renew_claim(void *arg)
     while (event_wait(&r->ended, env_now(r->cloud->env) + RENEW_S * NS_PER_S) == -ETIMEDOUT) {
         if (progress_idle_time() >= RENEW_S * NS_PER_S)
             continue;
-        r->status.attempt_s = r->status.begun_s = cloud_wall_s(r->cloud);
-        (void)write_status(r->cloud, &r->status, false);
+        struct status next = r->claim;
+        next.attempt_s = next.begun_s = cloud_wall_s(r->cloud);
+        (void)update_status(r->cloud, r->destination, &r->claim, next);
     }
     progress_end(0, NULL, 0);
     wait_group_done(&r->running);
@@ -174,7 +205,6 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     struct status s;
     struct error why = {0};
     uint64_t revision = 0;
-    char time[24];
     const Rs__TargetRestore *restore = target_last_restore(cloud->services->targets);
 
     /* Records whose data has yet to come back must not become the newest that another recovery would take. */
@@ -187,7 +217,7 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     s.begun_s = s.begun_s ? s.begun_s : s.attempt_s;
     if ((rc = write_status(cloud, &s, !forced)) != 0)
         return rc;
-    struct renewal renewal = {.cloud = cloud, .status = s};
+    struct renewal renewal = {.cloud = cloud, .destination = destination, .claim = s};
     start_renewal(&renewal);
     rc = make_and_store(cloud, destination, &sealer, &revision, &why);
     event_set(&renewal.ended);
@@ -198,15 +228,12 @@ WAITS static int back_up(struct cloud *cloud, const char *destination, bool forc
     if (rc) {
         error_set(&s.failure, rc, "%s", why.text[0] ? why.text : error_text(rc));
         log_warn("control.backup_failed", "to=%s why=\"%s\"", destination, s.failure.text);
-        return write_status(cloud, &s, false);
+        return update_status(cloud, destination, &renewal.claim, s);
     }
     s.failure.text[0] = '\0';
     s.done_s = s.attempt_s;
     s.revision = (json_int_t)revision;
-    snprintf(time, sizeof time, "%lld", s.done_s);
-    if (target_of(destination))
-        rc = control_put(cloud->control, SLICE(BACKUP_TIME_KEY), slice_str(time), NULL);
-    return rc ? rc : write_status(cloud, &s, false);
+    return update_status(cloud, destination, &renewal.claim, s);
 }
 
 int control_backup_time(struct cloud *cloud, const char *target, int64_t *ret_s)
