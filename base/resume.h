@@ -6,6 +6,7 @@
 
 enum {
     RESUME_PATIENCE_S = 3600 /* Work that is queued behind the transfer waits no longer. */,
+    RESUME_MISSES_MAX = 45 /* Failed reads of data whose row can be read. The data may be lost. */,
     RESUME_PAUSE_MS = 2000
 };
 

@@ -416,16 +416,23 @@ void image_source_close(struct image_source *s)
     arena_done(&s->arena);
 }
 
-/* A sum that was begun waits for the end of an outage. */
-WAITS static int read_patiently(struct env *env, struct image_source *source, struct slice *ret, struct error *err)
+/* A sum that was begun waits for the end of an outage. Lost data gives the same error, but the disk's row can be read then. */
+WAITS static int read_patiently(struct env *env, struct disk_service *disks, const struct disk_id *disk, struct image_source *source,
+                                struct slice *ret, struct error *err)
 {
     int64_t until = 0;
-    int     rc;
 
-    do
-        rc = image_source_next(source, ret, err);
-    while (source->at > 0 && resume_await_retry(env, rc, RESUME_PATIENCE_S, &until));
-    return rc;
+    for (uint32_t misses = 0;;) {
+        struct disk_info info;
+        int              rc = image_source_next(source, ret, err);
+
+        if (source->at == 0 || !resume_await_retry(env, rc, RESUME_PATIENCE_S, &until))
+            return rc;
+        int row = disk_info(disks, disk, env_now(env) + SINK_CALL_MS * NS_PER_MS, &info, NULL);
+        misses += row == 0;
+        if (row == -ENOENT || misses == RESUME_MISSES_MAX)
+            return rc;
+    }
 }
 
 int image_sums_of(struct env *env, struct disk_service *disks, const struct disk_id *disk, uint64_t size, struct image_sums *ret,
@@ -442,7 +449,7 @@ int image_sums_of(struct env *env, struct disk_service *disks, const struct disk
         rc = image_source_open(disks, disk, 0, size, env_now(env) + SINK_CALL_MS * NS_PER_MS, &source, err);
     do {
         if (rc == 0)
-            rc = read_patiently(env, &source, &bytes, err);
+            rc = read_patiently(env, disks, disk, &source, &bytes, err);
         h.part[0] = bytes;
         if (rc == 0 && bytes.size)
             rc = env_work(env, WORK_CPU, hash, &h);

@@ -295,21 +295,24 @@ static int64_t call_deadline(const struct glance *g)
     return env_now(g->options.env) + GLANCE_CALL_MS * NS_PER_MS;
 }
 
-/* Keeps the finished slices of an earlier attempt. '*ret_from' is where they end. */
+/* Keeps the finished slices of an earlier attempt. '*ret_from' is where they end.
+ * The target is not emptied, because a proxy that has lost the lock may still grow it. All attempts write the same bytes. */
 WAITS static int prepare_target(struct glance *g, const struct disk_id *target, const struct image_slices *slices, uint16_t policy,
                                 uint64_t *ret_from, struct error *err)
 {
     struct disk_shape shape = { .size = image_slice_end(slices, 0), .policy = policy };
     struct disk_info  info;
-    int               rc = disk_info(g->options.disks, target, call_deadline(g), &info, err);
+    int               rc = disk_create(g->options.disks, target, &shape, call_deadline(g), err);   /* Accepts one that has grown. */
 
-    if (rc && rc != -ENOENT)
+    if (rc == -EEXIST)   /* An earlier release has left it half deleted, or in another shape. */
+        rc = disk_discard(g->options.disks, target, call_deadline(g), err) ?:
+             disk_create(g->options.disks, target, &shape, call_deadline(g), err);
+    if (rc == 0)
+        rc = disk_info(g->options.disks, target, call_deadline(g), &info, err);
+    if (rc)
         return rc;
-    *ret_from = rc ? 0 : image_slice_unfinished(slices, info.size);
-    if (*ret_from)
-        return disk_reclaim(g->options.disks, target, call_deadline(g), err);
-    rc = disk_discard(g->options.disks, target, call_deadline(g), err);
-    return rc ? rc : disk_create(g->options.disks, target, &shape, call_deadline(g), err);
+    *ret_from = image_slice_unfinished(slices, info.size);
+    return disk_reclaim(g->options.disks, target, call_deadline(g), err);
 }
 
 WAITS static int grow_target(struct glance *g, const struct disk_id *target, uint64_t from, uint64_t to, struct error *err)
@@ -319,21 +322,29 @@ WAITS static int grow_target(struct glance *g, const struct disk_id *target, uin
 
     if (rc == 0 && info.size != from)
         return error_set(err, -EBUSY, "another proxy unpacks the image");
-    return rc ? rc : disk_resize(g->options.disks, target, to, call_deadline(g), err);
+    if (rc == 0)
+        rc = disk_resize(g->options.disks, target, to, call_deadline(g), err);
+    return rc == -EINVAL && to <= DISK_SIZE_MAX ? -EBUSY : rc;   /* Another proxy has grown it further. */
 }
 
 WAITS static int convert_slices(struct glance *g, const struct conversion *c, const struct image_disk *disk, const struct image_slices *slices,
                                 uint64_t from, struct error *err)
 {
+    struct disk_info info;
+    int              rc = disk_info(g->options.disks, &c->target, call_deadline(g), &info, err);
+
+    if (rc)
+        return rc;
+    bool grows = from > 0 || info.size < slices->disk_bytes;
     for (;;) {
         uint64_t     to = image_slice_end(slices, from);
         bool         last = to == slices->disk_bytes;
         struct arena arena;
 
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        int rc = convert(g, c, disk, from, last ? 0 : to - from, &arena, err);
+        rc = convert(g, c, disk, from, last ? 0 : to - from, &arena, err);
         arena_done(&arena);
-        if (rc == 0 && !last)
+        if (rc == 0 && !last && grows)
             rc = grow_target(g, &c->target, to, image_slice_end(slices, to), err);
         if (rc || last)
             return rc;

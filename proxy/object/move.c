@@ -38,6 +38,8 @@ struct moving {
     int64_t                   reported_at;
     int                       stopped;      /* By the caller's progress(). */
     bool                      interrupted;  /* It has waited for the end of an outage. */
+    bool                      read_failed;  /* Of the last read of a blob. */
+    uint32_t                  misses;       /* Such failures of the step at hand, while the row could be read. */
     struct arena              arena;
     struct object             object;       /* As it was read. */
     Rs__Extent              **extents;      /* Its new ones; NULL: they stay. */
@@ -212,10 +214,13 @@ WAITS static int copy_blob(struct moving *m, Rs__Extent *const *extents, size_t 
     size_t              made_count = 0;
     int                 rc = blob_writer_new(m->service->options.blobs, to->policy, &m->held.shard, owner, m->deadline, &writer, err);
 
-    if (rc == 0)
+    if (rc == 0) {
         rc = body_open_stored(m->service, extents, count, offset, size, m->deadline, &body, err);
+        m->read_failed = rc != 0;
+    }
     while (rc == 0 && size > 0) {
         rc = object_body_next(&body, &bytes, err);
+        m->read_failed = rc != 0;
         if (rc == 0 && (bytes.size == 0 || bytes.size > size))
             rc = error_set(err, -E_CORRUPT, "the object's blobs have another size than its row says");
         if (rc == 0)
@@ -254,6 +259,7 @@ WAITS static int probe(struct moving *m, Rs__Extent *const *extents, size_t coun
             rc = object_body_next(&body, &byte, err);
         object_body_close(&body);
     }
+    m->read_failed = rc != 0;
     return rc;
 }
 
@@ -271,14 +277,24 @@ WAITS static int check_source(struct moving *m, struct error *err)
     return rc;
 }
 
-WAITS static bool await_retry(struct moving *m, int rc, int64_t *io_until)
+/* Lost data gives the same error as an outage. The row tells them apart. */
+WAITS static bool await_retry(struct moving *m, int *io_rc, int64_t *io_until)
 {
     struct env *env = m->service->options.env;
 
-    if (m->stopped || env_now(env) >= m->deadline || !resume_await_retry(env, rc, RESUME_PATIENCE_S, io_until))
+    if (*io_until == 0)
+        m->misses = 0;
+    if (m->stopped || env_now(env) >= m->deadline || !resume_await_retry(env, *io_rc, RESUME_PATIENCE_S, io_until))
         return false;
     m->interrupted = true;
-    return report(m, 0) == 0;
+    int source = check_source(m, NULL);
+    if (source == -E_CONDITION) {
+        *io_rc = source;
+        return false;
+    }
+    m->misses += source == 0 && m->read_failed;
+    m->read_failed = false;
+    return m->misses < RESUME_MISSES_MAX && report(m, 0) == 0;
 }
 
 /* Copies that an outage has destroyed must not replace the original. */
@@ -313,7 +329,7 @@ WAITS static int copy(struct moving *m, Rs__Extent *const *extents, size_t count
             rc = copy_blob(m, extents, count, at, size - at < step ? size - at : step, owner, ret, err);
             if (until)   /* Time in which bytes moved is no outage. */
                 until += m->reported_at - began;
-        } while (at > 0 && await_retry(m, rc, &until));
+        } while (at > 0 && await_retry(m, &rc, &until));
     }
     return rc;
 }
@@ -339,7 +355,7 @@ WAITS static int move_plain(struct moving *m, struct error *err)
 
         do
             rc = check_source(m, err) ?: check_survival(m, &copied, err);
-        while (await_retry(m, rc, &until));
+        while (await_retry(m, &rc, &until));
     }
     if (rc == 0)   /* Only once: a write that fails may leave the copies to garbage collection. */
         rc = take(m, err);

@@ -41,19 +41,34 @@ def find_converter(least=0):
     return None
 
 
+def stop_converter():
+    """Its process, if it has stopped before it could exit."""
+    found = find_converter(GIB)
+    if not found:
+        return None
+    with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+        os.kill(found[0], signal.SIGSTOP)
+        state = 'R'
+        while state in 'RSD':
+            state = Path(f'/proc/{found[0]}/stat').read_text().split()[2]
+        return found[0] if state == 'T' else None
+    return None
+
+
 def check_contents(image):
     with Disk(cloud.base + 9, Cinder(cloud).volume(size=3, imageRef=image)['id']) as disk:
         for at, data in PIECES.items():
             check(disk.read(at, len(data)) == data)
 
 
-def crash_proxy(_):
+def crash_proxy(child):
     cloud.processes[1].kill()
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(child, signal.SIGCONT)
     cloud.processes[1].start()
 
 
 def interrupt_storage(child):
-    os.kill(child, signal.SIGSTOP)
     for node in cloud.STORAGE:
         cloud.processes[node].kill()
     os.kill(child, signal.SIGCONT)
@@ -65,7 +80,7 @@ def interrupt_storage(child):
 
 def test_resume(interrupt):
     image = upload('qcow2', 'qcow2')
-    interrupt(until('the second slice begins', lambda: find_converter(GIB), 60, pause=0.001)[0])
+    interrupt(until('a later slice begins', stop_converter, 60, pause=0.001))
     views, offsets = counter(cloud, 'image_views'), set()
 
     def is_unpacked():
@@ -82,6 +97,11 @@ with Nodes() as cloud:
         test_resume(crash_proxy)
     with report.test('storage is away'):
         test_resume(interrupt_storage)
+    with report.test('a target of the full size is written again'):
+        unfinished = upload('qcow2', 'qcow2')
+        crash_proxy(until('the last slice begins', lambda: find_converter(SIZE - MIB), 60, pause=0.001)[0])
+        until('the image is unpacked', lambda: counter(cloud, 'image_views'))
+        check_contents(unfinished)
     with report.test('other formats are cut into slices too'):
         check_contents(upload('vmdk', 'vmdk', '-o', 'subformat=streamOptimized'))
         check_contents(upload('vhd', 'vpc', '-o', 'force_size=on'))

@@ -7,10 +7,25 @@
 enum { SIZE = BLOB_SIZE_MAX + 1024 * 1024, PAUSES_MAX = RESUME_PATIENCE_S * 1000 / RESUME_PAUSE_MS };
 
 static int proposals, pauses;
+static bool damaged;
+static struct container *delete_from;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names. */
 __typeof__(version_edit) __real_version_edit, __wrap_version_edit;
 __typeof__(resume_await_retry) __wrap_resume_await_retry;
+__typeof__(body_open_stored) __real_body_open_stored, __wrap_body_open_stored;
+
+int __wrap_body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count,
+                            uint64_t offset, uint64_t size, int64_t deadline, struct object_body *ret_body,
+                            struct error *err)
+{
+    if (!damaged || offset == 0 || size == 1) /* Only the copy of the second blob fails. */
+        return __real_body_open_stored(s, extents, count, offset, size, deadline, ret_body, err);
+    if (delete_from)
+        assert_int_equal(object_delete(s, delete_from, SLICE("o"), deadline, NULL), 0);
+    delete_from = NULL;
+    return -E_UNAVAILABLE;
+}
 
 int __wrap_version_edit(struct object_service *s, struct container *c, struct slice name,
                         const struct version_ref *version, value_edit edit, void *ctx, int64_t deadline,
@@ -62,9 +77,31 @@ static void move__proposes_its_copies_once(void **state)
     object_cluster_run(lose_outcome);
 }
 
+static void lose_source(struct object_cluster *f)
+{
+    struct container *c = store_object(f);
+
+    damaged = true;
+    assert_int_equal(move_object(f, c), -E_UNAVAILABLE);
+    assert_int_equal(pauses, RESUME_MISSES_MAX);
+    pauses = 0;
+    delete_from = c;
+    assert_int_equal(move_object(f, c), -E_CONDITION);
+    assert_int_equal(pauses, 1);
+    damaged = false;
+    container_unref(c);
+}
+
+static void move__gives_up_on_missing_data(void **state)
+{
+    (void)state;
+    object_cluster_run(lose_source);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(move__proposes_its_copies_once)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(move__proposes_its_copies_once),
+                                       cmocka_unit_test(move__gives_up_on_missing_data)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
