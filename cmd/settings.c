@@ -160,7 +160,7 @@ static const struct setting settings[] = {
      .more = "See [Large containers](../design/cluster.md#shards-of-large-containers)"},
     {"shard-requests", KEY, "requests per second on one drive at which a shard splits; 0 disables this", NUMBER(P.shard_requests, CLI_U64, "N", 10000, 0, UINT32_MAX)},
     {"gc-grace", KEY, "time for which this node's drives keep deleted and overwritten data for reads in progress",
-     NUMBER(P.gc_grace_s, CLI_SECONDS, "TIME", 0, 1, 86400), .shown = "300 s", .more = "Shorten it only for tests"},
+     NUMBER(P.gc_grace_s, CLI_SECONDS, "TIME", 0, 1, 86400), .shown = "300 s", .more = "At most 10 s while any drive is almost full. Shorten it only for tests"},
 
     {"tls-cert", DEV, "serve HTTPS with this certificate chain (PEM)", TEXT(P.tls_cert, "FILE", NULL), .heading = "For the `proxy` role:"},
     {"tls-key", DEV, "private key of that certificate (PEM)", TEXT(P.tls_key, "FILE", NULL), .more = "Set both or neither"},

@@ -222,12 +222,17 @@ WAITS static int send_parts(struct sender *sender)
 {
     char head[HEADER_VALUE_MAX + 512], tail[40];
     int  rc = 0;
+    struct source     *s = sender->source;
+    struct object_body whole = { 0 };   /* Never read. It pins the blobs of the later ranges. */
 
+    if (s->manifest.kind == MANIFEST_NONE && !s->rendered.size)
+        rc = object_body_open(s->c->os, &s->object, 0, s->size, call_body_deadline(s->c), &whole, &s->c->err);
     for (uint32_t i = 0; rc == 0 && i < sender->range_count; i++) {
         part_head(sender, i, head, sizeof head);
         sender->prefix = head;
         rc = source_send(sender->source, sender->ranges[i].first, sender->ranges[i].size, sender_sink, sender);
     }
+    object_body_close(&whole);
     snprintf(tail, sizeof tail, "\r\n--%s--", sender->boundary);
     return rc ? rc : http_reply_write(sender->c->rq, slice_str(tail));
 }

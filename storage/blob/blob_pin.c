@@ -8,6 +8,7 @@
 #include "base/flow.h"
 #include "base/record.h"
 #include "storage/blob/blob_private.h"
+#include "storage/blob/blob_room.h"
 #include "storage/device/device.h"
 
 COUNTER(blob_pins_refused, "Blobs of long reads that a drive could not pin because it has too many pins.");
@@ -90,12 +91,14 @@ static void renew_due(struct blob_pinner *pinner)
     struct blob_client *client = pinner->client;
     struct places places = {.at = NULL};
     int64_t now = env_now(client->env);
+    /* Garbage waits only seconds while room is scarce, and a lost pin must be repeated before then. */
+    int64_t period_ms = blob_room_is_scarce(client) ? BLOB_PIN_RENEW_MS / 5 : BLOB_PIN_RENEW_MS;
 
     for (struct blob_pin *pin = LIST_FIRST(&pinner->pins); pin && places.count < ROUND_PLACES;
          pin = LIST_NEXT(pin, link)) {
         if (pin->due > now)
             continue;
-        pin->due = now + BLOB_PIN_RENEW_MS * NS_PER_MS;
+        pin->due = now + period_ms * NS_PER_MS;
         for (size_t i = 0; i < pin->count; i++)
             add_places(client, &places, pin->extents[i]);
     }
