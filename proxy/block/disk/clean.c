@@ -35,9 +35,10 @@ enum {
     IGNORED_PART = 4,    /* A scan passes over blobs with this fraction of their allowed garbage. */
     RETRY_MS = 1000,
     RETRY_MS_MAX = 60 * 1000,
-    THROTTLE_MS = 250,      /* The longest that one write waits, ... */
-    STALL_MS = 2000,        /* ... and no write or close waits for a round that has been stuck for so long. */
-    LOOK_MS = 1000,         /* Between two looks for deleted snapshots, while writes wait for space. */
+    THROTTLE_MS = 250, /* The longest that one write waits, ... */
+    STALL_MS = 2000,   /* ... and no write or close waits for a round that has been stuck for so long. */
+    LOOK_MS = 1000,    /* Between two looks for deleted snapshots, while writes wait for space. */
+    FAILED_ROUNDS_MAX = 3,
     REPORT_MS = 5000,       /* A longer round on nearly full drives stores its counts at each look. */
     CLOSE_PERIOD_PART = 20, /* A close waits for a round for this fraction of a period, ... */
     CLOSE_SCAN_BLOCKS = 4 * 1024 * 1024, /* ... and only if the scan is as small as this. */
@@ -373,8 +374,9 @@ WAITS static void clean_task(void *arg)
                  error_name(rc));
         c->retry_ms = space_is_tight(disk) ? RETRY_MS : backoff_next(c->retry_ms, RETRY_MS, RETRY_MS_MAX);
         c->not_before = now_of(disk) + c->retry_ms * NS_PER_MS;
+        c->failed_rounds++;
     } else {
-        c->retry_ms = 0;
+        c->retry_ms = c->failed_rounds = 0;
     }
     disk->cleaning = false;
     waitq_wake_all(&c->progress_q);
@@ -413,13 +415,13 @@ void clean_if_due(struct disk *disk)
 }
 
 /* Writers in any process may wait for this round, and see only the head (freeing.h). Each of the round's calls has a
- * deadline, so a round that lasts is advancing, unless it repeats one that failed. */
+ * deadline, so a round that lasts is advancing, unless rounds keep failing. */
 static bool owes_report(const struct disk *disk)
 {
     const struct cleaner *c = &disk->cleaner;
 
-    return c->round_began && c->retry_ms == 0 && now_of(disk) >= c->round_began + REPORT_MS * NS_PER_MS &&
-           space_is_tight(disk);
+    return c->round_began && c->failed_rounds < FAILED_ROUNDS_MAX &&
+           now_of(disk) >= c->round_began + REPORT_MS * NS_PER_MS && space_is_tight(disk);
 }
 
 static bool has_new_releases(const struct disk *disk, const struct head *head)

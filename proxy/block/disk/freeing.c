@@ -14,6 +14,9 @@ enum {
     TRIFLE_PART = 16 /* ... and always this fraction of the present room. */
 };
 
+/* Room that goes faster has left with a machine or a drive, and says nothing about writers. */
+static const double WRITE_BYTES_PER_S_MAX = 10e9;
+
 void disk_forecast_start(struct disk_forecast *forecast, const struct disk_usage *usage)
 {
     double bytes = (double)(usage->needed_bytes + usage->changed_bytes + BLOCK_BYTES);
@@ -29,10 +32,10 @@ void disk_forecast_update(struct disk_forecast *forecast, int64_t now, uint64_t 
     if (room >= DISK_ROOM_UNKNOWN)
         return;
     if (forecast->room < DISK_ROOM_UNKNOWN) {
-        double scans = (double)(now - forecast->measured_at) / NS_PER_S / forecast->scan_s;
+        double seconds = (double)(now - forecast->measured_at) / NS_PER_S;
+        double taken = fmin((double)forecast->room - (double)room, seconds * WRITE_BYTES_PER_S_MAX);
 
-        forecast->taken_bytes =
-            fmax(0, forecast->taken_bytes + (double)forecast->room - (double)room) / (1 + scans);
+        forecast->taken_bytes = fmax(0, forecast->taken_bytes + taken) / (1 + seconds / forecast->scan_s);
     }
     forecast->room = room;
     forecast->measured_at = now;

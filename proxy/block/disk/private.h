@@ -208,6 +208,7 @@ struct cleaner {
     bool     looking;                             /* For deleted snapshots. */
     bool     release_postponed;                   /* A checkpoint met a round. */
     int64_t  looked_at, scan_began, progress_at, not_before, retry_ms;
+    uint32_t failed_rounds;   /* In a row. */
     int64_t  round_began;                         /* 0: none runs. */
     int64_t  until;                               /* Of disk_maintain(); else 0. */
     uint64_t changed_before;                      /* Of usage.changed, what the running scan accounts for. */

@@ -343,7 +343,11 @@ static void long_freeing(struct disk_cluster *f)
         assert_true(writers_go_on(&m, &freeing));
     }
 
-    cleaner->retry_ms = 1000; /* The round repeats one that failed. */
+    cleaner->retry_ms = 1000;
+    for (cleaner->failed_rounds = 1; cleaner->failed_rounds < 3; cleaner->failed_rounds++) {
+        let_cleaner_look(m.disk);
+        assert_true(writers_go_on(&m, &freeing));
+    }
     let_cleaner_look(m.disk);
     (void)writers_go_on(&m, &freeing);
     let_cleaner_look(m.disk);

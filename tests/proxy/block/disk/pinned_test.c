@@ -102,11 +102,23 @@ static void pinned__data_is_given_up_a_scan_before_the_drives_are_full(void **st
     assert_compare(overwrite((uint64_t)2000 * MIB, 120), ==, 0); /* A burst costs no backup. */
 }
 
+static void pinned__a_reboot_costs_no_backup(void **state)
+{
+    struct disk_forecast forecast;
+
+    (void)state;
+    disk_forecast_start(&forecast, &(struct disk_usage){.needed_bytes = 4 * TIB});
+    disk_forecast_update(&forecast, 0, 3 * TIB);
+    disk_forecast_update(&forecast, NS_PER_S, TIB);
+    assert_int_equal(disk_forecast_allowance(&forecast, false), UINT64_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pinned__a_snapshot_without_data_still_tells_the_changes),
         cmocka_unit_test(pinned__data_is_given_up_a_scan_before_the_drives_are_full),
+        cmocka_unit_test(pinned__a_reboot_costs_no_backup),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
