@@ -85,6 +85,7 @@ void conn_leave_path(struct conn *conn)
         return;
     conn_path_leave(conn->pace->path, conn);
     conn->pace->path = NULL;
+    conn->pace->step_bytes = 0;
 }
 
 static bool is_nearby(struct conn *conn)
@@ -150,6 +151,11 @@ static bool needs_pacing(struct conn_pace *pace, int64_t now)
            (now < pace->peer_shared_until || link_users_is_shared(&users, now));
 }
 
+static bool has_lasting_queue(const struct link_pacer *pacer, int64_t now)
+{
+    return pacer->late_probes > 0 && now - pacer->row_at >= BURST_MS * NS_PER_MS;
+}
+
 static void note_cut(struct conn_pace *pace, struct last_cut *cut, int64_t now)
 {
     const struct link_pacer *pacer = &pacing_of(pace)->pacer;
@@ -157,7 +163,7 @@ static void note_cut(struct conn_pace *pace, struct last_cut *cut, int64_t now)
     cut->rate = (uint64_t)pacer->regain_rate;
     cut->valid_until = now + FULL_MS * NS_PER_MS;
     pthread_mutex_lock(&clients_lock);
-    if (now - pacer->row_at >= BURST_MS * NS_PER_MS)
+    if (has_lasting_queue(pacer, now))
         link_clients_note_lasting_queue(&clients, now);
     if (pace->to_node)
         link_clients_note_queue(&clients, now);
@@ -175,6 +181,9 @@ static int64_t poll_pacer(struct conn *conn, int64_t now, struct tcp_progress pr
         link_pacer_start(pacer, now, now < cut->valid_until ? cut->rate : 0);
     pacing->running = true;
     pacer->weight = pacing->weight;
+    /* What hundreds of downloads wrote before they were paced takes seconds to leave, and is no foreign traffic. */
+    if (pace->path && pace->step_bytes == 0 && progress.unsent > 0)
+        link_pacer_restart_trials(pacer);
     if (pace->path)
         conn_path_merge_progress(pace->path, conn, now, &progress);
 
@@ -188,7 +197,7 @@ static int64_t poll_pacer(struct conn *conn, int64_t now, struct tcp_progress pr
 
 static bool use_spare_rate(struct conn_pace *pace, int64_t now)
 {
-    if (!pace->for_client)
+    if (!pace->for_client || (pace->path && has_lasting_queue(&pace->path->pacing.pacer, now)))
         return false;
     pthread_mutex_lock(&clients_lock);
     uint64_t spare = link_clients_spare_bytes(&clients, now);
@@ -275,7 +284,6 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
     if (flow.flow_class == FLOW_INTERACTIVE || !get_pace(conn))
         return 0;
     struct conn_pace *pace = conn->pace;
-    pace->step_bytes = 0;
     if (!pace->path && is_nearby(conn))
         pace->path = conn_path_join(conn);
     conn_note_bulk_write(conn, flow, LINK_STEP_BYTES_MAX);

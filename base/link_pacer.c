@@ -202,6 +202,12 @@ void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct 
     }
 }
 
+void link_pacer_restart_trials(struct link_pacer *pacer)
+{
+    pacer->trial_ns = pacer->trial_late_ns = pacer->trial_held_ns = 0;
+    pacer->failed_trials = 0;
+}
+
 bool link_pacer_is_futile(const struct link_pacer *pacer)
 {
     return pacer->trial_held_ns > TRIAL_MS * NS_PER_MS * 2 / 3 || pacer->failed_trials >= FAILED_TRIALS_MAX;

@@ -52,6 +52,8 @@ void link_pacer_charge(struct link_pacer *pacer, int64_t now, size_t bytes); /* 
 void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct tcp_progress *progress);
 /* True if the queue stays although the pacer yields. Foreign traffic fills it then, and would take the whole link. */
 bool link_pacer_is_futile(const struct link_pacer *pacer);
+void link_pacer_restart_trials(
+    struct link_pacer *pacer); /* The queue so far was of the caller's own making. */
 
 /* A receive window that lets a sender of 'bytes' in 'elapsed' speed up, but not fill a queue. */
 int link_window_bytes(uint64_t bytes, int64_t elapsed, const struct tcp_progress *progress);
