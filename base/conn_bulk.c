@@ -19,6 +19,7 @@ enum {
     FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
     STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
     BURST_MS = 200,     /* A queue that lasts longer is no burst. */
+    CROWD_CONNECTIONS = 64,
     WINDOW_FIT_MS = 20,
     SPARE_LOOK_MS = 2,
     LONE_STEP_BYTES = 2 * 1024 * 1024,
@@ -145,10 +146,16 @@ static void suspend_pacing(struct conn *conn)
         node_cut.valid_until = 0; /* Narrow windows would lose against that traffic too. */
 }
 
+/* Unpaced, so many downloads keep seconds of data in the kernel, and the link's next user would wait behind that. */
+static bool is_crowded(const struct conn_pace *pace)
+{
+    return pace->path && pace->path->members > CROWD_CONNECTIONS;
+}
+
 static bool needs_pacing(struct conn_pace *pace, int64_t now)
 {
     return now >= pacing_of(pace)->retry_at &&
-           (now < pace->peer_shared_until || link_users_is_shared(&users, now));
+           (now < pace->peer_shared_until || link_users_is_shared(&users, now) || is_crowded(pace));
 }
 
 static bool has_lasting_queue(const struct link_pacer *pacer, int64_t now)
@@ -289,7 +296,7 @@ WAITS int conn_await_step(struct conn *conn, size_t *io_bytes)
     conn_note_bulk_write(conn, flow, LINK_STEP_BYTES_MAX);
     if (!pace->path)
         return 0;
-    conn_buffers_fit_send(&pace->buffers, conn, conn_link_is_shared(conn));
+    conn_buffers_fit_send(&pace->buffers, conn, conn_link_is_shared(conn) || is_crowded(pace));
     return await_turn(conn, io_bytes);
 }
 
