@@ -107,6 +107,22 @@ def backup_into_the_cluster() -> None:
         volume.verify()
 
 
+def restore_that_does_not_fit() -> None:
+    with backed_up_volume() as (site, _, record, volume):
+        path = '/backups/' + site.send(record, incremental=True)['id']
+        client = site.cloud.client()
+        client.call('PUT', '/c', headers={'X-Storage-Policy': 'replicated-3'})
+        site.api.ok(202, 'POST', path + '/restore', {'restore': {'volume_id': record['id']}})
+
+        def has_failed() -> bool:
+            check(client.call('PUT', '/c/o', payload(1, 20000))[0] == 201)
+            return site.api.ok(200, 'GET', '/volumes/' + record['id'])['volume']['status'] == 'error_restoring'
+        until('the restore ends', has_failed, 90, pause=0.5)
+        check('too little room' in site.show(path)['fail_reason'], site.show(path))
+        site.api.action('/volumes/' + record['id'], 'os-reset_status', {'status': 'available'})
+        volume.verify()
+
+
 def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
     nodes = Nodes()
     with on_small_drives(nodes, node_drives(nodes), DRIVE_MIB):
@@ -141,7 +157,7 @@ def outage_beyond_the_advised_fill() -> None:
 private_mounts()
 report = Report()
 for case in picked(base_of_a_backup, stuck_backup, objects_beside_a_stuck_backup, backup_into_the_cluster,
-                   outage_replicated, outage_erasure_coded, outage_beyond_the_advised_fill):
+                   restore_that_does_not_fit, outage_replicated, outage_erasure_coded, outage_beyond_the_advised_fill):
     with report.test(case.__name__.replace('_', ' ')):
         case()
 report.exit()

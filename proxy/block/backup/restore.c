@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/task_each.h"
 #include "proxy/block/backup/private.h"
+#include "proxy/block/backup/restore_room.h"
 
 COUNTER(backup_restored_bytes, "Bytes that were read from backups, unpacked.");
 
@@ -24,6 +25,7 @@ struct restoring {
     struct disk               *disk;         /* NULL: nothing is written. */
     uint8_t                   *window;       /* Or here, from the disk's offset 'window_at' on. */
     uint64_t                   window_at;
+    struct restore_room        room;         /* With 'disk'. */
     struct manifest            manifest;
     struct disk_key            key;          /* If chunks hold the disk's ciphertext. */
     const struct backup_check *check;
@@ -158,6 +160,8 @@ WAITS static int restore_batch(struct mind *m, const struct stored *object, cons
     int rc = stored_read(k->team.b, object, e->offset, range, b->packed, err);
     if (rc == 0)
         rc = env_work(k->team.b->env, WORK_CPU, unpack, b);
+    if (rc == 0 && b->rc == 0 && k->disk)
+        rc = restore_room_take(&k->room, (uint64_t)blocks * BACKUP_BLOCK, err);
     if (rc == 0 && b->rc == 0 && k->disk)
         task_each(k->team.b->env->sched, "backup.write", b->runs, WRITES_AT_ONCE, write_run, b);
     buf_unref(b->plain);
@@ -343,6 +347,8 @@ WAITS static int read_all(const struct backups *b, const struct backup_place *pl
         rc = error_set(err, -EINVAL, "the disk is smaller than the backup");
     if (rc == 0 && disk)
         rc = unlock(k, wrapped_key, err);
+    if (rc == 0 && disk)
+        rc = restore_room_start(&k->room, b->disks, disk, soon(b, BACKUP_CALL_MS), err);
     k->team.parts = k->manifest.part_count;
     k->team.next = check->watch.settled < k->team.parts ? check->watch.settled : 0;
     if (check->one_part && k->team.parts)
