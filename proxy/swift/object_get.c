@@ -1,6 +1,7 @@
 /* proxy/swift/object_get.c - GET and HEAD of objects: conditions, ranges, large objects. */
 #include <stdio.h>
 
+#include "base/flow.h"
 #include "base/hex.h"
 #include "base/http/failure.h"
 #include "proxy/object/event.h"
@@ -224,8 +225,11 @@ WAITS static int send_parts(struct sender *sender)
     int  rc = 0;
     struct source     *s = sender->source;
     struct object_body whole = { 0 };   /* Never read. It pins the blobs of the later ranges. */
+    uint64_t           bytes = 0;
 
-    if (s->manifest.kind == MANIFEST_NONE && !s->rendered.size)
+    for (uint32_t i = 0; i < sender->range_count; i++)
+        bytes += sender->ranges[i].size;
+    if (s->manifest.kind == MANIFEST_NONE && !s->rendered.size && bytes > FLOW_SMALL_BYTES)
         rc = object_body_open(s->c->os, &s->object, 0, s->size, call_body_deadline(s->c), &whole, &s->c->err);
     for (uint32_t i = 0; rc == 0 && i < sender->range_count; i++) {
         part_head(sender, i, head, sizeof head);
