@@ -13,6 +13,6 @@ struct restore_room {
 WAITS int restore_room_start(struct restore_room *room, struct disk_service *disks,
                              const struct disk_id *disk, int64_t deadline, struct error *err);
 /* Before each write. -E_LIMIT: the restore must end, and another attempt would fill the drives again. */
-int restore_room_take(struct restore_room *room, uint64_t bytes, struct error *err);
+WAITS int restore_room_take(struct restore_room *room, uint64_t bytes, struct error *err);
 
 #endif
