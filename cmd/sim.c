@@ -141,7 +141,7 @@ static const char *const mutants_by_name[] = {
     "unreachable-unnamed", "stop-promises-long", "router-unclaimed", "claim-once",
     "disk-scan-run-cut", "disk-scan-series-last", "disk-scan-trace-off", "disk-scan-hidden-seen", "disk-release-uncounted",
     "drive-fifo", "link-fifo", "class-starved", "projects-merged",
-    "outage-third-copy", "outage-cleans-all", "outage-avoids-full",
+    "outage-third-copy", "outage-cleans-all",
 };
 
 struct options {

@@ -1,8 +1,6 @@
 /* storage/blob/blob_layout.c - see blob_layout.h. */
 #include "storage/blob/blob_layout.h"
 
-#include "base/mutant.h"
-
 bool blob_layout_has_quorum(const struct blob_places *at)
 {
     uint32_t placed = (uint32_t)__builtin_popcount(blob_places_fragments(at));
@@ -26,7 +24,7 @@ static bool detour_wastes_room(const struct blob_places *unplaced, const struct 
     struct blob_places around = *unplaced;
     struct ring_set set;
 
-    if (blob_places_home(ideal, ideal->ring, ideal->partition) || named_mutant("outage-avoids-full"))
+    if (blob_places_home(ideal, ideal->ring, ideal->partition))
         return false;
     ring_lookup(ideal->ring, ideal->partition, &set);
     for (uint32_t i = 0; i < set.count && i < ideal->count; i++)

@@ -4,7 +4,7 @@
 #include "tests/storage/blob/blob_world.h"
 
 #include "ring/builder.h"
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_layout.h"
 #include "storage/repair/mend.h"
 #include "tests/lib/compare.h"
 
@@ -371,6 +371,53 @@ static void full_and_away_task(void *arg)
     teardown(w);
 }
 
+static bool uses_drive(const struct blob_places *places, uint16_t drive)
+{
+    for (uint32_t i = 0; i < places->count; i++)
+        if (places->alive >> i & 1 && places->device[i] == drive)
+            return true;
+    return false;
+}
+
+static uint16_t full_drive;
+
+static bool is_full_drive(void *ctx, uint16_t id)
+{
+    (void)ctx;
+    return id == full_drive;
+}
+
+/* A fragment that avoided its full drive would be stored twice until the outage ends. */
+static void no_detour_task(void *arg)
+{
+    static const struct blob_layout_rules cleaner = {
+        .urgent = true, .use_reserve = true, .may_degrade = true};
+    static struct blob_client client;
+    static uint32_t out;
+    struct world *w = arg;
+
+    setup_hosts(w);
+    out = domain_of(w->ring, 0, RING_HOST);
+    client.env = w->client->env;
+    client.directory =
+        (struct blob_directory){.ctx = &out, .device_up = is_not_out, .device_full = is_full_drive};
+    for (uint32_t blob = 0; blob < BLOBS; blob++) {
+        uint8_t id[BLOB_ID_BYTES] = {(uint8_t)blob};
+        struct blob_places places;
+        struct ring_set home;
+        uint32_t deferred;
+
+        blob_places_init(&places, &client, w->ring, &w->policy, id);
+        ring_lookup(w->ring, places.partition, &home);
+        for (uint32_t i = 0; i < home.count; i++)
+            if (is_not_out(&out, home.device[i]))
+                full_drive = home.device[i];
+        assert_int_equal(blob_layout_choose(&places, &cleaner, &deferred), 0);
+        assert_true(uses_drive(&places, full_drive));
+    }
+    teardown(w);
+}
+
 /* --- Stand-ins. --- */
 
 /* Three hosts of three drives, whose first drives hold every partition. With 'regions', each host is one. */
@@ -590,12 +637,20 @@ static void blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce(vo
     run("replicated-3", hidden_copies_task);
 }
 
+static void blob_place__the_cleaner_stays_on_a_full_drive_in_an_outage(void **state)
+{
+    (void)state;
+    run("ec-4-2", no_detour_task);
+    run("replicated-3", no_detour_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blob_place__plans_tolerate_what_the_ring_does),
         cmocka_unit_test(blob_place__written_without_a_host_survives_any_host),
         cmocka_unit_test(blob_place__full_drives_in_an_outage_refuse_all_but_the_cleaner),
+        cmocka_unit_test(blob_place__the_cleaner_stays_on_a_full_drive_in_an_outage),
         cmocka_unit_test(blob_place__a_write_survives_the_host_that_stands_in),
         cmocka_unit_test(blob_place__one_host_of_three_is_refused),
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
