@@ -379,41 +379,31 @@ static bool uses_drive(const struct blob_places *places, uint16_t drive)
     return false;
 }
 
-static uint16_t full_drive;
-
-static bool is_full_drive(void *ctx, uint16_t id)
-{
-    (void)ctx;
-    return id == full_drive;
-}
-
 /* A fragment that avoided its full drive would be stored twice until the outage ends. */
 static void no_detour_task(void *arg)
 {
     static const struct blob_layout_rules cleaner = {
         .urgent = true, .use_reserve = true, .may_degrade = true};
-    static struct blob_client client;
-    static uint32_t out;
     struct world *w = arg;
 
     setup_hosts(w);
-    out = domain_of(w->ring, 0, RING_HOST);
-    client.env = w->client->env;
-    client.directory =
-        (struct blob_directory){.ctx = &out, .device_up = is_not_out, .device_full = is_full_drive};
+    set_out(w, domain_of(w->ring, 0, RING_HOST), true);
     for (uint32_t blob = 0; blob < BLOBS; blob++) {
         uint8_t id[BLOB_ID_BYTES] = {(uint8_t)blob};
         struct blob_places places;
         struct ring_set home;
         uint32_t deferred;
+        uint16_t full_drive = 0;
 
-        blob_places_init(&places, &client, w->ring, &w->policy, id);
+        blob_places_init(&places, w->client, w->ring, &w->policy, id);
         ring_lookup(w->ring, places.partition, &home);
         for (uint32_t i = 0; i < home.count; i++)
-            if (is_not_out(&out, home.device[i]))
+            if (!w->down[home.device[i]])
                 full_drive = home.device[i];
+        w->full[full_drive] = true;
         assert_int_equal(blob_layout_choose(&places, &cleaner, &deferred), 0);
         assert_true(uses_drive(&places, full_drive));
+        w->full[full_drive] = false;
     }
     teardown(w);
 }
