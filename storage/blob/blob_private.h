@@ -23,7 +23,9 @@ enum { BLOB_FETCHING_SLOTS = 1024 };
 
 /* See blob_room.c. */
 struct blob_room {
-    _Atomic int64_t expected_until, freeing_at, admitted_until, full_since, forget_at;
+    _Atomic int64_t expected_until, admitted_until;
+    _Atomic int64_t freeing_until[POLICIES_MAX];                         /* By the policy of the data that goes. */
+    _Atomic int64_t full_since[POLICIES_MAX], forget_at[POLICIES_MAX];   /* By the writer's policy. */
 };
 
 struct blob_client {

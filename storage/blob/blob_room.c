@@ -43,19 +43,38 @@ void blob_expect_room(struct blob_client *client)
     client->first->room.expected_until = env_now(client->env) + WAIT_S * NS_PER_S;
 }
 
-void blob_note_freeing(struct blob_client *client)
+void blob_note_freeing(struct blob_client *client, uint16_t policy)
 {
-    client->first->room.freeing_at = env_now(client->env);
-    blob_expect_room(client);
+    client->first->room.freeing_until[policy % POLICIES_MAX] = env_now(client->env) + WAIT_S * NS_PER_S;
 }
 
-bool blob_room_may_come(const struct blob_client *client, int64_t waiting_since)
+static bool gives_data_to(const struct ring *ring, uint32_t id)
+{
+    const struct ring_device *drive = ring_device(ring, (uint16_t)id);
+
+    return drive && drive->weight > 0;
+}
+
+static bool shares_a_drive(const struct blob_directory *d, const struct ring *ring, uint16_t index)
+{
+    const struct policy *policy = policy_current(d->policy(d->ctx, index));
+    const struct ring *other = policy ? d->ring(d->ctx, policy->index) : NULL;
+
+    for (uint32_t id = 0; ring && other && id < ring_device_end(ring); id++)
+        if (gives_data_to(ring, id) && gives_data_to(other, id))
+            return true;
+    return false;
+}
+
+bool blob_room_may_come(const struct blob_client *client, const struct ring *ring, int64_t waiting_since)
 {
     const struct blob_room *room = &client->first->room;
-    int64_t now = env_now(client->env), freeing_at = room->freeing_at;
-    int64_t since = freeing_at > waiting_since ? freeing_at : waiting_since;
+    int64_t now = env_now(client->env);
 
-    return now < room->expected_until && now < since + WAIT_S * NS_PER_S;
+    for (uint32_t policy = 0; policy < POLICIES_MAX; policy++)
+        if (now < room->freeing_until[policy] && shares_a_drive(&client->directory, ring, (uint16_t)policy))
+            return true;
+    return now < room->expected_until && now < waiting_since + WAIT_S * NS_PER_S;
 }
 
 int64_t blob_book_write(_Atomic int64_t *admitted_until, int64_t now, uint64_t bytes, uint64_t room)
@@ -74,18 +93,19 @@ int64_t blob_book_write(_Atomic int64_t *admitted_until, int64_t now, uint64_t b
 
 /* --- Writers of objects. --- */
 
-/* They share one wait, so that drives which stay full refuse at once. */
-bool blob_await_room(struct blob_client *client, int64_t deadline)
+/* Those of a policy share one wait, so that drives which stay full refuse at once. */
+bool blob_await_room(struct blob_client *client, const struct blob_places *places, int64_t deadline)
 {
     struct blob_room *room = &client->first->room;
     int64_t now = env_now(client->env), next_look = now + LOOK_MS * NS_PER_MS;
+    uint32_t policy = places->policy->index % POLICIES_MAX;
 
-    if (now >= room->expected_until)
+    if (!blob_room_may_come(client, places->ring, now))
         return false;
-    if (now >= room->forget_at)
-        room->full_since = now;
-    room->forget_at = now + FORGET_S * NS_PER_S;
-    return blob_room_may_come(client, room->full_since) && next_look < deadline &&
+    if (now >= room->forget_at[policy])
+        room->full_since[policy] = now;
+    room->forget_at[policy] = now + FORGET_S * NS_PER_S;
+    return blob_room_may_come(client, places->ring, room->full_since[policy]) && next_look < deadline &&
            task_sleep_until(next_look) == 0;
 }
 
@@ -119,11 +139,11 @@ void blob_pace_write(struct blob_client *client, const struct blob_places *place
 {
     int64_t began = env_now(client->env);
 
-    while (blob_room_may_come(client, began) && env_now(client->env) < deadline) {
+    while (blob_room_may_come(client, places->ring, began) && env_now(client->env) < deadline) {
         uint64_t room = find_least_room(&client->directory, places);
 
         if (room <= bytes) {
-            if (!blob_await_room(client, deadline))
+            if (!blob_await_room(client, places, deadline))
                 return;
         } else if (take_turn(client, bytes, room) || task_sleep(LOOK_MS * NS_PER_MS)) {
             return;

@@ -13,17 +13,17 @@ bool blob_room_is_scarce(const struct blob_client *client);
 
 /* For a while, this process's writers slow down as the room runs out, and then wait for room. */
 void blob_expect_room(struct blob_client *client);
-/* The work that makes the expected room has advanced, so their wait begins anew. */
-void blob_note_freeing(struct blob_client *client);
-/* Whether a writer that has had no room since then should go on waiting. */
-bool blob_room_may_come(const struct blob_client *client, int64_t waiting_since);
+/* The freeing of this policy's data has advanced. Writers to its drives, in any policy, wait anew. */
+void blob_note_freeing(struct blob_client *client, uint16_t policy);
+/* Whether a writer that has had no room on the ring's drives since then should go on waiting. 'ring' may be NULL. */
+bool blob_room_may_come(const struct blob_client *client, const struct ring *ring, int64_t waiting_since);
 
 /* The writers that share 'admitted_until' get a rate that would use up 'room' in two seconds.
  * Returns how long this write has to wait, at most half a second. */
 int64_t blob_book_write(_Atomic int64_t *admitted_until, int64_t now, uint64_t bytes, uint64_t room);
 
 /* Waits a moment for room. False: none is expected, writers have waited long enough, or the task is cancelled. */
-WAITS bool blob_await_room(struct blob_client *client, int64_t deadline);
+WAITS bool blob_await_room(struct blob_client *client, const struct blob_places *places, int64_t deadline);
 
 /* Call before 'bytes' go to each of the places. Returns at once unless room is expected. */
 WAITS void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,

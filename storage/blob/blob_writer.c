@@ -175,7 +175,7 @@ WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
                                        .defers = w->policy.async && !w->id_given };
     int                      rc = blob_layout_choose(&run->at, &rules, &run->deferred);
 
-    while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, w->deadline)) {
+    while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, &run->at, w->deadline)) {
         blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
         rc = blob_layout_choose(&run->at, &rules, &run->deferred);
     }

@@ -71,7 +71,7 @@ bool disk_follow_freeing(struct disk_service *s, struct disk_freeing *freeing)
         return rc != -ENOENT;
     bool cleans = clean_wanted(s, &head, &head.usage, false);
     if (cleans && has_advanced(freeing, &head) && disk_measure_shortage(s, head.policy).bytes)
-        blob_note_freeing(s->o.blobs);
+        blob_note_freeing(s->o.blobs, head.policy);
     freeing->change = head.change;
     freeing->garbage = head.usage.garbage;
     bool has_more = cleans || retained_count_released(&head, &head.usage);

@@ -25,8 +25,8 @@ struct disk_freeing {
     struct disk_id disk;
     uint64_t change, garbage; /* Of its head at the last look. Begin with 0. */
 };
-/* Prolongs the wait of this process's writers if the disk's cleaner, in any process, has advanced since the last call.
- * False: the disk has no more space to return. */
+/* Prolongs the wait of this process's writers to the disk's drives if its cleaner, in any process, has advanced since
+ * the last call. False: the disk has no more space to return. */
 WAITS bool disk_follow_freeing(struct disk_service *s, struct disk_freeing *freeing);
 
 #endif

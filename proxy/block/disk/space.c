@@ -206,10 +206,14 @@ static uint64_t unstored_bytes(const struct disk *disk)
     return blocks * BLOCK_BYTES;
 }
 
+static bool data_lacks_room(const struct disk *disk)
+{
+    return disk->space.pack_refused || space_room(disk).writable <= unstored_bytes(disk);
+}
+
 bool space_is_full(const struct disk *disk)
 {
-    return disk->space.pack_refused || disk->space.journal_refused_at || disk->space.abandoned ||
-           space_room(disk).writable <= unstored_bytes(disk);
+    return disk->space.journal_refused_at || disk->space.abandoned || data_lacks_room(disk);
 }
 
 /* The reserve is the cleaner's. But a few unstored blocks can keep long journals, and once the cleaner has freed all it
@@ -263,12 +267,24 @@ int space_refuse(struct error *err)
     return error_set(err, -ENOSPC, "the drives are full; delete or discard data, or add drives");
 }
 
+/* The journals and the map may be on other drives than the data. */
+static bool room_may_come(const struct disk *disk, int64_t began)
+{
+    struct disk_service *s = disk->service;
+    const struct blob_directory *d = &s->o.directory;
+
+    if (blob_room_may_come(s->o.blobs, d->ring(d->ctx, disk_policy_current(s, disk->head.policy)), began))
+        return true;
+    return blob_room_may_come(s->o.blobs, s->o.index_ring(s->o.index_ring_ctx, s->replicas), began) &&
+           !data_lacks_room(disk);
+}
+
 static bool wait_is_over(const struct disk *disk, int64_t began)
 {
     int64_t now = env_now(disk->service->env);
     bool room_comes = disk->cleaning && now < disk->cleaner.progress_at + NS_PER_S;
 
-    if (blob_room_may_come(disk->service->o.blobs, began) && !disk->service->stopping && !disk->stopping)
+    if (room_may_come(disk, began) && !disk->service->stopping && !disk->stopping)
         return false;
     return now - began >= (room_comes ? FULL_CLEANING_MS : FULL_MS) * NS_PER_MS;
 }

@@ -297,6 +297,13 @@ static void expected_room(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+static bool upload_waits(struct disk_cluster *f, uint16_t policy)
+{
+    struct blob_places places = {.policy = &f->policies[policy], .ring = policy ? f->wide : f->rows->ring};
+
+    return blob_await_room(f->blobs, &places, f->soon);
+}
+
 /* Returns whether writers that have waited for a minute go on after one look at the head. */
 static bool writers_go_on(struct model *m, struct disk_freeing *freeing)
 {
@@ -304,12 +311,12 @@ static bool writers_go_on(struct model *m, struct disk_freeing *freeing)
     int64_t now = env_now(f->service->env);
 
     report_full(m, true);
-    f->blobs->room.freeing_at = f->blobs->room.full_since = now - 60 * NS_PER_S;
-    f->blobs->room.forget_at = TASK_FOREVER;
+    f->blobs->room.freeing_until[0] = f->blobs->room.full_since[0] = now - 60 * NS_PER_S;
+    f->blobs->room.forget_at[0] = TASK_FOREVER;
     disk_expect_room(f->service);
     assert_true(disk_follow_freeing(f->service, freeing));
     bool volumes_wait = !space_waited_enough(m->disk);
-    assert_true(blob_await_room(f->blobs, f->soon) == volumes_wait);
+    assert_true(upload_waits(f, 0) == volumes_wait);
     return volumes_wait;
 }
 
@@ -357,6 +364,51 @@ static void long_freeing(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+/* Gives data only to a drive that the cluster's rings lack. */
+static struct ring *ring_apart(const struct disk_cluster *f)
+{
+    struct ring_device drives[] = {*ring_device(f->wide, 0), *ring_device(f->wide, 1)};
+    uint16_t apart = (uint16_t)f->rows->devices, slots[] = {apart, apart};
+    struct ring_spec spec = {.epoch = 1,
+                             .part_power = 1,
+                             .replicas = 1,
+                             .full = 2,
+                             .devices = drives,
+                             .device_count = 2,
+                             .device = slots};
+    struct ring *ring;
+
+    drives[0].weight = 0;
+    drives[1].id = apart;
+    assert_int_equal(ring_new(&spec, &ring, NULL), 0);
+    return ring;
+}
+
+static void freeing_elsewhere(struct disk_cluster *f)
+{
+    struct ring *shared = f->wide, *apart = ring_apart(f);
+    struct model m;
+
+    start_written(&m, f);
+    blob_note_freeing(f->blobs, 1);
+    report_full(&m, true);
+    assert_false(space_waited_enough(m.disk));
+    assert_true(upload_waits(f, 0));
+
+    f->wide = apart;
+    assert_true(upload_waits(f, 1));
+    assert_false(upload_waits(f, 0));
+    f->later = apart; /* Room for the journals helps only a disk that has room for its data. */
+    report_full(&m, true);
+    assert_true(space_waited_enough(m.disk));
+    report_full(&m, false);
+    assert_false(space_waited_enough(m.disk));
+    f->later = NULL;
+    f->wide = shared;
+    ring_unref(apart);
+    end_after_a_kill(&m);
+}
+
 static void run(void **state)
 {
     disk_cluster_run((void (*)(struct disk_cluster *)) * state);
@@ -375,6 +427,7 @@ int main(void)
         {"full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring", run, NULL, NULL, awaited_drive},
         {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
         {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
+        {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
