@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "storage/blob/blob_cache.h"
-#include "storage/blob/blob_private.h"
+#include "storage/blob/blob_delete.h"
 #include "storage/device/device.h"
 
 struct blob_client *blob_client_new(struct rpc *rpc, struct hlc *hlc, const struct blob_directory *directory)
@@ -137,10 +137,7 @@ uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_
     return count;
 }
 
-enum { STAND_INS_MAX = 16 };   /* The scan for orphans finds what is on others. */
-
-/* The scan for orphans stops while any replica of the owner's row is away, and comes too late for full drives. */
-static bool orphans_may_pile_up(const struct blob_client *client, const struct ring *ring)
+bool blob_orphans_may_pile_up(const struct blob_client *client, const struct ring *ring)
 {
     for (uint32_t id = 0; id < ring_device_end(ring); id++)
         if (ring_device(ring, (uint16_t)id) &&
@@ -160,12 +157,12 @@ static void tell_stand_ins(struct blob_client *client, const Rs__Extent *extent,
 
     if (!policy || !ring || extent->n_devices)
         return;
-    if (((found == 0 && all_answered) || found >= policy_fragments(policy)) && !orphans_may_pile_up(client, ring))
+    if (((found == 0 && all_answered) || found >= policy_fragments(policy)) && !blob_orphans_may_pile_up(client, ring))
         return;
     blob_places_init(&places, client, ring, policy, extent->blob.data);
     ring_handoff_init(&walk, ring, places.partition);
     places.count = 0;
-    for (uint16_t id; places.count < STAND_INS_MAX && (id = ring_handoff_next(&walk)) != RING_NONE;)
+    for (uint16_t id; places.count < BLOB_STAND_INS_MAX && (id = ring_handoff_next(&walk)) != RING_NONE;)
         blob_place_at(&places, places.count++, ring_device(ring, id));
     blob_places_tell(client, &places, places.alive, extent->blob.data, ring_epoch(ring), BLOB_ABANDONED);
 }

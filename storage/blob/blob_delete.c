@@ -2,12 +2,16 @@
 #include "storage/blob/blob_delete.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 #include "base/record.h"
 #include "proto/bulk.pb-c.h"
 #include "storage/blob/blob_store.h"
 
-enum { SINGLES_MAX = 32 }; /* Calls in flight to a drive that runs 0.2. */
+enum {
+    SINGLES_MAX = 32, /* Calls in flight to a drive that runs 0.2. */
+    STAND_INS_MS = 2000
+};
 
 /* What one drive is to delete. */
 struct call {
@@ -28,7 +32,8 @@ int blob_deletion_init(struct blob_deletion *deletion, struct blob_client *clien
         return -E_UNAVAILABLE;
     memcpy(deletion->id, extent->blob.data, BLOB_ID_BYTES);
     deletion->policy = (uint16_t)extent->policy;
-    deletion->pinned = false;
+    deletion->unlisted = extent->n_devices == 0;
+    deletion->confirmed = deletion->pinned = false;
     deletion->count = blob_devices(ring, extent, deletion->device);
     return 0;
 }
@@ -113,10 +118,12 @@ static void send_many(struct rpc_fan *fan, const struct call *call)
 
 static void confirm(struct blob_deletion *deletion, uint16_t device, bool pinned)
 {
-    if (pinned)
+    if (pinned) {
         deletion->pinned = true;
-    else
-        strike(deletion, device);
+        return;
+    }
+    deletion->confirmed = true;
+    strike(deletion, device);
 }
 
 static void take_reply(struct call *call, const struct rpc_reply *reply)
@@ -164,8 +171,8 @@ WAITS static void delete_singly(struct blob_client *client, struct call *call, i
     rpc_fan_close(&fan);
 }
 
-WAITS void blob_delete_many(struct blob_deleter *deleter, struct blob_deletion *deletions, uint32_t count,
-                            int64_t deadline)
+WAITS static void ask_drives(struct blob_deleter *deleter, struct blob_deletion *deletions, uint32_t count,
+                             int64_t deadline)
 {
     const struct rpc_reply *reply;
     struct call *calls = NULL;
@@ -189,4 +196,44 @@ WAITS void blob_delete_many(struct blob_deleter *deleter, struct blob_deletion *
             shun(deleter, call->device);
     }
     arena_done(&arena);
+}
+
+static void list_stand_ins(const struct ring *ring, struct blob_deletion *deletion)
+{
+    struct ring_handoff walk;
+    uint16_t id;
+
+    ring_handoff_init(&walk, ring, ring_partition(ring, slice_of(deletion->id, BLOB_ID_BYTES)));
+    deletion->count = 0;
+    while (deletion->count < BLOB_STAND_INS_MAX && (id = ring_handoff_next(&walk)) != RING_NONE)
+        deletion->device[deletion->count++] = id;
+}
+
+/* Readers pin a blob only on its own drives, so those have to answer first. */
+WAITS static void ask_stand_ins(struct blob_deleter *deleter, const struct blob_deletion *deletions,
+                                uint32_t count)
+{
+    const struct blob_client *client = deleter->client;
+    struct blob_deletion *copies = count ? malloc(count * sizeof *copies) : NULL;
+    uint32_t wanted = 0;
+
+    for (uint32_t i = 0; copies && i < count; i++) {
+        if (!deletions[i].unlisted || !deletions[i].confirmed || deletions[i].pinned)
+            continue;
+        const struct ring *ring = client->directory.ring(client->directory.ctx, deletions[i].policy);
+        if (!ring || !blob_orphans_may_pile_up(client, ring))
+            continue;
+        copies[wanted] = deletions[i];
+        list_stand_ins(ring, &copies[wanted++]);
+    }
+    if (wanted)
+        ask_drives(deleter, copies, wanted, env_now(client->env) + STAND_INS_MS * NS_PER_MS);
+    free(copies);
+}
+
+WAITS void blob_delete_many(struct blob_deleter *deleter, struct blob_deletion *deletions, uint32_t count,
+                            int64_t deadline)
+{
+    ask_drives(deleter, deletions, count, deadline);
+    ask_stand_ins(deleter, deletions, count);
 }

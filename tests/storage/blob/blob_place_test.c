@@ -4,6 +4,7 @@
 #include "tests/storage/blob/blob_world.h"
 
 #include "ring/builder.h"
+#include "storage/blob/blob_delete.h"
 #include "storage/blob/blob_layout.h"
 #include "storage/repair/mend.h"
 #include "tests/lib/compare.h"
@@ -621,6 +622,56 @@ static void hidden_copies_task(void *arg)
     teardown(w);
 }
 
+/* As garbage collection deletes a volume's segment. Returns the drives that still have some of it. */
+WAITS static uint32_t collect_unlisted(struct world *w, Rs__Extent *extent, uint32_t away)
+{
+    struct blob_deleter deleter = {.client = w->client};
+    struct blob_deletion deletion;
+
+    extent->n_devices = 0;
+    set_out(w, away, true);
+    assert_int_equal(blob_deletion_init(&deletion, w->client, extent), 0);
+    blob_delete_many(&deleter, &deletion, 1, soon(w));
+    set_out(w, 0, true);
+    return find_holders(w, extent);
+}
+
+static void collected_in_outage_task(void *arg)
+{
+    struct world *w = arg;
+    uint32_t stand_ins = 0;
+
+    setup_hosts(w);
+    for (uint32_t i = 0; i < BLOBS; i++) {
+        uint32_t away = domain_of(w->ring, i % 3 * 3, RING_HOST), homes = 0;
+        bool pinned = i % 2;
+        struct ring_set set;
+
+        set_out(w, away, true);
+        Rs__Extent *extent = put_one(w, 5000);
+        set_out(w, 0, true);
+        ring_lookup(w->ring, ring_partition(w->ring, slice_of(extent->blob.data, BLOB_ID_BYTES)), &set);
+        for (uint32_t r = 0; r < set.count; r++) {
+            homes |= 1U << set.device[r];
+            if (pinned)
+                assert_int_equal(blob_store_pin(w->device[set.device[r]]->blobs, extent->blob.data), 0);
+        }
+        uint32_t holders = find_holders(w, extent);
+        stand_ins |= holders & ~homes;
+        assert_int_equal(collect_unlisted(w, extent, homes), holders);
+        assert_int_equal(collect_unlisted(w, extent, away), pinned ? holders : 0);
+    }
+    assert_int_not_equal(stand_ins, 0);
+    teardown(w);
+}
+
+static void blob_place__collection_in_an_outage_reaches_stand_ins_unless_pinned(void **state)
+{
+    (void)state;
+    run("replicated-3", collected_in_outage_task);
+    run("ec-4-2", collected_in_outage_task);
+}
+
 static void blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce(void **state)
 {
     (void)state;
@@ -646,6 +697,7 @@ int main(void)
         cmocka_unit_test(blob_place__a_full_drive_costs_no_tolerance),
         cmocka_unit_test(blob_place__a_stand_in_is_read_after_it_lost_its_weight),
         cmocka_unit_test(blob_place__a_deletion_reaches_all_stand_ins_while_room_is_scarce),
+        cmocka_unit_test(blob_place__collection_in_an_outage_reaches_stand_ins_unless_pinned),
         cmocka_unit_test(blob_place__falls_back_to_a_slow_drive),
         cmocka_unit_test(blob_place__asynchronous_writes_stay_in_a_region_of_one_host),
     };
