@@ -135,6 +135,11 @@ void budget_end_transfer(uint32_t project)
     transfers_of[project % PROJECT_SLOTS]--;
 }
 
+uint32_t budget_count_transfers(uint32_t project)
+{
+    return transfers_of[project % PROJECT_SLOTS];
+}
+
 /* The reserve lies beyond the shares, in the part of the budget that is not shared out. */
 bool budget_admits_transfer(uint32_t project)
 {

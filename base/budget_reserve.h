@@ -9,6 +9,7 @@
 /* Counts a transfer that waits for its client, and so may hold its buffers for long. */
 void budget_begin_transfer(uint32_t project);
 void budget_end_transfer(uint32_t project);
+uint32_t budget_count_transfers(uint32_t project);
 /* May the project begin a transfer above BUDGET_SMALL_BYTES? */
 bool budget_admits_transfer(uint32_t project);
 

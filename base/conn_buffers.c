@@ -7,6 +7,7 @@
 
 enum {
     UNSENT_BYTES_MIN = 32 * 1024,
+    UNREAD_BYTES_MIN = 64 * 1024,
     UNREAD_BYTES_PER_MS = 256 * 1024, /* At least, for each millisecond of the round trip. */
     UNREAD_BYTES_MAX = 64 * 1024 * 1024
 };
@@ -41,9 +42,14 @@ void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool
 }
 
 /* The buffer never shrinks, because the kernel would drop bytes that it has invited. */
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms)
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms,
+                              bool crowded)
 {
-    int bytes = suitable_bytes(buffers, UNREAD_BYTES_PER_MS * (int)(1 + round_trip_ms), UNREAD_BYTES_MAX);
+    int least = UNREAD_BYTES_PER_MS * (int)(1 + round_trip_ms);
+
+    if (crowded || buffers->recent_bytes < UNREAD_BYTES_MIN)
+        least = UNREAD_BYTES_MIN;
+    int bytes = suitable_bytes(buffers, least, UNREAD_BYTES_MAX);
 
     if (bytes <= buffers->unread_max)
         return;

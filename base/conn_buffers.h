@@ -17,6 +17,8 @@ struct conn_buffers {
 void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now,
                              size_t bytes); /* In either direction. */
 void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared);
-void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms);
+/* 'crowded': the project has many uploads, so that no buffer grows ahead of its rate. */
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms,
+                              bool crowded);
 
 #endif

@@ -3,13 +3,16 @@
 
 #include <stdlib.h>
 
+#include "base/budget_reserve.h"
 #include "base/conn_buffers.h"
 #include "base/conn_paced.h"
 #include "base/conn_path.h"
 #include "base/conn_private.h"
+#include "base/conn_uploads.h"
 #include "base/counter.h"
 #include "base/link_clients.h"
 #include "base/link_pacer.h"
+#include "base/link_uploads.h"
 #include "base/link_users.h"
 
 COUNTER(link_paced_bytes, "Bytes of bulk transfers that were paced because a link was shared.");
@@ -24,7 +27,7 @@ enum {
     SPARE_LOOK_MS = 2,
     LONE_STEP_BYTES = 2 * 1024 * 1024,
     REQUEST_HEAD_BYTES = 1200, /* Usually at most. */
-    READ_STEP_BYTES = 64 * 1024,
+    CROWD_UPLOADS = 32,
     NODE_BUFFER_BYTES = 2 * 1024 * 1024
 };
 
@@ -41,6 +44,7 @@ struct conn_pace {
     int64_t peer_shared_until;
 
     struct conn_buffers buffers;
+    struct conn_upload upload;
     int wide_window; /* What to restore; 0: the window is not narrowed. */
     int64_t fitted_at;
     uint64_t read_bytes; /* Since then. */
@@ -57,6 +61,7 @@ static struct last_cut {
     _Atomic int64_t valid_until;
     _Atomic uint64_t rate;
 } node_cut, client_cut;
+static _Atomic int64_t queued_until; /* A connection to a node has met a lasting queue. */
 
 static int64_t now_of(const struct conn *conn)
 {
@@ -169,6 +174,8 @@ static void note_cut(struct conn_pace *pace, struct last_cut *cut, int64_t now)
 
     cut->rate = (uint64_t)pacer->regain_rate;
     cut->valid_until = now + FULL_MS * NS_PER_MS;
+    if (pace->to_node && has_lasting_queue(pacer, now))
+        queued_until = now + BURST_MS * NS_PER_MS;
     pthread_mutex_lock(&clients_lock);
     if (has_lasting_queue(pacer, now))
         link_clients_note_lasting_queue(&clients, now);
@@ -414,7 +421,9 @@ static void fit_window(struct conn *conn, size_t bytes_read)
 
 size_t conn_limit_read(const struct conn *conn, size_t bytes)
 {
-    return conn->pace && conn->pace->wide_window && bytes > READ_STEP_BYTES ? READ_STEP_BYTES : bytes;
+    if (!conn->pace || bytes <= LINK_UPLOAD_STEP_BYTES)
+        return bytes;
+    return conn->pace->wide_window || conn->pace->upload.limited ? LINK_UPLOAD_STEP_BYTES : bytes;
 }
 
 WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
@@ -424,10 +433,16 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     /* In any class, because an upload begins as a small request, and the kernel grows the buffer at once. */
     if (bytes_read > REQUEST_HEAD_BYTES && is_nearby(conn)) {
         conn_buffers_note_bytes(&conn->pace->buffers, now, bytes_read);
-        conn_buffers_fit_receive(&conn->pace->buffers, conn, conn->pace->distance_ms);
+        conn_buffers_fit_receive(&conn->pace->buffers, conn, conn->pace->distance_ms,
+                                 budget_count_transfers(task_flow().project) > CROWD_UPLOADS);
     }
-    if (task_flow().flow_class == FLOW_INTERACTIVE || !conn_link_is_shared(conn))
+    if (task_flow().flow_class == FLOW_INTERACTIVE || !get_pace(conn))
         return;
+    if (conn->pace->nearby)
+        conn_upload_await_share(&conn->pace->upload, conn, bytes_read, now < queued_until);
+    if (!conn_link_is_shared(conn))
+        return;
+    now = now_of(conn);
     pthread_mutex_lock(&clients_lock);
     int64_t next = link_clients_note_read(&clients, now, task_flow().project, bytes_read);
     pthread_mutex_unlock(&clients_lock);

@@ -78,6 +78,18 @@ bool conn_read_progress(const struct conn *conn, struct tcp_progress *ret_progre
     return true;
 }
 
+struct tcp_arrivals conn_read_arrivals(const struct conn *conn)
+{
+    struct tcp_info info = {0};
+    int unread = 0, capacity = receive_buffer_bytes(conn) / 4 * 3; /* The rest is the kernel's overhead. */
+
+    getsockopt(conn_socket(conn), IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info});
+    if (ioctl(conn_socket(conn), SIOCINQ, &unread) != 0 || unread > capacity)
+        unread = capacity;
+    return (struct tcp_arrivals){.out_of_order = info.tcpi_rcv_ooopack,
+                                 .free_bytes = (uint32_t)(capacity - unread)};
+}
+
 bool conn_is_loopback(const struct conn *conn)
 {
     union {

@@ -29,6 +29,13 @@ struct tcp_progress {
 };
 bool conn_read_progress(const struct conn *conn,
                         struct tcp_progress *ret_progress); /* False: the kernel does not tell. */
+
+struct tcp_arrivals {
+    uint32_t out_of_order; /* Packets since the connection began. */
+    uint32_t free_bytes;   /* Roughly, in the receive buffer. */
+};
+struct tcp_arrivals conn_read_arrivals(const struct conn *conn); /* Zeros where the kernel does not tell. */
+
 /* Is the peer on this machine's own network stack, with no link between? */
 bool conn_is_loopback(const struct conn *conn);
 

@@ -20,6 +20,8 @@ enum {
 };
 
 static const double AVERAGE_S = 0.03, CUT = 0.75, FLOOR = 0.8;
+/* The part of the best rate that is divided equally among downloading projects. */
+static const double OWED = 0.95;
 /* Growth speeds up with the time since a cut. */
 static const double GROWTH_PER_S2 = 0.5;
 /* A proxy sends on at least as much as it reads. So a limit that uploads already obey is not cut again. */
@@ -148,7 +150,7 @@ void link_clients_note_download(struct link_clients *clients, int64_t now, uint3
     if (floor_rate(clients) >= RATE_MIN)
         charge_bytes(&clients->write_share_at[slot], now,
                      bytes * (1 + count_other_projects(clients->write_share_at, now, slot)),
-                     floor_rate(clients), DRAIN_MS);
+                     floor_rate(clients) / FLOOR * OWED, DRAIN_MS);
 }
 
 uint64_t link_clients_owed_bytes(const struct link_clients *clients, int64_t now, uint32_t project)

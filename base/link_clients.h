@@ -18,7 +18,7 @@ struct link_clients {
     double in_rate, out_rate; /* Just now: of uploads, and of writes. */
     double limit;             /* Of uploads; 0: none. */
     int64_t updated_at, cut_at, read_at;
-    /* From then on, a project has moved less than its share of the limit, or of the floor. */
+    /* From then on, a project has moved less than its share of the limit, or of the link. */
     int64_t read_share_at[LINK_PROJECT_SLOTS], write_share_at[LINK_PROJECT_SLOTS];
 
     double best[2];               /* In this period, and in the one before. */
@@ -34,7 +34,7 @@ void link_clients_note_write(struct link_clients *clients, int64_t now, uint64_t
 void link_clients_note_download(struct link_clients *clients, int64_t now, uint32_t project, uint64_t bytes);
 /* The bytes that may be written now, whatever the connection's pacer says. */
 uint64_t link_clients_spare_bytes(struct link_clients *clients, int64_t now);
-/* The same for a project whose downloads are below their share of the floor. The others' pacers then give way. */
+/* The same for a project whose downloads are below their share of the link. The others' pacers then give way. */
 uint64_t link_clients_owed_bytes(const struct link_clients *clients, int64_t now, uint32_t project);
 /* A pacer has met a queue. The limit falls if uploads are the busier direction. */
 void link_clients_note_queue(struct link_clients *clients, int64_t now);

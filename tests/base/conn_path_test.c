@@ -78,12 +78,13 @@ static int option_of(const struct conn *conn, int level, int name)
     return value;
 }
 
-static void transfer_for_a_second(struct conn_buffers *buffers, struct conn *conn, size_t bytes_per_ms)
+static void transfer_for_a_second(struct conn_buffers *buffers, struct conn *conn, size_t bytes_per_ms,
+                                  bool crowded)
 {
     for (int ms = 0; ms < 1000; ms++) {
         conn_buffers_note_bytes(buffers, buffers->updated_at + NS_PER_MS, bytes_per_ms);
         conn_buffers_fit_send(buffers, conn, true);
-        conn_buffers_fit_receive(buffers, conn, 0);
+        conn_buffers_fit_receive(buffers, conn, 0, crowded);
     }
 }
 
@@ -93,11 +94,13 @@ static void buffers__follow_the_rate(void **state)
     struct conn_buffers buffers = {0};
 
     (void)state;
-    transfer_for_a_second(&buffers, &conn, KIB);
+    transfer_for_a_second(&buffers, &conn, KIB, true);
+    assert_int_equal(buffers.unread_max, 64 * KIB);
+    transfer_for_a_second(&buffers, &conn, KIB, false);
     assert_int_equal(option_of(&conn, IPPROTO_TCP, TCP_NOTSENT_LOWAT), 64 * KIB);
     assert_in_range(option_of(&conn, SOL_SOCKET, SO_RCVBUF), 256 * KIB, 1024 * KIB);
     assert_int_not_equal(option_of(&conn, SOL_SOCKET, SO_BUF_LOCK), 0);
-    transfer_for_a_second(&buffers, &conn, STEP_BYTES);
+    transfer_for_a_second(&buffers, &conn, STEP_BYTES, false);
     assert_int_equal(option_of(&conn, IPPROTO_TCP, TCP_NOTSENT_LOWAT), CONN_UNSENT_BYTES_MAX);
     assert_true(option_of(&conn, SOL_SOCKET, SO_RCVBUF) >= 2048 * KIB);
 }

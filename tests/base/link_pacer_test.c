@@ -285,7 +285,7 @@ static void clients__the_floor_ignores_a_burst_and_a_faster_link(void **state)
     assert_in_range(link_clients_spare_bytes(&clients, now), 2300, 2500);
 }
 
-static void clients__a_project_is_owed_its_share_of_the_floor(void **state)
+static void clients__a_project_is_owed_its_share_of_the_link(void **state)
 {
     struct link_clients clients = {0};
     int64_t now = download_for(&clients, NS_PER_S, 1000, 30000);
@@ -300,7 +300,7 @@ static void clients__a_project_is_owed_its_share_of_the_floor(void **state)
         now = download_for(&clients, now, 1, 30000 - owed);
         assert_int_equal(link_clients_owed_bytes(&clients, now, 1), 0);
     }
-    assert_in_range(total, 11e6, 13e6);
+    assert_in_range(total, 13.5e6, 15e6);
 }
 
 int main(void)
@@ -312,7 +312,7 @@ int main(void)
         cmocka_unit_test(pacer__more_connections_gain_a_project_little),
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
         cmocka_unit_test(clients__the_floor_ignores_a_burst_and_a_faster_link),
-        cmocka_unit_test(clients__a_project_is_owed_its_share_of_the_floor),
+        cmocka_unit_test(clients__a_project_is_owed_its_share_of_the_link),
         cmocka_unit_test(clients__stays_just_below_a_link_that_uploads_fill),
         cmocka_unit_test(clients__bursts_take_neither_direction_below_the_floor),
         cmocka_unit_test(clients__projects_share_the_limit_on_uploads),

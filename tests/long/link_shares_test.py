@@ -74,7 +74,8 @@ def case(name, transfer, addresses, pause=0, expected=(0.4, 0.6)):
         began = time.monotonic()
         share = share_of_few(transfer, [Stream(modest, address, pause) for address in addresses[:FEW]],
                              [Stream(greedy, address) for address in addresses[FEW:]])
-        print(f'# {FEW} connections of {len(addresses)} moved {share:.0%}, in {time.monotonic() - began:.0f} s')
+        print(f'# {FEW} connections of {len(addresses)} moved {share:.0%}, in {time.monotonic() - began:.0f} s;',
+              machine.counter('link_pacing_suspended'), 'suspensions of pacing so far')
         check(expected[0] <= share <= expected[1])
 
 
@@ -98,6 +99,7 @@ with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares') as ra
     case('hundreds of downloads', Stream.download, ADDRESSES[:1] * 500)
     case('slow readers leave their share to the others', Stream.download, one, pause=0.1, expected=(0.01, 0.2))
     case('uploads', Stream.upload, two)
+    case('a crowd of uploads', Stream.upload, ADDRESSES[:1] * 100)
     if report.failed:
         rack.keep_logs()
 report.exit()
