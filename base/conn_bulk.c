@@ -438,7 +438,7 @@ WAITS void conn_pace_upload(struct conn *conn, size_t bytes_read)
     }
     if (task_flow().flow_class == FLOW_INTERACTIVE || !get_pace(conn))
         return;
-    if (conn->pace->nearby)
+    if (conn->pace->nearby && task_flow().project != 0)
         conn_upload_await_share(&conn->pace->upload, conn, bytes_read, now < queued_until);
     if (!conn_link_is_shared(conn))
         return;

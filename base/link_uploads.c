@@ -10,12 +10,13 @@ enum {
     RATE_MIN = 256 * 1024,
     CROWD_CONNECTIONS = 3, /* That meet congestion in one sample. */
     CONGESTED_MS = 1000,
+    PRESENT_MS = 700, /* Longer than two of TCP's retransmission time-outs. */
     CUT_APART_MS = 200,
     DRAINED_MS = 1500, /* After a cut. The limit may then have outgrown the link, and emptied the buffers. */
     FILLING_MAX_MS = 1500,
-    CATCH_UP_MS = 3, /* The event loop's timers are coarse. */
-    WAIT_MAX_MS = 3000,
-    FORGET_MS = 5000 /* Without a cut. */
+    CATCH_UP_MS = 3,     /* The event loop's timers are coarse. */
+    WAIT_MAX_MS = 15000, /* Well below the time-outs of clients. */
+    FORGET_MS = 5000     /* Without a cut. */
 };
 
 static const double AVERAGE_S = 0.2, DEEPEST_CUT = 0.5, SLIGHTEST_CUT = 0.9;
@@ -55,6 +56,8 @@ static void update_rates(struct link_uploader *project, int64_t now, double elap
         now - (project->filling_until > project->cut_at ? project->filling_until : project->cut_at);
 
     project->rate = kept * project->rate + (1 - kept) * (double)project->bytes / elapsed_s;
+    if (project->bytes > 0)
+        project->present_until = now + PRESENT_MS * NS_PER_MS;
     project->bytes = 0;
     if (since >= FORGET_MS * NS_PER_MS)
         project->limit = 0;
@@ -78,12 +81,13 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
 {
     struct link_uploader *end = uploads->projects + LINK_UPLOADERS;
     double total = 0, contested = 0;
-    uint32_t rivals = 0;
+    uint32_t rivals = 0, present = 0;
 
     for (struct link_uploader *project = uploads->projects; project < end; project++) {
         update_rates(project, now, to_seconds(now - uploads->sample_at));
         total += project->rate;
-        if (now < project->congested_until) {
+        present += now < project->present_until || project->limit > 0;
+        if (now < project->congested_until && now < project->present_until) {
             contested += project->rate;
             rivals++;
         }
@@ -91,6 +95,8 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
     uploads->sample_at = now;
     if (uploads->cut_at == 0 || now - uploads->cut_at >= FORGET_MS * NS_PER_MS)
         uploads->full_rate = fmax(RATE_MIN, total);
+    uploads->full_rate =
+        fmax(uploads->full_rate, BUSY * total); /* Less, as buffers empty faster than the link. */
 
     bool may_cut =
         rivals > 1 && total >= BUSY * uploads->full_rate && now - uploads->cut_at >= CUT_APART_MS * NS_PER_MS;
@@ -99,6 +105,8 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
             cut_limit(project, now, contested, rivals);
             uploads->cut_at = now;
         }
+        if (present == 1)
+            project->limit = 0;
         project->congested = 0;
     }
 }

@@ -1,7 +1,7 @@
 /* base/link_uploads.h - projects' shares of a full link that carries their uploads. No I/O, no clock.
  *
- * TCP divides a full link by connections. So a project with many connections is read more slowly while both that
- * project and a slower one meet congestion. Its receive windows then close, and leave room on the link.
+ * TCP divides a full link by connections. So a project with many connections is read more slowly while it meets
+ * congestion, and a slower project meets congestion too or has just begun. Its receive windows then close, and leave room on the link.
  * Times are in ns, and rates in bytes a second. */
 #ifndef BASE_LINK_UPLOADS_H
 #define BASE_LINK_UPLOADS_H
@@ -21,7 +21,7 @@ struct link_uploader {
     uint32_t congested; /* Connections, in this sample. */
     double rate;
     double limit; /* 0: none. */
-    int64_t congested_until, cut_at, read_at;
+    int64_t present_until, congested_until, cut_at, read_at;
     int64_t filling_from, filling_until; /* Its sockets' buffers fill up, and nothing is read. */
 };
 

@@ -104,7 +104,8 @@ static void uploads__one_connection_gets_half_beside_a_crowd(void **state)
         assert_in_range(run_for(500, MODEST), 40, 65);
         assert_in_range(run_for(10000, MODEST), 42, 58);
         model.count--;
-        run_for(2500, CROWD);
+        run_for(1000, CROWD);
+        assert_int_equal(link_uploads_charge(&model.uploads, model.now, CROWD, 1), 0);
         assert_int_equal(run_for(2000, CROWD), 100);
     }
 }
