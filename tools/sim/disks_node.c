@@ -7,6 +7,7 @@
 #include "proto/blob.pb-c.h"
 #include "proxy/block/disk/map_class.h"
 #include "proxy/block/disk/usage.h"
+#include "tools/sim/disks_replace.h"
 
 enum { ASK_MS = 1000, ANSWER_MS = 2000 };
 
@@ -120,4 +121,5 @@ WAITS void disks_start(struct life *life)
 WAITS void disks_stop(struct life *life)
 {
     life->disks = disk_service_free(life->disks);
+    disks_note_journal_ends(life);
 }

@@ -7,9 +7,91 @@
 
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
+#include "storage/disk_log/disk_log_private.h"
 #include "tools/sim/disks.h"
 
 COUNTER(sim_drives_replaced, "Simulator: dead drives replaced because a virtual disk waited for them.");
+
+/* --- What the drives have held. --- */
+
+/* Kept with the simulated drive, under the disk's name. */
+struct journal_end {
+    struct drive_extra extra;
+    uint64_t last;
+};
+
+static void free_end(struct drive_extra *extra)
+{
+    free(extra);
+}
+
+static void keep_end(struct drive_extra *extra, struct rng *rng)
+{
+    (void)extra;
+    (void)rng;
+}
+
+static struct journal_end *end_on(struct drive *drive, const struct disk_id *id)
+{
+    struct drive_extra extra = {.free = free_end, .crash = keep_end};
+    struct journal_end *end = (struct journal_end *)drive_extra_find(drive, disk_name(id, extra.path));
+
+    if (end)
+        return end;
+    end = calloc(1, sizeof *end);
+    assert(end);
+    end->extra = extra;
+    drive_extra_add(drive, &end->extra);
+    return end;
+}
+
+static struct disk_log *log_of(const struct life *life)
+{
+    return life && life->device ? life->device->disk_log : NULL;
+}
+
+void disks_note_journal_ends(const struct life *life)
+{
+    const struct disk_log *log = log_of(life);
+
+    for (uint32_t i = 0; log && i < DISK_BUCKETS; i++) {
+        for (const struct dlog *journal = log->bucket[i]; journal; journal = journal->next) {
+            struct disk_id id;
+
+            memcpy(id.bytes, journal->id, DISK_ID_BYTES);
+            struct journal_end *end = end_on(life->node->disk, &id);
+            if (journal->last > end->last)
+                end->last = journal->last;
+        }
+    }
+}
+
+static bool has_batch(const struct cluster_node *node, const struct disk_id *id, uint64_t seq)
+{
+    struct disk_log *log = log_of(node->life);
+    const struct dlog *journal = log ? dlog_find(log, id->bytes) : NULL;
+
+    return journal && journal->last >= seq;
+}
+
+bool disks_wait_is_justified(const struct cluster *cluster, const struct disk_id *id, const struct head *head,
+                             uint32_t dead)
+{
+    bool held = false;
+
+    disks_note_journal_ends(cluster->node[dead].life);
+    for (uint32_t i = 0; i < head->journals; i++) {
+        const struct cluster_node *node = &cluster->node[head->journal[i]];
+
+        if (node->id == dead)
+            held = end_on(node->disk, id)->last >= head->shown_seq;
+        else if (has_batch(node, id, head->shown_seq))
+            return false;
+    }
+    return held && head->shown_seq > head->view.seq;
+}
+
+/* --- The operator. --- */
 
 /* The new drive takes the old one's slots. It is never filled, which is the worst case for the disk. */
 static struct ring *replace_in(const struct ring *ring, uint16_t dead, uint16_t fresh)
@@ -52,9 +134,8 @@ WAITS static bool awaits_drive(struct life *life, const struct sim_disk *disk, u
 
     if (disk_shard(life->disks, &disk->id, &shard, NULL))
         return false;
-    if (disk_head_read(life->disks, &shard, disks_deadline(life), &head, NULL) == 0 && head.shown_seq)
-        for (uint32_t i = 0; i < head.journals; i++)
-            awaits = awaits || head.journal[i] == drive;
+    if (disk_head_read(life->disks, &shard, disks_deadline(life), &head, NULL) == 0)
+        awaits = disks_wait_is_justified(life->node->cluster, &disk->id, &head, drive);
     head_done(&head);
     disk_shard_drop(&shard);
     return awaits;
