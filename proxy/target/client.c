@@ -203,16 +203,13 @@ static uint64_t choose_download_rate(const struct target_client *client)
 }
 
 /* Books the link for these bytes, and waits for their turn. */
-WAITS static int throttle(const struct target_client *client, _Atomic int64_t *free_at, uint64_t rate,
+WAITS static int throttle(const struct target_client *client, struct target_pace *pace, uint64_t rate,
                           size_t size)
 {
     if (rate == 0)
         return 0;
-    int64_t cost = (int64_t)((double)size * NS_PER_S / (double)rate), now = env_now(client->env);
-    int64_t seen = *free_at, turn;
-    do
-        turn = seen > now ? seen : now;
-    while (!atomic_compare_exchange_weak(free_at, &seen, turn + cost));
+    int64_t now = env_now(client->env);
+    int64_t turn = target_pace_book(pace, target_rank_of(task_flow()), rate, size, now);
     return turn > now ? progress_sleep(turn - now) : 0;
 }
 
@@ -232,7 +229,7 @@ WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struc
     if (piece && ret_bytes->size > piece)
         ret_bytes->size = piece;
     counter_add(target_sent_bytes, ret_bytes->size);
-    return throttle(a->client, &a->client->link->send_free_at, a->client->settings.record.bytes_per_s,
+    return throttle(a->client, &a->client->link->send, a->client->settings.record.bytes_per_s,
                     ret_bytes->size);
 }
 
@@ -254,8 +251,7 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
     counter_add(target_received_bytes, bytes.size);
     progress_add_bytes(success ? bytes.size : 0);
     if (rc == 0)
-        rc = throttle(a->client, &a->client->link->receive_free_at, choose_download_rate(a->client),
-                      bytes.size);
+        rc = throttle(a->client, &a->client->link->receive, choose_download_rate(a->client), bytes.size);
     if (rc)
         return rc;
     if (success && call->sink) {

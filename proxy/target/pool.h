@@ -7,7 +7,7 @@
 
 #include "proxy/target/client.h"
 
-enum { TARGET_POOL_IDLE_MAX = 9 /* Eight workers, and the task that started them. */ };
+enum { TARGET_POOL_IDLE_MAX = 128 /* What one transfer can have in flight. */ };
 
 struct target_pool {
     struct targets *targets;

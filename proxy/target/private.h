@@ -2,14 +2,13 @@
 #ifndef PROXY_TARGET_PRIVATE_H
 #define PROXY_TARGET_PRIVATE_H
 
+#include "proxy/target/link.h"
 #include "proxy/target/versions.h"
 
 enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024, LIST_PAGES_MAX = 1000 * 1000, TARGET_VERSIONS_CACHED = 32 };
 
-/* When the link to a target is free again, by env_now(). Any loop. */
-struct target_link {
-    _Atomic int64_t send_free_at, receive_free_at;
-};
+/* target.c. On the control loop. */
+struct target_link *target_link_of(struct targets *targets, const char *name);
 
 /* target.c. Any loop. */
 uint64_t target_revision(const struct targets *targets, const char *name); /* 0: there is no such target. */

@@ -12,6 +12,8 @@ struct targets {
     struct crypt_keys *keys;
     uint64_t cluster;
     const struct target_settings *sole; /* Of targets_of(). */
+    struct transfer_claim *claims;      /* The steps that run or wait. */
+    uint64_t claimed_bytes;
     struct {
         char name[TARGET_NAME_MAX + 1];
         struct target_link link;

@@ -167,7 +167,7 @@ int target_read(struct targets *targets, const char *name, struct arena *arena,
     return 0;
 }
 
-static struct target_link *link_of(struct targets *targets, const char *name)
+struct target_link *target_link_of(struct targets *targets, const char *name)
 {
     uint32_t spare = 0;
 
@@ -192,7 +192,7 @@ int target_fetch(struct targets *targets, const char *name, struct arena *arena,
     task_visit(&visit, targets->mirror.env);
     int rc = target_read(targets, name, arena, ret_settings, ret_revision, err);
     if (rc == 0)
-        *ret_link = link_of(targets, name);
+        *ret_link = target_link_of(targets, name);
     task_visit_end(&visit);
     return rc;
 }

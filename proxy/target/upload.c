@@ -2,8 +2,11 @@
 #include "proxy/target/upload.h"
 
 #include <assert.h>
+#include <openssl/evp.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/text.h"
 #include "proxy/aws/xml.h"
 
@@ -72,30 +75,104 @@ static int upload_result(struct target_upload *u, int rc)
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
 }
 
-int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err)
-{
-    char number[sizeof "4294967295"];
-    int rc = u->id.size ? 0 : begin_upload(u, err);
+struct part {
+    struct target_upload *upload;
+    uint32_t index;
+    struct slice bytes;
+    char md5[sizeof "1B2M2Y8AsgTpgAmY7PhCfg=="];
+};
 
-    if (rc)
-        return rc;
-    assert(u->count < TARGET_PARTS_MAX);
-    snprintf(number, sizeof number, "%u", u->count + 1);
-    struct http_query query[] = {{SLICE("partNumber"), slice_str(number)}, {SLICE("uploadId"), u->id}};
-    struct target_call call = {
-        .method = "PUT", .key = u->name, .query = query, .query_count = 2, .body = bytes};
+static void hash_part(void *arg)
+{
+    struct part *part = arg;
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    unsigned size = 0;
+
+    if (EVP_Digest(part->bytes.data, part->bytes.size, digest, &size, EVP_md5(), NULL))
+        base64_encode(part->md5, digest, size);
+}
+
+static int lend_part(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
+{
+    const struct part *part = ctx;
+
+    (void)err;
+    *ret_bytes = slice_from(part->bytes, offset);
+    return 0;
+}
+
+/* The signature covers the body through its MD5. A SHA-256 too would more than double the hashing at both ends. */
+WAITS static int send_part(struct part *part, struct error *err)
+{
+    struct target_upload *u = part->upload;
+    char number[sizeof "4294967295"];
     struct target_answer answer;
+
+    assert(part->index < TARGET_PARTS_MAX);
+    int rc = env_work(u->target->env, WORK_CPU, hash_part, part);
+    if (rc)
+        return error_set(err, rc, "%s", error_text(rc));
+    snprintf(number, sizeof number, "%u", part->index + 1);
+    struct http_query query[] = {{SLICE("partNumber"), slice_str(number)}, {SLICE("uploadId"), u->id}};
+    struct target_header md5 = {"Content-MD5", part->md5};
+    struct target_call call = {.method = "PUT", .key = u->name, .query = query, .query_count = 2};
+    if (part->md5[0]) {
+        call.headers = &md5;
+        call.header_count = 1;
+        call.size = part->bytes.size;
+        call.source = lend_part;
+        call.ctx = part;
+    } else {
+        call.body = part->bytes;
+    }
     rc = target_pool_call(u->target, &call, u->arena, &answer, err);
     if (rc)
         return upload_result(u, rc);
     const char *etag = target_answer_header(&answer, "etag");
     if (etag[0] == '\0' || strpbrk(etag, "<>&"))
         return error_set(err, -E_SYNTAX, "the target took a part of an upload without a valid ETag");
-    u->etag[u->count++] = etag;
+    u->etag[part->index] = etag;
     return 0;
 }
 
-WAITS static int complete_upload(struct target_upload *u, struct error *err)
+int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err)
+{
+    int rc = u->id.size ? 0 : begin_upload(u, err);
+
+    if (rc == 0)
+        rc = send_part(&(struct part){.upload = u, .index = u->count, .bytes = bytes}, err);
+    u->count += rc == 0;
+    return rc;
+}
+
+WAITS static int send_and_free_part(void *arg, struct error *err)
+{
+    struct part *part = arg;
+    int rc = send_part(part, err);
+
+    free((void *)part->bytes.data);
+    return rc;
+}
+
+int target_upload_start(struct target_upload *u, struct transfer *transfer, uint8_t *bytes, size_t size,
+                        struct error *err)
+{
+    struct part *part = arena_new(u->arena, struct part);
+
+    if (part == NULL) {
+        free(bytes);
+        return error_set(err, -ENOMEM, "no memory");
+    }
+    *part = (struct part){.upload = u, .index = u->count++, .bytes = slice_of(bytes, size)};
+    int rc = u->id.size ? 0 : begin_upload(u, err);
+    if (rc == 0)
+        rc = transfer_start(transfer, size, send_and_free_part, part, err);
+    if (rc)
+        free(bytes);
+    return rc;
+}
+
+int target_upload_complete(struct target_upload *u, struct error *err)
 {
     struct text xml = {.limit = TARGET_PART_BYTES};
     struct http_query query = {SLICE("uploadId"), u->id};
@@ -103,6 +180,7 @@ WAITS static int complete_upload(struct target_upload *u, struct error *err)
 
     text_lit(&xml, "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
     for (uint32_t i = 0; i < u->count; i++) {
+        assert(u->etag[i]);
         text_lit(&xml, "<Part><PartNumber>");
         text_number(&xml, i + 1);
         text_lit(&xml, "</PartNumber><ETag>");
@@ -128,7 +206,7 @@ int target_upload_finish(struct target_upload *u, struct slice bytes, struct err
         return upload_result(u, target_pool_call(u->target, &call, u->arena, &answer, err));
     int rc = u->has_last ? 0 : target_upload_add(u, bytes, err);
     u->has_last = rc == 0;
-    return rc ? rc : complete_upload(u, err);
+    return rc ? rc : target_upload_complete(u, err);
 }
 
 void target_upload_end(struct target_upload *u)

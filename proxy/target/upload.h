@@ -2,7 +2,7 @@
 #ifndef PROXY_TARGET_UPLOAD_H
 #define PROXY_TARGET_UPLOAD_H
 
-#include "proxy/target/pool.h"
+#include "proxy/target/transfer.h"
 
 enum { TARGET_PART_BYTES = 5 * 1024 * 1024 /* The least that S3 takes. */, TARGET_PARTS_MAX = 256 };
 
@@ -19,6 +19,11 @@ struct target_upload {
 };
 
 WAITS int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err);
+/* Sends the next part as a step of 'transfer', and frees 'bytes' in any case. A failure ends the upload. */
+WAITS int target_upload_start(struct target_upload *u, struct transfer *transfer, uint8_t *bytes, size_t size,
+                              struct error *err);
+/* After transfer_finish() has returned 0 for all such parts. */
+WAITS int target_upload_complete(struct target_upload *u, struct error *err);
 /* Sends the last part. An object without other parts takes a plain PUT. */
 WAITS int target_upload_finish(struct target_upload *u, struct slice bytes, struct error *err);
 WAITS void target_upload_end(struct target_upload *u); /* Aborts an unfinished upload. */

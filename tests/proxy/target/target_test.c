@@ -268,7 +268,7 @@ WAITS static void an_open_client_follows_the_limit_and_the_removal(struct fixtur
 static bool has_booked_downloads(const struct fixture *f)
 {
     for (uint32_t i = 0; i < TARGETS_MAX; i++)
-        if (f->targets->slots[i].link.receive_free_at)
+        if (f->targets->slots[i].link.receive.free_at)
             return true;
     return false;
 }

@@ -1,0 +1,33 @@
+/* proxy/target/link.h - how the jobs of one process share the link to a target. Only for this folder. */
+#ifndef PROXY_TARGET_LINK_H
+#define PROXY_TARGET_LINK_H
+
+#include "base/flow.h"
+
+enum target_rank { RANK_GUEST, RANK_RESTORE, RANK_BACKUP, RANK_VERIFICATION, RANKS };
+
+enum target_rank target_rank_of(struct flow flow);
+
+/* One direction under a bandwidth limit. Times are by env_now(). Any loop. */
+struct target_pace {
+    _Atomic int64_t free_at;
+    _Atomic int64_t rank_free_at[RANKS], rank_active_until[RANKS];
+};
+
+/* Books the link for 'size' bytes. Returns the time at which they may pass. */
+int64_t target_pace_book(struct target_pace *pace, enum target_rank rank, uint64_t bytes_per_s, size_t size,
+                         int64_t now);
+
+/* The steps of one rank at one target. On the control loop. */
+struct target_lane {
+    uint64_t held;
+    uint32_t waiting;
+    _Atomic uint64_t window; /* The bytes that the link is known to move soon; 0: not measured yet. */
+};
+
+struct target_link {
+    struct target_pace send, receive;
+    struct target_lane lanes[RANKS];
+};
+
+#endif

@@ -1,0 +1,219 @@
+/* Goal: steps stay within the memory bound, in the order of their ranks, and no job or target holds up another.
+ * Method: jobs whose steps wait until the test lets them end, and counts of the steps that run. */
+#include <stdlib.h>
+
+#include "base/env_kernel.h"
+#include "proxy/object/crypt_keys.h"
+#include "proxy/target/registry.h"
+#include "proxy/target/transfer.h"
+#include "tests/lib/compare.h"
+#include "tests/lib/test.h"
+#include "tests/lib/tree.h"
+
+enum { MIB = 1024 * 1024, STEP_BYTES = 4 * MIB, JOBS_MAX = 8, ROUNDS = 20 };
+
+struct job {
+    struct flow flow;
+    struct target_pool *pool;
+    struct waitq steps;
+    uint32_t running;
+    int step_rc, rc;
+    struct error err;
+};
+
+static struct {
+    struct env *env;
+    struct crypt_keys *keys;
+    struct targets *targets;
+    struct task_group tasks;
+    struct job jobs[JOBS_MAX];
+    uint32_t count, running;
+} f;
+
+WAITS static int step(void *arg, struct error *err)
+{
+    struct job *job = arg;
+
+    job->running++;
+    f.running++;
+    assert_compare((uint64_t)f.running * STEP_BYTES, <=, TRANSFER_MEMORY_BYTES);
+    int rc = waitq_wait(&job->steps, TASK_FOREVER);
+    job->running--;
+    f.running--;
+    return rc == 0 && job->step_rc ? error_set(err, job->step_rc, "the step failed") : rc;
+}
+
+WAITS static void run_job(void *arg)
+{
+    struct job *job = arg;
+    struct transfer transfer;
+    int rc = 0;
+
+    task_set_flow(job->flow);
+    transfer_init(&transfer, f.env, job->pool);
+    while (rc == 0)
+        rc = transfer_start(&transfer, STEP_BYTES, step, job, &job->err);
+    job->rc = transfer_finish(&transfer, rc, &job->err);
+    target_pool_free(job->pool);
+}
+
+WAITS static void settle(void)
+{
+    while (sched_ready(f.env->sched))
+        task_yield();
+}
+
+WAITS static struct job *start(const char *target, enum flow_job kind, uint32_t project)
+{
+    struct job *job = &f.jobs[f.count++];
+
+    job->flow = (struct flow){.project = project, .flow_class = FLOW_BULK, .job = (uint8_t)kind};
+    job->pool = target_pool_new(f.targets, f.env, target);
+    assert_int_equal(task_spawn(f.env->sched, &f.tasks, "job", run_job, job), 0);
+    settle();
+    return job;
+}
+
+/* Lets the steps of the jobs from 'first' on end, one at a time. */
+WAITS static void advance(struct job *first)
+{
+    for (uint32_t round = 0; round < ROUNDS; round++)
+        for (struct job *job = first; job < f.jobs + f.count; job++)
+            for (uint32_t left = job->running; left; left--) {
+                waitq_wake_one(&job->steps);
+                settle();
+            }
+}
+
+WAITS static void add_target(char *name, uint64_t bytes_per_s)
+{
+    struct target_settings settings = {.record = RS__TARGET__INIT, .secret = "secret"};
+
+    settings.record.name = settings.record.bucket = name;
+    settings.record.endpoint = "http://127.0.0.1:1"; /* No step sends a request. */
+    settings.record.region = "r";
+    settings.record.access_key = "id";
+    settings.record.bytes_per_s = bytes_per_s;
+    assert_int_equal(target_store(f.targets, &settings, 0, NULL), 0);
+}
+
+WAITS static void run_case(struct env *env, void *test)
+{
+    char dir[] = "/tmp/transfer_test.XXXXXX";
+    struct control *control = NULL;
+
+    memset(&f, 0, sizeof f);
+    f.env = env;
+    assert_non_null(mkdtemp(dir));
+    assert_int_equal(control_open_embedded(env, dir, NULL, &control, NULL), 0);
+    assert_int_equal(crypt_keys_open(env, control, &f.keys, NULL), 0);
+    assert_int_equal(targets_open(env, control, f.keys, &f.targets, NULL), 0);
+    add_target("far", 0);
+    add_target("other", 0);
+    add_target("limited", MIB);
+    task_group_init(&f.tasks, env->sched);
+    ((void (*)(void))test)();
+    task_group_close(&f.tasks);
+    assert_true(f.running == 0 && f.targets->claimed_bytes == 0 && f.targets->claims == NULL);
+    control_close(control);
+    test_remove_tree(dir);
+}
+
+static void run_in_loop(void **state)
+{
+    assert_int_equal(
+        kernel_main(&(struct kernel_options){.cpu_threads = 1, .io_threads = 1}, run_case, *state), 0);
+    targets_free(f.targets);
+    crypt_keys_close(f.keys);
+}
+
+WAITS static void higher_ranks_get_more_and_none_starves(void)
+{
+    struct job *check = start("far", FLOW_JOB_VERIFICATION, 1), *backup = start("far", FLOW_JOB_BACKUP, 1);
+
+    advance(check);
+    assert_compare(backup->running * STEP_BYTES, >=, 64 * MIB);
+    assert_compare(backup->running, >=, 4 * check->running);
+    struct job *restore = start("far", FLOW_JOB_RESTORE, 1);
+    assert_compare(restore->running * STEP_BYTES, >=, 32 * MIB);
+    advance(check);
+    assert_compare(restore->running, >=, 4 * backup->running);
+    assert_true(backup->running > 0 && check->running > 0);
+}
+
+WAITS static void a_hung_target_leaves_room(void)
+{
+    start("far", FLOW_JOB_BACKUP, 1);
+    start("far", FLOW_JOB_RESTORE, 1);
+    advance(f.jobs);
+    struct job *other = start("other", FLOW_JOB_BACKUP, 1);
+    advance(other);
+    assert_compare(other->running * STEP_BYTES, >=, 24 * MIB);
+}
+
+WAITS static void projects_share_equally(void)
+{
+    for (int i = 0; i < 4; i++)
+        start("far", FLOW_JOB_RESTORE, 1);
+    struct job *single = start("far", FLOW_JOB_RESTORE, 2);
+    advance(f.jobs);
+    assert_in_range(single->running, f.running / 2 - 1, f.running / 2 + 1);
+}
+
+WAITS static void a_limit_keeps_the_queue_short_and_a_new_job_starts(void)
+{
+    advance(start("limited", FLOW_JOB_RESTORE, 1));
+    assert_int_equal(f.running, 1);
+    assert_int_equal(start("limited", FLOW_JOB_RESTORE, 1)->running, 1);
+}
+
+WAITS static void the_first_failure_ends_the_transfer(void)
+{
+    struct job *job = start("far", FLOW_JOB_BACKUP, 1);
+
+    job->step_rc = -E_CORRUPT;
+    waitq_wake_one(&job->steps);
+    settle();
+    assert_int_equal(job->running, 0);
+    assert_int_equal(job->rc, -E_CORRUPT);
+    assert_string_equal(job->err.text, "the step failed");
+}
+
+/* Two readers that book a hundredth of the limit as soon as they may, for 100 seconds. */
+static void share_limit(enum target_rank high, enum target_rank low)
+{
+    struct target_pace pace = {0};
+    int64_t due[2] = {0};
+    uint32_t pieces[2] = {0};
+
+    for (int who = 0; due[who] < 100 * NS_PER_S; who = due[1] < due[0]) {
+        due[who] = target_pace_book(&pace, who ? low : high, 100000, 1000, due[who]);
+        pieces[who]++;
+    }
+    assert_in_range(pieces[0] + pieces[1], 9900, 10100);
+    assert_in_range(pieces[1], 1000, 1500);
+}
+
+static void ranks_share_a_limit(void **state)
+{
+    (void)state;
+    share_limit(RANK_GUEST, RANK_RESTORE);
+    share_limit(RANK_RESTORE, RANK_BACKUP);
+    share_limit(RANK_BACKUP, RANK_VERIFICATION);
+}
+
+#define IN_LOOP(test) ((struct CMUnitTest){#test, run_in_loop, NULL, NULL, (void *)(test)})
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        IN_LOOP(higher_ranks_get_more_and_none_starves),
+        IN_LOOP(a_hung_target_leaves_room),
+        IN_LOOP(projects_share_equally),
+        IN_LOOP(a_limit_keeps_the_queue_short_and_a_new_job_starts),
+        IN_LOOP(the_first_failure_ends_the_transfer),
+        cmocka_unit_test(ranks_share_a_limit),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
