@@ -148,8 +148,13 @@ int target_upload_add(struct target_upload *u, struct slice bytes, struct error 
 WAITS static int send_and_free_part(void *arg, struct error *err)
 {
     struct part *part = arg;
-    int rc = send_part(part, err);
+    struct target_upload *u = part->upload;
+    int rc = part->index ? event_wait(&u->begun, TASK_FOREVER) : begin_upload(u, err);
 
+    if (rc == 0) {
+        event_set(&u->begun);
+        rc = send_part(part, err);
+    }
     free((void *)part->bytes.data);
     return rc;
 }
@@ -164,9 +169,7 @@ int target_upload_start(struct target_upload *u, struct transfer *transfer, uint
         return error_set(err, -ENOMEM, "no memory");
     }
     *part = (struct part){.upload = u, .index = u->count++, .bytes = slice_of(bytes, size)};
-    int rc = u->id.size ? 0 : begin_upload(u, err);
-    if (rc == 0)
-        rc = transfer_start(transfer, size, send_and_free_part, part, err);
+    int rc = transfer_start(transfer, size, send_and_free_part, part, err);
     if (rc)
         free(bytes);
     return rc;

@@ -14,12 +14,14 @@ struct target_upload {
     struct slice id; /* Of the multipart upload, while there is one. */
     const char *etag[TARGET_PARTS_MAX];
     uint32_t count;
+    struct event begun; /* By the first part of target_upload_start(). */
     bool has_last;
     bool forgotten; /* The target no longer knows the upload, so a repeat is futile. */
 };
 
 WAITS int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err);
-/* Sends the next part as a step of 'transfer', and frees 'bytes' in any case. A failure ends the upload. */
+/* Sends the next part as a step of 'transfer', and frees 'bytes' in any case. A failure ends the upload.
+ * An upload has only such parts, or none. */
 WAITS int target_upload_start(struct target_upload *u, struct transfer *transfer, uint8_t *bytes, size_t size,
                               struct error *err);
 /* After transfer_finish() has returned 0 for all such parts. */

@@ -281,7 +281,8 @@ WAITS static int save_planned(struct backup_job *j, struct error *err)
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, j->arena, &info, err);
     if (rc == 0) {
-        j->progress = (struct backup_progress){.objects = info.objects, .stored_bytes = info.stored_bytes};
+        j->progress = (struct backup_progress){
+            .objects = info.objects, .stored_bytes = info.stored_bytes, .needed_bytes = info.needed_bytes};
         j->encrypted = info.encrypted;
     } else if (rc == -ENOENT) {
         *err = (struct error){0};

@@ -45,6 +45,7 @@ struct backup_progress {
     uint32_t objects;                /* Of this backup, so far. */
     uint64_t stored_bytes;
     uint32_t settled;                /* All parts before this one are done. */
+    uint64_t needed_bytes;           /* Of a finished sealed backup: its current bytes, in the objects of its whole chain. */
 };
 /* After each part. Any code but 0 ends the call, which returns it. */
 struct backup_watch {
@@ -71,7 +72,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *requ
 
 struct backup_info {
     uint8_t      id[UUID_BYTES];
-    uint64_t     size, time_us, stored_bytes;
+    uint64_t     size, time_us, stored_bytes, needed_bytes;
     uint32_t     objects, chain;     /* How many backups it takes to restore it. */
     struct slice about;
     bool         encrypted;          /* The disk was. */
@@ -86,6 +87,15 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
  * Without a disk, it only reads and checks everything. */
 WAITS int backup_restore(const struct backups *b, const struct backup_place *place, struct slice wrapped_key, const struct disk_id *disk,
                          const struct backup_watch *watch, struct error *err);
+
+/* Gets verified bytes of the disk, in any order and from several tasks at once. What it does not get is zeros. */
+struct backup_sink {
+    WAITS int (*write)(void *ctx, uint64_t offset, const struct buf_part *data, struct error *err);
+    void       *ctx;
+};
+/* Of a sealed backup. */
+WAITS int backup_restore_to(const struct backups *b, const struct backup_place *place, const struct backup_sink *sink,
+                            const struct backup_watch *watch, struct error *err);
 
 struct backup_check {
     struct backup_watch        watch;
@@ -104,7 +114,8 @@ WAITS int backup_delete(const struct backups *b, const struct backup_place *plac
 WAITS int backup_measure(const struct backups *b, const struct backup_place *place, uint64_t *ret_plain_bytes, uint64_t *ret_packed_bytes,
                          struct error *err);
 
-/* Reads ranges of the saved disk, checked as by a restore. For one task at a time. Borrows 'b' and 'place'. */
+/* Reads ranges of the saved disk, checked as by a restore. For any number of tasks of one loop. Borrows 'b' and 'place'.
+ * It reads ahead, except for a task of FLOW_JOB_RESTORE, which keeps what it reads. */
 struct backup_reader;
 WAITS int backup_reader_open(const struct backups *b, const struct backup_place *place, struct backup_reader **ret_reader, uint64_t *ret_size,
                              struct error *err);

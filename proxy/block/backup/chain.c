@@ -83,3 +83,12 @@ void chain_trim(struct manifest *manifest)
     while (manifest->chain[manifest->chain_count - 1].prefix.size == 0)
         manifest->chain_count--;
 }
+
+uint64_t chain_needed_bytes(const struct manifest *manifest)
+{
+    uint64_t bytes = 0;
+
+    for (uint32_t i = 0; i < manifest->chain_count; i++)
+        bytes += manifest->chain[i].live;
+    return bytes;
+}

@@ -1,6 +1,8 @@
 /* proxy/block/backup/index.c - what a backup consists of, read from its objects. */
 #include "proxy/block/backup/private.h"
 
+enum { GUESS_BYTES = 2048, GUESS_SHARE = 2048 };   /* With that fraction of the object, the first read mostly has the whole index. */
+
 WAITS int manifest_read(const struct backups *b, const struct backup_place *place, struct arena *arena, struct manifest *ret_manifest,
                         struct error *err)
 {
@@ -34,14 +36,20 @@ WAITS static int read_sealed_tail(const struct backups *b, const struct backup_p
 {
     size_t       plain_max = part_index_bytes(BACKUP_ENTRIES_MAX);
     struct slice tail;
-    int          rc = read_tail(b, object, sizeof(uint32_t), arena, &tail, err);
+    uint64_t     guess = GUESS_BYTES + (object->size < BACKUP_PART ? object->size : BACKUP_PART) / GUESS_SHARE;
 
+    if (object->size >= sizeof(uint32_t) && guess > object->size)
+        guess = object->size;
+    int rc = read_tail(b, object, guess, arena, &tail, err);
     if (rc)
         return rc;
-    uint64_t size = get_u32le(tail.data);
+    uint64_t size = get_u32le(tail.data + tail.size - sizeof(uint32_t));
     if (size > seal_pack_bound(plain_max))
         return error_set(err, -E_CORRUPT, "the index of a part is too long");
-    rc = read_tail(b, object, size + sizeof(uint32_t), arena, &tail, err);
+    if (size + sizeof(uint32_t) <= tail.size)
+        tail = slice_from(tail, tail.size - size - sizeof(uint32_t));
+    else
+        rc = read_tail(b, object, size + sizeof(uint32_t), arena, &tail, err);
     if (rc == 0)
         rc = place_unpack(b, place, SEAL_INDEX, SLICE_NONE, slice_of(tail.data, size), plain_max, arena, ret_tail, err);
     if (rc == 0)
@@ -87,7 +95,7 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
     if (rc == 0) {
         *ret_info = (struct backup_info) { .size = m.size, .time_us = m.time_us, .stored_bytes = m.stored_bytes, .objects = m.objects,
                                            .chain = m.chain_count, .about = arena_dup(arena, m.about), .encrypted = m.encrypted,
-                                           .has_document = m.has_document };
+                                           .has_document = m.has_document, .needed_bytes = chain_needed_bytes(&m) };
         memcpy(ret_info->id, m.chain[m.self].id, UUID_BYTES);
         rc = ret_info->about.data ? 0 : error_set(err, -ENOMEM, "no memory for what a backup says");
     }

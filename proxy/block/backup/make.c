@@ -10,16 +10,20 @@
 #include <zstd.h>
 
 #include "base/counter.h"
+#include "base/task_each.h"
+#include "proxy/block/backup/batch.h"
 #include "proxy/block/backup/private.h"
+#include "proxy/block/disk/changes_since.h"
 #include "proxy/block/disk/usage.h"
 
 COUNTER(backup_read_bytes, "Bytes of disks that backups have read.");
 COUNTER(backup_stored_bytes, "Bytes that backups have stored.");
 
-enum { ZSTD_LEVEL = 1, EXTENTS = 64, READ_ARENA = 8 * 1024 * 1024, PUT_ARENA = 32 * 1024 * 1024 };
+enum { ZSTD_LEVEL = 1, EXTENTS = 64, READS_AT_ONCE = 8, READ_ARENA = 8 * 1024 * 1024, PUT_ARENA = 32 * 1024 * 1024 };
 
 struct chunk_state {                           /* Blocks, as bits. */
     uint16_t changed, filled;                  /* What is changed and not filled is zeros. */
+    uint16_t doubted;                          /* Changed by the map, but probably with the same bytes. */
 };
 
 struct making {
@@ -31,20 +35,29 @@ struct making {
     uint64_t                    *have;         /* By part: bytes of its object, which an earlier call has written; 0: none. */
     uint64_t                     retire[BACKUP_CHAIN_MAX];   /* By chain_plan(). */
     struct inventory             inventory;    /* Of a sealed parent. */
+    struct mind                 *idle[BACKUP_AT_ONCE];       /* For the parts whose turn it is. */
+    uint32_t                     idle_count;
 };
 
 /* --- Chunks, on a worker. --- */
 
 struct batch {
-    const struct buf_part    *parts;
-    uint32_t                  part_count, count;
+    struct batch_read {
+        uint64_t         offset;               /* On the disk. */
+        uint32_t         at, size;             /* In 'plain'. It may pass the disk's end. */
+        struct arena     arena;
+        struct buf_part *parts;
+        uint32_t         part_count;
+    }                         read[BATCH_CHUNKS * BACKUP_CHUNK_BLOCKS / 2];
+    uint32_t                  reads, count;
     uint8_t                  *plain, *packed;  /* BATCH_CHUNKS chunks each. */
     ZSTD_CCtx                *zstd;            /* NULL: they are stored as they are. */
     struct gcm               *gcm;             /* NULL: they are not sealed. */
     uint8_t                   nonce[BATCH_CHUNKS][GCM_NONCE_BYTES];
     struct chunk_work {
         const struct chunk_entry *old;         /* The parent's entries. */
-        uint32_t                  olds;
+        uint32_t                  olds, number;
+        uint16_t                  read;        /* The blocks that 'plain' has. */
         uint16_t                  changed;     /* The worker takes off the blocks that are as they were. */
         struct chunk_entry        out;         /* 'size' 0: zeros; 'chunk', 'backup' and 'offset' are to be filled in. */
     } chunk[BATCH_CHUNKS];
@@ -59,13 +72,15 @@ static bool is_zero(const uint8_t *data, size_t size)
 
 static void gather(const struct batch *b)
 {
-    uint8_t *at = b->plain;
+    for (const struct batch_read *r = b->read; r < b->read + b->reads; r++) {
+        uint8_t *at = b->plain + r->at;
 
-    for (uint32_t i = 0; i < b->part_count; i++) {
-        memcpy(at, buf_part_slice(&b->parts[i]).data, b->parts[i].size);
-        at += b->parts[i].size;
+        for (uint32_t i = 0; i < r->part_count; i++) {
+            memcpy(at, buf_part_slice(&r->parts[i]).data, r->parts[i].size);
+            at += r->parts[i].size;
+        }
+        memset(at, 0, (size_t)(b->plain + r->at + r->size - at));
     }
-    memset(at, 0, (size_t)(b->plain + b->count * (size_t)BACKUP_CHUNK - at));
 }
 
 /* Some blocks of a chunk, without gaps. */
@@ -102,7 +117,7 @@ static void look_at_chunk(struct batch *b, uint32_t i, uint8_t *to)
     struct chunk_work *c = &b->chunk[i];
 
     for (const struct chunk_entry *old = c->old; old < c->old + c->olds; old++) {
-        if (!(old->live & c->changed))
+        if (!(old->live & c->changed) || (old->stored & ~c->read))
             continue;
         hash_blocks(b, plain, old->stored, &c->out);
         if (memcmp(old->hash, c->out.hash, BACKUP_HASH_BYTES) == 0)
@@ -139,20 +154,30 @@ static void look_at_chunks(void *arg)
 
 /* --- One part. --- */
 
+/* What a part needs before and after its turn. */
+struct part_work {
+    struct part_index  old;
+    void              *put;
+    uint64_t           stored_bytes;            /* Of its new object; 0: it gets none. */
+    struct arena       arena;
+};
+
 struct mind {
     struct making     *making;
+    struct part_work  *work;
     struct batch       batch;
-    struct part_index  old, index;
+    struct part_index *old, index;
     struct chunk_state state[BACKUP_PART_CHUNKS];
-    uint32_t           number, chunks, at_old;  /* Of the part; 'at_old' walks through the parent's index. */
-    void              *put;
+    uint32_t           number, chunks;          /* Of the part. */
+    uint32_t           at_old, at_kept;         /* They walk through the parent's index. */
     struct disk_gather *gather;
-    bool               changed;
-    struct arena       arena, reading;          /* Of the object; of a batch. */
+    bool               changed, knows_changes;
+    int                read_rc;
+    struct error       read_err;
 };
 
 /* 'from' and 'to' are offsets in the part. Only a sealed backup can store less than a chunk. */
-static void mark(struct mind *m, uint64_t from, uint64_t to, bool changed, bool filled)
+static void mark(struct mind *m, uint64_t from, uint64_t to, uint32_t flags)
 {
     uint32_t unit = m->making->own.sealed ? BACKUP_BLOCK : BACKUP_CHUNK;
 
@@ -160,8 +185,9 @@ static void mark(struct mind *m, uint64_t from, uint64_t to, bool changed, bool 
         struct chunk_state *state = &m->state[at / BACKUP_CHUNK];
         uint16_t            blocks = unit == BACKUP_CHUNK ? BACKUP_ALL_BLOCKS : (uint16_t)(1u << at % BACKUP_CHUNK / BACKUP_BLOCK);
 
-        state->changed |= changed ? blocks : 0;
-        state->filled |= filled ? blocks : 0;
+        state->changed |= flags & DISK_DIRTY ? blocks : 0;
+        state->filled |= flags & DISK_ZERO ? 0 : blocks;
+        state->doubted |= flags & DISK_SAME_SUM ? blocks : 0;
     }
 }
 
@@ -180,18 +206,25 @@ WAITS static int find_changes(struct mind *m, struct error *err)
         struct disk_extent extents[EXTENTS];
         uint32_t           count = 0;
 
-        rc = disk_extents(k->disk, since, at, end - at, extents, EXTENTS, &count, err);
+        rc = disk_changes_since(k->disk, since, at, end - at, extents, EXTENTS, &count, err);
         if (since && rc == -ENOENT) {
             since = NULL;
             rc = 0;
             continue;
         }
         for (uint32_t i = 0; rc == 0 && i < count; at += extents[i++].size)
-            mark(m, at - start, at - start + extents[i].size, !since || extents[i].flags & DISK_DIRTY, !(extents[i].flags & DISK_ZERO));
+            mark(m, at - start, at - start + extents[i].size, extents[i].flags | (since ? 0 : DISK_DIRTY));
         if (rc == 0 && count == 0)
             rc = error_set(err, -E_CORRUPT, "the disk does not say what it has");
     }
+    m->knows_changes = since != NULL;
     return rc;
+}
+
+static void store_again(struct mind *m, const struct chunk_entry *e)
+{
+    m->state[e->chunk].changed |= e->live;
+    m->changed = true;
 }
 
 /* Takes entries out of the parent's index as chain_plan() says, so that their blocks are stored anew. */
@@ -202,39 +235,66 @@ static void retire(struct mind *m, uint16_t holder)
 
     memcpy(left, m->making->retire, sizeof left);
     m->changed |= left[holder] == RETIRE_WHOLE;
-    for (uint32_t i = 0; i < m->old.count; i++) {
-        struct chunk_entry e = m->old.entry[i];
+    for (uint32_t i = 0; i < m->old->count; i++) {
+        struct chunk_entry e = m->old->entry[i];
         uint64_t           cost = e.size * block_count(e.live) / block_count(e.stored) + 1;
 
         if (left[e.backup] == 0) {
-            m->old.entry[kept++] = e;
+            m->old->entry[kept++] = e;
             continue;
         }
         left[e.backup] -= cost < left[e.backup] ? cost : left[e.backup];
-        m->state[e.chunk].changed |= e.live;
-        m->changed = true;
+        store_again(m, &e);
     }
-    m->old.count = kept;
+    m->old->count = kept;
 }
 
-/* Chunks are asked for in order. */
+/* Likewise, as batch_choose_rewrites() says. */
+static int shorten_restore(struct mind *m, struct error *err)
+{
+    uint16_t changed[BACKUP_PART_CHUNKS], rewritten[BACKUP_PART_CHUNKS];
+    uint32_t new_blocks = 0, kept = 0;
+
+    for (uint32_t c = 0; c < BACKUP_PART_CHUNKS; c++) {
+        changed[c] = m->state[c].changed & (uint16_t)~m->state[c].doubted;
+        new_blocks += block_count(changed[c] & m->state[c].filled);
+    }
+    if (batch_choose_rewrites(m->old, m->knows_changes ? changed : NULL, new_blocks, rewritten))
+        return error_set(err, -ENOMEM, "no memory for the index of a backup");
+    for (uint32_t i = 0; i < m->old->count; i++) {
+        struct chunk_entry e = m->old->entry[i];
+
+        if (e.live & rewritten[e.chunk])
+            store_again(m, &e);
+        else
+            m->old->entry[kept++] = e;
+    }
+    m->old->count = kept;
+    return 0;
+}
+
+/* Chunks are asked for in order. The parent's hashes can settle a doubt only with the whole chunk. */
 static struct chunk_work work_of(struct mind *m, uint32_t chunk)
 {
-    struct chunk_work c = { .old = m->old.entry + m->at_old, .changed = m->state[chunk].changed };
+    while (m->at_old < m->old->count && m->old->entry[m->at_old].chunk < chunk)
+        m->at_old++;
+    struct chunk_work c = { .old = m->old->entry + m->at_old, .number = chunk, .changed = m->state[chunk].changed };
 
-    for (; m->at_old < m->old.count && m->old.entry[m->at_old].chunk == chunk; m->at_old++)
+    c.read = m->state[chunk].doubted || block_count(c.changed) >= BACKUP_CHUNK_BLOCKS / 2 ? BACKUP_ALL_BLOCKS : c.changed;
+    for (; m->at_old < m->old->count && m->old->entry[m->at_old].chunk == chunk; m->at_old++)
         c.olds++;
     return c;
 }
 
-/* The parent's entries, less the blocks that changed. */
-static void keep(struct mind *m, const struct chunk_work *c)
+/* The parent's entries of the chunks before 'end', less the blocks that changed. */
+static void keep(struct mind *m, uint32_t end)
 {
-    for (uint32_t i = 0; i < c->olds; i++) {
-        struct chunk_entry e = c->old[i];
+    for (; m->at_kept < m->old->count && m->old->entry[m->at_kept].chunk < end; m->at_kept++) {
+        struct chunk_entry e = m->old->entry[m->at_kept];
+        uint16_t           changed = m->state[e.chunk].changed;
 
-        m->changed |= (e.live & c->changed) != 0;
-        e.live &= (uint16_t)~c->changed;
+        m->changed |= (e.live & changed) != 0;
+        e.live &= (uint16_t)~changed;
         if (e.live)
             m->index.entry[m->index.count++] = e;
     }
@@ -244,9 +304,9 @@ WAITS static int put_bytes(struct mind *m, struct slice bytes, struct error *err
 {
     const struct backups      *b = m->making->team.b;
     const struct backup_place *place = &m->making->r->place;
-    int rc = m->put ? 0 : store_of(b)->put_begin(b, place, part_name(place, m->number, &m->arena), &m->arena, &m->put, err);
+    int rc = m->work->put ? 0 : store_of(b)->put_begin(b, place, part_name(place, m->number, &m->work->arena), &m->work->arena, &m->work->put, err);
 
-    return rc ? rc : store_of(b)->put_bytes(m->put, bytes, err);
+    return rc ? rc : store_of(b)->put_bytes(m->work->put, bytes, err);
 }
 
 /* A backup in the cluster leaves the last room to other writers. */
@@ -262,7 +322,7 @@ WAITS static int check_room(const struct backups *b, const struct backup_place *
 }
 
 /* What the worker found, into the object and its index. */
-WAITS static int add_batch(struct mind *m, uint32_t first, struct error *err)
+WAITS static int add_batch(struct mind *m, struct error *err)
 {
     struct batch *b = &m->batch;
     uint64_t      bytes = 0;
@@ -270,11 +330,12 @@ WAITS static int add_batch(struct mind *m, uint32_t first, struct error *err)
     for (uint32_t i = 0; i < b->count; i++) {
         struct chunk_entry *e = &b->chunk[i].out;
 
-        keep(m, &b->chunk[i]);
+        m->state[b->chunk[i].number].changed = b->chunk[i].changed;
+        keep(m, b->chunk[i].number + 1);
         if (e->size == 0)
             continue;
         m->changed = true;
-        e->chunk = (uint16_t)(first + i);
+        e->chunk = (uint16_t)b->chunk[i].number;
         e->backup = m->making->me;
         e->offset = (uint32_t)(m->index.at + bytes);
         bytes += e->size;
@@ -284,65 +345,93 @@ WAITS static int add_batch(struct mind *m, uint32_t first, struct error *err)
     return bytes ? put_bytes(m, slice_of(b->packed, bytes), err) : 0;
 }
 
-WAITS static int read_batch(struct mind *m, uint32_t first, uint32_t count, struct error *err)
+static void add_chunk(struct mind *m, uint32_t chunk)
 {
-    struct making   *k = m->making;
-    struct batch    *b = &m->batch;
-    uint64_t         offset = m->number * BACKUP_PART + first * (uint64_t)BACKUP_CHUNK, size = count * (uint64_t)BACKUP_CHUNK;
-    struct buf_part *parts = NULL;
-    int              rc;
+    struct batch *b = &m->batch;
+    uint64_t      offset = m->number * BACKUP_PART + chunk * (uint64_t)BACKUP_CHUNK;
 
-    if (size > k->own.size - offset)
-        size = k->own.size - offset;
-    b->count = count;
+    b->chunk[b->count] = work_of(m, chunk);
+    for (uint32_t i = 0; i < BACKUP_CHUNK_BLOCKS; i++, offset += BACKUP_BLOCK) {
+        struct batch_read *last = b->reads ? &b->read[b->reads - 1] : NULL;
+
+        if (!(b->chunk[b->count].read >> i & 1))
+            continue;
+        if (last && last->offset + last->size == offset)
+            last->size += BACKUP_BLOCK;
+        else
+            b->read[b->reads++] = (struct batch_read) { offset, b->count * BACKUP_CHUNK + i * BACKUP_BLOCK, .size = BACKUP_BLOCK };
+    }
+    b->count++;
+}
+
+WAITS static void read_blocks(void *arg, uint32_t i)
+{
+    struct mind       *m = arg;
+    struct making     *k = m->making;
+    struct batch_read *r = &m->batch.read[i];
+    struct error       err = { 0 };
+    uint32_t           count = 0;
+
+    if (m->read_rc || r->offset >= k->own.size)
+        return;
+    uint32_t size = r->size < k->own.size - r->offset ? r->size : (uint32_t)(k->own.size - r->offset);
+    int      rc = (m->batch.gcm ? disk_read : disk_read_stored)(k->disk, r->offset, size, &r->arena, &r->parts, &count, &err);
+    if (rc == 0) {
+        r->part_count = count;
+        counter_add(backup_read_bytes, size);
+    } else if (m->read_rc == 0) {
+        m->read_rc = rc;
+        m->read_err = err;
+    }
+}
+
+WAITS static int read_batch(struct mind *m, struct error *err)
+{
+    struct making *k = m->making;
+    struct batch  *b = &m->batch;
+    struct env    *env = k->team.b->env;
+
     b->failed = false;
-    for (uint32_t i = 0; i < count; i++)
-        b->chunk[i] = work_of(m, first + i);
     if (b->gcm)
-        env_random(k->team.b->env, b->nonce, count * sizeof b->nonce[0]);
-    disk_gather(k->disk, k->r->since, offset, &m->gather);
-    rc = (b->gcm ? disk_read : disk_read_stored)(k->disk, offset, (uint32_t)size, &m->reading, &parts, &b->part_count, err);
-    if (rc)
-        return rc;
-    b->parts = parts;
-    rc = env_work(k->team.b->env, WORK_CPU, look_at_chunks, b);
-    for (uint32_t i = 0; i < b->part_count; i++)
-        buf_unref(parts[i].buf);
-    arena_reset(&m->reading);
-    counter_add(backup_read_bytes, size);
+        env_random(env, b->nonce, b->count * sizeof b->nonce[0]);
+    for (uint32_t i = 0; i < b->reads; i++)
+        arena_init(&b->read[i].arena, READ_ARENA);
+    disk_gather(k->disk, k->r->since, b->read[0].offset, &m->gather);
+    task_each(env->sched, "backup.read", b->reads, READS_AT_ONCE, read_blocks, m);
+    int rc = task_cancelled() ? -ECANCELED : m->read_rc;   /* A cancelled task has skipped reads. */
+    if (rc == 0)
+        rc = env_work(env, WORK_CPU, look_at_chunks, b);
+    for (struct batch_read *r = b->read; r < b->read + b->reads; r++) {
+        for (uint32_t i = 0; i < r->part_count; i++)
+            buf_unref(r->parts[i].buf);
+        arena_done(&r->arena);
+    }
+    if (m->read_rc)
+        return error_set(err, rc, "%s", m->read_err.text);
     if (rc || b->failed)
         return error_set(err, rc ? rc : -ENOMEM, "a backup can't hash what it has read: %s", error_text(rc ? rc : -ENOMEM));
     rc = check_room(k->team.b, &k->r->place, err);
-    return rc ? rc : add_batch(m, first, err);
-}
-
-static bool needs_reading(const struct mind *m, uint32_t chunk)
-{
-    return chunk < m->chunks && (m->state[chunk].changed & m->state[chunk].filled);
+    return rc ? rc : add_batch(m, err);
 }
 
 WAITS static int walk(struct mind *m, struct error *err)
 {
-    int rc = 0;
-
-    for (uint32_t c = 0, n; c < m->chunks && rc == 0; c += n) {
-        n = 1;
-        if (needs_reading(m, c)) {
-            while (n < BATCH_CHUNKS && needs_reading(m, c + n))
-                n++;
-            rc = read_batch(m, c, n, err);
-            continue;
-        }
-        struct chunk_work work = work_of(m, c);
-        keep(m, &work);
+    for (uint32_t c = 0; c < m->chunks;) {
+        for (m->batch.count = m->batch.reads = 0; c < m->chunks && m->batch.count < BATCH_CHUNKS; c++)
+            if (m->state[c].changed & m->state[c].filled)
+                add_chunk(m, c);
+        int rc = m->batch.count ? read_batch(m, err) : 0;
+        if (rc)
+            return rc;
     }
-    return rc;
+    keep(m, m->chunks);
+    return 0;
 }
 
 WAITS static int put_index(struct mind *m, size_t *ret_size, struct error *err)
 {
     struct making *k = m->making;
-    uint8_t       *bytes = arena_alloc(&m->arena, part_index_bytes(m->index.count)), length[sizeof(uint32_t)];
+    uint8_t       *bytes = arena_alloc(&m->work->arena, part_index_bytes(m->index.count)), length[sizeof(uint32_t)];
 
     if (bytes == NULL)
         return error_set(err, -ENOMEM, "no memory for the index of a backup");
@@ -352,7 +441,7 @@ WAITS static int put_index(struct mind *m, size_t *ret_size, struct error *err)
     *ret_size = tail.size;
     if (!k->own.sealed)
         return put_bytes(m, tail, err);
-    int rc = place_pack(k->team.b, &k->r->place, SEAL_INDEX, SLICE_NONE, tail, &m->arena, &tail, err);
+    int rc = place_pack(k->team.b, &k->r->place, SEAL_INDEX, SLICE_NONE, tail, &m->work->arena, &tail, err);
     put_u32le(length, (uint32_t)tail.size);
     *ret_size = tail.size + sizeof length;
     if (rc == 0)
@@ -360,92 +449,123 @@ WAITS static int put_index(struct mind *m, size_t *ret_size, struct error *err)
     return rc ? rc : put_bytes(m, slice_of(length, sizeof length), err);
 }
 
-WAITS static int finish_part(struct mind *m, struct error *err)
+WAITS static int end_object(struct mind *m, struct error *err)
 {
-    struct making *k = m->making;
-    size_t         size = 0;
-    int            rc = put_index(m, &size, err);
+    const struct backup_store *store = store_of(m->making->team.b);
+    size_t                     size = 0;
+    int                        rc = put_index(m, &size, err);
 
-    if (rc == 0)
-        rc = store_of(k->team.b)->put_finish(k->team.b, &k->r->place, m->put, "application/octet-stream", err);
-    if (rc)
-        return rc;
-    k->own.part[m->number] = k->me;
-    k->team.progress.objects++;
-    k->team.progress.stored_bytes += m->index.at + size;
-    counter_add(backup_stored_bytes, m->index.at + size);
-    return 0;
+    m->making->own.part[m->number] = m->making->me;
+    m->work->stored_bytes = m->index.at + size;
+    return rc || store->put_flush == NULL ? rc : store->put_flush(m->work->put, err);
 }
 
-WAITS static int store_part(struct mind *m, uint32_t part, struct error *err)
+/* 'before': whose object has the parent's index. */
+WAITS static int send_changes(struct mind *m, uint32_t part, uint16_t before, struct error *err)
 {
     struct making *k = m->making;
-    struct team   *team = &k->team;
-    uint16_t       before = part < k->parent.part_count ? k->parent.part[part] : BACKUP_PART_NONE;
     uint64_t       left = k->own.size - part * BACKUP_PART;
-    int            rc = 0;
 
-    if (before != BACKUP_PART_NONE && (k->parent.sealed || !k->have[part]))
-        rc = index_read(team->b, k->r->parent, &k->parent, part, &m->arena, &m->old, err);
-    else
-        m->old.count = 0;
-    if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
-        rc = inventory_check(team->b, k->r->parent, &k->inventory, &m->old, &m->arena, err);
-    if (rc)
-        return rc;
-    if (k->have[part]) {
-        k->own.part[part] = k->me;
-        team->progress.objects++;
-        team->progress.stored_bytes += k->have[part];
-        return k->own.sealed ? index_read(team->b, &k->r->place, &k->own, part, &m->arena, &m->index, err) : 0;
-    }
     m->number = m->index.number = part;
     m->chunks = left < BACKUP_PART ? (uint32_t)((left + BACKUP_CHUNK - 1) / BACKUP_CHUNK) : BACKUP_PART_CHUNKS;
-    m->index.count = m->at_old = 0;
+    m->index.count = m->at_old = m->at_kept = 0;
     m->index.at = 0;
     m->changed = false;
-    rc = find_changes(m, err);
+    int rc = find_changes(m, err);
+    if (rc == 0 && before != BACKUP_PART_NONE && k->own.sealed)
+        rc = shorten_restore(m, err);
     if (rc == 0 && before != BACKUP_PART_NONE)
         retire(m, before);
     if (rc == 0)
         rc = walk(m, err);
     k->own.part[part] = m->index.count ? before : BACKUP_PART_NONE;
     if (rc == 0 && m->changed && m->index.count)
-        rc = finish_part(m, err);
-    return rc;
-}
-
-WAITS static int make_part(struct team *team, void *mind, uint32_t part, struct error *err)
-{
-    struct mind   *m = mind;
-    struct making *k = m->making;
-    int            rc = store_part(m, part, err);
-
-    if (rc == 0 && k->own.sealed && k->own.part[part] != BACKUP_PART_NONE)
+        rc = end_object(m, err);
+    if (rc == 0 && k->own.sealed && m->index.count)
         chain_count(&k->own, &m->index, k->own.part[part]);
-    store_of(team->b)->put_free(m->put);
-    m->put = NULL;
-    arena_reset(&m->arena);
     return rc;
 }
 
-WAITS static void mind_free(void *mind)
+WAITS static int send_in_turn(struct making *k, struct part_work *w, uint32_t part, uint16_t before, struct error *err)
 {
-    struct mind *m = mind;
+    int rc = team_await_turn(&k->team, part, BACKUP_AT_ONCE);
 
+    if (rc)
+        return rc;
+    assert(k->idle_count > 0);
+    struct mind *m = k->idle[--k->idle_count];
+    m->work = w;
+    m->old = &w->old;
+    rc = send_changes(m, part, before, err);
+    k->idle[k->idle_count++] = m;
+    if (rc)
+        return rc;
+    team_end_turn(&k->team, part);
+    if (w->stored_bytes)
+        rc = store_of(k->team.b)->put_finish(k->team.b, &k->r->place, w->put, "application/octet-stream", err);
+    if (rc == 0)
+        counter_add(backup_stored_bytes, w->stored_bytes);
+    return rc;
+}
+
+/* An earlier call has written the part's object. */
+WAITS static int adopt_object(struct making *k, struct part_work *w, uint32_t part, struct error *err)
+{
+    k->own.part[part] = k->me;
+    w->stored_bytes = k->have[part];
+    if (!k->own.sealed)
+        return 0;
+    int rc = index_read(k->team.b, &k->r->place, &k->own, part, &w->arena, &w->old, err);
+    if (rc == 0)
+        chain_count(&k->own, &w->old, k->me);
+    return rc;
+}
+
+WAITS static int make_part(struct team *team, void *work, uint32_t part, struct error *err)
+{
+    struct part_work *w = work;
+    struct making    *k = (struct making *)team;
+    uint16_t          before = part < k->parent.part_count ? k->parent.part[part] : BACKUP_PART_NONE;
+    int               rc = 0;
+
+    w->old.count = 0;
+    w->stored_bytes = 0;
+    w->put = NULL;
+    arena_init(&w->arena, PUT_ARENA);
+    if (before != BACKUP_PART_NONE && (k->parent.sealed || !k->have[part]))
+        rc = index_read(team->b, k->r->parent, &k->parent, part, &w->arena, &w->old, err);
+    if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
+        rc = inventory_check(team->b, k->r->parent, &k->inventory, &w->old, &w->arena, err);
+    arena_reset(&w->arena);
+    if (rc == 0)
+        rc = k->have[part] ? adopt_object(k, w, part, err) : send_in_turn(k, w, part, before, err);
+    if (rc == 0) {
+        team->progress.objects += w->stored_bytes > 0;
+        team->progress.stored_bytes += w->stored_bytes;
+    }
+    store_of(team->b)->put_free(w->put);
+    arena_done(&w->arena);
+    return rc;
+}
+
+static void *work_new(struct team *team)
+{
+    (void)team;
+    return malloc(sizeof(struct part_work));   /* Only the entries in use take memory. */
+}
+
+WAITS static void mind_free(struct mind *m)
+{
     disk_gather_end(m->making->disk, &m->gather);
     gcm_free(m->batch.gcm);
     ZSTD_freeCCtx(m->batch.zstd);
     free(m->batch.plain);
     free(m->batch.packed);
-    arena_done(&m->arena);
-    arena_done(&m->reading);
     free(m);
 }
 
-WAITS static void *mind_new(struct team *team)
+WAITS static struct mind *mind_new(struct making *k)
 {
-    struct making *k = (struct making *)team;
     struct mind   *m = calloc(1, sizeof *m);
     size_t         size = (size_t)BATCH_CHUNKS * (BACKUP_CHUNK + BACKUP_SEAL_BYTES);
 
@@ -456,8 +576,6 @@ WAITS static void *mind_new(struct team *team)
     m->batch.packed = malloc(size);
     m->batch.zstd = k->r->compress ? ZSTD_createCCtx() : NULL;
     m->batch.gcm = k->own.sealed ? seal_key(k->r->place.key, k->r->place.prefix) : NULL;
-    arena_init(&m->arena, PUT_ARENA);
-    arena_init(&m->reading, READ_ARENA);
     if (m->batch.plain && m->batch.packed && (m->batch.zstd || !k->r->compress) && (m->batch.gcm || !k->own.sealed))
         return m;
     mind_free(m);
@@ -465,6 +583,16 @@ WAITS static void *mind_new(struct team *team)
 }
 
 /* --- The whole. --- */
+
+WAITS static int make_parts(struct making *k, struct error *err)
+{
+    while (k->idle_count < BACKUP_AT_ONCE && (k->idle[k->idle_count] = mind_new(k)) != NULL)
+        k->idle_count++;
+    int rc = k->idle_count == BACKUP_AT_ONCE ? team_run(&k->team, err) : error_set(err, -ENOMEM, "no memory to work on a backup");
+    while (k->idle_count)
+        mind_free(k->idle[--k->idle_count]);
+    return rc;
+}
 
 /* An object of an earlier call: "PREFIX/part-000012". */
 WAITS static int remember(void *ctx, struct slice name, uint64_t size, struct error *err)
@@ -516,6 +644,7 @@ WAITS static int write_manifest(struct making *k, struct arena *arena, struct er
     k->own.stored_bytes = k->team.progress.stored_bytes;
     if (k->own.sealed)
         chain_trim(&k->own);
+    k->team.progress.needed_bytes = chain_needed_bytes(&k->own);
     rc = manifest_encode(&k->own, arena, &text, err);
     if (rc == 0 && k->own.has_document)
         rc = backup_document_write(k->team.b, place, SLICE_NONE, k->r->document, err);
@@ -559,7 +688,7 @@ WAITS static int look_for_end(struct making *k, struct arena *arena, struct erro
         return rc == -ENOENT ? 0 : rc;
     if (memcmp(info.id, k->r->id, UUID_BYTES) != 0)
         return error_set(err, -E_CONFLICT, "another backup is there already");
-    k->team.progress = (struct backup_progress) { info.size, info.size, info.objects, info.stored_bytes, 0 };
+    k->team.progress = (struct backup_progress) { info.size, info.size, info.objects, info.stored_bytes, 0, info.needed_bytes };
     return -EALREADY;
 }
 
@@ -571,7 +700,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
 
     if (!k)
         return error_set(err, -ENOMEM, "no memory for a backup");
-    k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = mind_new, .mind_free = mind_free };
+    k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = work_new, .mind_free = free };
     k->r = r;
     assert(!r->parent || !r->parent->key == !r->place.key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
@@ -581,7 +710,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
     if (rc == 0)
         rc = prepare(k, &arena, err);
     if (rc == 0)
-        rc = team_run(&k->team, err);
+        rc = make_parts(k, err);
     if (rc == 0)
         rc = write_manifest(k, &arena, err);
     if (rc == -EALREADY)

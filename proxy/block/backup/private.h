@@ -12,6 +12,7 @@
 enum {
     BACKUP_CALL_MS = 60 * 1000,              /* One small call. */
     BATCH_CHUNKS = 32,                /* Read, hashed and compressed together: 2 MiB. */
+    TEAM_MAX = 16,                    /* Parts in the works at a target. Most only wait for an index or a last answer. */
     STALE_MAX = 20                    /* Times that a container's configuration may change under one call. */
 };
 static inline int64_t soon(const struct backups *b, int64_t ms) { return env_now(b->env) + ms * NS_PER_MS; }
@@ -33,6 +34,7 @@ struct backup_store {
     WAITS int (*put_begin)(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena, void **ret_put,
                            struct error *err);
     WAITS int (*put_bytes)(void *put, struct slice bytes, struct error *err);
+    WAITS int (*put_flush)(void *put, struct error *err);   /* No bytes follow: sends the rest, and waits for no answer. May be NULL. */
     WAITS int (*put_finish)(const struct backups *b, const struct backup_place *place, void *put, const char *type, struct error *err);
     WAITS void (*put_free)(void *put);       /* Accepts NULL. */
     WAITS int (*find)(const struct backups *b, const struct backup_place *place, struct slice name, struct arena *arena, struct stored *ret,
@@ -82,6 +84,7 @@ void chain_plan(const struct manifest *parent, uint64_t ret_retire[BACKUP_CHAIN_
 void chain_count(struct manifest *manifest, const struct part_index *index, uint16_t holder);
 /* After all parts: frees the places of the backups that none needs. */
 void chain_trim(struct manifest *manifest);
+uint64_t chain_needed_bytes(const struct manifest *manifest);
 
 /* --- index.c --- */
 WAITS int manifest_read(const struct backups *b, const struct backup_place *place, struct arena *arena, struct manifest *ret_manifest,
@@ -117,7 +120,9 @@ struct team {
     const struct backup_watch *watch;
     struct backup_progress     progress;
     uint32_t                   next, parts;
-    uint32_t                   members, at[BACKUP_AT_ONCE];   /* The part that each task has not finished yet. */
+    uint32_t                   members, at[TEAM_MAX];         /* The part that each task has not finished yet. */
+    bool                       passed[TEAM_MAX];              /* That part's turn is over. */
+    struct waitq               turns;
     /* One part; 'mind' is the task's own memory. Fills in what it found and stored. */
     WAITS int (*work)(struct team *team, void *mind, uint32_t part, struct error *err);
     WAITS void *(*mind_new)(struct team *team);     /* NULL: no memory. */
@@ -128,5 +133,8 @@ struct team {
     struct task_group          tasks;
 };
 WAITS int team_run(struct team *team, struct error *err);
+/* Parts move their data in order and 'at_once' at a time, so that a call that is ended loses little. A turn also ends with the work. */
+WAITS int team_await_turn(struct team *team, uint32_t part, uint32_t at_once);
+void      team_end_turn(struct team *team, uint32_t part);
 
 #endif

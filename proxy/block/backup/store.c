@@ -112,14 +112,18 @@ int place_unpack(const struct backups *b, const struct backup_place *place, enum
 
 /* --- Objects. --- */
 
-int stored_find(const struct backups *b, const struct backup_place *place, struct slice name,
-                struct arena *arena, struct stored *ret, struct error *err)
+static int explain_missing(int rc, struct slice name, struct error *err)
 {
-    int rc = name.data ? store_of(b)->find(b, place, name, arena, ret, err) : -ENOMEM;
-
     if (rc == -ENOENT)
         return error_set(err, rc, "the object '%.*s' of the backup is missing", SLICE_ARG(name));
     return rc;
+}
+
+int stored_find(const struct backups *b, const struct backup_place *place, struct slice name,
+                struct arena *arena, struct stored *ret, struct error *err)
+{
+    return name.data ? explain_missing(store_of(b)->find(b, place, name, arena, ret, err), name, err)
+                     : -ENOMEM;
 }
 
 int stored_read(const struct backups *b, const struct stored *object, uint64_t offset, uint64_t size,
@@ -128,7 +132,7 @@ int stored_read(const struct backups *b, const struct stored *object, uint64_t o
     if (offset > object->size || size > object->size - offset)
         return error_set(err, -E_CORRUPT, "the object '%.*s' of the backup is cut off",
                          SLICE_ARG(object->name));
-    return size ? store_of(b)->read(b, object, offset, size, to, err) : 0;
+    return size ? explain_missing(store_of(b)->read(b, object, offset, size, to, err), object->name, err) : 0;
 }
 
 int stored_put(const struct backups *b, const struct backup_place *place, struct slice name,

@@ -3,6 +3,8 @@
  * An object that outgrows one buffer is sent as a multipart upload. Finished objects are never changed, so a bucket
  * with Object Lock takes them. */
 #include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/mutant.h"
@@ -17,17 +19,29 @@ _Static_assert((uint64_t)(TARGET_PARTS_MAX - 2) * PIECE_BYTES > BACKUP_PART, "a 
 
 struct upload {
     struct target_upload parts;
+    struct transfer transfer;
     uint8_t *piece;
     size_t size;
     uint64_t total;
+    bool flushed;
 };
 
 WAITS static int send_piece(struct upload *u, struct error *err)
 {
-    int rc = target_upload_add(&u->parts, slice_of(u->piece, u->size), err);
+    int rc = target_upload_start(&u->parts, &u->transfer, u->piece, u->size, err);
 
-    if (rc == 0)
-        u->size = 0;
+    u->piece = NULL;
+    u->size = 0;
+    return rc;
+}
+
+WAITS static int send_only_piece(void *arg, struct error *err)
+{
+    struct upload *u = arg;
+    int rc = target_upload_finish(&u->parts, u->piece ? slice_of(u->piece, u->size) : SLICE(""), err);
+
+    free(u->piece);
+    u->piece = NULL;
     return rc;
 }
 
@@ -41,12 +55,12 @@ static int put_begin(const struct backups *b, const struct backup_place *place, 
                      struct arena *arena, void **ret_put, struct error *err)
 {
     struct upload *u = arena_new(arena, struct upload);
-    uint8_t *piece = u && name.data ? malloc(PIECE_BYTES) : NULL;
 
     (void)place;
-    if (piece == NULL)
+    if (u == NULL || name.data == NULL)
         return error_set(err, -ENOMEM, "no memory to send a backup");
-    *u = (struct upload){.parts = {.target = b->target, .name = name, .arena = arena}, .piece = piece};
+    *u = (struct upload){.parts = {.target = b->target, .name = name, .arena = arena}};
+    transfer_init(&u->transfer, b->env, b->target);
     *ret_put = u;
     return 0;
 }
@@ -59,6 +73,8 @@ WAITS static int put_bytes(void *put, struct slice bytes, struct error *err)
         int rc = u->size == PIECE_BYTES ? send_piece(u, err) : 0;
         if (rc)
             return rc;
+        if (u->piece == NULL && (u->piece = malloc(PIECE_BYTES)) == NULL)
+            return error_set(err, -ENOMEM, "no memory to send a backup");
         size_t size = bytes.size < PIECE_BYTES - u->size ? bytes.size : PIECE_BYTES - u->size;
         memcpy(u->piece + u->size, bytes.data, size);
         u->size += size;
@@ -68,6 +84,16 @@ WAITS static int put_bytes(void *put, struct slice bytes, struct error *err)
     return 0;
 }
 
+WAITS static int put_flush(void *put, struct error *err)
+{
+    struct upload *u = put;
+
+    u->flushed = true;
+    if (u->parts.count)
+        return send_piece(u, err);
+    return transfer_start(&u->transfer, u->size, send_only_piece, u, err);
+}
+
 WAITS static int put_finish(const struct backups *b, const struct backup_place *place, void *put,
                             const char *type, struct error *err)
 {
@@ -75,7 +101,9 @@ WAITS static int put_finish(const struct backups *b, const struct backup_place *
     struct target_client *client = NULL;
 
     (void)place, (void)type;
-    int rc = target_upload_finish(&u->parts, slice_of(u->piece, u->size), err);
+    int rc = transfer_finish(&u->transfer, u->flushed ? 0 : put_flush(u, err), err);
+    if (rc == 0 && u->parts.count)
+        rc = target_upload_complete(&u->parts, err);
     if (rc == 0)
         rc = target_pool_take(b->target, &client, err);
     if (rc)
@@ -91,6 +119,7 @@ WAITS static void put_free(void *put)
 
     if (u == NULL)
         return;
+    transfer_finish(&u->transfer, -ECANCELED, NULL);
     target_upload_end(&u->parts);
     free(u->piece);
 }
@@ -112,25 +141,48 @@ WAITS static int find(const struct backups *b, const struct backup_place *place,
     return target_pool_give(b->target, client, rc, err);
 }
 
+struct download {
+    uint8_t *to;
+    uint64_t size, received;
+};
+
+static int receive(void *ctx, uint64_t offset, struct slice bytes, struct error *err)
+{
+    struct download *d = ctx;
+
+    if (offset + bytes.size > d->size)
+        return error_set(err, -E_LIMIT, "the target answered with over %" PRIu64 " bytes", d->size);
+    slice_put(d->to + offset, bytes);
+    d->received = offset + bytes.size;
+    return 0;
+}
+
+/* Unlike target_get_range(), it holds no copy of the bytes. */
 WAITS static int read_range(const struct backups *b, const struct stored *object, uint64_t offset,
                             uint64_t size, uint8_t *to, struct error *err)
 {
-    struct target_client *client = NULL;
-    struct slice body = SLICE_NONE;
+    char range[64];
+    struct download download = {to, size, 0};
+    const struct target_header header = {"Range", range};
+    const struct target_call call = {.method = "GET",
+                                     .key = object->name,
+                                     .headers = &header,
+                                     .header_count = 1,
+                                     .sink = receive,
+                                     .ctx = &download};
+    struct target_answer answer = {0};
     struct arena arena;
-    int rc = target_pool_take(b->target, &client, err);
 
-    if (rc)
-        return rc;
-    arena_init(&arena, ANSWER_ARENA + 2 * size);
-    rc = target_get_range(client, (const char *)object->name.data, (int64_t)offset, size, &arena, &body, err);
-    if (rc == 0 && body.size != size)
-        rc =
-            error_set(err, -E_CORRUPT, "the object '%.*s' of the backup is cut off", SLICE_ARG(object->name));
-    if (rc == 0)
-        slice_put(to, body);
+    snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
+    arena_init(&arena, ANSWER_ARENA);
+    int rc = target_pool_call(b->target, &call, &arena, &answer, err);
     arena_done(&arena);
-    return target_pool_give(b->target, client, rc, err);
+    if (rc == 0 && answer.status != 206 && offset > 0)
+        return error_set(err, -E_SYNTAX, "target '%s' ignores the Range header", b->target->name);
+    if (answer.status == 416 || (rc == 0 && download.received != size))
+        return error_set(err, -E_CORRUPT, "the object '%.*s' of the backup is cut off",
+                         SLICE_ARG(object->name));
+    return rc;
 }
 
 /* --- Listing and deleting. --- */
@@ -182,6 +234,7 @@ const struct backup_store backup_target_store = {
     .prepare = prepare,
     .put_begin = put_begin,
     .put_bytes = put_bytes,
+    .put_flush = put_flush,
     .put_finish = put_finish,
     .put_free = put_free,
     .find = find,

@@ -10,6 +10,31 @@ static void fail(struct team *team, int rc, const struct error *err)
     task_group_cancel(&team->tasks);
 }
 
+static uint32_t turns_before(const struct team *team, uint32_t part)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < team->members; i++)
+        count += team->at[i] < part && !team->passed[i];
+    return count;
+}
+
+WAITS int team_await_turn(struct team *team, uint32_t part, uint32_t at_once)
+{
+    int rc = 0;
+
+    while (rc == 0 && turns_before(team, part) >= at_once)
+        rc = waitq_wait(&team->turns, TASK_FOREVER);
+    return rc;
+}
+
+void team_end_turn(struct team *team, uint32_t part)
+{
+    for (uint32_t i = 0; i < team->members; i++)
+        team->passed[i] |= team->at[i] == part;
+    waitq_wake_all(&team->turns);
+}
+
 WAITS static int step(struct team *team, uint32_t me, void *mind, struct error *err)
 {
     uint32_t part = team->at[me] = team->next++;
@@ -23,6 +48,8 @@ WAITS static int step(struct team *team, uint32_t me, void *mind, struct error *
     left = team->progress.size - part * BACKUP_PART;
     team->progress.done += left < BACKUP_PART ? left : BACKUP_PART;
     team->at[me] = UINT32_MAX;
+    team->passed[me] = false;
+    waitq_wake_all(&team->turns);
     team->progress.settled = team->next;
     for (uint32_t i = 0; i < team->members; i++)
         if (team->at[i] < team->progress.settled)
@@ -49,10 +76,11 @@ WAITS static void member(void *arg)
 
 WAITS int team_run(struct team *team, struct error *err)
 {
-    int rc = 0;
+    uint32_t size = team->b->target ? TEAM_MAX : BACKUP_AT_ONCE;
+    int      rc = 0;
 
     task_group_init(&team->tasks, team->b->env->sched);
-    for (int i = 0; i < BACKUP_AT_ONCE && rc == 0; i++)
+    for (uint32_t i = 0; i < size && team->next + i < team->parts && rc == 0; i++)
         rc = task_spawn(team->b->env->sched, &team->tasks, "backup", member, team);
     if (rc)
         error_set(err, rc, "a backup's tasks can't start: %s", error_text(rc));

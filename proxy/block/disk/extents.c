@@ -1,6 +1,7 @@
 /* proxy/block/disk/extents.c - what is allocated, and who wants to hear of changes. */
 #include <stdlib.h>
 
+#include "proxy/block/disk/changes_since.h"
 #include "proxy/block/disk/shared_io.h"
 
 struct extents {
@@ -30,21 +31,23 @@ static uint32_t flags_of(uint64_t place)
 WAITS static int look(struct disk *disk, struct disk *before, uint64_t at, uint32_t count, uint32_t *flags, struct error *err)
 {
     uint64_t places[WINDOW_BLOCKS], old[WINDOW_BLOCKS];
-    uint32_t sums[WINDOW_BLOCKS];
+    uint32_t sums[WINDOW_BLOCKS], old_sums[WINDOW_BLOCKS];
     int      rc = map_look(disk, at, count, places, sums, err);
 
     if (rc == 0 && before)
-        rc = map_look(before, at, count, old, sums, err);
+        rc = map_look(before, at, count, old, old_sums, err);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         bool same = before && (places[i] == old[i] || (!place_stored(places[i]) && !place_stored(old[i])));
 
         flags[i] = same ? 0 : flags_of(places[i]) | (before ? DISK_DIRTY : 0);
+        if (before && !same && place_stored(places[i]) && place_stored(old[i]) && sums[i] == old_sums[i])
+            flags[i] |= DISK_SAME_SUM;
     }
     return rc;
 }
 
 WAITS static int extents_here(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
-                              uint32_t max, uint32_t *ret_count, struct error *err)
+                              uint32_t max, uint32_t *ret_count, uint32_t hidden_flags, struct error *err)
 {
     struct extents e = { ret_extents, 0, max };
     uint64_t       first = offset / BLOCK_BYTES, end = (offset + size + BLOCK_BYTES - 1) / BLOCK_BYTES, at = first, covered;
@@ -73,7 +76,7 @@ WAITS static int extents_here(struct disk *disk, const struct disk_id *since, ui
         if (rc == 0)
             rc = look(disk, before, at, (uint32_t)n, flags, err);
         for (uint32_t i = 0; rc == 0 && room && i < n; i++) {
-            room = add(&e, flags[i], 1);
+            room = add(&e, flags[i] & ~hidden_flags, 1);
             at += room;
         }
     }
@@ -99,25 +102,36 @@ struct extents_request {
     const struct disk_id *since;
     uint64_t              offset, size;
     struct disk_extent   *ret_extents;
-    uint32_t              max, *ret_count;
+    uint32_t              max, *ret_count, hidden_flags;
 };
 
 WAITS static int extents_of_view(struct disk *view, void *ctx, struct error *err)
 {
     const struct extents_request *r = ctx;
 
-    return extents_here(view, r->since, r->offset, r->size, r->ret_extents, r->max, r->ret_count, err);
+    return extents_here(view, r->since, r->offset, r->size, r->ret_extents, r->max, r->ret_count, r->hidden_flags, err);
+}
+
+WAITS static int ask_extents(struct disk *disk, struct extents_request *request, struct error *err)
+{
+    struct task_visit visit;
+
+    task_visit(&visit, disk->service->env);
+    int rc = follow_run(disk, extents_of_view, request, err);
+    task_visit_end(&visit);
+    return rc;
 }
 
 WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
                        uint32_t max, uint32_t *ret_count, struct error *err)
 {
-    struct task_visit visit;
+    return ask_extents(disk, &(struct extents_request) { since, offset, size, ret_extents, max, ret_count, DISK_SAME_SUM }, err);
+}
 
-    task_visit(&visit, disk->service->env);
-    int rc = follow_run(disk, extents_of_view, &(struct extents_request) { since, offset, size, ret_extents, max, ret_count }, err);
-    task_visit_end(&visit);
-    return rc;
+WAITS int disk_changes_since(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents,
+                             uint32_t max, uint32_t *ret_count, struct error *err)
+{
+    return ask_extents(disk, &(struct extents_request) { since, offset, size, ret_extents, max, ret_count, 0 }, err);
 }
 
 void disk_watch(struct disk *disk, void (*changed)(void *ctx, int rc), void *ctx)

@@ -525,6 +525,34 @@ static void sealed__outdated_space_is_freed(void **state)
     disk_cluster_run(outdated);
 }
 
+static void rewritten_alike(struct disk_cluster *f)
+{
+    struct fixture  x;
+    struct disk_id  first = id_of(101);
+    struct buf_part same = { buf_new(4096), 0, 4096 };
+
+    start(&x, f, 2 * MIB);
+    x.key = series_key;
+    fill(&x, 0, 2 * MIB, false);
+    save(&x, 1, 0, NULL);
+    read_into(&x, x.open, 8192, 4096, same.buf->data);
+    assert_int_equal(disk_write(x.open, 8192, &same, 1, NULL), 0);
+    buf_unref(same.buf);
+    fill(&x, MIB + 8192, 4096, false);
+    int64_t read = counter_value("backup_read_bytes");
+    save(&x, 2, 1, &first);
+    assert_int_equal(counter_value("backup_read_bytes") - read, BACKUP_CHUNK + 4096);
+    assert_in_range(x.made.stored_bytes, 4096, 2 * 4096 - 1);
+    check(&x, 2);
+    end(&x);
+}
+
+static void sealed__reads_changed_blocks_and_sends_no_moved_ones(void **state)
+{
+    (void)state;
+    disk_cluster_run(rewritten_alike);
+}
+
 /* Every backup adds data that never changes, so none is ever outdated. */
 static void sealed__chain_never_fills(void **state)
 {
@@ -563,6 +591,7 @@ int main(void)
         cmocka_unit_test(backup__damage_is_found),
         cmocka_unit_test(sealed__any_backup_can_be_deleted),
         cmocka_unit_test(sealed__outdated_space_is_freed),
+        cmocka_unit_test(sealed__reads_changed_blocks_and_sends_no_moved_ones),
         cmocka_unit_test(sealed__chain_never_fills),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
