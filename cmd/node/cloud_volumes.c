@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "cluster/upgraded.h"
 #include "proxy/block/api/backups.h"
 
 /* Where hypervisors find the NBD server, as cloud_nbd.c has it listen; NULL: where clients find this one. */
@@ -10,6 +11,11 @@ static const char *nbd_host(const struct cloud_plan *plan)
 {
     const char *listen = plan->nbd_listen ? plan->nbd_listen : plan->nbd_ca ? NULL : "127.0.0.1";
     return listen && strcmp(listen, "0.0.0.0") != 0 && strcmp(listen, "::") != 0 ? listen : NULL;
+}
+
+static bool all_lock_jobs(void *cloud)
+{
+    return upgraded_all_have(cloud, NODE_RESTORES_ALONE);   /* Of the same release. */
 }
 
 int cloud_volumes_start(struct cloud *cloud, struct error *err)
@@ -23,7 +29,7 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cinder_start(&options, &cloud->services->cinder, err);
     if (rc == 0)
-        rc = cinder_backups_connect(cloud->services->cinder, cloud->services->kms, cloud->services->targets, err);
+        rc = cinder_backups_connect(cloud->services->cinder, cloud->services->kms, cloud->services->targets, all_lock_jobs, cloud, err);
 
     return rc ? rc : cloud_listen(cloud, RANK_VOLUME, cinder_handle, cloud->services->cinder, err);
 }

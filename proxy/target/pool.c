@@ -14,10 +14,15 @@ struct target_pool *target_pool_new(struct targets *targets, struct env *env, co
     return pool;
 }
 
-struct target_pool *target_pool_free(struct target_pool *pool)
+void target_pool_close_idle(struct target_pool *pool)
 {
     while (pool && pool->idle_count)
         target_client_free(pool->idle[--pool->idle_count]);
+}
+
+struct target_pool *target_pool_free(struct target_pool *pool)
+{
+    target_pool_close_idle(pool);
     free(pool);
     return NULL;
 }

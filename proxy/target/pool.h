@@ -20,6 +20,7 @@ struct target_pool {
 /* Borrows its arguments. NULL: no memory. */
 struct target_pool *target_pool_new(struct targets *targets, struct env *env, const char *name);
 struct target_pool *target_pool_free(struct target_pool *pool); /* Accepts NULL. */
+void target_pool_close_idle(struct target_pool *pool);          /* Likewise. */
 
 /* A connection for one task. */
 WAITS int target_pool_take(struct target_pool *pool, struct target_client **ret_client, struct error *err);

@@ -14,6 +14,7 @@ struct targets {
     const struct target_settings *sole; /* Of targets_of(). */
     struct transfer_claim *claims;      /* The steps that run or wait. */
     uint64_t claimed_bytes;
+    struct target_turn *turns; /* The jobs that run or wait. */
     struct {
         char name[TARGET_NAME_MAX + 1];
         struct target_link link;

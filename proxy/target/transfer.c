@@ -150,8 +150,8 @@ static void drop_claim(struct targets *targets, struct transfer_claim *c)
 {
     struct transfer_claim **at = &targets->claims;
 
-    while (*at != c)
-        at = &(*at)->next;
+    for (; *at != c; at = &(*at)->next)
+        assert(*at);
     *at = c->next;
     if (c->granted) {
         lane_of(c)->held -= c->bytes;

@@ -171,6 +171,35 @@ class Backups:
     def flip_bit(self):
         self.damage(flip)
 
+    def fragment(self):
+        """A second volume, large enough for parallel requests and for rewrites. Single requests fail, the cloud is
+        killed, and older backups are deleted."""
+        site, faults, size = self.site, random.Random(self.rng.getrandbits(32)), 6 << 20
+        volume, backups, offsets = site.api.volume(), [], (0, 600 << 20)
+        for offset in offsets:
+            site.fill(volume, size, offset, faults.getrandbits(32))
+
+        def disturbed(path):
+            if self.rng.random() < 0.3:
+                time.sleep(self.rng.uniform(0, 0.5))
+                site.restart()
+            return site.api.until(path, 'available', looks=10000)
+        self.s3.refuse = lambda method, key, query: '/part-' in key and faults.random() < 0.05 and (503, 'SlowDown')
+        for day in range(6):
+            site.scatter(volume, size, self.rng.getrandbits(32), percent=25)
+            backups.append(disturbed(site.begin(volume, incremental=day > 0))['id'])
+            if len(backups) > 2:
+                site.api.ok(202, 'DELETE', '/backups/' + backups.pop(self.rng.randrange(2)))
+        restore = site.api.ok(202, 'POST', f'/backups/{backups[-1]}/restore', {'restore': {}})['restore']
+        restored = disturbed('/volumes/' + restore['volume_id'])
+        self.s3.refuse = None
+        check(all(site.read(restored, size, offset) == site.read(volume, size, offset) for offset in offsets))
+        before = self.s3.bytes_read
+        site.contents({'id': backups[-1]}, SIZE)
+        check(self.s3.bytes_read - before < 3 * size, 'the changed half costs more than twice its bytes')
+        for path in [f'/backups/{name}' for name in backups] + [f'/volumes/{one["id"]}' for one in (volume, restored)]:
+            site.api.delete(path)
+
     def restore_older_records(self):
         site = self.site
         saved = site.save_store()
@@ -309,6 +338,7 @@ def run_year():
             if not deck:
                 deck = [backups.kill, backups.lose_bucket_name, backups.lose_data_for_a_while, backups.lag,
                         backups.hollow_put, backups.cut, backups.flip_bit, backups.restore_older_records,
+                        backups.fragment,
                         replicas.hollow_completion, replicas.lose_replica, replicas.suspend, replicas.exceed_quota]
                 rng.shuffle(deck)
             step = deck.pop()

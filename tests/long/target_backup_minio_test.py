@@ -13,50 +13,17 @@ import subprocess
 import tempfile
 import time
 
-import boto3
-import botocore.config
-import botocore.exceptions
-
 from testkit.cinder import Api
 from testkit.cinder_lab import MIB
-from testkit.cloud import PROGRAM, Cloud, Report, check, free_base, until_seen
+from testkit.cloud import PROGRAM, Cloud, Report, check, until_seen
 from testkit.keystone import demo_password
+from testkit.minio import KEYS, Minio
 from testkit.target_backups import Site
 
-MINIO = 'build/migration/bin/minio'
-KEYS = {'access': 'backups', 'secret': 'backups-secret'}
 ROUNDS, AREA = 6, 16 * MIB
 OFFSETS = (0, 300 * MIB, 900 * MIB)  # In three parts.
 SEED = int(os.environ.get('SEED', random.randrange(1 << 32)))
 rng, report = random.Random(SEED), Report()
-
-
-class Minio:
-    def __init__(self, folder):
-        check(os.path.exists(MINIO), 'run tools/install-deps migration')
-        self.folder, self.address = folder, '127.0.0.1:%d' % free_base()
-        self.url, self.process = 'http://' + self.address, None
-        self.s3 = boto3.client('s3', endpoint_url=self.url, aws_access_key_id=KEYS['access'], region_name='us-east-1',
-                               aws_secret_access_key=KEYS['secret'],
-                               config=botocore.config.Config(retries={'total_max_attempts': 1}))
-
-    def answers(self):
-        with contextlib.suppress(botocore.exceptions.BotoCoreError, botocore.exceptions.ClientError):
-            return self.s3.list_buckets()
-        return None
-
-    def start(self):
-        env = {'HOME': self.folder, 'PATH': os.environ['PATH'], 'MINIO_ROOT_USER': KEYS['access'],
-               'MINIO_ROOT_PASSWORD': KEYS['secret'], 'MINIO_UPDATE': 'off', 'MINIO_BROWSER': 'off', 'MINIO_CI_CD': '1'}
-        command = [MINIO, 'server', '--quiet', '--address', self.address, self.folder + '/data']
-        with open(self.folder + '/minio.log', 'a') as log:
-            self.process = subprocess.Popen(command, env=env, stdout=log, stderr=log)
-        until_seen('MinIO does not start', self.answers, bool, seconds=120)
-
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
 
 
 def digest(site, volume):

@@ -12,6 +12,7 @@
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/private.h"
 #include "proxy/block/backup/backup.h"
+#include "proxy/target/turn.h"
 
 #define BACKUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderBackup)
 #define BACKUP_CONTAINER "volumebackups"     /* Unless the client names another one. */
@@ -84,9 +85,11 @@ WAITS int backup_stage_get(struct cinder *cinder, const Rs__CinderBackup *backup
 WAITS int backup_stage_drop(struct cinder *cinder, const char *project, const char *id, bool protection, struct error *err);
 
 /* backup_work.c: one attempt at a record's job. */
+enum { BACKUP_JOB_ARENA = 32 * 1024 * 1024 };
 struct backup_job {
     struct cinder          *cinder;
-    struct agent           *agent;
+    struct agent           *agent;           /* The leader's, which may work in another process. */
+    const struct job_lock  *lock;            /* NULL: the leader's lock is enough. */
     const char             *key;
     const Rs__CinderBackup *b;               /* As it was when the job began. */
     struct arena           *arena;
@@ -106,6 +109,14 @@ static inline int64_t backup_job_soon(const struct backup_job *j) { return env_n
 WAITS int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
                             const void *arg);
 WAITS int backup_job_moved(void *job, const struct backup_progress *progress);   /* For a backup_watch. */
+WAITS int backup_job_run(struct backup_job *j, uint32_t tries, struct error *err);   /* As an agent's make(). */
+
+/* backup_agents.c */
+int       backup_agents_start(struct cinder *cinder);
+void      backup_job_fence(const struct backup_job *j, struct txn *txn);
+/* As target_turn_take(), by the size of the job. */
+WAITS int backup_await_saving(struct backup_job *j, const struct backup_request *r, struct target_turn *ret_turn);
+WAITS int backup_await_reading(struct cinder *cinder, const Rs__CinderBackup *b, const struct backup_info *info, struct target_turn *ret_turn);
 
 /* backup_sealed.c */
 /* The newest finished backup, whole or damaged, of the same volume in the same place that is not newer than this one; NULL: none. */

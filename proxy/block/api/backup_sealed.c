@@ -4,7 +4,6 @@
  * replaces. If that one cannot be read, or its series is known to be damaged, a full backup starts a new series. */
 #include "base/log.h"
 #include "base/mutant.h"
-#include "base/progress.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
@@ -199,12 +198,13 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
                            struct error *err)
 {
     struct arena arena;
-    int rc = progress_await_turn(&j->cinder->movers);
+    struct target_turn turn;
+    struct backups tools = access->tools;
+    int rc = backup_await_saving(j, r, &turn);
 
-    if (rc)
-        return rc;
+    tools.turn = &turn;
     arena_init(&arena, DOCUMENT_ARENA);
-    if (j->b->target[0])
+    if (rc == 0 && j->b->target[0])
         rc = seal_for_recovery(j, access->key, &r->wrapped_key, err);
     if (rc == 0 && j->b->target[0])
         rc = target_own(j->cinder->targets, j->b->target, TARGET_TAKE_FREE, err);
@@ -213,9 +213,9 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     if (rc == 0 && j->b->has_document)
         rc = backup_stage_get(j->cinder, j->b, &arena, &r->document, err);
     if (rc == 0)
-        rc = backup_make(&access->tools, r, &j->progress, err);
+        rc = backup_make(&tools, r, &j->progress, err);
     arena_done(&arena);
-    credit_give(&j->cinder->movers, 1);
+    target_turn_end(&turn);
     return rc;
 }
 
@@ -271,7 +271,7 @@ WAITS static int lock_objects(struct backup_job *j, struct backup_access *access
 }
 
 /* It looks for its manifest first: a finished backup needs no volume, and a target that does not answer holds no
- * mover. */
+ * turn. */
 WAITS static int save_planned(struct backup_job *j, struct error *err)
 {
     struct backup_access access;
@@ -330,9 +330,8 @@ int backup_sealed_save(struct backup_job *j, struct error *err)
             rc = wait_for_older(j, err);
         if (rc == 0)
             rc = choose_series(j, !j->b->wants_parent, err);
+        return rc ? rc : -EAGAIN; /* Any proxy goes on from here. */
     }
-    if (rc)
-        return rc;
 
     rc = save_planned(j, err);
     if ((rc == -ENOENT || rc == -E_CORRUPT) && j->b->parent_id[0]) {

@@ -1,4 +1,4 @@
-/* proxy/block/api/backup_work.c - the agent that makes, restores and deletes backups.
+/* proxy/block/api/backup_work.c - the jobs that make, restore and delete backups. backup_agents.c hands them out.
  *
  * A backup is made of a snapshot that the disk gets for it, with the backup's id. After an incremental one its map stays, so that
  * the next one need only read what changed since; it goes with that next one, with the backup or with the volume. A full backup keeps
@@ -14,9 +14,6 @@
 #include "proxy/block/api/message.h"
 
 enum {
-    MOVERS_MAX = 2,                /* Volumes that are saved or restored at a time; others wait, */
-    WAITERS_MAX = 64,              /* up to so many. */
-    JOB_ARENA = 32 * 1024 * 1024,
     TRIES_MAX = 20,                /* About a quarter of an hour. */
     BRIEF_TRIES_MAX = 4,           /* A few seconds: after a target's refusal, and for a verification. */
     OUTAGE_S = 24 * 3600,          /* Without progress at a target, */
@@ -26,7 +23,7 @@ enum {
 
 static struct backups tools(const struct backup_job *j)
 {
-    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects, NULL, false };
+    return (struct backups) { j->cinder->options.env, j->cinder->options.disks, j->cinder->options.objects, NULL, false, NULL };
 }
 
 static struct backup_place place_of(const Rs__CinderBackup *b)
@@ -46,7 +43,7 @@ static Rs__CinderBackup *reopen(struct backup_job *j, struct txn *txn, const str
     Rs__CinderBackup *copy = record_copy(txn->arena, (*ret_record)->message);
     *ret_rc = copy ? 0 : -ENOMEM;
     txn_begin(txn, &j->cinder->rest.mirror, txn->arena);
-    agent_fence(j->agent, txn);
+    backup_job_fence(j, txn);
     return copy;
 }
 
@@ -56,7 +53,7 @@ int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, 
     struct arena arena;
     int          rc = -E_CONDITION;
 
-    arena_init(&arena, JOB_ARENA);
+    arena_init(&arena, BACKUP_JOB_ARENA);
     for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
         const struct mirror_record *record;
 
@@ -134,6 +131,19 @@ static int note_trouble(struct backup_job *j, struct txn *txn, Rs__CinderBackup 
 
 /* --- The jobs. --- */
 
+WAITS static int save_in_turn(struct backup_job *j, const struct backup_request *r, struct error *err)
+{
+    struct target_turn turn;
+    struct backups     t = tools(j);
+    int                rc = backup_await_saving(j, r, &turn);
+
+    t.turn = &turn;
+    if (rc == 0)
+        rc = backup_make(&t, r, &j->progress, err);
+    target_turn_end(&turn);
+    return rc;
+}
+
 WAITS static int save(struct backup_job *j, struct error *err)
 {
     const struct mirror        *mirror = &j->cinder->rest.mirror;
@@ -141,7 +151,6 @@ WAITS static int save(struct backup_job *j, struct error *err)
     const struct mirror_record *volume = mirror_get(mirror, VOLUME, b->volume_id), *p = mirror_get(mirror, BACKUP, b->parent_id);
     struct disk_service        *disks = j->cinder->options.disks;
     struct disk_id              disk = disk_id_of(b->volume_id), own = disk_id_of(b->id), since;
-    struct backups              t = tools(j);
     struct backup_place         before;
     struct backup_request       r = { .place = place_of(b), .disk = disk, .snapshot = b->snapshot_id[0] ? disk_id_of(b->snapshot_id) : own,
                                       .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { backup_job_moved, j, 0 } };
@@ -167,7 +176,7 @@ WAITS static int save(struct backup_job *j, struct error *err)
         rc = disk_snapshot(disks, &disk, &own, 1, backup_job_soon(j), err);
     }
     if (rc == 0)
-        rc = backup_make(&t, &r, &j->progress, err);
+        rc = save_in_turn(j, &r, err);
     if (rc)
         return rc;
     /* From here on the backup needs no snapshot. */
@@ -185,7 +194,7 @@ WAITS static int fill_volume(struct backup_job *j, const struct backup_access *a
     struct disk_service    *disks = j->cinder->options.disks;
     struct disk_id          disk = disk_id_of(b->restore_volume_id), undo = disk_id_of(b->undo_snapshot_id);
     bool                    existed = !b->restore_new && b->undo_snapshot_id[0];
-    int                     rc = backup_job_moved(j, &j->progress);   /* The wait for a mover may have been long. */
+    int                     rc = backup_job_moved(j, &j->progress);   /* The wait for a turn may have been long. */
 
     if (rc == 0 && existed) {
         cinder_reclaim(j->cinder, &disk);
@@ -199,13 +208,14 @@ WAITS static int fill_volume(struct backup_job *j, const struct backup_access *a
     return rc == -ENOENT ? 0 : rc;
 }
 
-/* 'volume' NULL: only checks it. The manifest is read first, so that a target that does not answer holds no mover. */
+/* 'volume' NULL: only checks it. The manifest is read first, so that a target that does not answer holds no turn. */
 WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume, struct error *err)
 {
     const Rs__CinderBackup *b = j->b;
     struct backup_watch     watch = { backup_job_moved, j, b->job ? 0 : b->settled_parts };
     struct backup_access    access;
     struct backup_info      info;
+    struct target_turn      turn;
     uint32_t                part = 0;
     int                     rc = backup_access_open(j->cinder, b, &access, err);
 
@@ -214,15 +224,15 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
         rc = cinder_disk_create(j->cinder, volume, backup_job_soon(j), err);
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, j->arena, &info, err);
-    if (rc == 0)
-        rc = progress_await_turn(&j->cinder->movers);
     if (rc == 0) {
+        rc = backup_await_reading(j->cinder, b, &info, &turn);
+        access.tools.turn = &turn;
         j->about = info.about;
-        if (volume)
+        if (rc == 0 && volume)
             rc = fill_volume(j, &access, &watch, err);
-        else
+        else if (rc == 0)
             rc = backup_check(&access.tools, &access.place, &(struct backup_check) { .watch = watch }, &part, err);
-        credit_give(&j->cinder->movers, 1);
+        target_turn_end(&turn);
     }
     backup_access_close(&access);
     if (volume == NULL && backup_shows_damage(rc))
@@ -461,7 +471,7 @@ int backup_give_up(struct cinder *cinder, const char *id, int code, const struct
 
     if (record == NULL || backup_job_of(BACKUP_OF(record)) != RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
         return 0;
-    arena_init(&arena, JOB_ARENA);
+    arena_init(&arena, BACKUP_JOB_ARENA);
     j.key = arena_str(&arena, slice_str(record->key));
     j.b = record_copy(&arena, record->message);
     int rc = j.key && j.b ? report(&j, code, why) : -ENOMEM;
@@ -474,18 +484,7 @@ int backup_give_up(struct cinder *cinder, const char *id, int code, const struct
     return rc;
 }
 
-/* --- The agent. --- */
-
-WAITS static int save_in_turn(struct backup_job *j, struct error *err)
-{
-    int rc = progress_await_turn(&j->cinder->movers);
-
-    if (rc)
-        return rc;
-    rc = save(j, err);
-    credit_give(&j->cinder->movers, 1);
-    return rc;
-}
+/* --- One attempt. --- */
 
 static void set_flow(const struct backup_job *j)
 {
@@ -506,7 +505,7 @@ WAITS static int do_job(struct backup_job *j, struct error *err)
 {
     set_flow(j);
     switch (backup_job_of(j->b)) {
-    case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: return j->b->sealed ? backup_sealed_save(j, err) : save_in_turn(j, err);
+    case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: return j->b->sealed ? backup_sealed_save(j, err) : save(j, err);
     case RS__CINDER_BACKUP_JOB__BACKUP_RESTORE: return restore(j, err);
     case RS__CINDER_BACKUP_JOB__BACKUP_VERIFY: return read_back(j, NULL, err);
     case RS__CINDER_BACKUP_JOB__BACKUP_DELETE: return erase(j, err);
@@ -582,66 +581,23 @@ WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err
     return rc;
 }
 
-static bool wants(void *ctx, const struct mirror_record *record)
+int backup_job_run(struct backup_job *j, uint32_t tries, struct error *err)
 {
-    (void)ctx;
-    return BACKUP_OF(record)->job != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
-}
+    int rc = run_job(j, tries, err);
 
-static bool wants_sealed(void *ctx, const struct mirror_record *record)
-{
-    return !wants(ctx, record) && BACKUP_OF(record)->work != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING;
-}
-
-WAITS static int make_by(struct cinder *cinder, bool sealed, const char *key, uint32_t tries, struct error *err)
-{
-    const struct mirror_record *record = mirror_find(&cinder->rest.mirror, BACKUP, key);
-    struct arena                arena;   /* The agent's has no room for a volume with all its metadata, several times. */
-    struct backup_job           j = { .cinder = cinder, .agent = sealed ? cinder->sealed_backups : cinder->backups, .key = key, .arena = &arena };
-
-    if (record == NULL || !(sealed ? wants_sealed(cinder, record) : wants(cinder, record)))
-        return 0;
-    arena_init(&arena, JOB_ARENA);
-    j.b = record_copy(&arena, record->message);
-    int rc = j.b ? run_job(&j, tries, err) : -ENOMEM;
     if (rc == 0)
-        free_if_gave_way(&j);
-    if (rc == 0 && sealed)
-        backup_sealed_wake(&j);
-    arena_done(&arena);
+        free_if_gave_way(j);
     return rc;
 }
 
-WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets, bool (*all_lock_jobs)(void *ctx), void *ctx,
+                           struct error *err)
 {
-    (void)arena;
-    return make_by(ctx, false, key, tries, err);
-}
-
-WAITS static int make_sealed(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
-{
-    (void)arena;
-    return make_by(ctx, true, key, tries, err);
-}
-
-int cinder_backups_start(struct cinder *cinder, struct error *err)
-{
-    struct agent_options options = { .mirror = &cinder->rest.mirror, .name = "backups", .kind = BACKUP, .alone = true, .at_once = WAITERS_MAX / 2,
-                                     .wants = wants, .make = make, .ctx = cinder };
-
-    credit_init(&cinder->movers, MOVERS_MAX, WAITERS_MAX);
-    int rc = agent_start(&options, &cinder->backups);
-    return rc ? error_set(err, rc, "the agent of backups cannot start: %s", error_text(rc)) : 0;
-}
-
-int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets, struct error *err)
-{
-    struct agent_options options = { .mirror = &cinder->rest.mirror, .name = "sealed-backups", .kind = BACKUP, .alone = true,
-                                     .at_once = WAITERS_MAX / 2, .wants = wants_sealed, .make = make_sealed, .ctx = cinder };
-
+    cinder->all_lock_jobs = all_lock_jobs;
+    cinder->all_lock_jobs_ctx = ctx;
     cinder->kms = kms;
     cinder->targets = targets;
-    int rc = agent_start(&options, &cinder->sealed_backups);
+    int rc = backup_agents_start(cinder);
     task_group_init(&cinder->backup_watchers, cinder->options.env->sched);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.verify", backup_verify_run, cinder);
@@ -651,5 +607,5 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.space", backup_space_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.writers", backup_space_hold_writers, cinder);
-    return rc ? error_set(err, rc, "the agent of sealed backups cannot start: %s", error_text(rc)) : 0;
+    return rc ? error_set(err, rc, "the agents of backups cannot start: %s", error_text(rc)) : 0;
 }

@@ -12,11 +12,12 @@ enum {
     CINDER_CATALOG_PAGE = 50, /* Backups that one cinder_backup_catalog() looks at. */
 };
 
-/* Once, after cinder_start(): from now on sealed backups work. Borrows its arguments. */
+/* Once, after cinder_start(): from now on backups work. Borrows its arguments.
+ * 'all_lock_jobs': does every node know control/job_lock.h? */
 struct kms;
 struct targets;
 int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
-                           struct error *err);
+                           bool (*all_lock_jobs)(void *ctx), void *ctx, struct error *err);
 
 /* "" and NULL are the same. */
 struct cinder_backup_want {

@@ -109,6 +109,7 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
 {
     struct backup_access access;
     struct backup_info info;
+    struct target_turn turn;
     char id[UUID_TEXT_MAX];
     struct flow former = task_set_job(FLOW_JOB_RESTORE, FLOW_BULK);
 
@@ -118,15 +119,16 @@ WAITS static int write_backup(struct cinder *cinder, const Rs__CinderBackup *b, 
     access.tools.rereads = true;
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, arena, &info, err);
-    if (rc == 0)
-        rc = progress_await_turn(&cinder->movers);
     if (rc == 0) {
-        /* The wait for a mover may have been long, so the watch is asked before the first write. */
-        rc = watch->moved(watch->ctx, &(struct backup_progress){.settled = watch->settled});
+        rc = backup_await_reading(cinder, b, &info, &turn);
+        access.tools.turn = &turn;
+        /* The wait may have been long, so the watch is asked before the first write. */
+        if (rc == 0)
+            rc = watch->moved(watch->ctx, &(struct backup_progress){.settled = watch->settled});
         if (rc == 0)
             rc = backup_restore(&access.tools, &access.place,
                                 slice_of(b->wrapped_key.data, b->wrapped_key.len), disk, watch, err);
-        credit_give(&cinder->movers, 1);
+        target_turn_end(&turn);
     }
     backup_access_close(&access);
     if (rc == 0)

@@ -13,6 +13,7 @@
 #define PROXY_BLOCK_API_PRIVATE_H
 
 #include "control/agent.h"
+#include "control/job_lock.h"
 #include "proto/cinder.pb-c.h"
 #include "proxy/block/api/bin.h"
 #include "proxy/rest/rest.h"
@@ -43,7 +44,12 @@ struct cinder {
     struct cinder_options options;
     struct rest           rest;
     struct agent         *volumes, *copies, *image_copies, *snapshots, *backups, *sealed_backups, *groups, *group_snapshots;
-    struct credit         movers;            /* Backups that move data now. */
+    struct agent         *backup_saves, *backup_restores;   /* These and the next five are backup_agents.c's. */
+    struct backup_duty { struct cinder *cinder; int kind; } backup_duties[4];
+    struct job_locks      backup_locks;
+    struct credit         backup_counts;
+    bool                (*all_lock_jobs)(void *ctx);
+    void                 *all_lock_jobs_ctx;
     struct kms           *kms;               /* These two come with cinder_backups_connect(). */
     struct targets       *targets;
     struct backup_job    *pruning;           /* Deletions of sealed backups that run now. */
@@ -99,7 +105,6 @@ void      cinder_retype_end(Rs__CinderVolume *volume, bool done);
 /* --- The agents (work.c). --- */
 int  cinder_work_start(struct cinder *cinder, struct error *err);
 WAITS void cinder_work_stop(struct cinder *cinder);
-int  cinder_backups_start(struct cinder *cinder, struct error *err);   /* backup_work.c */
 int  cinder_groups_start(struct cinder *cinder, struct error *err);    /* group_work.c */
 bool cinder_may_pass(int rc);                                          /* Trouble that is not the record's fault. */
 /* Takes a volume without attachments from a writer that has died, which would otherwise hold up every job until it returns. */

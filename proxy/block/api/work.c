@@ -422,7 +422,7 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
     if (rc == 0)
         rc = agent_start(&image_copies, &cinder->image_copies);
     if (rc == 0)
-        return cinder_backups_start(cinder, err) ?: cinder_groups_start(cinder, err);
+        return cinder_groups_start(cinder, err);
     return rc ? error_set(err, rc, "the agents of volumes cannot start: %s", error_text(rc)) : 0;
 }
 
@@ -434,6 +434,8 @@ void cinder_work_stop(struct cinder *cinder)
     cinder->copies = agent_stop(cinder->copies);
     cinder->image_copies = agent_stop(cinder->image_copies);
     cinder->snapshots = agent_stop(cinder->snapshots);
+    cinder->backup_saves = agent_stop(cinder->backup_saves);
+    cinder->backup_restores = agent_stop(cinder->backup_restores);
     cinder->backups = agent_stop(cinder->backups);
     cinder->sealed_backups = agent_stop(cinder->sealed_backups);
     cinder->groups = agent_stop(cinder->groups);

@@ -33,6 +33,7 @@ struct backups {                     /* What does the work; all borrowed. */
     struct object_service *objects;
     struct target_pool    *target;   /* Where the objects are; NULL: in the object service. */
     bool                   rereads;  /* For a restore: a target's wrong bytes count as damage only if they stay wrong. */
+    struct target_turn    *turn;     /* Taken by the caller, and passed on between parts. NULL: the call never pauses. */
 };
 struct backup_place {
     struct slice   account, container;   /* Unused at a target. */

@@ -190,11 +190,10 @@ static void apply_changes(struct cleaning *c, const struct part_index *parent, c
 int batch_choose_rewrites(const struct part_index *parent, const uint16_t *changed, uint32_t new_blocks,
                           uint16_t ret_rewritten[BACKUP_PART_CHUNKS])
 {
-    struct cleaning *c = malloc(sizeof *c + parent->count * sizeof *c->entry);
+    struct cleaning *c = calloc(1, sizeof *c + parent->count * sizeof *c->entry);
 
     if (c == NULL)
         return -ENOMEM;
-    c->count = 0;
     c->rewritten = memset(ret_rewritten, 0, BACKUP_PART_CHUNKS * sizeof *ret_rewritten);
     apply_changes(c, parent, changed, new_blocks);
     int64_t budget = c->budget; /* 0: the part has not changed, and gets no new object. */

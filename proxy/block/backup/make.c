@@ -486,74 +486,6 @@ WAITS static int send_changes(struct mind *m, uint32_t part, uint16_t before, st
     return rc;
 }
 
-WAITS static int send_in_turn(struct making *k, struct part_work *w, uint32_t part, uint16_t before, struct error *err)
-{
-    int rc = team_await_turn(&k->team, part, BACKUP_AT_ONCE);
-
-    if (rc)
-        return rc;
-    assert(k->idle_count > 0);
-    struct mind *m = k->idle[--k->idle_count];
-    m->work = w;
-    m->old = &w->old;
-    rc = send_changes(m, part, before, err);
-    k->idle[k->idle_count++] = m;
-    if (rc)
-        return rc;
-    team_end_turn(&k->team, part);
-    if (w->stored_bytes)
-        rc = store_of(k->team.b)->put_finish(k->team.b, &k->r->place, w->put, "application/octet-stream", err);
-    if (rc == 0)
-        counter_add(backup_stored_bytes, w->stored_bytes);
-    return rc;
-}
-
-/* An earlier call has written the part's object. */
-WAITS static int adopt_object(struct making *k, struct part_work *w, uint32_t part, struct error *err)
-{
-    k->own.part[part] = k->me;
-    w->stored_bytes = k->have[part];
-    if (!k->own.sealed)
-        return 0;
-    int rc = index_read(k->team.b, &k->r->place, &k->own, part, &w->arena, &w->old, err);
-    if (rc == 0)
-        chain_count(&k->own, &w->old, k->me);
-    return rc;
-}
-
-WAITS static int make_part(struct team *team, void *work, uint32_t part, struct error *err)
-{
-    struct part_work *w = work;
-    struct making    *k = (struct making *)team;
-    uint16_t          before = part < k->parent.part_count ? k->parent.part[part] : BACKUP_PART_NONE;
-    int               rc = 0;
-
-    w->old.count = 0;
-    w->stored_bytes = 0;
-    w->put = NULL;
-    arena_init(&w->arena, PUT_ARENA);
-    if (before != BACKUP_PART_NONE && (k->parent.sealed || !k->have[part]))
-        rc = index_read(team->b, k->r->parent, &k->parent, part, &w->arena, &w->old, err);
-    if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
-        rc = inventory_check(team->b, k->r->parent, &k->inventory, &w->old, &w->arena, err);
-    arena_reset(&w->arena);
-    if (rc == 0)
-        rc = k->have[part] ? adopt_object(k, w, part, err) : send_in_turn(k, w, part, before, err);
-    if (rc == 0) {
-        team->progress.objects += w->stored_bytes > 0;
-        team->progress.stored_bytes += w->stored_bytes;
-    }
-    store_of(team->b)->put_free(w->put);
-    arena_done(&w->arena);
-    return rc;
-}
-
-static void *work_new(struct team *team)
-{
-    (void)team;
-    return malloc(sizeof(struct part_work));   /* Only the entries in use take memory. */
-}
-
 WAITS static void mind_free(struct mind *m)
 {
     disk_gather_end(m->making->disk, &m->gather);
@@ -582,17 +514,85 @@ WAITS static struct mind *mind_new(struct making *k)
     return NULL;
 }
 
-/* --- The whole. --- */
-
-WAITS static int make_parts(struct making *k, struct error *err)
+WAITS static int send_in_turn(struct making *k, struct part_work *w, uint32_t part, uint16_t before, struct error *err)
 {
-    while (k->idle_count < BACKUP_AT_ONCE && (k->idle[k->idle_count] = mind_new(k)) != NULL)
-        k->idle_count++;
-    int rc = k->idle_count == BACKUP_AT_ONCE ? team_run(&k->team, err) : error_set(err, -ENOMEM, "no memory to work on a backup");
-    while (k->idle_count)
-        mind_free(k->idle[--k->idle_count]);
+    struct mind *m = k->idle_count ? k->idle[--k->idle_count] : mind_new(k);
+
+    if (m == NULL)
+        return error_set(err, -ENOMEM, "no memory to work on a backup");
+    m->work = w;
+    m->old = &w->old;
+    int rc = send_changes(m, part, before, err);
+    assert(k->idle_count < BACKUP_AT_ONCE);
+    k->idle[k->idle_count++] = m;
+    if (rc)
+        return rc;
+    team_end_turn(&k->team, part);
+    if (w->stored_bytes)
+        rc = store_of(k->team.b)->put_finish(k->team.b, &k->r->place, w->put, "application/octet-stream", err);
+    if (rc == 0)
+        counter_add(backup_stored_bytes, w->stored_bytes);
     return rc;
 }
+
+/* An earlier call has written the part's object. */
+WAITS static int adopt_object(struct making *k, struct part_work *w, uint32_t part, struct error *err)
+{
+    team_end_turn(&k->team, part);
+    k->own.part[part] = k->me;
+    w->stored_bytes = k->have[part];
+    if (!k->own.sealed)
+        return 0;
+    int rc = index_read(k->team.b, &k->r->place, &k->own, part, &w->arena, &w->old, err);
+    if (rc == 0)
+        chain_count(&k->own, &w->old, k->me);
+    return rc;
+}
+
+WAITS static int make_part(struct team *team, void *work, uint32_t part, struct error *err)
+{
+    struct part_work *w = work;
+    struct making    *k = (struct making *)team;
+    uint16_t          before = part < k->parent.part_count ? k->parent.part[part] : BACKUP_PART_NONE;
+    int               rc = 0;
+
+    w->old.count = 0;
+    w->stored_bytes = 0;
+    w->put = NULL;
+    arena_init(&w->arena, PUT_ARENA);
+    if (before != BACKUP_PART_NONE && (k->parent.sealed || !k->have[part]))
+        rc = index_read(team->b, k->r->parent, &k->parent, part, &w->arena, &w->old, err);
+    if (rc == 0 && before != BACKUP_PART_NONE && k->parent.sealed)
+        rc = inventory_check(team->b, k->r->parent, &k->inventory, &w->old, &w->arena, err);
+    arena_reset(&w->arena);
+    if (rc == 0)
+        rc = team_await_turn(team, part, BACKUP_AT_ONCE);
+    if (rc == 0)
+        rc = k->have[part] ? adopt_object(k, w, part, err) : send_in_turn(k, w, part, before, err);
+    if (rc == 0) {
+        team->progress.objects += w->stored_bytes > 0;
+        team->progress.stored_bytes += w->stored_bytes;
+    }
+    store_of(team->b)->put_free(w->put);
+    arena_done(&w->arena);
+    return rc;
+}
+
+static void *work_new(struct team *team)
+{
+    (void)team;
+    return malloc(sizeof(struct part_work));   /* Only the entries in use take memory. */
+}
+
+WAITS static void free_minds(struct team *team)
+{
+    struct making *k = (struct making *)team;
+
+    while (k->idle_count)
+        mind_free(k->idle[--k->idle_count]);
+}
+
+/* --- The whole. --- */
 
 /* An object of an earlier call: "PREFIX/part-000012". */
 WAITS static int remember(void *ctx, struct slice name, uint64_t size, struct error *err)
@@ -700,7 +700,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
 
     if (!k)
         return error_set(err, -ENOMEM, "no memory for a backup");
-    k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = work_new, .mind_free = free };
+    k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = work_new, .mind_free = free, .rest = free_minds };
     k->r = r;
     assert(!r->parent || !r->parent->key == !r->place.key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
@@ -710,7 +710,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
     if (rc == 0)
         rc = prepare(k, &arena, err);
     if (rc == 0)
-        rc = make_parts(k, err);
+        rc = team_run(&k->team, err);
     if (rc == 0)
         rc = write_manifest(k, &arena, err);
     if (rc == -EALREADY)

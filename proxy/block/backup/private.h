@@ -120,6 +120,7 @@ struct team {
     const struct backup_watch *watch;
     struct backup_progress     progress;
     uint32_t                   next, parts;
+    uint32_t                   begun, pause_at;               /* No part from 'begun' on has had its turn, or gets it from 'pause_at' on. */
     uint32_t                   members, at[TEAM_MAX];         /* The part that each task has not finished yet. */
     bool                       passed[TEAM_MAX];              /* That part's turn is over. */
     struct waitq               turns;
@@ -127,13 +128,15 @@ struct team {
     WAITS int (*work)(struct team *team, void *mind, uint32_t part, struct error *err);
     WAITS void *(*mind_new)(struct team *team);     /* NULL: no memory. */
     WAITS void (*mind_free)(void *mind);
+    WAITS void (*rest)(struct team *team);          /* Before a pause and at the end. May be NULL. */
     int                        rc;
     uint32_t                   failed_part;
     struct error               err;
     struct task_group          tasks;
 };
 WAITS int team_run(struct team *team, struct error *err);
-/* Parts move their data in order and 'at_once' at a time, so that a call that is ended loses little. A turn also ends with the work. */
+/* Parts move their data in order and 'at_once' at a time, so that a call that is ended loses little. A turn also ends with the work.
+ * -ERESTART: the job pauses, and the part begins anew later. So nothing that counts may come before this call. */
 WAITS int team_await_turn(struct team *team, uint32_t part, uint32_t at_once);
 void      team_end_turn(struct team *team, uint32_t part);
 

@@ -127,7 +127,7 @@ static int copy_wanted(void *ctx, uint64_t offset, const struct buf_part *data, 
 
     (void)err;
     if (from < end)
-        memcpy(w->to + (from - w->offset), buf_part_slice(data).data + (from - offset), end - from);
+        memcpy(w->to + (from - w->offset), data->buf->data + data->offset + (from - offset), end - from);
     return 0;
 }
 

@@ -50,9 +50,10 @@ WAITS static int restore_entries(struct mind *m, uint32_t part, struct error *er
     struct transfer   transfer;
     int               rc = team_await_turn(&k->team, part, 1);
 
+    if (rc)
+        return rc;
     transfer_init(&transfer, k->team.b->env, k->team.b->target);
-    if (rc == 0)
-        rc = fetch_start(&k->fetch, &transfer, part, m->index.entry, m->index.count, err);
+    rc = fetch_start(&k->fetch, &transfer, part, m->index.entry, m->index.count, err);
     team_end_turn(&k->team, part);
     return transfer_finish(&transfer, rc, err);
 }
@@ -110,7 +111,7 @@ WAITS static int restore_part(struct team *team, void *mind, uint32_t part, stru
         blocks += block_count(entry[i].live);
     if (k->disk && blocks < BACKUP_ENTRIES_MAX)   /* One call for all that the index leaves out. */
         rc = disk_zero(k->disk, start, size, false, err);
-    return rc || m->index.count == 0 ? rc : restore_entries(m, part, err);
+    return rc ? rc : restore_entries(m, part, err);
 }
 
 WAITS static int restore_part_rereading(struct team *team, void *mind, uint32_t part, struct error *err)

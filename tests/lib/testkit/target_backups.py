@@ -93,9 +93,9 @@ class Site(Lab):
             for at in range(0, size, 4 * MIB):
                 disk.write(offset + at, payload(seed + at, min(4 * MIB, size - at)))
 
-    def scatter(self, volume: Record, size: int, seed: int) -> None:
-        """Overwrites 1% of the first 'size' bytes, block by block."""
+    def scatter(self, volume: Record, size: int, seed: int, percent: int = 1) -> None:
+        """Overwrites a share of the first 'size' bytes, block by block."""
         rng = random.Random(seed)
         with self.disk(volume) as disk:
-            for block in rng.sample(range(size // BLOCK), size // BLOCK // 100):
+            for block in rng.sample(range(size // BLOCK), size // BLOCK * percent // 100):
                 disk.write(block * BLOCK, rng.randbytes(BLOCK))

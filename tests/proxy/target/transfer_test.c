@@ -6,11 +6,12 @@
 #include "proxy/object/crypt_keys.h"
 #include "proxy/target/registry.h"
 #include "proxy/target/transfer.h"
+#include "proxy/target/turn.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 
-enum { MIB = 1024 * 1024, STEP_BYTES = 4 * MIB, JOBS_MAX = 8, ROUNDS = 20 };
+enum { MIB = 1024 * 1024, STEP_BYTES = 4 * MIB, JOBS_MAX = 16, ROUNDS = 20 };
 
 struct job {
     struct flow flow;
@@ -19,6 +20,9 @@ struct job {
     uint32_t running;
     int step_rc, rc;
     struct error err;
+    const char *target;
+    uint64_t bytes;
+    uint32_t turns;
 };
 
 static struct {
@@ -179,6 +183,61 @@ WAITS static void the_first_failure_ends_the_transfer(void)
     assert_string_equal(job->err.text, "the step failed");
 }
 
+WAITS static void take_turns(void *arg)
+{
+    struct job *job = arg;
+    struct target_turn turn;
+
+    task_set_flow(job->flow);
+    for (int rc = target_turn_take(&turn, f.targets, job->target, job->bytes); rc == 0;) {
+        job->turns++;
+        rc = waitq_wait(&f.jobs[0].steps, TASK_FOREVER);
+        if (rc == 0)
+            rc = target_turn_pass(&turn);
+    }
+    target_turn_end(&turn);
+}
+
+WAITS static struct job *queue(const char *target, enum flow_job kind, uint32_t project, uint64_t bytes)
+{
+    struct job *job = &f.jobs[f.count++];
+
+    *job = (struct job){.flow = {.project = project, .flow_class = FLOW_BULK, .job = (uint8_t)kind},
+                        .target = target,
+                        .bytes = bytes};
+    assert_int_equal(task_spawn(f.env->sched, &f.tasks, "job", take_turns, job), 0);
+    settle();
+    return job;
+}
+
+WAITS static void only_jobs_of_one_target_rank_and_size_wait_for_each_other(void)
+{
+    while (queue("far", FLOW_JOB_BACKUP, 1, TURN_LARGE_BYTES)->turns)
+        assert_compare(f.count, <, JOBS_MAX / 2);
+    assert_int_equal(queue("other", FLOW_JOB_BACKUP, 1, TURN_LARGE_BYTES)->turns, 1);
+    assert_int_equal(queue("far", FLOW_JOB_RESTORE, 1, TURN_LARGE_BYTES)->turns, 1);
+    assert_int_equal(queue("far", FLOW_JOB_BACKUP, 1, TURN_LARGE_BYTES / 2)->turns, 1);
+}
+
+WAITS static void projects_and_their_jobs_take_turns(void)
+{
+    enum { CROWD = 10, TURNS = 700 };
+    uint32_t of_crowd = 0;
+
+    for (uint32_t i = 0; i < JOBS_MAX; i++)
+        queue("far", FLOW_JOB_BACKUP, i < CROWD ? 1 : i, TURN_LARGE_BYTES);
+    for (uint32_t i = 0; i < TURNS; i++) {
+        waitq_wake_one(&f.jobs[0].steps);
+        settle();
+    }
+    for (uint32_t i = 0; i < CROWD; i++) {
+        assert_in_range(f.jobs[i].turns, 9, 12);
+        of_crowd += f.jobs[i].turns;
+    }
+    for (uint32_t i = CROWD; i < JOBS_MAX; i++)
+        assert_in_range(f.jobs[i].turns, of_crowd - 5, of_crowd + 5);
+}
+
 /* Two readers that book a hundredth of the limit as soon as they may, for 100 seconds. */
 static void share_limit(enum target_rank high, enum target_rank low)
 {
@@ -212,6 +271,8 @@ int main(void)
         IN_LOOP(projects_share_equally),
         IN_LOOP(a_limit_keeps_the_queue_short_and_a_new_job_starts),
         IN_LOOP(the_first_failure_ends_the_transfer),
+        IN_LOOP(only_jobs_of_one_target_rank_and_size_wait_for_each_other),
+        IN_LOOP(projects_and_their_jobs_take_turns),
         cmocka_unit_test(ranks_share_a_limit),
     };
 

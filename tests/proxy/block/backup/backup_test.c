@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/object/service.h"
+#include "proxy/target/turn.h"
 #include "tests/lib/disk_cluster.h"
 
 enum { MIB = 1024 * 1024 };
@@ -134,6 +135,8 @@ static int moved(void *ctx, const struct backup_progress *progress)
 
     assert_in_range(progress->done, 1, progress->size);
     x->settled = progress->settled;
+    if (x->b.turn)
+        x->b.turn->began -= TURN_S * NS_PER_S;
     return ++x->moves == x->moves_max ? -ECANCELED : 0;
 }
 
@@ -356,6 +359,57 @@ static void backup__goes_on_where_it_was_ended(void **state)
     (void)state;
     disk_cluster_run(resumed_sealed);
     disk_cluster_run(resumed);
+}
+
+static uint32_t pauses_seen;
+
+/* Keeps its turn until the job under test has paused. */
+WAITS static void rival(void *arg)
+{
+    const struct target_turn *tested = arg;
+    struct target_turn        turn;
+
+    for (int rc = target_turn_take(&turn, tested->targets, "", 0); rc == 0;) {
+        pauses_seen += !tested->running;
+        rc = tested->running ? task_sleep(NS_PER_MS) : target_turn_pass(&turn);
+    }
+    target_turn_end(&turn);
+}
+
+static void paused(struct disk_cluster *f)
+{
+    enum { PARTS = 12, RIVALS = 3 };
+    struct targets    *targets = targets_of(f->rows->env, &(struct target_settings) { .record = RS__TARGET__INIT });
+    struct fixture     x;
+    struct target_turn turn;
+    struct task_group  rivals;
+
+    start(&x, f, PARTS * BACKUP_PART);
+    x.key = series_key;
+    for (uint32_t part = 0; part < PARTS; part++)
+        if (part % 4 != 1)
+            fill(&x, part * BACKUP_PART, BACKUP_CHUNK, false);
+    assert_int_equal(target_turn_take(&turn, targets, "", 0), 0);
+    x.b.turn = &turn;
+    task_group_init(&rivals, x.b.env->sched);
+    for (int i = 0; i < RIVALS; i++)
+        assert_int_equal(task_spawn(x.b.env->sched, &rivals, "rival", rival, &turn), 0);
+    save(&x, 1, 0, NULL);
+    assert_true(pauses_seen > 0 && x.made.objects == PARTS * 3 / 4 && x.made.done == x.made.size);
+    pauses_seen = 0;
+    turn.began -= TURN_S * NS_PER_S;
+    check(&x, 1);
+    assert_true(pauses_seen > 0);
+    task_group_close(&rivals);
+    target_turn_end(&turn);
+    targets_free(targets);
+    end(&x);
+}
+
+static void backup__pauses_for_other_jobs(void **state)
+{
+    (void)state;
+    disk_cluster_run(paused);
 }
 
 /* The object of a part with one byte changed at 'offset' (from its end, when negative). */
@@ -588,6 +642,7 @@ int main(void)
         cmocka_unit_test(backup__reads_a_scattered_disk_by_segments),
         cmocka_unit_test(backup__incremental_ones_have_what_changed),
         cmocka_unit_test(backup__goes_on_where_it_was_ended),
+        cmocka_unit_test(backup__pauses_for_other_jobs),
         cmocka_unit_test(backup__damage_is_found),
         cmocka_unit_test(sealed__any_backup_can_be_deleted),
         cmocka_unit_test(sealed__outdated_space_is_freed),

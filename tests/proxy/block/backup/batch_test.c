@@ -106,7 +106,7 @@ static void a_year_of_backups_restores_cheaply(void **state)
         uint64_t sent = 0;
 
         make_full();
-        for (uint16_t day = 1; day <= DAYS; day++) {
+        for (uint16_t day = 1; day <= (uint16_t)DAYS; day++) {
             sent += make_incremental(day, w, true);
             check_restore_is_cheap();
         }

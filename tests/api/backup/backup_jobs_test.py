@@ -1,0 +1,37 @@
+#!/usr/bin/env tests/python
+"""Two proxies share backups and restores, and long jobs hold up neither restores nor small jobs."""
+from testkit.backup_jobs import TwoSite
+from testkit.cinder_lab import MIB
+from testkit.cloud import Report, check, payload
+from testkit.targets import target
+from testkit.two_proxies import Two
+
+JOBS = 7  # More than both proxies run at once.
+SMALL, LARGE = payload(1, 65536), payload(2, 4 * MIB)
+report = Report()
+
+with Two() as cloud:
+    site = TwoSite(cloud)
+    little = site.filled(SMALL)
+    volumes = [site.filled(LARGE) for _ in range(JOBS)]
+    small, large = site.send(little), site.send(volumes[0])
+    with report.test('a restore and a small backup pass backups that hang', essential=True):
+        backups = site.begin_held(volumes, running=4)
+        site.s3.hold(lambda method, backup: backup in backups)
+        check(site.read(site.restore(large), len(LARGE)) == LARGE)
+        site.send(little, incremental=True)
+    with report.test('both proxies make backups, and each backup is made once'):
+        check(site.finish(backups) == {1, 2})
+    with report.test('a small restore passes large ones that hang'):
+        site.s3.hold(lambda method, backup: backup in backups)
+        restores = [site.api.ok(202, 'POST', f'/backups/{backup}/restore', {'restore': {}}) for backup in backups]
+        site.s3.until_hung(4)
+        check(site.read(site.restore(small), len(SMALL)) == SMALL)
+        site.s3.release()
+        for restore in restores:
+            volume = site.api.until('/volumes/' + restore['restore']['volume_id'], 'available', looks=5000)
+            check(site.read(volume, len(LARGE)) == LARGE)
+    with report.test('one proxy does all jobs of a target with a limit'):
+        check(target(cloud.data, 'set', 'far', '--limit', '500M').returncode == 0)
+        check(len(site.finish(site.begin_held(volumes[:3], running=3))) == 1)
+report.exit()
