@@ -54,6 +54,7 @@ const struct control_key control_keys[] = {
     {"backup-time", KEY_OF_MACHINES, MEMBERS_READ, .writers = NODE_PROXY},
     {BACKUP_STATUS_PREFIX, .traits = KEY_TRANSIENT},
     {"cluster/backup", .traits = KEY_VOLATILE},
+    {"target/usage/", .traits = KEY_VOLATILE},
     {RESTORE_PREFIX, .traits = KEY_TRANSIENT},
     {LAYOUT_RESTORED, .traits = KEY_TRANSIENT},
     {LAYOUT_BEHIND, .traits = KEY_TRANSIENT},

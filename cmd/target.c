@@ -2,7 +2,10 @@
 #include "cmd/target.h"
 
 #include <stdio.h>
+#include <strings.h>
+#include <time.h>
 
+#include "base/typed.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/request.h"
@@ -33,6 +36,45 @@ static void print_projects(const json_t *target)
     }
 }
 
+static void print_verification(const json_t *target)
+{
+    const json_t *verification = json_object_get(target, "verification"),
+                 *stored = json_object_get(target, "stored");
+    char size[16], age[32];
+
+    if (json_is_object(stored))
+        printf("  stored     %s in %lld objects, listed %s ago\n",
+               size_text(size, number_of(stored, "bytes")), number_of(stored, "objects"),
+               duration_text(age, time(NULL) - number_of(stored, "listed_at")));
+    printf("  verified   every %lld days", number_of(verification, "days"));
+    if (number_of(target, "verify_budget") > 0)
+        printf(", within %s a month", size_text(size, number_of(target, "verify_budget")));
+    else if (json_is_integer(json_object_get(verification, "budget_bytes")))
+        printf(", within half of the stored bytes a month");
+    putchar('\n');
+}
+
+static void print_usage(const json_t *target)
+{
+    const json_t *month = json_object_get(target, "last_month");
+    char sent[16], received[16], verified[16];
+
+    if (month == NULL) /* The node runs an older release. */
+        return;
+    if (string_of(target, "bucket")[0])
+        print_verification(target);
+    printf("  last month %lld requests, %s sent, %s downloaded, of that %s to verify\n",
+           number_of(month, "requests"), size_text(sent, number_of(month, "sent_bytes")),
+           size_text(received, number_of(month, "received_bytes")),
+           size_text(verified, number_of(month, "verified_bytes")));
+}
+
+static void print_warning(const json_t *answer)
+{
+    if (string_of(answer, "warning")[0])
+        fprintf(stderr, "warning: %s\n", string_of(answer, "warning"));
+}
+
 static void print_target(const json_t *target)
 {
     json_int_t rate = number_of(target, "bytes_per_s");
@@ -53,6 +95,7 @@ static void print_target(const json_t *target)
     printf("  projects   ");
     print_projects(target);
     putchar('\n');
+    print_usage(target);
 }
 
 static void print_targets(const json_t *answer)
@@ -63,6 +106,7 @@ static void print_targets(const json_t *answer)
         printf("There are no targets. Register one with 'ringstack target add'.\n");
     for (size_t i = 0; i < json_array_size(targets); i++)
         print_target(json_array_get(targets, i));
+    print_warning(answer);
 }
 
 static int run_list(int argc, char **argv)
@@ -73,7 +117,7 @@ static int run_list(int argc, char **argv)
 
 struct change {
     struct target_options target;
-    const char *realm, *limit;
+    const char *realm, *limit, *verify_every, *verify_budget;
     struct cli_list projects;
     bool all_projects, no_projects, skip_check;
 };
@@ -89,6 +133,32 @@ static int add_members(const struct change *change, json_t *request, struct erro
     return rc ? rc : target_options_request(&change->target, request, err);
 }
 
+static bool parse_period(const char *text, json_int_t *ret_days)
+{
+    enum { DAY_S = 86400 };
+    uint64_t seconds = 0;
+
+    if (strcasecmp(text, "default") != 0 &&
+        (!typed_seconds(text, &seconds) || seconds == 0 || seconds % DAY_S))
+        return false;
+    *ret_days = (json_int_t)(seconds / DAY_S);
+    return true;
+}
+
+/* 0 is refused, because it could mean no downloads as well as no limit. */
+static bool parse_budget(const char *text, json_int_t *ret_budget)
+{
+    uint64_t bytes = 0;
+
+    *ret_budget = strcasecmp(text, "unlimited") == 0 ? -1 : 0;
+    if (*ret_budget || strcasecmp(text, "default") == 0)
+        return true;
+    if (!typed_size(text, &bytes) || bytes == 0 || bytes > INT64_MAX)
+        return false;
+    *ret_budget = (json_int_t)bytes;
+    return true;
+}
+
 #define FORCE_OPTION(force)                                                                                  \
     {                                                                                                        \
         "force", CLI_BOOL, NULL, "go on although the cloud can then no longer restore the backups there",    \
@@ -98,7 +168,7 @@ static int add_members(const struct change *change, json_t *request, struct erro
 static int run_change(const char *name, const char *summary, bool adding, int argc, char **argv)
 {
     struct change change = {0};
-    json_int_t rate = 0;
+    json_int_t rate = 0, days = 0, budget = 0;
     bool force = false;
     const struct cli_option end = CLI_END, force_option = FORCE_OPTION(force);
     const struct cli_option options[] = {
@@ -113,6 +183,12 @@ static int run_change(const char *name, const char *summary, bool adding, int ar
          0},
         {"limit", CLI_STRING, "RATE", "bytes per second for each proxy and direction, such as 50M, or 'none'",
          &change.limit, 0, 0},
+        {"verify-every", CLI_STRING, "PERIOD",
+         "read backups back and compare replicas so often, such as 90d, or 'default'", &change.verify_every,
+         0, 0},
+        {"verify-budget", CLI_STRING, "SIZE",
+         "what verification may download in a month, such as 2T, 'unlimited' or 'default'",
+         &change.verify_budget, 0, 0},
         {"skip-check", CLI_BOOL, NULL, "save the settings without trying them", &change.skip_check, 0, 0},
         adding ? end : force_option,
         CLI_END};
@@ -128,7 +204,16 @@ static int run_change(const char *name, const char *summary, bool adding, int ar
         return cli_usage(&c.command, "give only one of --project, --all-projects and --operator-only");
     if (change.limit && !parse_rate(change.limit, &rate))
         return cli_usage(&c.command, "--limit takes " RATE_FORMS);
+    if (change.verify_every && !parse_period(change.verify_every, &days))
+        return cli_usage(&c.command, "--verify-every takes whole days, such as 90d, or 'default'");
+    if (change.verify_budget && !parse_budget(change.verify_budget, &budget))
+        return cli_usage(&c.command,
+                         "--verify-budget takes a size above 0 such as 2T, 'unlimited' or 'default'");
     json_t *request = json_pack("{s:b}", "check", !change.skip_check);
+    if (change.verify_every)
+        json_object_set_new(request, "verify_days", json_integer(days));
+    if (change.verify_budget)
+        json_object_set_new(request, "verify_budget", json_integer(budget));
     if (force)
         json_object_set_new(request, "force", json_true());
     if (change.limit)
@@ -158,6 +243,7 @@ static int run_named(const char *name, const char *summary, const char *path, co
                      bool has_force, int argc, char **argv)
 {
     bool force = false;
+    json_t *answer = NULL;
     const struct cli_option options[] = {FORCE_OPTION(force), CLI_END};
     struct client c = {.command = {name, summary, "NAME", 1, 1, has_force ? options : NULL}};
     int status = client_parse(&c, argc, argv);
@@ -165,9 +251,11 @@ static int run_named(const char *name, const char *summary, const char *path, co
     if (status >= 0)
         return status;
     if (client_call(&c, "POST", path,
-                    json_pack("{s:s, s:o*}", "name", argv[1], "force", force ? json_true() : NULL), NULL))
+                    json_pack("{s:s, s:o*}", "name", argv[1], "force", force ? json_true() : NULL), &answer))
         return client_failed(&c);
     printf("Target %s %s.\n", argv[1], done);
+    print_warning(answer);
+    json_decref(answer);
     return 0;
 }
 
@@ -190,7 +278,7 @@ int cmd_target(int argc, char **argv)
     static const struct subcommand commands[] = {
         {"add", "register an outside endpoint", run_add},
         {"list", "list the targets", run_list},
-        {"set", "change a target's credentials, projects or bandwidth limit", run_set},
+        {"set", "change a target's credentials, projects, limit or verification", run_set},
         {"check", "try a target", run_check},
         {"remove", "forget a target", run_remove},
         {0},

@@ -54,7 +54,7 @@
 #define TARGET \
     NAME, M("endpoint", TEXT, 0), M("region", TEXT, 0), M("access_key", TEXT, 0), M("secret_key", TEXT, 0), M("ca", TEXT, 0), \
     M("bucket", TEXT, 0), M("prefix", TEXT, 0), M("realm", TEXT, 0), M("projects", LIST, 0), M("all_projects", FLAG, 0), \
-    M("bytes_per_s", COUNT, 0), M("check", FLAG, 0)
+    M("bytes_per_s", COUNT, 0), M("verify_days", COUNT, 0), M("verify_budget", INTEGER, 0), M("check", FLAG, 0)
 
 /* Commands also send three members that the handler does not read: 'kind' to backup, 'ring' to pace, 'what' to replace. */
 const struct admin_call admin_calls[] = {

@@ -6,11 +6,35 @@
 #include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "proxy/target/client.h"
+#include "proxy/target/lifecycle.h"
 #include "proxy/target/state.h"
+#include "proxy/target/usage.h"
+#include "proxy/target/verification.h"
 
 enum { PROBE_MS = 20000 };
 
 #define DEFAULT_REGION "us-east-1"
+
+static json_t *describe_usage(struct targets *targets, const Rs__Target *t)
+{
+    struct target_usage usage = target_usage_of(targets, t->name);
+    uint64_t budget = target_verify_budget(targets, t->name);
+    json_t *month =
+        json_pack("{s:I, s:I, s:I, s:I}", "requests", (json_int_t)usage.requests, "sent_bytes",
+                  (json_int_t)usage.sent_bytes, "received_bytes", (json_int_t)usage.received_bytes,
+                  "verified_bytes", (json_int_t)usage.verified_bytes);
+    json_t *stored =
+        json_pack("{s:I, s:I, s:I}", "bytes", (json_int_t)usage.stored_bytes, "objects",
+                  (json_int_t)usage.stored_objects, "listed_at", (json_int_t)usage.listed_us / 1000000);
+    json_t *all = json_pack("{s:i, s:I, s:{s:i, s:o?}, s:o, s:O?}", "verify_days", (int)t->verify_days,
+                            "verify_budget", (json_int_t)t->verify_budget, "verification", "days",
+                            (int)target_verify_days(targets, t->name), "budget_bytes",
+                            budget == VERIFY_UNLIMITED ? NULL : json_integer((json_int_t)budget),
+                            "last_month", month, "stored", usage.listed_us ? stored : NULL);
+
+    json_decref(stored);
+    return all;
+}
 
 static json_t *describe(struct cloud *cloud, const Rs__Target *t)
 {
@@ -23,12 +47,14 @@ static json_t *describe(struct cloud *cloud, const Rs__Target *t)
         json_array_append_new(projects, json_pack("{s:s, s:s, s:s}", "id", t->projects[i], "name",
                                                   project.name, "domain", project.domain_name));
     }
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:I, s:o}", "name", t->name,
-                     "endpoint", t->endpoint, "region", t->region, "access_key", t->access_key, "bucket",
-                     t->bucket, "prefix", t->prefix, "realm", t->realm, "has_ca", t->ca[0] != '\0',
-                     "all_projects", t->all_projects, "projects", projects, "bytes_per_s",
-                     (json_int_t)t->bytes_per_s, "other_owner",
-                     json_text_or_null(target_state(cloud->services->targets, t->name)->other_owner));
+    json_t *target = json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:I, s:o}", "name", t->name, "endpoint",
+        t->endpoint, "region", t->region, "access_key", t->access_key, "bucket", t->bucket, "prefix",
+        t->prefix, "realm", t->realm, "has_ca", t->ca[0] != '\0', "all_projects", t->all_projects, "projects",
+        projects, "bytes_per_s", (json_int_t)t->bytes_per_s, "other_owner",
+        json_text_or_null(target_state(cloud->services->targets, t->name)->other_owner));
+    json_object_update_new(target, describe_usage(cloud->services->targets, t));
+    return target;
 }
 
 int target_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -105,6 +131,11 @@ int target_settings_take(const json_t *request, struct arena *arena, struct targ
         settings->secret = json_text_of(request, "secret_key");
     if (json_object_get(request, "bytes_per_s"))
         target->bytes_per_s = (uint64_t)json_number_of(request, "bytes_per_s");
+    json_int_t days = json_number_of(request, "verify_days");
+    if (json_object_get(request, "verify_days"))
+        target->verify_days = days < UINT32_MAX ? (uint32_t)days : UINT32_MAX;
+    if (json_object_get(request, "verify_budget"))
+        target->verify_budget = json_number_of(request, "verify_budget");
     return normalize(target, arena) ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 
@@ -125,7 +156,8 @@ static int take_members(struct cloud *cloud, const json_t *request, struct targe
     return projects || json_is_true(all) ? take_projects(cloud, projects, target, arena, err) : 0;
 }
 
-WAITS static int probe(struct cloud *cloud, const struct target_settings *settings, struct error *err)
+WAITS static int probe(struct cloud *cloud, const struct target_settings *settings, const char **ret_warning,
+                       struct error *err)
 {
     struct target_client *client = NULL;
     struct target_settings tried = *settings;
@@ -134,7 +166,9 @@ WAITS static int probe(struct cloud *cloud, const struct target_settings *settin
     int rc = target_client_of(cloud->env, &tried, &client, err);
     if (rc)
         return rc;
-    rc = target_probe(client, env_now(cloud->env) + PROBE_MS * NS_PER_MS, err);
+    int64_t deadline = env_now(cloud->env) + PROBE_MS * NS_PER_MS;
+    rc = target_probe(client, deadline, err);
+    *ret_warning = rc ? NULL : target_find_versions_warning(client, deadline);
     target_client_free(client);
     return rc ? -E_CONFLICT : 0; /* The target's 403 or 404 is not this call's. */
 }
@@ -198,7 +232,7 @@ WAITS static int change(struct cloud *cloud, const json_t *request, bool exists,
                         json_t **ret_answer, struct error *err)
 {
     struct target_settings old = {.record = RS__TARGET__INIT, .secret = ""};
-    const char *name = json_text_of(request, "name");
+    const char *name = json_text_of(request, "name"), *warning = NULL;
     bool new_secret = json_object_get(request, "secret_key") != NULL;
     uint64_t revision = 0;
     int rc = exists ? target_read(cloud->services->targets, name, arena, &old, &revision, err) : 0;
@@ -214,14 +248,15 @@ WAITS static int change(struct cloud *cloud, const json_t *request, bool exists,
     if (rc == 0)
         rc = target_check(&settings, err);
     if (rc == 0 && !json_is_false(json_object_get(request, "check")) && !same_connection(&old, &settings))
-        rc = probe(cloud, &settings, err);
+        rc = probe(cloud, &settings, &warning, err);
     if (rc == 0 && refuse_to_strand(cloud, request, err) &&
         !keeps_backups(cloud, &old.record, &settings, arena))
         rc = -E_CONFLICT;
     if (rc == 0)
         rc = target_store(cloud->services->targets, &settings, revision, err);
     if (rc == 0)
-        *ret_answer = json_pack("{s:[o]}", "targets", describe(cloud, &settings.record));
+        *ret_answer =
+            json_pack("{s:[o], s:s*}", "targets", describe(cloud, &settings.record), "warning", warning);
     return rc;
 }
 
@@ -267,16 +302,18 @@ int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_a
     struct target_settings settings;
     struct arena arena;
     uint64_t revision;
+    const char *warning = NULL;
     int rc = proxy_call_begin(cloud, err);
 
-    (void)ret_answer;
     if (rc)
         return rc;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = target_read(cloud->services->targets, json_text_of(request, "name"), &arena, &settings, &revision,
                      err);
     if (rc == 0)
-        rc = probe(cloud, &settings, err);
+        rc = probe(cloud, &settings, &warning, err);
+    if (warning)
+        *ret_answer = json_pack("{s:s}", "warning", warning);
     arena_done(&arena);
     return rc;
 }

@@ -259,7 +259,7 @@ static void check_gc(const struct judging *j)
 
 static void check_volume_backups(const struct judging *j)
 {
-    _Static_assert(CHECK_BACKUP_DAMAGED + BACKUP_ERASED == CHECK_BACKUPS_ERASED, "both have one order");
+    _Static_assert(CHECK_BACKUP_DAMAGED + BACKUP_BEHIND == CHECK_BACKUPS_BEHIND, "both have one order");
     for (size_t i = 0; i < json_array_size(j->facts->volume_backups); i++) {
         const json_t *trouble = json_array_get(j->facts->volume_backups, i);
 

@@ -117,6 +117,10 @@ int protection_add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, Rs__B
                             struct arena *arena, struct error *err);
 bool protection_has_bucket_backups(void *protection, const char *project); /* For kms_set_backups(). */
 
+/* protection_pace.c */
+json_t *protection_describe_targets(struct protection *pr); /* For the status. */
+void protection_add_pace_troubles(struct protection *pr, json_t *troubles);
+
 /* protection_verify.c */
 /* Does one step of the verification that is most due. -ENOENT: none is due. */
 WAITS int protection_verify_next(struct protection *pr);

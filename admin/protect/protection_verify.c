@@ -11,6 +11,7 @@
 #include "base/progress.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
 
 enum {
@@ -91,7 +92,9 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
     struct damage damage = damage_of(pr, b);
     int64_t now = protection_now_us(pr);
     int64_t damaged_at = b->suspected_since ? b->suspected_since : damage.found_at;
-    struct verification v = {.verified_us = b->verified_at,
+    struct targets *targets = pr->cloud->services->targets;
+    struct verification v = {.period_days = target_verify_days(targets, b->target),
+                             .verified_us = b->verified_at,
                              .tried_us = b->check_tried_at,
                              .damage_age_us = VERIFY_MINUTE_US + llabs(b->check_tried_at - damaged_at),
                              .target_answered = b->saved_at > b->check_tried_at && b->saved_at <= now};
@@ -99,14 +102,15 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
     /* The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the suspicion. */
     if (damage.warns || b->suspected_since)
         verification_move(&v, VERIFY_ON_DAMAGE);
-    if (verification_has_expired(v.verified_us, now))
+    if (verification_has_expired(&v, now))
         verification_move(&v, VERIFY_ON_EXPIRY);
     if (b->check_began_at)
         verification_move(&v, VERIFY_ON_PROGRESS);
     if (b->check_failure[0])
         verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
     v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b);
-    return is_kept(pr, b) && verification_is_due(&v, now);
+    return is_kept(pr, b) && verification_is_due(&v, now) &&
+           target_may_verify(targets, b->target, damage.warns || b->suspected_since);
 }
 
 /* The series take turns, so one that never ends holds up no other. */
@@ -312,7 +316,9 @@ static const char *advice(struct protection *pr, enum backup_trouble kind)
 static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
                         const Rs__ProtectedBucket *b, json_t *what)
 {
-    const char *fix = advice(pr, kind);
+    bool spent =
+        kind == BACKUP_UNVERIFIED && !target_may_verify(pr->cloud->services->targets, b->target, false);
+    const char *fix = spent ? TARGET_BUDGET_ADVICE : advice(pr, kind);
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -330,6 +336,7 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
 
     if (pr == NULL || !cloud->ready || protection_is_paused(pr))
         return;
+    protection_add_pace_troubles(pr, troubles);
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
         struct damage damage = damage_of(pr, b);
@@ -342,10 +349,10 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
                 json_sprintf("damage in %u of its %zu backups at target %s, %s", damage.snapshots,
                              b->n_snapshots, b->target,
                              b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest"));
-        if (has_passed(pr, b->verified_at, VERIFY_PERIOD_DAYS * PROTECTION_DAY_US) &&
-            overdue++ < TROUBLES_SHOWN)
+        uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
+        if (has_passed(pr, b->verified_at, days * PROTECTION_DAY_US) && overdue++ < TROUBLES_SHOWN)
             add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
-                        json_sprintf("backups at target %s that were not verified for %d days%s%s", b->target,
-                                     VERIFY_PERIOD_DAYS, b->check_failure[0] ? ": " : "", b->check_failure));
+                        json_sprintf("backups at target %s that were not verified for %u days%s%s", b->target,
+                                     days, b->check_failure[0] ? ": " : "", b->check_failure));
     }
 }

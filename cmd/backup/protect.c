@@ -58,6 +58,25 @@ static void print_gap(const json_t *gap)
     putchar('\n');
 }
 
+static void print_pace(const json_t *target)
+{
+    const char *name = string_of(target, "name");
+    char size[16], duration[32];
+
+    if (number_of(target, "behind"))
+        printf("target %s does not keep up with the changes of %lld disks and buckets: a backup takes %s\n",
+               name, number_of(target, "behind"),
+               duration_text(duration, number_of(target, "slowest_seconds")));
+    if (number_of(target, "recovery_bytes") == 0)
+        return;
+    printf("a full recovery downloads %s from target %s",
+           size_text(size, number_of(target, "recovery_bytes")), name);
+    if (number_of(target, "bytes_per_s"))
+        printf(", in about %s at %s/s", duration_text(duration, number_of(target, "recovery_seconds")),
+               size_text(size, number_of(target, "bytes_per_s")));
+    putchar('\n');
+}
+
 static void print_status(const json_t *status)
 {
     const json_t *plans = json_object_get(status, "plans"), *gaps = json_object_get(status, "unprotected"),
@@ -70,6 +89,8 @@ static void print_status(const json_t *status)
     }
     for (size_t i = 0; i < json_array_size(plans); i++)
         print_plan(json_array_get(plans, i));
+    for (size_t i = 0; i < json_array_size(json_object_get(status, "targets")); i++)
+        print_pace(json_array_get(json_object_get(status, "targets"), i));
     if (flag_of(status, "paused"))
         printf("no backups are made: this cloud is being recovered, or is a rehearsal\n");
     for (size_t i = 0; i < json_array_size(gaps); i++)

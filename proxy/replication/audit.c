@@ -12,10 +12,11 @@
 #include "proxy/target/state.h"
 
 enum {
-    AUDIT_DAYS = 21, /* Leaves nine days to finish within 30. */
-    OVERDUE_DAYS = 30,
-    PAGE_MS = 1000,  /* Between the pages of all slow comparisons at one target. */
-    AHEAD_S = 86400, /* A turn that is further off was given before the clocks were set back. */
+    AUDIT_DAYS = 21, /* Unless the target has a period. */
+    GRACE_DAYS = 9,
+    PAGE_MS = 1000,   /* Between the pages of all slow comparisons at one target. */
+    AHEAD_S = 86400,  /* A turn that is further off was given before the clocks were set back. */
+    WALKING_S = 3600, /* Since the last page, while a slow comparison counts as under way. */
     DENIED_MAX = 256,
     CONTAINERS_PAGE = 500,
     PAGE_ARENA = 32 * 1024 * 1024
@@ -49,6 +50,11 @@ int compare_queue(const struct replicator_options *options, const char *target, 
 static int64_t days_between(int64_t from_us, int64_t to_us)
 {
     return llabs(to_us - from_us) / (86400 * (int64_t)US_PER_S);
+}
+
+static int64_t period_days_of(const Rs__Target *target)
+{
+    return target && target->verify_days ? target->verify_days : AUDIT_DAYS;
 }
 
 static bool set_gap(Rs__TargetState *state, const void *why)
@@ -116,11 +122,15 @@ void compare_note_denial(const struct look *look)
 WAITS static void note_if_slow(const struct look_target *target, int64_t began_us)
 {
     int64_t now_us = (int64_t)event_now_us(target->options->queues);
+    int64_t days =
+        period_days_of(target_find(target->options->targets, target->name)) * GRACE_DAYS / AUDIT_DAYS;
+    char why[64];
 
+    days = days > GRACE_DAYS ? days : GRACE_DAYS;
+    snprintf(why, sizeof why, "the comparison has taken more than %d days", (int)days);
     /* If this fails, the next page or try notes it. */
-    if (began_us && days_between(began_us, now_us) >= OVERDUE_DAYS - AUDIT_DAYS)
-        (void)target_state_change(target->options->targets, target->name, set_gap,
-                                  "the comparison has taken more than nine days");
+    if (began_us && days_between(began_us, now_us) >= days)
+        (void)target_state_change(target->options->targets, target->name, set_gap, why);
 }
 
 void compare_check_pace(const struct look_target *target)
@@ -142,7 +152,7 @@ json_t *replication_overdue(const struct replicator *replicator)
         const Rs__TargetState *state = target_state(options->targets, t->name);
         int64_t days = state->compared_at ? days_between(state->compared_at, now_us) : 0;
 
-        if (days >= OVERDUE_DAYS)
+        if (days >= period_days_of(t) + GRACE_DAYS)
             json_array_append_new(
                 causes,
                 json_sprintf("the replicas at target %s were last compared with their sources %lld days ago",
@@ -350,9 +360,9 @@ static bool set_compared(Rs__TargetState *state, const void *now_us)
     return true;
 }
 
-static bool is_recent(int64_t time_us, int64_t now_us)
+static bool is_recent(const Rs__Target *target, int64_t time_us, int64_t now_us)
 {
-    return days_between(time_us, now_us) < AUDIT_DAYS;
+    return days_between(time_us, now_us) < period_days_of(target);
 }
 
 /* The audit is recorded only when every bucket has its walk, so one that a restart cuts short is made again. */
@@ -362,9 +372,12 @@ int replication_audit(struct look_target *target)
     const Rs__Target *record = target_find(options->targets, target->name);
     int64_t now_us = (int64_t)event_now_us(options->queues);
 
-    if (!record || is_recent(target_state(options->targets, target->name)->compared_at, now_us))
+    if (!record || is_recent(record, target_state(options->targets, target->name)->compared_at, now_us))
         return 0;
-    int rc = is_recent(target->audit_us, now_us) ? 0 : begin_audit(target, now_us);
+    /* A period that is shorter than a comparison must not pile up walks. */
+    if (target->audit_us == 0 && llabs(now_us - (int64_t)target->page_us) < WALKING_S * (int64_t)US_PER_S)
+        return 0;
+    int rc = is_recent(record, target->audit_us, now_us) ? 0 : begin_audit(target, now_us);
     if (rc == 0) {
         audit_rest(target);
         if (json_object_size(target->unaudited)) {

@@ -164,6 +164,10 @@ int s3_refuse_unversioned(struct s3_copy *copy);
 /* '*ret_lost' only if the destination says that it lacks 'remote', or shows another size, ETag or checksum under that ID. */
 WAITS int s3_check_copy(struct s3_copy *copy, bool *ret_lost);
 
+/* s3_listing.c. For each item: does the destination's listing show its copy? After a failure, none does. */
+WAITS void s3_confirm_by_listing(struct look *look, const Rs__ReplicationRule *destination,
+                                 struct slice after, const struct version_page *page, bool *ret_confirmed);
+
 enum copy_presence { COPY_ABSENT, COPY_PRESENT, COPY_UNKNOWN };
 /* Is 'remote' the copy from which the version was brought back? Sets 'other_etag'. */
 WAITS int s3_check_presumed(struct s3_copy *copy, enum copy_presence *ret_presence);

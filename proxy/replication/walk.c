@@ -1,7 +1,13 @@
 /* Queues the objects that a container had before it was replicated, and those to compare; see look.h. */
 #include "proxy/replication/look.h"
 
-enum { PAGE = 128, WRITERS = 8 };
+#include <assert.h>
+
+enum {
+    PAGE = 128,
+    LISTED_PAGE = 900, /* Usually within one page of the destination's listing. */
+    WRITERS = 8
+};
 
 bool look_is_existing(const Rs__ReplicationRules *rules, const Rs__ReplicationRule *any, struct slice name,
                       const Rs__ObjectMeta *meta)
@@ -51,22 +57,48 @@ WAITS static void queue_names(void *arg)
     }
 }
 
-static void choose_names(struct walk *walk, const Rs__ReplicationRules *rules,
-                         const struct version_page *page)
+/* Marks the versions that need a look of their own. */
+WAITS static void choose_versions(const struct walk *walk, const Rs__ReplicationRules *rules,
+                                  const Rs__ReplicationRule *destination, const struct version_page *page,
+                                  bool *io_wanted)
+{
+    bool confirmed[LISTED_PAGE] = {0};
+
+    if (slice_is(walk->compare, COMPARE_SLOWLY))
+        s3_confirm_by_listing(walk->look, destination, pb_slice(walk->look->causes->event->key), page,
+                              confirmed);
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct version_item *item = &page->items[i];
+
+        io_wanted[i] |=
+            (replica_state(item->meta, destination) && !confirmed[i]) ||
+            (slice_is(walk->compare, COMPARE_NOW) && brought_back_unsent(item->meta, destination)) ||
+            look_is_existing(rules, destination, item->name, item->meta);
+    }
+}
+
+/* Cuts the page short after PAGE chosen names. */
+WAITS static void choose_names(struct walk *walk, const Rs__ReplicationRules *rules,
+                               struct version_page *page)
 {
     const Rs__ReplicationRule *destinations[REPLICATION_DESTINATIONS_MAX];
     uint32_t count = replication_destinations(rules, walk->look->target->name, destinations);
+    bool wanted[LISTED_PAGE] = {0};
 
-    for (const struct version_item *item = page->items; item < page->items + page->count; item++) {
+    assert(page->count <= LISTED_PAGE);
+    for (uint32_t i = 0; i < count; i++)
+        choose_versions(walk, rules, destinations[i], page, wanted);
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct slice name = page->items[i].name;
+
         /* The page may end amid the versions of its last name. */
-        bool wanted = rules->n_rules == 0 || (page->more && item + 1 == page->items + page->count);
-        for (uint32_t i = 0; i < count && !wanted; i++)
-            wanted =
-                replica_state(item->meta, destinations[i]) ||
-                (slice_is(walk->compare, COMPARE_NOW) && brought_back_unsent(item->meta, destinations[i])) ||
-                look_is_existing(rules, destinations[i], item->name, item->meta);
-        if (wanted && !(walk->count && slice_equal(walk->names[walk->count - 1], item->name)))
-            walk->names[walk->count++] = item->name;
+        wanted[i] |= rules->n_rules == 0 || (page->more && i + 1 == page->count);
+        if (wanted[i] && !(walk->count && slice_equal(walk->names[walk->count - 1], name)))
+            walk->names[walk->count++] = name;
+        if (walk->count == PAGE && i + 1 < page->count) {
+            page->count = i + 1;
+            page->more = true;
+        }
     }
 }
 
@@ -97,11 +129,13 @@ int look_walk(struct look *look)
         return -ENOMEM;
     if (!wants_walk(look, rules))
         return 0;
+    bool slow = slice_is(pb_slice(look->causes->event->rule), COMPARE_SLOWLY);
+    if (slow && rules->n_rules)
+        range.limit = LISTED_PAGE;
     int rc = object_list_versions(look->objects, look->container, &range, look_deadline(look), &look->arena,
                                   &page, &look->err);
     if (rc)
         return rc;
-    bool slow = slice_is(pb_slice(look->causes->event->rule), COMPARE_SLOWLY);
     if (slow)
         compare_check_pace(look->target);
     if (rules->n_rules || look->causes->event->rule.len)

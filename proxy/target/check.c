@@ -5,6 +5,7 @@
 #include "base/http/client.h"
 #include "identity/aws_signature.h"
 #include "proxy/target/target.h"
+#include "proxy/target/verification.h"
 
 #define LOWER_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
 #define LETTERS_DIGITS LOWER_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -108,6 +109,13 @@ int target_check(const struct target_settings *settings, struct error *err)
     if (t->bytes_per_s && t->bytes_per_s < RATE_MIN)
         return error_set(err, -E_SYNTAX, "the bandwidth limit must be at least %dK a second",
                          RATE_MIN / 1024);
+    if (t->verify_days > VERIFY_DAYS_MAX)
+        return error_set(err, -E_SYNTAX, "the verification period is at most %d days", VERIFY_DAYS_MAX);
+    if (t->verify_budget < -1)
+        return error_set(err, -E_SYNTAX,
+                         "the verification budget is a number of bytes, 0 for the default, or -1 for none");
+    if (t->verify_budget && !t->bucket[0])
+        return error_set(err, -E_SYNTAX, "a verification budget needs a bucket for backups");
     if (t->n_projects > TARGET_PROJECTS_MAX)
         return error_set(err, -E_LIMIT, "a target names at most %d projects; allow all", TARGET_PROJECTS_MAX);
     return t->realm[0] ? check_swift(t, err) : check_s3(t, err);

@@ -56,6 +56,7 @@ struct attempt {
     struct http_exchange exchange;
     struct slice lent; /* By the caller's source, from 'lent_at' on. */
     uint64_t lent_at, received;
+    struct target_rate_sample moved;
     struct text body;
     bool caller_failed;
 };
@@ -199,7 +200,10 @@ static uint64_t choose_download_rate(const struct target_client *client)
 {
     if (client->settings.record.bytes_per_s)
         return client->settings.record.bytes_per_s;
-    return task_flow().flow_class == FLOW_BACKGROUND ? BACKGROUND_BYTES_PER_S : 0;
+    if (task_flow().flow_class != FLOW_BACKGROUND)
+        return 0;
+    uint64_t needed = target_verify_rate(client->targets, client->name);
+    return needed > BACKGROUND_BYTES_PER_S ? needed : BACKGROUND_BYTES_PER_S;
 }
 
 /* Books the link for these bytes, and waits for their turn. */
@@ -229,6 +233,7 @@ WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struc
     if (piece && ret_bytes->size > piece)
         ret_bytes->size = piece;
     counter_add(target_sent_bytes, ret_bytes->size);
+    a->moved.sent_bytes += ret_bytes->size;
     return throttle(a->client, &a->client->link->send, a->client->settings.record.bytes_per_s,
                     ret_bytes->size);
 }
@@ -249,6 +254,7 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
     int rc = note_head(a);
 
     counter_add(target_received_bytes, bytes.size);
+    a->moved.received_bytes += bytes.size;
     progress_add_bytes(success ? bytes.size : 0);
     if (rc == 0)
         rc = throttle(a->client, &a->client->link->receive, choose_download_rate(a->client), bytes.size);
@@ -298,6 +304,20 @@ WAITS static int describe_payload(struct target_client *client, const struct tar
 
 /* --- Calls. --- */
 
+/* Listings and the object that names the owner are read every few minutes, whatever the budget says. */
+static void count_traffic(struct attempt *a, int rc)
+{
+    if (a->exchange.status == 0 && a->moved.sent_bytes == 0)
+        return; /* The target was not reached. */
+    bool verifies = task_flow().job == FLOW_JOB_VERIFICATION && target_folder_of(a->call->key) >= 0;
+
+    a->moved.to_us = env_wall(a->client->env) / NS_PER_US;
+    struct target_traffic traffic = target_traffic_of_request(a->moved, verifies);
+    if (rc || a->exchange.status / 100 != 2)
+        traffic.sample = (struct target_rate_sample){0};
+    target_link_count(a->client->link, &traffic);
+}
+
 WAITS static int transfer(struct attempt *a, const struct target_payload *payload, struct error *err)
 {
     struct target_client *client = a->client;
@@ -321,7 +341,9 @@ WAITS static int transfer(struct attempt *a, const struct target_payload *payloa
                                          .stall = TARGET_STALL_S * NS_PER_S,
                                          .deadline = call->deadline ? call->deadline : TASK_FOREVER};
     counter_inc(target_requests);
+    a->moved.from_us = env_wall(client->env) / NS_PER_US;
     rc = http_exchange(client->session, &a->exchange, &why);
+    count_traffic(a, rc);
     if (rc == 0)
         rc = note_head(a);
     if (rc == 0)

@@ -2,6 +2,7 @@
 #ifndef PROXY_TARGET_LINK_H
 #define PROXY_TARGET_LINK_H
 
+#include "proxy/target/traffic.h"
 #include "base/flow.h"
 
 enum target_rank { RANK_GUEST, RANK_RESTORE, RANK_BACKUP, RANK_VERIFICATION, RANKS };
@@ -28,6 +29,7 @@ struct target_lane {
 struct target_link {
     struct target_pace send, receive;
     struct target_lane lanes[RANKS];
+    struct target_traffic counted, unsaved; /* usage.c counts in the first, and stores the second. */
 };
 
 #endif

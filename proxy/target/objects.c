@@ -5,8 +5,6 @@
 #include "proxy/aws/xml.h"
 #include "proxy/target/private.h"
 
-#define PROBE_KEY "probe"
-
 /* A call whose answer has nothing but its outcome. */
 WAITS static int simple_call(struct target_client *client, const struct target_call *call, struct error *err)
 {
@@ -220,9 +218,9 @@ WAITS static int probe_bucket(struct target_client *client, int64_t deadline, st
                                        {SLICE("prefix"), arena_dup(arena, slice_str(target->prefix))}};
     const struct target_call steps[] = {
         {.method = "GET", .query = query, .query_count = 4, .deadline = deadline},
-        {.method = "PUT", .key = SLICE(PROBE_KEY), .body = SLICE("ringstack\n"), .deadline = deadline},
-        {.method = "GET", .key = SLICE(PROBE_KEY), .deadline = deadline},
-        {.method = "DELETE", .key = SLICE(PROBE_KEY), .deadline = deadline},
+        {.method = "PUT", .key = SLICE(TARGET_PROBE_KEY), .body = SLICE("ringstack\n"), .deadline = deadline},
+        {.method = "GET", .key = SLICE(TARGET_PROBE_KEY), .deadline = deadline},
+        {.method = "DELETE", .key = SLICE(TARGET_PROBE_KEY), .deadline = deadline},
     };
     struct target_answer answer;
     struct target_page page;

@@ -5,10 +5,16 @@
 #include "proxy/target/link.h"
 #include "proxy/target/versions.h"
 
+#define TARGET_PROBE_KEY "probe"
+
 enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024, LIST_PAGES_MAX = 1000 * 1000, TARGET_VERSIONS_CACHED = 32 };
 
-/* target.c. On the control loop. */
-struct target_link *target_link_of(struct targets *targets, const char *name);
+/* usage.c */
+struct target_link *target_link_of(struct targets *targets, const char *name); /* On the control loop. */
+void target_link_count(struct target_link *link, const struct target_traffic *traffic);
+WAITS void target_usage_run(void *targets); /* A task that stores the counts. */
+uint64_t target_verify_rate(const struct targets *targets,
+                            const char *name); /* That keeps up with the period. */
 
 /* target.c. Any loop. */
 uint64_t target_revision(const struct targets *targets, const char *name); /* 0: there is no such target. */

@@ -5,7 +5,7 @@
 #include "control/txn.h"
 #include "proxy/target/private.h"
 
-enum { RECORD, CLAIM, STATE, RESTORE, KINDS };
+enum { RECORD, CLAIM, STATE, RESTORE, USAGE, KINDS };
 
 struct targets {
     struct mirror mirror;

@@ -16,11 +16,20 @@ static const struct mirror_kind kinds[KINDS] = {
     [CLAIM] = {.prefix = "claim/", .type = &rs__target_claim__descriptor},
     [STATE] = {.prefix = "state/", .type = &rs__target_state__descriptor},
     [RESTORE] = {.prefix = "restore/", .type = &rs__target_restore__descriptor},
+    [USAGE] = {.prefix = "usage/", .type = &rs__target_usage__descriptor},
 };
 
-WAITS static void follow(void *mirror)
+/* The counts are stored for as long as the store is open. */
+WAITS static void follow(void *arg)
 {
-    mirror_follow(mirror);
+    struct targets *targets = arg;
+    struct task_group savers;
+
+    task_group_init(&savers, task_sched());
+    /* Without memory for this task, the counts stay in the process. */
+    (void)task_spawn(task_sched(), &savers, "targets.usage", target_usage_run, targets);
+    mirror_follow(&targets->mirror);
+    task_group_close(&savers);
 }
 
 int targets_open(struct env *env, struct control *control, struct crypt_keys *keys,
@@ -36,7 +45,7 @@ int targets_open(struct env *env, struct control *control, struct crypt_keys *ke
         rc = mirror_load(&targets->mirror);
     targets->mirror.shared = true;
     if (rc == 0)
-        rc = env_spawn(env, "targets.follow", follow, &targets->mirror);
+        rc = env_spawn(env, "targets.follow", follow, targets);
     if (rc) {
         targets_free(targets);
         return error_set(err, rc, "cannot read the targets: %s", error_text(rc));
@@ -167,20 +176,6 @@ int target_read(struct targets *targets, const char *name, struct arena *arena,
     return 0;
 }
 
-struct target_link *target_link_of(struct targets *targets, const char *name)
-{
-    uint32_t spare = 0;
-
-    for (uint32_t i = 0; i < TARGETS_MAX; i++) {
-        if (strcmp(targets->slots[i].name, name) == 0)
-            return &targets->slots[i].link;
-        if (!record_of(targets, targets->slots[i].name))
-            spare = i;
-    }
-    snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
-    return &targets->slots[spare].link;
-}
-
 int target_fetch(struct targets *targets, const char *name, struct arena *arena,
                  struct target_settings *ret_settings, uint64_t *ret_revision, struct target_link **ret_link,
                  struct error *err)
@@ -302,6 +297,7 @@ int target_remove(struct targets *targets, const char *name, struct error *err)
     txn_begin(&txn, &targets->mirror, &arena);
     txn_replace(&txn, record, NULL);
     txn_drop(&txn, CONTROL_DELETE, "state/%s", name);
+    txn_drop(&txn, CONTROL_DELETE, "usage/%s", name);
     MIRROR_EACH_BY(claim, &targets->mirror, CLAIM, "target", name)
         txn_replace(&txn, claim, NULL);
     int rc = txn_commit(&txn);

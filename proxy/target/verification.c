@@ -7,6 +7,8 @@
 #define DAY_US (1440 * VERIFY_MINUTE_US)
 #define AT_ONCE INT64_MIN
 
+enum { DAY_S = 86400, GRACE_DAYS = 9, BUDGETED_GRACE_DAYS = 90 };
+
 /* An error makes no backup due that is current, and ends no damage. */
 /* clang-format off */
 static const enum verify_state moves[VERIFY_STATES][VERIFY_EVENTS] = {
@@ -26,9 +28,23 @@ void verification_move(struct verification *v, enum verify_event event)
     v->state = moves[v->state][event];
 }
 
-bool verification_has_expired(int64_t verified_us, int64_t now_us)
+bool verification_has_expired(const struct verification *v, int64_t now_us)
 {
-    return llabs(now_us - verified_us) > VERIFY_DUE_DAYS * DAY_US;
+    assert(v->period_days > 0);
+    return llabs(now_us - v->verified_us) > v->period_days * DAY_US;
+}
+
+/* All first backups come due together, and the default budget spreads them over two months. */
+uint32_t verification_overdue_days(uint32_t period_days)
+{
+    return period_days + (period_days < VERIFY_TARGET_DAYS ? GRACE_DAYS : BUDGETED_GRACE_DAYS);
+}
+
+uint64_t verification_needed_rate(uint64_t stored_bytes, uint32_t period_days)
+{
+    uint64_t days = verification_overdue_days(period_days) - period_days;
+
+    return 2 * (stored_bytes / ((days < period_days ? days : period_days) * DAY_S));
 }
 
 /* A start that is far ahead is from before the clock was set back, and must hold nothing up. */
@@ -50,7 +66,7 @@ static int64_t choose_recheck_pause(const struct verification *v)
 int64_t verification_due_us(const struct verification *v, int64_t now_us)
 {
     if (v->state == VERIFY_CURRENT)
-        return end_pause(v->verified_us, VERIFY_DUE_DAYS * DAY_US, now_us);
+        return end_pause(v->verified_us, v->period_days * DAY_US, now_us);
     if (v->requested)
         return AT_ONCE;
     if (v->state == VERIFY_FAILED && !v->target_answered)

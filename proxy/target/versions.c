@@ -92,16 +92,17 @@ int target_versions_parse(struct slice xml, const char *prefix, struct arena *ar
     return 0;
 }
 
-/* Replaces '*io_page' by the page that follows it. */
-WAITS static int fetch_page(struct target_client *client, const struct target_history_walk *walk,
-                            struct arena *arena, struct target_version_page *io_page, struct error *err)
+/* Replaces '*io_page' by the page that follows it. 'bucket' as in target_call. */
+WAITS static int fetch_page(struct target_client *client, const char *bucket,
+                            const struct target_history_walk *walk, struct arena *arena,
+                            struct target_version_page *io_page, struct error *err)
 {
-    const char *root = arena_str(arena, slice_str(target_client_record(client)->prefix));
+    const char *root = bucket ? "" : arena_str(arena, slice_str(target_client_record(client)->prefix));
     const char *whole = root ? arena_printf(arena, "%s%s", root, walk->prefix) : NULL;
     struct http_query query[5] = {{SLICE("versions"), SLICE("")},
                                   {SLICE("encoding-type"), SLICE("url")},
                                   {SLICE("prefix"), slice_str(whole)}};
-    struct target_call call = {.method = "GET", .query = query, .query_count = 3};
+    struct target_call call = {.method = "GET", .bucket = bucket, .query = query, .query_count = 3};
     struct slice key = io_page->next_key, id = io_page->next_id;
     struct target_answer answer;
 
@@ -126,6 +127,26 @@ WAITS static int fetch_page(struct target_client *client, const struct target_hi
     if (rc == 0 && key.size && slice_equal(key, io_page->next_key) && slice_equal(id, io_page->next_id))
         rc = -E_SYNTAX;
     return rc ? error_set(err, rc, "target '%s' did not answer with a listing of versions", name) : 0;
+}
+
+int target_list_versions(struct target_client *client, const struct target_version_range *range,
+                         struct error *err)
+{
+    struct target_version_page page = {.next_key = range->after};
+    struct arena arena;
+    int rc = 0;
+
+    arena_init(&arena, (size_t)TARGET_RANGE_PAGES_MAX * XML_ARENA_BYTES);
+    for (int pages = 0; rc == 0 && pages < TARGET_RANGE_PAGES_MAX; pages++) {
+        rc = fetch_page(client, range->bucket, &(struct target_history_walk){.prefix = ""}, &arena, &page,
+                        err);
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++)
+            range->visit(range->ctx, page.entries[i].key, &page.entries[i].version);
+        if (page.next_key.size == 0 || slice_compare(page.next_key, range->last) > 0)
+            break;
+    }
+    arena_done(&arena);
+    return rc;
 }
 
 /* --- Histories. --- */
@@ -183,7 +204,7 @@ int target_walk_histories(struct target_client *client, const struct target_hist
     arena_init(&arenas[1], XML_ARENA_BYTES);
     do {
         arena_reset(&arenas[pages % 2]);
-        rc = fetch_page(client, walk, &arenas[pages % 2], &page, err);
+        rc = fetch_page(client, NULL, walk, &arenas[pages % 2], &page, err);
         if (rc == 0)
             rc = visit_page(walk, &page, history, err);
         if (rc == 0 && ++pages == LIST_PAGES_MAX)

@@ -40,6 +40,17 @@ struct target_history_walk {
 WAITS int target_walk_histories(struct target_client *client, const struct target_history_walk *walk,
                                 struct error *err);
 
+enum { TARGET_RANGE_PAGES_MAX = 4 };
+struct target_version_range {
+    const char *bucket;
+    struct slice after, last; /* Keys. */
+    void (*visit)(void *ctx, struct slice key, const struct target_version *version);
+    void *ctx;
+};
+/* Visits whole pages of a bucket of replicas, in the order of the keys. Ends early after TARGET_RANGE_PAGES_MAX. */
+WAITS int target_list_versions(struct target_client *client, const struct target_version_range *range,
+                               struct error *err);
+
 /* Does the bucket keep versions, or did it once? */
 WAITS int target_has_versions(struct target_client *client, bool *ret, struct error *err);
 

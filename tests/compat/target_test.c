@@ -5,6 +5,7 @@
 #include "base/env_kernel.h"
 #include "proxy/object/crypt_keys.h"
 #include "proxy/target/state.h"
+#include "proxy/target/traffic.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 
@@ -14,6 +15,8 @@
            "NNNNNNNNNNNN"                                                                                    \
            "\x16\x11\x29\xa1\x2a\x65\x6d\x26\x3a\xf1\x12\xed\x8f\x35\xe4\x1a\x36\xac\x4a\xe6\xb7\x57"
 
+#define USAGE "\n\x0c\x08\1\x10\2\x18\3 \4(\5\x30\6\x10\x08\x18\7 \x09"
+
 static const char *const records[][2] = {
     {"object/master-keys/49494949494949494949494949494949", "MMMMMMMMMMMMMMMMMMMMMMMMMMMMMMMM"},
     {"target/record/far", "\n\3far\x12\nhttp://far\x1a\1r\"\2id*B" SEALED ":\5vault"
@@ -21,6 +24,8 @@ static const char *const records[][2] = {
                           "J\2p1"
                           "J\2p2"
                           "X\x80\x80\4"},
+    {"target/record/new", "\n\3newhZp\x80\x08"},
+    {"target/usage/far", USAGE},
     {"target/claim/far/b", "\n\2p1\x12\3far"},
     {"target/state/far", "\n\20"
                          "00000000000000ab\x10\3\x1a\4down \7(\5\x82\1\2no\x8a\1\10\xcd\1\1\1\1\1\1\1"},
@@ -61,6 +66,9 @@ WAITS static void read_samples(struct env *env, void *dir)
     assert_int_equal(target_last_restore(targets)->restored_at, 9);
     assert_int_equal(target_epoch(targets, "far"), 14); /* Names the object in restores/. */
     assert_int_equal(target_last_restore(targets)->from_cluster, 0x01010101010101ab);
+    assert_int_equal(target_verify_days(targets, "new"), 90);
+    assert_int_equal(target_verify_budget(targets, "new"), 1024);
+    assert_int_equal(target_verify_budget(targets, "far"), 4);
     arena_done(&arena);
     control_close(control);
 }
@@ -77,9 +85,23 @@ static void target__its_secret_and_its_claim(void **state)
     test_remove_tree(dir);
 }
 
+static void usage__its_days_and_stored_bytes(void **state)
+{
+    Rs__TargetUsage *stored = rs__target_usage__unpack(NULL, sizeof USAGE - 1, (const uint8_t *)USAGE);
+    const struct target_usage expected = {2, 3, 4, 5, 6, 8, 7, 9};
+    struct target_ledger ledger;
+
+    (void)state;
+    target_ledger_make(&ledger, stored, &(struct target_traffic){0}, TRAFFIC_DAY_US);
+    struct target_usage usage = target_ledger_sum(&ledger);
+    assert_memory_equal(&usage, &expected, sizeof usage);
+    rs__target_usage__free_unpacked(stored, NULL);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(target__its_secret_and_its_claim)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(target__its_secret_and_its_claim),
+                                       cmocka_unit_test(usage__its_days_and_stored_bytes)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

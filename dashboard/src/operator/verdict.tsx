@@ -64,6 +64,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     backup_unlocked: ['ops.check.backupUnlocked'],
     target_not_owned: ['ops.check.targetNotOwned'],
     backups_unknown: ['ops.check.backupsUnknown'],
+    backups_behind: ['ops.check.backupsBehind'],
     backups_erased: ['ops.check.backupsErased'],
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],

@@ -9,6 +9,7 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/state.h"
+#include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
 #include "proxy/target/pool.h"
 
@@ -212,6 +213,21 @@ static void add_backup_trouble(struct troubles *t, enum backup_trouble kind, con
                              what, why));
 }
 
+static void add_if_overdue(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
+{
+    uint32_t days = verification_overdue_days(target_verify_days(cinder->targets, b->target));
+    int64_t checked_at = backup_checked_at(b) ? backup_checked_at(b) : b->created_at;
+    size_t at = json_array_size(t->list);
+    char age[32];
+
+    if (checked_at >= backup_now_us(cinder) - days * BACKUP_DAY_US)
+        return;
+    snprintf(age, sizeof age, "%u days", days);
+    add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs data that was not verified for ", age);
+    if (at < json_array_size(t->list) && !target_may_verify(cinder->targets, b->target, false))
+        json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_BUDGET_ADVICE));
+}
+
 static bool has_later(const struct mirror *mirror, const Rs__CinderBackup *b)
 {
     for (const struct mirror_record *r = NULL;
@@ -261,7 +277,6 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
         return NULL;
     const struct mirror *mirror = &cinder->rest.mirror;
     struct troubles t = {.list = json_array()};
-    int64_t overdue = backup_now_us(cinder) - VERIFY_PERIOD_DAYS * BACKUP_DAY_US;
 
     for (const Rs__Target *target = target_next(cinder->targets, NULL); target;
          target = target_next(cinder->targets, target->name))
@@ -273,8 +288,7 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
             add_backup_trouble(&t, BACKUP_DAMAGED, b, "cannot be restored: ", b->fail_reason);
         if (!backup_is_whole(b))
             continue;
-        if ((backup_checked_at(b) ? backup_checked_at(b) : b->created_at) < overdue)
-            add_backup_trouble(&t, BACKUP_UNVERIFIED, b, "needs data that was not verified for 30 days", "");
+        add_if_overdue(&t, cinder, b);
         if (b->lock_failure[0] && t.count[BACKUP_UNLOCKED] < TROUBLES_SHOWN && !has_later(mirror, b))
             add_backup_trouble(&t, BACKUP_UNLOCKED, b,
                                "may need objects whose Object Lock ends too early: ", b->lock_failure);

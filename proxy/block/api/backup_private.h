@@ -145,6 +145,7 @@ struct backup_news {
 };
 /* Into the copy of a record, and the transaction that puts it. */
 void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup, struct backup_news *news);
+void       backup_inherit_checks(Rs__CinderBackup *backup, const Rs__CinderBackup *parent);
 void       backup_set_intact(Rs__CinderBackup *backup, int64_t checked_at);
 void       backup_note_damage(struct txn *txn, const Rs__CinderBackup *backup, struct backup_news *news);
 /* After a try, whose result 'rc' is. */
@@ -159,6 +160,9 @@ WAITS void backup_space_hold_writers(void *arg);   /* A task of the cinder: writ
 WAITS int  backup_unpin(struct cinder *cinder, const char *id);   /* Frees the data of its own snapshot, unless it is still being made. */
 
 /* backup_audit.c */
+/* Traces the damage and marks the backup, unless it is being deleted. */
+WAITS int  backup_mark_damaged(struct cinder *cinder, const Rs__CinderBackup *backup, uint32_t part, const char *why);
+WAITS void backup_presence_run(void *cinder); /* A task that looks for the backups' objects in the targets' listings. */
 WAITS void backup_audit_run(void *cinder);    /* A task that compares the records with the targets. */
 
 /* backup_catalog.c: marks the records whose backups have left the target or come back. With 'adopt', it also gives records to those that

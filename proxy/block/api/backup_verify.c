@@ -16,13 +16,14 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/message.h"
 #include "proxy/target/state.h"
+#include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
 
 enum {
-    FRESH_DAYS = 3, /* A check spares others their work for so long. */
+    FRESH_DAYS = 3, /* A check spares a suspect its work for so long. */
     TICK_MS = 1000,
     NOTE_S = 60, /* Between notes of the progress. */
     RECORDS_ARENA = 32 * 1024 * 1024
@@ -68,6 +69,16 @@ void backup_set_intact(Rs__CinderBackup *b, int64_t checked_at)
     b->verified_at = b->checked_at = checked_at;
     b->damaged_at = b->check_tried_at = b->check_began_at = b->checked_parts = 0;
     assert(!backup_is_damaged(b));
+}
+
+/* A verification may pause for longer than retention keeps a backup, so its progress passes on too. */
+void backup_inherit_checks(Rs__CinderBackup *b, const Rs__CinderBackup *parent)
+{
+    b->checked_at = backup_checked_at(parent);
+    if (b->closed || !backup_is_whole(parent))
+        return;
+    b->check_began_at = parent->check_began_at < b->created_at ? parent->check_began_at : b->created_at;
+    b->checked_parts = parent->checked_parts;
 }
 
 struct outcome {
@@ -214,9 +225,15 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
 
 /* --- What is due. Distances are absolute, so that a clock that was set back holds nothing up. --- */
 
+static bool is_within_budget(const struct cinder *cinder, const Rs__CinderBackup *b)
+{
+    return target_may_verify(cinder->targets, b->target, backup_checked_at(b) == 0);
+}
+
 static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64_t now)
 {
-    struct verification v = {.verified_us = backup_checked_at(b),
+    struct verification v = {.period_days = target_verify_days(cinder->targets, b->target),
+                             .verified_us = backup_checked_at(b),
                              .tried_us = b->check_tried_at,
                              .damage_age_us = llabs(b->check_tried_at - b->damaged_at)};
 
@@ -225,7 +242,7 @@ static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64
     if (b->target[0] && (target_find(cinder->targets, b->target) == NULL ||
                          target_state(cinder->targets, b->target)->failure[0]))
         return false;
-    if (verification_has_expired(v.verified_us, now))
+    if (verification_has_expired(&v, now))
         verification_move(&v, VERIFY_ON_EXPIRY);
     if (b->check_tried_at)
         verification_move(&v, VERIFY_ON_ERROR);
@@ -243,18 +260,40 @@ static bool goes_before(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
         return a->check_tried_at < b->check_tried_at;
     if (backup_checked_at(a) != backup_checked_at(b))
         return backup_checked_at(a) < backup_checked_at(b);
+    if (a->checked_parts != b->checked_parts)
+        return a->checked_parts > b->checked_parts;
     return a->data_timestamp > b->data_timestamp;
 }
 
 static const struct mirror_record *next_due(const struct cinder *cinder)
 {
     const struct mirror_record *next = NULL;
+    const char *spent = NULL; /* Thousands of backups may wait for one target's budget. */
     int64_t now = backup_now_us(cinder);
 
-    for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after)
-        if (is_due(cinder, BACKUP_OF(r), now) && (next == NULL || goes_before(BACKUP_OF(r), BACKUP_OF(next))))
+    for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
+        const Rs__CinderBackup *b = BACKUP_OF(r);
+
+        if (!is_due(cinder, b, now) || (next && !goes_before(b, BACKUP_OF(next))))
+            continue;
+        if (spent && strcmp(spent, b->target) == 0 && backup_checked_at(b))
+            continue;
+        if (is_within_budget(cinder, b))
             next = r;
+        else
+            spent = b->target;
+    }
     return next;
+}
+
+/* A budget can stretch the checks of one series over months. */
+static bool was_checked_lately(const Rs__CinderBackup *other, const Rs__CinderBackup *b, int64_t now)
+{
+    int64_t own = backup_checked_at(b);
+
+    if (own && own <= now)
+        return other->verified_at > own && other->verified_at <= now;
+    return llabs(now - other->verified_at) < FRESH_DAYS * BACKUP_DAY_US;
 }
 
 /* Of those that were checked lately, the one that is nearest in time shares the most. */
@@ -268,8 +307,8 @@ static const struct mirror_record *find_checked(const struct cinder *cinder, con
         int64_t distance = llabs(other->data_timestamp - b->data_timestamp);
 
         if (may_share(other, b) && backup_is_whole(other) && other->verified_at && distance < best_distance &&
-            llabs(now - other->verified_at) < FRESH_DAYS * BACKUP_DAY_US &&
-            strcmp(other->account, b->account) == 0 && strcmp(other->container, b->container) == 0) {
+            was_checked_lately(other, b, now) && strcmp(other->account, b->account) == 0 &&
+            strcmp(other->container, b->container) == 0) {
             best = r;
             best_distance = distance;
         }
@@ -283,6 +322,7 @@ struct reading {
     struct cinder *cinder;
     const Rs__CinderBackup *b;
     int64_t began_at, noted;
+    uint32_t first_part;
 };
 
 WAITS static int note_progress(void *ctx, const struct backup_progress *progress)
@@ -292,12 +332,15 @@ WAITS static int note_progress(void *ctx, const struct backup_progress *progress
 
     if (!agent_works(v->cinder->sealed_backups) || !mirror_get(&v->cinder->rest.mirror, BACKUP, v->b->id))
         return -E_GONE;
-    if (now - v->noted < NOTE_S * NS_PER_S)
+    /* A pause before any part is settled, or after the last one, would only waste what was read. */
+    bool pauses = progress->settled > v->first_part && progress->done < progress->size &&
+                  !is_within_budget(v->cinder, v->b);
+    if (!pauses && now - v->noted < NOTE_S * NS_PER_S)
         return 0;
     v->noted = now;
     commit(v->cinder, v->b->id,
            &(struct outcome){.kind = UNDER_WAY, .began_at = v->began_at, .parts = progress->settled});
-    return 0;
+    return pauses ? -E_GONE : 0;
 }
 
 static bool is_kept(const struct cinder *cinder, const char *id)
@@ -307,11 +350,19 @@ static bool is_kept(const struct cinder *cinder, const char *id)
     return record && (backup_is_whole(BACKUP_OF(record)) || backup_is_damaged(BACKUP_OF(record)));
 }
 
+int backup_mark_damaged(struct cinder *cinder, const Rs__CinderBackup *b, uint32_t part, const char *why)
+{
+    if (!is_kept(cinder, b->id))
+        return 0;
+    int rc = backup_trace_damage(cinder, b, part);
+    return rc ? rc : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = why});
+}
+
 WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena)
 {
     const struct mirror_record *record = find_checked(cinder, b);
     const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
-    struct reading v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env)};
+    struct reading v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env), 0};
     struct backup_check check = {.watch = {note_progress, &v, 0}};
     struct backup_access access;
     struct error err = {0};
@@ -323,9 +374,9 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
     assert(checked == NULL || (backup_is_whole(checked) && checked->verified_at && !b->damaged));
     task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     task_charge_volume(cinder->options.env, b->project_id, b->volume_id);
-    if (b->checked_parts && !verification_has_expired(b->check_began_at, v.began_at)) {
+    if (b->checked_parts && b->check_began_at <= v.began_at) {
         v.began_at = b->check_began_at;
-        check.watch.settled = b->checked_parts;
+        check.watch.settled = v.first_part = b->checked_parts;
     }
     int rc = backup_access_open(cinder, b, &access, &err);
     struct backup_place beside = access.place;
@@ -349,8 +400,7 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
         log_warn("backup.not_verified", "backup=%s error=%s why=\"%s\"", b->id, error_name(rc), err.text);
         return commit(cinder, b->id, &(struct outcome){.kind = UNDECIDED});
     }
-    rc = backup_trace_damage(cinder, b, part);
-    return rc ? rc : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = err.text});
+    return backup_mark_damaged(cinder, b, part, err.text);
 }
 
 void backup_verify_run(void *arg)

@@ -379,7 +379,9 @@ static bool settle_made(const struct backup_job *j, const struct txn *txn, Rs__C
     if (b->parent_id[0] == '\0')
         b->checked_at = b->created_at;
     else if (parent)
-        b->checked_at = backup_checked_at(BACKUP_OF(parent));
+        backup_inherit_checks(b, BACKUP_OF(parent));
+    b->needed_bytes = (int64_t)j->progress.needed_bytes;
+    b->finished_at = backup_now_us(j->cinder);
     if (b->keep_span)
         b->keep_until = backup_now_us(j->cinder) + b->keep_span;
     b->locked_until = (int64_t)j->locked_until_us;
@@ -603,6 +605,8 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.verify", backup_verify_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.audit", backup_audit_run, cinder);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.presence", backup_presence_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.space", backup_space_run, cinder);
     if (rc == 0)

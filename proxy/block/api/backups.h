@@ -118,6 +118,7 @@ enum backup_trouble {
     BACKUP_NOT_OWNED,
     BACKUP_UNKNOWN,
     BACKUP_ERASED,
+    BACKUP_BEHIND,
     BACKUP_TROUBLES
 };
 json_t *cinder_backup_troubles(const struct cinder *cinder);

@@ -209,9 +209,19 @@ def test_compare(site, here):
     until('the comparison has ended', lambda: gauge(site.cloud, 'backlog', 'far') == 0)
 
     del replica.keys[keys[-2]]
+    replica.keys[keys[1]][0].body = b'xyz'
+    asked = set()
+    site.s3.refuse = lambda method, key, query: method == 'HEAD' and asked.add(key)
     site.pass_time(22 * DAY_S)
     holds(replica, keys[-2], keys[-2].encode())
-    check(all(len(replica.keys[key]) == 1 for key in keys[1:]))
+    holds(replica, keys[1], b'xyz', keys[1].encode())
+    check(asked & set(keys) == {keys[1], keys[-2]}, asked)   # The listing has answered for the others.
+    check(all(len(replica.keys[key]) == 1 for key in keys[2:]))
+
+    del replica.keys[keys[-3]]
+    site.s3.denied = {'versions'}
+    site.pass_time(22 * DAY_S)
+    holds(replica, keys[-3], keys[-3].encode())
     site.run('replication', 'resync', 'missing', '--project', 'admin', status=1)
 
 

@@ -37,6 +37,7 @@ class Version:
 class Bucket:
     versioning: str = ''
     lock_days: int = 0
+    lifecycle: str = ''  # Its rules, which are only shown.
     keys: dict = dataclasses.field(default_factory=dict)  # Versions, the oldest first.
     uploads: dict = dataclasses.field(default_factory=dict)
 
@@ -143,6 +144,10 @@ class FakeS3:
     def on_bucket(self, bucket, query):
         if 'versions' in query:
             return 200, {}, self.versions(bucket, query)
+        if 'lifecycle' in query and not bucket.lifecycle:
+            raise Refusal(404, 'NoSuchLifecycleConfiguration')
+        if 'lifecycle' in query:
+            return 200, {}, element('LifecycleConfiguration', bucket.lifecycle)
         if 'versioning' in query:
             return 200, {}, element('VersioningConfiguration', Status=bucket.versioning)
         if 'uploads' in query:

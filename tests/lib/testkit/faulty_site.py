@@ -40,6 +40,7 @@ class FaultySite(Site):
     def __init__(self, cloud, clock, s3):
         self.clock, self.s3 = clock, s3
         super().__init__(cloud, s3.url, KEYS)
+        self.run('target', 'set', 'far', '--verify-every', '21d')
         self.api.ok(200, 'PUT', '/os-quota-sets/' + self.api.project, {'quota_set': {'backup_gigabytes': -1}})
 
     def login(self):

@@ -9,7 +9,7 @@
 
 static struct verification make_verification(enum verify_state state)
 {
-    return (struct verification){.state = state, .verified_us = NOW, .tried_us = NOW};
+    return (struct verification){.state = state, .period_days = 21, .verified_us = NOW, .tried_us = NOW};
 }
 
 static void due__each_state_has_its_pause_also_after_the_clock_was_set_back(void **unused)

@@ -2,6 +2,7 @@
 #include <assert.h>
 
 #include "proxy/aws/xml.h"
+#include "proxy/target/lifecycle.h"
 #include "proxy/target/private.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -33,6 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (target_versions_parse(input, "a/", &arena, &versions) == 0)
         for (uint32_t i = 0; i < versions.count; i++)
             assert(versions.entries[i].key.size <= TARGET_KEY_MAX && versions.entries[i].version.id[0]);
+    (void)target_lifecycle_expires_versions(input, "a/", &arena);
     arena_done(&arena);
     return 0;
 }

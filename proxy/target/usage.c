@@ -1,0 +1,224 @@
+/* proxy/target/usage.c - see usage.h. The stored form is in docs/formats/targets.md. */
+#include "proxy/target/usage.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/loops.h"
+#include "proxy/target/registry.h"
+#include "proxy/target/verification.h"
+
+enum {
+    TICK_S = 10,
+    QUIET_TICKS = 60, /* Between writes of a record while there is little traffic. */
+    BUSY_BYTES = 16 * 1024 * 1024,
+    DAILY_OBJECTS_MAX = 100000 /* More are listed every VERIFY_PRESENCE_DAYS. */
+};
+
+static pthread_mutex_t traffic_lock =
+    PTHREAD_MUTEX_INITIALIZER; /* Of the links' traffic and the slots' names. A leaf. */
+
+static int64_t now_us_of(const struct targets *targets)
+{
+    return env_wall(targets->mirror.env) / NS_PER_US;
+}
+
+/* --- Counting. --- */
+
+struct target_link *target_link_of(struct targets *targets, const char *name)
+{
+    uint32_t spare = 0;
+
+    assert(task_loop() == 0);
+    for (uint32_t i = 0; i < TARGETS_MAX; i++) {
+        if (strcmp(targets->slots[i].name, name) == 0)
+            return &targets->slots[i].link;
+        if (!target_revision(targets, targets->slots[i].name))
+            spare = i;
+    }
+    struct target_link *link = &targets->slots[spare].link;
+    pthread_mutex_lock(&traffic_lock);
+    snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
+    link->counted = link->unsaved = (struct target_traffic){0};
+    pthread_mutex_unlock(&traffic_lock);
+    return link;
+}
+
+static void end_count(struct target_link *link)
+{
+    target_traffic_add(&link->unsaved, &link->counted);
+    link->counted = (struct target_traffic){0};
+}
+
+void target_link_count(struct target_link *link, const struct target_traffic *traffic)
+{
+    pthread_mutex_lock(&traffic_lock);
+    if (link->unsaved.requests == 0 &&
+        link->counted.last_us / TRAFFIC_DAY_US != traffic->last_us / TRAFFIC_DAY_US)
+        end_count(link);
+    target_traffic_add(&link->counted, traffic);
+    pthread_mutex_unlock(&traffic_lock);
+}
+
+static const Rs__TargetUsage *find_stored(const struct targets *targets, const char *name)
+{
+    static const Rs__TargetUsage none = RS__TARGET_USAGE__INIT;
+    const struct mirror_record *record = mirror_get(&targets->mirror, USAGE, name);
+
+    return record ? MIRROR_MESSAGE(record, Rs__TargetUsage) : &none;
+}
+
+struct target_usage target_usage_of(struct targets *targets, const char *name)
+{
+    struct target_traffic unsaved = {0}, counted = {0};
+    struct target_ledger earlier, all;
+
+    if (target_find(targets, name) == NULL)
+        return (struct target_usage){0};
+    pthread_mutex_lock(&traffic_lock);
+    for (uint32_t i = 0; i < TARGETS_MAX; i++) {
+        if (strcmp(targets->slots[i].name, name) != 0)
+            continue;
+        unsaved = targets->slots[i].link.unsaved;
+        counted = targets->slots[i].link.counted;
+    }
+    pthread_mutex_unlock(&traffic_lock);
+    target_ledger_make(&earlier, find_stored(targets, name), &unsaved, now_us_of(targets));
+    target_ledger_make(&all, &earlier.record, &counted, now_us_of(targets));
+    return target_ledger_sum(&all);
+}
+
+/* --- Storing. --- */
+
+/* 'listed' may be NULL. */
+WAITS static int store_usage(struct targets *targets, const char *name, const struct target_traffic *traffic,
+                             const struct target_usage *listed)
+{
+    struct arena arena;
+    int rc = -E_CONDITION;
+
+    assert(task_loop() == 0);
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
+        const struct mirror_record *target = mirror_get(&targets->mirror, RECORD, name);
+        struct target_ledger ledger;
+        struct txn txn;
+
+        rc = 0;
+        if (target == NULL)
+            break;
+        target_ledger_make(&ledger, find_stored(targets, name), traffic, now_us_of(targets));
+        if (listed) {
+            ledger.record.stored_bytes = listed->stored_bytes;
+            ledger.record.stored_objects = listed->stored_objects;
+            ledger.record.listed_at = listed->listed_us;
+        }
+        arena_reset(&arena);
+        txn_begin(&txn, &targets->mirror, &arena);
+        txn_require_same(&txn, target);
+        txn_set(&txn, USAGE, name, &ledger.record.base);
+        rc = txn_commit(&txn);
+    }
+    arena_done(&arena);
+    return rc;
+}
+
+WAITS static void save_traffic(struct targets *targets, uint32_t slot, bool all)
+{
+    struct target_link *link = &targets->slots[slot].link;
+    char name[TARGET_NAME_MAX + 1];
+
+    memcpy(name, targets->slots[slot].name, sizeof name);
+    pthread_mutex_lock(&traffic_lock);
+    if (link->unsaved.requests == 0 &&
+        (all || link->counted.sent_bytes + link->counted.received_bytes >= BUSY_BYTES))
+        end_count(link);
+    struct target_traffic traffic = link->unsaved;
+    pthread_mutex_unlock(&traffic_lock);
+    if (traffic.requests == 0)
+        return;
+    int rc = store_usage(targets, name, &traffic, NULL);
+    if (rc &&
+        rc !=
+            -E_UNSURE) /* An unsure write is not repeated, or an outage could count the same bytes many times. */
+        return;
+    pthread_mutex_lock(&traffic_lock);
+    link->unsaved = (struct target_traffic){0};
+    pthread_mutex_unlock(&traffic_lock);
+}
+
+void target_usage_run(void *targets)
+{
+    for (uint32_t tick = 1; task_sleep(TICK_S * NS_PER_S) == 0; tick++)
+        for (uint32_t slot = 0; slot < TARGETS_MAX && !task_cancelled(); slot++)
+            save_traffic(targets, slot, tick % QUIET_TICKS == 0);
+}
+
+static int count_object(void *ctx, const struct target_entry *entry, struct error *err)
+{
+    struct target_usage *listed = ctx;
+
+    (void)err;
+    listed->stored_bytes += entry->size;
+    listed->stored_objects++;
+    return 0;
+}
+
+int target_measure_stored(struct targets *targets, const char *name, struct error *err)
+{
+    const Rs__TargetUsage *stored = find_stored(targets, name);
+    int64_t days = stored->stored_objects > DAILY_OBJECTS_MAX ? VERIFY_PRESENCE_DAYS : 1;
+    struct target_usage listed = {.listed_us = now_us_of(targets)};
+    struct target_client *client = NULL;
+
+    if (llabs(listed.listed_us - stored->listed_at) < days * TRAFFIC_DAY_US)
+        return 0;
+    int rc = target_client_open(targets, targets->mirror.env, name, &client, err);
+    for (int i = 0; rc == 0 && target_backup_folders[i]; i++)
+        rc = target_list(client, target_backup_folders[i], false, count_object, &listed, err);
+    target_client_free(client);
+    return rc ? rc : store_usage(targets, name, &(struct target_traffic){0}, &listed);
+}
+
+/* --- Verification. --- */
+
+uint32_t target_verify_days(const struct targets *targets, const char *name)
+{
+    const Rs__Target *target = target_find(targets, name);
+
+    if (target == NULL)
+        return VERIFY_CLUSTER_DAYS;
+    return target->verify_days ? target->verify_days : VERIFY_TARGET_DAYS;
+}
+
+uint64_t target_verify_budget(struct targets *targets, const char *name)
+{
+    const Rs__Target *target = target_find(targets, name);
+
+    if (target && target->verify_budget)
+        return target->verify_budget < 0 ? VERIFY_UNLIMITED : (uint64_t)target->verify_budget;
+    if (target_verify_days(targets, name) < VERIFY_TARGET_DAYS)
+        return VERIFY_UNLIMITED; /* Half of the bytes a month would defeat that period. */
+    return find_stored(targets, name)->stored_bytes / 2;
+}
+
+bool target_may_verify(struct targets *targets, const char *name, bool urgent)
+{
+    uint64_t budget = target_verify_budget(targets, name);
+
+    if (budget == VERIFY_UNLIMITED)
+        return true;
+    if (urgent && target_find(targets, name)->verify_budget == 0)
+        budget = 2 * budget + VERIFY_URGENT_BYTES;
+    return target_usage_of(targets, name).verified_bytes <= budget;
+}
+
+uint64_t target_verify_rate(const struct targets *targets, const char *name)
+{
+    if (target_find(targets, name) == NULL)
+        return 0;
+    return verification_needed_rate(find_stored(targets, name)->stored_bytes,
+                                    target_verify_days(targets, name));
+}

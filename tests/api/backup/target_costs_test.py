@@ -1,0 +1,108 @@
+#!/usr/bin/env tests/python
+"""What a target costs: the period and budget of verification, counts of traffic, kept versions, and a slow link."""
+import json
+
+from testkit.advice import following
+from testkit.cinder_lab import MIB
+from testkit.cloud import check, counter, payload, until, until_seen
+from testkit.fake_s3 import DAY_S, element
+from testkit.faulty_site import first_part, run_cases, series
+from testkit.targets import target
+
+PART = 256 * MIB
+
+
+def shown(site):
+    return json.loads(site.run('target', 'list', '--json'))['targets'][0]
+
+
+def pass_days(site, days, backups):
+    """Returns when the weekly check has seen so many backups."""
+    checks = counter(site.cloud, 'backup_presence_checks')
+    site.pass_time(days * DAY_S)
+    until('the objects are found', lambda: counter(site.cloud, 'backup_presence_checks') == checks + backups, 30)
+
+
+def test_settings(site, s3, vault):
+    """The settings are honoured or refused by name, and set-up warns of versions that never expire"""
+    for option, value in ('every', '90'), ('every', '0d'), ('budget', '0'), ('budget', 'none'), ('budget', '5M/s'):
+        refused = target(site.cloud.data, 'set', 'far', '--verify-' + option, value)
+        check(refused.returncode == 2 and '--verify-' + option in refused.stderr, refused)
+    site.run('target', 'set', 'far', '--verify-every', '9999d', status=1)
+    check('every 90 days, within 2.0 TiB' in site.run('target', 'set', 'far', '--verify-every=90d', '--verify-budget=2T'))
+    check('every 70 days, within half' in site.run('target', 'set', 'far', '--verify-every=default',
+                                                   '--verify-budget=default'))
+    check(not target(site.cloud.data, 'check', 'far').stderr)
+    vault.versioning = 'Enabled'
+    check('for ever' in target(site.cloud.data, 'set', 'far', '--region', 'west').stderr)
+    vault.lifecycle = element('Rule', element('NoncurrentVersionExpiration', NoncurrentDays=30), Status='Enabled')
+    check(not target(site.cloud.data, 'check', 'far').stderr)
+    s3.denied = {'versioning', 'lifecycle'}
+    check('cannot be read' in target(site.cloud.data, 'check', 'far').stderr)
+
+
+def test_budget(site, s3, vault):
+    """By default a month downloads about half of the stored bytes, and a budget that is too small is reported"""
+    site.run('target', 'set', 'far', '--verify-every', 'default')
+    for seed in range(7):
+        site.send(site.filled(payload(seed, MIB)))
+    month, before = shown(site)['last_month'], s3.bytes_read
+    check(7 * MIB < month['sent_bytes'] < 8 * MIB and month['requests'] > 12, month)
+    pass_days(site, 69, 7)
+    check(s3.bytes_read - before < MIB // 20 and 7 * MIB < shown(site)['stored']['bytes'] < 8 * MIB)
+    check(shown(site)['last_month']['sent_bytes'] < MIB)
+    for days, verified in (7, 4), (7, 4), (25, 7):   # The fourth begins within the budget.
+        pass_days(site, days, 7)
+        until_seen('so many are read', lambda: (s3.bytes_read - before) // MIB, verified.__eq__, seconds=30)
+    check('backup_unverified' not in site.warnings())
+
+    site.run('target', 'set', 'far', '--verify-budget', '1K')
+    pass_days(site, 161, 7)
+    with following(site.cloud, backup_unverified='ringstack target set NAME --verify-budget SIZE'):
+        site.run('target', 'set', 'far', '--verify-budget', '1G')
+    site.run('target', 'set', 'far', '--verify-budget', 'default')
+
+
+def test_presence(site, s3, vault):
+    """A lost or cut object is found within a week, also after deletions, and a late listing is no loss"""
+    site.run('target', 'set', 'far', '--verify-every', 'default')
+    volume, ((_, cut),) = series(site, 1)
+    _, ((_, lost),) = series(site, 1)
+    site.fill(volume, 4096, PART)
+    site.fill(volume, 4096, 2 * PART)
+    middle = site.send(volume, incremental=True)
+    site.fill(volume, 4096, PART, seed=1)
+    last = site.send(volume, incremental=True)
+    site.api.delete('/backups/' + middle['id'])
+    first_part(vault, lost).listed = False
+    pass_days(site, 7, 3)
+    pass_days(site, 7, 3)
+
+    kept = first_part(vault, middle)
+    kept.body, first_part(vault, lost).body = kept.body[:-1], None
+    site.pass_time(7 * DAY_S)
+    until_seen('the damage is found', lambda: [site.status(backup) for backup in (cut, last, lost)],
+               lambda found: found == ['available', 'error', 'error'], seconds=30)
+
+
+def test_behind(site, s3, vault):
+    """The status tells how long a recovery takes, and health tells when backups take longer than their interval"""
+    def pace():
+        return json.loads(site.run('protect', 'status', '--json'))['targets'][0]
+    for old in site.api.ok(200, 'GET', '/volumes')['volumes']:
+        site.api.delete('/volumes/' + old['id'])
+    volume = site.filled(payload(1, 4 * MIB))
+    site.run('protect', 'start', 'far', '--project', site.api.project, '--every', '1h')
+    site.run('target', 'set', 'far', '--limit', '64K')
+    check(pace()['behind'] == 0 and 64 <= pace()['recovery_seconds'] <= 66, pace())
+    site.fill(volume, 4 * MIB, seed=2)
+    site.run('protect', 'now', '--detach')
+    until('a backup runs', lambda: site.api.ok(200, 'GET', '/backups?status=creating')['backups'])
+    site.pass_time(2 * 3600)
+    check('full recovery' in site.warns('backups_behind') and 'does not keep up' in site.run('protect', 'status'))
+    with following(site.cloud, backups_behind=['ringstack target set NAME --limit RATE', 'ringstack protect now']):
+        site.run('target', 'set', 'far', '--limit', 'none')
+        site.run('protect', 'now')
+
+
+run_cases(test_settings, test_budget, test_presence, test_behind)
