@@ -9,6 +9,7 @@
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/request.h"
+#include "proxy/target/verification.h"
 
 int target_options_request(const struct target_options *o, json_t *request, struct error *err)
 {
@@ -49,7 +50,7 @@ static void print_verification(const json_t *target)
     printf("  verified   every %lld days", number_of(verification, "days"));
     if (number_of(target, "verify_budget") > 0)
         printf(", within %s a month", size_text(size, number_of(target, "verify_budget")));
-    else if (json_is_integer(json_object_get(verification, "budget_bytes")))
+    else if (number_of(target, "verify_budget") == 0 && number_of(verification, "days") >= VERIFY_TARGET_DAYS)
         printf(", within half of the stored bytes a month");
     putchar('\n');
 }

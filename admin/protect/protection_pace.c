@@ -99,7 +99,7 @@ static void add_buckets(struct pace *pace)
     MIRROR_EACH_BY(r, &pace->pr->mirror, PROTECTED_BUCKET, "target", pace->target) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
 
-        if (b->n_snapshots == 0 || b->gone_at || b->absent)
+        if (b->n_snapshots == 0 || b->gone_at || b->absent || b->superseded)
             continue;
         pace->recovery_bytes += b->snapshots[0]->bytes;
         /* Changes during a long first backup have waited for no fault of the link. */

@@ -29,7 +29,7 @@ struct target_lane {
 struct target_link {
     struct target_pace send, receive;
     struct target_lane lanes[RANKS];
-    struct target_traffic counted, unsaved; /* usage.c counts in the first, and stores the second. */
+    struct target_unsaved unsaved;
 };
 
 #endif

@@ -54,6 +54,17 @@ void target_traffic_add(struct target_traffic *sum, const struct target_traffic 
     sum->best_bytes_per_s = MAX(sum->best_bytes_per_s, rate);
 }
 
+void target_unsaved_add(struct target_unsaved *unsaved, const struct target_traffic *traffic)
+{
+    bool joins =
+        unsaved->count > (uint32_t)unsaved->saving &&
+        unsaved->sums[unsaved->count - 1].last_us / TRAFFIC_DAY_US == traffic->last_us / TRAFFIC_DAY_US;
+
+    if (!joins && unsaved->count < TARGET_MONTH_DAYS)
+        unsaved->sums[unsaved->count++] = (struct target_traffic){0};
+    target_traffic_add(&unsaved->sums[unsaved->count - 1], traffic);
+}
+
 /* Tomorrow counts, since another proxy's clock may be a little ahead. */
 static void add_day(struct target_ledger *ledger, const Rs__TargetDay *more, int64_t today)
 {

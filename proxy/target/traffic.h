@@ -23,6 +23,14 @@ struct target_traffic {
 struct target_traffic target_traffic_of_request(struct target_rate_sample request, bool verifies);
 void target_traffic_add(struct target_traffic *sum, const struct target_traffic *more);
 
+/* Traffic that is not in the record yet, the oldest first. Each sum is of one day. */
+struct target_unsaved {
+    struct target_traffic sums[TARGET_MONTH_DAYS];
+    uint32_t count;
+    bool saving; /* The first sum is being stored, and takes no more. */
+};
+void target_unsaved_add(struct target_unsaved *unsaved, const struct target_traffic *traffic);
+
 /* A record with room for its days. It must not be moved. */
 struct target_ledger {
     Rs__TargetUsage record;

@@ -41,24 +41,15 @@ struct target_link *target_link_of(struct targets *targets, const char *name)
     struct target_link *link = &targets->slots[spare].link;
     pthread_mutex_lock(&traffic_lock);
     snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
-    link->counted = link->unsaved = (struct target_traffic){0};
+    link->unsaved = (struct target_unsaved){0};
     pthread_mutex_unlock(&traffic_lock);
     return link;
-}
-
-static void end_count(struct target_link *link)
-{
-    target_traffic_add(&link->unsaved, &link->counted);
-    link->counted = (struct target_traffic){0};
 }
 
 void target_link_count(struct target_link *link, const struct target_traffic *traffic)
 {
     pthread_mutex_lock(&traffic_lock);
-    if (link->unsaved.requests == 0 &&
-        link->counted.last_us / TRAFFIC_DAY_US != traffic->last_us / TRAFFIC_DAY_US)
-        end_count(link);
-    target_traffic_add(&link->counted, traffic);
+    target_unsaved_add(&link->unsaved, traffic);
     pthread_mutex_unlock(&traffic_lock);
 }
 
@@ -72,22 +63,22 @@ static const Rs__TargetUsage *find_stored(const struct targets *targets, const c
 
 struct target_usage target_usage_of(struct targets *targets, const char *name)
 {
-    struct target_traffic unsaved = {0}, counted = {0};
-    struct target_ledger earlier, all;
+    struct target_unsaved unsaved = {0};
+    struct target_ledger ledgers[2];
 
     if (target_find(targets, name) == NULL)
         return (struct target_usage){0};
     pthread_mutex_lock(&traffic_lock);
-    for (uint32_t i = 0; i < TARGETS_MAX; i++) {
-        if (strcmp(targets->slots[i].name, name) != 0)
-            continue;
-        unsaved = targets->slots[i].link.unsaved;
-        counted = targets->slots[i].link.counted;
-    }
+    for (uint32_t i = 0; i < TARGETS_MAX; i++)
+        if (strcmp(targets->slots[i].name, name) == 0)
+            unsaved = targets->slots[i].link.unsaved;
     pthread_mutex_unlock(&traffic_lock);
-    target_ledger_make(&earlier, find_stored(targets, name), &unsaved, now_us_of(targets));
-    target_ledger_make(&all, &earlier.record, &counted, now_us_of(targets));
-    return target_ledger_sum(&all);
+    target_ledger_make(&ledgers[0], find_stored(targets, name), &(struct target_traffic){0},
+                       now_us_of(targets));
+    for (uint32_t i = 0; i < unsaved.count; i++)
+        target_ledger_make(&ledgers[(i + 1) % 2], &ledgers[i % 2].record, &unsaved.sums[i],
+                           now_us_of(targets));
+    return target_ledger_sum(&ledgers[unsaved.count % 2]);
 }
 
 /* --- Storing. --- */
@@ -125,35 +116,37 @@ WAITS static int store_usage(struct targets *targets, const char *name, const st
     return rc;
 }
 
-WAITS static void save_traffic(struct targets *targets, uint32_t slot, bool all)
+/* True: an earlier day was stored, and a later one waits. */
+WAITS static bool save_oldest(struct targets *targets, uint32_t slot, bool all)
 {
-    struct target_link *link = &targets->slots[slot].link;
+    struct target_unsaved *unsaved = &targets->slots[slot].link.unsaved;
     char name[TARGET_NAME_MAX + 1];
 
     memcpy(name, targets->slots[slot].name, sizeof name);
     pthread_mutex_lock(&traffic_lock);
-    if (link->unsaved.requests == 0 &&
-        (all || link->counted.sent_bytes + link->counted.received_bytes >= BUSY_BYTES))
-        end_count(link);
-    struct target_traffic traffic = link->unsaved;
+    struct target_traffic traffic = unsaved->sums[0];
+    bool more = unsaved->count > 1;
+    bool due = more || (unsaved->count && (all || traffic.sent_bytes + traffic.received_bytes >= BUSY_BYTES));
+    unsaved->saving = due;
     pthread_mutex_unlock(&traffic_lock);
-    if (traffic.requests == 0)
-        return;
+    if (!due)
+        return false;
     int rc = store_usage(targets, name, &traffic, NULL);
-    if (rc &&
-        rc !=
-            -E_UNSURE) /* An unsure write is not repeated, or an outage could count the same bytes many times. */
-        return;
     pthread_mutex_lock(&traffic_lock);
-    link->unsaved = (struct target_traffic){0};
+    /* An unsure write is not repeated, or an outage could count the same bytes many times. */
+    if (unsaved->saving && (rc == 0 || rc == -E_UNSURE))
+        memmove(unsaved->sums, unsaved->sums + 1, --unsaved->count * sizeof traffic);
+    unsaved->saving = false;
     pthread_mutex_unlock(&traffic_lock);
+    return more && rc == 0;
 }
 
 void target_usage_run(void *targets)
 {
     for (uint32_t tick = 1; task_sleep(TICK_S * NS_PER_S) == 0; tick++)
         for (uint32_t slot = 0; slot < TARGETS_MAX && !task_cancelled(); slot++)
-            save_traffic(targets, slot, tick % QUIET_TICKS == 0);
+            while (save_oldest(targets, slot, tick % QUIET_TICKS == 0))
+                continue;
 }
 
 static int count_object(void *ctx, const struct target_entry *entry, struct error *err)
@@ -201,7 +194,8 @@ uint64_t target_verify_budget(struct targets *targets, const char *name)
         return target->verify_budget < 0 ? VERIFY_UNLIMITED : (uint64_t)target->verify_budget;
     if (target_verify_days(targets, name) < VERIFY_TARGET_DAYS)
         return VERIFY_UNLIMITED; /* Half of the bytes a month would defeat that period. */
-    return find_stored(targets, name)->stored_bytes / 2;
+    const Rs__TargetUsage *stored = find_stored(targets, name);
+    return stored->listed_at ? stored->stored_bytes / 2 : VERIFY_UNLIMITED;
 }
 
 bool target_may_verify(struct targets *targets, const char *name, bool urgent)

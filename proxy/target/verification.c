@@ -37,7 +37,10 @@ bool verification_has_expired(const struct verification *v, int64_t now_us)
 /* All first backups come due together, and the default budget spreads them over two months. */
 uint32_t verification_overdue_days(uint32_t period_days)
 {
-    return period_days + (period_days < VERIFY_TARGET_DAYS ? GRACE_DAYS : BUDGETED_GRACE_DAYS);
+    if (period_days >= VERIFY_TARGET_DAYS)
+        return period_days + BUDGETED_GRACE_DAYS;
+    uint32_t grace = period_days * GRACE_DAYS / VERIFY_CLUSTER_DAYS;
+    return period_days + (grace > GRACE_DAYS ? grace : GRACE_DAYS);
 }
 
 uint64_t verification_needed_rate(uint64_t stored_bytes, uint32_t period_days)

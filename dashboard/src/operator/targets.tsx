@@ -89,24 +89,29 @@ const requestOf = (v: Values, target?: Target): object => ({
     ...(v.limit !== limitShown(target) && { bytes_per_s: (v.limit ?? 0) * MIB }),
 })
 
+async function changeAndWarn(path: string, request: object) {
+    const answer = await change<{ warning?: string } | undefined>(path, request)
+    if (answer?.warning) notify(t('targets.keepsVersions'), true)
+}
+
 const askAdd = () =>
     ask({
         title: t('targets.add'),
         text: t('targets.addText'),
         button: 'targets.add',
         fields: fieldsOf(),
-        submit: values => change('/targets/add', requestOf(values)),
+        submit: values => changeAndWarn('/targets/add', requestOf(values)),
     })
 
 const editQuestion = (target: Target): Question => ({
     title: `${t('admin.edit')}: ${target.name}`,
     button: 'save',
     fields: fieldsOf(target),
-    submit: values => change('/targets/set', requestOf(values, target)),
+    submit: values => changeAndWarn('/targets/set', requestOf(values, target)),
 })
 
 async function check({ name }: Target) {
-    await change('/targets/check', { name })
+    await changeAndWarn('/targets/check', { name })
     notify(t('targets.works', { name }))
 }
 

@@ -18,7 +18,7 @@
 COUNTER(backup_presence_checks,
         "Volume backups whose objects were all found at their target, with the right sizes.");
 
-enum { TICK_MS = 1000, ROUND_MINUTES = 60, RECORD_ARENA = 32 * 1024 * 1024 };
+enum { TICK_MS = 1000, CONFIRM_MS = 1000, ROUND_MINUTES = 60, RECORD_ARENA = 32 * 1024 * 1024 };
 
 static int64_t backup_present_at(const Rs__CinderBackup *b)
 {
@@ -78,6 +78,9 @@ WAITS static int check_backup(struct cinder *cinder, const Rs__CinderBackup *b,
         rc = series_listing_take(&access.tools, &access.place, listing, err);
     *io_listed |= rc == 0;
     int found = rc ? 0 : backup_check_presence(&access.tools, &access.place, listing, &digest, &part, err);
+    /* A wrong mark would stay until the budget allows a full read. */
+    if (backup_shows_damage(found) && (found = task_sleep(CONFIRM_MS * NS_PER_MS)) == 0)
+        found = backup_check_presence(&access.tools, &access.place, listing, &digest, &part, err);
     backup_access_close(&access);
     if (backup_shows_damage(found))
         return backup_mark_damaged(cinder, b, part, err->text);

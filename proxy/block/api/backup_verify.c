@@ -84,7 +84,7 @@ void backup_inherit_checks(Rs__CinderBackup *b, const Rs__CinderBackup *parent)
 struct outcome {
     enum { INTACT, DAMAGED, SUSPECT, UNDECIDED, UNDER_WAY } kind;
     int64_t began_at;
-    uint32_t parts;
+    uint32_t parts, damaged_part;
     const char *why;
 };
 
@@ -118,6 +118,8 @@ static int write_outcome(struct rest_call *call)
     if (b == NULL || !(backup_is_whole(b) || backup_is_damaged(b)))
         return call->status;
     bool restoring = backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE;
+    if (outcome->kind == DAMAGED || outcome->kind == SUSPECT)
+        b->damaged_part = outcome->damaged_part;
     if (outcome->kind == INTACT) {
         /* A verification that somebody has asked for decides. */
         if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_VERIFY)
@@ -178,7 +180,9 @@ WAITS static int check_sharer(struct cinder *cinder, const Rs__CinderBackup *b, 
         rc = backup_check(&access.tools, &access.place, &check, &part, &err);
     backup_access_close(&access);
     return commit(cinder, b->id,
-                  &(struct outcome){.kind = backup_shows_damage(rc) ? DAMAGED : SUSPECT, .why = err.text});
+                  &(struct outcome){.kind = backup_shows_damage(rc) ? DAMAGED : SUSPECT,
+                                    .damaged_part = part,
+                                    .why = err.text});
 }
 
 /* The whole one with the next ID after 'after'; NULL: there is none. */
@@ -205,7 +209,7 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
     if (b->damaged) /* It was marked after its damage had been traced. */
         return 0;
     /* The backup stays due until it is marked, so after a kill the tracing begins again. */
-    int rc = commit(cinder, b->id, &(struct outcome){.kind = SUSPECT});
+    int rc = commit(cinder, b->id, &(struct outcome){.kind = SUSPECT, .damaged_part = part});
     arena_init(&arena, RECORDS_ARENA);
     while (!task_cancelled()) {
         const struct mirror_record *record = next_sharer(&cinder->rest.mirror, b, after);
@@ -355,7 +359,8 @@ int backup_mark_damaged(struct cinder *cinder, const Rs__CinderBackup *b, uint32
     if (!is_kept(cinder, b->id))
         return 0;
     int rc = backup_trace_damage(cinder, b, part);
-    return rc ? rc : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .why = why});
+    return rc ? rc
+              : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .damaged_part = part, .why = why});
 }
 
 WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena)
@@ -386,6 +391,11 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
         v.began_at = checked->verified_at < v.began_at ? checked->verified_at : v.began_at;
     }
     progress_begin(cinder->options.env, "verification", "backup %s", b->id);
+    /* Damage usually stays. Reading up to it again and again would use up the budget. */
+    if (rc == 0 && b->damaged && b->damaged_part > v.first_part)
+        rc = backup_check(&access.tools, &access.place,
+                          &(struct backup_check){.watch.settled = b->damaged_part, .one_part = true}, &part,
+                          &err);
     if (rc == 0)
         rc = backup_check(&access.tools, &access.place, &check, &part, &err);
     progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */

@@ -8,13 +8,18 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/task_each.h"
 #include "proxy/block/backup/private.h"
 
-enum { OBJECTS_MAX = 1 << 23 }; /* The indexes decide about any others. */
+enum {
+    OBJECTS_MAX = 1 << 23, /* The indexes decide about any others. */
+    INDEXES_AT_ONCE = 8
+};
 
 struct series_object {
     uint64_t backup; /* A hash of its ID. */
-    uint32_t part, size;
+    uint32_t size, part : 31;
+    uint32_t complete : 1; /* The listing has all that its index needs. */
 };
 
 /* "volume-backups/data/SERIES/ID/part-000012" */
@@ -38,7 +43,7 @@ static int add_object(void *ctx, struct slice name, uint64_t size, struct error 
         listing->capacity = capacity;
     }
     listing->objects[listing->count++] =
-        (struct series_object){XXH3_64bits(id, sizeof id), (uint32_t)part, (uint32_t)size};
+        (struct series_object){XXH3_64bits(id, sizeof id), (uint32_t)size, (uint32_t)part, false};
     return 0;
 }
 
@@ -97,7 +102,8 @@ static uint64_t sum_link(const struct series_listing *listing, const struct back
     for (; object < listing->objects + listing->count && object->backup == wanted.backup; object++) {
         bytes += object->size;
         if (needs_part(link->needs, object->part))
-            *io_digest += XXH3_64bits(object, sizeof *object);
+            *io_digest +=
+                XXH3_64bits((uint64_t[]){object->backup, object->part, object->size}, 3 * sizeof(uint64_t));
     }
     return bytes;
 }
@@ -109,55 +115,75 @@ struct checking {
     struct manifest manifest;
     uint8_t doubtful[BACKUP_NEEDS_BITS / 8]; /* Parts, as in backup_link. */
     bool lags; /* The listing lacks something that is there, so its digest would hide a later loss. */
+    int rc;
+    uint32_t failed_part;
+    struct error err;
 };
 
-static bool is_listed(const struct checking *c, uint16_t link, uint32_t part, uint64_t end)
+static struct series_object *find_object(const struct checking *c, uint16_t link, uint32_t part)
 {
-    const struct series_object wanted = {XXH3_64bits(c->manifest.chain[link].id, UUID_BYTES), part, 0};
+    const struct series_object wanted = {.backup = XXH3_64bits(c->manifest.chain[link].id, UUID_BYTES),
+                                         .part = part};
 
     if (c->listing->count == 0)
-        return false;
-    const struct series_object *found =
-        bsearch(&wanted, c->listing->objects, c->listing->count, sizeof wanted, compare_objects);
-    return found && found->size >= end;
+        return NULL;
+    return bsearch(&wanted, c->listing->objects, c->listing->count, sizeof wanted, compare_objects);
 }
 
-WAITS static int check_part(struct checking *c, uint32_t part, struct part_index *index, struct arena *arena,
-                            struct error *err)
+WAITS static int check_index(struct checking *c, uint32_t part, struct part_index *index, struct arena *arena,
+                             struct error *err)
 {
-    int rc = index_read(c->b, c->place, &c->manifest, part, arena, index, err);
+    struct series_object *holder = find_object(c, c->manifest.part[part], part);
     uint32_t unlisted = 0;
 
+    if (holder && holder->complete)
+        return 0;
+    int rc = index_read(c->b, c->place, &c->manifest, part, arena, index, err);
     if (rc)
         return rc;
-    for (const struct chunk_entry *e = index->entry; e < index->entry + index->count; e++)
-        if (!is_listed(c, e->backup, part, (uint64_t)e->offset + e->size))
+    for (const struct chunk_entry *e = index->entry; e < index->entry + index->count; e++) {
+        const struct series_object *object = find_object(c, e->backup, part);
+
+        if (object == NULL || object->size < (uint64_t)e->offset + e->size)
             index->entry[unlisted++] = *e;
+    }
     index->count = unlisted;
-    c->lags |= unlisted > 0 || !is_listed(c, c->manifest.part[part], part, 0);
+    if (holder && unlisted == 0)
+        holder->complete = true;
+    else
+        c->lags = true;
     /* With an empty inventory, the objects themselves decide. */
     return inventory_check(c->b, c->place, &(struct inventory){.manifest = &c->manifest}, index, arena, err);
 }
 
-WAITS static int check_doubtful_parts(struct checking *c, uint32_t *ret_part, struct error *err)
+WAITS static void check_part(void *arg, uint32_t part)
 {
-    struct part_index *index = malloc(sizeof *index);
+    struct checking *c = arg;
+    struct error err = {0};
     struct arena arena;
-    int rc = 0;
 
-    if (index == NULL)
-        return error_set(err, -ENOMEM, "no memory for a backup's index");
+    if (c->rc || c->manifest.part[part] == BACKUP_PART_NONE || !needs_part(c->doubtful, part))
+        return;
+    struct part_index *index = malloc(sizeof *index);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);
-    for (uint32_t part = 0; rc == 0 && part < c->manifest.part_count; part++) {
-        if (c->manifest.part[part] == BACKUP_PART_NONE || !needs_part(c->doubtful, part))
-            continue;
-        *ret_part = part;
-        rc = check_part(c, part, index, &arena, err);
-        arena_reset(&arena);
-    }
+    int rc = index ? check_index(c, part, index, &arena, &err)
+                   : error_set(&err, -ENOMEM, "no memory for a backup's index");
     arena_done(&arena);
     free(index);
-    return rc;
+    if (rc == 0 || c->rc)
+        return;
+    c->rc = rc;
+    c->failed_part = part;
+    c->err = err;
+}
+
+WAITS static int check_doubtful_parts(struct checking *c, uint32_t *ret_part, struct error *err)
+{
+    task_each(c->b->env->sched, "backup.presence", c->manifest.part_count, INDEXES_AT_ONCE, check_part, c);
+    *ret_part = c->failed_part;
+    if (task_cancelled())
+        return -ECANCELED;
+    return c->rc ? error_set(err, c->rc, "%s", c->err.text) : 0;
 }
 
 int backup_check_presence(const struct backups *b, const struct backup_place *place,

@@ -84,6 +84,12 @@ def test_presence(site, s3, vault):
     until_seen('the damage is found', lambda: [site.status(backup) for backup in (cut, last, lost)],
                lambda found: found == ['available', 'error', 'error'], seconds=30)
 
+    until('the sharer is whole', lambda: 'ringstack:checked_at' in site.show('/backups/' + cut['id']))
+    first_part(vault, cut).read, marks = False, counter(site.cloud, 'backups_damaged')
+    site.pass_time(3600)
+    until('both are looked at again', lambda: counter(site.cloud, 'backups_damaged') >= marks + 2)
+    check(not first_part(vault, cut).read)   # Only the damaged part was read.
+
 
 def test_behind(site, s3, vault):
     """The status tells how long a recovery takes, and health tells when backups take longer than their interval"""

@@ -64,6 +64,7 @@ static void rate__verifies_100_tb_before_health_warns(void **state)
 
         assert_true(needed_days < days && days + needed_days < verification_overdue_days(days));
     }
+    assert_true(verification_needed_rate(100 * MB * MB, 60) < 100 * MB); /* Within 1 Gbit/s. */
 }
 
 #define EXPIRY "<NoncurrentVersionExpiration><NoncurrentDays>3</NoncurrentDays></NoncurrentVersionExpiration>"
