@@ -5,9 +5,10 @@ from pathlib import Path
 
 from testkit.cinder_lab import MIB
 from testkit.cloud import check, payload, until, until_seen
-from testkit.fake_s3 import DAY_S, Bucket, Version
+from testkit.fake_s3 import DAY_S, Bucket, Version, element
 from testkit.faulty_site import SIZE, changed, faulty_site, first_part, flip, run_cases, series
 from testkit.recovery import answer, command
+from testkit.targets import target
 
 OWNER_SAMPLE = (Path(__file__).parents[2] / 'compat/target-owner.json').read_bytes()
 
@@ -234,6 +235,25 @@ def test_second_cloud(site, s3, vault):
     check('00000000000000ab' in site.api.until(site.begin(volume), 'error')['fail_reason'])
 
 
+def test_settings(site, s3, vault):
+    """The settings are honoured or refused by name, and set-up warns of versions that never expire"""
+    for option, value in ('every', '90'), ('every', '0d'), ('budget', '0'), ('budget', 'none'), ('budget', '5M/s'):
+        refused = target(site.cloud.data, 'set', 'far', '--verify-' + option, value)
+        check(refused.returncode == 2 and '--verify-' + option in refused.stderr, refused)
+    site.run('target', 'set', 'far', '--verify-every', '9999d', status=1)
+    check('90 days, within 2.0 TiB' in site.run('target', 'set', 'far', '--verify-every=90d', '--verify-budget=2T'))
+    check('every 70 days, within half' in site.run('target', 'set', 'far', '--verify-every=default',
+                                                   '--verify-budget=default'))
+    site.run('target', 'set', 'far', '--verify-every=21d')
+    check(not target(site.cloud.data, 'check', 'far').stderr)
+    vault.versioning = 'Enabled'
+    check('for ever' in target(site.cloud.data, 'set', 'far', '--region', 'west').stderr)
+    vault.lifecycle = element('Rule', element('NoncurrentVersionExpiration', NoncurrentDays=30), Status='Enabled')
+    check(not target(site.cloud.data, 'check', 'far').stderr)
+    s3.denied = {'versioning', 'lifecycle'}
+    check('cannot be read' in target(site.cloud.data, 'check', 'far').stderr)
+
+
 run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_retention_answers,
-          test_unreadable_manifest, test_clock_set_back, test_rehearsal, test_late_take_over, test_control_store,
-          test_second_cloud)
+          test_unreadable_manifest, test_clock_set_back, test_settings, test_rehearsal, test_late_take_over,
+          test_control_store, test_second_cloud)

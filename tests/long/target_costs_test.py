@@ -1,13 +1,12 @@
 #!/usr/bin/env tests/python
-"""What a target costs: the period and budget of verification, counts of traffic, kept versions, and a slow link."""
+"""What a target costs: the period and budget of verification, counts of traffic, and a slow link."""
 import json
 
 from testkit.advice import following
 from testkit.cinder_lab import MIB
 from testkit.cloud import check, counter, payload, until, until_seen
-from testkit.fake_s3 import DAY_S, element
+from testkit.fake_s3 import DAY_S
 from testkit.faulty_site import first_part, run_cases, series
-from testkit.targets import target
 
 PART = 256 * MIB
 
@@ -21,24 +20,6 @@ def pass_days(site, days, backups):
     checks = counter(site.cloud, 'backup_presence_checks')
     site.pass_time(days * DAY_S)
     until('the objects are found', lambda: counter(site.cloud, 'backup_presence_checks') == checks + backups, 30)
-
-
-def test_settings(site, s3, vault):
-    """The settings are honoured or refused by name, and set-up warns of versions that never expire"""
-    for option, value in ('every', '90'), ('every', '0d'), ('budget', '0'), ('budget', 'none'), ('budget', '5M/s'):
-        refused = target(site.cloud.data, 'set', 'far', '--verify-' + option, value)
-        check(refused.returncode == 2 and '--verify-' + option in refused.stderr, refused)
-    site.run('target', 'set', 'far', '--verify-every', '9999d', status=1)
-    check('every 90 days, within 2.0 TiB' in site.run('target', 'set', 'far', '--verify-every=90d', '--verify-budget=2T'))
-    check('every 70 days, within half' in site.run('target', 'set', 'far', '--verify-every=default',
-                                                   '--verify-budget=default'))
-    check(not target(site.cloud.data, 'check', 'far').stderr)
-    vault.versioning = 'Enabled'
-    check('for ever' in target(site.cloud.data, 'set', 'far', '--region', 'west').stderr)
-    vault.lifecycle = element('Rule', element('NoncurrentVersionExpiration', NoncurrentDays=30), Status='Enabled')
-    check(not target(site.cloud.data, 'check', 'far').stderr)
-    s3.denied = {'versioning', 'lifecycle'}
-    check('cannot be read' in target(site.cloud.data, 'check', 'far').stderr)
 
 
 def test_budget(site, s3, vault):
@@ -111,4 +92,4 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
-run_cases(test_settings, test_budget, test_presence, test_behind)
+run_cases(test_budget, test_presence, test_behind)
