@@ -5,6 +5,7 @@
 
 #include "base/record.h"
 #include "proto/row.pb-c.h"
+#include "proto/row_changes.pb-c.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_store_private.h"
 
@@ -356,6 +357,53 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
     return 0;
 }
 
+WAITS static int read_changes(struct row_store *store, const Rs__RowChangesRequest *q, int64_t deadline, struct arena *arena,
+                              Rs__RowChangesReply *r)
+{
+    struct slice names;
+
+    /* Readers may have seen rows of the batch that is being written, whose names are not in the log yet. */
+    for (uint64_t commits = store->commits; store->writing && store->commits == commits;)
+        if (env_now(store->env) >= deadline || task_sleep(NS_PER_MS))
+            return -E_UNAVAILABLE;
+    int rc = row_change_log_read(store->changes, q->shard.data, (struct row_log_position) { q->log, q->since }, &names);
+    if (rc || q->from < q->since || q->from - q->since > names.size)
+        return -ENODATA;
+    r->log = q->log;
+    r->end = q->since + names.size;
+    if (q->from == r->end)
+        return 0;
+    names = slice_from(names, q->from - q->since);
+    names.size = names.size < ROW_CHANGE_REPLY_BYTES ? names.size : ROW_CHANGE_REPLY_BYTES;
+    r->names = pb_data(arena_dup(arena, names));
+    return r->names.data ? 0 : -E_OVERLOAD;
+}
+
+WAITS static int on_changes(void *ctx, const struct rpc_request *request, struct rpc_message *reply, struct error *err)
+{
+    const Rs__RowChangesRequest *q = (const Rs__RowChangesRequest *)request->message->head;
+    Rs__RowChangesReply         *r = record_new(&reply->arena, &rs__row_changes_reply__descriptor);
+    struct row_log_position      end = { 0 };
+    struct row_store            *store;
+    uint32_t                     replicas = q ? q->replicas : 0;
+
+    if (!q || !shard_valid(&q->shard) || replicas > RING_SET_MAX)
+        return error_set(err, -E_LIMIT, "malformed request for changes");
+    int rc = r ? store_of(ctx, q->device, request, q->shard.data, &replicas, &store) : -E_OVERLOAD;
+    if (rc)
+        return rc;
+    if (q->log) {
+        rc = read_changes(store, q, request->deadline, &reply->arena, r);
+    } else {
+        rc = row_change_log_open(&store->changes, store->env, q->shard.data, &end);
+        r->log = end.log;
+        r->end = end.at;
+    }
+    row_store_leave(store);
+    reply->head = &r->base;
+    return rc;
+}
+
 struct listed_shards {
     const struct row_view *view;
     uint16_t               joining;
@@ -451,4 +499,6 @@ void row_service_register(struct rpc *rpc, struct storage_service *service)
                  &rs__shard_stats_reply__descriptor, on_stats, service);
     rpc_register(rpc, METHOD_ROW_SHARDS, "row.shards", &rs__row_shards_request__descriptor,
                  &rs__row_shards_reply__descriptor, on_shards, service);
+    rpc_register(rpc, METHOD_ROW_CHANGES, "row.changes", &rs__row_changes_request__descriptor,
+                 &rs__row_changes_reply__descriptor, on_changes, service);
 }

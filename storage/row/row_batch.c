@@ -388,6 +388,14 @@ static enum row_keep keep_of(const struct row_store *store, const struct batch_r
     return row->keep ? ROW_KEEP_DATA : ROW_KEEP_HEAD;
 }
 
+/* A promise changes no value, and neither does the purge of a tombstone. */
+static void log_changes(const struct row_batch *batch)
+{
+    for (const struct batch_row *row = batch->dirty; row && batch->store->changes; row = row->next_dirty)
+        if (row->data_set && !(row->dropped && is_tombstone(&row->before)) && row_cut_covers(row->name))
+            row_change_log_add(batch->store->changes, row->shard->state.id, row->name);
+}
+
 WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
 {
     struct row_store *store = batch->store;
@@ -425,6 +433,7 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     if (rc == 0)
         rc = kv_write(store->device->kv, kv);
     store->writing = false;
+    log_changes(batch);
     if (rc)
         return rc;
     store->applied = lsn;

@@ -882,6 +882,7 @@ WAITS struct row_store *row_store_close(struct row_store *store)
     journal_close(store->journal);
     kv_batch_free(store->kv_batch);
     row_cache_clear(&store->rows);
+    row_change_logs_free(store->changes);
     while (store->damage.first)
         row_damage_forget(store, store->damage.first);
     for (uint32_t i = 0; i <= RING_SET_MAX; i++)

@@ -6,6 +6,7 @@
 
 #include "base/flow.h"
 #include "storage/row/row_cache.h"
+#include "storage/row/row_change_log.h"
 #include "storage/row/row_damage.h"
 #include "storage/row/row_history.h"
 #include "storage/row/row_load.h"
@@ -107,6 +108,7 @@ struct row_store {
     struct shard_state  cache[SHARD_CACHE_SETS][SHARD_CACHE_WAYS];
     struct row_contention contention;
     struct row_history  history;
+    struct row_change_logs *changes;
     struct row_damage   damage;
     uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */
