@@ -18,7 +18,6 @@ enum {
     FILLS_SHARE = 50,     /* As SCAN_SHARE. */
     FILLS_PAUSE_MS_MAX = 300 * 1000,
     VERIFY_NEXT_MS = 1,
-    BUCKETS_AT_ONCE = 2
 };
 
 static const struct mirror_kind kinds[PROTECTION_KINDS] = {

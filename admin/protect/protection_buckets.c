@@ -17,10 +17,12 @@
 
 enum {
     LIST_PAGE = 500,
-    APART_S = 120,       /* Between backups of a bucket that keeps changing, at least. */
-    APART_SHARE = 5,     /* The pause is also this many times as long as the backup. */
-    BEHIND_S = 6 * 3600, /* Changes that wait so long count as a failure. */
-    SWEEP_AGE_DAYS = 2,  /* Before the last good backup. It covers a target whose clock is behind. */
+    APART_S = 120,               /* Between backups of a bucket that keeps changing, at least. */
+    APART_SHARE = 5,             /* The pause is also this many times as long as the backup. */
+    BEHIND_S = 6 * 3600,         /* Changes that wait so long count as a failure. */
+    SWEEP_AGE_DAYS = 2,          /* Before the last good backup. It covers a target whose clock is behind. */
+    SWEEP_OBJECTS_A_DAY = 10000, /* A larger series is swept less often, */
+    SWEEP_DAYS_MAX = 14,         /* but this often at least. */
 };
 
 static bool is_older(struct protection *pr, int64_t time_us, int64_t days)
@@ -66,7 +68,7 @@ WAITS static int read_mark(struct protection *pr, struct container *c, uint64_t 
     return 0;
 }
 
-/* A write with an earlier ballot can land late and leave the mark as it is, so each bucket is walked daily anyway. */
+/* A write with an earlier ballot can land late and leave the mark as it is, so each bucket gets a daily backup anyway. */
 static bool note_sighting(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
@@ -372,9 +374,12 @@ static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const str
     struct slice id = arena_dup(arena, slice_of(saved->id, sizeof saved->id));
     Rs__BucketSnapshotRef *ref = record_new(arena, &rs__bucket_snapshot_ref__descriptor);
 
-    if (!id.data || !ref)
+    b->basis = record_new(arena, &rs__bucket_base__descriptor);
+    if (!id.data || !ref || !b->basis)
         return -ENOMEM;
-    ref->id = pb_data(id);
+    b->basis->id = ref->id = pb_data(id);
+    b->basis->bookmark = pb_data(saved->bookmark);
+    ref->objects = saved->objects;
     ref->taken_at = began_us;
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
@@ -397,7 +402,10 @@ WAITS static bool may_sweep(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     int64_t stored_s = 0;
 
-    return b->n_snapshots && !b->failure[0] && is_older(pr, b->swept_at, 1) &&
+    if (b->n_snapshots == 0 || b->failure[0] || bucket_backup_has_draft(b))
+        return false;
+    int64_t days = 1 + (int64_t)(b->snapshots[0]->objects / SWEEP_OBJECTS_A_DAY);
+    return (b->sweep_from || is_older(pr, b->swept_at, days < SWEEP_DAYS_MAX ? days : SWEEP_DAYS_MAX)) &&
            protection_has_expired(pr->cloud->services->targets, 0, pr->cloud->env) &&
            control_backup_time(pr->cloud, b->target, &stored_s) == 0 &&
            stored_s * PROTECTION_SECOND_US > b->saved_at;
@@ -412,7 +420,9 @@ WAITS static void sweep(struct protection *pr, const struct bucket_series *serie
 
     b->swept_at = protection_now_us(pr);
     int64_t judged_at = b->current_at < b->swept_at ? b->current_at : b->swept_at;
-    int rc = bucket_backup_sweep(series, (uint64_t)(judged_at - SWEEP_AGE_DAYS * PROTECTION_DAY_US), &why);
+    int rc = bucket_backup_sweep(series, (uint64_t)(judged_at - SWEEP_AGE_DAYS * PROTECTION_DAY_US),
+                                 &b->sweep_from, &why);
+    b->sweep_from = rc == -E_CORRUPT ? 0 : b->sweep_from;
     if (rc == -E_CORRUPT)
         log_warn("protection.not_swept", "series=%s why=\"%s\"", b->id, why.text);
     else if (rc)
@@ -434,6 +444,40 @@ static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
     return record && is_covered(pr, PROTECTED_BUCKET_OF(record));
 }
 
+static bool set_draft(struct protection *pr, void *record, const void *draft, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)pr, (void)arena;
+    b->basis = (Rs__BucketBase *)draft;
+    b->failure = "";
+    return b->id[0];
+}
+
+WAITS static int keep_draft(void *protection, const Rs__ProtectedBucket *b, const Rs__BucketBase *draft)
+{
+    return protection_edit(protection, PROTECTED_BUCKET, b->id, set_draft, draft);
+}
+
+static bool others_wait(void *ctx)
+{
+    struct protection *pr = ctx;
+    uint32_t wanted = 0;
+
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after)
+        wanted += protection_bucket_wants(pr, r);
+    return wanted > BUCKETS_AT_ONCE;
+}
+
+/* Restored records may name what a later sweep has deleted, and a target that has moved may have only a part. */
+static bool doubts_target(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+
+    return target_rolled_back_at(pr->cloud->services->targets) > b->current_at ||
+           (plan && plan->moved_at > b->current_at);
+}
+
 static struct bucket_catalog catalog_of(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     return (struct bucket_catalog){pr->cloud->control, pr->cloud->services->targets, b->target};
@@ -443,25 +487,34 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
                          struct arena *arena, struct error *err)
 {
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
-    const struct bucket_saver saver = {slice_is(c->name, STAGING_CONTAINER) ? SLICE(STAGING_PREFIX)
-                                                                            : SLICE_NONE,
-                                       may_cut, is_still_covered, pr};
+    const struct bucket_saver saver = {
+        .left_out = slice_str(slice_is(c->name, STAGING_CONTAINER) ? STAGING_PREFIX : ""),
+        .may_cut = may_cut,
+        .is_wanted = is_still_covered,
+        .keep_draft = keep_draft,
+        .others_wait = others_wait,
+        .ctx = pr,
+        .doubts_target = doubts_target(pr, b)};
+    bool repairs = saver.doubts_target || (b->n_snapshots && b->snapshots[0]->damaged_at);
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
     int64_t began = protection_now_us(pr);
     struct bucket_saved saved;
     struct error why = {0};
 
     b->swept_at = b->warning[0] ? 0 : b->swept_at; /* What has failed is tried again. */
+    b->swept_at = b->n_snapshots ? b->swept_at : began;
     b->warning = "";
     if (may_sweep(pr, b))
         sweep(pr, &series, b, arena);
     int rc = read_mark(pr, c, &b->mark, err);
     if (rc == 0)
-        rc = bucket_backup_save(&series, c, &saver, &saved, err);
+        rc = bucket_backup_save(&series, c, &saver, arena, &saved, err);
     if (rc || (rc = add_snapshot(pr, b, &saved, began, arena, err)) != 0)
         return rc;
     if (saved.repaired)
         log_warn("protection.repaired", "series=%s objects=%llu", b->id, (unsigned long long)saved.repaired);
+    if (repairs || saved.resent) /* What was sent again has only the target's default lock. */
+        b->locked_snapshot = pb_data(SLICE_NONE);
     if (daily) {
         uint64_t until_us = (uint64_t)b->locked_until;
 
@@ -469,15 +522,17 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
             warn(b, arena, "the Object Lock of its backup cannot be extended", why.text);
         b->locked_until = (int64_t)until_us;
         b->locked_at = began;
+        b->locked_snapshot = b->snapshots[0]->id;
     }
     if (saved.cuts_broke && !b->snapshots[0]->consistent) /* Last, so that no other warning replaces it. */
         warn(b, arena, "its newest backup is not from one moment, and may lack renamed objects",
              "see row.cut_broken in the logs");
+    int64_t first_at = b->wanted_at && b->wanted_at < began ? b->wanted_at : began;
     if (b->verified_at == 0) /* The first backup shares what the target has, without reading it. */
         b->verified_at =
-            saved.oldest_us && saved.oldest_us < (uint64_t)began ? (int64_t)saved.oldest_us : began;
+            saved.oldest_us && saved.oldest_us < (uint64_t)first_at ? (int64_t)saved.oldest_us : first_at;
     b->current_at = began;
-    b->saved_at = protection_now_us(pr);
+    b->basis->saved_at = b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
     const struct bucket_catalog catalog = catalog_of(pr, b);
     if (daily || b->snapshots[0]->taken_at == began)
@@ -529,7 +584,7 @@ WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct er
     if (rc == 0)
         rc = bucket_catalog_delete(&catalog, b->id, err);
     if (rc == 0)
-        rc = bucket_backup_sweep(&series, before_us, err);
+        rc = bucket_backup_sweep(&series, before_us, &(uint32_t){0}, err);
     if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
         return rc;
     return protection_delete(pr, PROTECTED_BUCKET, b->id);
@@ -552,6 +607,8 @@ WAITS static int work(struct protection *pr, Rs__ProtectedBucket *b, struct aren
     if (rc == 0)
         rc = back_up(pr, b, c, arena, err);
     container_unref(c);
+    if (rc == -EINPROGRESS) /* The record still wants a backup, so the agent queues it again. */
+        return 0;
     return rc ? rc : protection_edit(pr, PROTECTED_BUCKET, b->id, set_backed_up, b);
 }
 

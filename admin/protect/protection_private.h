@@ -40,6 +40,7 @@ enum {
     JOB_FILLS,
     PROTECTION_JOBS
 };
+enum { BUCKETS_AT_ONCE = 2 };
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
 
 struct protection {

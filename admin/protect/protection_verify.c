@@ -15,7 +15,8 @@
 #include "proxy/target/verification.h"
 
 enum {
-    WARN_DAYS = 30,     /* No backup of the control store leads to a replaced snapshot for longer. */
+    WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
+    PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };
 
@@ -110,7 +111,7 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
         verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
     v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b);
     return is_kept(pr, b) && verification_is_due(&v, now) &&
-           target_may_verify(targets, b->target, damage.warns || b->suspected_since);
+           (b->check_asked || target_may_verify(targets, b->target, damage.warns || b->suspected_since));
 }
 
 /* The series take turns, so one that never ends holds up no other. */
@@ -127,18 +128,35 @@ static const Rs__ProtectedBucket *next_due(struct protection *pr)
     return next;
 }
 
+/* Reading an object back shows its presence too. */
+static const Rs__ProtectedBucket *next_unchecked(struct protection *pr)
+{
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
+        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+
+        if (is_kept(pr, b) && has_passed(pr, b->present_at, VERIFY_PRESENCE_DAYS * PROTECTION_DAY_US) &&
+            has_passed(pr, b->verified_at, VERIFY_PRESENCE_DAYS * PROTECTION_DAY_US) &&
+            has_passed(pr, b->presence_tried_at, PRESENCE_RETRY_MINUTES * VERIFY_MINUTE_US))
+            return b;
+    }
+    return NULL;
+}
+
 /* --- One step. --- */
 
 struct step {
     const Rs__ProtectedBucket *read; /* The record as the step began. */
     int64_t began_at;
+    bool presence;
     const char *failure; /* NULL: every read had a result. */
     struct bucket_verified found;
 };
 
 /* The next backup reads the suspects back, and sends those again that are still damaged. */
-static void add_suspects(Rs__ProtectedBucket *b, const struct bucket_verified *found, struct arena *arena)
+static void add_suspects(Rs__ProtectedBucket *b, const struct step *step, struct arena *arena)
 {
+    const struct bucket_verified *found = &step->found;
+    size_t known = b->suspects.len;
     uint8_t *all = arena_alloc(arena, b->suspects.len + sizeof found->suspects);
 
     if (all) {
@@ -151,7 +169,11 @@ static void add_suspects(Rs__ProtectedBucket *b, const struct bucket_verified *f
         memcpy(all + b->suspects.len, found->suspects[i], BUCKET_ID_BYTES);
         b->suspects.len += BUCKET_ID_BYTES;
     }
-    b->all_suspect |= found->all_suspect || all == NULL || b->suspects.len > sizeof found->suspects;
+    if (found->all_suspect || all == NULL || b->suspects.len > sizeof found->suspects) {
+        b->suspects.len = known;
+        b->many_missing |= step->presence;
+        b->all_suspect |= !step->presence;
+    }
     if (b->all_suspect)
         b->suspects = pb_data(SLICE_NONE);
 }
@@ -171,7 +193,7 @@ static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const str
     }
     if (!step->found.damaged[0])
         return;
-    add_suspects(b, &step->found, arena);
+    add_suspects(b, step, arena);
     b->suspected_at = now;
     if (b->suspected_since == 0)
         b->suspected_since = now;
@@ -193,7 +215,7 @@ static void end_verification(Rs__ProtectedBucket *b)
         b->suspected_since = 0;
     b->check_began_at = 0;
     b->check_from = pb_data(SLICE_NONE);
-    b->check_skipped = false;
+    b->check_skipped = b->check_asked = false;
 }
 
 static bool note_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -221,21 +243,48 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
     return true;
 }
 
-WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena)
+/* Only a verification that reads the objects takes a mark away. */
+static bool note_presence(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const struct step *step = arg;
+    const struct bucket_progress *progress = &step->found.progress;
+
+    note_damage(pr, b, step, arena);
+    for (size_t i = 0; b->check_began_at == 0 && i < b->n_snapshots; i++)
+        b->snapshots[i]->damage_seen = false;
+    b->presence_tried_at = step->failure ? protection_now_us(pr) : 0;
+    if (progress->state == BUCKET_MOVED)
+        b->presence_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
+    if (progress->state == BUCKET_ENDED) {
+        b->presence_from = pb_data(SLICE_NONE);
+        b->present_at = step->began_at;
+    }
+    return b->id[0];
+}
+
+WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, bool presence,
+                        struct arena *arena)
 {
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    const struct bucket_check check = {.presence = presence,
+                                       .from = pb_slice(presence ? b->presence_from : b->check_from),
+                                       .skips =
+                                           presence ? b->presence_tried_at != 0 : b->check_failure[0] != '\0',
+                                       .asked = b->check_asked,
+                                       .urgent = damage_of(pr, b).warns || b->suspected_since};
     struct step *step = arena_new(arena, struct step);
     struct error err = {0};
     size_t damaged = 0;
 
     if (step == NULL)
         return -ENOMEM;
-    *step = (struct step){.read = b, .began_at = protection_now_us(pr)};
+    *step = (struct step){.read = b, .began_at = protection_now_us(pr), .presence = presence};
     task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
                                    pb_slice(b->name)));
     progress_begin(pr->cloud->env, "verification", "bucket %s", protection_bucket_name(arena, b));
-    int rc = bucket_backup_verify(&series, arena, &step->found, &err);
+    int rc = bucket_backup_verify(&series, check, arena, &step->found, &err);
     progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */
     if (task_cancelled())
         return -ECANCELED;
@@ -249,12 +298,12 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, str
         damaged += step->found.damaged[i];
     if (damaged)
         log_warn("protection.damaged", "series=%s snapshots=%zu", b->id, damaged);
-    return protection_edit(pr, PROTECTED_BUCKET, b->id, note_step, step);
+    return protection_edit(pr, PROTECTED_BUCKET, b->id, presence ? note_presence : note_step, step);
 }
 
 int protection_verify_next(struct protection *pr)
 {
-    const Rs__ProtectedBucket *due = next_due(pr);
+    const Rs__ProtectedBucket *unchecked = next_unchecked(pr), *due = unchecked ? unchecked : next_due(pr);
     struct arena arena;
 
     assert(task_loop() == 0);
@@ -262,7 +311,7 @@ int protection_verify_next(struct protection *pr)
         return -ENOENT;
     arena_init(&arena, PROTECTION_ARENA);
     const Rs__ProtectedBucket *b = record_copy(&arena, &due->base);
-    int rc = b ? verify(pr, b, &arena) : -ENOMEM;
+    int rc = b ? verify(pr, b, unchecked != NULL, &arena) : -ENOMEM;
     arena_done(&arena);
     return rc;
 }
@@ -281,6 +330,10 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
     b->check_tried_at = stored->check_tried_at;
     b->check_failure = stored->check_failure;
     b->check_skipped = stored->check_skipped;
+    b->check_asked = stored->check_asked;
+    b->present_at = stored->present_at;
+    b->presence_from = stored->presence_from;
+    b->presence_tried_at = stored->presence_tried_at;
     for (size_t i = 0; i < b->n_snapshots; i++) {
         size_t at = 0;
         const Rs__BucketSnapshotRef *old = find_snapshot(stored, b->snapshots[i]->id, &at);
@@ -293,6 +346,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
     b->suspected_since = stored->suspected_since;
     b->suspects = repaired ? pb_data(SLICE_NONE) : stored->suspects;
     b->all_suspect = !repaired && stored->all_suspect;
+    b->many_missing = !repaired && stored->many_missing;
     if (!repaired)
         mark_damaged(b->snapshots[0], protection_now_us(pr));
     return repaired;

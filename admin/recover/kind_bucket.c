@@ -89,6 +89,7 @@ WAITS static int verify_bucket(struct cloud *cloud, struct rest_call *call, cons
     if (b->check_skipped)
         b->check_from = pb_data(SLICE_NONE);
     b->check_skipped = false;
+    b->check_asked = true;
     b->check_failure = "";
     txn_set(&txn, PROTECTED_BUCKET, b->id, &b->base);
     return txn_commit(&txn);

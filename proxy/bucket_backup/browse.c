@@ -1,5 +1,5 @@
 /* proxy/bucket_backup/browse.c - finds names in a snapshot, whose pages are in the order of the names. */
-#include "proxy/bucket_backup/series.h"
+#include "proxy/bucket_backup/tree.h"
 
 enum { STEPS_MAX = 32 /* Pages that one call lists. Each may take a search. */ };
 
@@ -11,33 +11,6 @@ bool bucket_selection_has(struct bucket_selection selection, struct slice name)
 bool bucket_selection_ends_before(struct bucket_selection selection, struct slice name)
 {
     return slice_compare(name, selection.prefix) > 0 && !bucket_selection_has(selection, name);
-}
-
-int series_seek(struct series *s, const Rs__BucketSnapshot *snapshot, struct slice name, size_t *io_page,
-                struct error *err)
-{
-    size_t end = name.size ? snapshot->n_pages : 0;
-    struct arena arena;
-    int rc = 0;
-
-    arena_init(&arena, SERIES_ARENA);
-    while (rc == 0 && *io_page + 1 < end) {
-        size_t middle = *io_page + (end - *io_page) / 2, at = middle;
-        const Rs__BucketPage *page = NULL;
-
-        do { /* The next page stands in for a lost one. */
-            arena_reset(&arena);
-            rc = series_get_record(s, snapshot->pages[at], &rs__bucket_page__descriptor, &arena, &page, err);
-        } while (rc == -E_CORRUPT && ++at < end);
-        int order = rc == 0 && page->n_versions ? slice_compare(pb_slice(page->versions[0]->name), name) : 1;
-        if (order < 0 || (order == 0 && !page->versions[0]->older))
-            *io_page = at;
-        else
-            end = middle;
-        rc = rc == -E_CORRUPT ? 0 : rc;
-    }
-    arena_done(&arena);
-    return rc;
 }
 
 /* Lists the version if it is a current object, and moves b->next past the name or its folder. */
@@ -81,21 +54,23 @@ static int list_page(struct bucket_browser *b, const Rs__BucketPage *page, struc
     return rc;
 }
 
-WAITS static int list_pages(struct series *s, const Rs__BucketSnapshot *snapshot, struct bucket_browser *b,
-                            struct arena *arena, struct error *err)
+WAITS static int list_pages(struct tree_cursor *c, struct bucket_browser *b, struct arena *arena,
+                            struct error *err)
 {
     bool seeks = true;
 
-    for (size_t at = 0, steps = 0; b->more && b->limit && steps < STEPS_MAX; at++) {
+    for (size_t steps = 0; b->more && b->limit && steps < STEPS_MAX; tree_skip(c)) {
         const Rs__BucketPage *page = NULL;
-        int rc = seeks ? series_seek(s, snapshot, slice_of(b->next, b->next_size), &at, err) : 0;
+        int rc = tree_seek(c, 0, slice_of(b->next, seeks || c->indexed ? b->next_size : 0), err);
+        const Rs__BucketChild *child = tree_peek(c);
 
-        b->more = at < snapshot->n_pages;
-        if (rc || !b->more)
+        b->more = child != NULL;
+        if (child == NULL)
             return rc;
         arena_reset(arena);
         bool passed = false;
-        rc = series_get_record(s, snapshot->pages[at], &rs__bucket_page__descriptor, arena, &page, err);
+        if (rc == 0)
+            rc = series_get_record(c->series, child->id, &rs__bucket_page__descriptor, arena, &page, err);
         if (rc == 0)
             rc = list_page(b, page, arena, &passed);
         if (rc && rc != -E_CORRUPT)
@@ -111,23 +86,22 @@ int bucket_backup_browse(const struct bucket_series *series, const Rs__BucketSna
                          struct bucket_browser *b, struct error *err)
 {
     struct slice from = slice_compare(b->from, b->prefix) > 0 ? b->from : b->prefix;
-    const Rs__BucketSnapshot *snapshot = NULL;
-    struct arena whole, page;
+    struct tree_cursor cursor = {0};
+    struct arena page;
     struct series s;
 
     assert(from.size <= sizeof b->next);
     slice_put(b->next, from);
     b->next_size = from.size;
     b->more = true;
-    arena_init(&whole, SERIES_ARENA);
     arena_init(&page, SERIES_ARENA);
     int rc = series_open(&s, series, err);
     if (rc == 0)
-        rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
+        rc = tree_open(&cursor, &s, ref->id, err);
     if (rc == 0)
-        rc = list_pages(&s, snapshot, b, &page, err);
+        rc = list_pages(&cursor, b, &page, err);
     series_close(&s);
     arena_done(&page);
-    arena_done(&whole);
+    tree_close(&cursor);
     return rc;
 }

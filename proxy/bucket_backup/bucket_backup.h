@@ -13,8 +13,7 @@ enum {
     BUCKET_ID_BYTES = 16,
     BUCKET_KEY_BYTES = 32,
     BUCKET_SERIES_TEXT_MAX = 2 * BUCKET_ID_BYTES + 1,
-    BUCKET_SUSPECTS_MAX = 256,            /* Damaged chunks that a record names. */
-    BUCKET_OBJECTS_MAX = 16 * 1024 * 1024 /* Of one series at the target. Each takes 24 bytes of memory. */
+    BUCKET_SUSPECTS_MAX = 256 /* Damaged objects that a record names. */
 };
 
 struct recovery_sealer;
@@ -38,23 +37,34 @@ bool bucket_suspects_have(const Rs__ProtectedBucket *record, const uint8_t id[BU
 
 struct bucket_saved {
     uint8_t id[BUCKET_ID_BYTES];
-    uint64_t versions, bytes;
-    uint64_t repaired;  /* Objects that were damaged at the target, and were sent again. */
+    uint64_t versions, bytes, objects;
+    struct slice bookmark; /* For the next backup's BucketBase; in the arena. */
+    bool resent;           /* The target had lost something that earlier snapshots need. */
+    uint64_t repaired;     /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
     bool consistent;    /* It is a state that the container had. */
     bool cuts_broke;    /* No cut lasted, so the live container was walked. */
 };
 struct bucket_saver {
     struct slice left_out; /* Names that begin so are not saved, unless it is empty. */
-    /* Does every node know cuts (proxy/object/cut.h)? If not, the live container is walked. */
+    /* Does every node know cuts (proxy/object/cut.h)? If not, the live container is walked, and a series
+     * keeps the format of release 0.4. */
     bool (*may_cut)(void *ctx);
     /* Asked every second. False ends the backup with -ECANCELED. */
     bool (*is_wanted)(void *ctx, const Rs__ProtectedBucket *record);
+    /* Makes the draft the record's 'basis'. */
+    WAITS int (*keep_draft)(void *ctx, const Rs__ProtectedBucket *record, const Rs__BucketBase *draft);
+    bool (*others_wait)(
+        void *ctx); /* True ends a long backup with -EINPROGRESS. It resumes from its draft. */
     void *ctx;
+    bool doubts_target; /* The target may lack anything that the record's snapshots need. */
 };
+/* No snapshot needs a draft's objects, so no sweep may run meanwhile. */
+bool bucket_backup_has_draft(const Rs__ProtectedBucket *record);
 /* What the record has marked as damaged or suspect is read back before the snapshot shares it. */
 WAITS int bucket_backup_save(const struct bucket_series *series, struct container *container,
-                             const struct bucket_saver *saver, struct bucket_saved *ret, struct error *err);
+                             const struct bucket_saver *saver, struct arena *arena, struct bucket_saved *ret,
+                             struct error *err);
 
 /* The names with a prefix, or one name. */
 struct bucket_selection {
@@ -79,7 +89,7 @@ struct bucket_loader {
      * and then no delete marker stands in for a lost version. -ENODATA makes the version a lost one. */
     WAITS int (*place)(void *ctx, struct stored_version *version, bool newest, struct stored_source source,
                        struct arena *arena, struct error *err);
-    /* 'page' is NULL if that page is lost. */
+    /* 'page' is NULL if the pages up to that number are lost. */
     WAITS int (*page_done)(void *ctx, uint32_t number, const Rs__BucketPage *page, struct error *err);
 };
 /* The container's configuration, in the arena, and its storage policy: NULL if this cloud lacks that. */
@@ -111,22 +121,28 @@ WAITS int bucket_backup_browse(const struct bucket_series *series, const Rs__Buc
 
 struct bucket_progress {
     enum { BUCKET_STAYED, BUCKET_MOVED, BUCKET_ENDED } state;
-    uint8_t next[BUCKET_ID_BYTES]; /* BUCKET_MOVED: the chunks from this one on are left. */
+    uint8_t next[BUCKET_ID_BYTES]; /* BUCKET_MOVED: the objects from this one on are left. */
 };
 struct bucket_verified {
     bool *damaged; /* For each of the record's snapshots. */
     struct bucket_progress progress;
     bool skipped; /* That progress has gone past objects that could not be read. */
-    uint8_t suspects[BUCKET_SUSPECTS_MAX][BUCKET_ID_BYTES]; /* The damaged chunks of the newest snapshot. */
+    uint8_t suspects[BUCKET_SUSPECTS_MAX][BUCKET_ID_BYTES]; /* The damaged objects of the newest snapshot. */
     uint32_t suspect_count;
     bool all_suspect; /* It has more of those. */
 };
-/* One step of a verification: reads all snapshots and pages, and for some minutes the chunks from the
- * record's 'check_from' on. Damage is a result, and no error. After an error, '*ret' holds all the same unless its
- * 'damaged' is NULL. The progress stops before an object that cannot be read, unless the record has a 'check_failure'
- * already. */
-WAITS int bucket_backup_verify(const struct bucket_series *series, struct arena *arena,
-                               struct bucket_verified *ret, struct error *err);
+struct bucket_check {
+    bool
+        presence; /* Only whether the target has the objects, with their sizes. Otherwise they are read back. */
+    struct slice from; /* The progress of the step before. */
+    bool skips;        /* The progress goes past an object that cannot be checked. */
+    bool asked;        /* The download budget does not end the step. */
+    bool urgent;       /* For target_may_verify(). */
+};
+/* One step of a verification: reads the indexes of all snapshots, and checks objects for some minutes. Damage is a
+ * result, and no error. After an error, '*ret' holds all the same unless its 'damaged' is NULL. */
+WAITS int bucket_backup_verify(const struct bucket_series *series, struct bucket_check check,
+                               struct arena *arena, struct bucket_verified *ret, struct error *err);
 
 /* Takes a snapshot off the record's list, so that a sweep can delete its objects. False: the snapshot stays, because its
  * keep-until date has not passed. Apart from `ringstack protect erase`, nothing else shortens the list. */
@@ -136,10 +152,12 @@ bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t a
 WAITS int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSnapshotRef *snapshot,
                                struct arena *arena, const char **ret_name, struct error *err);
 
-/* Deletes the objects from before 'before_us' that none of the record's snapshots needs. */
-WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, struct error *err);
+/* Deletes the objects from before 'before_us' that none of the record's snapshots needs. '*io_from' is 0 at the
+ * start and at the end; a large series takes several calls. */
+WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, uint32_t *io_from,
+                              struct error *err);
 /* Under Object Lock, keeps all that the record's newest snapshot needs locked for as long as a new object would be.
- * '*io_until_us' is the time until which that is so. */
+ * '*io_until_us' is the time until which that is so; before the call, of the record's 'locked_snapshot'. */
 WAITS int bucket_backup_lock(const struct bucket_series *series, uint64_t *io_until_us, struct error *err);
 
 #endif

@@ -81,27 +81,36 @@ int bucket_catalog_delete(const struct bucket_catalog *catalog, const char *seri
     return close_catalog(&c, rc);
 }
 
+struct catalog_walk {
+    struct open_catalog catalog;
+    bucket_catalog_visit visit;
+    void *ctx;
+};
+
+WAITS static int visit_copy(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+                            struct error *err)
+{
+    struct catalog_walk *w = ctx;
+    const Rs__ProtectedBucket *record = NULL;
+
+    (void)entry;
+    arena_reset(&w->catalog.arena);
+    int rc = series_get_record(&w->catalog.series, pb_data(slice_of(id, BUCKET_ID_BYTES)),
+                               &rs__protected_bucket__descriptor, &w->catalog.arena, &record, err);
+    if (rc != -E_CORRUPT)
+        return rc ? rc : w->visit(w->ctx, record);
+    log_warn("protection.failed", "at=catalog error=%s", error_name(rc));
+    return 0;
+}
+
 int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_visit visit, void *ctx,
                         struct error *err)
 {
-    struct open_catalog c;
-    int rc = open_catalog(catalog, &c, err);
+    struct catalog_walk w = {.visit = visit, .ctx = ctx};
+    int rc = open_catalog(catalog, &w.catalog, err);
 
-    c.series.rereads = true;
+    w.catalog.series.rereads = true;
     if (rc == 0)
-        rc = series_list(&c.series, 0, err);
-    for (size_t i = 0; rc == 0 && i < c.series.listed_count; i++) {
-        struct slice packed = SLICE_NONE;
-
-        arena_reset(&c.arena);
-        rc = series_get(&c.series, c.series.listed[i].id, &c.arena, &packed, err);
-        if (rc == -E_CORRUPT) {
-            log_warn("protection.failed", "at=catalog error=%s", error_name(rc));
-            rc = 0;
-        } else if (rc == 0) {
-            const Rs__ProtectedBucket *record = RECORD_UNPACK(&c.arena, rs__protected_bucket, packed);
-            rc = record ? visit(ctx, record) : -ENOMEM;
-        }
-    }
-    return close_catalog(&c, rc);
+        rc = series_list(&w.catalog.series, (struct id_range){0, ID_RANGE_END}, visit_copy, &w, err);
+    return close_catalog(&w.catalog, rc);
 }

@@ -1,13 +1,39 @@
 /* proxy/bucket_backup/load.c - makes a container from a snapshot. */
+#include <stdlib.h>
+
 #include "base/bytes.h"
-#include "proxy/bucket_backup/series.h"
+#include "proxy/bucket_backup/fetch.h"
+#include "proxy/object/manifest.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/stored.h"
+
+enum {
+    NAMES_AT_ONCE = 64,
+    CHUNKS_BYTES = 64 * 1024 * 1024, /* In memory, of the versions that are being placed. */
+    MANIFEST_BYTES =
+        CHUNKS_BYTES / 4, /* What a manifest counts as, since its segments may take a load of their own. */
+    AHEAD_BYTES = 48 * 1024 * 1024, /* Of the pages and packs that are read ahead. */
+    AHEAD_SHARE =
+        4, /* Nor more than this fraction of what was loaded, since the end of a turn wastes them. */
+    AHEAD_PAGE_BYTES = 2 * 1024 * 1024 /* The least that a page counts as. */
+};
+
+/* A page that is read ahead, or a lost node. */
+struct ahead {
+    struct ahead *next;
+    uint64_t last_page, bytes;
+    struct fetches objects; /* The page, and then packs. */
+    struct error lost;
+};
 
 struct loading {
     struct series series;
     struct container *container;
     const struct bucket_loader *loader;
+    struct tree_cursor cursor;
+    struct ahead *first, **end;
+    uint64_t ahead_bytes, loaded_bytes;
+    struct credit chunks;
     const Rs__BucketPage *page;
     uint8_t last[OBJECT_NAME_MAX]; /* The name that the page before ended with. */
     size_t last_size;
@@ -18,26 +44,60 @@ struct loading {
 struct reading {
     struct loading *loading;
     const Rs__BucketVersion *version;
-    uint64_t chunk;
-    struct arena arena;
+    uint64_t given, asked; /* Chunks. */
+    uint32_t spare;        /* The chunks beyond one that it has room for. */
+    struct fetches chunks;
     bool damaged; /* The failure is the backup's, and not this cluster's. */
 };
+
+WAITS static int next_chunk(struct reading *r, struct slice *ret_bytes, struct error *err)
+{
+    const Rs__BucketData data = series_data_of(r->version);
+    uint8_t id[BUCKET_ID_BYTES];
+
+    if (r->chunks.first)
+        fetches_drop_first(&r->chunks);
+    if (r->spare) { /* Versions that wait for room go first. */
+        r->spare--;
+        credit_give(&r->loading->chunks, CHUNK_BYTES);
+    }
+    while (r->asked < series_data_objects(&data) &&
+           (!r->chunks.count || credit_try(&r->loading->chunks, CHUNK_BYTES))) {
+        uint64_t size = series_data_object(&r->loading->series, &data, r->asked++, id);
+
+        r->spare += r->chunks.count > 0;
+        int rc = fetches_add(&r->chunks, id, size, err);
+        if (rc)
+            return rc;
+    }
+    return r->chunks.first ? fetch_wait(r->chunks.first, ret_bytes, err) : 0;
+}
+
+WAITS static int read_packed(struct reading *r, struct slice *ret_bytes, struct error *err)
+{
+    const Rs__BucketVersion *v = r->version;
+    struct fetch *fetch = fetches_find(&r->loading->first->objects, v->pack->id);
+    struct slice pack = SLICE_NONE;
+    int rc = fetch ? fetch_wait(fetch, &pack, err) : 0;
+
+    if (pack.data && v->size <= pack.size && v->pack_offset <= pack.size - v->size)
+        *ret_bytes = slice_of(pack.data + v->pack_offset, v->size);
+    return rc;
+}
 
 WAITS static int next_bytes(void *ctx, struct slice *ret_bytes, struct error *err)
 {
     struct reading *r = ctx;
-    uint8_t id[BUCKET_ID_BYTES];
     int rc = 0;
 
     *ret_bytes = SLICE_NONE;
-    arena_reset(&r->arena);
-    if (r->chunk < series_chunks(r->version)) {
-        series_chunk_id(&r->loading->series, r->version, r->chunk, id);
-        rc = series_get(&r->loading->series, id, &r->arena, ret_bytes, err);
-    } else if (r->chunk == 0) {
+    if (r->version->chunks.len && !r->version->pack)
+        rc = next_chunk(r, ret_bytes, err);
+    else if (r->given == 0 && r->version->pack)
+        rc = read_packed(r, ret_bytes, err);
+    else if (r->given == 0)
         *ret_bytes = pb_slice(r->version->data);
-    }
-    r->chunk++;
+    r->given++;
     if (rc == 0 && ret_bytes->size == 0)
         rc = error_set(err, -E_CORRUPT, "its bytes end early");
     r->damaged = rc == -E_CORRUPT;
@@ -76,12 +136,19 @@ WAITS static int load_version(struct loading *l, const Rs__BucketVersion *entry,
         v.parts = RECORD_UNPACK(arena, rs__part_table, pb_slice(entry->parts));
     if (v.meta == NULL || (entry->parts.len && v.parts == NULL))
         return error_set(err, -ENOMEM, "out of memory");
-    arena_init(&r.arena, SERIES_ARENA);
+    uint64_t room = v.size < CHUNK_BYTES ? v.size : CHUNK_BYTES;
+    if (l->loader->place && manifest_kind(v.meta) != MANIFEST_NONE)
+        room = MANIFEST_BYTES;
+    int rc = credit_take(&l->chunks, room, TASK_FOREVER);
+    if (rc)
+        return rc;
+    fetches_init(&r.chunks, &l->series);
     const struct stored_source source = {.next = next_bytes, .ctx = &r};
-    int rc = l->loader->place
-                 ? l->loader->place(l->loader->ctx, &v, newest, source, arena, err)
-                 : stored_version_place(l->series.of->objects, l->container, &v, newest, source, err);
-    arena_done(&r.arena);
+    rc = l->loader->place
+             ? l->loader->place(l->loader->ctx, &v, newest, source, arena, err)
+             : stored_version_place(l->series.of->objects, l->container, &v, newest, source, err);
+    fetches_done(&r.chunks);
+    credit_give(&l->chunks, room + (uint64_t)r.spare * CHUNK_BYTES);
     if (!r.damaged && !(l->loader->place && rc == -ENODATA))
         return rc;
     const char *id = arena_str(arena, version_text(v.meta, version));
@@ -138,52 +205,129 @@ WAITS static void load_name(void *arg, uint32_t at)
     }
 }
 
-WAITS static int load_page(struct loading *l, ProtobufCBinaryData id, struct arena *arena, struct error *err)
+WAITS static int ask_for_pack(struct ahead *page, const Rs__BucketData *data, struct error *err)
 {
-    int rc = series_get_record(&l->series, id, &rs__bucket_page__descriptor, arena, &l->page, err);
+    if (!data || !data->is_pack || data->id.len != BUCKET_ID_BYTES || fetches_find(&page->objects, data->id))
+        return 0;
+    return fetches_add(&page->objects, data->id.data, data->size, err);
+}
 
+WAITS static int load_page(struct loading *l, struct ahead *page, struct arena *arena, struct error *err)
+{
+    struct slice plain = SLICE_NONE;
+    int rc = page->objects.first ? fetch_wait(page->objects.first, &plain, &page->lost) : -E_CORRUPT;
+
+    l->page = NULL;
     if (rc == -E_CORRUPT)
-        return l->loader->lost(l->loader->ctx, SLICE_NONE, "", err->text);
+        return l->loader->lost(l->loader->ctx, SLICE_NONE, "", page->lost.text);
+    if (rc)
+        return error_set(err, rc, "%s", page->lost.text);
+    if ((l->page = RECORD_UNPACK(arena, rs__bucket_page, plain)) == NULL)
+        return error_set(err, -ENOMEM, "out of memory");
+    for (size_t i = 0; rc == 0 && i < l->page->n_versions; i++)
+        if (bucket_selection_has(l->loader->selection, name_at(l, i)))
+            rc = ask_for_pack(page, l->page->versions[i]->pack, err);
     if (rc || l->page->n_versions == 0)
         return rc;
-    rc = series_each(&l->series, (uint32_t)l->page->n_versions, load_name, l, err);
+    rc = series_each(&l->series, (uint32_t)l->page->n_versions, NAMES_AT_ONCE, load_name, l, err);
     struct slice last = name_at(l, l->page->n_versions - 1);
     l->last_size = last.size <= sizeof l->last ? last.size : 0;
     memcpy(l->last, last.data, l->last_size);
     return rc;
 }
 
+/* --- Reading ahead. --- */
+
+/* The packs of a page that is selected in part wait until the page shows which of them are needed. */
+WAITS static int ask_for_page(struct loading *l, struct ahead *page, const Rs__BucketChild *child,
+                              struct error *err)
+{
+    bool whole = bucket_selection_has(l->loader->selection, pb_slice(child->first)) &&
+                 bucket_selection_has(l->loader->selection, pb_slice(child->last));
+    int rc = fetches_add(&page->objects, child->id.data, child->size, err);
+
+    page->bytes = child->size;
+    for (size_t i = 0; rc == 0 && whole && i < child->n_data; i++) {
+        rc = ask_for_pack(page, child->data[i], err);
+        page->bytes += child->data[i]->is_pack ? child->data[i]->size : 0;
+    }
+    if (tree_is_flat(child) && !whole) /* The selection may end in it. */
+        page->bytes = AHEAD_BYTES;
+    return rc;
+}
+
+WAITS static int read_ahead(struct loading *l, struct slice from, struct error *err)
+{
+    for (; l->ahead_bytes < AHEAD_BYTES && l->ahead_bytes <= l->loaded_bytes / AHEAD_SHARE;
+         from = SLICE_NONE) {
+        struct error why = {0};
+        int rc = tree_seek(&l->cursor, l->loader->first_page, from, &why);
+        const Rs__BucketChild *child = tree_peek(&l->cursor);
+
+        if (rc && rc != -E_CORRUPT)
+            return error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc));
+        if (child == NULL || bucket_selection_ends_before(l->loader->selection, pb_slice(child->first)))
+            return 0;
+        struct ahead *page = malloc(sizeof *page);
+        if (page == NULL)
+            return error_set(err, -ENOMEM, "out of memory");
+        *page = (struct ahead){.last_page = l->cursor.page + child->pages - 1, .lost = why};
+        fetches_init(&page->objects, &l->series);
+        *l->end = page;
+        l->end = &page->next;
+        if (rc == 0 && child->id.len == BUCKET_ID_BYTES && (rc = ask_for_page(l, page, child, err)) != 0)
+            return rc;
+        page->bytes = page->bytes > AHEAD_PAGE_BYTES ? page->bytes : AHEAD_PAGE_BYTES;
+        l->ahead_bytes += page->bytes;
+        tree_skip(&l->cursor);
+    }
+    return 0;
+}
+
+WAITS static void drop_page(struct loading *l)
+{
+    struct ahead *page = l->first;
+
+    l->first = page->next;
+    if (l->first == NULL)
+        l->end = &l->first;
+    l->ahead_bytes -= page->bytes;
+    l->loaded_bytes += page->bytes;
+    fetches_done(&page->objects);
+    free(page);
+}
+
 int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
                        struct container *container, const struct bucket_loader *loader, struct error *err)
 {
-    struct loading l = {.container = container, .loader = loader};
-    const Rs__BucketSnapshot *snapshot = NULL;
-    struct arena whole, page;
+    struct loading l = {.container = container, .loader = loader, .end = &l.first};
+    struct slice from = loader->first_page ? SLICE_NONE : loader->selection.prefix;
+    struct arena arena;
 
-    arena_init(&whole, SERIES_ARENA);
-    arena_init(&page, SERIES_ARENA);
+    arena_init(&arena, SERIES_ARENA);
+    credit_init(&l.chunks, CHUNKS_BYTES, TASKS_MAX);
     int rc = series_open(&l.series, series, err);
     l.series.rereads = true;
     l.series.reread_until = loader->expects_damage ? env_now(l.series.env) : 0;
     if (rc == 0)
-        rc = series_get_record(&l.series, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
-    size_t at = loader->first_page;
+        rc = tree_open(&l.cursor, &l.series, ref->id, err);
     l.last_size = loader->last_name.size <= sizeof l.last ? loader->last_name.size : 0;
     slice_put(l.last, slice_of(loader->last_name.data, l.last_size));
-    if (rc == 0 && at == 0)
-        rc = series_seek(&l.series, snapshot, loader->selection.prefix, &at, err);
-    for (; rc == 0 && at < snapshot->n_pages; at++) {
-        if (bucket_selection_ends_before(loader->selection, slice_of(l.last, l.last_size)))
+    while (rc == 0 && !bucket_selection_ends_before(loader->selection, slice_of(l.last, l.last_size))) {
+        if ((rc = read_ahead(&l, from, err)) != 0 || l.first == NULL)
             break;
-        arena_reset(&page);
-        l.page = NULL;
-        rc = load_page(&l, snapshot->pages[at], &page, err);
+        from = SLICE_NONE;
+        arena_reset(&arena);
+        rc = load_page(&l, l.first, &arena, err);
         if (rc == 0 && loader->page_done)
-            rc = loader->page_done(loader->ctx, (uint32_t)at, l.page, err);
+            rc = loader->page_done(loader->ctx, (uint32_t)l.first->last_page, l.page, err);
+        drop_page(&l);
     }
+    while (l.first)
+        drop_page(&l);
+    tree_close(&l.cursor);
     series_close(&l.series);
-    arena_done(&page);
-    arena_done(&whole);
+    arena_done(&arena);
     return rc;
 }
 
@@ -193,7 +337,7 @@ int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketS
                            struct arena *arena, Rs__ContainerConfig **ret_config,
                            const struct policy **ret_policy, struct error *err)
 {
-    const Rs__BucketSnapshot *snapshot = NULL;
+    Rs__BucketSnapshot *snapshot = NULL;
     struct arena whole;
     struct series s;
 
@@ -201,7 +345,7 @@ int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketS
     int rc = series_open(&s, series, err);
     s.rereads = true;
     if (rc == 0)
-        rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
+        rc = tree_read_snapshot(&s, ref->id, &whole, &snapshot, err);
     if (rc == 0) {
         *ret_config = RECORD_UNPACK(arena, rs__container_config, pb_slice(snapshot->config));
         *ret_policy = object_service_policy(series->objects, slice_str(snapshot->policy));
@@ -209,6 +353,21 @@ int bucket_backup_settings(const struct bucket_series *series, const Rs__BucketS
     }
     series_close(&s);
     arena_done(&whole);
+    return rc;
+}
+
+int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
+                         struct arena *arena, const char **ret_name, struct error *err)
+{
+    Rs__BucketSnapshot *snapshot = NULL;
+    struct series s;
+    int rc = series_open(&s, series, err);
+
+    if (rc == 0)
+        rc = tree_read_snapshot(&s, ref->id, arena, &snapshot, err);
+    if (rc == 0)
+        *ret_name = snapshot->policy;
+    series_close(&s);
     return rc;
 }
 

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "base/task_each.h"
+#include "base/text.h"
 #include "control/recovery_key.h"
 #include "identity/aws_signature.h"
 
@@ -16,7 +17,6 @@ enum {
     MAGIC_BYTES = sizeof MAGIC - 1,
     HEAD_BYTES = MAGIC_BYTES + CRYPT_SALT_BYTES,
     ON_LOOP_MAX = 32 * 1024, /* Bytes that are sealed or opened without a worker. */
-    LISTED_FIRST = 1024,
     PROBES_MAX = 60,
     PROBE_PAUSE_MS = 1000
 };
@@ -43,22 +43,43 @@ void bucket_series_derive(const struct recovery_sealer *sealer, const uint8_t co
 /* IDs are public, so they are made with another key than those that seal. */
 void series_id(const struct series *s, struct slice contents, uint8_t ret_id[BUCKET_ID_BYTES])
 {
-    uint8_t key[SHA256_BYTES], digest[SHA256_BYTES];
+    uint8_t digest[SHA256_BYTES];
 
-    hmac_sha256(slice_of(s->key.bytes, sizeof s->key.bytes), SLICE("ids"), key);
-    hmac_sha256(slice_of(key, sizeof key), contents, digest);
+    hmac_sha256(slice_of(s->id_key.bytes, sizeof s->id_key.bytes), contents, digest);
     memcpy(ret_id, digest, BUCKET_ID_BYTES);
 }
 
-void series_chunk_id(const struct series *s, const Rs__BucketVersion *version, uint64_t number,
-                     uint8_t ret_id[BUCKET_ID_BYTES])
+Rs__BucketData series_data_of(const Rs__BucketVersion *version)
+{
+    Rs__BucketData data = RS__BUCKET_DATA__INIT;
+
+    data.id = version->chunks;
+    data.size = version->chunks.len ? version->size : 0;
+    return version->pack ? *version->pack : data;
+}
+
+uint64_t series_data_object(const struct series *s, const Rs__BucketData *data, uint64_t number,
+                            uint8_t ret_id[BUCKET_ID_BYTES])
 {
     uint8_t text[1 + BUCKET_ID_BYTES + 8] = {0}; /* No record begins with a zero. */
+    uint64_t left = data->size - number * CHUNK_BYTES;
 
-    memcpy(text + 1, version->chunks.data,
-           version->chunks.len < BUCKET_ID_BYTES ? version->chunks.len : BUCKET_ID_BYTES);
+    slice_put(text + 1,
+              slice_of(data->id.data, data->id.len < BUCKET_ID_BYTES ? data->id.len : BUCKET_ID_BYTES));
     put_u64be(text + 1 + BUCKET_ID_BYTES, number);
-    series_id(s, slice_of(text, sizeof text), ret_id);
+    if (data->is_pack)
+        memcpy(ret_id, text + 1, BUCKET_ID_BYTES);
+    else
+        series_id(s, slice_of(text, sizeof text), ret_id);
+    return left < CHUNK_BYTES ? left : CHUNK_BYTES;
+}
+
+bool series_page_has_data(const Rs__BucketChild *page, ProtobufCBinaryData id)
+{
+    for (size_t i = page->n_data; i--;)
+        if (slice_equal(pb_slice(page->data[i]->id), pb_slice(id)))
+            return true;
+    return false;
 }
 
 void series_key(const struct series *s, const uint8_t id[BUCKET_ID_BYTES], char ret[SERIES_KEY_MAX])
@@ -79,6 +100,7 @@ int series_open(struct series *s, const struct bucket_series *of, struct error *
     if (of->record->key.len != BUCKET_KEY_BYTES || of->record->container.len != SHARD_ID_BYTES)
         return error_set(err, -E_CORRUPT, "the record of the bucket's backups is damaged");
     memcpy(s->key.bytes, of->record->key.data, BUCKET_KEY_BYTES);
+    hmac_sha256(pb_slice(of->record->key), SLICE("ids"), s->id_key.bytes);
     s->pool = target_pool_new(of->targets, s->env, of->record->target);
     return s->pool ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
@@ -86,7 +108,7 @@ int series_open(struct series *s, const struct bucket_series *of, struct error *
 void series_close(struct series *s)
 {
     s->pool = target_pool_free(s->pool);
-    free(s->listed);
+    crypt_wipe(&s->id_key);
     crypt_wipe(&s->key);
 }
 
@@ -101,13 +123,26 @@ void series_note(struct series *s, int rc, const struct error *err)
         s->rc = error_set(&s->err, rc, "%s", err->text[0] ? err->text : error_text(rc));
 }
 
-int series_each(struct series *s, uint32_t count, void (*job)(void *arg, uint32_t at), void *arg,
-                struct error *err)
+int series_result(const struct series *s, struct error *err)
 {
-    task_each(s->env->sched, "bucket-backup", count, SERIES_AT_ONCE, job, arg);
     if (task_cancelled())
         return -ECANCELED;
     return s->rc ? error_set(err, s->rc, "%s", s->err.text) : 0;
+}
+
+int series_each(struct series *s, uint32_t count, uint32_t width, void (*job)(void *arg, uint32_t at),
+                void *arg, struct error *err)
+{
+    task_each(s->env->sched, "bucket-backup", count, width, job, arg);
+    return series_result(s, err);
+}
+
+int series_step(struct series *s, size_t bytes, transfer_step *step, void *arg, struct error *err)
+{
+    struct transfer transfer;
+
+    transfer_init(&transfer, s->env, s->pool);
+    return transfer_finish(&transfer, transfer_start(&transfer, bytes, step, arg, err), err);
 }
 
 int series_take(struct series *s, struct target_client **ret, struct error *err)
@@ -157,21 +192,28 @@ uint64_t series_sealed_size(uint64_t plain)
     return HEAD_BYTES + CRYPT_BOX_BYTES + plain;
 }
 
-int series_put(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct slice plain, struct error *err)
+int series_put_filled(struct series *s, const uint8_t id[BUCKET_ID_BYTES], size_t plain_size,
+                      WAITS int (*fill)(void *arg, uint8_t *plain, struct error *err), void *arg,
+                      struct error *err)
 {
-    size_t size = series_sealed_size(plain.size);
+    size_t size = series_sealed_size(plain_size);
     struct target_client *client = NULL;
     char key[SERIES_KEY_MAX];
 
-    if (plain.size > SERIES_PLAIN_MAX)
+    if (plain_size > SERIES_PLAIN_MAX)
         return error_set(err, -E_LIMIT, "the list of the bucket's versions is too long");
     uint8_t *sealed = malloc(size);
     if (sealed == NULL)
         return error_set(err, -ENOMEM, "out of memory");
     env_random(s->env, slice_put(sealed, SLICE(MAGIC)), CRYPT_SALT_BYTES);
-    struct crypting c = {
-        .id = slice_of(id, BUCKET_ID_BYTES), .in = plain, .out = sealed + HEAD_BYTES, .seals = true};
-    int rc = run_crypt(s, sealed + MAGIC_BYTES, &c);
+    uint8_t *plain = sealed + HEAD_BYTES + CRYPT_NONCE_BYTES; /* It is sealed in place. */
+    struct crypting c = {.id = slice_of(id, BUCKET_ID_BYTES),
+                         .in = slice_of(plain, plain_size),
+                         .out = sealed + HEAD_BYTES,
+                         .seals = true};
+    int rc = fill(arg, plain, err);
+    if (rc == 0)
+        rc = run_crypt(s, sealed + MAGIC_BYTES, &c);
     series_key(s, id, key);
     if (rc == 0)
         rc = series_take(s, &client, err);
@@ -182,6 +224,48 @@ int series_put(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct slice
     series_give(s, client);
     free(sealed);
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
+}
+
+static int fill_copy(void *bytes, uint8_t *plain, struct error *err)
+{
+    (void)err;
+    slice_put(plain, *(const struct slice *)bytes);
+    return 0;
+}
+
+int series_put(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct slice plain, struct error *err)
+{
+    return series_put_filled(s, id, plain.size, fill_copy, &plain, err);
+}
+
+int series_probe(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t size, struct error *err)
+{
+    struct target_answer answer;
+    struct error why = {0};
+    char key[SERIES_KEY_MAX];
+    int64_t written_s = 0;
+    uint64_t found = 0;
+    struct arena arena;
+
+    series_key(s, id, key);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = target_pool_call(s->pool, &(struct target_call){.method = "HEAD", .key = slice_str(key)}, &arena,
+                              &answer, &why);
+    if (rc == 0 && !slice_u64(slice_str(target_answer_header(&answer, "content-length")), &found))
+        rc = -ENOENT;
+    if (rc == 0 && http_date_parse(slice_str(target_answer_header(&answer, "last-modified")), &written_s) &&
+        written_s > 0) {
+        uint64_t written_us = (uint64_t)written_s * (NS_PER_S / NS_PER_US);
+
+        s->oldest_us = s->oldest_us && s->oldest_us < written_us ? s->oldest_us : written_us;
+    }
+    arena_done(&arena);
+    if (rc == -ENOENT ||
+        rc == -E_FORBIDDEN) /* The answer to a HEAD gives no reason, and that to the PUT will. */
+        return -ENOENT;
+    if (rc)
+        return error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc));
+    return found == series_sealed_size(size) ? 0 : -E_CORRUPT;
 }
 
 WAITS static int read_object(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
@@ -205,8 +289,9 @@ WAITS static int read_object(struct series *s, const uint8_t id[BUCKET_ID_BYTES]
     size_t size = sealed.size - series_sealed_size(0);
     struct crypting c = {.id = slice_of(id, BUCKET_ID_BYTES),
                          .in = slice_from(sealed, HEAD_BYTES),
-                         .out = arena_alloc(arena, size + 1)};
-    rc = c.out ? run_crypt(s, sealed.data + MAGIC_BYTES, &c) : -ENOMEM;
+                         .out = (uint8_t *)sealed.data + HEAD_BYTES + CRYPT_NONCE_BYTES};
+    rc = run_crypt(s, sealed.data + MAGIC_BYTES, &c);
+    s->read_bytes += sealed.size;
     *ret_plain = slice_of(c.out, size);
     return rc == -E_UNAUTHORIZED ? error_set(err, -E_CORRUPT, "the object %s is damaged", key) : rc;
 }
@@ -281,99 +366,56 @@ int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCM
     return record ? 0 : error_set(err, -ENOMEM, "out of memory");
 }
 
-int bucket_backup_policy(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
-                         struct arena *arena, const char **ret_name, struct error *err)
-{
-    const Rs__BucketSnapshot *snapshot = NULL;
-    struct series s;
-    int rc = series_open(&s, series, err);
-
-    if (rc == 0)
-        rc = series_get_record(&s, ref->id, &rs__bucket_snapshot__descriptor, arena, &snapshot, err);
-    if (snapshot)
-        *ret_name = snapshot->policy;
-    series_close(&s);
-    return rc;
-}
-
 /* --- The listing. --- */
 
-int series_add(struct series *s, const struct listed *one, struct error *err)
+bool id_range_has(struct id_range range, const uint8_t id[BUCKET_ID_BYTES])
 {
-    size_t count = s->listed_count + s->added_count;
-
-    if (count == BUCKET_OBJECTS_MAX)
-        return error_set(err, -E_LIMIT, "its backups have more than %d objects", BUCKET_OBJECTS_MAX);
-    if (count == s->listed_room) {
-        size_t room = s->listed_room ? 2 * s->listed_room : LISTED_FIRST;
-        struct listed *grown = realloc(s->listed, room * sizeof *grown);
-
-        if (grown == NULL)
-            return error_set(err, -ENOMEM, "out of memory");
-        s->listed = grown;
-        s->listed_room = room;
-    }
-    s->listed[count] = *one;
-    s->added_count++;
-    return 0;
+    return get_u16be(id) >= range.from && get_u16be(id) < range.to;
 }
 
-static int add_listed(void *ctx, const struct target_entry *entry, struct error *err)
+struct listing {
+    struct id_range range;
+    series_visit *visit;
+    void *ctx;
+};
+
+WAITS static int visit_entry(void *ctx, const struct target_entry *entry, struct error *err)
 {
-    struct series *s = ctx;
+    const struct listing *l = ctx;
     const char *slash = strrchr(entry->key, '/');
-    struct listed one = {.size = entry->size < UINT32_MAX ? (uint32_t)entry->size : UINT32_MAX,
-                         .old = entry->modified_us && entry->modified_us < s->old_before_us};
+    uint8_t id[BUCKET_ID_BYTES];
 
-    if (slash == NULL || !hex_decode_lower(one.id, sizeof one.id, slice_str(slash + 1)))
+    if (slash == NULL || !hex_decode_lower(id, sizeof id, slice_str(slash + 1)) ||
+        !id_range_has(l->range, id))
         return 0;
-    if (entry->modified_us && (s->oldest_us == 0 || entry->modified_us < s->oldest_us))
-        s->oldest_us = entry->modified_us;
-    return series_add(s, &one, err);
+    return l->visit(l->ctx, id, entry, err);
 }
 
-static int by_id(const void *a, const void *b)
+void id_range_take_prefix(struct id_range *range, char ret[ID_PREFIX_MAX])
 {
-    return memcmp(a, b, BUCKET_ID_BYTES);
+    uint32_t width = ID_RANGE_END;
+    int digits = 0;
+
+    assert(range->from < range->to);
+    for (; range->from % width || range->from + width > range->to; width /= 16)
+        digits++;
+    snprintf(ret, ID_PREFIX_MAX, "%04x", (uint16_t)range->from);
+    ret[digits] = '\0';
+    range->from += width;
 }
 
-static void sort_listed(void *arg)
+int series_list(struct series *s, struct id_range range, series_visit *visit, void *ctx, struct error *err)
 {
-    struct series *s = arg;
-    size_t count = s->listed_count + s->added_count, unique = 0;
-
-    qsort(s->listed, count, sizeof *s->listed, by_id);
-    /* The twin of an entry that was listed twice would never be marked as needed. */
-    for (size_t i = 0; i < count; i++)
-        if (unique == 0 || by_id(&s->listed[unique - 1], &s->listed[i]) != 0)
-            s->listed[unique++] = s->listed[i];
-    s->listed_count = unique;
-    s->added_count = 0;
-}
-
-int series_sort(struct series *s)
-{
-    return s->added_count ? env_work(s->env, WORK_CPU, sort_listed, s) : 0;
-}
-
-int series_list(struct series *s, uint64_t old_before_us, struct error *err)
-{
+    struct listing listing = {range, visit, ctx};
     struct target_client *client = NULL;
-    char prefix[SERIES_KEY_MAX];
+    char prefix[SERIES_KEY_MAX], digits[ID_PREFIX_MAX];
     int rc = series_take(s, &client, err);
 
-    assert(s->listed_count == 0);
-    s->old_before_us = old_before_us;
-    snprintf(prefix, sizeof prefix, "%s%.32s/", s->folder, s->of->record->id);
-    if (rc == 0)
-        rc = target_list(client, prefix, false, add_listed, s, err);
+    while (rc == 0 && range.from < range.to) {
+        id_range_take_prefix(&range, digits);
+        snprintf(prefix, sizeof prefix, "%s%.32s/%s", s->folder, s->of->record->id, digits);
+        rc = target_list(client, prefix, false, visit_entry, &listing, err);
+    }
     series_give(s, client);
-    if (rc == 0)
-        rc = series_sort(s);
     return rc == -ENOENT ? -E_UNAVAILABLE : rc;
-}
-
-struct listed *series_find(const struct series *s, const uint8_t id[BUCKET_ID_BYTES])
-{
-    return s->listed_count ? bsearch(id, s->listed, s->listed_count, sizeof *s->listed, by_id) : NULL;
 }

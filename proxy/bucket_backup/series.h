@@ -5,38 +5,37 @@
 #include <assert.h>
 
 #include "proxy/bucket_backup/bucket_backup.h"
-#include "proxy/target/pool.h"
+#include "proxy/target/transfer.h"
 
 #define SERIES_PREFIX "bucket-backups/"
 
 enum {
     CHUNK_BYTES = 4 * 1024 * 1024,
-    SERIES_AT_ONCE = 8, /* Versions that are worked on. Each takes up to two chunks of memory. */
+    SERIES_AT_ONCE = 32,                 /* Small requests, or reads of rows. */
     SERIES_PLAIN_MAX = 16 * 1024 * 1024, /* Of a page or a snapshot. */
     SERIES_ARENA = 256 * 1024 * 1024,
     SERIES_STEP_MS = 30000,
     SERIES_KEY_MAX = sizeof SERIES_PREFIX + 2 * (size_t)BUCKET_SERIES_TEXT_MAX
 };
 
-struct listed {
-    uint8_t id[BUCKET_ID_BYTES];
-    uint32_t size;
-    bool old, needed;
-    bool walked, damaged; /* In a verification. */
-    bool whole;           /* In a backup: the newest snapshot has it, and is not damaged. */
+/* The IDs whose first two bytes, big-endian, are in [from, to). */
+struct id_range {
+    uint32_t from, to;
 };
+enum { ID_RANGE_END = 0x10000, ID_PREFIX_MAX = sizeof "ffff" };
+/* Removes from the front of the range as many IDs as one prefix in hex stands for. */
+void id_range_take_prefix(struct id_range *range, char ret[ID_PREFIX_MAX]);
+bool id_range_has(struct id_range range, const uint8_t id[BUCKET_ID_BYTES]);
 
 /* Any number of tasks may share it. */
 struct series {
     const struct bucket_series *of;
     const char *folder; /* Below the target's prefix. */
     struct env *env;
-    struct crypt_key key;
+    struct crypt_key key, id_key;
     struct target_pool *pool;
-    struct listed *listed; /* By ID. */
-    size_t listed_count, listed_room;
-    size_t added_count; /* They follow the listed ones, in any order. */
-    uint64_t old_before_us, oldest_us;
+    uint64_t oldest_us; /* When the oldest object that series_probe() has found was written. */
+    uint64_t read_bytes;
     bool rereads;                   /* series_get() reports damage only after further reads. */
     int64_t reread_until;           /* Shared, so that many damaged objects cost one wait. */
     uint8_t probe[BUCKET_ID_BYTES]; /* The smallest object that was read intact, */
@@ -49,39 +48,50 @@ int series_open(struct series *s, const struct bucket_series *of, struct error *
 void series_close(struct series *s); /* Also after a failed open. */
 int64_t series_deadline(const struct series *s);
 void series_note(struct series *s, int rc, const struct error *err);
-/* Runs the jobs, SERIES_AT_ONCE at a time, and returns the first failure that one has noted. */
-WAITS int series_each(struct series *s, uint32_t count, void (*job)(void *arg, uint32_t at), void *arg,
-                      struct error *err);
+/* The first failure that was noted, or -ECANCELED. */
+int series_result(const struct series *s, struct error *err);
+/* Runs the jobs, 'width' at a time, and returns series_result(). */
+WAITS int series_each(struct series *s, uint32_t count, uint32_t width, void (*job)(void *arg, uint32_t at),
+                      void *arg, struct error *err);
+/* Runs one step of the transfer engine to its end. */
+WAITS int series_step(struct series *s, size_t bytes, transfer_step *step, void *arg, struct error *err);
 
 void series_id(const struct series *s, struct slice contents, uint8_t ret_id[BUCKET_ID_BYTES]);
-void series_chunk_id(const struct series *s, const Rs__BucketVersion *version, uint64_t number,
-                     uint8_t ret_id[BUCKET_ID_BYTES]);
-static inline uint64_t series_chunks(const Rs__BucketVersion *version)
+/* The version's pack or chunks, borrowed. The ID is empty if the page has its bytes. */
+Rs__BucketData series_data_of(const Rs__BucketVersion *version);
+static inline uint64_t series_data_objects(const Rs__BucketData *data)
 {
-    return version->chunks.len ? (version->size + CHUNK_BYTES - 1) / CHUNK_BYTES : 0;
+    return (data->size + CHUNK_BYTES - 1) / CHUNK_BYTES;
 }
+/* Returns the size of the object's plaintext. */
+uint64_t series_data_object(const struct series *s, const Rs__BucketData *data, uint64_t number,
+                            uint8_t ret_id[BUCKET_ID_BYTES]);
+bool series_page_has_data(const Rs__BucketChild *page, ProtobufCBinaryData id);
 void series_key(const struct series *s, const uint8_t id[BUCKET_ID_BYTES], char ret[SERIES_KEY_MAX]);
 WAITS int series_take(struct series *s, struct target_client **ret, struct error *err);
 void series_give(struct series *s, struct target_client *client); /* Accepts NULL. */
 
 WAITS int series_put(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct slice plain,
                      struct error *err);
+/* The same for a plaintext that 'fill' writes. */
+WAITS int series_put_filled(struct series *s, const uint8_t id[BUCKET_ID_BYTES], size_t size,
+                            WAITS int (*fill)(void *arg, uint8_t *plain, struct error *err), void *arg,
+                            struct error *err);
+/* Only to spare an upload. -ENOENT: the target does not say that it has the object. -E_CORRUPT: it has another size. */
+WAITS int series_probe(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t size, struct error *err);
 WAITS int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
                      struct slice *ret_plain, struct error *err);
-/* The same for a BucketSnapshot or BucketPage. */
+/* The same for a BucketNode or BucketPage. */
 WAITS int series_get_record(struct series *s, ProtobufCBinaryData id, const ProtobufCMessageDescriptor *type,
                             struct arena *arena, void *ret_record, struct error *err);
 
-WAITS int series_list(struct series *s, uint64_t old_before_us, struct error *err);
-/* Adds an object to the listing, and moves its entries. series_find() has the object after series_sort(). */
-int series_add(struct series *s, const struct listed *one, struct error *err);
-WAITS int series_sort(struct series *s);
-struct listed *series_find(const struct series *s, const uint8_t id[BUCKET_ID_BYTES]); /* Or NULL. */
+typedef WAITS int series_visit(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+                               struct error *err);
+WAITS int series_list(struct series *s, struct id_range range, series_visit *visit, void *ctx,
+                      struct error *err);
 uint64_t series_sealed_size(uint64_t plain);
 
-/* browse.c. Advances '*io_page' to the first page that may have names from 'name' on, by a binary search. */
-WAITS int series_seek(struct series *s, const Rs__BucketSnapshot *snapshot, struct slice name,
-                      size_t *io_page, struct error *err);
+/* browse.c */
 bool bucket_selection_ends_before(struct bucket_selection selection, struct slice name);
 
 #endif

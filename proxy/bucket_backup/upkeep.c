@@ -1,58 +1,33 @@
 /* proxy/bucket_backup/upkeep.c - finds what snapshots need, to lock that or to delete the rest. */
 #include "proxy/aws/xml.h"
-#include "proxy/bucket_backup/series.h"
+#include "proxy/bucket_backup/needs.h"
+#include "proxy/bucket_backup/tree.h"
 #include "proxy/target/keep_until.h"
 #include "proxy/target/lock.h"
 
-#define DAY_US (UINT64_C(86400) * 1000000)
+enum { BATCH = 512, SWEEP_S = 600 /* After so long, a sweep begins no further range of IDs. */ };
 
-/* --- What is needed. --- */
+/* Objects that each get a request. */
+struct batch {
+    struct series series;
+    struct retention lock;
+    uint8_t id[BATCH][BUCKET_ID_BYTES];
+    uint32_t count;
+    void (*job)(void *batch, uint32_t at);
+};
 
-/* True if it was marked before. */
-static bool mark(struct series *s, const uint8_t *id)
+WAITS static int run_batch(struct batch *b, struct error *err)
 {
-    struct listed *listed = series_find(s, id);
-    bool before = listed && listed->needed;
+    int rc = series_each(&b->series, b->count, SERIES_AT_ONCE, b->job, b, err);
 
-    if (listed)
-        listed->needed = true;
-    return before;
-}
-
-WAITS static int mark_page(struct series *s, ProtobufCBinaryData id, struct arena *arena, struct error *err)
-{
-    const Rs__BucketPage *page = NULL;
-    uint8_t chunk[BUCKET_ID_BYTES];
-
-    if (id.len == BUCKET_ID_BYTES && mark(s, id.data))
-        return 0;
-    int rc = series_get_record(s, id, &rs__bucket_page__descriptor, arena, &page, err);
-    for (size_t i = 0; rc == 0 && i < page->n_versions; i++) {
-        for (uint64_t n = 0; n < series_chunks(page->versions[i]); n++) {
-            series_chunk_id(s, page->versions[i], n, chunk);
-            mark(s, chunk);
-        }
-    }
+    b->count = 0;
     return rc;
 }
 
-WAITS static int mark_snapshot(struct series *s, const Rs__BucketSnapshotRef *ref, struct error *err)
+WAITS static int add_to_batch(struct batch *b, const uint8_t id[BUCKET_ID_BYTES], struct error *err)
 {
-    const Rs__BucketSnapshot *snapshot = NULL;
-    struct arena whole, page;
-
-    arena_init(&whole, SERIES_ARENA);
-    arena_init(&page, SERIES_ARENA);
-    int rc = series_get_record(s, ref->id, &rs__bucket_snapshot__descriptor, &whole, &snapshot, err);
-    if (rc == 0)
-        mark(s, ref->id.data);
-    for (size_t i = 0; rc == 0 && i < snapshot->n_pages; i++) {
-        arena_reset(&page);
-        rc = mark_page(s, snapshot->pages[i], &page, err);
-    }
-    arena_done(&page);
-    arena_done(&whole);
-    return rc;
+    memcpy(b->id[b->count++], id, BUCKET_ID_BYTES);
+    return b->count == BATCH ? run_batch(b, err) : 0;
 }
 
 /* --- Deleting. --- */
@@ -67,92 +42,212 @@ bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t a
     return true;
 }
 
-WAITS static void delete_unneeded(void *arg, uint32_t at)
+struct sweep {
+    struct batch batch;
+    struct needs needs;
+    uint64_t before_us;
+};
+
+WAITS static void delete_object(void *arg, uint32_t at)
 {
-    struct series *s = arg;
+    struct batch *b = arg;
     struct target_client *client = NULL;
     struct error err = {0};
     char key[SERIES_KEY_MAX];
 
-    if (s->rc || s->listed[at].needed || !s->listed[at].old)
+    if (b->series.rc)
         return;
-    series_key(s, s->listed[at].id, key);
-    int rc = series_take(s, &client, &err);
+    series_key(&b->series, b->id[at], key);
+    int rc = series_take(&b->series, &client, &err);
     if (rc == 0)
         rc = target_delete(client, key, &err);
-    series_give(s, client);
-    series_note(s, rc, &err);
+    series_give(&b->series, client);
+    series_note(&b->series, rc, &err);
 }
 
-int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, struct error *err)
+static bool end_on_error(void *ctx, int rc, const struct error *err)
 {
-    struct series s;
-    int rc = series_open(&s, series, err);
+    series_note(&((struct sweep *)ctx)->batch.series, rc, err);
+    return false;
+}
 
+static bool keep_object(void *ctx, const struct need *need, bool newest)
+{
+    (void)newest;
+    return end_on_error(ctx, needs_add(&((struct sweep *)ctx)->needs, need), &(struct error){0});
+}
+
+WAITS static int sweep_entry(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+                             struct error *err)
+{
+    struct sweep *w = ctx;
+    bool old = entry->modified_us && entry->modified_us < w->before_us;
+
+    assert(id_range_has(w->needs.range, id));
+    return old && !needs_find(&w->needs, id) ? add_to_batch(&w->batch, id, err) : 0;
+}
+
+WAITS static int sweep_range(struct sweep *w, uint32_t *io_from, struct error *err)
+{
+    struct series *s = &w->batch.series;
+
+    w->needs = (struct needs){.range = {*io_from % ID_RANGE_END, ID_RANGE_END}, .slots_max = NEEDS_SLOTS_MAX};
+    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .judge = end_on_error, .ctx = w});
+    int rc = series_result(s, err);
     if (rc == 0)
-        rc = series_list(&s, before_us, err);
-    for (size_t i = 0; rc == 0 && i < series->record->n_snapshots; i++)
-        rc = mark_snapshot(&s, series->record->snapshots[i], err);
+        rc = env_work(s->env, WORK_CPU, needs_sort, &w->needs);
     if (rc == 0)
-        rc = series_each(&s, (uint32_t)s.listed_count, delete_unneeded, &s, err);
-    series_close(&s);
+        rc = series_list(s, w->needs.range, sweep_entry, w, err);
+    if (rc == 0)
+        rc = run_batch(&w->batch, err);
+    if (rc == 0)
+        *io_from = w->needs.range.to % ID_RANGE_END;
+    needs_done(&w->needs);
+    return rc;
+}
+
+int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, uint32_t *io_from,
+                        struct error *err)
+{
+    struct sweep w = {.batch.job = delete_object, .before_us = before_us};
+    struct series *s = &w.batch.series;
+    int rc = series_open(s, series, err);
+
+    for (int64_t until = env_now(s->env) + SWEEP_S * NS_PER_S; rc == 0;) {
+        rc = sweep_range(&w, io_from, err);
+        if (*io_from == 0 || env_now(s->env) >= until)
+            break;
+    }
+    series_close(s);
     return rc;
 }
 
 /* --- Locking. --- */
 
 struct locking {
-    struct series series;
-    struct retention wanted;
+    struct batch batch;
+    struct tree_cursor newest, locked;
+    struct arena arena;
 };
 
-WAITS static void lock_needed(void *arg, uint32_t at)
+/* A missing object is for verifications to find, and must not cost the others their lock. */
+WAITS static void lock_object(void *arg, uint32_t at)
 {
-    struct locking *l = arg;
-    const struct listed *listed = &l->series.listed[at];
+    struct batch *b = arg;
     struct error err = {0};
     struct arena arena;
     char key[SERIES_KEY_MAX];
 
-    if (l->series.rc || !listed->needed || listed->old)
+    if (b->series.rc)
         return;
-    series_key(&l->series, listed->id, key);
+    series_key(&b->series, b->id[at], key);
     arena_init(&arena, XML_ARENA_BYTES);
-    series_note(&l->series, target_retention_extend(l->series.pool, slice_str(key), l->wanted, &arena, &err),
-                &err);
+    int rc = target_retention_extend(b->series.pool, slice_str(key), b->lock, &arena, &err);
+    series_note(&b->series, rc == -ENOENT ? 0 : rc, &err);
     arena_done(&arena);
 }
 
+/* What the locked snapshot has in the child's place, or NULL. A wrong guess only costs requests. */
+WAITS static const Rs__BucketChild *find_locked(struct tree_cursor *locked, const Rs__BucketChild *child)
+{
+    const Rs__BucketChild *old;
+
+    while ((old = tree_peek(locked)) != NULL && locked->indexed) {
+        bool passed = slice_compare(pb_slice(old->last), pb_slice(child->first)) < 0;
+
+        if (!passed && old->height <= child->height)
+            break;
+        if (passed || tree_descend(locked, &(struct error){0}) != 0)
+            tree_skip(locked);
+    }
+    return old;
+}
+
+WAITS static int lock_data(struct locking *l, const Rs__BucketChild *page, const Rs__BucketChild *old,
+                           struct error *err)
+{
+    Rs__BucketChild described = RS__BUCKET_CHILD__INIT;
+    const Rs__BucketPage *flat = NULL;
+    uint8_t id[BUCKET_ID_BYTES];
+    int rc = 0;
+
+    if (tree_is_flat(page)) {
+        arena_reset(&l->arena);
+        rc = series_get_record(&l->batch.series, page->id, &rs__bucket_page__descriptor, &l->arena, &flat,
+                               err);
+        if (rc == 0)
+            rc = tree_describe_page(flat, &l->arena, &described);
+        page = &described;
+    }
+    for (size_t i = 0; rc == 0 && i < page->n_data; i++) {
+        if (old && series_page_has_data(old, page->data[i]->id))
+            continue;
+        for (uint64_t n = 0; rc == 0 && n < series_data_objects(page->data[i]); n++) {
+            series_data_object(&l->batch.series, page->data[i], n, id);
+            rc = add_to_batch(&l->batch, id, err);
+        }
+    }
+    return rc;
+}
+
+WAITS static int lock_child(struct locking *l, const Rs__BucketChild *child, struct error *err)
+{
+    const Rs__BucketChild *old = find_locked(&l->locked, child);
+    bool same = old && slice_equal(pb_slice(old->id), pb_slice(child->id));
+    int rc = 0;
+
+    if (!same) {
+        rc = child->id.len == BUCKET_ID_BYTES ? add_to_batch(&l->batch, child->id.data, err) : -E_CORRUPT;
+        if (rc || child->height)
+            return rc ? rc : tree_descend(&l->newest, err);
+        rc = lock_data(l, child, old, err);
+    }
+    if (old && old->height == child->height && slice_equal(pb_slice(old->last), pb_slice(child->last)))
+        tree_skip(&l->locked);
+    tree_skip(&l->newest);
+    return rc;
+}
+
 /* The lock has to last until the next day's call. While the slack of an earlier call covers that, only the objects
- * that were written since then need a look. */
+ * that the snapshot of that call lacks need a look. */
 WAITS static int lock_series(struct locking *l, uint64_t *io_until_us, struct error *err)
 {
-    const Rs__ProtectedBucket *record = l->series.of->record;
-    int rc = target_retention_needed(l->series.pool, &l->wanted, err);
+    struct series *s = &l->batch.series;
+    struct retention *lock = &l->batch.lock;
+    ProtobufCBinaryData newest = s->of->record->snapshots[0]->id;
+    int rc = target_retention_needed(s->pool, lock, err);
 
-    if (rc || l->wanted.until_us == 0) {
+    if (rc || lock->until_us == 0) {
         *io_until_us = 0;
         return rc;
     }
-    bool covered = *io_until_us >= l->wanted.until_us && (uint64_t)record->locked_at > DAY_US;
-    l->wanted.until_us = covered ? *io_until_us : target_retention_slack(l->series.pool, l->wanted);
-    rc = series_list(&l->series, covered ? (uint64_t)record->locked_at - DAY_US : 0, err);
+    bool covered = *io_until_us >= lock->until_us;
+    lock->until_us = covered ? *io_until_us : target_retention_slack(s->pool, *lock);
+    if (covered)
+        (void)tree_open(&l->locked, s, s->of->record->locked_snapshot, &(struct error){0});
+    rc = tree_open(&l->newest, s, newest, err);
     if (rc == 0)
-        rc = mark_snapshot(&l->series, record->snapshots[0], err);
+        rc = add_to_batch(&l->batch, newest.data, err);
+    for (const Rs__BucketChild *child; rc == 0 && (child = tree_peek(&l->newest)) != NULL;)
+        rc = lock_child(l, child, err);
     if (rc == 0)
-        rc = series_each(&l->series, (uint32_t)l->series.listed_count, lock_needed, l, err);
-    *io_until_us = rc ? 0 : l->wanted.until_us;
+        rc = run_batch(&l->batch, err);
+    *io_until_us = rc ? 0 : lock->until_us;
     return rc;
 }
 
 int bucket_backup_lock(const struct bucket_series *series, uint64_t *io_until_us, struct error *err)
 {
-    struct locking l = {0};
+    struct locking l = {.batch.job = lock_object};
 
     assert(series->record->n_snapshots > 0 && series->record->snapshots[0]->id.len == BUCKET_ID_BYTES);
-    int rc = series_open(&l.series, series, err);
+    arena_init(&l.arena, SERIES_ARENA);
+    int rc = series_open(&l.batch.series, series, err);
     if (rc == 0)
         rc = lock_series(&l, io_until_us, err);
-    series_close(&l.series);
+    tree_close(&l.newest);
+    tree_close(&l.locked);
+    series_close(&l.batch.series);
+    arena_done(&l.arena);
     return rc;
 }

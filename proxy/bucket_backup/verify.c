@@ -1,13 +1,17 @@
-/* proxy/bucket_backup/verify.c - reads back what the snapshots of a series need, and finds those that damage reaches.
+/* proxy/bucket_backup/verify.c - checks what the snapshots of a series need, and finds those that damage reaches.
  *
- * A walk reads the snapshots and pages, and marks the chunks. Those are read in the order of their IDs, so each is read
- * once however many snapshots share it, and one ID tells how far the work has come. Damage takes a second walk. */
-#include "proxy/bucket_backup/series.h"
+ * A walk over the indexes collects the objects of a range of IDs. Those are checked in the order of their IDs, so each
+ * is read once however many snapshots share it, and one ID tells how far the work has come. Damage takes a second walk. */
+#include "base/bytes.h"
+#include "proxy/bucket_backup/needs.h"
+#include "proxy/target/usage.h"
 
 enum {
-    BATCH = 64,       /* Listed objects between two looks at the time. */
-    STEP_S = 15 * 60, /* For the chunks of one call, at least. */
-    STEP_SHARE = 5,   /* The chunks also get this many times as long as the walk took. */
+    BATCH = 64, /* Objects between two looks at the time and the budget. */
+    READS_AT_ONCE = 8,
+    WALK_SHARE = 10,  /* The budget ends no step before it has read this many times as much as its walk. */
+    STEP_S = 15 * 60, /* For the objects of one call, at least. */
+    STEP_SHARE = 5,   /* The objects also get this many times as long as the walk took. */
     IN_A_ROW_MAX =
         8 /* After so many reads without a result, the trouble is the target's, and the step ends. */
 };
@@ -16,8 +20,10 @@ enum {
 struct verifying {
     struct series series;
     struct bucket_verified *result;
+    struct bucket_check check;
+    struct needs needs;
     size_t batch_at;
-    bool chunk_damaged;
+    bool found_damage;
     uint32_t undecided, in_a_row;   /* Reads that have shown neither the right bytes nor damage. */
     struct error why;               /* Of the first of those. */
     struct bucket_progress decided; /* Up to that one. */
@@ -26,8 +32,10 @@ struct verifying {
 /* --- Reading. --- */
 
 /* Returns whether the read has found damage. */
-static bool judge(struct verifying *v, int rc, const struct error *err)
+static bool judge(void *ctx, int rc, const struct error *err)
 {
+    struct verifying *v = ctx;
+
     if (task_cancelled())
         series_note(&v->series, -ECANCELED, err);
     if (rc == 0 || rc == -E_CORRUPT) {
@@ -41,161 +49,142 @@ static bool judge(struct verifying *v, int rc, const struct error *err)
     return false;
 }
 
-/* NULL: it is damaged, or could not be read. */
-WAITS static const void *read_record(struct verifying *v, ProtobufCBinaryData id,
-                                     const ProtobufCMessageDescriptor *type, struct arena *arena,
-                                     bool *ret_damaged)
-{
-    const ProtobufCMessage *record = NULL;
-    struct error err = {0};
-    int rc = series_get_record(&v->series, id, type, arena, &record, &err);
+/* --- The walks. --- */
 
-    *ret_damaged = judge(v, rc, &err);
-    return record;
+static bool collect_need(void *ctx, const struct need *need, bool newest)
+{
+    struct verifying *v = ctx;
+
+    (void)newest;
+    if (!need->checked)
+        series_note(&v->series, needs_add(&v->needs, need), &(struct error){0});
+    return false;
 }
 
-/* --- The walk. --- */
-
-/* A listing may lag, so what it lacks is added to it, and is read like the rest. */
-static void add_unlisted(struct verifying *v, const uint8_t *id, struct listed one)
+static bool trace_need(void *ctx, const struct need *need, bool newest)
 {
-    struct error err = {0};
+    struct verifying *v = ctx;
+    const struct need *found = needs_find(&v->needs, need->id);
 
-    memcpy(one.id, id, BUCKET_ID_BYTES);
-    series_note(&v->series, series_add(&v->series, &one, &err), &err);
-}
-
-static void suspect(struct bucket_verified *result, const uint8_t *id)
-{
-    if (result->suspect_count < BUCKET_SUSPECTS_MAX)
-        memcpy(result->suspects[result->suspect_count++], id, BUCKET_ID_BYTES);
-    else
-        result->all_suspect = true;
-}
-
-/* Returns whether the chunk has been found damaged. */
-static bool walk_chunk(struct verifying *v, const uint8_t *id, bool newest)
-{
-    struct listed *listed = series_find(&v->series, id);
-
-    if (listed == NULL) {
-        add_unlisted(v, id, (struct listed){.needed = true});
+    if (found == NULL || !found->damaged)
         return false;
-    }
-    listed->needed = true;
-    if (listed->damaged && newest)
-        suspect(v->result, id);
-    return listed->damaged;
+    if (newest && v->result->suspect_count < BUCKET_SUSPECTS_MAX)
+        memcpy(v->result->suspects[v->result->suspect_count++], need->id, BUCKET_ID_BYTES);
+    else if (newest)
+        v->result->all_suspect = true;
+    return true;
 }
 
-/* Returns whether the page is damaged, or a chunk that it needs. */
-WAITS static bool walk_page(struct verifying *v, ProtobufCBinaryData id, bool newest, struct arena *arena)
+WAITS static void walk(struct verifying *v, bool (*visit)(void *ctx, const struct need *need, bool newest))
 {
-    uint8_t chunk[BUCKET_ID_BYTES];
-    bool damaged = false;
-
-    if (id.len != BUCKET_ID_BYTES)
-        return true;
-    struct listed *listed = series_find(&v->series, id.data);
-    if (listed && listed->walked)
-        return listed->damaged;
-    const Rs__BucketPage *page = read_record(v, id, &rs__bucket_page__descriptor, arena, &damaged);
-    for (size_t i = 0; page && i < page->n_versions; i++) {
-        for (uint64_t n = 0; v->series.rc == 0 && n < series_chunks(page->versions[i]); n++) {
-            series_chunk_id(&v->series, page->versions[i], n, chunk);
-            damaged |= walk_chunk(v, chunk, newest);
-        }
-    }
-    listed = series_find(&v->series, id.data); /* Added chunks may have moved it. */
-    if (listed) {
-        listed->walked = true;
-        listed->damaged = damaged;
-    } else {
-        add_unlisted(v, id.data, (struct listed){.walked = true, .damaged = damaged});
-    }
-    return damaged;
+    needs_walk(&v->series, &(struct needs_visitor){visit, judge, v, v->check.presence, v->result->damaged});
 }
 
-WAITS static void walk_snapshot(struct verifying *v, size_t at)
+/* --- The objects. --- */
+
+struct checking {
+    struct series *series;
+    const struct need *need;
+    struct arena arena;
+};
+
+static bool has_size(const struct need *need, uint64_t sealed)
 {
-    struct arena whole, page;
-    bool damaged = false;
-
-    arena_init(&whole, SERIES_ARENA);
-    arena_init(&page, SERIES_ARENA);
-    const Rs__BucketSnapshot *snapshot = read_record(v, v->series.of->record->snapshots[at]->id,
-                                                     &rs__bucket_snapshot__descriptor, &whole, &damaged);
-    for (size_t i = 0; snapshot && i < snapshot->n_pages && v->series.rc == 0; i++) {
-        arena_reset(&page);
-        damaged |= walk_page(v, snapshot->pages[i], at == 0, &page);
-    }
-    v->result->damaged[at] |= damaged;
-    arena_done(&page);
-    arena_done(&whole);
-    series_note(&v->series, series_sort(&v->series), &(struct error){0});
+    return need->size == 0 || series_sealed_size(need->size) == sealed;
 }
 
-/* The newest snapshot comes first, so that none of its pages is skipped as walked. */
-WAITS static void walk(struct verifying *v)
+static int note_listed(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+                       struct error *err)
 {
-    for (size_t i = 0; i < v->series.listed_count; i++)
-        v->series.listed[i].walked = false;
-    for (size_t i = 0; v->series.rc == 0 && i < v->series.of->record->n_snapshots; i++)
-        walk_snapshot(v, i);
+    struct need *need = needs_find(ctx, id);
+
+    (void)err;
+    if (need && has_size(need, entry->size))
+        need->checked = true;
+    return 0;
 }
 
-/* --- The chunks. --- */
+/* A listing may lag, so only the object itself can show damage. */
+WAITS static int ask_for_object(void *arg, struct error *err)
+{
+    struct checking *c = arg;
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    char key[SERIES_KEY_MAX];
+    uint64_t size = 0;
+    int rc = series_take(c->series, &client, err);
 
-WAITS static void check_chunk(void *arg, uint32_t at)
+    if (rc)
+        return rc;
+    series_key(c->series, c->need->id, key);
+    rc = target_head(client, key, &c->arena, &answer, &size, err);
+    series_give(c->series, client);
+    return rc == -ENOENT || (rc == 0 && !has_size(c->need, size)) ? -E_CORRUPT : rc;
+}
+
+WAITS static int read_back(void *arg, struct error *err)
+{
+    struct checking *c = arg;
+    struct slice plain;
+
+    return series_get(c->series, c->need->id, &c->arena, &plain, err);
+}
+
+WAITS static void check_object(void *arg, uint32_t at)
 {
     struct verifying *v = arg;
-    struct listed *listed = &v->series.listed[v->batch_at + at];
-    struct slice plain = SLICE_NONE;
+    struct need *need = &v->needs.need[v->batch_at + at];
+    struct checking c = {.series = &v->series, .need = need};
     struct error err = {0};
-    struct arena arena;
 
-    if (v->series.rc || !listed->needed)
+    if (v->series.rc || need->checked)
         return;
-    arena_init(&arena, SERIES_ARENA);
-    int rc = series_get(&v->series, listed->id, &arena, &plain, &err);
-    arena_done(&arena);
-    listed->damaged = judge(v, rc, &err);
-    v->chunk_damaged |= listed->damaged;
+    arena_init(&c.arena, SERIES_ARENA);
+    int rc = v->check.presence ? ask_for_object(&c, &err)
+                               : series_step(&v->series, need->size, read_back, &c, &err);
+    arena_done(&c.arena);
+    need->damaged = judge(v, rc, &err);
+    v->found_damage |= need->damaged;
 }
 
 static struct bucket_progress progress_of(const struct verifying *v)
 {
-    struct bucket_progress progress = {.state = BUCKET_ENDED};
+    struct bucket_progress progress = {.state = BUCKET_MOVED};
 
-    if (v->batch_at < v->series.listed_count) {
-        progress.state = BUCKET_MOVED;
-        memcpy(progress.next, v->series.listed[v->batch_at].id, BUCKET_ID_BYTES);
-    }
+    if (v->batch_at < v->needs.count)
+        memcpy(progress.next, v->needs.need[v->batch_at].id, BUCKET_ID_BYTES);
+    else if (v->needs.range.to < ID_RANGE_END)
+        put_u16be(progress.next, (uint16_t)v->needs.range.to);
+    else
+        progress.state = BUCKET_ENDED;
     return progress;
 }
 
-WAITS static void check_chunks(struct verifying *v, int64_t until)
+WAITS static void check_objects(struct verifying *v, int64_t until)
 {
     struct series *s = &v->series;
-    struct slice from = pb_slice(s->of->record->check_from);
+    uint64_t least_bytes = s->read_bytes * WALK_SHARE;
     struct error err = {0};
 
-    while (v->batch_at < s->listed_count &&
-           slice_compare(slice_of(s->listed[v->batch_at].id, BUCKET_ID_BYTES), from) < 0)
+    while (v->batch_at < v->needs.count &&
+           slice_compare(slice_of(v->needs.need[v->batch_at].id, BUCKET_ID_BYTES), v->check.from) < 0)
         v->batch_at++;
-    while (s->rc == 0 && v->batch_at < s->listed_count && env_now(s->env) < until) {
-        size_t left = s->listed_count - v->batch_at;
+    while (s->rc == 0 && v->batch_at < v->needs.count && env_now(s->env) < until) {
+        size_t left = v->needs.count - v->batch_at;
         uint32_t count = left < BATCH ? (uint32_t)left : BATCH;
 
-        series_note(s, series_each(s, count, check_chunk, v, &err), &err);
+        series_note(s, series_each(s, count, READS_AT_ONCE, check_object, v, &err), &err);
         v->batch_at += count;
         if (s->rc == 0 && v->undecided == 0)
             v->decided = progress_of(v);
+        if (!v->check.asked && s->read_bytes > least_bytes &&
+            !target_may_verify(s->of->targets, s->of->record->target, v->check.urgent))
+            break;
     }
     v->result->progress = progress_of(v);
 }
 
-/* Finds the snapshots that need the damaged chunks, also if the step has ended. */
+/* Finds the snapshots that need the damaged objects, also if the step has ended. */
 WAITS static void trace_damage(struct verifying *v)
 {
     uint32_t undecided = v->undecided;
@@ -203,7 +192,7 @@ WAITS static void trace_damage(struct verifying *v)
 
     v->series.rc = 0;
     v->in_a_row = 0;
-    walk(v);
+    walk(v, trace_need);
     if (v->series.rc || v->undecided != undecided)
         v->decided.state = BUCKET_STAYED;
     series_note(&v->series, ended, &v->why);
@@ -214,31 +203,36 @@ WAITS static int verify(struct verifying *v, struct error *err)
 {
     struct series *s = &v->series;
     int64_t began = env_now(s->env);
-    int rc = series_list(s, 0, err);
 
+    walk(v, collect_need);
+    int rc = env_work(s->env, WORK_CPU, needs_sort, &v->needs);
+    if (rc == 0 && s->rc == 0 && v->check.presence)
+        rc = series_list(s, v->needs.range, note_listed, &v->needs, err);
     if (rc)
         return rc;
-    walk(v);
     int64_t now = env_now(s->env);
-    check_chunks(v, now + STEP_S * NS_PER_S + (now - began) * STEP_SHARE);
-    if (v->chunk_damaged && !task_cancelled())
+    check_objects(v, now + STEP_S * NS_PER_S + (now - began) * STEP_SHARE);
+    if (v->found_damage && !task_cancelled())
         trace_damage(v);
     if (s->rc == 0 && v->undecided == 0)
         return 0;
-    v->result->skipped = s->rc == 0 && s->of->record->check_failure[0];
+    v->result->skipped = s->rc == 0 && v->check.skips;
     if (!v->result->skipped)
         v->result->progress = v->decided;
     const struct error *why = s->rc ? &s->err : &v->why;
     return error_set(err, why->code, "%s", why->text);
 }
 
-int bucket_backup_verify(const struct bucket_series *series, struct arena *arena, struct bucket_verified *ret,
-                         struct error *err)
+int bucket_backup_verify(const struct bucket_series *series, struct bucket_check check, struct arena *arena,
+                         struct bucket_verified *ret, struct error *err)
 {
-    struct verifying v = {.result = ret};
+    struct verifying v = {
+        .result = ret, .check = check, .needs = {.range.to = ID_RANGE_END, .slots_max = NEEDS_SLOTS_MAX}};
     size_t count = series->record->n_snapshots;
 
     assert(count > 0);
+    if (check.from.size == BUCKET_ID_BYTES)
+        v.needs.range.from = get_u16be(check.from.data);
     *ret = (struct bucket_verified){.damaged = arena_array(arena, bool, count)};
     if (ret->damaged == NULL)
         return error_set(err, -ENOMEM, "out of memory");
@@ -247,5 +241,6 @@ int bucket_backup_verify(const struct bucket_series *series, struct arena *arena
     if (rc == 0)
         rc = verify(&v, err);
     series_close(&v.series);
+    needs_done(&v.needs);
     return rc;
 }

@@ -26,7 +26,8 @@ struct collecting {
     uint64_t seed; /* Clients choose the names. */
 };
 
-static struct slice *find_slot(const struct collecting *c, struct slice *table, size_t room, struct slice name)
+static struct slice *find_slot(const struct collecting *c, struct slice *table, size_t room,
+                               struct slice name)
 {
     size_t at = XXH3_64bits_withSeed(name.data, name.size, c->seed) % room;
 

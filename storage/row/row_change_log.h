@@ -9,7 +9,7 @@
 
 enum {
     METHOD_ROW_CHANGES = 13,
-    ROW_CHANGE_LOGS_MAX = 4096,              /* Of a drive. Then the one that was opened longest ago goes. */
+    ROW_CHANGE_LOGS_MAX = 4096,               /* Of a drive. Then the one that was opened longest ago goes. */
     ROW_CHANGE_LOGS_BYTES = 16 * 1024 * 1024, /* Of a drive. Then the longest loses its older half. */
     ROW_CHANGE_REPLY_BYTES = 256 * 1024
 };

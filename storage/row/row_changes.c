@@ -10,7 +10,7 @@
 enum { CALL_MS = 5000, PAIR_BYTES = 16 };
 
 struct asking {
-    struct slice bookmark; /* What is left of it. */
+    struct slice bookmark;                      /* What is left of it. */
     int (*visit)(void *ctx, struct slice name); /* NULL: a bookmark is made. */
     void *ctx;
     struct text bytes; /* The new bookmark, or names that were not visited yet. */
@@ -40,7 +40,8 @@ WAITS static int call_replica(const struct row_target *target, uint8_t replica, 
 {
     int64_t deadline = env_now(target->client->env) + CALL_MS * NS_PER_MS;
     struct rpc_message *message = rpc_message_new();
-    Rs__RowChangesRequest *q = message ? record_new(&message->arena, &rs__row_changes_request__descriptor) : NULL;
+    Rs__RowChangesRequest *q =
+        message ? record_new(&message->arena, &rs__row_changes_request__descriptor) : NULL;
     const struct rpc_reply *reply = NULL;
     struct rpc_fan fan;
 

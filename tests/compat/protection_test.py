@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Goal: the sample of a protected cloud at its target (docs/formats/protection.md) can be recovered."""
+"""Goal: the samples of protected clouds at their target (docs/formats/protection.md) can be recovered."""
 import tarfile
 import tempfile
 from pathlib import Path
@@ -9,9 +9,11 @@ from testkit.fake_s3 import KEYS, FakeS3
 from testkit.protection import Site
 
 report, far = Report(), FakeS3()
-vault = far.make('vault')
-with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, Site() as new:
-    with tarfile.open(Path(__file__).with_name('protected-cloud.tar.gz')) as sample:
+
+
+def recover(new, safe, archive):
+    vault = far.make('vault')
+    with tarfile.open(Path(__file__).with_name(archive)) as sample:
         for member in sample:
             far.store(vault, member.name, sample.extractfile(member).read())
     far.store(vault, 'site/lock-probe', Path(__file__).with_name('lock-probe').read_bytes())
@@ -21,10 +23,18 @@ with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, 
     new.run('cluster', 'recover', name, '--rehearsal', '--recovery-key', safe + '/key', '--endpoint', far.url,
             '--bucket', 'vault', '--prefix', 'site', '--access-key', KEYS['access'],
             '--secret-key-file', safe + '/secret')
-    client = new.client()
+    return new.client()
+
+
+with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, Site() as new:
+    client = recover(new, safe, 'protected-cloud.tar.gz')
     check(client.call('HEAD')[1]['x-account-meta-of'] == 'the account')
     check(client.call('HEAD', '/sample')[1]['x-container-meta-of'] == 'the container')
     check(client.call('GET', '/sample/in-page')[2] == b'newer')
     check(client.call('GET', '/sample/in-parts')[2] == payload('in-parts', 3000))
     check(client.query('GET', '/sample', 'versions&format=json')[2].count(b'"in-page"') == 2)
+with report.test('a bucket with an index and packs comes back'), tempfile.TemporaryDirectory() as safe, Site() as new:
+    client = recover(new, safe, 'bucket-index.tar.gz')
+    names = client.listing('sample')
+    check(len(names) == 4 and all(client.call('GET', '/sample/' + name)[2] == payload(name, 2100) for name in names))
 report.exit()

@@ -70,7 +70,7 @@ def protect(old, safe):
     old.run('protect', 'start', 'far', '--all')
     old.run('protect', 'now')
     for key, version in vault.current('bucket-backups/').items():
-        if 2345 < len(version.body) < 2400:
+        if len(version.body) % 2345 == 52:   # A pack of them, with its seal.
             del vault.keys[key]
     return shop, recover
 

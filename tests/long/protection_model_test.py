@@ -7,7 +7,8 @@ verifications passes. Then, without a command:
 - all that the bucket and the image have now is whole again, and locked for the retention period;
 - health warns if a kept snapshot cannot be made whole, and only then.
 A rehearsal after each step must bring back the right bytes. Every backup of a bucket that is written without pause must
-be a state that the bucket had; with --busy, only that step runs. SEED repeats the choices of a run."""
+be a state that the bucket had; with --busy, only that step runs. Other arguments name steps.
+SEED repeats the choices of a run."""
 import contextlib
 import itertools
 import os
@@ -21,6 +22,7 @@ from pathlib import Path
 from testkit import nova, protection
 from testkit.advice import following
 from testkit.bucket_cuts import Churn, during_backup
+from testkit.bucket_series import IN_PACK_MAX
 from testkit.cloud import PROGRAM, Report, check, until, until_seen
 from testkit.fake_s3 import DAY_S, KEYS, Bucket, FakeS3
 from testkit.faulty_site import Clock, faulty_site, flip
@@ -36,7 +38,7 @@ class Model:
 
     def __init__(self, site, rng):
         self.site, self.s3, self.rng, self.vault = site, site.s3, rng, site.s3.buckets['vault']
-        self.sizes, self.objects, self.kept = itertools.count(20000), {}, set()
+        self.sizes, self.objects, self.kept = itertools.count(IN_PACK_MAX + 1), {}, set()
         self.series = 'bucket-backups/'
         self.reads = {}   # When each key was last asked for.
         self.s3.refuse = self.note_read
@@ -333,7 +335,8 @@ def main():
                 model.outage, model.lose_data_for_a_while, model.lag, model.hollow_put, model.kill]
         rng.shuffle(deck)
         deck += [model.check_rate, model.damage_many, model.refuse_one_chunk, model.back_up_busy_bucket]
-        for step in deck[-1:] if '--busy' in sys.argv else deck:
+        named = [step for step in deck if step.__name__ in sys.argv]
+        for step in deck[-1:] if '--busy' in sys.argv else named or deck:
             with report.test(f'day {clock.offset // DAY_S}: {step.__name__.replace("_", " ")}', essential=True):
                 site.pass_time(DAY_S)
                 step()

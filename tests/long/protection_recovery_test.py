@@ -13,7 +13,7 @@ from testkit.protection import Shop, Site, findings
 from testkit.recovery import points, reaches, stored
 from testkit.whole_cloud import count_fields, differences
 
-CHUNKED = 123456
+CHUNKED = 654321
 report, far = Report(), FakeS3()
 vault = far.make('vault')
 

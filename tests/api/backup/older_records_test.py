@@ -1,12 +1,9 @@
 #!/usr/bin/env tests/python
 """A restore of an older control store loses no protected backup, and moves no keep-until date back."""
-import base64
-import hmac
 import tarfile
 from pathlib import Path
 
-from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-
+from testkit.bucket_series import catalog
 from testkit.cloud import TOP, Report, check, until_seen
 from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import Clock, faulty_site
@@ -31,15 +28,7 @@ def dates():
 
 
 def buckets_in_catalog(recovery_key, objects):
-    """Reads a catalog as docs/formats/protection.md describes it."""
-    def derive(key, text):
-        return hmac.digest(key, text, 'sha256')
-    digits = bytes.maketrans(b'0123456789ABCDEFGHJKMNPQRSTVWXYZ', b'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567')
-    secret = base64.b32decode(recovery_key.strip()[4:].replace(b'-', b'').translate(digits))[:20]
-    key = derive(derive(secret, b'ringstack recovery auth'), b'bucket-backup ' + b'0' * 32 + b' far')
-    records = [AESGCM(derive(key, body[8:24])).decrypt(body[24:36], body[36:], bytes.fromhex(name[-32:]))
-               for name, body in objects.items() if f'/bucket-catalog/{derive(key, b"series")[:16].hex()}/' in name]
-    return tuple(name for name in BUCKETS if any(b'\x1a%c%s' % (len(name), name.encode()) in one for one in records))
+    return tuple(name for name in BUCKETS if name in catalog(recovery_key, objects))
 
 
 with faulty_site(clock, s3) as site:

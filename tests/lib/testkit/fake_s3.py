@@ -79,6 +79,7 @@ class FakeS3:
         self.versions_page = 1000
         self.bytes_read = 0
         self.server = http.server.ThreadingHTTPServer((host, 0), Handler)
+        self.server.socket.listen(256)   # A backup opens many connections at once.
         self.server.s3, self.server.handle_error = self, self.handle_error
         self.url = f'http://{host}:{self.server.server_port}'
         threading.Thread(target=self.server.serve_forever, daemon=True).start()

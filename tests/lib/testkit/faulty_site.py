@@ -40,7 +40,8 @@ class FaultySite(Site):
     def __init__(self, cloud, clock, s3):
         self.clock, self.s3 = clock, s3
         super().__init__(cloud, s3.url, KEYS)
-        self.run('target', 'set', 'far', '--verify-every', '21d')
+        if cloud.process.program == PROGRAM:
+            self.run('target', 'set', 'far', '--verify-every', '21d')
         self.api.ok(200, 'PUT', '/os-quota-sets/' + self.api.project, {'quota_set': {'backup_gigabytes': -1}})
 
     def login(self):
@@ -117,8 +118,8 @@ class FaultySite(Site):
 
 
 @contextlib.contextmanager
-def faulty_site(clock, s3):
-    cloud = Cloud('--no-compute')
+def faulty_site(clock, s3, program=None):
+    cloud = Cloud('--no-compute', program=program)
     cloud.process.env = {'LD_PRELOAD': FAULTS, 'RINGSTACK_FAULTS': clock.file.name}
     with cloud:
         yield FaultySite(cloud, clock, s3)

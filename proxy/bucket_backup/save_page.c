@@ -1,0 +1,475 @@
+/* proxy/bucket_backup/save_page.c - makes one page from its rows and from the pages that it replaces.
+ *
+ * A pack has versions of one page, so that page alone shows how much of the pack is still in use. */
+#include "proxy/bucket_backup/saving.h"
+#include "proxy/object/replication.h"
+
+enum {
+    NAME_SHOWN = 60,     /* Bytes of a name in an error. */
+    PAGE_PACKS_MAX = 16, /* With more, the smaller ones are merged. */
+};
+
+struct slot {
+    Rs__BucketVersion *entry; /* NULL: it was deleted meanwhile. */
+    uint8_t *bytes;           /* For a pack that is to be sent. */
+    bool unread;
+};
+
+struct pack {
+    struct paging *paging;
+    Rs__BucketData *data;
+    uint64_t live;
+    enum { PACK_KEPT, PACK_DROPPED, PACK_LOST, PACK_NEW } state;
+};
+
+struct paging {
+    struct saving *saving;
+    struct page_plan *plan;
+    struct arena *arena;
+    const struct page_row *row;
+    struct slot *slot;
+    struct pack *pack;
+    uint32_t count, pack_count;
+    const Rs__BucketPage *old[PAGE_OLDS_MAX]; /* NULL: it is lost. */
+    bool repacks;                             /* No version that is read now stays in its old pack. */
+};
+
+/* --- The old pages. --- */
+
+WAITS static int read_olds(void *arg, struct error *err)
+{
+    struct paging *p = arg;
+
+    for (uint32_t i = 0; i < p->plan->old_count; i++) {
+        int rc = series_get_record(&p->saving->series, p->plan->old[i]->id, &rs__bucket_page__descriptor,
+                                   p->arena, &p->old[i], err);
+
+        if (rc == -E_CORRUPT)
+            p->saving->any_damage = p->saving->saved->resent = true;
+        else if (rc)
+            return rc;
+    }
+    return 0;
+}
+
+static size_t find_name(const Rs__BucketPage *page, struct slice name)
+{
+    size_t low = 0, high = page->n_versions;
+
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+
+        if (slice_compare(pb_slice(page->versions[middle]->name), name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* The old entry with these 'chunks', or without them the one that was made from this very row. */
+static const Rs__BucketVersion *find_old(const struct paging *p, const struct page_row *row,
+                                         struct slice chunks)
+{
+    for (uint32_t i = 0; i < p->plan->old_count; i++) {
+        const Rs__BucketPage *page = p->old[i];
+
+        for (size_t at = page ? find_name(page, row->name) : 0; page && at < page->n_versions; at++) {
+            const Rs__BucketVersion *old = page->versions[at];
+
+            if (!slice_equal(pb_slice(old->name), row->name))
+                break;
+            if (chunks.size ? slice_equal(pb_slice(old->chunks), chunks) : old->stamp == row->stamp)
+                return old;
+        }
+    }
+    return NULL;
+}
+
+static int take_unchanged(struct paging *p)
+{
+    for (uint32_t i = 0; i < p->count; i++) {
+        const Rs__BucketVersion *old = find_old(p, &p->row[i], SLICE_NONE);
+
+        p->slot[i].unread = true;
+        if (old == NULL)
+            continue;
+        Rs__BucketData data = series_data_of(old);
+        if ((p->slot[i].entry = arena_new(p->arena, Rs__BucketVersion)) == NULL)
+            return -ENOMEM;
+        *p->slot[i].entry = *old;
+        p->slot[i].unread = !data.is_pack && saving_doubts_data(p->saving, &data);
+    }
+    return 0;
+}
+
+/* --- One version. --- */
+
+/* The same for as long as the version's bytes are, whatever happens to its tags, lock or storage class. */
+static int name_chunks(struct saving *s, const struct stored_version *v, struct arena *arena,
+                       Rs__BucketVersion *entry)
+{
+    Rs__ObjectMeta identity = RS__OBJECT_META__INIT;
+    uint8_t key[VERSION_BYTES], *id = arena_alloc(arena, BUCKET_ID_BYTES);
+
+    replica_id(v->meta, key);
+    identity.version = pb_data(slice_of(key, sizeof key));
+    identity.content_type = pb_data(v->name);
+    identity.etag = v->meta->etag;
+    identity.encryption = v->meta->encryption;
+    identity.first_upload = v->meta->first_upload;
+    identity.parts_size = v->size;
+    struct slice packed = record_pack(arena, &identity.base);
+    if (id == NULL || packed.data == NULL)
+        return -ENOMEM;
+    series_id(&s->series, packed, id);
+    entry->chunks = pb_data(slice_of(id, BUCKET_ID_BYTES));
+    return 0;
+}
+
+WAITS static int save_bytes(struct paging *p, uint32_t at, const struct stored_version *v,
+                            struct arena *arena, Rs__BucketVersion *entry, struct error *err)
+{
+    struct saving *s = p->saving;
+
+    if (v->size <= IN_PAGE_MAX) {
+        entry->data = (ProtobufCBinaryData){v->size, arena_alloc(arena, v->size)};
+        return entry->data.data ? saving_read_bytes(s, v, 0, v->size, entry->data.data, err) : -ENOMEM;
+    }
+    int rc = name_chunks(s, v, arena, entry);
+    if (rc)
+        return rc;
+    const Rs__BucketVersion *old = find_old(p, &p->row[at], pb_slice(entry->chunks));
+    if (old ? old->pack == NULL : s->flat || v->size > IN_PACK_MAX) {
+        Rs__BucketData data = series_data_of(entry);
+
+        return saving_put_chunks(s, v, &data, old != NULL, err);
+    }
+    if (old) {
+        entry->pack = old->pack;
+        entry->pack_offset = old->pack_offset;
+        if (!p->repacks)
+            return 0;
+    }
+    p->slot[at].bytes = arena_alloc(p->arena, v->size);
+    return p->slot[at].bytes ? saving_read_bytes(s, v, 0, v->size, p->slot[at].bytes, err) : -ENOMEM;
+}
+
+/* A live row with the listed ballot is the cut's, which spares the read of a kept row. */
+WAITS static int read_version(struct saving *s, const struct page_row *row, struct arena *arena,
+                              struct stored_version *ret, struct error *err)
+{
+    Rs__ObjectMeta meta = RS__OBJECT_META__INIT;
+    const struct version_item item = {.name = row->name, .current = row->current, .meta = &meta};
+    struct object_service *objects = s->series.of->objects;
+    struct container live = s->container;
+
+    meta.version = pb_data(slice_of(row->ref.id, VERSION_BYTES));
+    meta.null_version = row->ref.null_version;
+    live.cut = 0;
+    if (s->container.cut &&
+        stored_version_read(objects, &live, &item, series_deadline(&s->series), arena, ret, NULL) == 0 &&
+        ballot_compare(ret->source.ballot, row->ballot) == 0)
+        return 0;
+    return stored_version_read(objects, &s->container, &item, series_deadline(&s->series), arena, ret, err);
+}
+
+/* -ENOENT: it is gone. */
+WAITS static int save_version(struct paging *p, uint32_t at, struct arena *arena, struct error *err)
+{
+    Rs__BucketVersion entry = RS__BUCKET_VERSION__INIT;
+    struct stored_version v;
+
+    p->slot[at] = (struct slot){0};
+    int rc = read_version(p->saving, &p->row[at], arena, &v, err);
+    if (rc)
+        return rc;
+    entry.name = pb_data(v.name);
+    entry.meta = pb_data(record_pack(arena, &v.meta->base));
+    if (v.parts)
+        entry.parts = pb_data(record_pack(arena, &v.parts->base));
+    entry.size = v.size;
+    entry.expires_s = v.expires_s;
+    entry.stamp = p->saving->flat ? 0 : p->row[at].stamp;
+    if (entry.meta.data == NULL || (v.parts && entry.parts.data == NULL))
+        return -ENOMEM;
+    rc = v.size ? save_bytes(p, at, &v, arena, &entry, err) : 0;
+    if (rc)
+        return rc == -ENOENT ? -E_UNAVAILABLE : rc; /* Only its row can say that it is gone. */
+    p->slot[at].entry = record_copy(p->arena, &entry.base);
+    return p->slot[at].entry ? 0 : -ENOMEM;
+}
+
+/* The second attempt finds out whether the version was deleted or replaced while its bytes were read. In a cut, only
+ * a write that was under way at the cut's moment can do that. */
+WAITS static void save_job(void *arg, uint32_t at)
+{
+    struct paging *p = arg;
+    struct saving *s = p->saving;
+    struct error why = {0}, err = {0};
+    struct slice name = p->row[at].name;
+    int rc = -EAGAIN;
+
+    if (!p->slot[at].unread)
+        return;
+    for (int tries = 0; tries < 2 && rc && rc != -ENOENT && s->series.rc == 0; tries++) {
+        struct arena arena;
+
+        arena_init(&arena, SERIES_ARENA);
+        if ((rc = credit_take(&s->versions, 1, TASK_FOREVER)) == 0) {
+            rc = save_version(p, at, &arena, &why);
+            credit_give(&s->versions, 1);
+        }
+        arena_done(&arena);
+    }
+    if (rc && rc != -ENOENT) {
+        error_set(&err, rc, "%.*s: %s", (int)(name.size < NAME_SHOWN ? name.size : NAME_SHOWN),
+                  (const char *)name.data, why.text[0] ? why.text : error_text(rc));
+        series_note(&s->series, rc, &err);
+    }
+}
+
+WAITS static int save_unread(struct paging *p, struct error *err)
+{
+    uint32_t unread = 0;
+
+    for (uint32_t i = 0; i < p->count; i++)
+        unread += p->slot[i].unread;
+    return unread ? series_each(&p->saving->series, p->count,
+                                unread < SERIES_AT_ONCE ? unread : SERIES_AT_ONCE, save_job, p, err)
+                  : 0;
+}
+
+/* --- Packs. --- */
+
+/* NULL: the version is in none. */
+static struct pack *pack_of(struct paging *p, uint32_t at)
+{
+    Rs__BucketData *data = p->slot[at].entry ? p->slot[at].entry->pack : NULL;
+
+    if (data == NULL)
+        return NULL;
+    for (uint32_t i = 0; i < p->pack_count; i++)
+        if (slice_equal(pb_slice(p->pack[i].data->id), pb_slice(data->id)))
+            return &p->pack[i];
+    p->pack[p->pack_count] = (struct pack){.paging = p, .data = data};
+    return &p->pack[p->pack_count++];
+}
+
+static void count_live(struct paging *p)
+{
+    for (uint32_t i = 0; i < p->pack_count; i++)
+        p->pack[i].live = 0;
+    for (uint32_t i = 0; i < p->count; i++) {
+        struct pack *pack = pack_of(p, i);
+
+        if (pack)
+            pack->live += p->slot[i].entry->size;
+    }
+}
+
+WAITS static int probe_pack(void *arg, struct error *err)
+{
+    struct pack *pack = arg;
+    struct saving *s = pack->paging->saving;
+    bool has = false;
+    int rc = saving_probe(s, pack->data->id.data, pack->data->size, false, &has, err);
+
+    pack->state = has ? PACK_KEPT : PACK_LOST;
+    s->saved->resent |= rc == 0 && !has;
+    return rc;
+}
+
+/* Reads the versions of the old packs that are lost, mostly dead or too many. */
+WAITS static int judge_packs(struct paging *p, struct error *err)
+{
+    uint64_t live = 0;
+    int rc = 0;
+
+    count_live(p);
+    for (uint32_t i = 0; i < p->pack_count; i++)
+        live += p->pack[i].live;
+    for (struct pack *pack = p->pack; rc == 0 && pack < p->pack + p->pack_count; pack++) {
+        if (2 * pack->live < pack->data->size ||
+            (p->pack_count > PAGE_PACKS_MAX && pack->live * p->pack_count <= live))
+            pack->state = PACK_DROPPED;
+        else if (saving_doubts_data(p->saving, pack->data))
+            rc = series_step(&p->saving->series, pack->data->size, probe_pack, pack, err);
+    }
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct pack *pack = pack_of(p, i);
+
+        p->slot[i].unread = pack && pack->state != PACK_KEPT;
+    }
+    p->repacks = true;
+    return rc ? rc : save_unread(p, err);
+}
+
+/* A lost pack whose versions all exist is sent as it was, which repairs the older snapshots too. */
+static void leave_dropped_packs(struct paging *p)
+{
+    count_live(p);
+    for (struct pack *pack = p->pack; pack < p->pack + p->pack_count; pack++)
+        if (pack->state == PACK_LOST && pack->live != pack->data->size)
+            pack->state = PACK_DROPPED;
+    for (uint32_t i = 0; i < p->count; i++) {
+        const struct pack *pack = pack_of(p, i);
+
+        if (pack && pack->state == PACK_DROPPED)
+            p->slot[i].entry->pack = NULL;
+    }
+}
+
+static bool needs_pack(const struct slot *slot)
+{
+    return slot->entry && slot->bytes && slot->entry->pack == NULL;
+}
+
+static int add_pack(struct paging *p, uint32_t first)
+{
+    Rs__BucketData *data = record_new(p->arena, &rs__bucket_data__descriptor);
+    uint8_t *id = arena_alloc(p->arena, BUCKET_ID_BYTES);
+    uint8_t *members = arena_alloc(p->arena, 1 + (size_t)p->count * BUCKET_ID_BYTES), *end = members;
+
+    if (!data || !id || !members)
+        return -ENOMEM;
+    *end++ = 1; /* No record and no chunk's name begins so. */
+    for (struct slot *slot = p->slot + first; slot < p->slot + p->count; slot++) {
+        if (!needs_pack(slot))
+            continue;
+        if (data->size + slot->entry->size > CHUNK_BYTES)
+            break;
+        slot->entry->pack = data;
+        slot->entry->pack_offset = (uint32_t)data->size;
+        data->size += slot->entry->size;
+        end = slice_put(end, pb_slice(slot->entry->chunks));
+    }
+    series_id(&p->saving->series, slice_of(members, (size_t)(end - members)), id);
+    data->id = pb_data(slice_of(id, BUCKET_ID_BYTES));
+    data->is_pack = true;
+    pack_of(p, first)->state = PACK_NEW;
+    return 0;
+}
+
+static int fill_pack(void *arg, uint8_t *plain, struct error *err)
+{
+    const struct pack *pack = arg;
+    struct paging *p = pack->paging;
+
+    for (uint32_t i = 0; i < p->count; i++) {
+        const Rs__BucketVersion *entry = p->slot[i].entry;
+
+        if (pack_of(p, i) != pack)
+            continue;
+        if (entry->pack_offset + entry->size > pack->data->size)
+            return error_set(err, -E_CORRUPT, "a version lies outside its pack");
+        memcpy(plain + entry->pack_offset, p->slot[i].bytes, entry->size);
+    }
+    return 0;
+}
+
+WAITS static int send_pack(void *arg, struct error *err)
+{
+    struct pack *pack = arg;
+    struct saving *s = pack->paging->saving;
+    bool has = false;
+    int rc =
+        pack->state == PACK_NEW ? saving_probe(s, pack->data->id.data, pack->data->size, true, &has, err) : 0;
+
+    return rc || has
+               ? rc
+               : series_put_filled(&s->series, pack->data->id.data, pack->data->size, fill_pack, pack, err);
+}
+
+WAITS static int start_packs(struct paging *p, struct transfer *transfer, struct error *err)
+{
+    int rc = 0;
+
+    leave_dropped_packs(p);
+    for (uint32_t i = 0; rc == 0 && i < p->count; i++)
+        rc = needs_pack(&p->slot[i]) ? add_pack(p, i) : 0;
+    for (struct pack *pack = p->pack; rc == 0 && pack < p->pack + p->pack_count; pack++)
+        if (pack->state == PACK_NEW || pack->state == PACK_LOST)
+            rc = transfer_start(transfer, pack->data->size, send_pack, pack, err);
+    return rc;
+}
+
+/* --- The page. --- */
+
+/* A page of release 0.4 has no stamps, and a recovery gives all rows new ones. Neither is a reason to send it again. */
+static bool differs_only_in_stamps(const Rs__BucketPage *page, const Rs__BucketPage *old, struct arena *arena)
+{
+    if (old == NULL || old->n_versions != page->n_versions)
+        return false;
+    for (size_t i = 0; i < page->n_versions; i++) {
+        Rs__BucketVersion entry = *page->versions[i];
+
+        entry.stamp = old->versions[i]->stamp;
+        struct slice packed = record_pack(arena, &entry.base);
+        if (packed.data == NULL || !slice_equal(packed, record_pack(arena, &old->versions[i]->base)))
+            return false;
+    }
+    return true;
+}
+
+WAITS static int start_page(struct paging *p, struct transfer *transfer, struct arena *arena,
+                            Rs__BucketChild **ret_child, struct error *err)
+{
+    Rs__BucketChild *child = record_new(arena, &rs__bucket_child__descriptor);
+    struct slice previous = p->plan->continues ? p->row[0].name : SLICE_NONE;
+    uint8_t *id = arena_alloc(arena, BUCKET_ID_BYTES);
+    Rs__BucketPage page = RS__BUCKET_PAGE__INIT;
+
+    if (!child || !id || !(page.versions = arena_array(p->arena, Rs__BucketVersion *, p->count)))
+        return -ENOMEM;
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->slot[i].entry == NULL)
+            continue;
+        p->slot[i].entry->older = slice_equal(p->row[i].name, previous);
+        previous = p->row[i].name;
+        page.versions[page.n_versions++] = p->slot[i].entry;
+    }
+    if (page.n_versions == 0)
+        return 0;
+    if (tree_describe_page(&page, arena, child))
+        return -ENOMEM;
+    bool stays = differs_only_in_stamps(&page, p->old[0], p->arena);
+    child->id = pb_data(slice_of(id, BUCKET_ID_BYTES));
+    child->size = (uint32_t)rs__bucket_page__get_packed_size(stays ? p->old[0] : &page);
+    child->digest = page.n_versions == p->count ? p->plan->digest : 0;
+    *ret_child = child;
+    if (!stays)
+        return saving_start_record(p->saving, transfer, record_pack(p->arena, &page.base), id, err);
+    memcpy(id, p->plan->old[0]->id.data, BUCKET_ID_BYTES);
+    return 0;
+}
+
+int saving_put_page(struct saving *s, struct page_plan *plan, struct arena *arena,
+                    Rs__BucketChild **ret_child, struct error *err)
+{
+    struct paging p = {.saving = s,
+                       .plan = plan,
+                       .arena = &plan->arena,
+                       .row = (const void *)plan->rows.data,
+                       .count = (uint32_t)(plan->rows.size / sizeof *p.row)};
+    struct transfer transfer;
+
+    p.slot = arena_array(p.arena, struct slot, p.count);
+    p.pack =
+        arena_array(p.arena, struct pack, 2 * (size_t)p.count); /* Each version may leave one and join one. */
+    if (!p.slot || !p.pack)
+        return error_set(err, -ENOMEM, "out of memory");
+    transfer_init(&transfer, s->series.env, s->series.pool);
+    int rc = plan->old_count ? series_step(&s->series, plan->page_bytes, read_olds, &p, err) : 0;
+    if (rc == 0)
+        rc = take_unchanged(&p);
+    if (rc == 0)
+        rc = save_unread(&p, err);
+    if (rc == 0)
+        rc = judge_packs(&p, err);
+    if (rc == 0)
+        rc = start_packs(&p, &transfer, err);
+    if (rc == 0)
+        rc = start_page(&p, &transfer, arena, ret_child, err);
+    return transfer_finish(&transfer, rc, err);
+}

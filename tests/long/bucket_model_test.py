@@ -1,0 +1,205 @@
+#!/usr/bin/env tests/python
+"""Random changes, crashes and damage for two buckets, one of them with versions.
+
+After each step a second reader of the format must find exactly the bucket in its newest backup. Arguments pick cases
+by name. SEED repeats the choices of a run."""
+import json
+import os
+import random
+import sys
+
+from testkit import older
+from testkit.bucket_model import BucketModel
+from testkit.cloud import PROGRAM, Report, check, counter, until
+from testkit.fake_s3 import DAY_S, FakeS3
+from testkit.faulty_site import Clock, faulty_site
+from testkit.restores import newest
+
+SEED, STEPS = int(os.environ.get('SEED', random.randrange(1 << 32))), int(os.environ.get('STEPS', 30))
+LOCK_DAYS = 80
+
+
+def fresh(rng, count, prefix=''):
+    return [f'{prefix}{rng.getrandbits(40):010x}' for _ in range(count)]
+
+
+def protect(site, *options):
+    site.run('protect', 'start', 'far', '--project', 'admin', *options)
+
+
+def delete_version(model, name):
+    client = model.site.cloud.client()
+    listed = json.loads(client.query('GET', '/' + model.name, 'versions&format=json&prefix=' + name)[2])
+    at = model.rng.randrange(len(model.objects[name]))
+    check(client.query('DELETE', f'/{model.name}/{name}', 'version-id=' + listed[at]['version_id'])[0] == 204)
+    del model.objects[name][at]
+    if not model.objects[name]:
+        del model.objects[name]
+
+
+def change(model, edges):
+    """Half of the changes are at the edge of a page."""
+    rng, names = model.rng, sorted(model.objects)
+    name = rng.choice([one for one in edges if one in model.objects] * rng.randrange(2) or names)
+    run = names[names.index(name):][:rng.choice((1, 1, 1, 30, len(names) // 8))]
+    kind = rng.choice(('replace', 'insert', 'delete', 'ends'))
+    if kind == 'replace':
+        model.put(run)
+    elif kind == 'insert':
+        model.put(fresh(rng, len(run), rng.choice((name, name[:-1]))))
+    elif kind == 'ends':
+        model.put(fresh(rng, 1, rng.choice('!~')))
+    elif model.versioned:
+        delete_version(model, name)
+    else:
+        model.delete(run[:1] + [one for one in run[1:] if rng.random() < 0.9])
+
+
+def test_changes(site, rng):
+    """every backup has exactly the bucket, whatever changes, crashes or is lost"""
+    plain, versioned = models = BucketModel(site, rng), BucketModel(site, rng, 'versions', versioned=True)
+    plain.put(fresh(rng, 6000))
+    plain.put(fresh(rng, 150), 400000)
+    versioned.put(fresh(rng, 1000) + ['8'] * 1500)
+    protect(site)
+    for _ in range(STEPS):
+        snapshots = [model.check() for model in models]
+        for model, snapshot in zip(models, snapshots):
+            for _ in range(rng.randrange(4)):
+                change(model, snapshot.edges)
+        fault = rng.choice(('crash', 'loss', 'records') + ('none',) * 9)
+        if fault == 'crash':
+            site.restart()
+        elif fault == 'records':
+            records = site.save_store()
+            site.run('protect', 'now')
+            change(plain, [])
+            site.restore_store(records)
+        elif fault == 'loss':
+            site.run('protect', 'now')
+            lose(rng.choice(models))
+        site.run('protect', 'now')
+    versioned.check()
+    plain.check()
+    plain.check_restore()
+
+
+def lose(model):
+    def repaired():
+        model.site.run('protect', 'now', status=None)
+        try:
+            return model.check()
+        except KeyError:
+            return False
+    kind, keys = model.rng.choice(sorted(model.check().keys.items()))
+    del model.vault.keys[model.rng.choice(sorted(keys))]
+    model.site.pass_time(8 * DAY_S)
+    until(f'the lost {kind} is replaced', repaired)
+
+
+def test_resume(site, rng):
+    """a first backup resumes from its draft, takes turns, and has what changed meanwhile"""
+    def slow_then_refuse(method, key, _query):
+        if method == 'PUT' and 'bucket-backups/' in key:
+            series.append(key.split('/')[2])
+            if counter(site.cloud, 'bucket_backup_drafts') >= 4:
+                return 403, 'AccessDenied'
+            site.clock.advance(20)
+    models, series = [BucketModel(site, rng, name) for name in ('one', 'two', 'three')], []
+    for model in models:
+        model.put(fresh(rng, 500), 400000)
+    site.s3.refuse = slow_then_refuse
+    protect(site, '--detach')
+    until('all three have begun', lambda: len(set(series)) == 3)
+    check(not models[0].vault.current('bucket-catalog/'))
+    until('a backup fails', lambda: 'AccessDenied' in site.cloud.log())
+    site.login()
+    sent = set(models[0].vault.current('bucket-backups/'))
+    for model in models:
+        names = sorted(model.objects)
+        model.delete([names[1], names[-1]])
+        model.put([names[0], '!'])
+    if rng.randrange(2):
+        site.restart()
+    cost = models[0].back_up()
+    check(not cost.keys('PUT') & sent and len(cost.keys('HEAD') & sent) < len(sent) / 2)
+    for model in models:
+        model.check()
+
+
+def test_upkeep(site, rng):
+    """locks follow the changes, and sweeps leave exactly what kept backups need"""
+    model = BucketModel(site, rng)
+    model.vault.versioning, model.vault.lock_days = 'Enabled', LOCK_DAYS
+    model.put(fresh(rng, 2000))
+    model.put(fresh(rng, 150), 400000)
+    protect(site)
+    first, locks = model.check(), []
+    for _ in range(40):
+        model.put(fresh(rng, 1, '5000'), 3000)
+        with model.cost() as cost:
+            site.pass_time(DAY_S + 60)
+            site.run('protect', 'now')
+        locks.append(len(cost.keys('LOCK')))
+        snapshot, stored = model.check(), model.vault.current()
+        check(min(stored[key].locked_until for key in snapshot.needs()) > site.clock.now() + LOCK_DAYS * DAY_S)
+        site.pass_time(2)
+        site.run('cluster', 'backups', '--now')
+    check(sorted(locks)[30] < 8 < max(locks), locks)
+    check(len(snapshot.keys['pack']) < len(first.keys['pack']) + 20)
+    needed = set().union(*(one.needs() for one in model.snapshots()))
+    check(not first.keys['snapshot'] & stored.keys() and len(model.vault.current('bucket-backups/')) < len(needed) + 12)
+
+
+def run_release(site, program):
+    site.cloud.process.stop()
+    site.cloud.process.program = program
+    site.cloud.start()
+    site.login()
+
+
+def test_upgrade(site, rng):
+    """a backup of 0.4 restores and is built on, and 0.4 deletes nothing of a newer one"""
+    model = BucketModel(site, rng)
+    model.put(fresh(rng, 2000))
+    model.put(fresh(rng, 2000, 'small/'), 2000)
+    protect(site)
+    before, previous = model.vault.current('bucket-backups/'), site.cloud.process.program
+    run_release(site, PROGRAM)
+    backup = newest(site.nova, 'bucket')
+    check(model.back_up().sent < sum(len(version.body) for version in before.values()) / 10)
+    model.check_restore('small/a', backup)
+    model.check_restore('7', backup)
+    model.put(fresh(rng, 100))
+    model.back_up()
+    model.check_restore()
+    needed = model.check().needs()
+    run_release(site, previous)
+    for _ in range(3):
+        site.pass_time(3 * DAY_S)
+        site.run('cluster', 'backups', '--now')
+        model.put(fresh(rng, 1))
+        site.run('protect', 'now', '--detach')
+        until('0.4 has made its backup', lambda: any(
+            version.time > site.clock.now() - DAY_S for version in model.vault.current('bucket-backups/').values()))
+    until('0.4 has tried to sweep', lambda: 'old backups cannot be deleted' in site.cloud.log())
+    check(needed <= model.vault.current().keys())
+    run_release(site, PROGRAM)
+    model.back_up()
+
+
+def main():
+    print(f'# SEED={SEED}')
+    report = Report()
+    for test in test_changes, test_resume, test_upkeep, test_upgrade:
+        if sys.argv[1:] and test.__name__[5:] not in sys.argv:
+            continue
+        clock = Clock()
+        s3, program = FakeS3(clock.now), older.build(older.PREVIOUS_RELEASE) if test is test_upgrade else None
+        s3.make('vault')
+        with report.test(test.__doc__), faulty_site(clock, s3, program) as site:
+            test(site, random.Random(SEED))
+    report.exit()
+
+
+main()
