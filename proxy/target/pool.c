@@ -18,6 +18,8 @@ void target_pool_close_idle(struct target_pool *pool)
 {
     while (pool && pool->idle_count)
         target_client_free(pool->idle[--pool->idle_count]);
+    while (pool && pool->spare_count)
+        free(pool->spare[--pool->spare_count]);
 }
 
 struct target_pool *target_pool_free(struct target_pool *pool)
@@ -25,6 +27,19 @@ struct target_pool *target_pool_free(struct target_pool *pool)
     target_pool_close_idle(pool);
     free(pool);
     return NULL;
+}
+
+uint8_t *target_pool_take_buffer(struct target_pool *pool)
+{
+    return pool->spare_count ? pool->spare[--pool->spare_count] : malloc(TARGET_POOL_BUFFER_BYTES);
+}
+
+void target_pool_give_buffer(struct target_pool *pool, uint8_t *buffer)
+{
+    if (buffer && pool->spare_count < TARGET_POOL_SPARES_MAX)
+        pool->spare[pool->spare_count++] = buffer;
+    else
+        free(buffer);
 }
 
 static int refuse_unregistered(const struct target_pool *pool, struct error *err)

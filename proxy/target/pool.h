@@ -7,20 +7,29 @@
 
 #include "proxy/target/client.h"
 
-enum { TARGET_POOL_IDLE_MAX = 128 /* What one transfer can have in flight. */ };
+enum {
+    TARGET_POOL_IDLE_MAX = 128, /* What one transfer can have in flight. */
+    TARGET_POOL_BUFFER_BYTES = 5 * 1024 * 1024,
+    TARGET_POOL_SPARES_MAX = 3
+};
 
 struct target_pool {
     struct targets *targets;
     struct env *env;
     const char *name;
     struct target_client *idle[TARGET_POOL_IDLE_MAX];
-    uint32_t idle_count;
+    uint8_t *spare[TARGET_POOL_SPARES_MAX];
+    uint32_t idle_count, spare_count;
 };
 
 /* Borrows its arguments. NULL: no memory. */
 struct target_pool *target_pool_new(struct targets *targets, struct env *env, const char *name);
 struct target_pool *target_pool_free(struct target_pool *pool); /* Accepts NULL. */
 void target_pool_close_idle(struct target_pool *pool);          /* Likewise. */
+
+/* TARGET_POOL_BUFFER_BYTES for a body; NULL: no memory. Reuse saves a page fault for every 4 KiB. */
+uint8_t *target_pool_take_buffer(struct target_pool *pool);
+void target_pool_give_buffer(struct target_pool *pool, uint8_t *buffer); /* Accepts NULL. */
 
 /* A connection for one task. */
 WAITS int target_pool_take(struct target_pool *pool, struct target_client **ret_client, struct error *err);

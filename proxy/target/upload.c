@@ -4,7 +4,6 @@
 #include <assert.h>
 #include <openssl/evp.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/base64.h"
 #include "base/text.h"
@@ -155,7 +154,7 @@ WAITS static int send_and_free_part(void *arg, struct error *err)
         event_set(&u->begun);
         rc = send_part(part, err);
     }
-    free((void *)part->bytes.data);
+    target_pool_give_buffer(u->target, (uint8_t *)part->bytes.data);
     return rc;
 }
 
@@ -165,13 +164,13 @@ int target_upload_start(struct target_upload *u, struct transfer *transfer, uint
     struct part *part = arena_new(u->arena, struct part);
 
     if (part == NULL) {
-        free(bytes);
+        target_pool_give_buffer(u->target, bytes);
         return error_set(err, -ENOMEM, "no memory");
     }
     *part = (struct part){.upload = u, .index = u->count++, .bytes = slice_of(bytes, size)};
     int rc = transfer_start(transfer, size, send_and_free_part, part, err);
     if (rc)
-        free(bytes);
+        target_pool_give_buffer(u->target, bytes);
     return rc;
 }
 

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Iterator
 
 from testkit.cinder_lab import MIB
-from testkit.cloud import Cloud, check
+from testkit.cloud import Cloud, check, until_seen
 from testkit.distant import DistantLink
 from testkit.minio import KEYS, Minio
 from testkit.target_backups import BLOCK, Record, Site
@@ -69,6 +69,13 @@ class Bench:
         print(json.dumps(row), flush=True)
         check(row['cloud_peak_mib'] <= BUDGET_MIB, 'the memory budget was exceeded')
 
+    def until_available(self, path: str) -> Record:
+        """It asks seldom, since the client shares the cores."""
+        found = until_seen(path, lambda: next(iter(self.site.api.ok(200, 'GET', path).values())),
+                           lambda one: one['status'].startswith(('available', 'error')), seconds=3600, pause=0.2)
+        check(found['status'] == 'available', found)
+        return found
+
     def dump(self, volume: Record, areas: list[tuple[int, int]], path: str) -> None:
         with self.site.disk(volume) as disk, open(path, 'wb') as file:
             for offset, size in areas:
@@ -80,7 +87,7 @@ class Bench:
         api = self.site.api
         with self.measure('ringstack', work, sum(size for _, size in areas)) as row:
             answer = api.ok(202, 'POST', f'/backups/{backup["id"]}/restore', {'restore': {}})['restore']
-            volume = api.until('/volumes/' + answer['volume_id'], 'available', looks=100000)
+            volume = self.until_available('/volumes/' + answer['volume_id'])
         self.dump(volume, areas, self.image + '.back')
         check(filecmp.cmp(self.image, self.image + '.back', shallow=False), 'the restore has other bytes')
         os.remove(self.image + '.back')
@@ -102,7 +109,7 @@ class Bench:
             self.site.fill(volume, size, offset, seed=offset)
         self.dump(volume, areas, self.image)
         with self.measure('ringstack', name + ' backup', sum(size for _, size in areas)):
-            backup = self.site.send(volume)
+            backup = self.until_available(self.site.begin(volume))
         self.restore(name + ' restore', backup, areas)
         return volume
 

@@ -218,6 +218,13 @@ WAITS static void write_pieces(void *arg, uint32_t unpacker)
 
 /* --- A batch. --- */
 
+static bool fills_buffer(const struct batch *b, uint32_t range)
+{
+    uint32_t size = b->plan.range[range].size;
+
+    return b->fetch->b->target && size > TARGET_POOL_BUFFER_BYTES / 4 * 3 && size <= TARGET_POOL_BUFFER_BYTES;
+}
+
 WAITS static void read_range(void *arg, uint32_t i)
 {
     struct batch *b = arg;
@@ -231,7 +238,7 @@ WAITS static void read_range(void *arg, uint32_t i)
         return;
     arena_init(&arena, FIND_ARENA);
     struct stored object = {.size = UINT64_MAX, .name = part_name(&place, b->part, &arena)};
-    b->packed[i] = malloc(range->size);
+    b->packed[i] = fills_buffer(b, i) ? target_pool_take_buffer(f->b->target) : malloc(range->size);
     int rc = b->packed[i] && object.name.data ? 0 : -ENOMEM;
     if (rc == 0 && f->b->target == NULL) /* A target needs only the name, which saves a round trip. */
         rc = stored_find(f->b, &place, object.name, &arena, &object, &err);
@@ -262,8 +269,12 @@ WAITS static int fetch_batch(void *arg, struct error *err)
     task_each(sched, "backup.read", b->plan.ranges, transfer_width(b->transfer, memory_of(b)), read_range, b);
     task_each(sched, "backup.unpack", count_unpackers(b), count_unpackers(b), write_pieces, b);
     int rc = b->rc ? error_set(err, b->rc, "%s", b->err.text) : 0;
-    for (uint32_t i = 0; i < b->plan.ranges; i++)
-        free(b->packed[i]);
+    for (uint32_t i = 0; i < b->plan.ranges; i++) {
+        if (fills_buffer(b, i))
+            target_pool_give_buffer(b->fetch->b->target, b->packed[i]);
+        else
+            free(b->packed[i]);
+    }
     free(b);
     return task_cancelled() ? -ECANCELED : rc;
 }

@@ -5,7 +5,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/mutant.h"
 #include "base/text.h"
@@ -13,6 +12,7 @@
 #include "proxy/target/upload.h"
 
 enum { PIECE_BYTES = TARGET_PART_BYTES, ANSWER_ARENA = 16 * 1024 * 1024 };
+_Static_assert((int)PIECE_BYTES <= (int)TARGET_POOL_BUFFER_BYTES, "a piece fits a buffer");
 _Static_assert((uint64_t)(TARGET_PARTS_MAX - 2) * PIECE_BYTES > BACKUP_PART, "a part fits, with its index");
 
 /* --- Writing. --- */
@@ -40,7 +40,7 @@ WAITS static int send_only_piece(void *arg, struct error *err)
     struct upload *u = arg;
     int rc = target_upload_finish(&u->parts, u->piece ? slice_of(u->piece, u->size) : SLICE(""), err);
 
-    free(u->piece);
+    target_pool_give_buffer(u->parts.target, u->piece);
     u->piece = NULL;
     return rc;
 }
@@ -73,7 +73,7 @@ WAITS static int put_bytes(void *put, struct slice bytes, struct error *err)
         int rc = u->size == PIECE_BYTES ? send_piece(u, err) : 0;
         if (rc)
             return rc;
-        if (u->piece == NULL && (u->piece = malloc(PIECE_BYTES)) == NULL)
+        if (u->piece == NULL && (u->piece = target_pool_take_buffer(u->parts.target)) == NULL)
             return error_set(err, -ENOMEM, "no memory to send a backup");
         size_t size = bytes.size < PIECE_BYTES - u->size ? bytes.size : PIECE_BYTES - u->size;
         memcpy(u->piece + u->size, bytes.data, size);
@@ -121,7 +121,7 @@ WAITS static void put_free(void *put)
         return;
     transfer_finish(&u->transfer, -ECANCELED, NULL);
     target_upload_end(&u->parts);
-    free(u->piece);
+    target_pool_give_buffer(u->parts.target, u->piece);
 }
 
 /* --- Reading. --- */
