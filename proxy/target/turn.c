@@ -10,7 +10,7 @@
 enum {
     SMALLEST_BYTES = 4 * 1024 * 1024,
     ORDER_FACTOR = 16,
-    RUNNING_MAX = 3 /* Of rivals. One large job fills a link, and each takes about 35 MiB beside its steps. */
+    RUNNING_MAX = 3 /* Of rivals. One large job fills a link, and each takes about 45 MiB beside its steps. */
 };
 
 static uint8_t order_of(uint64_t bytes)

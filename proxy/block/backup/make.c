@@ -21,6 +21,8 @@ COUNTER(backup_stored_bytes, "Bytes that backups have stored.");
 
 enum { ZSTD_LEVEL = 1, EXTENTS = 64, READS_AT_ONCE = 8, READ_ARENA = 8 * 1024 * 1024, PUT_ARENA = 32 * 1024 * 1024 };
 
+enum { INPUTS = 3 };   /* The disk is read ahead while a batch is hashed. */
+
 struct chunk_state {                           /* Blocks, as bits. */
     uint16_t changed, filled;                  /* What is changed and not filled is zeros. */
     uint16_t doubted;                          /* Changed by the map, but probably with the same bytes. */
@@ -41,7 +43,9 @@ struct making {
 
 /* --- Chunks, on a worker. --- */
 
-struct batch {
+/* Chunks on their way from the disk. */
+struct input {
+    struct making            *making;
     struct batch_read {
         uint64_t         offset;               /* On the disk. */
         uint32_t         at, size;             /* In 'plain'. It may pass the disk's end. */
@@ -50,10 +54,6 @@ struct batch {
         uint32_t         part_count;
     }                         read[BATCH_CHUNKS * BACKUP_CHUNK_BLOCKS / 2];
     uint32_t                  reads, count;
-    uint8_t                  *plain, *packed;  /* BATCH_CHUNKS chunks each. */
-    ZSTD_CCtx                *zstd;            /* NULL: they are stored as they are. */
-    struct gcm               *gcm;             /* NULL: they are not sealed. */
-    uint8_t                   nonce[BATCH_CHUNKS][GCM_NONCE_BYTES];
     struct chunk_work {
         const struct chunk_entry *old;         /* The parent's entries. */
         uint32_t                  olds, number;
@@ -61,6 +61,17 @@ struct batch {
         uint16_t                  changed;     /* The worker takes off the blocks that are as they were. */
         struct chunk_entry        out;         /* 'size' 0: zeros; 'chunk', 'backup' and 'offset' are to be filled in. */
     } chunk[BATCH_CHUNKS];
+    struct task_group         reader;
+    int                       rc;
+    struct error              err;
+};
+
+struct batch {
+    struct input             *in;
+    uint8_t                  *plain, *packed;  /* BATCH_CHUNKS chunks each. */
+    ZSTD_CCtx                *zstd;            /* NULL: they are stored as they are. */
+    struct gcm               *gcm;             /* NULL: they are not sealed. */
+    uint8_t                   nonce[BATCH_CHUNKS][GCM_NONCE_BYTES];
     uint8_t                   picked[BACKUP_CHUNK], squeezed[BACKUP_CHUNK];
     bool                      failed;
 };
@@ -72,7 +83,7 @@ static bool is_zero(const uint8_t *data, size_t size)
 
 static void gather(const struct batch *b)
 {
-    for (const struct batch_read *r = b->read; r < b->read + b->reads; r++) {
+    for (const struct batch_read *r = b->in->read; r < b->in->read + b->in->reads; r++) {
         uint8_t *at = b->plain + r->at;
 
         for (uint32_t i = 0; i < r->part_count; i++) {
@@ -114,7 +125,7 @@ static void hash_blocks(struct batch *b, const uint8_t *plain, uint16_t blocks, 
 static void look_at_chunk(struct batch *b, uint32_t i, uint8_t *to)
 {
     const uint8_t     *plain = b->plain + i * (size_t)BACKUP_CHUNK;
-    struct chunk_work *c = &b->chunk[i];
+    struct chunk_work *c = &b->in->chunk[i];
 
     for (const struct chunk_entry *old = c->old; old < c->old + c->olds; old++) {
         if (!(old->live & c->changed) || (old->stored & ~c->read))
@@ -148,7 +159,7 @@ static void look_at_chunks(void *arg)
     uint8_t      *to = b->packed;
 
     gather(b);
-    for (uint32_t i = 0; i < b->count && !b->failed; to += b->chunk[i++].out.size)
+    for (uint32_t i = 0; i < b->in->count && !b->failed; to += b->in->chunk[i++].out.size)
         look_at_chunk(b, i, to);
 }
 
@@ -172,8 +183,7 @@ struct mind {
     uint32_t           at_old, at_kept;         /* They walk through the parent's index. */
     struct disk_gather *gather;
     bool               changed, knows_changes;
-    int                read_rc;
-    struct error       read_err;
+    struct input       input[INPUTS];
 };
 
 /* 'from' and 'to' are offsets in the part. Only a sealed backup can store less than a chunk. */
@@ -327,15 +337,15 @@ WAITS static int add_batch(struct mind *m, struct error *err)
     struct batch *b = &m->batch;
     uint64_t      bytes = 0;
 
-    for (uint32_t i = 0; i < b->count; i++) {
-        struct chunk_entry *e = &b->chunk[i].out;
+    for (uint32_t i = 0; i < b->in->count; i++) {
+        struct chunk_entry *e = &b->in->chunk[i].out;
 
-        m->state[b->chunk[i].number].changed = b->chunk[i].changed;
-        keep(m, b->chunk[i].number + 1);
+        m->state[b->in->chunk[i].number].changed = b->in->chunk[i].changed;
+        keep(m, b->in->chunk[i].number + 1);
         if (e->size == 0)
             continue;
         m->changed = true;
-        e->chunk = (uint16_t)b->chunk[i].number;
+        e->chunk = (uint16_t)b->in->chunk[i].number;
         e->backup = m->making->me;
         e->offset = (uint32_t)(m->index.at + bytes);
         bytes += e->size;
@@ -345,69 +355,96 @@ WAITS static int add_batch(struct mind *m, struct error *err)
     return bytes ? put_bytes(m, slice_of(b->packed, bytes), err) : 0;
 }
 
-static void add_chunk(struct mind *m, uint32_t chunk)
+static void add_chunk(struct mind *m, struct input *in, uint32_t chunk)
 {
-    struct batch *b = &m->batch;
-    uint64_t      offset = m->number * BACKUP_PART + chunk * (uint64_t)BACKUP_CHUNK;
+    uint64_t offset = m->number * BACKUP_PART + chunk * (uint64_t)BACKUP_CHUNK;
 
-    b->chunk[b->count] = work_of(m, chunk);
+    in->chunk[in->count] = work_of(m, chunk);
     for (uint32_t i = 0; i < BACKUP_CHUNK_BLOCKS; i++, offset += BACKUP_BLOCK) {
-        struct batch_read *last = b->reads ? &b->read[b->reads - 1] : NULL;
+        struct batch_read *last = in->reads ? &in->read[in->reads - 1] : NULL;
 
-        if (!(b->chunk[b->count].read >> i & 1))
+        if (!(in->chunk[in->count].read >> i & 1))
             continue;
         if (last && last->offset + last->size == offset)
             last->size += BACKUP_BLOCK;
         else
-            b->read[b->reads++] = (struct batch_read) { offset, b->count * BACKUP_CHUNK + i * BACKUP_BLOCK, .size = BACKUP_BLOCK };
+            in->read[in->reads++] = (struct batch_read) { offset, in->count * BACKUP_CHUNK + i * BACKUP_BLOCK, .size = BACKUP_BLOCK };
     }
-    b->count++;
+    in->count++;
 }
 
 WAITS static void read_blocks(void *arg, uint32_t i)
 {
-    struct mind       *m = arg;
-    struct making     *k = m->making;
-    struct batch_read *r = &m->batch.read[i];
+    struct input      *in = arg;
+    struct making     *k = in->making;
+    struct batch_read *r = &in->read[i];
     struct error       err = { 0 };
     uint32_t           count = 0;
 
-    if (m->read_rc || r->offset >= k->own.size)
+    if (in->rc || r->offset >= k->own.size)
         return;
     uint32_t size = r->size < k->own.size - r->offset ? r->size : (uint32_t)(k->own.size - r->offset);
-    int      rc = (m->batch.gcm ? disk_read : disk_read_stored)(k->disk, r->offset, size, &r->arena, &r->parts, &count, &err);
+    int      rc = (k->own.sealed ? disk_read : disk_read_stored)(k->disk, r->offset, size, &r->arena, &r->parts, &count, &err);
     if (rc == 0) {
         r->part_count = count;
         counter_add(backup_read_bytes, size);
-    } else if (m->read_rc == 0) {
-        m->read_rc = rc;
-        m->read_err = err;
+    } else if (in->rc == 0) {
+        in->rc = rc;
+        in->err = err;
     }
 }
 
-WAITS static int read_batch(struct mind *m, struct error *err)
+WAITS static void read_input(void *arg)
 {
-    struct making *k = m->making;
-    struct batch  *b = &m->batch;
-    struct env    *env = k->team.b->env;
+    struct input *in = arg;
 
-    b->failed = false;
-    if (b->gcm)
-        env_random(env, b->nonce, b->count * sizeof b->nonce[0]);
-    for (uint32_t i = 0; i < b->reads; i++)
-        arena_init(&b->read[i].arena, READ_ARENA);
-    disk_gather(k->disk, k->r->since, b->read[0].offset, &m->gather);
-    task_each(env->sched, "backup.read", b->reads, READS_AT_ONCE, read_blocks, m);
-    int rc = task_cancelled() ? -ECANCELED : m->read_rc;   /* A cancelled task has skipped reads. */
-    if (rc == 0)
-        rc = env_work(env, WORK_CPU, look_at_chunks, b);
-    for (struct batch_read *r = b->read; r < b->read + b->reads; r++) {
+    task_each(task_sched(), "backup.read", in->reads, READS_AT_ONCE, read_blocks, in);
+    if (task_cancelled())   /* Reads were skipped. */
+        in->rc = -ECANCELED;
+}
+
+/* Begins to read the next chunks from '*io_chunk' on. The input stays empty if none is left. */
+WAITS static void input_start(struct mind *m, struct input *in, uint32_t *io_chunk)
+{
+    for (; *io_chunk < m->chunks && in->count < BATCH_CHUNKS; ++*io_chunk)
+        if (m->state[*io_chunk].changed & m->state[*io_chunk].filled)
+            add_chunk(m, in, *io_chunk);
+    if (in->count == 0)
+        return;
+    for (uint32_t i = 0; i < in->reads; i++)
+        arena_init(&in->read[i].arena, READ_ARENA);
+    in->making = m->making;
+    in->err.text[0] = '\0';
+    disk_gather(m->making->disk, m->making->r->since, in->read[0].offset, &m->gather);
+    task_group_init(&in->reader, task_sched());
+    in->rc = task_spawn(task_sched(), &in->reader, "backup.read", read_input, in);
+}
+
+WAITS static void input_end(struct input *in)
+{
+    if (in->count)
+        task_group_close(&in->reader);
+    for (struct batch_read *r = in->read; r < in->read + in->reads; r++) {
         for (uint32_t i = 0; i < r->part_count; i++)
             buf_unref(r->parts[i].buf);
         arena_done(&r->arena);
     }
-    if (m->read_rc)
-        return error_set(err, rc, "%s", m->read_err.text);
+    in->count = in->reads = 0;
+}
+
+WAITS static int store_input(struct mind *m, struct input *in, struct error *err)
+{
+    struct making *k = m->making;
+    struct batch  *b = &m->batch;
+    int            rc = task_group_wait(&in->reader, TASK_FOREVER);
+
+    if (rc || in->rc)
+        return rc ? rc : error_set(err, in->rc, "%s", in->err.text);
+    b->in = in;
+    b->failed = false;
+    if (b->gcm)
+        env_random(k->team.b->env, b->nonce, in->count * sizeof b->nonce[0]);
+    rc = env_work(k->team.b->env, WORK_CPU, look_at_chunks, b);
     if (rc || b->failed)
         return error_set(err, rc ? rc : -ENOMEM, "a backup can't hash what it has read: %s", error_text(rc ? rc : -ENOMEM));
     rc = check_room(k->team.b, &k->r->place, err);
@@ -416,16 +453,22 @@ WAITS static int read_batch(struct mind *m, struct error *err)
 
 WAITS static int walk(struct mind *m, struct error *err)
 {
-    for (uint32_t c = 0; c < m->chunks;) {
-        for (m->batch.count = m->batch.reads = 0; c < m->chunks && m->batch.count < BATCH_CHUNKS; c++)
-            if (m->state[c].changed & m->state[c].filled)
-                add_chunk(m, c);
-        int rc = m->batch.count ? read_batch(m, err) : 0;
-        if (rc)
-            return rc;
+    uint32_t chunk = 0;
+    int      rc = 0;
+
+    for (uint32_t i = 0; i < INPUTS; i++)
+        input_start(m, &m->input[i], &chunk);
+    for (uint32_t i = 0; rc == 0 && m->input[i].count; i = (i + 1) % INPUTS) {
+        rc = store_input(m, &m->input[i], err);
+        input_end(&m->input[i]);
+        if (rc == 0)
+            input_start(m, &m->input[i], &chunk);
     }
-    keep(m, m->chunks);
-    return 0;
+    for (uint32_t i = 0; i < INPUTS; i++)
+        input_end(&m->input[i]);
+    if (rc == 0)
+        keep(m, m->chunks);
+    return rc;
 }
 
 WAITS static int put_index(struct mind *m, size_t *ret_size, struct error *err)
