@@ -157,7 +157,7 @@ class Bench:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument('parts', nargs='*', default=['full', 'sparse', 'year'])
-    for name, default in ('mib', 4096), ('year-mib', 256), ('days', 365), ('mbit', 1000), ('delay-ms', 100):
+    for name, default in ('mib', 1024), ('year-mib', 256), ('days', 365), ('mbit', 1000), ('delay-ms', 100):
         parser.add_argument('--' + name, type=int, default=default)
     parser.add_argument('--no-restic', action='store_true')
     options = parser.parse_args()
