@@ -2,6 +2,8 @@
  *
  * A clone begins with the view of its parent's snapshot, so that it costs three small row writes whatever its size. First it has a head
  * (forming), then the snapshot knows it, then it counts: who deletes the snapshot meanwhile finds either of them. */
+#include <assert.h>
+
 #include "proxy/block/disk/private.h"
 
 struct create {
@@ -10,6 +12,7 @@ struct create {
     struct view              view;      /* To begin with. */
     uint64_t                 epoch;
     struct disk_wrapped_key  key;
+    struct lazy              lazy;
 };
 
 static bool same(const struct disk_service *s, const struct head *head, const struct disk_shape *shape)
@@ -24,11 +27,13 @@ static int create_head(void *ctx, bool exists, struct head *head, struct error *
     const struct create     *c = ctx;
     const struct disk_shape *shape = c->shape;
 
+    if (exists && head->lazy.end && memcmp(&head->lazy.source, &c->lazy.source, sizeof c->lazy.source) != 0)
+        return error_set(err, -EEXIST, "a disk with this id is being restored");
     if (exists)
         return same(c->service, head, shape) ? -EALREADY : error_set(err, -EEXIST, "there is a disk with this id");
     *head = (struct head) { .epoch = c->epoch, .policy = shape->policy, .compress = shape->compress, .view = c->view,
                             .next_group = c->view.next_group, .own_group = c->view.next_group, .key = c->key,
-                            .usage = { .measured = true, .rested = true }, .retained_known = true };
+                            .usage = { .measured = true, .rested = true }, .retained_known = true, .lazy = c->lazy };
     head->view.size = shape->size;
     if (shape->parent) {
         head->forming = head->cloned = true;
@@ -73,11 +78,11 @@ WAITS static int read_parent(struct disk_service *s, const struct disk_shape *sh
     return rc;
 }
 
-WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline,
-                      struct error *err)
+WAITS static int create_disk(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, struct lazy lazy,
+                             int64_t deadline, struct error *err)
 {
     /* A disk that had the id before was of lower epochs, and the journals remember them. */
-    struct create create = { .service = s, .shape = shape, .view = { .next_group = 1 }, .epoch = hlc_ms(hlc_next(s->o.hlc)) };
+    struct create create = { .service = s, .shape = shape, .view = { .next_group = 1 }, .epoch = hlc_ms(hlc_next(s->o.hlc)), .lazy = lazy };
     struct shard  shard;
     int           rc = 0;
 
@@ -107,4 +112,21 @@ WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const st
     }
     disk_shard_drop(&shard);
     return rc;
+}
+
+WAITS int disk_create(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, int64_t deadline,
+                      struct error *err)
+{
+    return create_disk(s, id, shape, (struct lazy) { 0 }, deadline, err);
+}
+
+WAITS int disk_create_lazy(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape, const struct disk_id *source,
+                           uint64_t source_bytes, int64_t deadline, struct error *err)
+{
+    struct lazy lazy = { *source, 0, (source_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES, env_random64(s->env) };
+
+    assert(!shape->parent);
+    if (source_bytes > shape->size)
+        return error_set(err, -EINVAL, "the disk is smaller than the backup");
+    return create_disk(s, id, shape, lazy, deadline, err);
 }

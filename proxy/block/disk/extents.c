@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proxy/block/disk/changes_since.h"
+#include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/shared_io.h"
 
 struct extents {
@@ -32,6 +33,7 @@ WAITS static int look(struct disk *disk, struct disk *before, uint64_t at, uint3
 {
     uint64_t places[WINDOW_BLOCKS], old[WINDOW_BLOCKS];
     uint32_t sums[WINDOW_BLOCKS], old_sums[WINDOW_BLOCKS];
+    const struct lazy lazy = disk->head.lazy;   /* A hole that the look finds may be filled and settled before it ends. */
     int      rc = map_look(disk, at, count, places, sums, err);
 
     if (rc == 0 && before)
@@ -42,6 +44,8 @@ WAITS static int look(struct disk *disk, struct disk *before, uint64_t at, uint3
         flags[i] = same ? 0 : flags_of(places[i]) | (before ? DISK_DIRTY : 0);
         if (before && !same && place_stored(places[i]) && place_stored(old[i]) && sums[i] == old_sums[i])
             flags[i] |= DISK_SAME_SUM;
+        if (places[i] == PLACE_HOLE && lazy_covers(&lazy, at + i))
+            flags[i] = 0;
     }
     return rc;
 }
@@ -68,7 +72,8 @@ WAITS static int extents_here(struct disk *disk, const struct disk_id *since, ui
         if (n > end - at)
             n = end - at;
         if (n) {
-            room = add(&e, since ? 0 : DISK_HOLE | DISK_ZERO, n);
+            n = lazy_clip(&disk->head.lazy, at, n);
+            room = add(&e, since || lazy_covers(&disk->head.lazy, at) ? 0 : DISK_HOLE | DISK_ZERO, n);
             at += room ? n : 0;
             continue;
         }

@@ -170,10 +170,21 @@ static Rs__DiskUsage *usage_out(const struct head_usage *usage, Rs__DiskUsage *m
     return usage->measured ? m : NULL;
 }
 
+/* The field of the view keeps out the releases that would misread the disk. */
+static int content_in(const Rs__DiskHead *m, struct head *h)
+{
+    if (!m->lazy)
+        return view_in(m->wrapped_key.len ? m->encrypted_view : m->view, &h->view);
+    h->lazy = (struct lazy) { .first = m->lazy->first, .end = m->lazy->end, .token = m->lazy->token };
+    if (h->lazy.first >= h->lazy.end || id_in(m->lazy->source, &h->lazy.source))
+        return -E_CORRUPT;
+    return view_in(m->lazy->view, &h->view);
+}
+
 static int head_in(const Rs__DiskHead *m, struct head *ret_head)
 {
     struct head h = { 0 };
-    int         rc = m ? view_in(m->wrapped_key.len ? m->encrypted_view : m->view, &h.view) : -E_CORRUPT;
+    int         rc = m ? content_in(m, &h) : -E_CORRUPT;
 
     if (rc || m->n_journals > LOG_COPIES || m->policy > UINT16_MAX || m->wrapped_key.len > sizeof h.key.bytes)
         return -E_CORRUPT;
@@ -227,6 +238,7 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
 {
     Rs__DiskHead *m = arena_new(arena, Rs__DiskHead);
     Rs__DiskUsage usage;
+    Rs__DiskLazy  lazy = RS__DISK_LAZY__INIT;
 
     if (!m)
         return -ENOMEM;
@@ -255,6 +267,15 @@ static int head_out(const struct head *h, struct arena *arena, Rs__RowValue **re
     m->bundles = h->bundles;
     m->written_seq = h->written_seq;
     m->shown_seq = h->journals ? h->shown_seq : 0;
+    if (h->lazy.end) {
+        lazy.view = m->view;
+        lazy.source = id_out(&h->lazy.source);
+        lazy.first = h->lazy.first;
+        lazy.end = h->lazy.end;
+        lazy.token = h->lazy.token;
+        m->lazy = &lazy;
+        m->view = NULL;
+    }
     if (h->key.size) {
         m->wrapped_key = (ProtobufCBinaryData) { h->key.size, (uint8_t *)(uintptr_t)h->key.bytes };
         m->encrypted_view = m->view;

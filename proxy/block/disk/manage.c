@@ -4,6 +4,7 @@
 
 #include "base/flow.h"
 #include "base/log.h"
+#include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/disk/shared_io.h"
@@ -57,7 +58,7 @@ WAITS static int answer(struct disk *disk, struct ask *ask, int64_t deadline, st
     case RS__DISK_ASK__WHAT__RESIZE:
         return resize(disk, ask->size, deadline, err);
     case RS__DISK_ASK__WHAT__HOLD:
-        return disk_hold(disk, &ask->hold);
+        return disk->head.lazy.end ? lazy_refuse(err) : disk_hold(disk, &ask->hold);
     case RS__DISK_ASK__WHAT__RELEASE:
         return disk_release(disk, ask->hold);
     case RS__DISK_ASK__WHAT__SNAPSHOT:
@@ -107,6 +108,12 @@ WAITS static int handle_here(struct disk_service *s, const struct disk_id *id, c
         rs__disk_told__init(told);
         reply->head = &told->base;
         return shared_answer(s, id, request, reply, err);
+    }
+    if (q->what == RS__DISK_ASK__WHAT__FILL) {
+        rs__disk_told__init(told);
+        reply->head = &told->base;
+        told->error = lazy_answer(s, id, request->message, err);
+        return 0;
     }
     rc = answer_if_open(s, id, &ask, request->deadline, err);
     rs__disk_told__init(told);
@@ -487,6 +494,8 @@ WAITS static int count_made(struct disk_service *s, const struct disk_id *ids, c
         if (rc)
             break;
         rc = disk_head_read(s, &shard, deadline, &head, err);
+        if (rc == 0 && head.lazy.end)
+            rc = lazy_refuse(err);
         if (rc == 0 && snapshot_at(&head, &snapshots[i]) >= 0) {
             rc = snapshot_read(s, &shard, &snapshots[i], deadline, &view, &moment, err);
             first = *ret_made ? first : moment;

@@ -15,6 +15,7 @@
 #include "proxy/block/disk/fetch.h"
 #include "proxy/block/disk/flights.h"
 #include "proxy/block/disk/frames.h"
+#include "proxy/block/disk/lazy.h"
 #include "proxy/block/disk/map_class.h"
 #include "proxy/block/disk/nodes.h"
 #include "proxy/block/disk/table.h"
@@ -77,6 +78,11 @@ struct head_usage {
         uint64_t unordered;                       /* When it began. */
     } pass;
 };
+/* See lazy.h, and DiskLazy in proto/disk.proto. All zeros in an ordinary disk. */
+struct lazy {
+    struct disk_id source;
+    uint64_t       first, end, token;
+};
 struct head {
     uint64_t        epoch, change;
     uint32_t        owner;
@@ -100,6 +106,7 @@ struct head {
     bool            bundles;
     uint64_t        written_seq;                  /* See follow.c. */
     uint64_t        shown_seq;                    /* Not 0: where a recovery from these journals ends. See open.c. */
+    struct lazy     lazy;
 };
 
 /* --- The map: where each block is. --- */
@@ -282,6 +289,10 @@ struct disk {
     uint64_t             confirms_begun, confirmed;
     struct credit        confirm_lock;
 
+    struct lazy_flight  *lazy_flights;            /* See lazy_writer.c. */
+    struct waitq         lazy_q;
+    uint32_t             filler_handles;
+
     struct disk_key      key;                     /* Valid once 'unlocked'. */
     bool                 unlocked;
 
@@ -404,6 +415,9 @@ struct disk_service {
     _Atomic uint32_t            all_disks;
     struct block_cache         *cache;            /* Of o.cache_bytes. */
     struct flights              flights;
+    disk_source_fn             *read_source;      /* These three are its own loop's to use. */
+    void                       *source_ctx;
+    struct wait_group           source_calls;
     uint64_t                    cache_share;      /* Bytes for the cache and all segment tables together; see pressure.c. */
     _Atomic uint64_t            cache_room;       /* What the tables leave to the cache. */
     _Atomic uint64_t            tables_bytes;
@@ -800,6 +814,9 @@ WAITS void found_leave(struct found *found);
 /* The node that the head names, which may be this one. -ENOENT: it does not have the disk. */
 WAITS int  disk_ask_owner(struct disk_service *s, const struct disk_id *id, uint32_t owner, Rs__DiskAsk__What what, struct error *err);
 
+/* --- usage.c --- */
+WAITS bool owner_has_let_go(struct disk_service *s, const struct disk_id *id, uint32_t owner);
+
 /* --- map.c --- */
 void      map_clear(struct map *map);
 int       map_roots(struct map *map, uint64_t size);   /* For a disk of that size. -ENOMEM. */
@@ -849,6 +866,8 @@ WAITS int disk_write_stored(struct disk *disk, uint64_t offset, uint64_t size, c
 /* Through the journals; straight into a segment, up to DIRECT_BLOCKS_MAX. */
 WAITS int blocks_write(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, struct error *err);
 WAITS int direct_write(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err);
+/* Either of them, within the caller's span. 'data' NULL: allocated zeros. */
+WAITS int blocks_fill(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err);
 WAITS int span_enter(struct disk *disk, struct span *span);   /* Waits for those in the way. */
 void      span_leave(struct disk *disk, struct span *span);
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/shared_io.h"
 
 COUNTER(disk_reads, "Reads of virtual disks.");
@@ -225,6 +226,8 @@ WAITS static int read_stored_here(struct disk *disk, uint64_t offset, uint32_t s
         rc = error_set(err, -E_LIMIT, "more than %d bytes in one read", DISK_REQUEST_MAX);
     if (rc == 0 && disk->share)
         return shared_read(disk, offset, size, arena, ret_parts, ret_count, err);
+    if (rc == 0)
+        rc = lazy_fetch(disk, first, end, err);
     if (rc == 0)
         rc = credit_take(&disk->inflight, 1, TASK_FOREVER);
     if (rc)

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/uuid.h"
 #include "proxy/block/disk/gather.h"
+#include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/shared_io.h"
 
 enum {
@@ -358,8 +359,13 @@ WAITS static int open_here(struct disk_service *s, const struct disk_id *id, con
                 return error_set(err, rc, "the disk is being opened or closed: %s", error_text(rc));
         }
     }
-    if (!snapshot && (flags & DISK_READ_ONLY))
-        return disk_open_reader(s, id, deadline, ret_disk, err);
+    if (!snapshot && (flags & DISK_READ_ONLY)) {
+        rc = disk_open_reader(s, id, deadline, ret_disk, err);
+        if (rc || (*ret_disk)->head.lazy.end == 0)
+            return rc;
+        *ret_disk = disk_close(*ret_disk);   /* Only a writer can fetch missing blocks. */
+        return lazy_refuse(err);
+    }
     rc = disk_new(s, id, &disk, err);
     if (rc)
         return rc;

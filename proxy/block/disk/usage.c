@@ -24,6 +24,8 @@ static bool has_work(struct disk_service *s, const struct head *head)
 {
     if (!s->first->bundles_allowed || head->forming || (head->dying && head->snapshot_count == 0))
         return false;
+    if (head->lazy.end && head->journals && head->owner == 0) /* Its filler has it open, or will. */
+        return false;
     if (head->journals == 0 && !passage_is(&head->view.index) && !passage_is(&head->view.checkpoint))
         /* It was never written, or reverted to that. */
         return head->usage.releases != head->releases ||
@@ -108,7 +110,7 @@ int disk_count_data(struct disk_service *s, const struct disk_count *count, int6
 
 /* Only the word of the owner's node counts, never its silence. After a reload, a process has another ID than its
  * node, and no process answers for that ID once the node has been restarted. */
-WAITS static bool owner_has_let_go(struct disk_service *s, const struct disk_id *id, uint32_t owner)
+bool owner_has_let_go(struct disk_service *s, const struct disk_id *id, uint32_t owner)
 {
     uint32_t node = s->o.node_of ? s->o.node_of(owner) : owner;
     int rc = disk_ask_owner(s, id, owner, RS__DISK_ASK__WHAT__PRESENT, NULL);

@@ -3,6 +3,7 @@
  * Blocks are copied into a draft, where their final place is, and are acknowledged when the batch with them is on all journals. Parts
  * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
 #include "base/counter.h"
+#include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/shared_io.h"
 #include "proxy/block/disk/table_memory.h"
 #include "storage/device/mutant.h"
@@ -165,6 +166,11 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     span.exclusive = head || end % BLOCK_BYTES;
     if (span.exclusive)
         counter_inc(disk_writes_partial);
+    rc = head ? lazy_fetch(disk, first, first + 1, err) : 0;
+    if (rc == 0 && end % BLOCK_BYTES)
+        rc = lazy_fetch(disk, span.end - 1, span.end, err);
+    if (rc)
+        return rc;
     rc = credit_take(&disk->inflight, 1, TASK_FOREVER);
     if (rc)
         return error_set(err, rc, "%s", error_text(rc));
@@ -273,6 +279,18 @@ WAITS static int zero_some(struct disk *disk, uint64_t first, uint64_t count, ui
     return batch_wait(disk, b, err);
 }
 
+WAITS int blocks_fill(struct disk *disk, uint64_t first, uint32_t count, struct cursor *data, struct error *err)
+{
+    int rc = data ? write_whole(disk, first, count, data, NULL, err) : zero_some(disk, first, count, PLACE_ZERO, err);
+
+    disk->written_seq = disk->seq;
+    if (rc == 0 && data) {
+        wear_note_write(disk, first, count);
+        clean_note_change(disk, count, true);
+    }
+    return rc;
+}
+
 WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, struct cursor *data, void *ctx, struct error *err)
 {
     int rc = 0;
@@ -281,7 +299,8 @@ WAITS static int zero_whole(struct disk *disk, uint64_t first, uint64_t count, s
     while (count > 0 && rc == 0) {
         uint64_t n = ZERO_BLOCKS_MAX - first % ZERO_BLOCKS_MAX < count ? ZERO_BLOCKS_MAX - first % ZERO_BLOCKS_MAX : count;
 
-        rc = zero_some(disk, first, n, *(const uint64_t *)ctx, err);
+        n = lazy_clip(&disk->head.lazy, first, n);   /* A hole in the pending range would be filled again. */
+        rc = zero_some(disk, first, n, lazy_covers(&disk->head.lazy, first) ? PLACE_ZERO : *(const uint64_t *)ctx, err);
         first += n;
         count -= n;
     }
