@@ -17,6 +17,7 @@
 #include "proto/cinder.pb-c.h"
 #include "proto/image.pb-c.h"
 #include "proto/server.pb-c.h"
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/block/disk/survey.h"
 
 #define VOLUMES "cinder/volume/"
@@ -389,6 +390,8 @@ WAITS static int adopt_volume(struct pass *p, const char *id)
 
     if (rc == 0)
         rc = can_decrypt(p, &disk, &readable);
+    if (rc == 0 && readable)
+        rc = cinder_lazy_adopt(p->cloud->services->cinder, id, &p->err);
     if (rc == 0 && readable && disk.size % GIB)
         rc = disk_resize(p->cloud->services->disks, &disk_id, (uint64_t)gibibytes(disk.size) * GIB,
                          cloud_deadline(p->cloud, CALL_MS), &p->err);

@@ -49,6 +49,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_BACKUP_UNLOCKED] = "backup_unlocked",
     [CHECK_TARGET_NOT_OWNED] = "target_not_owned",
     [CHECK_BACKUPS_UNKNOWN] = "backups_unknown",
+    [CHECK_RESTORE_BLOCKED] = "restore_blocked",
     [CHECK_BACKUPS_ERASED] = "backups_erased",
     [CHECK_BACKUPS_BEHIND] = "backups_behind",
     [CHECK_ALERTS_FAILING] = "alerts_failing",

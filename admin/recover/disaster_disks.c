@@ -11,6 +11,7 @@
 #include "proto/cinder.pb-c.h"
 #include "compute/server/server.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/block/backup/format.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/usage.h"
 
@@ -146,7 +147,8 @@ WAITS static int fill_from(struct disk_return *d, const Rs__CinderBackup *backup
     struct protection *pr = d->r->cloud->services->protection;
     struct returning *r = d->r;
     struct disk_id id = disk_id_of(d->id);
-    bool resumes = strcmp(d->note->backup_id, backup->id) == 0, begun = d->note->backup_id[0];
+    bool resumes = strcmp(d->note->backup_id, backup->id) == 0 && d->note->settled_parts > 0;
+    bool begun = d->note->backup_id[0], lazy = r->lazy && !resumes && backup->sealed;
 
     if (resumes) {
         (void)disk_reclaim(r->cloud->services->disks, &id, protection_deadline(pr), &r->err);
@@ -158,8 +160,8 @@ WAITS static int fill_from(struct disk_return *d, const Rs__CinderBackup *backup
         if (rc || (rc = write_note(d)) != 0)
             return rc;
     }
-    const struct cinder_fill fill = {d->note->backup_id,     d->id,         d->shape,
-                                     d->note->settled_parts, note_progress, d};
+    const struct cinder_fill fill = {d->note->backup_id, d->id, d->shape, d->note->settled_parts,
+                                     note_progress,      d,     lazy};
     r->err = (struct error){0};
     return cinder_backup_to_disk(r->cloud->services->cinder, &fill, &r->err);
 }
@@ -172,6 +174,17 @@ WAITS static int read_note(struct returning *r, const char *disk_id, Rs__Recover
     if (rc == 0 && *ret == NULL)
         *ret = record_new(&r->arena, &rs__recovered_disk__descriptor);
     return rc == 0 && *ret == NULL ? -ENOMEM : rc;
+}
+
+int disaster_count_fill(struct returning *r, const char *disk_id, uint64_t done_bytes)
+{
+    struct disk_return d = {.r = r, .id = disk_id};
+    int rc = read_note(r, disk_id, &d.note);
+
+    if (rc || !d.note->done)
+        return rc;
+    d.done_bytes = d.note->settled_parts * BACKUP_PART;
+    return note_progress(&d, (uint32_t)(done_bytes / BACKUP_PART), done_bytes);
 }
 
 /* A backup that was given up, and not found damaged, may hold data that exists nowhere else. No older one stands in
@@ -374,7 +387,7 @@ WAITS static int revive_volume(struct disk_return *d, const Rs__CinderVolume *sa
     return rc ? rc : disaster_write(r, stored, &v->base);
 }
 
-WAITS static int disaster_volume(struct returning *r)
+int disaster_volume(struct returning *r)
 {
     Rs__CinderVolume *saved = RECORD_UNPACK(&r->arena, rs__cinder_volume, r->saved), *v = NULL;
     struct stored_record stored;
@@ -568,7 +581,7 @@ WAITS static int await_start(struct returning *r, Rs__NovaServer *server, const 
     return disaster_write(r, stored, &server->base);
 }
 
-WAITS static int disaster_server(struct returning *r)
+int disaster_server(struct returning *r)
 {
     struct server_return s = {.r = r, .saved = RECORD_UNPACK(&r->arena, rs__nova_server, r->saved)};
     Rs__NovaServer *server = NULL;
@@ -594,7 +607,14 @@ WAITS static int disaster_server(struct returning *r)
     return rc ? rc : -EAGAIN;
 }
 
-const struct disaster_step disaster_server_steps[] = {{"server", disaster_server, false}, {0}};
+WAITS static int return_whole_server(struct returning *r)
+{
+    int rc = disaster_server(r);
+
+    return rc ? rc : disaster_await_fills(r);
+}
+
+const struct disaster_step disaster_server_steps[] = {{"server", return_whole_server, false}, {0}};
 
 /* --- Backups. --- */
 

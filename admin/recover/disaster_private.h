@@ -18,6 +18,7 @@ struct returning {
     int64_t records_at; /* The time of that backup. */
     const char *records_name;
     bool gives_up;   /* The operator does not want to wait for what keeps failing. */
+    bool lazy;       /* A disk counts as back when it can be used, and is filled afterwards. */
     bool reported;   /* This attempt has written the one finding that stands for many. */
     uint64_t *bytes; /* Of all that has come back, for the progress. */
     struct arena arena;
@@ -26,8 +27,17 @@ struct returning {
 
 /* A step returns 0 when the thing has come back or has a finding. -EAGAIN: it waits for other work. */
 WAITS int disaster_target(struct returning *r);
+WAITS int disaster_volume(struct returning *r);
+WAITS int disaster_server(struct returning *r);
 /* At the end: deletes the records of backups that retention had deleted, and reports those that nothing has claimed. */
 WAITS int disaster_settle_backups(struct returning *r);
+
+/* disaster_early.c */
+WAITS int disaster_start_early(struct returning *r); /* A step for servers that only prepares. */
+/* Until the server's disks have all their data, or findings. */
+WAITS int disaster_await_fills(struct returning *r);
+/* disaster_disks.c: counts a fill in the recovery's progress. */
+WAITS int disaster_count_fill(struct returning *r, const char *disk_id, uint64_t done_bytes);
 
 /* disaster_report.c */
 WAITS int disaster_report(struct returning *r, const struct finding *finding, const char *why);

@@ -18,6 +18,7 @@ enum {
     TICK_MS = 1000,
     PAGE = 200,
     AT_ONCE = 3,
+    EARLY_ROUNDS_MAX = 5,
     RETRY_TICKS = 5 /* After a pass with a failure. */
 };
 
@@ -254,6 +255,18 @@ WAITS static int finish(const struct pass *p)
     return rc;
 }
 
+/* The next pass may be days away, so a server that waits for other work gets more rounds. Later steps take the rest. */
+WAITS static int start_servers_early(const struct pass *pass)
+{
+    for (int round = 1;; round++) {
+        struct pass p = {.cloud = pass->cloud, .state = pass->state};
+        int rc = run_step(&p, &(struct disaster_step){"server", disaster_start_early, true});
+
+        if (rc || p.left == 0 || round == EARLY_ROUNDS_MAX || (rc = task_sleep(TICK_MS * NS_PER_MS)) != 0)
+            return rc;
+    }
+}
+
 WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 {
     struct protection *pr = cloud->services->protection;
@@ -261,6 +274,8 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 
     pr->progress.working = true;
     int rc = run_step(&p, &(struct disaster_step){"target", disaster_target, false});
+    if (rc == 0)
+        rc = start_servers_early(&p);
     for (uint32_t i = 0; backup_kind_at(i); i++)
         for (const struct disaster_step *step = backup_kind_at(i)->recovery_steps;
              rc == 0 && step && step->kind; step++)

@@ -159,8 +159,9 @@ WAITS static int fill_disk(struct cloud *cloud, struct attempt *a, Rs__RecoveryR
                            const struct policy *store)
 {
     struct filling filling = {a, restore, 0};
-    const struct cinder_fill fill = {restore->point_id,      restore->id,   {.policy = store->index},
-                                     restore->job->position, save_progress, &filling};
+    const struct cinder_fill fill = {
+        restore->point_id, restore->id, {.policy = store->index}, restore->job->position, save_progress,
+        &filling,          false};
     struct disk_id disk = disk_id_of(restore->id);
     struct disk_info info;
 

@@ -14,6 +14,7 @@
 #include "proto/protection.pb-c.h"
 #include "proto/recovery.pb-c.h"
 #include "proto/server.pb-c.h"
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/target/state.h"
 
 struct wanting {
@@ -352,6 +353,7 @@ int restore_want_data(struct restore *r)
         }
     }
     keyset_delete_prefix(&r->records, SLICE("cinder/group-snapshot/"));
+    keyset_delete_prefix(&r->records, SLICE(CINDER_LAZY_PREFIX));
     KEYSET_EACH(e, &w.deleted, "")
         keyset_delete(&r->records, e->key);
     int rc = add_state(&w);

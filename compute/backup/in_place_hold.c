@@ -3,6 +3,7 @@
  * Each server that has one of the disks is stopped, and gets a task state without a job, as in capture.c. Each volume gets a
  * status. The request ID in both records says which restore holds them. */
 #include "compute/backup/private.h"
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/block/api/overwrite.h"
 
 #define HOLD_TASK "restoring"
@@ -60,6 +61,9 @@ static int check_stopped(const Rs__NovaServer *s, struct error *err)
 int in_place_check_users(const struct recovery *recovery, const Rs__RecoveryRestore *restore,
                          const char *holder, struct arena *arena, struct error *err)
 {
+    for (size_t i = 0; i < restore->n_disk_ids; i++)
+        if (cinder_lazy_check(recovery->nova->options.cinder, restore->disk_ids[i], err))
+            return -EINVAL; /* No snapshot could keep its old contents. */
     for (const struct mirror_record *r = NULL; (r = next_user(recovery, restore, r));) {
         int rc = server_is_held(SERVER_OF(r), holder) ? 0 : check_stopped(SERVER_OF(r), err);
         if (rc)

@@ -203,7 +203,8 @@ int point_part_drop(struct attempt *a, const Rs__RecoveryPoint *point, const Rs_
 
 /* --- Restoring. --- */
 
-int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part, struct cinder_volume_want *want)
+int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part, struct cinder_volume_want *want,
+                       bool lazy)
 {
     struct cinder *cinder = a->services->cinder;
     struct cinder_volume volume;
@@ -213,7 +214,7 @@ int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part, struct c
         want->size = text_is(part->type, "image") ? part->size : 0;
         return cinder_volume_make(cinder, want, env_now(a->services->env), a->err);
     }
-    int rc = cinder_backup_restore(cinder, part->id, want, a->err);
+    int rc = cinder_backup_restore(cinder, part->id, want, lazy, a->err);
     if (rc == 0)
         rc = cinder_volume_get(cinder, want->id, a->arena, &volume);
     if (rc)

@@ -7,6 +7,7 @@
  * A capture that was interrupted is thrown away, because nobody knows whether the guest was still frozen. */
 #include "base/counter.h"
 #include "compute/backup/private.h"
+#include "proxy/block/api/lazy_restore.h"
 
 COUNTER(recovery_points_made, "Recovery points of servers and volumes that were completed.");
 COUNTER(recovery_points_failed, "Recovery points of servers and volumes that could not be made.");
@@ -168,6 +169,12 @@ WAITS static int capture(struct attempt *a, Rs__RecoveryPoint *point)
     if (rc) {
         point->n_parts = 0;
         return retry_or_give_up(a, point, rc);
+    }
+    for (size_t i = 0; i < point->n_parts && rc == 0; i++)
+        rc = cinder_lazy_check(a->services->cinder, point->parts[i]->disk_id, a->err);
+    if (rc) {
+        point->n_parts = 0;
+        return rc == -EAGAIN ? keep_waiting(a, point, attempt_reason(a, rc)) : give_up_point(a, point, rc);
     }
     point->stage = STAGE(CAPTURING);
     point->attempts++;

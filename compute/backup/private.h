@@ -136,8 +136,8 @@ WAITS int point_part_begin(struct attempt *a, const Rs__RecoveryPoint *point, co
 /* 0 when it is gone. -EAGAIN: it is going. */
 WAITS int point_part_drop(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__RecoveryPart *part);
 /* 0 when the volume has its data. -EAGAIN: that is going on. */
-WAITS int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part,
-                             struct cinder_volume_want *want);
+WAITS int point_part_restore(struct attempt *a, const Rs__RecoveryPart *part, struct cinder_volume_want *want,
+                             bool lazy);
 
 /* document.c. Loads raise the arena's limit as they need. */
 WAITS int document_store(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__NovaServer *server,

@@ -1,11 +1,12 @@
 /* The agent of restores. Everything that it makes has its ID in the record first, so each stage can be repeated.
  *
- *   QUEUED: volumes ---> HANDING: ports, firmware state, the server ---> SAVING: its host builds it ---> completed
+ *   QUEUED: volumes ---> HANDING: ports, firmware state, the server ---> SAVING: it is built and filled ---> completed
  *      '--------------------'---> error, CLEANING */
 #include "base/counter.h"
 #include "compute/backup/private.h"
 #include "compute/server/machine.h"
 #include "proxy/block/api/bin.h"
+#include "proxy/block/api/lazy_restore.h"
 
 COUNTER(restores_completed, "Restores of recovery points that were completed.");
 COUNTER(restores_failed, "Restores of recovery points that failed.");
@@ -192,7 +193,7 @@ WAITS static int restore_volumes(struct attempt *a, const Rs__RecoveryPoint *poi
                                           .user = restore->user_id,
                                           .name = volume_name(a, restore, point->parts[i]),
                                           .trace = a->trace};
-        int rc = point_part_restore(a, point->parts[i], &want);
+        int rc = point_part_restore(a, point->parts[i], &want, restore->server_id[0] != '\0');
         if (rc && rc != -EAGAIN)
             return rc;
         result = result ? result : rc;
@@ -255,16 +256,31 @@ WAITS static int restore_server(struct attempt *a, const Rs__RecoveryPoint *poin
                              a->err);
 }
 
-static int check_built(struct attempt *a, const Rs__RecoveryRestore *restore)
+/* The server runs meanwhile. */
+WAITS static int check_filled(struct attempt *a, const Rs__RecoveryRestore *restore)
+{
+    struct cinder *cinder = a->services->cinder;
+    int rc = 0;
+
+    for (size_t i = 0; i < restore->n_volume_ids && rc == 0; i++) {
+        const char *id = restore->volume_ids[i], *key = arena_printf(a->arena, CINDER_LAZY_PREFIX "%s", id);
+
+        rc = key ? mirror_refresh(&cinder_rest(cinder)->mirror, slice_str(key)) : -ENOMEM;
+        rc = rc ? -EAGAIN : cinder_lazy_check(cinder, id, a->err);
+    }
+    return rc == -E_CORRUPT ? -EINVAL : rc;
+}
+
+WAITS static int check_built(struct attempt *a, const Rs__RecoveryRestore *restore)
 {
     const struct mirror_record *record =
         mirror_get(&a->recovery->nova->rest.mirror, SERVER, restore->server_id);
     const Rs__NovaServer *s = record ? SERVER_OF(record) : NULL;
 
     if (s && s->launched_at)
-        return 0;
+        return check_filled(a, restore);
     if (s == NULL)
-        return error_set(a->err, -ENOENT, "The server was deleted before it ran.");
+        return error_set(a->err, -ENOENT, "The server was deleted before its restore ended.");
     if (!text_is(s->vm_state, "error"))
         return -EAGAIN;
     return error_set(a->err, -EINVAL, "The server could not be built: %s", s->fault ? s->fault->message : "");

@@ -1,5 +1,6 @@
 /* compute/server/server.c - one server in the hands of a request: found, judged, changed; see server.h. */
 #include "compute/server/server.h"
+#include "proxy/block/api/lazy_restore.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -68,6 +69,10 @@ int server_begin(struct rest_call *call, enum server_act act, struct server_edit
         return call->status;
     if (!server_lets(ret->server, act, call->admin, why))
         return rest_fail(call, 409, "%s", why);
+    bool snapshots = rule->job == RS__NOVA_JOB__NOVA_SNAPSHOT || act == ACT_SHELVE;
+    for (size_t i = 0; snapshots && i < ret->server->n_disks; i++)
+        if (cinder_lazy_refuse(nova_of(call)->options.cinder, call, 409, ret->server->disks[i]->disk_id))
+            return call->status;
     if (rule->job != RS__NOVA_JOB__NOVA_NOTHING) {
         ret->server->job = rule->job;
         ret->server->task_state = rest_str(call, rule->task);

@@ -65,6 +65,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     target_not_owned: ['ops.check.targetNotOwned'],
     backups_unknown: ['ops.check.backupsUnknown'],
     backups_behind: ['ops.check.backupsBehind'],
+    restore_blocked: ['ops.check.restoreBlocked'],
     backups_erased: ['ops.check.backupsErased'],
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],

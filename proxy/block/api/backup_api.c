@@ -1,5 +1,6 @@
 /* proxy/block/api/backup_api.c - /backups: requests change records, backup_work.c does the work. */
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/lazy_private.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_BRIEF | REST_SORT },
@@ -152,6 +153,8 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
                              volume->status);
         if (strcmp(volume->status, "in-use") == 0 && !rest_bool(call, "force", false))
             return rest_fail(call, 400, "Invalid volume: Backing up an in-use volume must use the force flag.");
+        if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+            return call->status;
         backup->data_timestamp = backup->created_at;
         volume->previous_status = volume->status;
         volume->status = "backing-up";
@@ -303,6 +306,10 @@ static int erase(struct rest_call *call, bool force)
 
 int backup_begin_deletion(struct rest_call *call, const struct mirror_record *record, Rs__CinderBackup *backup)
 {
+    const struct mirror_record *lazy = mirror_by(call->mirror, LAZY_RESTORE, "backup_id", backup->id, NULL);
+
+    if (lazy)
+        return rest_fail(call, 409, "Backup %s is being restored to disk %s.", backup->id, LAZY_OF(lazy)->id);
     rest_gate(call, backup->project_id);   /* An incremental one may just be begun. */
     backup->status = "deleting";
     backup->fail_reason = "";
@@ -445,7 +452,7 @@ static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs
     return 0;
 }
 
-int backup_api_restore(struct rest_call *call)
+int backup_restore_volume(struct rest_call *call, bool lazy)
 {
     int64_t                     size;
     const struct mirror_record *record = cinder_backup_source(call, call->param[0], &size), *r;
@@ -464,14 +471,19 @@ int backup_api_restore(struct rest_call *call)
         if (size > volume->size)
             return rest_fail(call, 400, "Invalid volume: volume size %lld is too small to restore backup of size %lld.", (long long)volume->size,
                              (long long)size);
+        if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+            return call->status;
         volume->status = "restoring-backup";
         cinder_volume_put(call, r, volume);
     }
-    if (begin_restore(call, record, volume, id[0] == '\0'))
+    lazy = lazy && id[0] == '\0' && BACKUP_OF(record)->sealed && disk_lazy_is_allowed(cinder_of(call)->options.disks);
+    if (lazy ? lazy_restore_begin(call, record, volume) : begin_restore(call, record, volume, id[0] == '\0'))
         return call->status;
     return rest_answer_one(call, "restore", json_pack("{s:s, s:s, s:s}", "backup_id", BACKUP_OF(record)->id, "volume_id", volume->id,
                                                       "volume_name", volume->name));
 }
+
+static int backup_api_restore(struct rest_call *call) { return backup_restore_volume(call, false); }
 
 /* --- Routes. --- */
 

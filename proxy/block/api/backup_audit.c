@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/block/api/lazy_private.h"
 #include "proxy/target/state.h"
 #include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
@@ -293,5 +294,6 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
             add_backup_trouble(&t, BACKUP_UNLOCKED, b,
                                "may need objects whose Object Lock ends too early: ", b->lock_failure);
     }
+    lazy_add_troubles(cinder, t.list);
     return t.list;
 }

@@ -4,6 +4,7 @@
 #include "base/flow_usage.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/block/api/lazy_private.h"
 #include "proxy/target/keep_until.h"
 #include "proxy/target/state.h"
 
@@ -302,11 +303,11 @@ WAITS static int restore_once(struct rest_call *call)
 {
     if (mirror_get(call->mirror, VOLUME, call->inside->id))
         return 0;
-    return check_idle(call) ? call->status : backup_api_restore(call);
+    return check_idle(call) ? call->status : backup_restore_volume(call, *(const bool *)call->inside->arg);
 }
 
 int cinder_backup_restore(struct cinder *cinder, const char *id, const struct cinder_volume_want *want,
-                          struct error *err)
+                          bool lazy, struct error *err)
 {
     json_t *body = json_pack("{s:s}", "name", or_empty(want->name));
     struct rest_inside inside = {.project = want->project,
@@ -314,7 +315,8 @@ int cinder_backup_restore(struct cinder *cinder, const char *id, const struct ci
                                  .trace = want->trace,
                                  .param = id,
                                  .body = body,
-                                 .id = want->id};
+                                 .id = want->id,
+                                 .arg = &lazy};
     int rc = body ? rest_inside(&cinder->rest, &inside, restore_once, err) : -ENOMEM;
 
     json_decref(body);
@@ -341,6 +343,10 @@ WAITS static int fill_disk(struct cinder *cinder, const struct cinder_fill *fill
         return rc == -ENOENT ? -E_CORRUPT : rc;
     shape.size = shape.size > info.size ? shape.size : info.size;
     shape.encrypt |= info.encrypted;
+    if (fill->lazy) {
+        rc = lazy_disk_create(cinder, fill->disk_id, &shape, b->id, &info, err);
+        return rc ? rc : cinder_lazy_adopt(cinder, fill->disk_id, err);
+    }
     rc = disk_create(cinder->options.disks, &disk, &shape,
                      env_now(cinder->options.env) + CINDER_JOB_MS * NS_PER_MS, err);
     if (rc)
@@ -387,8 +393,11 @@ int cinder_backup_document(struct cinder *cinder, const char *id, struct arena *
         return error_set(err, -EAGAIN, "backup %s is still being made", b->id);
     int rc = backup_access_open(cinder, b, &access, err);
     access.tools.rereads = true;
+    struct flow former =
+        task_set_job(FLOW_JOB_RESTORE, FLOW_INTERACTIVE); /* A server's start waits for it. */
     if (rc == 0)
         rc = backup_document_read(&access.tools, &access.place, arena, ret, err);
+    task_set_flow(former);
     backup_access_close(&access);
     return rc;
 }

@@ -51,7 +51,7 @@ int     backup_claim(struct rest_call *call, int64_t gigabytes);   /* One more b
 /* What every new backup has. 'volume' NULL: of a server's disk. 'target' "": in the cluster. */
 void    backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__CinderVolume *volume, const char *target);
 int     backup_begin_deletion(struct rest_call *call, const struct mirror_record *record, Rs__CinderBackup *backup);   /* 'backup': its copy. */
-HANDLER(backup_api_restore);
+int     backup_restore_volume(struct rest_call *call, bool lazy);   /* 'lazy': see cinder_backup_restore(). */
 HANDLER(backup_api_verify);
 
 /* backup_about.c: what a backup says of itself and its volume. 'volume' NULL: a server's disk. Data NULL: no memory. */

@@ -11,6 +11,7 @@
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/message.h"
 
 enum {
@@ -611,5 +612,7 @@ int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct target
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.space", backup_space_run, cinder);
     if (rc == 0)
         rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.writers", backup_space_hold_writers, cinder);
+    if (rc == 0)
+        rc = lazy_restores_start(cinder);
     return rc ? error_set(err, rc, "the agents of backups cannot start: %s", error_text(rc)) : 0;
 }

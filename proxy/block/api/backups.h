@@ -16,8 +16,8 @@ enum {
  * 'all_lock_jobs': does every node know control/job_lock.h? */
 struct kms;
 struct targets;
-int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
-                           bool (*all_lock_jobs)(void *ctx), void *ctx, struct error *err);
+WAITS int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
+                                 bool (*all_lock_jobs)(void *ctx), void *ctx, struct error *err);
 
 /* "" and NULL are the same. */
 struct cinder_backup_want {
@@ -74,9 +74,10 @@ WAITS int cinder_backup_extend(struct cinder *cinder, const char *id, int64_t ke
 
 /* Starts a restore to the new volume want->id, in want->project, which need not own the backup. Of 'want', only id, project, user,
  * name and trace count. The volume is "restoring-backup" in cinder_volume_get(), then "available" or "error_restoring".
- * 0 also if the volume exists. -EAGAIN: the backup is busy. */
+ * 0 also if the volume exists. -EAGAIN: the backup is busy.
+ * With 'lazy', the volume may be available while it is still being filled (lazy_restore.h). */
 WAITS int cinder_backup_restore(struct cinder *cinder, const char *id, const struct cinder_volume_want *want,
-                                struct error *err);
+                                bool lazy, struct error *err);
 /* Makes the disk with this ID, unless it exists, and restores the backup to it. No record changes. 'moved' is told how
  * many parts are done; a later call with that number in 'settled' goes on from there. -E_CORRUPT: the backup is damaged. */
 struct cinder_fill {
@@ -85,6 +86,7 @@ struct cinder_fill {
     uint32_t settled;
     WAITS int (*moved)(void *ctx, uint32_t settled, uint64_t done_bytes);
     void *ctx;
+    bool lazy; /* The disk must not exist, and is filled afterwards (lazy_restore.h). */
 };
 WAITS int cinder_backup_to_disk(struct cinder *cinder, const struct cinder_fill *fill, struct error *err);
 /* Reads it from the cluster or the target, authenticated. The arena needs room for CINDER_DOCUMENT_MAX. Empty: it has none. */
@@ -117,6 +119,7 @@ enum backup_trouble {
     BACKUP_UNLOCKED,
     BACKUP_NOT_OWNED,
     BACKUP_UNKNOWN,
+    BACKUP_RESTORE_BLOCKED,
     BACKUP_ERASED,
     BACKUP_BEHIND,
     BACKUP_TROUBLES

@@ -1,5 +1,6 @@
 /* proxy/block/api/group_snapshot_api.c - /group_snapshots (3.14): a snapshot of each volume of a group, all of one moment. */
 #include "proxy/block/api/group.h"
+#include "proxy/block/api/lazy_restore.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_BRIEF | REST_SORT },
@@ -80,6 +81,8 @@ static int create(struct rest_call *call)
         if (!rest_is_word("available in-use", slice_str(VOLUME_OF(r)->status)))
             return rest_fail(call, 400, "Invalid volume: Volume %s status must be available or in-use, but current status is: %s.", VOLUME_OF(r)->id,
                              VOLUME_OF(r)->status);
+        if (cinder_lazy_refuse(cinder_of(call), call, 400, VOLUME_OF(r)->id))
+            return call->status;
         volumes[count++] = r;
     }
     if (count == 0)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/block/api/private.h"
 
 #define GIB_OF(bytes) (((bytes) + (int64_t)GIB - 1) / (int64_t)GIB)
@@ -203,6 +204,8 @@ WAITS static int upload(struct rest_call *call)
     u->container_format = container[0] ? container : "bare";
     u->visibility = visibility[0] ? visibility : "private";
     u->guarded = rest_bool(call, "protected", false);
+    if (cinder_lazy_refuse(cinder_of(call), call, 400, v->id))
+        return call->status;
     v->previous_status = v->status;
     v->status = "uploading";
     v->job = qcow2 ? RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 : RS__CINDER_JOB__CINDER_UPLOAD;

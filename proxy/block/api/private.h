@@ -7,7 +7,7 @@
  *   service/BINARY           a service that an admin has switched off
  *   attachment/ID transfer/ID message/ID    who uses volumes (cinder_use.proto)
  *   bin/ID bin-snapshot/ID bin-settings/cloud    (bin.proto)
- *   backup/ID                (cinder_backup.proto)
+ *   backup/ID lazy/ID        (cinder_backup.proto)
  *   group-type/ID group/ID group-snapshot/ID    (cinder_group.proto) */
 #ifndef PROXY_BLOCK_API_PRIVATE_H
 #define PROXY_BLOCK_API_PRIVATE_H
@@ -20,7 +20,7 @@
 #include "storage/device/policy.h"
 
 enum cinder_kind { VOLUME = BIN_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVICE, ATTACHMENT, TRANSFER, MESSAGE, BACKUP, GROUP_TYPE,
-                   GROUP, GROUP_SNAPSHOT, CINDER_KINDS };
+                   GROUP, GROUP_SNAPSHOT, LAZY_RESTORE, CINDER_KINDS };
 
 #define GIB (UINT64_C(1) << 30)
 #define CINDER_ZONE "nova"
@@ -54,6 +54,9 @@ struct cinder {
     struct targets       *targets;
     struct backup_job    *pruning;           /* Deletions of sealed backups that run now. */
     struct task_group     backup_watchers;   /* They verify backups, and compare the records with the targets. */
+    struct agent         *lazy_volumes, *lazy_fills;   /* See lazy_private.h. */
+    struct lazy_source   *lazy_sources;
+    bool                  lazy_noting;
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
     struct mirror_listener limits;           /* Of its connections. */

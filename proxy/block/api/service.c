@@ -278,6 +278,7 @@ static const struct mirror_kind kinds[CINDER_KINDS] = {
     [GROUP_TYPE] = { "group-type/", &rs__cinder_group_type__descriptor, NULL, NULL },
     [GROUP] = { "group/", &rs__cinder_group__descriptor, "project_id", NULL },
     [GROUP_SNAPSHOT] = { "group-snapshot/", &rs__cinder_group_snapshot__descriptor, "project_id", NULL },
+    [LAZY_RESTORE] = { "lazy/", &rs__cinder_lazy_restore__descriptor, NULL, NULL },
 };
 
 /* Resources with tables of their own. */

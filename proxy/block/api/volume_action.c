@@ -1,4 +1,5 @@
 /* proxy/block/api/volume_action.c - /volumes/ID/action: what can be done to a volume beside its fields. */
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/block/api/private.h"
 
 /* A volume that is in use grows, too, for clients that know it (3.42). */
@@ -40,6 +41,8 @@ int cinder_volume_readonly(struct rest_call *call)
     if (strcmp(volume->status, "available") != 0)
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be available to update readonly flag, but current status is: %s.",
                          volume->id, volume->status);
+    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+        return call->status;
     volume->readonly = rest_bool(call, "readonly", false) ? "True" : "False";
     return cinder_volume_put(call, record, volume);
 }

@@ -1,6 +1,7 @@
 /* proxy/block/api/volume_api.c - /volumes: lists, creation, changes, deletion. */
 #include <stdio.h>
 
+#include "proxy/block/api/lazy_restore.h"
 #include "proxy/block/api/private.h"
 
 /* What has no place in the record is null: this cloud has neither groups of volumes nor replication. */
@@ -302,6 +303,8 @@ int cinder_volume_create(struct rest_call *call)
     volume.availability_zone = CINDER_ZONE;
     volume.snapshot_id = rest_text(call, "snapshot_id");
     volume.source_volid = rest_text(call, "source_volid");
+    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume.source_volid))
+        return call->status;
     volume.bootable = source.bootable;
     volume.image_id = (char *)(uintptr_t)(source.image ? source.image : "");
     SET_PAIRS(&volume, image_metadata, source.image_metadata);

@@ -8,6 +8,7 @@
 #include "base/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
+#include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/disk/reclaim.h"
 
@@ -430,6 +431,7 @@ void cinder_work_stop(struct cinder *cinder)
 {
     if (cinder->sealed_backups)
         task_group_close(&cinder->backup_watchers);
+    lazy_restores_stop(cinder);
     cinder->volumes = agent_stop(cinder->volumes);
     cinder->copies = agent_stop(cinder->copies);
     cinder->image_copies = agent_stop(cinder->image_copies);

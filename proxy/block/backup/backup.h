@@ -78,6 +78,7 @@ struct backup_info {
     struct slice about;
     bool         encrypted;          /* The disk was. */
     bool         has_document;
+    uint64_t     data_end;           /* From here on the disk has only zeros. */
 };
 /* In the arena. -ENOENT: there is none, or it was never finished. */
 WAITS int backup_look(const struct backups *b, const struct backup_place *place, struct arena *arena, struct backup_info *ret_info,

@@ -96,6 +96,9 @@ WAITS int backup_look(const struct backups *b, const struct backup_place *place,
         *ret_info = (struct backup_info) { .size = m.size, .time_us = m.time_us, .stored_bytes = m.stored_bytes, .objects = m.objects,
                                            .chain = m.chain_count, .about = arena_dup(arena, m.about), .encrypted = m.encrypted,
                                            .has_document = m.has_document, .needed_bytes = chain_needed_bytes(&m) };
+        while (m.part_count && m.part[m.part_count - 1] == BACKUP_PART_NONE)
+            m.part_count--;
+        ret_info->data_end = m.part_count * BACKUP_PART < m.size ? m.part_count * BACKUP_PART : m.size;
         memcpy(ret_info->id, m.chain[m.self].id, UUID_BYTES);
         rc = ret_info->about.data ? 0 : error_set(err, -ENOMEM, "no memory for what a backup says");
     }

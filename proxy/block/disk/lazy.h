@@ -41,7 +41,8 @@ WAITS int disk_filler_open(struct disk_service *s, const struct disk_id *id, str
                            struct disk_pending *ret_pending, struct error *err);
 WAITS void disk_filler_close(struct disk_filler *filler); /* Accepts NULL. */
 /* Stores those of the source's blocks that are missing. Only the source's last block may be partial. */
-WAITS int disk_filler_write(struct disk_filler *filler, uint64_t offset, struct buf_part bytes, struct error *err);
+WAITS int disk_filler_write(struct disk_filler *filler, uint64_t offset, struct buf_part bytes,
+                            struct error *err);
 /* Up to DISK_FETCH_BYTES. -ENODATA: a block of the range is missing. */
 WAITS int disk_filler_check(struct disk_filler *filler, uint64_t offset, uint32_t size, struct error *err);
 /* All of the source before 'offset' was written, except zeros. At the source's end, the disk becomes an ordinary one. */

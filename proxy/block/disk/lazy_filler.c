@@ -18,7 +18,8 @@ struct disk_filler {
     struct credit lock; /* For a change of the writer, which is ... */
     struct disk *own;   /* ... this, or else ... */
     uint32_t owner;     /* ... this process. */
-    uint64_t found, failed; /* The numbers of the last search for the writer, and of the last one that is outdated. */
+    uint64_t found,
+        failed; /* The numbers of the last search for the writer, and of the last one that is outdated. */
 };
 
 WAITS static int read_lazy_head(struct disk_filler *f, struct head *ret_head, struct error *err)
@@ -54,8 +55,8 @@ int disk_filler_open(struct disk_service *s, const struct disk_id *id, struct di
     f->encrypted = head.key.size > 0;
     if (rc == 0 && f->encrypted)
         rc = disk_key_unwrap(s, slice_of(head.key.bytes, head.key.size), &f->key, err);
-    *ret_pending = (struct disk_pending){head.lazy.source, head.lazy.first * BLOCK_BYTES, head.lazy.end * BLOCK_BYTES,
-                                         disk_policy_current(s, head.policy)};
+    *ret_pending = (struct disk_pending){head.lazy.source, head.lazy.first * BLOCK_BYTES,
+                                         head.lazy.end * BLOCK_BYTES, disk_policy_current(s, head.policy)};
     head_done(&head);
     if (rc)
         disk_filler_close(f);
@@ -96,7 +97,8 @@ static bool is_answer(int rc)
     return rc == 0 || rc == -ENODATA || rc == -ENOSPC;
 }
 
-WAITS static int try_request(struct disk_filler *f, struct rpc_message *request, int64_t deadline, struct error *err)
+WAITS static int try_request(struct disk_filler *f, struct rpc_message *request, int64_t deadline,
+                             struct error *err)
 {
     int rc = credit_take(&f->lock, 1, deadline);
 
@@ -174,7 +176,8 @@ WAITS static int ask_writer(struct disk_filler *f, Rs__DiskFill__Op op, uint64_t
     task_visit_end(&visit);
     if (ended)
         return rc;
-    return task_cancelled() ? -ECANCELED : -E_UNAVAILABLE; /* No fault of the disk may pass for one of the source. */
+    return task_cancelled() ? -ECANCELED
+                            : -E_UNAVAILABLE; /* No fault of the disk may pass for one of the source. */
 }
 
 /* --- Requests. --- */
@@ -190,7 +193,8 @@ static void pad_and_encrypt(void *arg)
 {
     struct stored_copy *c = arg;
 
-    memset(slice_put(c->to.buf->data, buf_part_slice(&c->from)), 0, c->to.size - c->from.size);
+    memcpy(c->to.buf->data, c->from.buf->data + c->from.offset, c->from.size);
+    memset(c->to.buf->data + c->from.size, 0, c->to.size - c->from.size);
     if (c->filler->encrypted)
         c->rc = disk_encrypt(&c->filler->key, c->offset, c->to.buf->data, c->to.size);
 }

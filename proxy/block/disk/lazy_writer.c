@@ -9,7 +9,7 @@ COUNTER(disk_lazy_fetched_bytes, "Bytes that were fetched from backups because a
 
 enum {
     FETCH_BLOCKS = DISK_FETCH_BYTES / BLOCK_BYTES,
-    FETCHES_MAX = 16, /* Of a disk at a time. */
+    FETCHES_MAX = 16,  /* Of a disk at a time. */
     ZEROS_BLOCKS = 16, /* Shorter runs of fetched zeros are stored as data. */
     RETRY_MS = 1000
 };
@@ -47,7 +47,8 @@ int lazy_refuse(struct error *err)
 
 /* --- Missing blocks. --- */
 
-WAITS static int find_missing(struct disk *disk, uint64_t first, uint32_t count, bool *ret_missing, struct error *err)
+WAITS static int find_missing(struct disk *disk, uint64_t first, uint32_t count, bool *ret_missing,
+                              struct error *err)
 {
     uint64_t places[WINDOW_BLOCKS];
     uint32_t sums[WINDOW_BLOCKS];
@@ -104,9 +105,11 @@ WAITS static int store_missing(struct disk *disk, uint64_t first, uint32_t count
 
 /* --- For clients. --- */
 
-WAITS static int read_source(struct disk *disk, uint64_t first, uint32_t count, struct buf *to, struct error *err)
+WAITS static int read_source(struct disk *disk, uint64_t first, uint32_t count, struct buf *to,
+                             struct error *err)
 {
-    const struct disk_fetch fetch = {disk->id, disk->head.lazy.source, first * BLOCK_BYTES, count * BLOCK_BYTES, to->data};
+    const struct disk_fetch fetch = {disk->id, disk->head.lazy.source, first * BLOCK_BYTES,
+                                     count * BLOCK_BYTES, to->data};
     struct disk_service *s = disk->service->first;
     struct task_visit visit;
 
@@ -134,7 +137,8 @@ WAITS static int store_plain(struct disk *disk, uint64_t first, struct buf_part 
 static bool begins_zeros(const struct disk *disk, const struct buf *buf, uint32_t block, uint32_t count)
 {
     return block + ZEROS_BLOCKS <= count &&
-           memcmp(buf->data + (size_t)block * BLOCK_BYTES, disk->service->zeros->data, (size_t)ZEROS_BLOCKS * BLOCK_BYTES) == 0;
+           memcmp(buf->data + (size_t)block * BLOCK_BYTES, disk->service->zeros->data,
+                  (size_t)ZEROS_BLOCKS * BLOCK_BYTES) == 0;
 }
 
 WAITS static int fetch_blocks(struct disk *disk, uint64_t first, uint32_t count, struct error *err)
@@ -149,7 +153,8 @@ WAITS static int fetch_blocks(struct disk *disk, uint64_t first, uint32_t count,
             end += ZEROS_BLOCKS;
         end = end < count ? end : count;
         struct buf_part part = {buf, at * BLOCK_BYTES, (end - at) * BLOCK_BYTES};
-        rc = zeros ? store_missing(disk, first + at, end - at, NULL, err) : store_plain(disk, first + at, part, err);
+        rc = zeros ? store_missing(disk, first + at, end - at, NULL, err)
+                   : store_plain(disk, first + at, part, err);
         counter_add(disk_lazy_fetched_bytes, zeros ? 0 : part.size);
     }
     buf_unref(buf);
@@ -257,7 +262,8 @@ int lazy_run(struct disk *disk, const struct rpc_message *request, struct error 
     }
 }
 
-int lazy_answer(struct disk_service *s, const struct disk_id *id, const struct rpc_message *request, struct error *err)
+int lazy_answer(struct disk_service *s, const struct disk_id *id, const struct rpc_message *request,
+                struct error *err)
 {
     struct disk *disk = disk_find_local(s, id, NULL);
 

@@ -53,12 +53,14 @@ static void create(struct world *w)
 {
     struct disk_shape shape = {.size = SIZE};
 
-    assert_int_equal(disk_create_lazy(w->m.f->service, &w->m.id, &shape, &source_id, SOURCE_BYTES, w->m.f->soon, NULL), 0);
+    assert_int_equal(
+        disk_create_lazy(w->m.f->service, &w->m.id, &shape, &source_id, SOURCE_BYTES, w->m.f->soon, NULL), 0);
 }
 
 static void begin(struct world *w, struct disk_cluster *f, uint64_t seed)
 {
-    *w = (struct world){.m = {.f = f, .size = SIZE, .bytes = malloc(SIZE)}, .source = calloc(1, SIZE), .damaged_at = SIZE};
+    *w = (struct world){
+        .m = {.f = f, .size = SIZE, .bytes = malloc(SIZE)}, .source = calloc(1, SIZE), .damaged_at = SIZE};
     rng_init(&w->m.rng, seed, 1);
     rng_fill(&w->m.rng, w->m.id.bytes, DISK_ID_BYTES);
     rng_fill(&w->m.rng, w->source, SOURCE_BYTES);
@@ -81,7 +83,8 @@ static void fill_piece(struct world *w, uint64_t at)
 {
     if (!w->filler || at >= SOURCE_BYTES || is_hole(at))
         return;
-    struct buf_part part = {buf_new(PIECE), 0, SOURCE_BYTES - at < PIECE ? (uint32_t)(SOURCE_BYTES - at) : PIECE};
+    struct buf_part part = {buf_new(PIECE), 0,
+                            SOURCE_BYTES - at < PIECE ? (uint32_t)(SOURCE_BYTES - at) : PIECE};
     memcpy(part.buf->data, w->source + at, part.size);
     assert_int_equal(disk_filler_write(w->filler, at, part, NULL), 0);
     buf_unref(part.buf);
@@ -169,6 +172,8 @@ static void run_model(struct disk_cluster *f)
         print_message("seed %llu\n", (unsigned long long)seed);
         begin(&w, f, seed);
         model_check_extents(&w.m, 0, SIZE);
+        model_write(&w.m, DISK_FETCH_BYTES, DISK_SECTOR); /* Each end of a missing block. */
+        model_write(&w.m, DISK_SECTOR, DISK_BLOCK - DISK_SECTOR);
         for (int i = 0; i < STEPS; i++)
             step(&w);
         if (seed % 2)
@@ -229,7 +234,8 @@ static void check_hidden_view(const struct disk *disk, int64_t deadline)
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    assert_int_equal(row_read(disk->service->o.rows, &disk->shard, HEAD_ROW, ROW_META, deadline, &arena, &row, NULL), 0);
+    assert_int_equal(
+        row_read(disk->service->o.rows, &disk->shard, HEAD_ROW, ROW_META, deadline, &arena, &row, NULL), 0);
     const Rs__DiskHead *head = disk_unpack(&rs__disk_head__descriptor, row.value->meta, &arena);
     assert_null(head->view); /* Release 0.4 refuses a head that has neither. */
     assert_null(head->encrypted_view);

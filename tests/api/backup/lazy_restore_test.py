@@ -1,0 +1,60 @@
+#!/usr/bin/env tests/python
+"""A restored server runs before its data is back. tests/long/lazy_*_test.py have damage, disasters and a real guest."""
+from concurrent.futures import ThreadPoolExecutor
+
+from testkit.advice import following
+from testkit.cloud import Report, check, until
+from testkit.fake_s3 import FakeS3
+from testkit.lazy_restores import FAR, HELD, LINE, NEAR, Contents, hold_part, start_server
+from testkit.protection import Site
+from testkit.recovery import answer, reaches
+from testkit.server_lab import missing
+
+report, far = Report(), FakeS3()
+
+
+def refused(status, method, path, body=None, **options):
+    check('being restored' in str(lab.api.ok(status, method, path, body, **options)), path)
+
+
+if missing():
+    report.skip('lazy_restore', missing())
+    report.exit()
+far.make('vault')
+with Site(compute=True) as cloud:
+    cloud.add_target(far, cloud.dir)
+    lab, original, _ = start_server(cloud)
+    point = answer(lab.api, 'backup', 'create', '--server', original, '--target', 'far')
+    with report.test('the server runs while a part of its backup is held back', essential=True):
+        far.refuse = hold_part
+        restore = answer(lab.api, 'backup', 'restore', point['id'], '--detach')
+        server, volume, path = restore['server_id'], restore['volume_ids'][1], '/restores/' + restore['id']
+        lab.reach(server, 'ACTIVE')
+        lab.says(server, LINE)
+        contents = Contents(cloud, volume)
+        contents.write(FAR, 512, 8192)
+        contents.write(HELD, 4096, 8192)
+        contents.trim(HELD, 65536, 8192)
+        contents.verify(NEAR, FAR)
+    with report.test('its backup stays, and nothing copies its disk'):
+        refused(409, 'DELETE', '//v3/backups/' + point['disks'][1]['id'], service='volume')
+        for kind in 'snapshot', 'backup':
+            refused(400, 'POST', f'//v3/{kind}s', {kind: {'volume_id': volume, 'force': True}}, service='volume')
+        refused(400, 'POST', '//v3/volumes', {'volume': {'source_volid': volume}}, service='volume')
+        refused(409, 'POST', f'/servers/{server}/action', {'createImage': {'name': 'i'}})
+        later = '/recovery-points/' + answer(lab.api, 'backup', 'create', '--server', server, '--detach')['id']
+        until('the point waits', lambda: 'being restored' in str(lab.api.ok(200, 'GET', later)))
+    with report.test('a read waits for the target, and health says why'), ThreadPoolExecutor() as pool:
+        read = pool.submit(contents.verify, HELD)
+        with following(cloud, restore_blocked='make the backup readable again'):
+            until('health names the read', lambda: any(
+                'reads that wait' in cause and 'with 503' in cause for cause in cloud.health('restore_blocked')))
+            check(not read.done() and lab.api.ok(200, 'GET', path)['restore']['status'] == 'restoring')
+            far.refuse = None
+        read.result()
+    with report.test('a completed restore needs no target'):
+        reaches(lab.api, path, 'completed')
+        far.outage = 503, 'SlowDown'
+        contents.verify()
+        reaches(lab.api, later, 'available')
+report.exit()

@@ -1,0 +1,44 @@
+/* The head of a lazy disk, and the record of its restore, as release 0.5 stores them. */
+#include "base/slice.h"
+#include "proto/cinder_backup.pb-c.h"
+#include "proto/disk.pb-c.h"
+#include "tests/lib/test.h"
+
+static void head__holds_the_pending_range_and_the_view(void **state)
+{
+    struct slice sample =
+        SLICE("\302\2\45\12\4\10\200\200\4\22\20backup-id-16byte\30\2\40\20\51\7\0\0\0\0\0\0\0");
+    Rs__DiskHead *head = rs__disk_head__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_null(head->view);
+    assert_int_equal(head->lazy->view->size, 65536);
+    assert_memory_equal(head->lazy->source.data, "backup-id-16byte", 16);
+    assert_int_equal(head->lazy->first, 2);
+    assert_int_equal(head->lazy->end, 16);
+    assert_int_equal(head->lazy->token, 7);
+    rs__disk_head__free_unpacked(head, NULL);
+}
+
+static void record__names_the_disk_and_its_backup(void **state)
+{
+    struct slice sample = SLICE("\12\1d\22\1b\32\1p\40\1\50\5\62\1f\70\1\100\1\112\1r\120\11");
+    Rs__CinderLazyRestore *lazy = rs__cinder_lazy_restore__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_int_equal(lazy->base.n_unknown_fields, 0);
+    assert_string_equal(lazy->id, "d");
+    assert_string_equal(lazy->backup_id, "b");
+    assert_string_equal(lazy->fail_reason, "f");
+    assert_int_equal(lazy->done_bytes, 5);
+    assert_true(lazy->makes_volume && lazy->damaged && lazy->no_room);
+    rs__cinder_lazy_restore__free_unpacked(lazy, NULL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(head__holds_the_pending_range_and_the_view),
+                                       cmocka_unit_test(record__names_the_disk_and_its_backup)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

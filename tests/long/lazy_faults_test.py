@@ -1,0 +1,103 @@
+#!/usr/bin/env tests/python
+"""Servers on disks that are still being restored: a damaged backup, a restart, a deletion, and a disaster."""
+import errno
+import subprocess
+import tempfile
+
+from testkit.advice import following
+from testkit.cloud import Report, check, until
+from testkit.fake_s3 import FakeS3
+from testkit.faulty_site import flip
+from testkit.lazy_restores import FAR, HELD, HELD_PART, LINE, NEAR, Contents, hold_part, start_server
+from testkit.protection import Site, findings
+from testkit.recovery import answer, command, reaches, stored
+from testkit.server_lab import Lab
+from testkit.server_points import forget
+
+CHUNK = 65536
+report, far = Report(), FakeS3()
+vault = far.make('vault')
+
+
+def begin(point):
+    restore = answer(lab.api, 'backup', 'restore', point['id'], '--detach')
+    lab.reach(restore['server_id'], 'ACTIVE')
+    return '/restores/' + restore['id'], restore['server_id'], Contents(lab.cloud, restore['volume_ids'][1])
+
+
+def check_only_the_chunk_fails(contents):
+    with contents.disk() as disk:
+        check(disk.read(HELD + CHUNK, CHUNK) == contents.data[HELD][CHUNK:2 * CHUNK])
+        try:
+            check(False, disk.read(HELD, 512))
+        except OSError as error:
+            check(error.errno == errno.EIO, error)
+
+
+def hold_buckets_and_part(method, key, query):
+    return (503, 'SlowDown') if 'bucket' in key else hold_part(method, key, query)
+
+
+with tempfile.TemporaryDirectory() as safe:
+    with Site(compute=True) as old:
+        recover = old.add_target(far, safe)
+        lab, original, volume = start_server(old)
+        command(lab.api, 'bin', 'off')
+        point = answer(lab.api, 'backup', 'create', '--server', original, '--target', 'far')
+        with report.test('writes survive a kill and a stop, and a deletion ends the fill'):
+            far.refuse = hold_part
+            path, server, contents = begin(point)
+            doomed_path, doomed, gone = begin(point)
+            lab.delete(doomed)
+            reaches(lab.api, doomed_path, 'error')
+            until('its volume is gone', lambda: gone.volume not in str(stored(lab.api, 'volumes')))
+            contents.write(HELD, 0, 4096)
+            contents.trim(HELD, 8192, 4096)
+            lab.restart()
+            old.process.stop()
+            old.process.start()
+            far.refuse = None
+            reaches(lab.api, path, 'completed')
+            contents.verify()
+            lab.delete(server)
+        with report.test('damage costs only its chunk, until that is overwritten'):
+            flip(*vault.current(HELD_PART).values())
+            path, server, contents = begin(point)
+            contents.write(FAR, 512, 512)
+            check('damaged' in reaches(lab.api, path, 'error')['fail_reason'])
+            check_only_the_chunk_fails(contents)
+            with following(old, restore_blocked='restore an older backup'):
+                contents.write(HELD, 0, CHUNK)
+            forget(lab, point)
+            contents.verify()
+            lab.delete(server)
+        check([old.client().call('PUT', name, b'')[0] for name in ('/box', '/box/thing')] == [201, 201])
+        old.run('protect', 'start', 'far', '--all')
+    with Site(compute=True) as new, report.test('after a disaster, the server runs before its data and the buckets'):
+        far.refuse = hold_buckets_and_part
+        with subprocess.Popen(new.command(*recover, '--rehearsal', '--no-space-check')) as recovery:
+            try:
+                until('the fill has begun', lambda: 'disk.open' in new.log())
+                lab, contents = Lab(new, None), Contents(new, volume)
+                lab.reach(original, 'ACTIVE')
+                lab.says(original, LINE)
+                contents.write(HELD, 4096, 4096)
+                contents.verify(NEAR, FAR)
+                check(new.client().call('GET', '/box/thing')[0] == 404)
+                far.refuse = hold_part
+                until('the bucket is back', lambda: new.client().call('GET', '/box/thing')[0] == 200)
+                until('the recovery waits', lambda: 'recovery.retrying kind=server' in new.log())
+                check(recovery.poll() is None)
+                far.refuse = None
+                check(recovery.wait(300) == 0)
+            finally:
+                recovery.kill()
+        far.outage = 503, 'SlowDown'
+        contents.verify()
+    far.outage = far.refuse = None
+    with Site(compute=True) as new, report.test('a recovery reports a disk whose backup is damaged half way'):
+        flip(*vault.current(HELD_PART).values())
+        done = subprocess.run(new.command(*recover, '--json'), stdout=subprocess.PIPE, timeout=300)
+        check(done.returncode == 3 and findings(done.stdout) == [('incomplete', 'disk-of-server', 'guest')], done)
+        check_only_the_chunk_fails(Contents(new, volume))
+report.exit()
