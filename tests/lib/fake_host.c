@@ -9,6 +9,7 @@
 #include "compute/network/fence.h"
 #include "compute/network/way_out.h"
 #include "compute/server/hypervisor/guest_pci.h"
+#include "proxy/block/api/lazy_restore.h"
 
 struct fake_cloud fake;
 
@@ -585,6 +586,12 @@ struct rest *cinder_rest(struct cinder *cinder)
 
     (void)cinder;
     return &rest;
+}
+
+int cinder_lazy_refuse(const struct cinder *cinder, struct rest_call *call, int status, const char *disk_id)
+{
+    (void)cinder, (void)call, (void)status, (void)disk_id;
+    return 0;
 }
 
 int cinder_volume_make(struct cinder *cinder, const struct cinder_volume_want *want, int64_t deadline, struct error *err)
