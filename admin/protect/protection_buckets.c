@@ -21,6 +21,7 @@ enum {
     APART_SHARE = 5,             /* The pause is also this many times as long as the backup. */
     BEHIND_S = 6 * 3600,         /* Changes that wait so long count as a failure. */
     SWEEP_AGE_DAYS = 2,          /* Before the last good backup. It covers a target whose clock is behind. */
+    LIST_ALL_DAYS = 14,          /* No fault of a change log can last longer. */
     SWEEP_OBJECTS_A_DAY = 10000, /* A larger series is swept less often, */
     SWEEP_DAYS_MAX = 14,         /* but this often at least. */
 };
@@ -397,7 +398,7 @@ static void warn(Rs__ProtectedBucket *b, struct arena *arena, const char *what, 
 
 /* Until the target has a backup of the control store with the present list, an earlier list is what a recovery would use.
  * And records that were restored know nothing of newer snapshots, so those get as long as a deleted bucket's.
- * A backup that fails stores no 'swept_at', so its retries do not sweep. */
+ * The retries of a backup that fails do not sweep. */
 WAITS static bool may_sweep(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     int64_t stored_s = 0;
@@ -411,6 +412,18 @@ WAITS static bool may_sweep(struct protection *pr, const Rs__ProtectedBucket *b)
            stored_s * PROTECTION_SECOND_US > b->saved_at;
 }
 
+static bool set_swept(struct protection *pr, void *record, const void *arg, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+    const Rs__ProtectedBucket *swept = arg;
+
+    (void)pr, (void)arena;
+    b->swept_at = swept->swept_at;
+    b->sweep_from = swept->sweep_from;
+    b->loss_seen_at = swept->loss_seen_at;
+    return b->id[0];
+}
+
 /* A kept snapshot that cannot be read stops the sweeps until it leaves the list, since nobody knows what it needs.
  * What was sent after the last good backup began is in no snapshot yet, and the next one may need it. */
 WAITS static void sweep(struct protection *pr, const struct bucket_series *series, Rs__ProtectedBucket *b,
@@ -422,11 +435,14 @@ WAITS static void sweep(struct protection *pr, const struct bucket_series *serie
     int64_t judged_at = b->current_at < b->swept_at ? b->current_at : b->swept_at;
     int rc = bucket_backup_sweep(series, (uint64_t)(judged_at - SWEEP_AGE_DAYS * PROTECTION_DAY_US),
                                  &b->sweep_from, &why);
+    b->loss_seen_at = rc == -E_CORRUPT ? protection_now_us(pr) : b->loss_seen_at;
     b->sweep_from = rc == -E_CORRUPT ? 0 : b->sweep_from;
     if (rc == -E_CORRUPT)
         log_warn("protection.not_swept", "series=%s why=\"%s\"", b->id, why.text);
     else if (rc)
         warn(b, arena, "its old backups cannot be deleted", why.text);
+    if (!b->warning[0]) /* The backup that follows may not come to store the record. */
+        (void)protection_edit(pr, PROTECTED_BUCKET, b->id, set_swept, b);
 }
 
 static bool may_cut(void *ctx)
@@ -473,9 +489,10 @@ static bool others_wait(void *ctx)
 static bool doubts_target(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+    int64_t sent_after = b->n_snapshots ? b->current_at : b->wanted_at;
 
-    return target_rolled_back_at(pr->cloud->services->targets) > b->current_at ||
-           (plan && plan->moved_at > b->current_at);
+    return target_rolled_back_at(pr->cloud->services->targets) > sent_after ||
+           (plan && plan->moved_at > sent_after);
 }
 
 static struct bucket_catalog catalog_of(struct protection *pr, const Rs__ProtectedBucket *b)
@@ -494,8 +511,8 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         .keep_draft = keep_draft,
         .others_wait = others_wait,
         .ctx = pr,
+        .lists_all = is_older(pr, b->listed_at, LIST_ALL_DAYS) && !bucket_backup_has_draft(b),
         .doubts_target = doubts_target(pr, b)};
-    bool repairs = saver.doubts_target || (b->n_snapshots && b->snapshots[0]->damaged_at);
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
     int64_t began = protection_now_us(pr);
     struct bucket_saved saved;
@@ -513,12 +530,14 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         return rc;
     if (saved.repaired)
         log_warn("protection.repaired", "series=%s objects=%llu", b->id, (unsigned long long)saved.repaired);
-    if (repairs || saved.resent) /* What was sent again has only the target's default lock. */
+    if (b->failure[0] || saved.resent) /* What was sent again has only the target's default lock. */
         b->locked_snapshot = pb_data(SLICE_NONE);
     if (daily) {
         uint64_t until_us = (uint64_t)b->locked_until;
+        int locked = bucket_backup_lock(&series, &until_us, &why);
 
-        if (bucket_backup_lock(&series, &until_us, &why) != 0)
+        b->loss_seen_at = locked == -E_CORRUPT ? protection_now_us(pr) : b->loss_seen_at;
+        if (locked)
             warn(b, arena, "the Object Lock of its backup cannot be extended", why.text);
         b->locked_until = (int64_t)until_us;
         b->locked_at = began;
@@ -532,6 +551,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
         b->verified_at =
             saved.oldest_us && saved.oldest_us < (uint64_t)first_at ? (int64_t)saved.oldest_us : first_at;
     b->current_at = began;
+    b->listed_at = is_older(pr, b->listed_at, LIST_ALL_DAYS) ? began : b->listed_at;
     b->basis->saved_at = b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
     const struct bucket_catalog catalog = catalog_of(pr, b);

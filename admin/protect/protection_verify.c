@@ -16,6 +16,7 @@
 
 enum {
     WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
+    PRESENCE_OBJECTS_A_DAY = 1000000, /* A larger series is checked less often: each step reads its index. */
     PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };
@@ -80,10 +81,10 @@ static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket 
 }
 
 /* Any plan counts, since the bucket's project may have none. */
-static bool is_requested(struct protection *pr, const Rs__ProtectedBucket *b)
+static bool is_requested(struct protection *pr, int64_t since)
 {
     for (const struct mirror_record *r = pr->mirror.first[PLAN]; r; r = r->after)
-        if (PLAN_OF(r)->requested_at > b->check_tried_at && PLAN_OF(r)->requested_at <= protection_now_us(pr))
+        if (PLAN_OF(r)->requested_at > since && PLAN_OF(r)->requested_at <= protection_now_us(pr))
             return true;
     return false;
 }
@@ -109,7 +110,7 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
         verification_move(&v, VERIFY_ON_PROGRESS);
     if (b->check_failure[0])
         verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
-    v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b);
+    v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b->check_tried_at);
     return is_kept(pr, b) && verification_is_due(&v, now) &&
            (b->check_asked || target_may_verify(targets, b->target, damage.warns || b->suspected_since));
 }
@@ -129,14 +130,23 @@ static const Rs__ProtectedBucket *next_due(struct protection *pr)
 }
 
 /* Reading an object back shows its presence too. */
+static bool is_unchecked_for(struct protection *pr, const Rs__ProtectedBucket *b, int64_t periods)
+{
+    int64_t days = VERIFY_PRESENCE_DAYS + (int64_t)(b->snapshots[0]->objects / PRESENCE_OBJECTS_A_DAY);
+
+    return has_passed(pr, b->present_at, periods * days * PROTECTION_DAY_US) &&
+           has_passed(pr, b->verified_at, periods * days * PROTECTION_DAY_US);
+}
+
 static const Rs__ProtectedBucket *next_unchecked(struct protection *pr)
 {
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+        bool loss_seen = b->loss_seen_at > b->present_at && b->loss_seen_at <= protection_now_us(pr);
 
-        if (is_kept(pr, b) && has_passed(pr, b->present_at, VERIFY_PRESENCE_DAYS * PROTECTION_DAY_US) &&
-            has_passed(pr, b->verified_at, VERIFY_PRESENCE_DAYS * PROTECTION_DAY_US) &&
-            has_passed(pr, b->presence_tried_at, PRESENCE_RETRY_MINUTES * VERIFY_MINUTE_US))
+        if (is_kept(pr, b) && (loss_seen || is_unchecked_for(pr, b, 1)) &&
+            (has_passed(pr, b->presence_tried_at, PRESENCE_RETRY_MINUTES * VERIFY_MINUTE_US) ||
+             is_requested(pr, b->presence_tried_at)))
             return b;
     }
     return NULL;
@@ -227,8 +237,8 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
     if (b->id[0] == '\0' || b->check_tried_at != step->read->check_tried_at) /* Another proxy was quicker. */
         return b->id[0];
     b->check_tried_at = step->began_at;
-    if (!is_requested(pr,
-                      b)) /* Pauses count from the end, but a request during the step is still to be met. */
+    /* Pauses count from the end, but a request during the step is still to be met. */
+    if (!is_requested(pr, b->check_tried_at))
         b->check_tried_at = protection_now_us(pr);
     b->check_skipped |= step->found.skipped;
     if (step->failure || !b->check_skipped)
@@ -258,7 +268,7 @@ static bool note_presence(struct protection *pr, void *record, const void *arg, 
         b->presence_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
     if (progress->state == BUCKET_ENDED) {
         b->presence_from = pb_data(SLICE_NONE);
-        b->present_at = step->began_at;
+        b->present_at = step->found.skipped ? b->present_at : step->began_at;
     }
     return b->id[0];
 }
@@ -408,5 +418,8 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
             add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
                         json_sprintf("backups at target %s that were not verified for %u days%s%s", b->target,
                                      days, b->check_failure[0] ? ": " : "", b->check_failure));
+        else if (b->presence_tried_at && is_unchecked_for(pr, b, 2) && overdue++ < TROUBLES_SHOWN)
+            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
+                        json_sprintf("backups at target %s whose presence cannot be checked", b->target));
     }
 }

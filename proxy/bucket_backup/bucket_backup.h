@@ -39,7 +39,7 @@ struct bucket_saved {
     uint8_t id[BUCKET_ID_BYTES];
     uint64_t versions, bytes, objects;
     struct slice bookmark; /* For the next backup's BucketBase; in the arena. */
-    bool resent;           /* The target had lost something that earlier snapshots need. */
+    bool resent;           /* Objects of earlier snapshots may have been sent again. */
     uint64_t repaired;     /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
     bool consistent;    /* It is a state that the container had. */
@@ -57,6 +57,7 @@ struct bucket_saver {
     bool (*others_wait)(
         void *ctx); /* True ends a long backup with -EINPROGRESS. It resumes from its draft. */
     void *ctx;
+    bool lists_all;     /* The change logs are not trusted. */
     bool doubts_target; /* The target may lack anything that the record's snapshots need. */
 };
 /* No snapshot needs a draft's objects, so no sweep may run meanwhile. */
@@ -157,7 +158,8 @@ WAITS int bucket_backup_policy(const struct bucket_series *series, const Rs__Buc
 WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, uint32_t *io_from,
                               struct error *err);
 /* Under Object Lock, keeps all that the record's newest snapshot needs locked for as long as a new object would be.
- * '*io_until_us' is the time until which that is so; before the call, of the record's 'locked_snapshot'. */
+ * '*io_until_us' is the time until which that is so; before the call, of the record's 'locked_snapshot'.
+ * -E_CORRUPT: something is lost, and all that could be found was locked. */
 WAITS int bucket_backup_lock(const struct bucket_series *series, uint64_t *io_until_us, struct error *err);
 
 #endif

@@ -88,9 +88,11 @@ WAITS static int walk_watched(struct saving *s, struct error *err)
 
     task_group_init(&watcher, s->series.env->sched);
     int rc = task_spawn(s->series.env->sched, &watcher, "bucket-cut", watch_walk, s);
-    if (rc == 0 && s->container.cut && !s->repairs && s->base->record->bookmark.len)
+    if (rc == 0 && s->container.cut && s->base->record->bookmark.len)
         container_changes_read(s->series.of->objects, &s->container, pb_slice(s->base->record->bookmark),
                                &s->changes);
+    if (s->repairs || s->saver->lists_all) /* Reading the logs has trimmed them. */
+        container_changes_done(&s->changes);
     if (rc == 0)
         rc = saving_walk(s, err);
     task_group_close(&watcher);
@@ -162,6 +164,7 @@ WAITS static int try_save(struct saving *s, const struct bucket_series *series, 
     if (rc == 0)
         rc = walk_cut(s, broken_cuts, err);
     saved->oldest_us = s->series.oldest_us;
+    saved->resent |= s->repairs || !has_base(series->record) || bucket_backup_has_draft(series->record);
     saved->bookmark = arena_dup(arena, s->bookmark);
     series_close(&s->series);
     container_changes_done(&s->changes);

@@ -120,7 +120,6 @@ struct chunk_step {
     const struct stored_version *version;
     uint8_t id[BUCKET_ID_BYTES];
     uint64_t offset, size;
-    bool in_base;
 };
 
 WAITS static int fill_chunk(void *arg, uint8_t *plain, struct error *err)
@@ -136,7 +135,6 @@ WAITS static int send_chunk(void *arg, struct error *err)
     bool has = false;
     int rc = saving_probe(step->saving, step->id, step->size, false, &has, err);
 
-    step->saving->saved->resent |= rc == 0 && !has && step->in_base;
     if (rc == 0 && !has)
         rc = series_put_filled(&step->saving->series, step->id, step->size, fill_chunk, step, err);
     free(step);
@@ -166,7 +164,7 @@ int saving_put_chunks(struct saving *s, const struct stored_version *v, const Rs
         return 0;
     transfer_init(&transfer, s->series.env, s->series.pool);
     for (uint64_t i = 0; rc == 0 && i < series_data_objects(data); i++) {
-        struct chunk_step chunk = {.saving = s, .version = v, .offset = i * CHUNK_BYTES, .in_base = in_base};
+        struct chunk_step chunk = {.saving = s, .version = v, .offset = i * CHUNK_BYTES};
 
         chunk.size = series_data_object(&s->series, data, i, chunk.id);
         if (!in_base || saving_doubts(s, chunk.id))

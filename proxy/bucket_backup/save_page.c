@@ -45,7 +45,7 @@ WAITS static int read_olds(void *arg, struct error *err)
                                    p->arena, &p->old[i], err);
 
         if (rc == -E_CORRUPT)
-            p->saving->any_damage = p->saving->saved->resent = true;
+            p->saving->any_damage = p->saving->met_loss = true;
         else if (rc)
             return rc;
     }
@@ -276,7 +276,6 @@ WAITS static int probe_pack(void *arg, struct error *err)
     int rc = saving_probe(s, pack->data->id.data, pack->data->size, false, &has, err);
 
     pack->state = has ? PACK_KEPT : PACK_LOST;
-    s->saved->resent |= rc == 0 && !has;
     return rc;
 }
 
@@ -412,6 +411,26 @@ static bool differs_only_in_stamps(const Rs__BucketPage *page, const Rs__BucketP
     return true;
 }
 
+/* A lost page of release 0.4 follows from the rows alone. Sending it again repairs the snapshots that share it. */
+WAITS static int resend_flat(struct paging *p, const Rs__BucketPage *page, struct transfer *transfer,
+                             struct error *err)
+{
+    Rs__BucketPage *flat = record_copy(p->arena, &page->base);
+    uint8_t id[BUCKET_ID_BYTES];
+
+    for (size_t i = 0; flat && i < flat->n_versions; i++) {
+        flat->versions[i]->pack = NULL;
+        flat->versions[i]->stamp = flat->versions[i]->pack_offset = 0;
+    }
+    struct slice packed = flat ? record_pack(p->arena, &flat->base) : SLICE_NONE;
+    if (packed.data == NULL)
+        return -ENOMEM;
+    series_id(&p->saving->series, packed, id);
+    if (!slice_equal(slice_of(id, sizeof id), pb_slice(p->plan->old[0]->id)))
+        return 0;
+    return saving_start_record(p->saving, transfer, packed, id, err);
+}
+
 WAITS static int start_page(struct paging *p, struct transfer *transfer, struct arena *arena,
                             Rs__BucketChild **ret_child, struct error *err)
 {
@@ -433,6 +452,9 @@ WAITS static int start_page(struct paging *p, struct transfer *transfer, struct 
         return 0;
     if (tree_describe_page(&page, arena, child))
         return -ENOMEM;
+    int rc = p->plan->old_count && p->old[0] == NULL ? resend_flat(p, &page, transfer, err) : 0;
+    if (rc)
+        return rc;
     bool stays = differs_only_in_stamps(&page, p->old[0], p->arena);
     child->id = pb_data(slice_of(id, BUCKET_ID_BYTES));
     child->size = (uint32_t)rs__bucket_page__get_packed_size(stays ? p->old[0] : &page);

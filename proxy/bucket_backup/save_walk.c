@@ -123,7 +123,7 @@ WAITS static int drain(struct walk *w, uint32_t left, struct error *err)
             rc = append_child(w, w->first->child, err);
         drop_first(w);
     }
-    return rc;
+    return rc == 0 && w->saving->met_loss && !w->saving->probes_all ? -ERESTART : rc;
 }
 
 static struct queued *enqueue(struct walk *w)
@@ -300,16 +300,16 @@ static bool is_unchanged(const struct walk *w, const Rs__BucketChild *child)
     return !tree_is_flat(child) && !container_changes_within(&w->saving->changes, w->last.name, end);
 }
 
-/* Descends into the node at hand, or learns the names of the page. -ERESTART: the walk must list everything. */
+/* Descends into the node at hand, or learns the names of the page. -ERESTART: the walk must check everything. */
 WAITS static int open_old(struct walk *w, struct error *err)
 {
     int rc = tree_peek(&w->old)->height ? tree_descend(&w->old, err) : tree_resolve(&w->old, err);
 
     if (rc != -E_CORRUPT)
         return rc;
-    w->saving->any_damage = w->saving->saved->resent = true;
+    w->saving->any_damage = w->saving->met_loss = true;
     tree_skip(&w->old);
-    return w->saving->changes.known ? -ERESTART : 0;
+    return w->saving->probes_all ? 0 : -ERESTART;
 }
 
 WAITS static int take_unchanged(struct walk *w, struct error *err)
@@ -493,7 +493,7 @@ WAITS static int open_base(struct walk *w, struct error *err)
     if (rc == 0)
         copy_name(&w->draft_end, pb_slice(s->base->record->draft_end));
     if (rc == -E_CORRUPT) {
-        s->any_damage = s->probes_all = s->repairs = s->saved->resent = true;
+        s->any_damage = s->probes_all = s->repairs = true;
         container_changes_done(&s->changes);
     }
     for (size_t i = 0; rc == -E_CORRUPT && i < record->n_snapshots && i < STAND_INS_MAX; i++) {
@@ -542,8 +542,11 @@ int saving_walk(struct saving *s, struct error *err)
 {
     int rc = walk_once(s, err);
 
-    if (rc != -ERESTART)
-        return rc;
-    container_changes_done(&s->changes);
-    return walk_once(s, err);
+    while (rc == -ERESTART && !s->probes_all) {
+        s->probes_all = s->met_loss || !s->changes.known;
+        s->repairs |= s->probes_all;
+        container_changes_done(&s->changes);
+        rc = walk_once(s, err);
+    }
+    return rc;
 }

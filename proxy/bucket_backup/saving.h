@@ -34,6 +34,7 @@ struct saving {
     bool probes_all; /* The target may lack anything of the base. */
     bool repairs;    /* It may lack something. */
     bool any_damage; /* So a page, node or pack that the target has already is read back. */
+    bool met_loss;   /* A page or node of the base is lost, so more may be. */
     bool unwanted;
 };
 

@@ -11,6 +11,7 @@ enum { BATCH = 512, SWEEP_S = 600 /* After so long, a sweep begins no further ra
 struct batch {
     struct series series;
     struct retention lock;
+    bool met_loss;
     uint8_t id[BATCH][BUCKET_ID_BYTES];
     uint32_t count;
     void (*job)(void *batch, uint32_t at);
@@ -143,6 +144,7 @@ WAITS static void lock_object(void *arg, uint32_t at)
     series_key(&b->series, b->id[at], key);
     arena_init(&arena, XML_ARENA_BYTES);
     int rc = target_retention_extend(b->series.pool, slice_str(key), b->lock, &arena, &err);
+    b->met_loss |= rc == -ENOENT;
     series_note(&b->series, rc == -ENOENT ? 0 : rc, &err);
     arena_done(&arena);
 }
@@ -198,14 +200,16 @@ WAITS static int lock_child(struct locking *l, const Rs__BucketChild *child, str
 
     if (!same) {
         rc = child->id.len == BUCKET_ID_BYTES ? add_to_batch(&l->batch, child->id.data, err) : -E_CORRUPT;
-        if (rc || child->height)
-            return rc ? rc : tree_descend(&l->newest, err);
-        rc = lock_data(l, child, old, err);
+        if (rc == 0)
+            rc = child->height ? tree_descend(&l->newest, err) : lock_data(l, child, old, err);
+        if (rc == 0 && child->height)
+            return 0;
     }
     if (old && old->height == child->height && slice_equal(pb_slice(old->last), pb_slice(child->last)))
         tree_skip(&l->locked);
     tree_skip(&l->newest);
-    return rc;
+    l->batch.met_loss |= rc == -E_CORRUPT;
+    return rc == -E_CORRUPT ? 0 : rc;
 }
 
 /* The lock has to last until the next day's call. While the slack of an earlier call covers that, only the objects
@@ -232,6 +236,8 @@ WAITS static int lock_series(struct locking *l, uint64_t *io_until_us, struct er
         rc = lock_child(l, child, err);
     if (rc == 0)
         rc = run_batch(&l->batch, err);
+    if (rc == 0 && l->batch.met_loss)
+        rc = error_set(err, -E_CORRUPT, "the target has lost some of its objects");
     *io_until_us = rc ? 0 : lock->until_us;
     return rc;
 }

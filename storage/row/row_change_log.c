@@ -6,6 +6,8 @@
 #include "base/bytes.h"
 #include "base/text.h"
 
+enum { IDLE_S = 3 * 86400 }; /* A protected bucket has a backup each day. */
+
 struct change_log {
     uint8_t shard[SHARD_ID_BYTES];
     uint64_t id, start;
@@ -73,6 +75,9 @@ int row_change_log_open(struct row_change_logs **io_logs, struct env *env, const
 {
     if (*io_logs == NULL && (*io_logs = calloc(1, sizeof **io_logs)) == NULL)
         return -ENOMEM;
+    for (size_t i = (*io_logs)->count; i--;)
+        if (env_now(env) - (*io_logs)->log[i].opened_at > IDLE_S * NS_PER_S)
+            remove_log(*io_logs, &(*io_logs)->log[i]);
     struct change_log *log = find_log(*io_logs, shard);
     if (log == NULL)
         log = insert_log(*io_logs, env, shard);

@@ -16,7 +16,7 @@ from testkit.faulty_site import Clock, faulty_site
 from testkit.restores import newest
 
 SEED, STEPS = int(os.environ.get('SEED', random.randrange(1 << 32))), int(os.environ.get('STEPS', 30))
-LOCK_DAYS = 80
+LOCK_DAYS = 40
 
 
 def fresh(rng, count, prefix=''):
@@ -133,22 +133,34 @@ def test_upkeep(site, rng):
     model.vault.versioning, model.vault.lock_days = 'Enabled', LOCK_DAYS
     model.put(fresh(rng, 2000))
     model.put(fresh(rng, 150), 400000)
+    site.pass_time(DAY_S - site.clock.now() % DAY_S + 60)   # Retention keeps the last backup of each hour and day.
     protect(site)
     first, locks = model.check(), []
-    for _ in range(40):
+    model.delete(sorted(model.objects)[:500])
+    model.back_up()
+    for days in [1] * 7 + [31, 1]:
         model.put(fresh(rng, 1, '5000'), 3000)
         with model.cost() as cost:
-            site.pass_time(DAY_S + 60)
+            site.pass_time(days * DAY_S + 60)
             site.run('protect', 'now')
         locks.append(len(cost.keys('LOCK')))
         snapshot, stored = model.check(), model.vault.current()
         check(min(stored[key].locked_until for key in snapshot.needs()) > site.clock.now() + LOCK_DAYS * DAY_S)
         site.pass_time(2)
         site.run('cluster', 'backups', '--now')
-    check(sorted(locks)[30] < 8 < max(locks), locks)
-    check(len(snapshot.keys['pack']) < len(first.keys['pack']) + 20)
+    check(sorted(locks)[4] < 10 < max(locks), locks)
     needed = set().union(*(one.needs() for one in model.snapshots()))
-    check(not first.keys['snapshot'] & stored.keys() and len(model.vault.current('bucket-backups/')) < len(needed) + 12)
+    check(first.keys['pack'] - needed and model.vault.current('bucket-backups/').keys() == needed)
+
+
+def test_packs(site, rng):
+    """the packs of many small backups are merged"""
+    model = BucketModel(site, rng)
+    protect(site)
+    for number in range(20):
+        model.put([str(number)], 3000)
+        model.back_up()
+    check(len(model.check().keys['pack']) < 10)
 
 
 def run_release(site, program):
@@ -168,6 +180,11 @@ def test_upgrade(site, rng):
     run_release(site, PROGRAM)
     backup = newest(site.nova, 'bucket')
     check(model.back_up().sent < sum(len(version.body) for version in before.values()) / 10)
+    shared = model.check().keys['page'] & before.keys()
+    for key in shared:
+        del model.vault.keys[key]
+    site.pass_time(8 * DAY_S)
+    until('the pages of 0.4 are sent again', lambda: shared and shared <= model.vault.current().keys())
     model.check_restore('small/a', backup)
     model.check_restore('7', backup)
     model.put(fresh(rng, 100))
@@ -191,7 +208,7 @@ def test_upgrade(site, rng):
 def main():
     print(f'# SEED={SEED}')
     report = Report()
-    for test in test_changes, test_resume, test_upkeep, test_upgrade:
+    for test in test_changes, test_resume, test_upkeep, test_packs, test_upgrade:
         if sys.argv[1:] and test.__name__[5:] not in sys.argv:
             continue
         clock = Clock()

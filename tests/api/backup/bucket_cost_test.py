@@ -43,6 +43,11 @@ with faulty_site(clock, s3) as site:
         site.pass_time(8 * DAY_S)
         until('the damage is found', lambda: 'protection.damaged' in site.cloud.log())
         model.back_up()
+    with report.test('a backup that meets a lost page checks all that it shares'):
+        for key in model.check().keys['page']:
+            del vault.keys[key]
+        model.put(['0000'], SIZE)
+        model.back_up()
     with report.test('mostly dead packs are replaced, and a part of the bucket restores'):
         model.delete([name for name in names[1000:1800] if name[-1] != '0'])
         model.back_up()
