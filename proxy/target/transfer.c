@@ -106,8 +106,11 @@ static bool has_memory(const struct targets *targets, const struct transfer_clai
         memory = TRANSFER_MEMORY_BYTES;
     if (lane_of(c)->held == 0)
         return true; /* No lane starves, however many hang. */
-    return held < memory &&
-           lane_of(c)->held + c->bytes <= (memory - held) * percent_of_free[c->rank] / 100 / divisor_of(c);
+    if (held >= memory)
+        return false;
+    if (holdings_of(targets, c).job == 0)
+        return true; /* A job that hangs may hold its lane's whole share. */
+    return lane_of(c)->held + c->bytes <= (memory - held) * percent_of_free[c->rank] / 100 / divisor_of(c);
 }
 
 /* The lane's next step: of the project, and then of the job, that holds the least. A job's only step

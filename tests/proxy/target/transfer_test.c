@@ -155,6 +155,14 @@ WAITS static void a_hung_target_leaves_room(void)
     assert_compare(other->running * STEP_BYTES, >=, 24 * MIB);
 }
 
+WAITS static void a_hung_job_leaves_a_step_to_others_of_its_lane(void)
+{
+    advance(start("far", FLOW_JOB_RESTORE, 1));
+    struct job *other = start("far", FLOW_JOB_RESTORE, 1);
+    advance(other);
+    assert_int_equal(other->running, 1);
+}
+
 WAITS static void projects_share_equally(void)
 {
     for (int i = 0; i < 4; i++)
@@ -268,6 +276,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         IN_LOOP(higher_ranks_get_more_and_none_starves),
         IN_LOOP(a_hung_target_leaves_room),
+        IN_LOOP(a_hung_job_leaves_a_step_to_others_of_its_lane),
         IN_LOOP(projects_share_equally),
         IN_LOOP(a_limit_keeps_the_queue_short_and_a_new_job_starts),
         IN_LOOP(the_first_failure_ends_the_transfer),
