@@ -10,6 +10,7 @@
 
 enum {
     LED_AT_ONCE = 32,
+    DELETION_WAIT_S = 5, /* For its lock. Then it frees its worker, which new backups need for their plans. */
     SHARED_AT_ONCE = 2048, /* Nearly all only wait, for their lock or their turn. */
     COUNTS_AT_ONCE = 8
 };
@@ -60,13 +61,18 @@ static bool may_run_here(void *job)
     return agent_works(j->agent) || (may_run_anywhere(j) && !is_retried);
 }
 
+static bool has_waited_enough(const struct backup_job *j)
+{
+    return j->lock->kind == DUTY_LEAD_SEALED && env_now(j->cinder->options.env) > j->wait_until;
+}
+
 static bool is_wanted(void *job)
 {
     const struct backup_job *j = job;
     const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
 
     return (int)duty_of(record) == j->lock->kind && BACKUP_OF(record)->job == j->b->job &&
-           BACKUP_OF(record)->work == j->b->work;
+           BACKUP_OF(record)->work == j->b->work && !has_waited_enough(j);
 }
 
 void backup_job_fence(const struct backup_job *j, struct txn *txn)
@@ -82,7 +88,10 @@ WAITS static int run_locked(struct backup_job *j, enum duty duty, uint32_t tries
     struct job_lock lock = {&j->cinder->backup_locks, j->b->id, (int)duty, is_wanted, may_run_here, .ctx = j};
 
     j->lock = &lock;
+    j->wait_until = env_now(j->cinder->options.env) + DELETION_WAIT_S * NS_PER_S;
     int rc = job_lock_take(&lock);
+    if (rc == -E_GONE && has_waited_enough(j))
+        rc = -EAGAIN;
     if (rc == 0) {
         /* An earlier holder may have made progress. */
         const Rs__CinderBackup *b =

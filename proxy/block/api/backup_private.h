@@ -90,6 +90,7 @@ struct backup_job {
     struct cinder          *cinder;
     struct agent           *agent;           /* The leader's, which may work in another process. */
     const struct job_lock  *lock;            /* NULL: the leader's lock is enough. */
+    int64_t                 wait_until;      /* For that lock. */
     const char             *key;
     const Rs__CinderBackup *b;               /* As it was when the job began. */
     struct arena           *arena;
