@@ -8,6 +8,7 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"
+#include "proxy/target/pool.h"
 #include "proxy/target/state.h"
 
 enum { DOCUMENT_ARENA = 2 * BACKUP_DOCUMENT_MAX };
@@ -104,6 +105,9 @@ static int write_plan(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b
     const Rs__CinderBackup *parent = record && !BACKUP_OF(record)->closed ? BACKUP_OF(record) : NULL;
     struct slice series = parent ? backup_series(parent) : slice_str(b->id);
 
+    /* The mirror lacked a plan when this attempt began. Another proxy may be writing with that plan's key. */
+    if (strcmp(b->prefix, j->b->prefix) != 0)
+        return -EAGAIN;
     if (parent)
         txn_require_same(txn, record);
     b->parent_id = parent ? parent->id : "";
@@ -200,8 +204,9 @@ WAITS static int send_disk(struct backup_job *j, struct backup_access *access, s
     struct arena arena;
     struct target_turn turn;
     struct backups tools = access->tools;
-    int rc = backup_await_saving(j, r, &turn);
 
+    target_pool_close_idle(tools.target); /* Thousands of jobs may wait. */
+    int rc = backup_await_saving(j, r, &turn);
     tools.turn = &turn;
     arena_init(&arena, DOCUMENT_ARENA);
     if (rc == 0 && j->b->target[0])
@@ -243,6 +248,7 @@ WAITS static int write_objects(struct backup_job *j, struct backup_access *acces
         r.parent = &before;
         r.since = BACKUP_OF(parent)->basis[0] ? &since : NULL;
     }
+    r.no_rewrites = !j->cinder->all_lock_jobs(j->cinder->all_lock_jobs_ctx);
     uuid_parse(slice_str(b->id), r.id);
     r.about = backup_describe(j->cinder, b, volume ? VOLUME_OF(volume) : NULL, j->arena);
     if (r.about.data == NULL || before.prefix.data == NULL)

@@ -13,6 +13,7 @@
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/message.h"
+#include "proxy/target/pool.h"
 
 enum {
     TRIES_MAX = 20,                /* About a quarter of an hour. */
@@ -34,12 +35,21 @@ static struct backup_place place_of(const Rs__CinderBackup *b)
 
 /* --- Progress. --- */
 
+/* A restore may have been reset and followed by another. Each has a new volume or a new undo snapshot. */
+static bool is_same_job(const struct backup_job *j, const struct mirror_record *record)
+{
+    const Rs__CinderBackup *b = record ? BACKUP_OF(record) : NULL;
+
+    return b && backup_job_of(b) == backup_job_of(j->b) && strcmp(b->restore_volume_id, j->b->restore_volume_id) == 0 &&
+           strcmp(b->undo_snapshot_id, j->b->undo_snapshot_id) == 0;
+}
+
 /* A copy of the record as it is now, in a new transaction; NULL: the job is not wanted any more, or *ret_rc. */
 static Rs__CinderBackup *reopen(struct backup_job *j, struct txn *txn, const struct mirror_record **ret_record, int *ret_rc)
 {
     *ret_record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
     *ret_rc = 0;
-    if (*ret_record == NULL || backup_job_of(BACKUP_OF(*ret_record)) != backup_job_of(j->b))
+    if (!is_same_job(j, *ret_record))
         return NULL;
     Rs__CinderBackup *copy = record_copy(txn->arena, (*ret_record)->message);
     *ret_rc = copy ? 0 : -ENOMEM;
@@ -104,7 +114,7 @@ int backup_job_moved(void *job, const struct backup_progress *progress)
 
     j->progress = *progress;
     progress_reach(progress->done);
-    if (record == NULL || backup_job_of(BACKUP_OF(record)) != backup_job_of(j->b))
+    if (!is_same_job(j, record))
         return -E_GONE;
     if (now - j->said < SAY_MS * NS_PER_MS || (int64_t)progress->done <= BACKUP_OF(record)->done_bytes)   /* A retry is catching up. */
         return 0;
@@ -226,6 +236,7 @@ WAITS static int read_back(struct backup_job *j, const Rs__CinderVolume *volume,
     if (rc == 0)
         rc = backup_look(&access.tools, &access.place, j->arena, &info, err);
     if (rc == 0) {
+        target_pool_close_idle(access.tools.target);   /* Thousands of jobs may wait. */
         rc = backup_await_reading(j->cinder, b, &info, &turn);
         access.tools.turn = &turn;
         j->about = info.about;
@@ -447,7 +458,7 @@ WAITS static int report(struct backup_job *j, int result, const struct error *er
     const struct mirror_record *record;
     int                         rc = txn ? -E_CONDITION : -ENOMEM;
 
-    while (rc == -E_CONDITION) {
+    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
         txn->arena = j->arena;
         Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
         if (b == NULL)
@@ -564,7 +575,7 @@ WAITS static int run_job(struct backup_job *j, uint32_t tries, struct error *err
     if (rc == -ECANCELED || rc == -EAGAIN)
         return rc;
     const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
-    if (rc == -E_GONE || record == NULL || (int)backup_job_of(BACKUP_OF(record)) != job)
+    if (rc == -E_GONE || !is_same_job(j, record))
         return 0;
     if (rc && is_worth_retrying(j, BACKUP_OF(record), rc, tries)) {
         /* A change of the record ends the agent's pause, so it is not made after every attempt. */

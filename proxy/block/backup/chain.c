@@ -2,7 +2,8 @@
  *
  * Objects are never rewritten, so one that holds a single current block has to stay. Each backup therefore *retires*
  * a little: it stores again what is still current of old backups that are mostly outdated. The plan depends only on
- * the parent's manifest, so a resumed backup arrives at the same one. */
+ * the parent's manifest, so a resumed backup arrives at the same one. Its objects may still differ, because
+ * batch_choose_rewrites() also depends on whether the changes are known. */
 #include "proxy/block/backup/private.h"
 
 enum {

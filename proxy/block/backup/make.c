@@ -34,7 +34,7 @@ struct making {
     struct disk                 *disk;
     struct manifest              parent, own;
     uint16_t                     me;           /* In the chain. */
-    uint64_t                    *have;         /* By part: bytes of its object, which an earlier call has written; 0: none. */
+    uint64_t                    *have;         /* By part: bytes of its object, which this or an earlier call has written; 0: none. */
     uint64_t                     retire[BACKUP_CHAIN_MAX];   /* By chain_plan(). */
     struct inventory             inventory;    /* Of a sealed parent. */
     struct mind                 *idle[BACKUP_AT_ONCE];       /* For the parts whose turn it is. */
@@ -515,7 +515,7 @@ WAITS static int send_changes(struct mind *m, uint32_t part, uint16_t before, st
     m->index.at = 0;
     m->changed = false;
     int rc = find_changes(m, err);
-    if (rc == 0 && before != BACKUP_PART_NONE && k->own.sealed)
+    if (rc == 0 && before != BACKUP_PART_NONE && k->own.sealed && !k->r->no_rewrites)
         rc = shorten_restore(m, err);
     if (rc == 0 && before != BACKUP_PART_NONE)
         retire(m, before);
@@ -613,6 +613,7 @@ WAITS static int make_part(struct team *team, void *work, uint32_t part, struct 
     if (rc == 0)
         rc = k->have[part] ? adopt_object(k, w, part, err) : send_in_turn(k, w, part, before, err);
     if (rc == 0) {
+        k->have[part] = w->stored_bytes;
         team->progress.objects += w->stored_bytes > 0;
         team->progress.stored_bytes += w->stored_bytes;
     }
@@ -647,6 +648,26 @@ WAITS static int remember(void *ctx, struct slice name, uint64_t size, struct er
     if (part_of_name(name, &part) && part < k->own.part_count)
         k->have[part] = size;
     return 0;
+}
+
+WAITS static int check_size(void *ctx, struct slice name, uint64_t size, struct error *err)
+{
+    const struct making *k = ctx;
+    uint64_t             part;
+
+    if (!part_of_name(name, &part) || part >= k->own.part_count || k->have[part] == 0 || k->have[part] == size)
+        return 0;
+    return error_set(err, -E_UNAVAILABLE, "part %u of the backup has changed since it was written", (uint32_t)part);
+}
+
+/* A late write of an earlier call may have replaced an object with one that needs other old objects. The next call adopts it. */
+WAITS static int check_own_objects(struct making *k, struct arena *arena, struct error *err)
+{
+    const char *start = (const char *)data_name(&k->r->place, "", arena).data;
+
+    if (start == NULL)
+        return error_set(err, -ENOMEM, "no memory to list a backup's objects");
+    return store_of(k->team.b)->each(k->team.b, &k->r->place, start, check_size, k, err);
 }
 
 /* The parent's chain, and this one in its first free place or behind it. */
@@ -754,6 +775,8 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
         rc = prepare(k, &arena, err);
     if (rc == 0)
         rc = team_run(&k->team, err);
+    if (rc == 0 && k->parent.sealed && k->team.progress.objects)
+        rc = check_own_objects(k, &arena, err);
     if (rc == 0)
         rc = write_manifest(k, &arena, err);
     if (rc == -EALREADY)

@@ -10,6 +10,20 @@ JOBS = 7  # More than both proxies run at once.
 SMALL, LARGE = payload(1, 65536), payload(2, 4 * MIB)
 report = Report()
 
+
+def replace_next_part(s3):
+    """The next new part gets another size, once its writer has confirmed it."""
+    old, confirmed = s3.vault.current('/part-'), []
+
+    def watch(method, key, query):
+        if confirmed:
+            s3.store(s3.vault, confirmed[0], s3.vault.bodies(confirmed[0])[-1] + b'late')
+            s3.refuse = s3.wait_if_held
+        elif method == 'HEAD' and key not in old and key in s3.vault.current('/part-'):
+            confirmed.append(key)
+    s3.refuse = watch
+
+
 with Two() as cloud:
     site = TwoSite(cloud)
     little = site.filled(SMALL)
@@ -31,6 +45,22 @@ with Two() as cloud:
         for restore in restores:
             volume = site.api.until('/volumes/' + restore['restore']['volume_id'], 'available', looks=5000)
             check(site.read(volume, len(LARGE)) == LARGE)
+    with report.test('a restore that was reset does not pass for the next one'):
+        path = '/backups/' + small['id']
+        site.s3.hold(lambda method, backup: backup == small['id'])
+        site.api.ok(202, 'POST', path + '/restore', {'restore': {}})
+        site.s3.until_hung(1)
+        site.api.action(path, 'os-reset_status', {'status': 'available'})
+        second = site.api.ok(202, 'POST', path + '/restore', {'restore': {}})['restore']
+        site.s3.release()
+        volume = site.api.until('/volumes/' + second['volume_id'], 'available', looks=5000)
+        check(site.read(volume, len(SMALL)) == SMALL)
+    with report.test('a backup notices that its part was replaced'):
+        site.fill(little, len(SMALL), seed=3)
+        replace_next_part(site.s3)
+        backup = site.send(little, incremental=True)
+        check(site.s3.refuse == site.s3.wait_if_held, 'no part was replaced')
+        check(site.read(site.restore(backup), len(SMALL)) == payload(3, len(SMALL)))
     with report.test('one proxy does all jobs of a target with a limit'):
         check(target(cloud.data, 'set', 'far', '--limit', '500M').returncode == 0)
         check(len(site.finish(site.begin_held(volumes[:3], running=3))) == 1)
