@@ -69,7 +69,7 @@ def protect(old, safe):
 def rehearse(shop, recover, had):
     """The prefix has no owner, as release 0.3 left it."""
     owner, writes = vault.keys.pop('site/owner'), []
-    chunk, = (v for v in vault.current('bucket-backups/').values() if CHUNKED < len(v.body) < CHUNKED + 100)
+    chunk, = (v for v in vault.current('bucket-backups/').values() if CHUNKED < len(v.body) < CHUNKED + 300)
     whole, chunk.body = chunk.body, chunk.body[:-1] + bytes([chunk.body[-1] ^ 1])
     far.refuse = lambda method, key, query: method not in ('GET', 'HEAD') and writes.append((method, key))
     with Site() as stage:
