@@ -34,6 +34,14 @@ def check_only_the_chunk_fails(contents):
             check(error.errno == errno.EIO, error)
 
 
+def vanish_at_part(method, key, query):
+    """From the first request for the held part on, the target has no object of that backup."""
+    if not key.endswith(HELD_PART):
+        return None
+    far.refuse = lambda _, name, __: (404, 'NoSuchKey') if key.split('/')[-2] in name else None
+    return far.refuse(method, key, query)
+
+
 def hold_buckets_and_part(method, key, query):
     return (503, 'SlowDown') if 'bucket' in key else hold_part(method, key, query)
 
@@ -57,6 +65,15 @@ with tempfile.TemporaryDirectory() as safe:
             old.process.stop()
             old.process.start()
             far.refuse = None
+            reaches(lab.api, path, 'completed')
+            contents.verify()
+            lab.delete(server)
+        with report.test('a backup that vanishes for a while is not damaged'):
+            far.refuse = vanish_at_part
+            path, server, contents = begin(point)
+            causes = until('the fill has failed', lambda: old.health('restore_blocked'), 120)
+            far.refuse = None
+            check('lacks blocks' not in str(causes), causes)
             reaches(lab.api, path, 'completed')
             contents.verify()
             lab.delete(server)

@@ -118,7 +118,7 @@ WAITS static void salvage_chunk(void *arg, uint32_t chunk)
     int rc = fill_chunk(f, f->part * BACKUP_PART + (uint64_t)chunk * BACKUP_CHUNK, &why);
     if (rc == 0)
         return;
-    struct error *first = backup_shows_damage(rc) ? &f->damage : &f->failure;
+    struct error *first = rc == -E_CORRUPT ? &f->damage : &f->failure;
     if (first->code == 0)
         error_set(first, rc, "%s", why.text[0] ? why.text : error_text(rc));
     f->failures_left -= f->failures_left > 0;

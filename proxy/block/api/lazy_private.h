@@ -44,7 +44,7 @@ struct lazy_source {
 WAITS int lazy_source_take(struct cinder *cinder, const char *backup_id, struct lazy_source **ret,
                            struct error *err);
 void lazy_source_give(struct cinder *cinder, struct lazy_source *source, int rc);
-/* Zeros behind the backup's end. */
+/* Zeros behind the backup's end. Only -E_CORRUPT proves damage. */
 WAITS int lazy_source_read(struct lazy_source *source, uint64_t offset, uint32_t size, uint8_t *to,
                            struct error *err);
 WAITS int lazy_source_fetch(void *cinder, const struct disk_fetch *fetch, struct error *err);

@@ -100,8 +100,8 @@ void lazy_source_give(struct cinder *cinder, struct lazy_source *source, int rc)
     close_stale(cinder);
 }
 
-int lazy_source_read(struct lazy_source *source, uint64_t offset, uint32_t size, uint8_t *to,
-                     struct error *err)
+WAITS static int read_once(struct lazy_source *source, uint64_t offset, uint32_t size, uint8_t *to,
+                           struct error *err)
 {
     uint64_t left = offset < source->size ? source->size - offset : 0;
     uint32_t saved = left < size ? (uint32_t)left : size;
@@ -111,8 +111,8 @@ int lazy_source_read(struct lazy_source *source, uint64_t offset, uint32_t size,
 }
 
 /* Damage counts only if it stays, and the manifest is there. Without that, the target may be the wrong one. */
-WAITS static int read_or_prove_damage(struct lazy_source *source, const struct disk_fetch *fetch,
-                                      struct error *err)
+int lazy_source_read(struct lazy_source *source, uint64_t offset, uint32_t size, uint8_t *to,
+                     struct error *err)
 {
     const struct backup_access *access = &source->access;
     struct arena arena;
@@ -120,7 +120,7 @@ WAITS static int read_or_prove_damage(struct lazy_source *source, const struct d
     int rc;
 
     do
-        rc = lazy_source_read(source, fetch->offset, fetch->size, fetch->to, err);
+        rc = read_once(source, offset, size, to, err);
     while (backup_shows_damage(rc) && access->tools.target &&
            target_pool_await_reread(access->tools.target, &until));
     if (!backup_shows_damage(rc))
@@ -128,7 +128,10 @@ WAITS static int read_or_prove_damage(struct lazy_source *source, const struct d
     arena_init(&arena, LAZY_ARENA_BYTES);
     rc = backup_look(&access->tools, &access->place, &arena, &(struct backup_info){0}, err);
     arena_done(&arena);
-    return rc ? -E_UNAVAILABLE : -E_CORRUPT;
+    if (rc)
+        return -E_UNAVAILABLE;
+    rc = read_once(source, offset, size, to, err); /* The target may have returned just now. */
+    return backup_shows_damage(rc) ? -E_CORRUPT : rc;
 }
 
 int lazy_source_fetch(void *ctx, const struct disk_fetch *fetch, struct error *err)
@@ -141,8 +144,8 @@ int lazy_source_fetch(void *ctx, const struct disk_fetch *fetch, struct error *e
 
     uuid_text(fetch->disk.bytes, disk_id);
     uuid_text(fetch->source.bytes, backup_id);
-    int rc = lazy_source_take(cinder, backup_id, &source, &why) ? -E_UNAVAILABLE
-                                                                : read_or_prove_damage(source, fetch, &why);
+    int rc = lazy_source_take(cinder, backup_id, &source, &why);
+    rc = rc ? -E_UNAVAILABLE : lazy_source_read(source, fetch->offset, fetch->size, fetch->to, &why);
     lazy_source_give(cinder, source, rc);
     task_set_flow(former);
     if (task_cancelled())
