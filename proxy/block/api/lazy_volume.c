@@ -65,6 +65,18 @@ WAITS static int check_room(const struct backup_access *access, const struct dis
     return rc == 0 && (shape->compress ? packed : plain) > room ? -EINVAL : rc;
 }
 
+/* Only the record gets the disk of an earlier attempt filled, so it must stay. -E_GONE: there is no such disk. */
+WAITS static int find_earlier_disk(struct cinder *cinder, const char *disk_id)
+{
+    struct disk_id id = disk_id_of(disk_id);
+    struct disk_filler *filler = NULL;
+    struct disk_pending pending;
+    int rc = disk_filler_open(cinder->options.disks, &id, &filler, &pending, &(struct error){0});
+
+    disk_filler_close(filler);
+    return rc;
+}
+
 /* -EINVAL: the volume cannot be lazy. Readers and sharers of a disk do not wait for missing blocks. */
 WAITS static int make_disk(struct cinder *cinder, Rs__CinderVolume *v, const struct lazy_source *source,
                            struct arena *arena, struct backup_info *ret_info, struct error *err)
@@ -73,6 +85,8 @@ WAITS static int make_disk(struct cinder *cinder, Rs__CinderVolume *v, const str
 
     if (rc || (rc = backup_take_about(arena, ret_info->about, v, true)) != 0)
         return rc;
+    if (find_earlier_disk(cinder, v->id) == 0)
+        return 0;
     const struct policy *policy = cinder_policy_named(cinder, cinder_volume_policy(v));
     if (policy == NULL || !cinder_service_takes_volumes(&cinder->rest.mirror) || v->multiattach ||
         strcmp(v->readonly, "True") == 0 || (ret_info->encrypted && !cinder_volume_encrypted(v)))
@@ -105,7 +119,7 @@ WAITS static int make_volume(struct cinder *cinder, const Rs__CinderLazyRestore 
     if (rc == 0)
         rc = make_disk(cinder, v, source, arena, &info, err);
     lazy_source_give(cinder, source, rc);
-    if (rc && !is_final(rc, tries)) {
+    if (rc && (!is_final(rc, tries) || find_earlier_disk(cinder, lazy->id) != -E_GONE)) {
         lazy_note_failure(cinder, lazy->id, tries, rc, err);
         return rc;
     }
