@@ -53,7 +53,7 @@ int disaster_start_early(struct returning *r)
 
     if (saved == NULL)
         return -ENOMEM;
-    if (!saved->wants_power || r->gives_up || !disk_lazy_is_allowed(r->cloud->services->disks))
+    if (!saved->wants_power || r->gives_up)
         return 0;
     int rc = disaster_read(r, "nova/server/", r->id, &rs__nova_server__descriptor, &server, &stored);
     if (rc || server == NULL || server->job || server->fault == NULL ||
@@ -63,6 +63,8 @@ int disaster_start_early(struct returning *r)
         rc = check_lazy(r, saved->disks[i]);
     if (rc)
         return rc == -ENOTSUP ? 0 : rc;
+    if (!disk_lazy_is_allowed(r->cloud->services->disks)) /* Not all nodes may have told their release yet. */
+        return -EAGAIN;
     r->lazy = true;
     struct flow former = task_set_class(FLOW_INTERACTIVE); /* Ahead of the fills of earlier servers. */
     for (size_t i = 0; rc == 0 && i < saved->n_disks; i++)

@@ -18,7 +18,8 @@ enum {
     TICK_MS = 1000,
     PAGE = 200,
     AT_ONCE = 3,
-    EARLY_ROUNDS_MAX = 5,
+    EARLY_ROUNDS = 5,
+    EARLY_PATIENCE_S = 60, /* The first pass adds rounds for so long, as nodes may still be restarting. */
     RETRY_TICKS = 5 /* After a pass with a failure. */
 };
 
@@ -255,14 +256,28 @@ WAITS static int finish(const struct pass *p)
     return rc;
 }
 
+static const struct disaster_step target_step = {"target", disaster_target, false};
+
 /* The next pass may be days away, so a server that waits for other work gets more rounds. Later steps take the rest. */
-WAITS static int start_servers_early(const struct pass *pass)
+WAITS static int start_servers_early(const struct pass *pass, bool first_pass)
 {
+    int64_t patient_until = first_pass ? env_now(pass->cloud->env) + EARLY_PATIENCE_S * NS_PER_S : 0;
+
     for (int round = 1;; round++) {
         struct pass p = {.cloud = pass->cloud, .state = pass->state};
         int rc = run_step(&p, &(struct disaster_step){"server", disaster_start_early, true});
+        bool patient = env_now(p.cloud->env) < patient_until;
 
-        if (rc || p.left == 0 || round == EARLY_ROUNDS_MAX || (rc = task_sleep(TICK_MS * NS_PER_MS)) != 0)
+        if (rc || p.left == 0)
+            return rc;
+        if (round >= EARLY_ROUNDS && !patient) {
+            log_warn("recovery.servers_wait", "count=%" PRIu32, p.left);
+            return 0;
+        }
+        rc = task_sleep(TICK_MS * NS_PER_MS);
+        if (rc == 0 && patient)
+            rc = run_step(&p, &target_step);
+        if (rc)
             return rc;
     }
 }
@@ -271,11 +286,12 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 {
     struct protection *pr = cloud->services->protection;
     struct pass p = {.cloud = cloud, .state = state};
+    bool first_pass = !pr->progress.working;
 
     pr->progress.working = true;
-    int rc = run_step(&p, &(struct disaster_step){"target", disaster_target, false});
+    int rc = run_step(&p, &target_step);
     if (rc == 0)
-        rc = start_servers_early(&p);
+        rc = start_servers_early(&p, first_pass);
     for (uint32_t i = 0; backup_kind_at(i); i++)
         for (const struct disaster_step *step = backup_kind_at(i)->recovery_steps;
              rc == 0 && step && step->kind; step++)
