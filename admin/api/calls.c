@@ -124,7 +124,7 @@ const struct admin_call admin_calls[] = {
     {POST("/recovery/import", NULL, disaster_call_import), .members = {M("as_of", FLAG, 0)}},
     {POST("/recovery/room", NULL, disaster_call_room), .members = {M("needs", LIST, ADMIN_REQUIRED)}},
     {POST("/recovery/take-over", NULL, disaster_call_take_over)},
-    {POST("/recovery/data", NULL, disaster_call_data), .members = {M("give_up", FLAG, 0)}},
+    {POST("/recovery/data", NULL, disaster_call_data), .members = {M("give_up", FLAG, 0), M("no_early_start", FLAG, 0)}},
     {GET(NULL, NULL, disaster_call_held), AT(NODE, "held"), .early = true, .members = {M("node", COUNT, ADMIN_REQUIRED)}},
     {GET(NULL, NULL, disk_census_page), AT(NODE, "disks"), .members = {M("device", COUNT, ADMIN_REQUIRED), M("from", TEXT, ADMIN_REQUIRED)}},
     {GET(NULL, NULL, disk_maintenance_report), AT(NODE, "disk-totals")},

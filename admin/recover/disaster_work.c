@@ -20,7 +20,7 @@ enum {
     AT_ONCE = 3,
     EARLY_ROUNDS = 5,
     EARLY_PATIENCE_S = 60, /* The first pass adds rounds for so long, as nodes may still be restarting. */
-    RETRY_TICKS = 5 /* After a pass with a failure. */
+    RETRY_TICKS = 5        /* After a pass with a failure. */
 };
 
 /* --- Records. --- */
@@ -290,7 +290,7 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 
     pr->progress.working = true;
     int rc = run_step(&p, &target_step);
-    if (rc == 0)
+    if (rc == 0 && !json_is_true(json_object_get(state, "no_early_start")))
         rc = start_servers_early(&p, first_pass);
     for (uint32_t i = 0; backup_kind_at(i); i++)
         for (const struct disaster_step *step = backup_kind_at(i)->recovery_steps;
@@ -440,6 +440,8 @@ int disaster_call_data(struct cloud *cloud, const json_t *request, json_t **ret_
     char *before = json_dumps(state, JSON_COMPACT);
     json_object_set_new(state, "phase", json_string("data"));
     json_object_set_new(state, "give_up", json_boolean(json_is_true(json_object_get(request, "give_up"))));
+    if (json_is_true(json_object_get(request, "no_early_start"))) /* It holds for the whole recovery. */
+        json_object_set_new(state, "no_early_start", json_true());
     char *after = json_dumps(state, JSON_COMPACT);
     const struct control_compare same = {
         .kind = CONTROL_IF_VALUE, .key = SLICE(DISASTER_STATE), .value = slice_str(before)};

@@ -28,7 +28,7 @@ struct recovering {
     struct restore restore;
     struct restore_options given;
     struct restore_needs needs;
-    bool checks_space;
+    bool checks_space, starts_early;
     bool begun;            /* The cluster only lacks the file of the records. */
     bool give_up, steered; /* 'steered': the cluster has this command's target and options. */
     char line[512];        /* The last line of progress, without its bytes. */
@@ -197,8 +197,10 @@ static int steer(struct recovering *x, const json_t *status)
 
     if (rc == 0 && strcmp(string_of(status, "phase"), "backups") == 0)
         rc = import_backups(x, string_of(status, "target"));
-    if (rc == 0)
-        rc = client_call(&x->client, "POST", "/recovery/data", json_pack("{s:b}", "give_up", x->give_up),
+    if (rc == 0) /* An older node may refuse a member that it does not know. */
+        rc = client_call(&x->client, "POST", "/recovery/data",
+                         json_pack("{s:b, s:o*}", "give_up", x->give_up, "no_early_start",
+                                   x->starts_early ? NULL : json_true()),
                          NULL);
     x->steered = rc == 0;
     return rc;
@@ -329,7 +331,8 @@ static int print_result(struct recovering *x)
 int cluster_run_recover(int argc, char **argv)
 {
     static struct recovering x = {.restore = {.import = true, .recover = true, .reset_admin = true},
-                                  .checks_space = true};
+                                  .checks_space = true,
+                                  .starts_early = true};
     struct restore *r = &x.restore;
     /* clang-format off */
     const struct cli_option options[] = {
@@ -338,6 +341,7 @@ int cluster_run_recover(int argc, char **argv)
         AS_OF_CLI_OPTION(x.given),
         {"space-check", CLI_BOOL, NULL, "refuse to begin if the data does not fit (default: yes; --no-space-check)", &x.checks_space, 0, 0},
         {"rehearsal", CLI_BOOL, NULL, "the cloud is not lost: this cluster never changes anything at a target", &r->rehearsal, 0, 0},
+        {"early-start", CLI_BOOL, NULL, "start servers before their data is back (default: yes); with --no-early-start an older backup replaces a damaged one", &x.starts_early, 0, 0},
         {"give-up", CLI_BOOL, NULL, "report what keeps failing as not returned, instead of retrying it", &x.give_up, 0, 0},
         CLI_END};
     /* clang-format on */

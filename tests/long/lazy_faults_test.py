@@ -10,7 +10,7 @@ from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import flip
 from testkit.lazy_restores import FAR, HELD, HELD_PART, LINE, NEAR, Contents, hold_part, start_server
 from testkit.protection import Site, findings
-from testkit.recovery import answer, command, reaches, stored
+from testkit.recovery import answer, command, points, reaches, stored
 from testkit.server_lab import Lab
 from testkit.server_points import forget
 
@@ -90,12 +90,18 @@ with tempfile.TemporaryDirectory() as safe:
             lab.delete(server)
         check([old.client().call('PUT', name, b'')[0] for name in ('/box', '/box/thing')] == [201, 201])
         old.run('protect', 'start', 'far', '--all')
+        older = next(saved for saved in points(lab.api) if saved['status'] == 'available')
+        older_parts = set(vault.current(HELD_PART))
+        newest = Contents(old, volume)
+        newest.write(HELD, 0, CHUNK)
+        old.run('protect', 'now')
     with Site(compute=True) as new, report.test('after a disaster, the server runs before its data and the buckets'):
         far.refuse = hold_buckets_and_part
         with subprocess.Popen(new.command(*recover, '--rehearsal', '--no-space-check')) as recovery:
             try:
                 until('the fill has begun', lambda: 'disk.open' in new.log())
                 lab, contents = Lab(new, None), Contents(new, volume)
+                contents.data = newest.data
                 lab.reach(original, 'ACTIVE')
                 lab.says(original, LINE)
                 contents.write(HELD, 4096, 4096)
@@ -112,9 +118,21 @@ with tempfile.TemporaryDirectory() as safe:
         far.outage = 503, 'SlowDown'
         contents.verify()
     far.outage = far.refuse = None
-    with Site(compute=True) as new, report.test('a recovery reports a disk whose backup is damaged half way'):
-        flip(*vault.current(HELD_PART).values())
+    flip(*(part for key, part in vault.current(HELD_PART).items() if key not in older_parts))
+    with Site(compute=True) as new, report.test('without the early start, an older backup replaces a damaged one'):
+        done = subprocess.run(new.command(*recover, '--rehearsal', '--no-early-start', '--json'),
+                              stdout=subprocess.PIPE, timeout=300)
+        check(done.returncode == 3 and {found[0] for found in findings(done.stdout)} - {'changed'} == {'older'}, done)
+        Lab(new, None).reach(original, 'ACTIVE')
+        Contents(new, volume).verify()
+    with Site(compute=True) as new, report.test('a damaged disk keeps its writes, and the older point restores'):
         done = subprocess.run(new.command(*recover, '--json'), stdout=subprocess.PIPE, timeout=300)
         check(done.returncode == 3 and findings(done.stdout) == [('incomplete', 'disk-of-server', 'guest')], done)
-        check_only_the_chunk_fails(Contents(new, volume))
+        lab, damaged = Lab(new, None), Contents(new, volume)
+        check_only_the_chunk_fails(damaged)
+        damaged.write(FAR, 0, 4096)
+        path, server, contents = begin(older)
+        reaches(lab.api, path, 'completed')
+        contents.verify()
+        damaged.verify(FAR)
 report.exit()

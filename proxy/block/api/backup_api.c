@@ -309,7 +309,8 @@ int backup_begin_deletion(struct rest_call *call, const struct mirror_record *re
     const struct mirror_record *lazy = mirror_by(call->mirror, LAZY_RESTORE, "backup_id", backup->id, NULL);
 
     if (lazy)
-        return rest_fail(call, 409, "Backup %s is being restored to disk %s.", backup->id, LAZY_OF(lazy)->id);
+        return rest_fail(call, 409, "Backup %s is being restored to disk %s. If that disk is in the recycle bin, erase it there first.",
+                         backup->id, LAZY_OF(lazy)->id);
     rest_gate(call, backup->project_id);   /* An incremental one may just be begun. */
     backup->status = "deleting";
     backup->fail_reason = "";

@@ -202,7 +202,7 @@ static json_t *describe_trouble(const struct cinder *cinder, const Rs__CinderLaz
     } else if (lazy->damaged) {
         what = "lacks blocks that are damaged in";
         fix = "put the backup's objects back; or restore an older backup, copy the new data to it, and "
-              "delete this disk";
+              "delete this disk, also from the recycle bin; until then its server gets no backups";
     }
     if (why[0] == '\0')
         return NULL;
