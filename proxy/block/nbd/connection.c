@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
+#include "base/conn_pass.h"
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
@@ -186,6 +187,17 @@ static bool has_room(const struct nbd_connection *c, const struct nbd_call *call
     return !c->has_large;   /* One at a time, so that a disk that hangs does not take all of their room. */
 }
 
+/* Nobody reads the socket meanwhile, and a request may wait without end, so the client's end needs a look of its own. */
+WAITS static int await_room(struct nbd_connection *c)
+{
+    int rc = waitq_wait(&c->room, deadline_in(c, c->server->options.transfer_ms));
+
+    if (rc != -ETIMEDOUT)
+        return rc;
+    bool hung_up = c->loan ? nbd_loan_hung_up(c->loan) : conn_hung_up(c->conn);
+    return hung_up ? blame_client(c, rc) : 0;
+}
+
 /* Waits until the connection may have another request that holds so many bytes. */
 WAITS static int take_room(struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, bool *ret_large)
 {
@@ -193,7 +205,7 @@ WAITS static int take_room(struct nbd_connection *c, const struct nbd_call *call
     int      rc = 0;
 
     while (rc == 0 && !has_room(c, call, bytes, share)) {
-        rc = waitq_wait(&c->room, TASK_FOREVER);
+        rc = await_room(c);
         share = share_of(c);
     }
     *ret_large = bytes > share;
@@ -480,7 +492,9 @@ static void break_off(struct nbd_connection *c, int rc)
         log_info("nbd.dropped", "peer=%s why=%s during=reply", c->client.peer, error_name(rc));
     }
     c->broken = c->gone = true;
-    nbd_connection_cut(c);   /* Ends the reader too. */
+    nbd_connection_cut(c);
+    if (c->reader)
+        task_cancel(c->reader);   /* It may wait for room, and not for the socket. It cancels the requests. */
 }
 
 WAITS static int send_lent(struct nbd_connection *c, uint32_t replies, int64_t deadline)
@@ -580,6 +594,18 @@ WAITS static void begin_loan(struct nbd_connection *c)
 
 /* --- Life. --- */
 
+/* After the last request, those that make no progress are cancelled. They would keep the disk open, and new connections out. */
+WAITS static int await_reply(struct nbd_connection *c)
+{
+    int rc = waitq_wait(&c->work, c->reading ? TASK_FOREVER : deadline_in(c, c->server->options.transfer_ms));
+
+    if (rc != -ETIMEDOUT)
+        return rc;
+    c->gone = true;
+    task_group_cancel(&c->group);
+    return 0;
+}
+
 WAITS static void serve(struct nbd_connection *c)
 {
     int rc = 0;
@@ -590,7 +616,7 @@ WAITS static void serve(struct nbd_connection *c)
         begin_loan(c);
     while (rc == 0 && (c->reading || c->requests > 0)) {
         if (!c->done)
-            rc = waitq_wait(&c->work, TASK_FOREVER);
+            rc = await_reply(c);
         else if (c->broken)
             forget_replies(c, UINT32_MAX);
         else

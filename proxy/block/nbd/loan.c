@@ -107,6 +107,11 @@ void nbd_loan_drop(struct nbd_loan *loan)
     loan->head->dropped = 1;
 }
 
+bool nbd_loan_hung_up(const struct nbd_loan *loan)
+{
+    return conn_hung_up(loan->client);
+}
+
 /* --- Memory. --- */
 
 static bool is_free(const struct nbd_loan *loan, uint32_t slot)

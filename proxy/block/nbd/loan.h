@@ -14,6 +14,7 @@ WAITS int nbd_loan_take(struct env *env, struct conn *relay, int64_t deadline, s
 struct nbd_loan *nbd_loan_free(struct nbd_loan *loan); /* Accepts NULL. The client stays connected. */
 void nbd_loan_cut(struct nbd_loan *loan);              /* Makes reading and sending fail. */
 void nbd_loan_drop(struct nbd_loan *loan);             /* Tells the relay not to resume this client. */
+bool nbd_loan_hung_up(const struct nbd_loan *loan);    /* As conn_hung_up(), of the client. */
 /* Gives unused memory back, until the relay has ended (0) or the task is cancelled. */
 WAITS int nbd_loan_watch(struct nbd_loan *loan);
 

@@ -289,6 +289,35 @@ TEST(disconnect_waits_for_what_is_in_flight)
     assert_int_equal(f->disk->data[0], 1);
 }
 
+/* As with a lazy disk whose target is away. */
+static void leave_stuck_reads(struct fixture *f, uint32_t reads, bool says_goodbye)
+{
+    struct event  gate = { 0 };
+    struct client c;
+
+    client_open(&c, f->env, f->address, CLIENT_SIMPLE, "disk");
+    f->disk->gate = &gate;
+    for (uint32_t i = 0; i < reads; i++)
+        client_ask(&c, NBD_CMD_READ, 0, i, 0, 512);
+    if (says_goodbye)
+        client_ask(&c, NBD_CMD_DISC, 0, 0, 0, 0);
+    client_close(&c);
+    for (int64_t deadline = soon(f->env); f->disk->opened && env_now(f->env) < deadline;)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    assert_int_equal(f->disk->opened, 0);
+    f->disk->gate = NULL;
+}
+
+TEST(a_hang_up_ends_a_full_queue_of_stuck_reads, .transfer_ms = 50)
+{
+    leave_stuck_reads(f, NBD_REQUESTS_MAX + 10, false);
+}
+
+TEST(a_disconnect_ends_a_stuck_read, .transfer_ms = 50)
+{
+    leave_stuck_reads(f, 1, true);
+}
+
 struct opener {
     struct fixture *f;
     struct client   c;
@@ -652,6 +681,8 @@ int main(void)
         cmocka_unit_test(server__violations_end_the_connection),
         cmocka_unit_test(server__a_cancelled_request_ends_the_connection),
         cmocka_unit_test(server__disconnect_waits_for_what_is_in_flight),
+        cmocka_unit_test(server__a_hang_up_ends_a_full_queue_of_stuck_reads),
+        cmocka_unit_test(server__a_disconnect_ends_a_stuck_read),
         cmocka_unit_test(server__a_new_connection_waits_for_what_a_dead_one_does),
         cmocka_unit_test(server__what_waits_for_its_turn_dies_with_the_connection),
         cmocka_unit_test(server__looking_opens_nothing),
