@@ -68,6 +68,21 @@ with tempfile.TemporaryDirectory() as safe:
             reaches(lab.api, path, 'completed')
             contents.verify()
             lab.delete(server)
+        with report.test('a lazy volume takes no read-only attachment'):
+            far.refuse = hold_part
+            path, server, contents = begin(point)
+            lab.api.ok(202, 'POST', f'/servers/{server}/action', {'os-stop': None})
+            lab.reach(server, 'SHUTOFF')
+            lab.api.ok(202, 'DELETE', f'/servers/{server}/os-volume_attachments/{contents.volume}')
+            url = '//v3/volumes/' + contents.volume
+            until('it is detached',
+                  lambda: lab.api.ok(200, 'GET', url, service='volume')['volume']['status'] == 'available')
+            attach = {'os-attach': {'host_name': 'h', 'mountpoint': '/dev/vdb', 'mode': 'ro'}}
+            check('being restored' in str(lab.api.ok(400, 'POST', url + '/action', attach, service='volume')))
+            far.refuse = None
+            reaches(lab.api, path, 'completed')
+            lab.delete(server)
+            lab.api.ok(202, 'DELETE', url, service='volume')
         with report.test('a backup that vanishes for a while is not damaged'):
             far.refuse = vanish_at_part
             path, server, contents = begin(point)

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "proxy/block/api/lazy_restore.h"
+
 const Rs__CinderAttachment *attachment_of(const struct mirror *mirror, const Rs__CinderVolume *volume, size_t i)
 {
     const struct mirror_record *record = i < volume->n_attachments ? mirror_get(mirror, ATTACHMENT, volume->attachments[i]) : NULL;
@@ -101,6 +103,8 @@ int attachment_check(struct rest_call *call, const Rs__CinderVolume *volume, con
 
 int attachment_put(struct rest_call *call, struct attaching *a, bool settle)
 {
+    if (strcmp(a->attachment->mode, "ro") == 0 && cinder_lazy_refuse(cinder_of(call), call, 400, a->volume->id))
+        return call->status;   /* A lazy disk does not open read-only. */
     a->attachment->updated_at = rest_now_us(call);
     if (settle)
         a->volume->status = status_of(call, a->volume, a->attachment);
