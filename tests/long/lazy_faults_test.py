@@ -3,6 +3,7 @@
 import errno
 import subprocess
 import tempfile
+import threading
 
 from testkit.advice import following
 from testkit.cloud import Report, check, until
@@ -17,6 +18,7 @@ from testkit.server_points import forget
 CHUNK = 65536
 report, far = Report(), FakeS3()
 vault = far.make('vault')
+stalls = threading.Condition(far.lock)   # The target answers others meanwhile.
 
 
 def begin(point):
@@ -40,6 +42,11 @@ def vanish_at_part(method, key, query):
         return None
     far.refuse = lambda _, name, __: (404, 'NoSuchKey') if key.split('/')[-2] in name else None
     return far.refuse(method, key, query)
+
+
+def stall_last_part(method, key, query):
+    if key.endswith('/part-000003'):
+        stalls.wait_for(lambda: far.refuse is not stall_last_part)
 
 
 def hold_buckets_and_part(method, key, query):
@@ -94,7 +101,14 @@ with tempfile.TemporaryDirectory() as safe:
             lab.delete(server)
         with report.test('damage costs only its chunk, until that is overwritten'):
             flip(*vault.current(HELD_PART).values())
+            far.refuse = stall_last_part
             path, server, contents = begin(point)
+            try:
+                until('health tells before the fill ends', lambda: 'damaged' in str(old.health('restore_blocked')), 60)
+            finally:
+                with stalls:
+                    far.refuse = None
+                    stalls.notify_all()
             contents.write(FAR, 512, 512)
             check('damaged' in reaches(lab.api, path, 'error')['fail_reason'])
             check_only_the_chunk_fails(contents)

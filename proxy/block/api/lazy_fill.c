@@ -40,7 +40,7 @@ static void set_progress(Rs__CinderLazyRestore *lazy, void *arg)
     const struct fill *f = arg;
 
     lazy->done_bytes = f->part * BACKUP_PART;
-    lazy->fail_reason = "";
+    lazy->fail_reason = f->damage.code ? "some blocks are damaged; the others are still being restored" : "";
     lazy->no_room = lazy->damaged = false;
 }
 
@@ -142,6 +142,17 @@ WAITS static int salvage_part(struct fill *f, uint32_t failures_max, struct erro
     return 0;
 }
 
+/* Tells health at once, and skips what earlier attempts have tried. That is safe because nothing settles any more. */
+WAITS static void pass_damage(struct fill *f)
+{
+    uint32_t tried = (uint32_t)(f->lazy->done_bytes / BACKUP_PART);
+
+    if (f->part <= tried)
+        f->part = tried;
+    else
+        (void)lazy_record_change(f->cinder, f->lazy->id, set_progress, f);
+}
+
 /* --- An attempt. --- */
 
 WAITS static int fill_parts(struct fill *f, struct target_turn *turn, struct error *err)
@@ -161,6 +172,8 @@ WAITS static int fill_parts(struct fill *f, struct target_turn *turn, struct err
             f->part = parts;
         else if (backup_shows_damage(rc))
             rc = salvage_part(f, SALVAGE_FAILURES_MAX, err);
+        if (rc == 0 && f->damage.code && f->part < parts)
+            pass_damage(f);
     }
     if (rc || f->damage.code == 0)
         return rc ? rc : settle_parts(f, err);
