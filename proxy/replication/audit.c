@@ -375,7 +375,8 @@ int replication_audit(struct look_target *target)
     if (!record || is_recent(record, target_state(options->targets, target->name)->compared_at, now_us))
         return 0;
     /* A period that is shorter than a comparison must not pile up walks. */
-    if (target->audit_us == 0 && llabs(now_us - (int64_t)target->page_us) < WALKING_S * (int64_t)US_PER_S)
+    if (period_days_of(record) < AUDIT_DAYS && target->audit_us == 0 &&
+        llabs(now_us - (int64_t)target->page_us) < WALKING_S * (int64_t)US_PER_S)
         return 0;
     int rc = is_recent(record, target->audit_us, now_us) ? 0 : begin_audit(target, now_us);
     if (rc == 0) {

@@ -25,6 +25,7 @@
 static const char buckets[] = "abcde";
 static char unreadable = 'b', unlistable = 'e', walks[16];
 static Rs__TargetState stored = RS__TARGET_STATE__INIT;
+static Rs__Target far = RS__TARGET__INIT;
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 // NOLINTBEGIN(misc-unused-parameters)
@@ -92,8 +93,6 @@ int fake_authorize(const struct targets *targets, const char *name, const char *
 
 const Rs__Target *fake_find(const struct targets *targets, const char *name)
 {
-    static const Rs__Target far = RS__TARGET__INIT;
-
     return &far;
 }
 
@@ -125,7 +124,10 @@ const Rs__TargetState *fake_state(const struct targets *targets, const char *nam
 int fake_change(struct targets *targets, const char *name,
                 bool (*change)(Rs__TargetState *state, const void *arg), const void *arg)
 {
+    static char uncompared[128]; /* The real store copies the text too. */
+
     change(&stored, arg);
+    stored.uncompared = memmove(uncompared, stored.uncompared, strlen(stored.uncompared) + 1);
     return 0;
 }
 // NOLINTEND(misc-unused-parameters)
@@ -162,6 +164,18 @@ WAITS static void check_overdue(struct look_target *target)
     assert_int_equal(count_overdue(target->options), 0);
 }
 
+WAITS static void check_short_period(struct look_target *target)
+{
+    far.verify_days = 1;
+    stored.compared_at -= 86400 * (int64_t)US_PER_S;
+    memset(walks, 0, sizeof walks);
+    assert_int_equal(replication_audit(target), 0);
+    assert_string_equal(walks, ""); /* The last comparison still walks. */
+    target->page_us -= US_PER_S * 2 * WALKING_S;
+    assert_int_equal(replication_audit(target), 0);
+    assert_string_equal(walks, "abcde");
+}
+
 WAITS static void run_audits(struct env *env, void *arg)
 {
     struct event_queues queues = {.env = env};
@@ -179,6 +193,7 @@ WAITS static void run_audits(struct env *env, void *arg)
     assert_string_equal(walks, "acdeb");
     assert_int_not_equal(stored.compared_at, 0);
     check_overdue(&target);
+    check_short_period(&target);
     json_decref(target.unaudited);
 }
 
