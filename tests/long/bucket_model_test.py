@@ -27,14 +27,16 @@ def protect(site, *options):
     site.run('protect', 'start', 'far', '--project', 'admin', *options)
 
 
-def delete_version(model, name):
+def delete_version(model, name, at):
+    """In Swift, no older version takes the place of a deleted current one. A hidden marker stands there."""
     client = model.site.cloud.client()
     listed = json.loads(client.query('GET', '/' + model.name, 'versions&format=json&prefix=' + name)[2])
-    at = model.rng.randrange(len(model.objects[name]))
     check(client.query('DELETE', f'/{model.name}/{name}', 'version-id=' + listed[at]['version_id'])[0] == 204)
     del model.objects[name][at]
     if not model.objects[name]:
         del model.objects[name]
+    elif at == 0:
+        model.objects[name].insert(0, b'')
 
 
 def change(model, edges):
@@ -50,7 +52,8 @@ def change(model, edges):
     elif kind == 'ends':
         model.put(fresh(rng, 1, rng.choice('!~')))
     elif model.versioned:
-        delete_version(model, name)
+        count = len(model.objects[name])
+        delete_version(model, name, rng.randrange(count > 1, count))
     else:
         model.delete(run[:1] + [one for one in run[1:] if rng.random() < 0.9])
 
@@ -79,6 +82,8 @@ def test_changes(site, rng):
             site.run('protect', 'now')
             lose(rng.choice(models))
         site.run('protect', 'now')
+    delete_version(versioned, '8', 0)
+    site.run('protect', 'now')
     versioned.check()
     plain.check()
     plain.check_restore()
