@@ -471,8 +471,10 @@ uint32_t journals_unwanted(const struct disk *disk)
     return bits && journals_choose(disk, not, count, devices) >= disk->journals.count ? bits : 0;
 }
 
+enum { RESERVE_MOVES_MAX = 4 };   /* Of one batch, in search of drives whose reserve is not used up. */
+
 /* After a try that failed by 'rc', or in which these journals were lost. 0: try again. */
-WAITS static int make_way(struct disk *disk, int rc, uint32_t lost, int why)
+WAITS static int make_way(struct disk *disk, int rc, uint32_t lost, int why, uint32_t *io_moves)
 {
     if (rc == -E_OVERLOAD || rc == -ENOMEM) {   /* It wants what is packed already to be trimmed, or others to get on. */
         rc = disk_pack(disk, true);
@@ -484,13 +486,15 @@ WAITS static int make_way(struct disk *disk, int rc, uint32_t lost, int why)
     bool again = disk->space.journal_refused_at != 0;
     if (rc != -ENOSPC && (rc || why != -ENOSPC))
         return rc;
+    if (rc == 0 && disk->space.journal_uses_reserve && ++*io_moves <= RESERVE_MOVES_MAX)
+        return 0;   /* A discard has not tried the new journals yet. */
     commit_note_no_space(disk);
     return again ? task_sleep(NO_SPACE_MS * NS_PER_MS) : 0;
 }
 
 WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq)
 {
-    uint32_t unwanted = journals_unwanted(disk);
+    uint32_t unwanted = journals_unwanted(disk), moves = 0;
 
     if (!disk->space.pack_refused && (unwanted || may_grow(disk) || may_spread(disk))) {
         int rc = journals_renew(disk, unwanted, 0);
@@ -512,7 +516,7 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
             return disk->failed;
         if (rc == -E_FENCED || rc == -ECANCELED)
             return rc;
-        rc = make_way(disk, rc, lost, why);
+        rc = make_way(disk, rc, lost, why, &moves);
         if (rc)
             return rc;
     }
