@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "base/counter.h"
+#include "proxy/block/disk/missing.h"
 
 COUNTER(disk_lazy_fetched_bytes, "Bytes that were fetched from backups because a client waited for them.");
 
@@ -208,13 +209,16 @@ WAITS static int try_fetch(struct disk *disk, uint64_t first, uint32_t count, st
     return disk->failed ? disk->failed : rc;
 }
 
-int lazy_fetch(struct disk *disk, uint64_t first, uint64_t end, struct error *err)
+/* Without 'fetches', a missing block gives -ENODATA. */
+WAITS static int need_blocks(struct disk *disk, uint64_t first, uint64_t end, bool fetches, struct error *err)
 {
     while (first < end && first < disk->head.lazy.end && end > disk->head.lazy.first) {
         uint32_t count = FETCH_BLOCKS - first % FETCH_BLOCKS;
 
         count = end - first < count ? (uint32_t)(end - first) : count;
         int rc = check_present(disk, first, count, err);
+        if (rc == -ENODATA && !fetches)
+            return rc;
         if (rc == 0)
             first += count;
         else if (rc == -ENODATA)
@@ -223,6 +227,35 @@ int lazy_fetch(struct disk *disk, uint64_t first, uint64_t end, struct error *er
             return error_set(err, rc, "a block can't be fetched from the disk's backup: %s", error_text(rc));
     }
     return 0;
+}
+
+int lazy_fetch(struct disk *disk, uint64_t first, uint64_t end, struct error *err)
+{
+    return need_blocks(disk, first, end, true, err);
+}
+
+WAITS static int need_access(struct disk *disk, const struct disk_access *access, bool fetches,
+                             struct error *err)
+{
+    uint64_t behind = access->offset + access->size;
+    uint64_t first = access->offset / BLOCK_BYTES, end = (behind + BLOCK_BYTES - 1) / BLOCK_BYTES;
+
+    if (disk->share || disk->failed || disk->head.lazy.end == 0 || access->size == 0)
+        return 0;
+    if (!access->writes)
+        return need_blocks(disk, first, end, fetches, err);
+    int rc = access->offset % BLOCK_BYTES ? need_blocks(disk, first, first + 1, fetches, err) : 0;
+    return rc == 0 && behind % BLOCK_BYTES ? need_blocks(disk, end - 1, end, fetches, err) : rc;
+}
+
+bool disk_lacks_blocks(struct disk *disk, const struct disk_access *access)
+{
+    return need_access(disk, access, false, NULL) != 0;
+}
+
+int disk_fetch_blocks(struct disk *disk, const struct disk_access *access, struct error *err)
+{
+    return need_access(disk, access, true, err);
 }
 
 /* --- For fillers. --- */

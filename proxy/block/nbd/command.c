@@ -252,9 +252,9 @@ void nbd_request_run(void *request)
     struct env           *env = r->connection->env;
     const struct command *command = &commands[r->call.command];
     struct error          err;
-    int                   rc = 0;
+    int                   rc = r->failure;
 
-    if (command->limited)
+    if (rc == 0 && command->limited)
         rc = nbd_throttle_wait(&r->connection->shared->throttle, env, command->write, r->held);
     if (r->connection->gone)
         rc = -ECANCELED;

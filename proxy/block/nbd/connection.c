@@ -16,6 +16,7 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "base/log.h"
+#include "proxy/block/disk/missing.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
 
@@ -178,7 +179,7 @@ static bool goes_alone(const struct nbd_connection *c, const struct nbd_call *ca
 
 static bool has_room(const struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, uint64_t share)
 {
-    if (c->requests >= NBD_REQUESTS_MAX || c->exclusive)
+    if (c->exclusive)
         return false;
     if (bytes <= share)
         return c->bytes + bytes <= share;
@@ -240,29 +241,53 @@ WAITS static void give_room(struct nbd_connection *c, uint32_t bytes, bool large
     waitq_wake_all(&c->room);
 }
 
-WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *call, uint32_t bytes, struct nbd_request **ret_r)
+static void count_room(struct nbd_request *r, uint32_t bytes, bool large)
 {
-    struct nbd_request *r = malloc(sizeof *r);
-    bool                large;
-    int                 rc = r ? take_room(c, call, bytes, &large) : -ENOMEM;
+    struct nbd_connection *c = r->connection;
 
-    if (rc != 0) {
-        free(r);
-        return rc;
-    }
     if (c->requests++ == 0)
         c->server->busy++;
     c->has_large = c->has_large || large;
-    c->exclusive = large && goes_alone(c, call);
+    c->exclusive = c->exclusive || (large && goes_alone(c, &r->call));
     if (!large)
         c->bytes += bytes;
+    r->held = bytes;
+    r->large = r->pooled = large;
+}
+
+WAITS static int admit(struct nbd_request *r, uint32_t bytes)
+{
+    struct nbd_connection *c = r->connection;
+    bool                   large;
+    int                    rc = credit_take(&c->admission, 1, TASK_FOREVER);
+
+    if (rc != 0)
+        return rc;
+    rc = take_room(c, &r->call, bytes, &large);
+    if (rc == 0)
+        count_room(r, bytes, large);
+    credit_give(&c->admission, 1);
+    return rc;
+}
+
+/* It holds no room yet. */
+WAITS static int request_new(struct nbd_connection *c, const struct nbd_call *call, struct nbd_request **ret_r)
+{
+    int rc = 0;
+
+    while (rc == 0 && c->requests + c->parked >= NBD_REQUESTS_MAX)
+        rc = await_room(c);
+    if (rc != 0)
+        return rc;
+    struct nbd_request *r = malloc(sizeof *r);
+    if (!r)
+        return -ENOMEM;
     /* The rest is written before it is read: 'pieces' and 'head' are not worth a memset() each time. */
     r->connection = c;
     r->next = NULL;
     r->call = *call;
-    r->held = bytes;
-    r->large = r->pooled = large;
     r->silent = false;
+    r->failure = 0;
     r->started = env_now(c->env);
     r->parts = NULL;
     r->part_count = 0;
@@ -397,6 +422,77 @@ static uint32_t held_by(const struct nbd_connection *c, const struct nbd_call *c
     return call->command == NBD_CMD_READ ? (uint32_t)call->size : call->payload;
 }
 
+/* --- Missing blocks. A backup may be away for days, so a request takes its room only when the disk has them. --- */
+
+static struct disk_access access_of(const struct nbd_call *call)
+{
+    bool writes = call->command == NBD_CMD_WRITE || call->command == NBD_CMD_TRIM || call->command == NBD_CMD_WRITE_ZEROES;
+
+    return (struct disk_access) { call->offset, writes || call->command == NBD_CMD_READ ? call->size : 0, writes };
+}
+
+WAITS static void fetch_missing(void *request)
+{
+    struct nbd_request      *r = request;
+    const struct disk_access access = access_of(&r->call);
+
+    r->failure = disk_fetch_blocks(r->connection->disk, &access, NULL);
+    waitq_wake_all(&r->connection->room);
+}
+
+/* For a write, whose payload stays in the socket meanwhile. The fetch has a task, so that the reader notices a hang-up. */
+WAITS static int await_missing(struct nbd_request *r)
+{
+    enum { FETCHING = 1 };
+    struct nbd_connection *c = r->connection;
+    struct task_group      fetcher;
+
+    task_group_init(&fetcher, c->env->sched);
+    r->failure = FETCHING;
+    int rc = task_spawn(c->env->sched, &fetcher, "nbd.fetch", fetch_missing, r);
+    while (rc == 0 && r->failure == FETCHING)
+        rc = await_room(c);
+    task_group_close(&fetcher);
+    return rc;
+}
+
+WAITS static void parked_run(void *request)
+{
+    struct nbd_request    *r = request;
+    struct nbd_connection *c = r->connection;
+
+    fetch_missing(r);
+    if (r->failure == -ECANCELED || admit(r, r->failure ? 0 : held_by(c, &r->call, NBD_OK)) != 0) {
+        r->failure = -ECANCELED;   /* It gets no reply, so it needs no turn. */
+        count_room(r, 0, false);
+    }
+    c->parked--;
+    waitq_wake_all(&c->room);
+    nbd_request_run(r);
+}
+
+/* For a request without a payload. Later ones pass it. Takes 'r'. */
+WAITS static int park(struct nbd_request *r, uint32_t head_bytes)
+{
+    struct nbd_connection *c = r->connection;
+    int                    rc = 0;
+
+    while (rc == 0 && c->parked >= NBD_PARKED_MAX)
+        rc = await_room(c);
+    if (rc == 0 && c->loan)
+        rc = nbd_loan_note(c->loan, head_bytes, &r->entry);
+    if (rc != 0) {
+        free(r);
+        return rc;
+    }
+    c->parked++;
+    if (task_spawn(c->env->sched, &c->group, "nbd.parked", parked_run, r) != 0)
+        parked_run(r);
+    return 0;
+}
+
+/* --- The reader. --- */
+
 WAITS static int next_request(struct nbd_connection *c)
 {
     const struct nbd_terms *terms = &c->shake.terms;
@@ -417,9 +513,20 @@ WAITS static int next_request(struct nbd_connection *c)
         return rc;
     enum nbd_error error = nbd_request_check(terms, &call, c->disk ? disk_size(c->disk) : 0);
     task_set_flow(flow_of_request(task_flow(), held_by(c, &call, error)));
-    rc = request_new(c, &call, held_by(c, &call, error), &r);
+    rc = request_new(c, &call, &r);
     if (rc != 0)
         return rc;
+    const struct disk_access access = access_of(&call);
+    bool                     lacks = error == NBD_OK && access.size > 0 && disk_lacks_blocks(c->disk, &access);
+    if (lacks && call.payload == 0)
+        return park(r, size);
+    rc = lacks ? await_missing(r) : 0;
+    if (rc == 0)
+        rc = admit(r, held_by(c, &call, error));
+    if (rc != 0) {
+        free(r);
+        return rc;
+    }
     int64_t deadline = deadline_in(c, c->server->options.transfer_ms);
     rc = error == NBD_OK ? receive(r, &deadline) : nbd_input_skip(&c->in, call.payload, deadline);
     rc = excuse_own_stall(c, rc, deadline);
@@ -611,10 +718,11 @@ WAITS static void serve(struct nbd_connection *c)
     int rc = 0;
 
     task_group_init(&c->group, c->env->sched);
+    credit_init(&c->admission, 1, NBD_PARKED_MAX + 1);
     c->reading = task_spawn(c->env->sched, &c->group, "nbd.reader", reader_run, c) == 0;
     if (c->loan)
         begin_loan(c);
-    while (rc == 0 && (c->reading || c->requests > 0)) {
+    while (rc == 0 && (c->reading || c->requests + c->parked > 0)) {
         if (!c->done)
             rc = await_reply(c);
         else if (c->broken)

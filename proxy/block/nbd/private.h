@@ -22,6 +22,7 @@ enum {
     NBD_PAYLOAD_BYTES = 1024 * 1024,     /* Buffers of long payloads: whole chunks of blobs (storage/blob/blob.h). */
     NBD_SHARE_MIN = 1024 * 1024,         /* Of BUDGET_NBD, in flight for a busy connection. */
     NBD_SHARE_MAX = 64 * 1024 * 1024,
+    NBD_PARKED_MAX = 16,                 /* Of a connection. Each has a task, and those of all connections stay below TASKS_MAX. */
     NBD_EXTENTS_MAX = 1024               /* In a reply of BLOCK_STATUS. */
 };
 
@@ -97,11 +98,13 @@ struct nbd_connection {
     struct nbd_export      late;       /* as this says. */
     struct nbd_disk       *shared;
     uint32_t               requests;   /* In flight: until their reply was sent. */
+    uint32_t               parked;     /* Others, which wait for a lazy disk's backup and hold no room yet. */
+    struct credit          admission;  /* Held by the one task that waits for room. */
     uint64_t               bytes;      /* That they hold, ... */
     bool                   has_large;  /* ... but for one that is more than the share. */
     bool                   exclusive;  /* That one admits no other until its reply is in the journal. */
     bool                   sends_backlog;   /* The replies that the previous server has left. */
-    struct waitq           room;       /* The reader, until there are less. */
+    struct waitq           room;       /* Until there are less. */
     struct nbd_request    *done, *done_last;   /* To be answered. */
     struct waitq           work;       /* The writer, until there is one. */
     bool                   broken;     /* Nothing more can be sent. */
@@ -118,6 +121,7 @@ struct nbd_request {
     bool                   large;        /* ... in the server's pools, not in the connection's share. */
     bool                   pooled;       /* It has room of server->large now. */
     bool                   silent;       /* It was cut short: the client shall ask again on another connection. */
+    int                    failure;      /* Of the fetch of its missing blocks. */
     uint32_t               entry;        /* In the journal of a loan. */
     int64_t                started;
     struct arena           arena;

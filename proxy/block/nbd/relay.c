@@ -22,6 +22,8 @@ enum {
     RETRY_MS = 100,
     CLIENT_TRIES = 20,                 /* For a client that is no guest. */
     SESSION_BYTES = NBD_RELAYED_BYTES, /* A larger request goes alone. */
+    LATE_MS = 2000, /* Then a larger read gives its room back: a lazy disk may wait for days. */
+    LATE_BYTES = 2 * DISK_REQUEST_MAX, /* For the replies of such reads. */
     REPLY_BYTES_MAX = DISK_REQUEST_MAX + 1024 * 1024,
     GATHER_REQUESTS = 32,
     GATHER_BYTES = 64 * 1024,
@@ -47,6 +49,10 @@ struct session {
     struct sessions *all;
     LIST_ENTRY(session) in_relay;
     struct credit *large;
+    struct credit
+        *late; /* Apart from 'large', whose holders may wait for the server's room that a reply has. */
+    struct credit *pool; /* The one in which its larger request has room. NULL: none. */
+    bool answering;      /* The reply to that request has begun. */
     struct task *task;
     struct pendings pending;  /* Unanswered, oldest first. */
     struct pendings answered; /* They keep their room until the client has taken their replies. */
@@ -110,6 +116,8 @@ WAITS static int take_room(struct session *s, const struct nbd_call *call)
         rc = credit_take(s->large, cost, deadline);
     if (rc)
         return rc;
+    if (cost > SESSION_BYTES)
+        s->pool = s->large;
     s->count++;
     s->bytes += cost;
     assert(s->count <= NBD_REQUESTS_MAX && (s->bytes <= SESSION_BYTES || s->count == 1));
@@ -121,11 +129,44 @@ static void give_room(struct session *s, const struct nbd_call *call)
     uint64_t cost = cost_of(call);
 
     assert(s->count > 0 && s->bytes >= cost);
-    if (cost > SESSION_BYTES)
-        credit_give(s->large, cost);
+    if (s->pool)
+        credit_give(s->pool, cost);
+    s->pool = NULL;
+    s->answering = false;
     s->count--;
     s->bytes -= cost;
     waitq_wake_all(&s->room);
+}
+
+/* A larger request goes alone, so the reader has nothing else to do. */
+WAITS static int release_if_late(struct session *s)
+{
+    int64_t deadline = in_ms(s, LATE_MS);
+    int rc = 0;
+
+    while (rc == 0 && s->count > 0)
+        rc = waitq_wait(&s->room, deadline);
+    if (rc != -ETIMEDOUT)
+        return rc;
+    if (s->pool && !s->answering) {
+        credit_give(s->pool, s->bytes);
+        s->pool = NULL;
+    }
+    return 0;
+}
+
+WAITS static int take_reply_room(struct session *s, const struct nbd_call *call, int64_t deadline)
+{
+    if (cost_of(call) <= SESSION_BYTES)
+        return 0;
+    assert(s->count == 1);
+    s->answering = true;
+    if (s->pool)
+        return 0;
+    int rc = credit_take(s->late, cost_of(call), deadline);
+    if (rc == 0)
+        s->pool = s->late;
+    return rc;
 }
 
 static void mark_answered(struct session *s, struct pending *p)
@@ -195,7 +236,7 @@ WAITS static int queue_request(struct session *s)
         s->unsent = p;
     s->leaving = call.command == NBD_CMD_DISC;
     waitq_wake_all(&s->work);
-    return 0;
+    return s->pool && call.payload == 0 ? release_if_late(s) : 0;
 }
 
 WAITS static void queue_requests(void *session)
@@ -287,7 +328,9 @@ WAITS static int take_reply(struct session *s, struct text *out)
             size = p->call.size;
         if (size > REPLY_BYTES_MAX)
             return -EPROTO;
-        rc = relay_append(in, out, head_bytes + size, deadline);
+        rc = take_reply_room(s, &p->call, deadline);
+        if (rc == 0)
+            rc = relay_append(in, out, head_bytes + size, deadline);
         if (rc)
             return rc;
         if (last) {
@@ -543,10 +586,11 @@ void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay
 {
     struct task_group sessions;
     struct sessions all = LIST_HEAD_INITIALIZER(all);
-    struct credit large;
+    struct credit large, late;
 
     task_group_init(&sessions, env->sched);
     credit_init(&large, NBD_RELAYED_LARGE_BYTES, NBD_CONNECTIONS_MAX);
+    credit_init(&late, LATE_BYTES, NBD_CONNECTIONS_MAX);
     for (;;) {
         struct relay_link link = {.env = env, .options = options};
         int rc = conn_take(channel, &link.hello, sizeof link.hello, &link.client.conn);
@@ -557,7 +601,7 @@ void nbd_relay_run(struct env *env, struct conn *channel, const struct nbd_relay
             break;
         struct session *s = sessions.count < NBD_CONNECTIONS_MAX ? malloc(sizeof *s) : NULL;
         if (s)
-            *s = (struct session){.link = link, .all = &all, .large = &large};
+            *s = (struct session){.link = link, .all = &all, .large = &large, .late = &late};
         if (!s || task_spawn(env->sched, &sessions, "relay.session", run_session, s)) {
             log_drop(&link, "accept", -E_LIMIT);
             conn_free(link.client.conn);

@@ -1,6 +1,7 @@
 /* A lazy disk reads as its source with the clients' changes on top, whatever the filler does meanwhile. */
 #include <stdlib.h>
 
+#include "proxy/block/disk/missing.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"
@@ -195,6 +196,40 @@ static void lazy__changes_survive_the_fill_and_crashes(void **state)
     disk_cluster_run(run_model);
 }
 
+/* Once a request's blocks are fetched, the request itself never asks the source. */
+static void fetch_first(struct disk_cluster *f)
+{
+    const struct disk_access accesses[] = {{DISK_SECTOR, (uint64_t)2 * MIB, true},
+                                           {(uint64_t)5 * MIB, DISK_SECTOR, true},
+                                           {3 * MIB - DISK_SECTOR, MIB, false}};
+    struct world w;
+
+    begin(&w, f, 1);
+    assert_false(disk_lacks_blocks(w.m.disk, &(struct disk_access){0, MIB, true}));
+    for (size_t i = 0; i < sizeof accesses / sizeof accesses[0]; i++) {
+        const struct disk_access *access = &accesses[i];
+
+        w.fetches = 0;
+        assert_true(disk_lacks_blocks(w.m.disk, access));
+        assert_int_equal(w.fetches, 0);
+        assert_int_equal(disk_fetch_blocks(w.m.disk, access, NULL), 0);
+        assert_false(disk_lacks_blocks(w.m.disk, access));
+        w.fetches = 0;
+        if (access->writes)
+            model_write(&w.m, access->offset, (uint32_t)access->size);
+        else
+            model_check(&w.m, access->offset, (uint32_t)access->size);
+        assert_int_equal(w.fetches, 0);
+    }
+    end(&w);
+}
+
+static void lazy__a_client_can_fetch_before_its_request(void **state)
+{
+    (void)state;
+    disk_cluster_run(fetch_first);
+}
+
 static void fail_source(struct disk_cluster *f)
 {
     struct buf_part *parts;
@@ -275,6 +310,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(lazy__changes_survive_the_fill_and_crashes),
+        cmocka_unit_test(lazy__a_client_can_fetch_before_its_request),
         cmocka_unit_test(lazy__an_outage_delays_a_read_and_only_damage_fails_it),
         cmocka_unit_test(lazy__nothing_copies_the_holes_and_a_filler_is_in_nobodys_way)};
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "proxy/block/disk/missing.h"
 #include "proxy/block/disk/shared.h"
 
 enum { DOUBLE_DISKS_MAX = 4, DOUBLE_PIECE_BYTES = 1024 * 1024 };
@@ -21,6 +22,10 @@ struct disk {
     uint32_t       opened, writers, requests, prefetched;
     int            fail;            /* What every request answers; 0: does it. */
     struct event  *gate;            /* Requests wait for it; NULL: they don't. */
+    uint64_t       missing;         /* Reads, and writes of parts of blocks, that begin before this offset ... */
+    struct event   source;          /* ... wait for this, ... */
+    int            source_fail;     /* ... and then fail with this. */
+    uint32_t       fetching;        /* So many wait. */
     struct wait_group hold;         /* Writes wait for it, even when they are cancelled: as when they are on their way to journals. */
     struct wait_group closing;      /* disk_close() waits for it. */
     bool           is_snapshot;
@@ -145,6 +150,22 @@ uint64_t disk_size(const struct disk *disk)
     return disk->size;
 }
 
+bool disk_lacks_blocks(struct disk *disk, const struct disk_access *access)
+{
+    return access->offset < disk->missing && (!access->writes || (access->offset | access->size) % DISK_BLOCK);
+}
+
+int disk_fetch_blocks(struct disk *disk, const struct disk_access *access, struct error *err)
+{
+    (void)err;
+    if (!disk_lacks_blocks(disk, access))
+        return 0;
+    disk->fetching++;
+    int rc = event_wait(&disk->source, TASK_FOREVER);
+    disk->fetching--;
+    return rc ? rc : disk->source_fail;
+}
+
 static inline int double_enter(struct disk *disk)
 {
     disk->requests++;
@@ -155,7 +176,7 @@ static inline int double_enter(struct disk *disk)
 int disk_read(struct disk *disk, uint64_t offset, uint32_t size, struct arena *arena, struct buf_part **ret_parts,
               uint32_t *ret_count, struct error *err)
 {
-    int rc = double_enter(disk);
+    int rc = disk_fetch_blocks(disk, &(struct disk_access) { offset, size, false }, err) ?: double_enter(disk);
 
     if (rc != 0)
         return error_set(err, rc, "as the test wants it");
@@ -185,7 +206,7 @@ static inline void double_mark(struct disk *disk, uint64_t offset, uint64_t size
 
 int disk_write(struct disk *disk, uint64_t offset, const struct buf_part *parts, uint32_t count, struct error *err)
 {
-    int rc = double_enter(disk);
+    int rc = disk_fetch_blocks(disk, &(struct disk_access) { offset, parts[count - 1].size, true }, err) ?: double_enter(disk);
 
     if (rc != 0)
         return error_set(err, rc, "as the test wants it");

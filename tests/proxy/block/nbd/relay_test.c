@@ -16,10 +16,12 @@
 #include "base/conn_pass.h"
 #include "base/env_kernel.h"
 #include "base/log.h"
+#include "proxy/block/disk/disk.h"
 #include "proxy/block/nbd/relay.h"
 #include "proxy/block/nbd/wire.h"
 
 enum { WELCOME_BYTES = 36, SAMPLE_EPOCH = 0xff, REQUEST_BYTES = 28, EXPORT_BYTES = 10, PATIENCE_S = 60 };
+enum { CROWD = NBD_RELAYED_LARGE_BYTES / DISK_REQUEST_MAX + 1 };
 
 static const uint8_t export_name[] = "\0\0\0\3IHAVEOPT\0\0\0\1\0\0\0\1d";
 static const uint8_t flush[REQUEST_BYTES] = {0x25, 0x60, 0x95, 0x13, 0, 0, 0, NBD_CMD_FLUSH, [15] = 7};
@@ -29,7 +31,7 @@ static struct {
     struct nbd_relay_options options;
     struct nbd_hello hello;
     uint8_t welcome[WELCOME_BYTES];
-    int channel[2], pair[2], twin[2], listener, client, server;
+    int channel[2], pair[2], twin[2], crowd[CROWD][2], listener, client, server;
     pthread_t thread;
 } t;
 
@@ -82,6 +84,12 @@ WAITS static void relay(struct env *env, void *unused)
     if (conn_adopt(env, t.twin[0], &twin) || conn_pass(t.channel[1], twin, &t.hello, sizeof t.hello))
         abort();
     conn_free(twin);
+    for (int i = 0; i < CROWD; i++) {
+        if (conn_adopt(env, t.crowd[i][0], &client) ||
+            conn_pass(t.channel[1], client, &t.hello, sizeof t.hello))
+            abort();
+        conn_free(client);
+    }
     close(t.channel[1]);
     nbd_relay_run(env, channel, &t.options);
     conn_free(channel);
@@ -135,6 +143,10 @@ static void begin(uint32_t silence_ms)
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, t.twin),
                      0); /* A second client, which most cases leave silent. */
     assert_int_equal(fcntl(t.twin[0], F_SETFL, O_NONBLOCK), 0);
+    for (int i = 0; i < CROWD; i++) {
+        assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, t.crowd[i]), 0);
+        assert_int_equal(fcntl(t.crowd[i][0], F_SETFL, O_NONBLOCK), 0);
+    }
     t.client = patient(t.pair[1]);
     assert_int_equal(pthread_create(&t.thread, NULL, run_relay, NULL), 0);
     expect(t.client, NULL, NBD_GREETING_BYTES);
@@ -151,6 +163,8 @@ static void end(void)
 {
     close(t.client);
     close(t.twin[1]);
+    for (int i = 0; i < CROWD; i++)
+        close(t.crowd[i][1]);
     pthread_join(t.thread, NULL);
     close(t.server);
     close(t.listener);
@@ -225,6 +239,39 @@ static void relay__passes_on_no_reply_that_is_too_long(void **state)
     end();
 }
 
+/* As with lazy disks whose target is away. */
+static void relay__keeps_no_room_for_reads_that_get_no_reply(void **state)
+{
+    static uint8_t reply[NBD_SIMPLE_REPLY_BYTES + DISK_REQUEST_MAX];
+    uint8_t large[REQUEST_BYTES] = {0x25, 0x60, 0x95, 0x13, 0, 0, 0, NBD_CMD_READ};
+    int servers[CROWD];
+
+    (void)state;
+    begin(0);
+    int first = t.server;
+    put_u32be(large + 24, DISK_REQUEST_MAX);
+    put_u32be(reply, NBD_SIMPLE_REPLY_MAGIC);
+    for (int i = 0; i < CROWD; i++) {
+        int client = patient(t.crowd[i][1]);
+
+        expect(client, NULL, NBD_GREETING_BYTES);
+        say(client, export_name, sizeof export_name - 1);
+        welcome();
+        servers[i] = t.server;
+        expect(client, NULL, EXPORT_BYTES);
+        say(client, large, sizeof large);
+        expect(servers[i], large, sizeof large);
+    }
+    for (int i = 0; i < CROWD; i++) {
+        say(servers[i], reply, sizeof reply);
+        assert_int_equal(recv(t.crowd[i][1], reply, sizeof reply, MSG_WAITALL), sizeof reply);
+    }
+    t.server = first;
+    end();
+    for (int i = 0; i < CROWD; i++)
+        close(servers[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -232,6 +279,7 @@ int main(void)
         cmocka_unit_test(relay__keeps_a_connection_that_missed_the_epochs_of_its_twin),
         cmocka_unit_test(relay__gives_up_on_a_silent_server),
         cmocka_unit_test(relay__passes_on_no_reply_that_is_too_long),
+        cmocka_unit_test(relay__keeps_no_room_for_reads_that_get_no_reply),
     };
 
     signal(SIGPIPE, SIG_IGN);

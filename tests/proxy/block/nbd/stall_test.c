@@ -257,6 +257,102 @@ static void a_broken_loan_ends_before_the_disk_has_closed(struct fixture *f)
     leave(&l);
 }
 
+/* --- A lazy disk whose backup is away. Only its first block is missing. --- */
+
+static void requests_for_missing_blocks_hold_no_room(struct fixture *f)
+{
+    enum { CLIENTS = JOURNAL_TURNS + 1 };
+    uint64_t pool = f->server->large.available, cookie;
+    struct lent readers[CLIENTS], writer, healthy;
+
+    f->disk->missing = DISK_BLOCK;
+    for (uint32_t i = 0; i < CLIENTS; i++) {
+        lend(f, &readers[i], 0);
+        ask(f, &readers[i], NBD_CMD_READ, LARGE);
+    }
+    lend(f, &writer, 0);
+    ask(f, &writer, NBD_CMD_WRITE, LARGE - DISK_SECTOR);
+    lend(f, &healthy, 0);
+    assert_int_equal(client_do(&healthy.client, NBD_CMD_READ, DISK_BLOCK, LARGE - DISK_BLOCK, data), 0);
+    assert_int_equal(client_do(&readers[0].client, NBD_CMD_READ, DISK_BLOCK, LARGE - DISK_BLOCK, data), 0);
+    UNTIL(f, f->server->busy == 0);
+    assert_int_equal(f->disk->fetching, CLIENTS + 1);
+    assert_int_equal(f->server->large.available, pool);
+    assert_int_equal(f->server->journals.available, NBD_RELAYED_LARGE_BYTES);
+
+    for (uint32_t i = 2; i < CLIENTS; i++)
+        leave(&readers[i]);
+    UNTIL(f, f->disk->fetching == 3);
+    event_set(&f->disk->source);
+    assert_int_equal(client_try_send(&writer.client, data, LARGE - DISK_SECTOR), 0);
+    assert_int_equal(client_reply(&writer.client, &cookie, NULL, 0), 0);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(client_reply(&readers[i].client, &cookie, data, LARGE), 0);
+        leave(&readers[i]);
+    }
+    leave(&writer);
+    leave(&healthy);
+    UNTIL(f, f->server->connection_count == 0);
+    assert_int_equal(f->server->large.available, pool);
+    assert_int_equal(f->server->journals.available, NBD_RELAYED_LARGE_BYTES);
+}
+
+static void parked_requests_are_bounded_and_all_answered(struct fixture *f)
+{
+    enum { READS = 2 * NBD_PARKED_MAX };
+    struct lent l;
+    uint64_t cookie, answered = 0;
+
+    f->disk->missing = DISK_BLOCK;
+    lend(f, &l, 0);
+    for (uint32_t i = 0; i < READS; i++)
+        client_ask(&l.client, NBD_CMD_READ, 0, i, 0, i % 8 ? DISK_BLOCK : NBD_RELAYED_BYTES + DISK_BLOCK);
+    client_ask(&l.client, NBD_CMD_DISC, 0, 0, 0, 0);
+    UNTIL(f, f->disk->fetching >= NBD_PARKED_MAX);
+    assert_int_equal(f->disk->fetching, NBD_PARKED_MAX);
+    event_set(&f->disk->source);
+    for (uint32_t i = 0; i < READS; i++) {
+        uint8_t head[NBD_SIMPLE_REPLY_BYTES];
+
+        client_read(&l.client, head, sizeof head);
+        assert_int_equal(get_u32be(head + 4), 0);
+        cookie = get_u64be(head + 8);
+        client_read(&l.client, data, cookie % 8 ? DISK_BLOCK : NBD_RELAYED_BYTES + DISK_BLOCK);
+        answered |= UINT64_C(1) << cookie;
+    }
+    assert_int_equal(answered, (UINT64_C(1) << READS) - 1);
+    leave(&l);
+}
+
+static void a_damaged_block_fails_only_its_request(struct fixture *f)
+{
+    struct lent l;
+
+    f->disk->missing = DISK_BLOCK;
+    f->disk->source_fail = -E_CORRUPT;
+    event_set(&f->disk->source);
+    lend(f, &l, 0);
+    assert_int_equal(client_do(&l.client, NBD_CMD_READ, 0, LARGE, data), NBD_EIO);
+    assert_int_equal(client_do(&l.client, NBD_CMD_WRITE, 0, DISK_SECTOR, data), NBD_EIO);
+    assert_int_equal(client_do(&l.client, NBD_CMD_TRIM, 0, DISK_SECTOR, NULL), NBD_EIO);
+    assert_int_equal(client_do(&l.client, NBD_CMD_WRITE, 0, DISK_BLOCK, data), 0);
+    leave(&l);
+}
+
+static void a_hang_up_ends_a_write_that_lacks_a_block(struct fixture *f)
+{
+    struct lent l;
+
+    f->disk->missing = DISK_BLOCK;
+    lend(f, &l, 0);
+    ask(f, &l, NBD_CMD_WRITE, DISK_SECTOR);
+    UNTIL(f, f->disk->fetching == 1);
+    client_close(&l.client);
+    UNTIL(f, f->disk->fetching == 0);
+    client_close(&l.relay);
+    nbd_journal_unmap(l.journal);
+}
+
 static void run_stall(void **state)
 {
     stall = *state;
@@ -296,6 +392,10 @@ int main(int argc, char **argv)
         CASE(a_stop_leaves_stalled_clients_to_the_relay, 0),
         CASE(no_client_is_blamed_for_the_node, 1000),
         CASE(a_broken_loan_ends_before_the_disk_has_closed, 0),
+        CASE(requests_for_missing_blocks_hold_no_room, 0),
+        CASE(parked_requests_are_bounded_and_all_answered, 0),
+        CASE(a_damaged_block_fails_only_its_request, 0),
+        CASE(a_hang_up_ends_a_write_that_lacks_a_block, 50),
     };
 
     if (argc > 1)
