@@ -4,102 +4,23 @@
  * how long the others must be. A digest of the listing spares later checks the indexes. */
 #include "proxy/block/backup/presence.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/task_each.h"
 #include "proxy/block/backup/private.h"
 
-enum {
-    OBJECTS_MAX = 1 << 23, /* The indexes decide about any others. */
-    INDEXES_AT_ONCE = 8
-};
-
-struct series_object {
-    uint64_t backup; /* A hash of its ID. */
-    uint32_t size, part : 31;
-    uint32_t complete : 1; /* The listing has all that its index needs. */
-};
-
-/* "volume-backups/data/SERIES/ID/part-000012" */
-static int add_object(void *ctx, struct slice name, uint64_t size, struct error *err)
-{
-    struct series_listing *listing = ctx;
-    struct slice rest = name_after(name, SEALED_DATA);
-    uint8_t id[UUID_BYTES];
-    uint64_t part;
-
-    slice_cut(&rest, '/');
-    if (!uuid_parse(slice_cut(&rest, '/'), id) || !part_of_name(name, &part) || part >= BACKUP_PARTS_MAX ||
-        size > UINT32_MAX || listing->count == OBJECTS_MAX)
-        return 0;
-    if (listing->count == listing->capacity) {
-        size_t capacity = listing->capacity ? 2 * listing->capacity : 64;
-        struct series_object *more = realloc(listing->objects, capacity * sizeof *more);
-        if (more == NULL)
-            return error_set(err, -ENOMEM, "no memory to list a backup's objects");
-        listing->objects = more;
-        listing->capacity = capacity;
-    }
-    listing->objects[listing->count++] =
-        (struct series_object){XXH3_64bits(id, sizeof id), (uint32_t)size, (uint32_t)part, false};
-    return 0;
-}
-
-static int compare_backups(const void *left, const void *right)
-{
-    const struct series_object *a = left, *b = right;
-
-    return (a->backup > b->backup) - (a->backup < b->backup);
-}
-
-static int compare_objects(const void *left, const void *right)
-{
-    const struct series_object *a = left, *b = right;
-
-    return a->backup != b->backup ? compare_backups(a, b) : (a->part > b->part) - (a->part < b->part);
-}
-
-static void sort_listing(void *arg)
-{
-    struct series_listing *listing = arg;
-
-    qsort(listing->objects, listing->count, sizeof *listing->objects, compare_objects);
-}
-
-int series_listing_take(const struct backups *b, const struct backup_place *place, struct series_listing *ret,
-                        struct error *err)
-{
-    struct slice rest = place->prefix, series = slice_cut(&rest, '/');
-    char start[sizeof SEALED_DATA + BACKUP_PREFIX_MAX + 1];
-
-    snprintf(start, sizeof start, SEALED_DATA "%.*s/", SLICE_ARG(series));
-    int rc = store_of(b)->each(b, place, start, add_object, ret, err);
-    return rc || ret->count == 0 ? rc : env_work(b->env, WORK_CPU, sort_listing, ret);
-}
-
-void series_listing_done(struct series_listing *listing)
-{
-    free(listing->objects);
-    *listing = (struct series_listing){0};
-}
+enum { INDEXES_AT_ONCE = 8 };
 
 /* Returns the bytes of all objects of the link's backup. Adds the needed ones to the digest. */
 static uint64_t sum_link(const struct series_listing *listing, const struct backup_link *link,
                          uint64_t *io_digest)
 {
-    const struct series_object wanted = {.backup = XXH3_64bits(link->id, UUID_BYTES)};
-    const struct series_object *object =
-        listing->count ? bsearch(&wanted, listing->objects, listing->count, sizeof wanted, compare_backups)
-                       : NULL;
+    size_t count;
+    const struct series_object *object = series_listing_of(listing, link->id, &count);
     uint64_t bytes = 0;
 
-    if (object == NULL)
-        return 0;
-    while (object > listing->objects && object[-1].backup == wanted.backup)
-        object--;
-    for (; object < listing->objects + listing->count && object->backup == wanted.backup; object++) {
+    for (size_t i = 0; i < count; i++, object++) {
         bytes += object->size;
         if (needs_part(link->needs, object->part))
             *io_digest +=
@@ -122,12 +43,7 @@ struct checking {
 
 static struct series_object *find_object(const struct checking *c, uint16_t link, uint32_t part)
 {
-    const struct series_object wanted = {.backup = XXH3_64bits(c->manifest.chain[link].id, UUID_BYTES),
-                                         .part = part};
-
-    if (c->listing->count == 0)
-        return NULL;
-    return bsearch(&wanted, c->listing->objects, c->listing->count, sizeof wanted, compare_objects);
+    return series_listing_find(c->listing, c->manifest.chain[link].id, part);
 }
 
 WAITS static int check_index(struct checking *c, uint32_t part, struct part_index *index, struct arena *arena,

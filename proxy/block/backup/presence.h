@@ -2,16 +2,7 @@
 #ifndef PROXY_BLOCK_BACKUP_PRESENCE_H
 #define PROXY_BLOCK_BACKUP_PRESENCE_H
 
-#include "proxy/block/backup/backup.h"
-
-/* The part objects of one series. Begins as zeros. */
-struct series_listing {
-    struct series_object *objects;
-    size_t count, capacity;
-};
-WAITS int series_listing_take(const struct backups *b, const struct backup_place *place,
-                              struct series_listing *ret, struct error *err);
-void series_listing_done(struct series_listing *listing);
+#include "proxy/block/backup/listing.h"
 
 /* '*io_digest' is from the backup's last good check, or 0. The listing may lag or lack anything.
  * -ENOENT, -E_CORRUPT: as backup_check(). */

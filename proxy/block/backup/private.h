@@ -6,6 +6,7 @@
 
 #include "proxy/block/backup/backup.h"
 #include "proxy/block/backup/format.h"
+#include "proxy/block/backup/listing.h"
 #include "proxy/block/backup/seal.h"
 #include "proxy/target/pool.h"
 
@@ -98,9 +99,7 @@ WAITS int index_read(const struct backups *b, const struct backup_place *place, 
 /* --- inventory.c: the part objects that exist of the backups in a sealed chain. --- */
 struct inventory {
     const struct manifest *manifest;
-    struct listed_part    *listed;           /* By place in the chain, then by part. */
-    uint32_t               count, room;
-    uint32_t               last;             /* The place of the object that was listed last. */
+    struct series_listing  listing;
 };
 /* Lists the series. Borrows 'manifest'. Call inventory_done() also after a failure. */
 WAITS int inventory_take(const struct backups *b, const struct backup_place *place, const struct manifest *manifest, struct inventory *ret,
