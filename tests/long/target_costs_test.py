@@ -72,6 +72,22 @@ def test_presence(site, s3, vault):
     check(not first_part(vault, cut).read)   # Only the damaged part was read.
 
 
+def test_unlisted(site, s3, vault):
+    """Health reports a presence check that has failed for a month, although the target answers"""
+    def warns():
+        return 'presence was not checked for 30 days' in site.warnings().get('backup_unverified', '')
+    site.run('target', 'set', 'far', '--verify-every', '365d')
+    site.send(site.filled(payload(1, MIB)))
+    s3.refuse = lambda method, key, query: (403, 'AccessDenied') if '/data/' in query.get('prefix', '') else None
+    site.pass_time(29 * DAY_S)
+    check(not warns())
+    site.pass_time(2 * DAY_S)
+    until('health says so', warns)
+    s3.refuse = None
+    site.pass_time(2 * 3600)
+    until('the next check ends that', lambda: not warns())
+
+
 def test_behind(site, s3, vault):
     """The status tells how long a recovery takes, and health tells when backups take longer than their interval"""
     def pace():
@@ -92,4 +108,4 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
-run_cases(test_budget, test_presence, test_behind)
+run_cases(test_budget, test_presence, test_unlisted, test_behind)

@@ -19,7 +19,8 @@ enum {
     AUDIT_S = 300,
     TROUBLE_S = 15, /* After an audit that has left something to warn of. */
     LEFTOVER_DAYS = 7,
-    TROUBLES_SHOWN = 10 /* Of each kind. */
+    PRESENCE_OVERDUE_DAYS = 30, /* Release 0.4 verified within this time, so an upgrade raises no warning. */
+    TROUBLES_SHOWN = 10         /* Of each kind. */
 };
 
 struct audit {
@@ -214,6 +215,20 @@ static void add_backup_trouble(struct troubles *t, enum backup_trouble kind, con
                              what, why));
 }
 
+/* A verification finds all objects too. A target that does not answer has its own warning. */
+static void add_if_unlisted(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b,
+                            int64_t checked_at)
+{
+    int64_t before = backup_now_us(cinder) - PRESENCE_OVERDUE_DAYS * BACKUP_DAY_US;
+    char age[32];
+
+    if (!b->sealed || b->created_at >= before || b->present_at >= before || checked_at >= before ||
+        !target_find(cinder->targets, b->target) || target_state(cinder->targets, b->target)->failure[0])
+        return;
+    snprintf(age, sizeof age, "%d days", PRESENCE_OVERDUE_DAYS);
+    add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs objects whose presence was not checked for ", age);
+}
+
 static void add_if_overdue(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
 {
     uint32_t days = verification_overdue_days(target_verify_days(cinder->targets, b->target));
@@ -221,8 +236,10 @@ static void add_if_overdue(struct troubles *t, const struct cinder *cinder, cons
     size_t at = json_array_size(t->list);
     char age[32];
 
-    if (checked_at >= backup_now_us(cinder) - days * BACKUP_DAY_US)
+    if (checked_at >= backup_now_us(cinder) - days * BACKUP_DAY_US) {
+        add_if_unlisted(t, cinder, b, checked_at);
         return;
+    }
     snprintf(age, sizeof age, "%u days", days);
     add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs data that was not verified for ", age);
     if (at < json_array_size(t->list) && !target_may_verify(cinder->targets, b->target, false))
