@@ -115,3 +115,8 @@ int disaster_await_fills(struct returning *r)
     }
     return result;
 }
+
+bool disaster_starts_early(const json_t *state)
+{
+    return !json_is_true(json_object_get(state, "no_early_start"));
+}

@@ -70,4 +70,7 @@ WAITS int disaster_read(struct returning *r, const char *prefix, const char *id,
 WAITS int disaster_write(struct returning *r, const struct stored_record *stored,
                          const ProtobufCMessage *record);
 
+/* Whether servers start on lazy disks, by the stored state of the recovery. */
+bool disaster_starts_early(const json_t *state);
+
 #endif

@@ -290,7 +290,7 @@ WAITS static int run_pass(struct cloud *cloud, const json_t *state)
 
     pr->progress.working = true;
     int rc = run_step(&p, &target_step);
-    if (rc == 0 && !json_is_true(json_object_get(state, "no_early_start")))
+    if (rc == 0 && disaster_starts_early(state))
         rc = start_servers_early(&p, first_pass);
     for (uint32_t i = 0; backup_kind_at(i); i++)
         for (const struct disaster_step *step = backup_kind_at(i)->recovery_steps;

@@ -30,6 +30,23 @@ static void record__keeps_its_checks_and_lock(void **state)
     arena_done(&arena);
 }
 
+static void record__keeps_its_size_and_presence(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__CinderBackup *b = RECORD_UNPACK(
+        &arena, rs__cinder_backup, SLICE("\xb0\4\1\xb8\4\2\xc0\4\3\xc9\4\1\2\3\4\5\6\7\x08\xd0\4\5"));
+    assert_non_null(b);
+    assert_int_equal(b->needed_bytes, 1);
+    assert_int_equal(b->finished_at, 2);
+    assert_int_equal(b->present_at, 3);
+    assert_int_equal(b->presence_digest, UINT64_C(0x0807060504030201));
+    assert_int_equal(b->damaged_part, 5);
+    arena_done(&arena);
+}
+
 static void plan__keeps_its_place(void **state)
 {
     struct arena arena;
@@ -131,6 +148,7 @@ static void bucket_series__keep_their_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(record__keeps_its_checks_and_lock),
+                                       cmocka_unit_test(record__keeps_its_size_and_presence),
                                        cmocka_unit_test(plan__keeps_its_place),
                                        cmocka_unit_test(account_and_image__keep_their_fields),
                                        cmocka_unit_test(bucket__keeps_its_account_and_its_successor),

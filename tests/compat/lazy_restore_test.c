@@ -1,4 +1,5 @@
-/* The head of a lazy disk, and the record of its restore, as release 0.5 stores them. */
+/* The head of a lazy disk, the records of its restore, and its filler's RPC, as release 0.5 has them. */
+#include "admin/recover/disaster_private.h"
 #include "base/slice.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/disk.pb-c.h"
@@ -35,10 +36,50 @@ static void record__names_the_disk_and_its_backup(void **state)
     rs__cinder_lazy_restore__free_unpacked(lazy, NULL);
 }
 
+static void ask__carries_a_fill(void **state)
+{
+    struct slice sample = SLICE("\10\12\22\1d\132\17\10\1\21\7\0\0\0\0\0\0\0\30\2\40\3");
+    Rs__DiskAsk *ask = rs__disk_ask__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_int_equal(ask->what, RS__DISK_ASK__WHAT__FILL);
+    assert_int_equal(ask->fill->op, RS__DISK_FILL__OP__WRITE);
+    assert_int_equal(ask->fill->token, 7);
+    assert_int_equal(ask->fill->first, 2);
+    assert_int_equal(ask->fill->count, 3);
+    assert_int_equal(RS__DISK_FILL__OP__CHECK, 0);
+    assert_int_equal(RS__DISK_FILL__OP__SETTLE, 2);
+    rs__disk_ask__free_unpacked(ask, NULL);
+
+    sample = SLICE("\30\171");
+    Rs__DiskTold *told = rs__disk_told__unpack(NULL, sample.size, sample.data);
+    assert_int_equal(told->error, -ENODATA);
+    rs__disk_told__free_unpacked(told, NULL);
+}
+
+static bool starts_early(const char *sample)
+{
+    json_t *recovery = json_loads(sample, 0, NULL);
+
+    assert_non_null(recovery);
+    bool early = disaster_starts_early(recovery);
+    json_decref(recovery);
+    return early;
+}
+
+static void recovery__starts_early_unless_its_state_forbids(void **state)
+{
+    (void)state;
+    assert_true(starts_early("{\"phase\":\"data\",\"target\":\"far\",\"give_up\":false}"));
+    assert_false(starts_early("{\"phase\":\"data\",\"target\":\"far\",\"no_early_start\":true}"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(head__holds_the_pending_range_and_the_view),
-                                       cmocka_unit_test(record__names_the_disk_and_its_backup)};
+                                       cmocka_unit_test(record__names_the_disk_and_its_backup),
+                                       cmocka_unit_test(ask__carries_a_fill),
+                                       cmocka_unit_test(recovery__starts_early_unless_its_state_forbids)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
