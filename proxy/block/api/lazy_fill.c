@@ -1,6 +1,8 @@
 /* proxy/block/api/lazy_fill.c - the agent that fills lazy disks. It never gives up, since a disk may hold new data.
  *
  * After damage it goes on with the rest of the backup, but the pending range keeps beginning at the damaged part. */
+#include <assert.h>
+
 #include "base/flow_usage.h"
 #include "base/progress.h"
 #include "base/task_each.h"
@@ -50,6 +52,8 @@ WAITS static int settle_parts(struct fill *f, struct error *err)
 
     if (f->damage.code || offset <= f->pending.offset)
         return 0;
+    /* Settling past a failed chunk would turn its blocks into zeros. */
+    assert(f->failure.code == 0);
     int rc = disk_filler_settle(f->filler, offset, err);
     if (rc == 0 && offset > f->pending.offset)
         f->pending.offset = offset;
@@ -147,6 +151,7 @@ WAITS static void pass_damage(struct fill *f)
 {
     uint32_t tried = (uint32_t)(f->lazy->done_bytes / BACKUP_PART);
 
+    assert(f->damage.code == -E_CORRUPT);
     if (f->part <= tried)
         f->part = tried;
     else
@@ -175,6 +180,7 @@ WAITS static int fill_parts(struct fill *f, struct target_turn *turn, struct err
         if (rc == 0 && f->damage.code && f->part < parts)
             pass_damage(f);
     }
+    assert(rc || f->damage.code || f->part >= parts); /* Success means that the disk needs no backup. */
     if (rc || f->damage.code == 0)
         return rc ? rc : settle_parts(f, err);
     if (!still_damaged)
@@ -200,6 +206,7 @@ WAITS static int fill_disk(struct fill *f, const struct disk_id *disk, struct er
     struct disk_service *disks = f->cinder->options.disks;
     char backup_id[UUID_TEXT_MAX];
 
+    assert(f->pending.offset < f->pending.end && !f->lazy->makes_volume);
     /* Each attempt would take most of the room that the last one has left. */
     if (f->lazy->no_room && disk_measure_shortage(disks, f->pending.policy).urgent)
         return -EAGAIN;

@@ -1,6 +1,9 @@
 /* proxy/block/api/lazy_restore.c - the records of lazy restores, and what they tell; see lazy_restore.h. */
+#include <assert.h>
+
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
+#include "proxy/block/api/lazy_wait.h"
 
 enum {
     FILLS_AT_ONCE = 256, /* Most only wait, for their lock or their turn. */
@@ -43,6 +46,8 @@ int cinder_lazy_refuse(const struct cinder *cinder, struct rest_call *call, int 
 static int put_lazy(struct rest_call *call, const struct mirror_record *backup,
                     const Rs__CinderLazyRestore *lazy)
 {
+    assert(backup || !lazy->makes_volume);
+    assert(!backup || strcmp(BACKUP_OF(backup)->id, lazy->backup_id) == 0);
     if (backup)
         txn_replace(call->txn, backup, backup->message);
     txn_put(call->txn, &lazy->base, "lazy/%s", lazy->id);
@@ -54,6 +59,7 @@ int lazy_restore_begin(struct rest_call *call, const struct mirror_record *backu
 {
     Rs__CinderLazyRestore lazy = RS__CINDER_LAZY_RESTORE__INIT;
 
+    assert(BACKUP_OF(backup)->sealed && disk_lazy_is_allowed(cinder_of(call)->options.disks));
     lazy.id = volume->id;
     lazy.backup_id = BACKUP_OF(backup)->id;
     lazy.project_id = volume->project_id;
@@ -69,6 +75,8 @@ static int put_adopted(struct rest_call *call)
     lazy.id = rest_str(call, call->param[0]);
     lazy.backup_id = rest_str(call, call->inside->arg);
     lazy.project_id = backup ? BACKUP_OF(backup)->project_id : "";
+    if (call->status)
+        return call->status;
     return put_lazy(call, backup, &lazy);
 }
 
@@ -113,6 +121,9 @@ static int put_changed(struct rest_call *call)
     if (lazy == NULL)
         return call->status;
     c->change(lazy, c->arg);
+    /* A note neither frees the backup nor hands the record to another agent. */
+    assert(strcmp(lazy->backup_id, LAZY_OF(record)->backup_id) == 0 &&
+           lazy->makes_volume == LAZY_OF(record)->makes_volume);
     txn_replace(call->txn, record, &lazy->base);
     return 0;
 }
