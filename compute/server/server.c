@@ -58,6 +58,15 @@ void server_action(struct rest_call *call, const Rs__NovaServer *server, const c
     txn_put(call->txn, &a.base, "action/%s/%s", server->id, call->rq->trace);
 }
 
+/* A restore in place holds the server by a task state without a job. */
+static const char *quicker_way(const Rs__NovaServer *s, enum server_act act)
+{
+    if ((act != ACT_START && act != ACT_HARD_REBOOT) || s->job != RS__NOVA_JOB__NOVA_NOTHING || strcmp(s->task_state, "restoring") != 0)
+        return "";
+    return ". It can start when its restore in place has ended. A new server from a backup runs at once, while its data comes back: "
+           "'ringstack backup restore ID', without --in-place";
+}
+
 int server_begin(struct rest_call *call, enum server_act act, struct server_edit *ret)
 {
     const struct server_rule *rule = &server_rules[act];
@@ -68,7 +77,7 @@ int server_begin(struct rest_call *call, enum server_act act, struct server_edit
     if (ret->server == NULL)
         return call->status;
     if (!server_lets(ret->server, act, call->admin, why))
-        return rest_fail(call, 409, "%s", why);
+        return rest_fail(call, 409, "%s%s", why, quicker_way(ret->server, act));
     bool snapshots = rule->job == RS__NOVA_JOB__NOVA_SNAPSHOT || act == ACT_SHELVE;
     for (size_t i = 0; snapshots && i < ret->server->n_disks; i++)
         if (cinder_lazy_refuse(nova_of(call)->options.cinder, call, 409, ret->server->disks[i]->disk_id))
