@@ -1,5 +1,6 @@
 /* compute/server/server.c - one server in the hands of a request: found, judged, changed; see server.h. */
 #include "compute/server/server.h"
+#include "compute/server/image_wait.h"
 #include "proxy/block/api/lazy_restore.h"
 
 #include <ctype.h>
@@ -78,16 +79,17 @@ int server_begin(struct rest_call *call, enum server_act act, struct server_edit
         return call->status;
     if (!server_lets(ret->server, act, call->admin, why))
         return rest_fail(call, 409, "%s%s", why, quicker_way(ret->server, act));
-    bool snapshots = rule->job == RS__NOVA_JOB__NOVA_SNAPSHOT || act == ACT_SHELVE;
-    for (size_t i = 0; snapshots && i < ret->server->n_disks; i++)
-        if (cinder_lazy_refuse(nova_of(call)->options.cinder, call, 409, ret->server->disks[i]->disk_id))
-            return call->status;
+    const Rs__NovaDisk *root = server_root(ret->server);
+    bool                snapshots = root && (rule->job == RS__NOVA_JOB__NOVA_SNAPSHOT || (act == ACT_SHELVE && !root->volume_id[0]));
+    int                 lazy = snapshots ? cinder_lazy_check(nova_of(call)->options.cinder, root->disk_id, NULL) : 0;
+    if (lazy == -E_CORRUPT || (lazy && act == ACT_SHELVE))
+        return cinder_lazy_refuse(nova_of(call)->options.cinder, call, 409, root->disk_id);
     if (rule->job != RS__NOVA_JOB__NOVA_NOTHING) {
         ret->server->job = rule->job;
         ret->server->task_state = rest_str(call, rule->task);
         ret->server->hard = act == ACT_HARD_REBOOT;
         ret->server->job_image = "";
-        ret->server->step = 0;
+        ret->server->step = lazy ? IMAGE_AWAITS_ROOT : 0;
         ret->server->n_tried_hosts = 0;
         ret->server->request_id = call->rq->trace;
     }

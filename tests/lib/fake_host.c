@@ -588,6 +588,12 @@ struct rest *cinder_rest(struct cinder *cinder)
     return &rest;
 }
 
+int cinder_lazy_check(const struct cinder *cinder, const char *disk_id, struct error *why)
+{
+    (void)cinder, (void)disk_id, (void)why;
+    return 0;
+}
+
 int cinder_lazy_refuse(const struct cinder *cinder, struct rest_call *call, int status, const char *disk_id)
 {
     (void)cinder, (void)call, (void)status, (void)disk_id;

@@ -5,7 +5,9 @@
 
 #include "base/log.h"
 #include "compute/server/host_rights.h"
+#include "compute/server/image_wait.h"
 #include "compute/server/life/life.h"
+#include "proxy/block/api/lazy_restore.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
@@ -35,6 +37,15 @@ WAITS static int refill_volume(struct work *w, const Rs__NovaDisk *root)
     return cinder_volume_refill(w->nova->options.cinder, &want, life_deadline(w), w->err);
 }
 
+/* -EAGAIN while the disk is being filled, unless the image was deleted. */
+WAITS static int check_root_restored(struct work *w, const Rs__NovaDisk *root)
+{
+    struct disk_id unused;
+    int            rc = cinder_lazy_check(w->nova->options.cinder, root->disk_id, w->err);
+
+    return rc == -EAGAIN && images_of(w)->disk(images_of(w)->ctx, w->s->job_image, "", &unused, NULL) == -ENOENT ? 0 : rc;
+}
+
 /* Each belongs to one job: in others the record's images are not the server's to change. */
 int life_image_step(struct work *w, Rs__NovaStep__What what)
 {
@@ -46,6 +57,8 @@ int life_image_step(struct work *w, Rs__NovaStep__What what)
     const Rs__NovaDisk         *root = server_root(s);
     bool                        snapshot = s->job == RS__NOVA_JOB__NOVA_SNAPSHOT, shelve = s->job == RS__NOVA_JOB__NOVA_SHELVE && s->shelved_image[0];
 
+    if (what == STEP(IMAGE_FILL) && root && snapshot && s->step == IMAGE_AWAITS_ROOT)
+        return check_root_restored(w, root);
     if (what == STEP(IMAGE_FILL) && root && (snapshot || shelve)) {
         struct disk_id disk = disk_id_of(root->disk_id);
         int            rc = images->fill(images->ctx, snapshot ? s->job_image : s->shelved_image, &disk, life_deadline(w), w->err);
@@ -87,8 +100,17 @@ WAITS static int fill(struct work *w)
     return rc;
 }
 
+static int end_wait(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+{
+    (void)w, (void)txn, (void)arg;
+    s->step = 0;
+    return 0;
+}
+
 int life_snapshot(struct work *w)
 {
+    if (w->s->step == IMAGE_AWAITS_ROOT)   /* Then the job begins anew, with all its attempts. */
+        return life_image_step(w, STEP(IMAGE_FILL)) ?: life_change(w, end_wait, NULL) ?: -E_STALE;
     int rc = fill(w);
 
     return rc || w->s->backup_type[0] == '\0' ? rc : life_image_step(w, STEP(IMAGE_ROTATE));

@@ -6,6 +6,7 @@
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/disk/usage.h"
 
 enum {
@@ -109,7 +110,7 @@ static bool wants(void *ctx, const struct mirror_record *record)
 {
     const struct backup_duty *duty = ctx;
 
-    return (int)duty_of(record) == duty->kind;
+    return (int)duty_of(record) == duty->kind && !lazy_job_waits(duty->cinder, record);
 }
 
 WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *unused, struct error *err)

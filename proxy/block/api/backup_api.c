@@ -1,6 +1,7 @@
 /* proxy/block/api/backup_api.c - /backups: requests change records, backup_work.c does the work. */
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/lazy_private.h"
+#include "proxy/block/api/lazy_wait.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_BRIEF | REST_SORT },
@@ -153,7 +154,7 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
                              volume->status);
         if (strcmp(volume->status, "in-use") == 0 && !rest_bool(call, "force", false))
             return rest_fail(call, 400, "Invalid volume: Backing up an in-use volume must use the force flag.");
-        if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+        if (lazy_refuse_damaged(call, volume->id))
             return call->status;
         backup->data_timestamp = backup->created_at;
         volume->previous_status = volume->status;
@@ -296,7 +297,8 @@ static int erase(struct rest_call *call, bool force)
         backup->hidden = true;
         return rest_put(call, record, &backup->base);
     }
-    bool stuck = backup->failing_since && backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;   /* Its owner may give up. */
+    bool stuck = (backup->failing_since || lazy_job_waits(cinder_of(call), record)) &&
+                 backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;   /* Its owner may give up. */
     if (!force && !stuck && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))
@@ -472,7 +474,7 @@ int backup_restore_volume(struct rest_call *call, bool lazy)
         if (size > volume->size)
             return rest_fail(call, 400, "Invalid volume: volume size %lld is too small to restore backup of size %lld.", (long long)volume->size,
                              (long long)size);
-        if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+        if (lazy_refuse_damaged(call, volume->id) || lazy_refuse_awaited(call, 400, volume->id))
             return call->status;
         volume->status = "restoring-backup";
         cinder_volume_put(call, r, volume);

@@ -12,6 +12,7 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/message.h"
 #include "proxy/target/pool.h"
 
@@ -517,6 +518,11 @@ static void set_flow(const struct backup_job *j)
 
 WAITS static int do_job(struct backup_job *j, struct error *err)
 {
+    const struct mirror_record *record = mirror_find(&j->cinder->rest.mirror, BACKUP, j->key);
+    int                         lacking = record ? lazy_check_job(j->cinder, record, err) : 0;
+
+    if (lacking)   /* The damage is another backup's. */
+        return lacking == -E_CORRUPT ? -EINVAL : lacking;
     set_flow(j);
     switch (backup_job_of(j->b)) {
     case RS__CINDER_BACKUP_JOB__BACKUP_CREATE: return j->b->sealed ? backup_sealed_save(j, err) : save(j, err);

@@ -4,7 +4,7 @@
  * cloned group is. */
 #include "base/text.h"
 #include "proxy/block/api/group.h"
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_BRIEF | REST_SORT },
@@ -209,7 +209,7 @@ static int clone_one(struct rest_call *call, const Rs__CinderGroup *group, const
 
     if (from == NULL)
         return rest_fail(call, 404, "Volume %s could not be found.", SNAPSHOT_OF(source)->volume_id);
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, VOLUME_OF(from)->id))
+    if (lazy_refuse_damaged(call, VOLUME_OF(from)->id))
         return call->status;
     txn_require_same(call->txn, source);
     volume.id = rest_new_id(call);

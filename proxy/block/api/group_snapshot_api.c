@@ -1,6 +1,6 @@
 /* proxy/block/api/group_snapshot_api.c - /group_snapshots (3.14): a snapshot of each volume of a group, all of one moment. */
 #include "proxy/block/api/group.h"
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_BRIEF | REST_SORT },
@@ -81,7 +81,7 @@ static int create(struct rest_call *call)
         if (!rest_is_word("available in-use", slice_str(VOLUME_OF(r)->status)))
             return rest_fail(call, 400, "Invalid volume: Volume %s status must be available or in-use, but current status is: %s.", VOLUME_OF(r)->id,
                              VOLUME_OF(r)->status);
-        if (cinder_lazy_refuse(cinder_of(call), call, 400, VOLUME_OF(r)->id))
+        if (lazy_refuse_damaged(call, VOLUME_OF(r)->id))
             return call->status;
         volumes[count++] = r;
     }
@@ -126,7 +126,7 @@ static int delete(struct rest_call *call)
     bool used = false;
     for (const struct mirror_record *g = call->mirror->first[GROUP]; g; g = g->after)
         used |= GROUP_OF(g)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING && strcmp(GROUP_OF(g)->group_snapshot_id, snapshot->id) == 0;
-    if (used || !rest_is_word("available error", slice_str(snapshot->status)))
+    if (used || !(rest_is_word("available error", slice_str(snapshot->status)) || lazy_job_waits(cinder_of(call), record)))
         return rest_fail(call, 400, "Invalid GroupSnapshot: GroupSnapshot status must be available or error, and no Group can be currently using it as "
                          "source for its creation.");
     while ((r = group_snapshot_part(call->mirror, snapshot->id, r)) != NULL) {

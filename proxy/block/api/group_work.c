@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/progress.h"
 #include "proxy/block/api/group.h"
+#include "proxy/block/api/lazy_wait.h"
 
 enum { WAIT_MS = 30 * 1000 };                /* For volumes; then it is another attempt. */
 
@@ -141,7 +142,7 @@ WAITS static int make_group(void *ctx, const char *key, uint32_t tries, struct a
         return record && group == NULL ? -ENOMEM : 0;
     if (group->job == RS__CINDER_GROUP_JOB__GROUP_CLONE) {
         progress_begin(cinder->options.env, "cloning", "volume group %s", group->id);
-        rc = clone_group(cinder, key, group->id, arena, err);
+        rc = lazy_check_job(cinder, record, err) ?: clone_group(cinder, key, group->id, arena, err);
         if (rc == 0 || rc == -ECANCELED || (cinder_may_pass(rc) && tries < CINDER_TRIES_MAX))
             return rc;
         log_warn("group.failed", "group=%s error=%s why=\"%s\"", group->id, error_name(rc), err->text);
@@ -155,8 +156,7 @@ WAITS static int make_group(void *ctx, const char *key, uint32_t tries, struct a
 
 static bool group_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return GROUP_OF(record)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING;
+    return GROUP_OF(record)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING && !lazy_job_waits(ctx, record);
 }
 
 /* --- Their snapshots. --- */
@@ -205,7 +205,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     }
     progress_begin(cinder->options.env, group->job == RS__CINDER_GROUP_JOB__GROUP_SNAP ? "creation" : "deletion", "group snapshot %s", group->id);
     if (group->job == RS__CINDER_GROUP_JOB__GROUP_SNAP)
-        rc = snapshot_disks(cinder, d, err);
+        rc = lazy_check_job(cinder, record, err) ?: snapshot_disks(cinder, d, err);
     for (uint32_t i = 0; group->job != RS__CINDER_GROUP_JOB__GROUP_SNAP && i < d->count && rc == 0; i++) {
         rc = disk_snapshot_delete(cinder->options.disks, &d->disk[i], &d->snapshot[i], soon(cinder), err);
         rc = rc == -ENOENT ? 0 : rc;
@@ -223,8 +223,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
 
 static bool snapshot_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return GROUP_SNAPSHOT_OF(record)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING;
+    return GROUP_SNAPSHOT_OF(record)->job != RS__CINDER_GROUP_JOB__GROUP_NOTHING && !lazy_job_waits(ctx, record);
 }
 
 int cinder_groups_start(struct cinder *cinder, struct error *err)

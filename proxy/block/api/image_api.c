@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
 #define GIB_OF(bytes) (((bytes) + (int64_t)GIB - 1) / (int64_t)GIB)
@@ -204,7 +204,7 @@ WAITS static int upload(struct rest_call *call)
     u->container_format = container[0] ? container : "bare";
     u->visibility = visibility[0] ? visibility : "private";
     u->guarded = rest_bool(call, "protected", false);
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, v->id))
+    if (lazy_refuse_damaged(call, v->id))
         return call->status;
     v->previous_status = v->status;
     v->status = "uploading";

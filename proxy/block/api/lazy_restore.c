@@ -264,6 +264,9 @@ int lazy_restores_start(struct cinder *cinder)
         return rc;
     disk_service_set_source(cinder->options.disks, lazy_source_fetch, cinder);
     rc = agent_start(&fills, &cinder->lazy_fills);
+    if (rc == 0)
+        rc = task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.waits", lazy_wake_jobs,
+                        cinder);
     return rc ? rc
               : task_spawn(cinder->options.env->sched, &cinder->backup_watchers, "backup.sources",
                            lazy_sources_sweep, cinder);

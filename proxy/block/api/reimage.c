@@ -5,6 +5,7 @@
 
 #include "base/counter.h"
 #include "base/progress.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/overwrite.h"
 #include "proxy/block/api/private.h"
 
@@ -27,7 +28,7 @@ int cinder_volume_reimage(struct rest_call *call)
     if (!rest_is_word(call->inside ? "available error in-use" : rest_str(call, arena_printf(call->arena, "available error%s", reserved)), slice_str(v->status)))
         return rest_fail(call, 409, "Invalid volume: Volume %s status must be available or error%s, but current status is: %s.", v->id,
                          reserved[0] ? " or reserved" : "", v->status);
-    if (cinder_image_source(call, rest_text(call, "image_id"), v->size, &image_id, &metadata))
+    if (lazy_refuse_awaited(call, 409, v->id) || cinder_image_source(call, rest_text(call, "image_id"), v->size, &image_id, &metadata))
         return call->status;
     v->previous_status = strcmp(v->status, "error") != 0 ? v->status : v->n_attachments ? "in-use" : "available";
     v->status = "downloading";
@@ -70,7 +71,7 @@ int cinder_volume_refill(struct cinder *cinder, const struct cinder_volume_want 
             return 0;
         if (begun)
             return error_set(err, -EINVAL, "Volume %s did not get the image %s: its status is %s.", want->id, want->image_id, v->status);
-        int rc = begin(cinder, want, err);
+        int rc = lazy_is_awaited(cinder, want->id) ? -EAGAIN : begin(cinder, want, err);
         if (rc)
             return rc;
         begun = true;

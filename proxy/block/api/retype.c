@@ -3,7 +3,7 @@
  *
  * The record names the new type from the start, so that quotas count it and the type cannot change. Clients
  * see the old type until the data has moved. */
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
 /* The project's totals do not change, only its use of the new type. */
@@ -79,9 +79,10 @@ int cinder_volume_retype(struct rest_call *call)
     const struct mirror_record *type = wanted[0] ? cinder_type_find(call, wanted) : NULL;
     if (type == NULL)
         return rest_fail(call, wanted[0] ? 404 : 400, "Volume type %s could not be found.", wanted);
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+    /* Sharers of a disk do not wait for its missing blocks. */
+    if (cinder_type_multiattach(TYPE_OF(type)) && cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
         return call->status;
-    if (check(call, volume, TYPE_OF(type)))
+    if (lazy_refuse_damaged(call, volume->id) || check(call, volume, TYPE_OF(type)))
         return call->status;
 
     const struct policy *policy = cinder_type_place(cinder_of(call), TYPE_OF(type), &compress);

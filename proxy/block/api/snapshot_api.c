@@ -1,5 +1,5 @@
 /* proxy/block/api/snapshot_api.c - /snapshots. */
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
 static const struct rest_field fields[] = {
@@ -66,7 +66,7 @@ static int may_snapshot(struct rest_call *call, const Rs__CinderVolume *volume)
     if (!rest_is_word(allowed, slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be %s, but current status is: %s.", volume->id,
                          force || late ? "available, in-use" : "available", volume->status);
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+    if (lazy_refuse_damaged(call, volume->id))
         return call->status;
     if (mirror_count_by(call->mirror, SNAPSHOT, "volume_id", volume->id) >= CINDER_SNAPSHOTS_MAX)
         return rest_fail(call, 413, "A volume has at most %d snapshots.", CINDER_SNAPSHOTS_MAX);
@@ -143,6 +143,7 @@ static int delete(struct rest_call *call, bool force)
 
     if (snapshot == NULL || cinder_service_check_frozen(call))
         return call->status;
+    force |= lazy_job_waits(cinder_of(call), record);
     if (snapshot->group_snapshot_id[0] || (!force && !rest_is_word("available error", slice_str(snapshot->status))))
         return rest_fail(call, 400, "Invalid snapshot: Snapshot status must be available or error and must not be part of a group.");
     snapshot->status = "deleting";

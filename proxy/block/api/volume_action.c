@@ -1,5 +1,5 @@
 /* proxy/block/api/volume_action.c - /volumes/ID/action: what can be done to a volume beside its fields. */
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
 /* A volume that is in use grows, too, for clients that know it (3.42). */
@@ -18,6 +18,8 @@ int cinder_volume_extend(struct rest_call *call)
         return rest_fail(call, 400, "Invalid input received: a volume has up to %d GB", CINDER_SIZE_MAX);
     if (!rest_is_word(call->version >= 42 ? "available in-use" : "available", slice_str(volume->status)))
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be 'available' to extend, currently %s.", volume->id, volume->status);
+    if (lazy_refuse_awaited(call, 400, volume->id))
+        return call->status;
     limit = rest_limit(call, volume->project_id, "per_volume_gigabytes");
     if (limit >= 0 && size > limit)
         return rest_fail(call, 413, "Requested volume size %lldG is larger than maximum allowed limit %lldG.", (long long)size, (long long)limit);
@@ -41,7 +43,7 @@ int cinder_volume_readonly(struct rest_call *call)
     if (strcmp(volume->status, "available") != 0)
         return rest_fail(call, 400, "Invalid volume: Volume %s status must be available to update readonly flag, but current status is: %s.",
                          volume->id, volume->status);
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
+    if (rest_bool(call, "readonly", false) && cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
         return call->status;
     volume->readonly = rest_bool(call, "readonly", false) ? "True" : "False";
     return cinder_volume_put(call, record, volume);

@@ -1,7 +1,7 @@
 /* proxy/block/api/volume_api.c - /volumes: lists, creation, changes, deletion. */
 #include <stdio.h>
 
-#include "proxy/block/api/lazy_restore.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
 /* What has no place in the record is null: this cloud has neither groups of volumes nor replication. */
@@ -303,7 +303,7 @@ int cinder_volume_create(struct rest_call *call)
     volume.availability_zone = CINDER_ZONE;
     volume.snapshot_id = rest_text(call, "snapshot_id");
     volume.source_volid = rest_text(call, "source_volid");
-    if (cinder_lazy_refuse(cinder_of(call), call, 400, volume.source_volid))
+    if (lazy_refuse_damaged(call, volume.source_volid))
         return call->status;
     volume.bootable = source.bootable;
     volume.image_id = (char *)(uintptr_t)(source.image ? source.image : "");
@@ -385,7 +385,7 @@ static int delete_snapshots(struct rest_call *call, const Rs__CinderVolume *volu
         Rs__CinderSnapshot *snapshot = rest_copy(call, r);
         if (snapshot == NULL)
             return call->status;
-        if (!force && !rest_is_word("available error deleting", slice_str(snapshot->status)))
+        if (!force && !rest_is_word("available error deleting", slice_str(snapshot->status)) && !lazy_job_waits(cinder_of(call), r))
             return rest_fail(call, 400, "Invalid volume: Failed to update snapshot.");
         snapshot->status = "deleting";
         snapshot->job = RS__CINDER_JOB__CINDER_NOTHING;   /* The volume's job takes them along. */
@@ -401,7 +401,8 @@ static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
 
     if (volume == NULL || cinder_service_check_frozen(call))
         return call->status;
-    bool ready = force || rest_is_word("available error error_restoring error_extending error_managing", slice_str(volume->status));
+    bool waits = volume->n_attachments == 0 && lazy_job_waits(cinder_of(call), record);
+    bool ready = force || waits || rest_is_word("available error error_restoring error_extending error_managing", slice_str(volume->status));
     if (!ready || volume->group_id[0] || (!cascade && cinder_snapshot_of(call->mirror, volume->id, NULL)))
         return rest_fail(call, 400, "Invalid volume: Volume status must be available or error or error_restoring or error_extending or "
                          "error_managing and must not be migrating, attached, belong to a group, have snapshots, awaiting a transfer, or be "
@@ -409,6 +410,8 @@ static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
     rest_gate(call, volume->project_id);
     if (cascade && delete_snapshots(call, volume, force))
         return call->status;
+    if (waits)
+        cinder_retype_end(volume, false);
     volume->never_used &= strcmp(volume->status, "error") == 0;
     cinder_volume_detach(call, volume);
     volume->never_used |= unused || volume->job == RS__CINDER_JOB__CINDER_CREATE || volume->job == RS__CINDER_JOB__CINDER_COPY_IMAGE;

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/progress.h"
 #include "proxy/block/api/lazy_private.h"
+#include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/disk/reclaim.h"
 
@@ -204,14 +205,35 @@ bool cinder_is_source(const struct mirror *mirror, const char *id)
 
 /* --- Volumes. --- */
 
+static int note_image_made(struct rest_call *call)
+{
+    const struct mirror_record *record = mirror_get(call->mirror, VOLUME, call->param[0]);
+    Rs__CinderVolume           *v = record ? rest_copy(call, record) : NULL;
+
+    if (v == NULL || v->upload == NULL || strcmp(v->upload->image_id, call->inside->arg) != 0)
+        return call->status;
+    v->copied_for = v->upload->image_id;
+    return rest_put(call, record, &v->base);
+}
+
+/* An upload of a lazy disk waits. Its image is made only once, so that the image's deletion ends the wait. */
 WAITS static int upload(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
-    struct disk_id id = disk_id_of(v->id);
+    struct disk_id id = disk_id_of(v->id), unused;
 
     if (cinder->images == NULL || v->upload == NULL)
         return v->upload ? -EAGAIN : -EINVAL;
-    int rc = cinder_image_create(cinder, v);
-    return rc ? rc : cinder->images->fill(cinder->images->ctx, v->upload->image_id, &id, deadline, err);
+    const char *image = v->upload->image_id;
+    bool        waited = strcmp(v->copied_for, image) == 0;
+    int         rc = waited ? 0 : cinder_image_create(cinder, v);
+    if (rc)
+        return rc;
+    rc = cinder_lazy_check(cinder, v->id, err);
+    if (rc == -EAGAIN && !waited)
+        return rest_inside(&cinder->rest, &(struct rest_inside) { .param = v->id, .arg = image }, note_image_made, err) ?: rc;
+    if (rc == -EAGAIN && cinder->images->disk(cinder->images->ctx, image, "", &unused, NULL) == -ENOENT)
+        return 0;
+    return rc ? rc : cinder->images->fill(cinder->images->ctx, image, &id, deadline, err);
 }
 
 /* After a restore that failed. The snapshot has no record, and does not exist if nothing was written. */
@@ -297,7 +319,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
     else if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE)
         task_set_job(FLOW_JOB_VOLUME_COPY, FLOW_BULK);
-    int rc = do_volume(cinder, v, err);
+    int lacking = lazy_check_job(cinder, record, err), rc = lacking ? lacking : do_volume(cinder, v, err);
     if (rc == CINDER_RECYCLED)
         return 0;
     if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
@@ -306,7 +328,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         return rc;
     if (rc)
         log_warn("volume.failed", "volume=%s job=%d error=%s project=%s why=\"%s\"", v->id, (int)v->job, error_name(rc), v->project_id, err->text);
-    if (rc && v->job == RS__CINDER_JOB__CINDER_RETYPE && cinder_retype_work(cinder, v, true, err))
+    if (rc && !lacking && v->job == RS__CINDER_JOB__CINDER_RETYPE && cinder_retype_work(cinder, v, true, err))
         log_warn("volume.retype_not_undone", "volume=%s why=\"%s\"", v->id, err->text);
     if (rc && words[v->job].action == MESSAGE_UPLOAD && v->upload)
         cinder->images->kill(cinder->images->ctx, v->upload->image_id);
@@ -345,14 +367,12 @@ static bool image_copy_wants(void *ctx, const struct mirror_record *record)
 
 static bool copy_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return lane_of(VOLUME_OF(record)) == LANE_COPIES;
+    return lane_of(VOLUME_OF(record)) == LANE_COPIES && !lazy_job_waits(ctx, record);
 }
 
 static bool volume_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return lane_of(VOLUME_OF(record)) == LANE_QUICK;
+    return lane_of(VOLUME_OF(record)) == LANE_QUICK && !lazy_job_waits(ctx, record);
 }
 
 /* --- Snapshots. --- */
@@ -373,10 +393,11 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
         return -EAGAIN;
     task_charge_volume(cinder->options.env, s->project_id, s->volume_id);
     progress_begin(cinder->options.env, creates ? "creation" : "deletion", "snapshot %s", s->id);
-    if (creates) {
+    rc = lazy_check_job(cinder, record, err);
+    if (creates && rc == 0) {
         cinder_reclaim(cinder, &volume);
         rc = disk_snapshot(cinder->options.disks, &volume, &id, 1, deadline, err);
-    } else {
+    } else if (!creates) {
         task_set_job(FLOW_JOB_GARBAGE_COLLECTION, FLOW_BULK);
         rc = disk_snapshot_delete(cinder->options.disks, &volume, &id, deadline, err);
     }
@@ -395,8 +416,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
 
 static bool snapshot_wants(void *ctx, const struct mirror_record *record)
 {
-    (void)ctx;
-    return SNAPSHOT_OF(record)->job != RS__CINDER_JOB__CINDER_NOTHING;
+    return SNAPSHOT_OF(record)->job != RS__CINDER_JOB__CINDER_NOTHING && !lazy_job_waits(ctx, record);
 }
 
 /* --- Beginning and end. --- */

@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit.advice import following
+from testkit.cinder import Api
 from testkit.cloud import Report, check, until
 from testkit.fake_s3 import FakeS3
 from testkit.lazy_restores import FAR, HELD, LINE, NEAR, Contents, hold_part, start_server
@@ -36,12 +37,10 @@ with Site(compute=True) as cloud:
         contents.write(HELD, 4096, 8192)
         contents.trim(HELD, 65536, 8192)
         contents.verify(NEAR, FAR)
-    with report.test('its backup stays, and nothing copies its disk'):
+    with report.test('its backup stays, and what copies its disk waits'):
         refused(409, 'DELETE', '//v3/backups/' + point['disks'][1]['id'], service='volume')
-        for kind in 'snapshot', 'backup':
-            refused(400, 'POST', f'//v3/{kind}s', {kind: {'volume_id': volume, 'force': True}}, service='volume')
-        refused(400, 'POST', '//v3/volumes', {'volume': {'source_volid': volume}}, service='volume')
-        refused(409, 'POST', f'/servers/{server}/action', {'createImage': {'name': 'i'}})
+        volumes = Api(cloud)
+        clone = volumes.volume(wait=None, source_volid=volume)['id']
         later = '/recovery-points/' + answer(lab.api, 'backup', 'create', '--server', server, '--detach')['id']
         until('the point waits', lambda: 'being restored' in str(lab.api.ok(200, 'GET', later)))
     with report.test('a read waits for the target, and health says why'), ThreadPoolExecutor() as pool:
@@ -57,4 +56,7 @@ with Site(compute=True) as cloud:
         far.outage = 503, 'SlowDown'
         contents.verify()
         reaches(lab.api, later, 'available')
+        volumes.until('/volumes/' + clone, 'available')
+        contents.volume = clone
+        contents.verify()
 report.exit()
