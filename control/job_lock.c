@@ -11,6 +11,7 @@
 enum {
     DEFER_MS = 50, /* For each job that this process has, so that a less busy one asks first. */
     DEFER_MS_MAX = 3000,
+    DEFER_STEP_MS = 10,
     LOOK_MS = 250,          /* Between calls of the owner's functions. */
     ASK_MS = 1000,          /* Between a waiter's requests to the store, ... */
     ASK_MS_PER_WAITER = 100 /* ... so that a process sends under ten a second. */
@@ -110,6 +111,20 @@ int job_lock_take(struct job_lock *lock)
     return rc;
 }
 
+int job_lock_try(struct job_lock *lock)
+{
+    struct env *env = lock->locks->mirror->env;
+
+    /* The deferral shrinks when this process loses the race for another lock. */
+    for (int64_t began = env_now(env); env_now(env) < began + deferral(lock);)
+        if (task_sleep(DEFER_STEP_MS * NS_PER_MS))
+            return -ECANCELED;
+    if (!lock->is_wanted(lock->ctx))
+        return -E_GONE;
+    int rc = lock->may_run_here(lock->ctx) && !is_held_here(lock) ? try_lock(lock) : -E_CONDITION;
+    return rc == -E_CONDITION ? -EAGAIN : rc;
+}
+
 void job_lock_release(struct job_lock *lock)
 {
     char key[CONTROL_KEY_MAX];
@@ -125,4 +140,9 @@ void job_lock_release(struct job_lock *lock)
 void job_lock_fence(const struct job_lock *lock, struct txn *txn)
 {
     txn_require(txn, CONTROL_IF_MOD_REVISION, lock->lock.fence, "job/%s", lock->name);
+}
+
+int64_t job_lock_held_until(const struct job_lock *lock)
+{
+    return lock->lock.alive + lock->lock.seconds * NS_PER_S;
 }

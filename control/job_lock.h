@@ -33,7 +33,11 @@ struct job_lock {
 /* Waits until the job may run here, its lock is free, and the mirror has all that earlier holders wrote. The calling
  * task is cancelled if it loses the lock or may no longer run here. -E_GONE: the job is not wanted any more. */
 WAITS int job_lock_take(struct job_lock *lock);
-WAITS void job_lock_release(struct job_lock *lock);                /* After job_lock_take() has returned 0. */
+/* The same, but it asks once, for an agent with few workers. -EAGAIN: the lock is taken, or the job may not run here. */
+WAITS int job_lock_try(struct job_lock *lock);
+WAITS void job_lock_release(struct job_lock *lock);                /* After either has returned 0. */
 void job_lock_fence(const struct job_lock *lock, struct txn *txn); /* As agent_fence(). */
+/* By env_now(), no other process has the lock before this time. For effects that no transaction can fence. */
+int64_t job_lock_held_until(const struct job_lock *lock);
 
 #endif
