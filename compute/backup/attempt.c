@@ -25,6 +25,8 @@ struct txn *attempt_txn(struct attempt *a)
         return NULL;
     txn_begin(txn, &a->recovery->rest.mirror, a->arena);
     agent_fence(a->agent, txn);
+    if (a->lock)
+        job_lock_fence(a->lock, txn);
     txn_require(txn, CONTROL_IF_MOD_REVISION, a->revision, "%s", a->key);
     return txn;
 }

@@ -6,6 +6,7 @@
 
 #include "compute/backup/recovery.h"
 #include "control/agent.h"
+#include "control/job_lock.h"
 #include "proto/recovery.pb-c.h"
 
 enum recovery_kind { SCHEDULE = REST_KINDS, POINT, RESTORE, RECOVERY_KINDS };
@@ -20,6 +21,7 @@ struct attempt {
     struct recovery *recovery;
     const struct nova_options *services;
     struct agent *agent;
+    const struct job_lock *lock; /* Of a job that any proxy may run; otherwise NULL. */
     int kind;
     const char *key;
     const char *trace; /* A request ID, made of the record's. */

@@ -39,6 +39,11 @@ static struct agent *leader_of(const struct cinder *cinder, const Rs__CinderBack
     return b->job ? cinder->backups : cinder->sealed_backups;
 }
 
+bool cinder_leads_backups(const struct cinder *cinder)
+{
+    return agent_works(cinder->sealed_backups);
+}
+
 /* Release 0.4 ignores the locks of jobs. A target's limit holds in each process, so only one may use that target. */
 static bool may_run_anywhere(const struct backup_job *j)
 {

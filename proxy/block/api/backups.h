@@ -18,6 +18,7 @@ struct kms;
 struct targets;
 WAITS int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
                                  bool (*all_lock_jobs)(void *ctx), void *ctx, struct error *err);
+bool cinder_leads_backups(const struct cinder *cinder); /* Is this proxy the leader of backups at targets? */
 
 /* "" and NULL are the same. */
 struct cinder_backup_want {
