@@ -67,52 +67,69 @@ bool protection_is_paused(struct protection *pr)
     return restore->recovering || restore->rehearsal;
 }
 
-WAITS static int try_edit(struct protection *pr, enum protection_kind kind, const char *id,
-                          bool (*edit)(struct protection *pr, void *record, const void *arg,
-                                       struct arena *arena),
-                          const void *arg, struct arena *arena)
+struct change {
+    const struct series_job *job; /* NULL: the leader makes it. */
+    enum protection_kind kind;
+    const char *id;
+    protection_editor *edit; /* NULL: the record goes. */
+    const void *arg;
+};
+
+WAITS static int try_change(struct protection *pr, const struct change *c, struct arena *arena)
 {
-    const struct mirror_record *old = mirror_get(&pr->mirror, kind, id);
-    ProtobufCMessage *record = old ? record_copy(arena, old->message) : record_new(arena, kinds[kind].type);
+    const struct mirror_record *old = mirror_get(&pr->mirror, c->kind, c->id);
+    ProtobufCMessage *record =
+        old ? record_copy(arena, old->message) : record_new(arena, kinds[c->kind].type);
     struct txn txn;
 
     if (record == NULL)
         return -ENOMEM;
-    bool stays = edit(pr, record, arg, arena);
+    bool stays = c->edit && c->edit(pr, record, c->arg, arena);
     if (stays ? old && slice_equal(record_pack(arena, record), record_pack(arena, old->message))
               : old == NULL)
         return 0;
     txn_begin(&txn, &pr->mirror, arena);
-    agent_fence(pr->agent, &txn);
-    txn_set(&txn, kind, id, stays ? record : NULL);
+    if (c->job)
+        series_job_fence(c->job, &txn);
+    else
+        agent_fence(pr->agent, &txn);
+    txn_set(&txn, c->kind, c->id, stays ? record : NULL);
     return txn_commit(&txn);
 }
 
-int protection_edit(struct protection *pr, enum protection_kind kind, const char *id,
-                    bool (*edit)(struct protection *pr, void *record, const void *arg, struct arena *arena),
-                    const void *arg)
+static bool has_lock(struct protection *pr, const struct change *c)
+{
+    return c->job ? env_now(pr->cloud->env) < job_lock_held_until(&c->job->lock) : agent_works(pr->agent);
+}
+
+WAITS static int store_change(struct protection *pr, const struct change *c)
 {
     struct arena arena;
     int rc = -E_CONDITION;
 
     arena_init(&arena, PROTECTION_ARENA);
-    for (int i = 0; rc == -E_CONDITION && i < TXN_TRIES_MAX && agent_works(pr->agent); i++) {
+    for (int i = 0; rc == -E_CONDITION && i < TXN_TRIES_MAX && has_lock(pr, c); i++) {
         arena_reset(&arena);
-        rc = try_edit(pr, kind, id, edit, arg, &arena);
+        rc = try_change(pr, c, &arena);
     }
     arena_done(&arena);
     return rc;
 }
 
-static bool delete_record(struct protection *pr, void *record, const void *arg, struct arena *arena)
+int protection_edit(struct protection *pr, enum protection_kind kind, const char *id, protection_editor *edit,
+                    const void *arg)
 {
-    (void)pr, (void)record, (void)arg, (void)arena;
-    return false;
+    return store_change(pr, &(struct change){NULL, kind, id, edit, arg});
+}
+
+int series_job_edit(const struct series_job *job, protection_editor *edit, const void *arg)
+{
+    return store_change(job->pr, &(struct change){job, PROTECTED_BUCKET, job->lock.name, edit, arg});
 }
 
 int protection_delete(struct protection *pr, enum protection_kind kind, const char *id)
 {
-    return protection_edit(pr, kind, id, delete_record, NULL);
+    return protection_edit(pr, kind, id, NULL, NULL);
 }
 
 json_t *protection_ids(const struct mirror *mirror, const char *prefix)
@@ -297,7 +314,7 @@ WAITS static int scan_buckets(void *arg)
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     protection_merge_catalogs(pr);
     note_failure("buckets", pr->mirror.count ? scan(pr) : 0);
-    agent_look(pr->agent);
+    agent_look(pr->series_agent);
     pr->scan_at = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
     return 0;
 }
@@ -316,6 +333,13 @@ WAITS static void follow_records(void *arg)
     mirror_follow(arg);
 }
 
+/* The leading agent only holds the lock, which release 0.4 takes too. */
+static bool wants_nothing(void *ctx, const struct mirror_record *record)
+{
+    (void)ctx, (void)record;
+    return false;
+}
+
 int protection_start(struct cloud *cloud, struct error *err)
 {
     struct protection *pr = cloud_alloc(cloud, sizeof *pr);
@@ -327,9 +351,7 @@ int protection_start(struct cloud *cloud, struct error *err)
                                           .name = "buckets",
                                           .kind = PROTECTED_BUCKET,
                                           .alone = true,
-                                          .at_once = BUCKETS_AT_ONCE,
-                                          .wants = protection_bucket_wants,
-                                          .make = protection_bucket_work};
+                                          .wants = wants_nothing};
     struct sched *sched = cloud->env->sched;
     int rc = mirror_init(&pr->mirror, cloud->env, cloud->control, PROTECTION_PREFIX, kinds, PROTECTION_KINDS);
 
@@ -345,6 +367,8 @@ int protection_start(struct cloud *cloud, struct error *err)
         rc = task_spawn(sched, &pr->tasks, "protection.records", follow_records, &pr->mirror);
     if (rc == 0)
         rc = agent_start(&options, &pr->agent);
+    if (rc == 0)
+        rc = protection_jobs_start(pr);
     if (rc == 0)
         rc = cloud_job(cloud, &pr->job[JOB_PLANS], "protection.plans", follow_plans, pr, TICK_MS, 0);
     if (rc == 0)
@@ -369,6 +393,7 @@ void protection_stop(struct cloud *cloud)
     task_group_close(&pr->tasks);
     for (int i = 0; i < PROTECTION_JOBS; i++)
         periodic_stop(&pr->job[i]);
+    pr->series_agent = agent_stop(pr->series_agent);
     pr->agent = agent_stop(pr->agent);
     kms_set_backups(cloud->services->kms, NULL, NULL);
     json_decref(pr->merged);

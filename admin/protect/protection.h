@@ -2,7 +2,7 @@
  *
  * Servers and volumes get schedules (compute/backup/protection.h), images get volume backups, and buckets get snapshots
  * (proxy/bucket_backup). The lists of all those are records, so a backup of the control store leads to everything.
- * One proxy at a time does the work, and any can tell the status from the records. On the control loop. */
+ * One proxy at a time follows the plans, all back up buckets, and any can tell the status. On the control loop. */
 #ifndef ADMIN_PROTECT_PROTECTION_H
 #define ADMIN_PROTECT_PROTECTION_H
 

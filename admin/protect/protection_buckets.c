@@ -359,11 +359,8 @@ static bool is_covered(struct protection *pr, const Rs__ProtectedBucket *b)
            !protection_project_is_deleted(pr, b->project_id);
 }
 
-bool protection_bucket_wants(void *ctx, const struct mirror_record *record)
+bool protection_bucket_is_due(struct protection *pr, const Rs__ProtectedBucket *b)
 {
-    struct protection *pr = ctx;
-    const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(record);
-
     if (protection_is_paused(pr))
         return false;
     return b->erased || (b->wanted_at && !b->absent && (b->gone_at || is_covered(pr, b)));
@@ -426,9 +423,10 @@ static bool set_swept(struct protection *pr, void *record, const void *arg, stru
 
 /* A kept snapshot that cannot be read stops the sweeps until it leaves the list, since nobody knows what it needs.
  * What was sent after the last good backup began is in no snapshot yet, and the next one may need it. */
-WAITS static void sweep(struct protection *pr, const struct bucket_series *series, Rs__ProtectedBucket *b,
+WAITS static void sweep(struct series_job *job, const struct bucket_series *series, Rs__ProtectedBucket *b,
                         struct arena *arena)
 {
+    struct protection *pr = job->pr;
     struct error why = {0};
 
     b->swept_at = protection_now_us(pr);
@@ -442,19 +440,19 @@ WAITS static void sweep(struct protection *pr, const struct bucket_series *serie
     else if (rc)
         warn(b, arena, "its old backups cannot be deleted", why.text);
     if (!b->warning[0]) /* The backup that follows may not come to store the record. */
-        (void)protection_edit(pr, PROTECTED_BUCKET, b->id, set_swept, b);
+        (void)series_job_edit(job, set_swept, b);
 }
 
 static bool may_cut(void *ctx)
 {
-    const struct protection *pr = ctx;
+    const struct series_job *job = ctx;
 
-    return upgraded_all_have(pr->cloud, NODE_KEEPS_CUTS);
+    return upgraded_all_have(job->pr->cloud, NODE_KEEPS_CUTS);
 }
 
 static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
 {
-    struct protection *pr = ctx;
+    struct protection *pr = ((struct series_job *)ctx)->pr;
     const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, b->id);
 
     return record && is_covered(pr, PROTECTED_BUCKET_OF(record));
@@ -470,19 +468,14 @@ static bool set_draft(struct protection *pr, void *record, const void *draft, st
     return b->id[0];
 }
 
-WAITS static int keep_draft(void *protection, const Rs__ProtectedBucket *b, const Rs__BucketBase *draft)
+WAITS static int keep_draft(void *job, const Rs__BucketBase *draft)
 {
-    return protection_edit(protection, PROTECTED_BUCKET, b->id, set_draft, draft);
+    return series_job_edit(job, set_draft, draft);
 }
 
-static bool others_wait(void *ctx)
+static bool others_wait(void *job)
 {
-    struct protection *pr = ctx;
-    uint32_t wanted = 0;
-
-    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after)
-        wanted += protection_bucket_wants(pr, r);
-    return wanted > BUCKETS_AT_ONCE;
+    return series_job_others_wait(job);
 }
 
 /* Restored records may name what a later sweep has deleted, and a target that has moved may have only a part. */
@@ -495,22 +488,32 @@ static bool doubts_target(struct protection *pr, const Rs__ProtectedBucket *b)
            (plan && plan->moved_at > sent_after);
 }
 
-static struct bucket_catalog catalog_of(struct protection *pr, const Rs__ProtectedBucket *b)
+static struct bucket_catalog catalog_of(const struct series_job *job, const Rs__ProtectedBucket *b)
 {
-    return (struct bucket_catalog){pr->cloud->control, pr->cloud->services->targets, b->target};
+    struct cloud *cloud = job->pr->cloud;
+
+    return (struct bucket_catalog){cloud->control, cloud->services->targets, b->target, &job->lock};
 }
 
-WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct container *c,
+static struct bucket_series series_of(const struct series_job *job, const Rs__ProtectedBucket *b)
+{
+    struct cloud *cloud = job->pr->cloud;
+
+    return (struct bucket_series){cloud->services->objects, cloud->services->targets, b, &job->lock};
+}
+
+WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct container *c,
                          struct arena *arena, struct error *err)
 {
-    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    struct protection *pr = job->pr;
+    const struct bucket_series series = series_of(job, b);
     const struct bucket_saver saver = {
         .left_out = slice_str(slice_is(c->name, STAGING_CONTAINER) ? STAGING_PREFIX : ""),
         .may_cut = may_cut,
         .is_wanted = is_still_covered,
         .keep_draft = keep_draft,
         .others_wait = others_wait,
-        .ctx = pr,
+        .ctx = job,
         .lists_all = is_older(pr, b->listed_at, LIST_ALL_DAYS) && !bucket_backup_has_draft(b),
         .doubts_target = doubts_target(pr, b)};
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
@@ -522,7 +525,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
     b->swept_at = b->n_snapshots ? b->swept_at : began;
     b->warning = "";
     if (may_sweep(pr, b))
-        sweep(pr, &series, b, arena);
+        sweep(job, &series, b, arena);
     int rc = read_mark(pr, c, &b->mark, err);
     if (rc == 0)
         rc = bucket_backup_save(&series, c, &saver, arena, &saved, err);
@@ -554,7 +557,7 @@ WAITS static int back_up(struct protection *pr, Rs__ProtectedBucket *b, struct c
     b->listed_at = is_older(pr, b->listed_at, LIST_ALL_DAYS) ? began : b->listed_at;
     b->basis->saved_at = b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
-    const struct bucket_catalog catalog = catalog_of(pr, b);
+    const struct bucket_catalog catalog = catalog_of(job, b);
     if (daily || b->snapshots[0]->taken_at == began)
         rc = bucket_catalog_put(&catalog, b, err);
     return task_cancelled() ? -ECANCELED : rc;
@@ -588,9 +591,10 @@ static bool set_failure(struct protection *pr, void *record, const void *why, st
     return b->id[0];
 }
 
-WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct error *err)
+WAITS static int expire(struct series_job *job, Rs__ProtectedBucket *b, struct error *err)
 {
-    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    struct protection *pr = job->pr;
+    const struct bucket_series series = series_of(job, b);
     uint64_t before_us = b->erased ? UINT64_MAX : (uint64_t)(b->gone_at + PROTECTION_DAY_US);
 
     assert(b->erased || (b->gone_at && !b->absent));
@@ -600,59 +604,58 @@ WAITS static int expire(struct protection *pr, Rs__ProtectedBucket *b, struct er
             return 0; /* Each scan wakes the agent again. */
     b->n_snapshots = 0;
     int rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_NEVER, err);
-    const struct bucket_catalog catalog = catalog_of(pr, b);
+    const struct bucket_catalog catalog = catalog_of(job, b);
     if (rc == 0)
         rc = bucket_catalog_delete(&catalog, b->id, err);
     if (rc == 0)
         rc = bucket_backup_sweep(&series, before_us, &(uint32_t){0}, err);
     if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
         return rc;
-    return protection_delete(pr, PROTECTED_BUCKET, b->id);
+    return series_job_edit(job, NULL, NULL);
 }
 
-WAITS static int work(struct protection *pr, Rs__ProtectedBucket *b, struct arena *arena, struct error *err)
+WAITS static int work(struct series_job *job, Rs__ProtectedBucket *b, struct arena *arena, struct error *err)
 {
+    struct protection *pr = job->pr;
     struct container *c = NULL;
 
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
                                    pb_slice(b->name)));
     if (b->gone_at || b->erased)
-        return expire(pr, b, err);
+        return expire(job, b, err);
     int rc = open_container(pr, b, arena, &c, err);
     if (rc == 0 && c == NULL)
-        return protection_edit(pr, PROTECTED_BUCKET, b->id, set_gone, NULL);
+        return series_job_edit(job, set_gone, NULL);
     if (rc == 0)
         rc = target_own(pr->cloud->services->targets, b->target, TARGET_TAKE_FREE, err);
     if (rc == 0)
-        rc = back_up(pr, b, c, arena, err);
+        rc = back_up(job, b, c, arena, err);
     container_unref(c);
     if (rc == -EINPROGRESS) /* The record still wants a backup, so the agent queues it again. */
         return 0;
-    return rc ? rc : protection_edit(pr, PROTECTED_BUCKET, b->id, set_backed_up, b);
+    return rc ? rc : series_job_edit(job, set_backed_up, b);
 }
 
-int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+int protection_bucket_work(struct series_job *job, struct arena *arena, struct error *err)
 {
-    struct protection *pr = ctx;
-    const struct mirror_record *record = mirror_find(&pr->mirror, PROTECTED_BUCKET, key);
+    struct protection *pr = job->pr;
+    const struct mirror_record *record = mirror_get(&pr->mirror, PROTECTED_BUCKET, job->lock.name);
 
-    (void)tries;
-    if (record == NULL || !protection_bucket_wants(ctx, record))
-        return 0;
+    assert(record);
     /* First, because a new backup replaces the series' copy in the catalog. */
-    int rc = protection_merge_catalog(pr, PROTECTED_BUCKET_OF(record)->target, err);
-    record = mirror_find(&pr->mirror, PROTECTED_BUCKET, key);
-    if (record == NULL || !protection_bucket_wants(ctx, record))
+    int rc = protection_merge_series(job, PROTECTED_BUCKET_OF(record)->target, err);
+    record = mirror_get(&pr->mirror, PROTECTED_BUCKET, job->lock.name);
+    if (record == NULL || !protection_bucket_is_due(pr, PROTECTED_BUCKET_OF(record)))
         return 0;
     Rs__ProtectedBucket *b = record_copy(arena, record->message);
     if (b)
         progress_begin(pr->cloud->env, "backup", "bucket %s", protection_bucket_name(arena, b));
     if (rc == 0)
-        rc = b ? work(pr, b, arena, err) : -ENOMEM;
+        rc = b ? work(job, b, arena, err) : -ENOMEM;
     progress_end(0, NULL, 0); /* Health has 'unprotected' for failures. */
     if (rc && b && rc != -ECANCELED)
-        protection_edit(pr, PROTECTED_BUCKET, b->id, set_failure, err->text[0] ? err->text : error_text(rc));
+        series_job_edit(job, set_failure, err->text[0] ? err->text : error_text(rc));
     return rc;
 }
 

@@ -46,20 +46,37 @@ WAITS static int merge_copy(void *protection, const Rs__ProtectedBucket *copy)
     return rc ? rc : failure;
 }
 
-int protection_merge_catalog(struct protection *pr, const char *target, struct error *err)
+WAITS static int merge_own_copy(void *job, const Rs__ProtectedBucket *copy)
+{
+    int failure = 0;
+    int rc = series_job_edit(job, add_newer_snapshots, &(struct merge){copy, &failure});
+
+    return rc ? rc : failure;
+}
+
+static bool needs_merge(struct protection *pr, const char *target)
 {
     struct targets *targets = pr->cloud->services->targets;
-    char name[TARGET_NAME_MAX + 1];
 
     assert(task_loop() == 0);
-    if (!target_rolled_back_at(targets) || !target_find(targets, target) ||
-        json_object_get(pr->merged, target))
-        return 0;
+    return target_rolled_back_at(targets) && target_find(targets, target) &&
+           !json_object_get(pr->merged, target);
+}
+
+int protection_merge_series(struct series_job *job, const char *target, struct error *err)
+{
+    struct protection *pr = job->pr;
+    char name[TARGET_NAME_MAX + 1], key[sizeof name + BUCKET_SERIES_TEXT_MAX];
+    const struct bucket_catalog catalog = {pr->cloud->control, pr->cloud->services->targets, name,
+                                           &job->lock};
+
     snprintf(name, sizeof name, "%s", target);
-    int rc =
-        bucket_catalog_each(&(struct bucket_catalog){pr->cloud->control, targets, name}, merge_copy, pr, err);
+    snprintf(key, sizeof key, "%s/%s", name, job->lock.name);
+    if (!needs_merge(pr, name) || json_object_get(pr->merged, key))
+        return 0;
+    int rc = bucket_catalog_get(&catalog, job->lock.name, merge_own_copy, job, err);
     if (rc == 0)
-        json_object_set_new(pr->merged, name, json_null());
+        json_object_set_new(pr->merged, key, json_null());
     return rc;
 }
 
@@ -67,10 +84,14 @@ void protection_merge_catalogs(struct protection *pr)
 {
     struct targets *targets = pr->cloud->services->targets;
     char name[TARGET_NAME_MAX + 1] = "";
+    const struct bucket_catalog catalog = {pr->cloud->control, targets, name, NULL};
 
     for (const Rs__Target *target; (target = target_next(targets, name)) != NULL && !task_cancelled();) {
         snprintf(name, sizeof name, "%s", target->name);
-        if (target->bucket[0]) /* After a failure, the next scan tries again. */
-            protection_merge_catalog(pr, name, &(struct error){0});
+        if (target->bucket[0] == '\0' || !needs_merge(pr, name))
+            continue;
+        /* After a failure, the next scan tries again. */
+        if (bucket_catalog_each(&catalog, merge_copy, pr, &(struct error){0}) == 0)
+            json_object_set_new(pr->merged, name, json_null());
     }
 }

@@ -8,6 +8,7 @@
 #include "admin/services.h"
 #include "compute/backup/protection.h"
 #include "control/agent.h"
+#include "control/job_lock.h"
 #include "control/mirror_kind.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/image.pb-c.h"
@@ -38,21 +39,25 @@ enum {
     JOB_BRING_BACK,
     JOB_PROGRESS,
     JOB_FILLS,
+    JOB_SERIES,
     PROTECTION_JOBS
 };
-enum { BUCKETS_AT_ONCE = 2 };
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
 
 struct protection {
     struct cloud *cloud;
     struct mirror mirror;
-    struct agent *agent; /* Of buckets. Who has its lock does all other work too. */
+    struct agent *agent;        /* The leading one. Who has its lock does all work but the jobs of series. */
+    struct agent *series_agent; /* This and the next three are protection_jobs.c's. */
+    struct job_locks job_locks;
+    uint32_t jobs_running;
+    bool led_jobs;
     struct task_group tasks;
     struct periodic job[PROTECTION_JOBS];  /* protection_stop() ends them. */
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
     int64_t status_fills_at;               /* Likewise: no status looks for filled disks before this time. */
-    json_t *merged;                        /* Keys: the targets whose catalogs this process has merged. */
+    json_t *merged; /* Keys: the targets, or TARGET/SERIES, whose catalogs this process has merged. */
 
     /* Of a recovery, on the proxy that does its work. */
     struct {
@@ -62,6 +67,12 @@ struct protection {
         bool working;
         uint32_t adopting_s;
     } progress;
+};
+
+/* The backup, sweep or deletion of one series. The lock has the series' name. */
+struct series_job {
+    struct protection *pr;
+    struct job_lock lock;
 };
 
 static inline int64_t protection_now_us(struct protection *pr)
@@ -79,12 +90,13 @@ const Rs__ProtectionPlan *protection_plan(struct protection *pr, const char *pro
 struct protection_plans protection_plans(struct protection *pr);
 uint64_t protection_place(struct protection *pr, const char *target); /* For ProtectionPlan. Never 0. */
 bool protection_is_paused(struct protection *pr); /* During a recovery, and in a rehearsal. */
+typedef bool protection_editor(struct protection *pr, void *record, const void *arg, struct arena *arena);
 /* Stores what 'edit' makes of a copy of the record, or of an empty one, while this proxy has the lock. 'edit' may be
  * called several times, and returns false to delete the record. Nothing is written if nothing changes. */
 WAITS int protection_edit(struct protection *pr, enum protection_kind kind, const char *id,
-                          bool (*edit)(struct protection *pr, void *record, const void *arg,
-                                       struct arena *arena),
-                          const void *arg);
+                          protection_editor *edit, const void *arg);
+/* The same for the job's record, while the job has its lock. A NULL 'edit' deletes the record. */
+WAITS int series_job_edit(const struct series_job *job, protection_editor *edit, const void *arg);
 WAITS int protection_delete(struct protection *pr, enum protection_kind kind, const char *id);
 /* The IDs of the records with this prefix, as a list that outlives waits. NULL: no memory. */
 json_t *protection_ids(const struct mirror *mirror, const char *prefix);
@@ -98,13 +110,17 @@ char *protection_text(struct arena *arena, struct slice text);
 /* protection_buckets.c */
 bool protection_project_is_deleted(struct protection *pr, const char *project);
 WAITS int protection_scan_buckets(struct protection *pr);
-bool protection_bucket_wants(void *ctx, const struct mirror_record *record);
-WAITS int protection_bucket_work(void *ctx, const char *key, uint32_t tries, struct arena *arena,
-                                 struct error *err);
+bool protection_bucket_is_due(struct protection *pr, const Rs__ProtectedBucket *b);
+WAITS int protection_bucket_work(struct series_job *job, struct arena *arena, struct error *err);
 void protection_each_bucket(struct protection *pr, protection_visit visit, void *ctx);
 
+/* protection_jobs.c */
+int protection_jobs_start(struct protection *pr);
+void series_job_fence(const struct series_job *job, struct txn *txn);
+bool series_job_others_wait(const struct series_job *job); /* For a worker of this proxy. */
+
 /* protection_catalog.c. Both do nothing unless the control store was restored. */
-WAITS int protection_merge_catalog(struct protection *pr, const char *target, struct error *err);
+WAITS int protection_merge_series(struct series_job *job, const char *target, struct error *err);
 WAITS void protection_merge_catalogs(struct protection *pr);
 
 /* protection_dates.c */

@@ -276,7 +276,7 @@ static bool note_presence(struct protection *pr, void *record, const void *arg, 
 WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, bool presence,
                         struct arena *arena)
 {
-    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b};
+    const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b, NULL};
     const struct bucket_check check = {.presence = presence,
                                        .from = pb_slice(presence ? b->presence_from : b->check_from),
                                        .skips =

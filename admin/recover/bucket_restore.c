@@ -8,8 +8,9 @@
 #include "proxy/s3/lifecycle_index.h"
 
 enum {
-    SAVE_S = 2,  /* Between notes of the progress. */
-    TURN_S = 60, /* Then other restores get their turn. */
+    SAVE_S = 2,                     /* Between notes of the progress. */
+    ATTEMPT_S = 60,                 /* Then the job may move to a less busy proxy. */
+    VERSION_WORK_BYTES = 16 * 1024, /* The write of a row takes about as long as so many bytes. */
     LIST_PAGE = 500
 };
 
@@ -196,7 +197,8 @@ WAITS static int finish_page(void *ctx, uint32_t number, const Rs__BucketPage *p
         return 0;
     br->saved_at = env_now(br->cloud->env);
     int rc = restore_job_save(br->attempt, br->record);
-    return rc == 0 && br->saved_at - br->began_at > TURN_S * NS_PER_S ? -EAGAIN : rc;
+    bool pauses = br->saved_at - br->began_at > ATTEMPT_S * NS_PER_S || target_turn_is_over(&br->turn);
+    return rc == 0 && pauses ? -EAGAIN : rc;
 }
 
 WAITS static bool may_reach_quota(struct bucket_restore *br)
@@ -240,6 +242,21 @@ WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
     return rc;
 }
 
+/* The size of a selection is not known. One object passes for a small job, and a prefix for the whole bucket. */
+WAITS static int fill_in_turn(struct bucket_restore *br, struct error *err)
+{
+    const struct bucket_series *series = &br->source.series;
+    const Rs__BucketSnapshotRef *saved = br->source.snapshot;
+    uint64_t bytes = br->record->job->object[0] ? 0 : saved->bytes + saved->versions * VERSION_WORK_BYTES;
+    int rc = target_turn_take(&br->turn, series->targets, series->record->target, bytes);
+
+    br->began_at = env_now(br->cloud->env);
+    if (rc == 0)
+        rc = fill_bucket(br, err);
+    target_turn_end(&br->turn);
+    return rc;
+}
+
 /* --- The bucket. --- */
 
 WAITS static int create_bucket(struct bucket_restore *br, struct slice account, struct error *err)
@@ -280,8 +297,7 @@ int bucket_restore_run(struct cloud *cloud, struct attempt *a, Rs__RecoveryResto
 
     if (br == NULL)
         return -ENOMEM;
-    *br = (struct bucket_restore){
-        .cloud = cloud, .attempt = a, .record = restore, .began_at = env_now(cloud->env)};
+    *br = (struct bucket_restore){.cloud = cloud, .attempt = a, .record = restore};
     credit_init(&br->segments, 1, UINT32_MAX);
     if (backup_find(cloud, restore->job->source_project, restore->point_id, &entry) != 0)
         return error_set(a->err, -ENOENT, "The backup is gone.");
@@ -297,7 +313,7 @@ int bucket_restore_run(struct cloud *cloud, struct attempt *a, Rs__RecoveryResto
     if (rc == -ENOENT || (rc == 0 && !container_has_id(br->container, restore->job->container)))
         rc = error_set(a->err, -ENOENT, "The bucket was deleted during the restore.");
     if (rc == 0)
-        rc = fill_bucket(br, a->err);
+        rc = fill_in_turn(br, a->err);
     container_unref(br->container);
     return rc;
 }

@@ -5,6 +5,7 @@
 #include "admin/recover/kinds.h"
 #include "admin/protect/protection_private.h"
 #include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/target/turn.h"
 
 /* A snapshot, with copies of its records. */
 struct bucket_source {
@@ -19,6 +20,7 @@ struct bucket_restore {
     Rs__RecoveryRestore *record;
     struct bucket_source source;
     struct container *container;
+    struct target_turn turn;
     struct credit segments; /* Large objects may share segments, so they take turns. */
     struct credit writes; /* A quota counts only finished writes, so these take turns if it may be reached. */
     uint8_t last_name[OBJECT_NAME_MAX];

@@ -124,9 +124,10 @@ static int open_return(struct returning *r, struct bucket_return *ret)
 
     if (name == NULL)
         return -ENOMEM;
-    *ret = (struct bucket_return){.r = r,
-                                  .series = {r->cloud->services->objects, r->cloud->services->targets, b},
-                                  .name = protection_text(&r->arena, slice_str(name))};
+    *ret =
+        (struct bucket_return){.r = r,
+                               .series = {r->cloud->services->objects, r->cloud->services->targets, b, NULL},
+                               .name = protection_text(&r->arena, slice_str(name))};
     return 0;
 }
 

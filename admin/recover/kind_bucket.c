@@ -100,7 +100,7 @@ int bucket_source_open(struct cloud *cloud, const struct backup_entry *entry, st
 {
     assert(entry->kind == &backup_kind_bucket);
     *ret = (struct bucket_source){
-        {cloud->services->objects, cloud->services->targets, record_copy(arena, entry->record)},
+        {cloud->services->objects, cloud->services->targets, record_copy(arena, entry->record), NULL},
         record_copy(arena, entry->part)};
     return ret->series.record && ret->snapshot ? 0 : -ENOMEM;
 }

@@ -1,19 +1,24 @@
-/* admin/recover/restore_jobs.c - begins the restore of any backup, and runs those of buckets, images and projects. */
+/* admin/recover/restore_jobs.c - begins the restore of any backup, and runs those of buckets, images and projects.
+ *
+ * One proxy restores images and projects. Any proxy restores a bucket, under the lock of that restore. */
 #include "base/flow_usage.h"
 #include "admin/recover/kinds.h"
+#include "admin/protect/job_placement.h"
 #include "admin/protect/protection_private.h"
 #include "base/progress.h"
 #include "cluster/upgraded.h"
 
 enum {
     JOBS_AT_ONCE = 4,
-    TRIES_MAX = 60, /* In a row without progress. The agent's pauses make that about an hour. */
+    BUCKETS_AT_ONCE = 2048, /* Nearly all only wait, for their lock or their turn. */
+    TRIES_MAX = 60,         /* In a row without progress. The agent's pauses make that about an hour. */
     TICK_MS = 1000
 };
 
 struct restore_jobs {
     struct cloud *cloud;
-    struct agent *agent;
+    struct agent *agent, *buckets;
+    struct job_locks locks;
     struct periodic tick;
 };
 
@@ -83,6 +88,8 @@ static bool is_cancelled(const struct attempt *a, const char *id)
 
 bool restore_job_is_interrupted(const struct attempt *a, const Rs__RecoveryRestore *restore)
 {
+    if (a->lock && env_now(a->services->env) >= job_lock_held_until(a->lock))
+        return true;
     return !agent_works(a->agent) || is_cancelled(a, restore->id) || is_cancelled(a, restore->parent_id) ||
            project_is_gone(a->recovery, restore->project_id);
 }
@@ -134,12 +141,13 @@ WAITS static int advance_job(struct cloud *cloud, struct attempt *a, Rs__Recover
     return kind ? kind->run_job(cloud, a, restore) : project_restore_run(cloud, a, restore);
 }
 
-WAITS static int attempt_job(void *ctx, const char *key, uint32_t tries, struct arena *arena,
-                             struct error *err)
+/* 'lock' is NULL for a job of the leader. */
+WAITS static int attempt_job(struct restore_jobs *jobs, const struct job_lock *lock, const char *key,
+                             uint32_t tries, struct arena *arena, struct error *err)
 {
-    struct restore_jobs *jobs = ctx;
     struct attempt a = {.recovery = jobs->cloud->services->recovery,
-                        .agent = jobs->agent,
+                        .agent = lock ? jobs->buckets : jobs->agent,
+                        .lock = lock,
                         .kind = RESTORE,
                         .key = key,
                         .tries = tries,
@@ -173,11 +181,86 @@ WAITS static int attempt_job(void *ctx, const char *key, uint32_t tries, struct 
     return rc;
 }
 
+static bool is_of_bucket(const struct mirror_record *record)
+{
+    return strcmp(RESTORE_OF(record)->source_type, backup_kind_bucket.name) == 0;
+}
+
+static bool has_running_job(const struct mirror_record *record)
+{
+    return record && RESTORE_OF(record)->job && restore_is_running(RESTORE_OF(record));
+}
+
 static bool wants_job(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    return RESTORE_OF(record)->job && restore_is_running(RESTORE_OF(record));
+    return has_running_job(record) && !is_of_bucket(record);
 }
+
+WAITS static int make_job(void *jobs, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    return attempt_job(jobs, NULL, key, tries, arena, err);
+}
+
+/* --- Buckets. --- */
+
+struct shared_job {
+    struct restore_jobs *jobs;
+    const char *key, *target;
+};
+
+static const struct mirror_record *find_shared(const struct shared_job *job)
+{
+    return mirror_find(job->jobs->locks.mirror, RESTORE, job->key);
+}
+
+static bool is_wanted(void *job)
+{
+    return has_running_job(find_shared(job));
+}
+
+static bool may_run_here(void *ctx)
+{
+    const struct shared_job *job = ctx;
+    const struct mirror_record *record = find_shared(job);
+
+    return !has_running_job(record) ||
+           bucket_job_may_run_here(job->jobs->cloud, job->target, RESTORE_OF(record)->fail_reason[0] != '\0');
+}
+
+static bool wants_bucket(void *ctx, const struct mirror_record *record)
+{
+    (void)ctx;
+    return has_running_job(record) && is_of_bucket(record);
+}
+
+WAITS static int make_bucket(void *ctx, const char *key, uint32_t tries, struct arena *arena,
+                             struct error *err)
+{
+    struct shared_job job = {ctx, key, ""};
+    struct backup_entry entry;
+
+    if (!is_wanted(&job))
+        return 0;
+    if (!job.jobs->cloud->ready)
+        return -EAGAIN;
+    arena->limit = PROTECTION_ARENA;
+    const Rs__RecoveryRestore *restore = record_copy(arena, find_shared(&job)->message);
+    if (restore == NULL)
+        return -ENOMEM;
+    /* Without its backup, the restore goes to the leader, which ends it. */
+    if (backup_find(job.jobs->cloud, restore->job->source_project, restore->point_id, &entry) == 0)
+        job.target = protection_text(arena, slice_str(entry.target));
+    struct job_lock lock = {&job.jobs->locks, restore->id, 0, is_wanted, may_run_here, .ctx = &job};
+    int rc = job_lock_take(&lock);
+    if (rc)
+        return rc == -E_GONE ? 0 : rc;
+    rc = attempt_job(job.jobs, &lock, key, tries, arena, err);
+    job_lock_release(&lock);
+    return rc;
+}
+
+/* --- Starting. --- */
 
 /* The restore of a project waits for other records than its own. */
 WAITS static int wake_projects(void *arg)
@@ -199,13 +282,23 @@ int restore_jobs_start(struct cloud *cloud, struct restore_jobs **ret)
                                           .alone = true,
                                           .at_once = JOBS_AT_ONCE,
                                           .wants = wants_job,
-                                          .make = attempt_job,
+                                          .make = make_job,
+                                          .ctx = jobs};
+    const struct agent_options buckets = {.mirror = options.mirror,
+                                          .name = "bucket-restores",
+                                          .kind = RESTORE,
+                                          .at_once = BUCKETS_AT_ONCE,
+                                          .wants = wants_bucket,
+                                          .make = make_bucket,
                                           .ctx = jobs};
 
     if (jobs == NULL)
         return -ENOMEM;
     jobs->cloud = cloud;
+    jobs->locks.mirror = options.mirror;
     int rc = agent_start(&options, &jobs->agent);
+    if (rc == 0)
+        rc = agent_start(&buckets, &jobs->buckets);
     return rc ? rc : cloud_job(cloud, &jobs->tick, "restores.projects", wake_projects, jobs, TICK_MS, 0);
 }
 
@@ -213,6 +306,7 @@ struct restore_jobs *restore_jobs_stop(struct restore_jobs *jobs)
 {
     if (jobs) {
         periodic_stop(&jobs->tick);
+        jobs->buckets = agent_stop(jobs->buckets);
         jobs->agent = agent_stop(jobs->agent);
     }
     return NULL;

@@ -16,6 +16,7 @@ enum {
     BUCKET_SUSPECTS_MAX = 256 /* Damaged objects that a record names. */
 };
 
+struct job_lock;
 struct recovery_sealer;
 struct targets;
 
@@ -24,6 +25,7 @@ struct bucket_series {
     struct object_service *objects;
     struct targets *targets;
     const Rs__ProtectedBucket *record;
+    const struct job_lock *lock; /* Of a job that changes the series. No request begins after its lease. */
 };
 int64_t bucket_series_deadline(const struct bucket_series *series); /* Of one step in this cluster. */
 
@@ -53,7 +55,7 @@ struct bucket_saver {
     /* Asked every second. False ends the backup with -ECANCELED. */
     bool (*is_wanted)(void *ctx, const Rs__ProtectedBucket *record);
     /* Makes the draft the record's 'basis'. */
-    WAITS int (*keep_draft)(void *ctx, const Rs__ProtectedBucket *record, const Rs__BucketBase *draft);
+    WAITS int (*keep_draft)(void *ctx, const Rs__BucketBase *draft);
     bool (*others_wait)(
         void *ctx); /* True ends a long backup with -EINPROGRESS. It resumes from its draft. */
     void *ctx;

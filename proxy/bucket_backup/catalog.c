@@ -34,7 +34,7 @@ WAITS static int open_catalog(const struct bucket_catalog *catalog, struct open_
     c->record.target = (char *)catalog->target;
     c->record.key = pb_data(slice_of(c->key, sizeof c->key));
     c->record.container = pb_data(slice_of(c->container, sizeof c->container));
-    c->of = (struct bucket_series){.targets = catalog->targets, .record = &c->record};
+    c->of = (struct bucket_series){.targets = catalog->targets, .record = &c->record, .lock = catalog->lock};
     rc = series_open(&c->series, &c->of, err);
     c->series.folder = CATALOG_PREFIX;
     return rc;
@@ -65,20 +65,13 @@ int bucket_catalog_put(const struct bucket_catalog *catalog, const Rs__Protected
 
 int bucket_catalog_delete(const struct bucket_catalog *catalog, const char *series, struct error *err)
 {
-    struct target_client *client = NULL;
     uint8_t id[BUCKET_ID_BYTES];
-    char key[SERIES_KEY_MAX];
     struct open_catalog c;
 
     if (!hex_decode_lower(id, sizeof id, slice_str(series)))
         return 0;
     int rc = open_catalog(catalog, &c, err);
-    if (rc || (rc = series_take(&c.series, &client, err)) != 0)
-        return close_catalog(&c, rc);
-    series_key(&c.series, id, key);
-    rc = target_delete(client, key, err);
-    series_give(&c.series, client);
-    return close_catalog(&c, rc);
+    return close_catalog(&c, rc ? rc : series_delete(&c.series, id, err));
 }
 
 struct catalog_walk {
@@ -113,4 +106,21 @@ int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_vis
     if (rc == 0)
         rc = series_list(&w.catalog.series, (struct id_range){0, ID_RANGE_END}, visit_copy, &w, err);
     return close_catalog(&w.catalog, rc);
+}
+
+int bucket_catalog_get(const struct bucket_catalog *catalog, const char *series, bucket_catalog_visit visit,
+                       void *ctx, struct error *err)
+{
+    struct catalog_walk w = {.visit = visit, .ctx = ctx};
+    uint8_t id[BUCKET_ID_BYTES];
+
+    if (!hex_decode_lower(id, sizeof id, slice_str(series)))
+        return 0;
+    int rc = open_catalog(catalog, &w.catalog, err);
+    w.catalog.series.rereads = true;
+    if (rc == 0)
+        rc = series_find(&w.catalog.series, id, &(uint64_t){0}, err);
+    if (rc == -ENOENT) /* A new series has none. */
+        return close_catalog(&w.catalog, 0);
+    return close_catalog(&w.catalog, rc ? rc : visit_copy(&w, id, NULL, err));
 }

@@ -11,6 +11,7 @@ struct bucket_catalog {
     struct control *control; /* Has the recovery key's sealer. */
     struct targets *targets;
     const char *target;
+    const struct job_lock *lock; /* As a bucket_series'. */
 };
 
 WAITS int bucket_catalog_put(const struct bucket_catalog *catalog, const Rs__ProtectedBucket *record,
@@ -21,5 +22,8 @@ typedef WAITS int (*bucket_catalog_visit)(void *ctx, const Rs__ProtectedBucket *
 /* Leaves out a copy that is damaged. An error of 'visit' ends the call. */
 WAITS int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_visit visit, void *ctx,
                               struct error *err);
+/* The same for the copy of one series, if the target has it. */
+WAITS int bucket_catalog_get(const struct bucket_catalog *catalog, const char *series,
+                             bucket_catalog_visit visit, void *ctx, struct error *err);
 
 #endif

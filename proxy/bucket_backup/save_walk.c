@@ -262,7 +262,7 @@ WAITS static int store_draft(struct walk *w, struct error *err)
     if (base.record == NULL)
         return -ENOMEM;
     *s->base = base;
-    rc = s->saver->keep_draft(s->saver->ctx, s->series.of->record, &draft);
+    rc = s->saver->keep_draft(s->saver->ctx, &draft);
     counter_add(bucket_backup_drafts, rc == 0);
     return rc;
 }

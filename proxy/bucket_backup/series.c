@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "base/task_each.h"
 #include "base/text.h"
+#include "control/job_lock.h"
 #include "control/recovery_key.h"
 #include "identity/aws_signature.h"
 
@@ -145,8 +146,11 @@ int series_step(struct series *s, size_t bytes, transfer_step *step, void *arg, 
     return transfer_finish(&transfer, transfer_start(&transfer, bytes, step, arg, err), err);
 }
 
+/* After a pause of the process, its tasks run before the lock's keeper has noticed the loss. */
 int series_take(struct series *s, struct target_client **ret, struct error *err)
 {
+    if (s->of->lock && env_now(s->env) >= job_lock_held_until(s->of->lock))
+        return error_set(err, -E_FENCED, "this proxy has lost the lock of the bucket's backups");
     return target_pool_take(s->pool, ret, err);
 }
 
@@ -266,6 +270,46 @@ int series_probe(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t s
     if (rc)
         return error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc));
     return found == series_sealed_size(size) ? 0 : -E_CORRUPT;
+}
+
+int series_find(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t *ret_size, struct error *err)
+{
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    char key[SERIES_KEY_MAX];
+    struct arena arena;
+    int rc = series_take(s, &client, err);
+
+    if (rc)
+        return rc;
+    series_key(s, id, key);
+    arena_init(&arena, SERIES_ARENA);
+    rc = target_head(client, key, &arena, &answer, ret_size, err);
+    arena_done(&arena);
+    series_give(s, client);
+    return rc;
+}
+
+/* The lock's next holder may build on the object, so the request is not retried after the lease. */
+int series_delete(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct error *err)
+{
+    struct target_client *client = NULL;
+    struct target_answer answer;
+    char key[SERIES_KEY_MAX];
+    struct arena arena;
+    int rc = series_take(s, &client, err);
+
+    assert(s->of->lock);
+    if (rc)
+        return rc;
+    series_key(s, id, key);
+    const struct target_call call = {
+        .method = "DELETE", .key = slice_str(key), .deadline = job_lock_held_until(s->of->lock)};
+    arena_init(&arena, SERIES_ARENA);
+    rc = target_call(client, &call, &arena, &answer, err);
+    arena_done(&arena);
+    series_give(s, client);
+    return rc == -ENOENT ? 0 : rc;
 }
 
 WAITS static int read_object(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,

@@ -79,6 +79,10 @@ WAITS int series_put_filled(struct series *s, const uint8_t id[BUCKET_ID_BYTES],
                             struct error *err);
 /* Only to spare an upload. -ENOENT: the target does not say that it has the object. -E_CORRUPT: it has another size. */
 WAITS int series_probe(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t size, struct error *err);
+/* Asks for the sealed size. -ENOENT: the target says that it has no such object. */
+WAITS int series_find(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t *ret_size,
+                      struct error *err);
+WAITS int series_delete(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct error *err);
 WAITS int series_get(struct series *s, const uint8_t id[BUCKET_ID_BYTES], struct arena *arena,
                      struct slice *ret_plain, struct error *err);
 /* The same for a BucketNode or BucketPage. */

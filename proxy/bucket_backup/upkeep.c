@@ -52,18 +52,10 @@ struct sweep {
 WAITS static void delete_object(void *arg, uint32_t at)
 {
     struct batch *b = arg;
-    struct target_client *client = NULL;
     struct error err = {0};
-    char key[SERIES_KEY_MAX];
 
-    if (b->series.rc)
-        return;
-    series_key(&b->series, b->id[at], key);
-    int rc = series_take(&b->series, &client, &err);
-    if (rc == 0)
-        rc = target_delete(client, key, &err);
-    series_give(&b->series, client);
-    series_note(&b->series, rc, &err);
+    if (b->series.rc == 0)
+        series_note(&b->series, series_delete(&b->series, b->id[at], &err), &err);
 }
 
 static bool end_on_error(void *ctx, int rc, const struct error *err)

@@ -108,17 +108,9 @@ static int note_listed(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struc
 WAITS static int ask_for_object(void *arg, struct error *err)
 {
     struct checking *c = arg;
-    struct target_client *client = NULL;
-    struct target_answer answer;
-    char key[SERIES_KEY_MAX];
     uint64_t size = 0;
-    int rc = series_take(c->series, &client, err);
+    int rc = series_find(c->series, c->need->id, &size, err);
 
-    if (rc)
-        return rc;
-    series_key(c->series, c->need->id, key);
-    rc = target_head(client, key, &c->arena, &answer, &size, err);
-    series_give(c->series, client);
     return rc == -ENOENT || (rc == 0 && !has_size(c->need, size)) ? -E_CORRUPT : rc;
 }
 
