@@ -607,8 +607,10 @@ WAITS static int expire(struct series_job *job, Rs__ProtectedBucket *b, struct e
     const struct bucket_catalog catalog = catalog_of(job, b);
     if (rc == 0)
         rc = bucket_catalog_delete(&catalog, b->id, err);
+    uint32_t left_from = 0;
     if (rc == 0)
-        rc = bucket_backup_sweep(&series, before_us, &(uint32_t){0}, err);
+        rc = bucket_backup_sweep(&series, before_us, &left_from, err);
+    assert(left_from == 0);
     if (rc && rc != -ENODEV && rc != -EEXIST) /* With those two, the objects are no longer this cloud's. */
         return rc;
     return series_job_edit(job, NULL, NULL);

@@ -16,7 +16,6 @@
 
 enum {
     WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
-    PRESENCE_OBJECTS_A_DAY = 1000000, /* A larger series is checked less often: each step reads its index. */
     PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };
@@ -132,7 +131,7 @@ static const Rs__ProtectedBucket *next_due(struct protection *pr)
 /* Reading an object back shows its presence too. */
 static bool is_unchecked_for(struct protection *pr, const Rs__ProtectedBucket *b, int64_t periods)
 {
-    int64_t days = VERIFY_PRESENCE_DAYS + (int64_t)(b->snapshots[0]->objects / PRESENCE_OBJECTS_A_DAY);
+    int64_t days = bucket_presence_days(b->snapshots[0]->objects);
 
     return has_passed(pr, b->present_at, periods * days * PROTECTION_DAY_US) &&
            has_passed(pr, b->verified_at, periods * days * PROTECTION_DAY_US);

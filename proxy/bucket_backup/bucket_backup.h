@@ -147,6 +147,9 @@ struct bucket_check {
 WAITS int bucket_backup_verify(const struct bucket_series *series, struct bucket_check check,
                                struct arena *arena, struct bucket_verified *ret, struct error *err);
 
+/* Days between the checks of presence of a series whose newest snapshot needs so many objects. */
+uint32_t bucket_presence_days(uint64_t objects);
+
 /* Takes a snapshot off the record's list, so that a sweep can delete its objects. False: the snapshot stays, because its
  * keep-until date has not passed. Apart from `ringstack protect erase`, nothing else shortens the list. */
 bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t at);
@@ -156,7 +159,7 @@ WAITS int bucket_backup_policy(const struct bucket_series *series, const Rs__Buc
                                struct arena *arena, const char **ret_name, struct error *err);
 
 /* Deletes the objects from before 'before_us' that none of the record's snapshots needs. '*io_from' is 0 at the
- * start and at the end; a large series takes several calls. */
+ * start and at the end; a large series takes several calls, and one without snapshots never. */
 WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, uint32_t *io_from,
                               struct error *err);
 /* Under Object Lock, keeps all that the record's newest snapshot needs locked for as long as a new object would be.

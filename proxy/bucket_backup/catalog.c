@@ -103,8 +103,10 @@ int bucket_catalog_each(const struct bucket_catalog *catalog, bucket_catalog_vis
     int rc = open_catalog(catalog, &w.catalog, err);
 
     w.catalog.series.rereads = true;
-    if (rc == 0)
-        rc = series_list(&w.catalog.series, (struct id_range){0, ID_RANGE_END}, visit_copy, &w, err);
+    struct id_range range = {0, ID_RANGE_END};
+    if (rc == 0) /* The catalog has no snapshots, so it is one listing, and the visits take turns. */
+        rc = series_list_some(&w.catalog.series, &range, visit_copy, &w, err);
+    assert(rc || range.from == range.to);
     return close_catalog(&w.catalog, rc);
 }
 

@@ -17,7 +17,8 @@
 enum {
     MAGIC_BYTES = sizeof MAGIC - 1,
     HEAD_BYTES = MAGIC_BYTES + CRYPT_SALT_BYTES,
-    ON_LOOP_MAX = 32 * 1024, /* Bytes that are sealed or opened without a worker. */
+    ON_LOOP_MAX = 32 * 1024,     /* Bytes that are sealed or opened without a worker. */
+    LISTING_OBJECTS = 64 * 1024, /* Under one prefix, at most about. */
     PROBES_MAX = 60,
     PROBE_PAUSE_MS = 1000
 };
@@ -417,8 +418,47 @@ bool id_range_has(struct id_range range, const uint8_t id[BUCKET_ID_BYTES])
     return get_u16be(id) >= range.from && get_u16be(id) < range.to;
 }
 
+/* A snapshot of release 0.4 has no count. */
+struct series_objects series_count_objects(const Rs__ProtectedBucket *record)
+{
+    struct series_objects count = {0};
+
+    for (size_t i = 0; i < record->n_snapshots; i++) {
+        const Rs__BucketSnapshotRef *ref = record->snapshots[i];
+        uint64_t objects = ref->objects ? ref->objects : ref->versions + ref->bytes / CHUNK_BYTES;
+
+        count.largest = objects > count.largest ? objects : count.largest;
+        count.sum += objects;
+    }
+    return count;
+}
+
+static void take_prefix(struct id_range *range, uint64_t objects, char ret[ID_PREFIX_MAX])
+{
+    uint32_t width = ID_RANGE_END;
+    int digits = 0;
+
+    while (range->from % width || range->from + width > range->to ||
+           (width > 1 && objects / (ID_RANGE_END / width) > LISTING_OBJECTS)) {
+        width /= 16;
+        digits++;
+    }
+    snprintf(ret, ID_PREFIX_MAX, "%04x", (uint16_t)range->from);
+    ret[digits] = '\0';
+    range->from += width;
+}
+
+void id_range_take_prefixes(struct id_range *range, uint64_t objects, struct id_prefixes *ret)
+{
+    assert(range->from < range->to);
+    for (ret->count = 0; ret->count < LISTINGS_AT_ONCE && range->from < range->to; ret->count++)
+        take_prefix(range, objects, ret->prefix[ret->count]);
+}
+
 struct listing {
+    struct series *series;
     struct id_range range;
+    struct id_prefixes prefixes;
     series_visit *visit;
     void *ctx;
 };
@@ -429,37 +469,36 @@ WAITS static int visit_entry(void *ctx, const struct target_entry *entry, struct
     const char *slash = strrchr(entry->key, '/');
     uint8_t id[BUCKET_ID_BYTES];
 
+    if (l->series->rc)
+        return series_result(l->series, err);
     if (slash == NULL || !hex_decode_lower(id, sizeof id, slice_str(slash + 1)) ||
         !id_range_has(l->range, id))
         return 0;
     return l->visit(l->ctx, id, entry, err);
 }
 
-void id_range_take_prefix(struct id_range *range, char ret[ID_PREFIX_MAX])
+WAITS static void list_prefix(void *arg, uint32_t at)
 {
-    uint32_t width = ID_RANGE_END;
-    int digits = 0;
+    struct listing *l = arg;
+    struct series *s = l->series;
+    struct target_client *client = NULL;
+    char prefix[SERIES_KEY_MAX];
+    struct error err = {0};
+    int rc = series_take(s, &client, &err);
 
-    assert(range->from < range->to);
-    for (; range->from % width || range->from + width > range->to; width /= 16)
-        digits++;
-    snprintf(ret, ID_PREFIX_MAX, "%04x", (uint16_t)range->from);
-    ret[digits] = '\0';
-    range->from += width;
+    snprintf(prefix, sizeof prefix, "%s%.32s/%s", s->folder, s->of->record->id, l->prefixes.prefix[at]);
+    if (rc == 0)
+        rc = target_list(client, prefix, false, visit_entry, l, &err);
+    series_give(s, client);
+    series_note(s, rc == -ENOENT ? -E_UNAVAILABLE : rc, &err);
 }
 
-int series_list(struct series *s, struct id_range range, series_visit *visit, void *ctx, struct error *err)
+int series_list_some(struct series *s, struct id_range *range, series_visit *visit, void *ctx,
+                     struct error *err)
 {
-    struct listing listing = {range, visit, ctx};
-    struct target_client *client = NULL;
-    char prefix[SERIES_KEY_MAX], digits[ID_PREFIX_MAX];
-    int rc = series_take(s, &client, err);
+    struct listing listing = {.series = s, .range = *range, .visit = visit, .ctx = ctx};
 
-    while (rc == 0 && range.from < range.to) {
-        id_range_take_prefix(&range, digits);
-        snprintf(prefix, sizeof prefix, "%s%.32s/%s", s->folder, s->of->record->id, digits);
-        rc = target_list(client, prefix, false, visit_entry, &listing, err);
-    }
-    series_give(s, client);
-    return rc == -ENOENT ? -E_UNAVAILABLE : rc;
+    id_range_take_prefixes(range, series_count_objects(s->of->record).largest, &listing.prefixes);
+    listing.range.to = range->from;
+    return series_each(s, listing.prefixes.count, listing.prefixes.count, list_prefix, &listing, err);
 }

@@ -22,9 +22,14 @@ enum {
 struct id_range {
     uint32_t from, to;
 };
-enum { ID_RANGE_END = 0x10000, ID_PREFIX_MAX = sizeof "ffff" };
-/* Removes from the front of the range as many IDs as one prefix in hex stands for. */
-void id_range_take_prefix(struct id_range *range, char ret[ID_PREFIX_MAX]);
+enum { ID_RANGE_END = 0x10000, ID_PREFIX_MAX = sizeof "ffff", LISTINGS_AT_ONCE = 16 };
+/* Prefixes in hex that are listed at the same time. */
+struct id_prefixes {
+    char prefix[LISTINGS_AT_ONCE][ID_PREFIX_MAX];
+    uint32_t count;
+};
+/* Removes their IDs from the front of the range. A series with more 'objects' gets longer prefixes. */
+void id_range_take_prefixes(struct id_range *range, uint64_t objects, struct id_prefixes *ret);
 bool id_range_has(struct id_range range, const uint8_t id[BUCKET_ID_BYTES]);
 
 /* Any number of tasks may share it. */
@@ -91,8 +96,17 @@ WAITS int series_get_record(struct series *s, ProtobufCBinaryData id, const Prot
 
 typedef WAITS int series_visit(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
                                struct error *err);
-WAITS int series_list(struct series *s, struct id_range range, series_visit *visit, void *ctx,
-                      struct error *err);
+/* Lists the front of the range, and removes that part from it: up to about a million objects of a large series, or all
+ * of a small one. Several tasks may call 'visit' at once. */
+WAITS int series_list_some(struct series *s, struct id_range *range, series_visit *visit, void *ctx,
+                           struct error *err);
+
+/* What the record's snapshots need at the target, about. */
+struct series_objects {
+    uint64_t largest; /* Of one snapshot. */
+    uint64_t sum;     /* As if they shared nothing. */
+};
+struct series_objects series_count_objects(const Rs__ProtectedBucket *record);
 uint64_t series_sealed_size(uint64_t plain);
 
 /* browse.c */

@@ -1,11 +1,17 @@
 /* proxy/bucket_backup/upkeep.c - finds what snapshots need, to lock that or to delete the rest. */
 #include "proxy/aws/xml.h"
+#include "proxy/bucket_backup/id_filter.h"
 #include "proxy/bucket_backup/needs.h"
 #include "proxy/bucket_backup/tree.h"
 #include "proxy/target/keep_until.h"
 #include "proxy/target/lock.h"
 
-enum { BATCH = 512, SWEEP_S = 600 /* After so long, a sweep begins no further range of IDs. */ };
+enum {
+    BATCH = 512,
+    SWEEP_S =
+        600, /* The bucket's backup waits for the sweep, which begins no further listing after so long, */
+    SWEEP_SHARE = 5 /* and so many times as long as it took to read the indexes. */
+};
 
 /* Objects that each get a request. */
 struct batch {
@@ -45,7 +51,9 @@ bool bucket_snapshot_drop(struct env *env, Rs__ProtectedBucket *record, size_t a
 
 struct sweep {
     struct batch batch;
-    struct needs needs;
+    struct id_range range;
+    struct id_filter needed;  /* In that range. An object that it has in error stays until the next sweep. */
+    struct credit batch_turn; /* For the listings. */
     uint64_t before_us;
 };
 
@@ -66,8 +74,46 @@ static bool end_on_error(void *ctx, int rc, const struct error *err)
 
 static bool keep_object(void *ctx, const struct need *need, bool newest)
 {
+    struct sweep *w = ctx;
+
     (void)newest;
-    return end_on_error(ctx, needs_add(&((struct sweep *)ctx)->needs, need), &(struct error){0});
+    if (id_range_has(w->range, need->id) && !id_filter_add(&w->needed, need->id, 0))
+        series_note(&w->batch.series, -EOVERFLOW, &(struct error){0});
+    return false;
+}
+
+/* -EOVERFLOW: the range is too wide for the filter. */
+WAITS static int fill_filter(struct sweep *w, struct error *err)
+{
+    struct series *s = &w->batch.series;
+
+    id_filter_done(&w->needed);
+    if (id_filter_init(&w->needed, series_count_objects(s->of->record).sum, ID_FILTER_ROUGH,
+                       env_random64(s->env)))
+        return error_set(err, -ENOMEM, "out of memory");
+    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .judge = end_on_error, .ctx = w});
+    return series_result(s, err);
+}
+
+/* Halves the range until all that is needed of it fits the filter. */
+WAITS static int find_needed(struct sweep *w, uint32_t from, struct error *err)
+{
+    struct series *s = &w->batch.series;
+    uint64_t objects = series_count_objects(s->of->record).largest;
+    uint64_t capacity = (uint64_t)ID_FILTER_BYTES_MAX * 8 / ID_FILTER_ROUGH;
+    uint32_t width = ID_RANGE_END;
+
+    while (width > 1 && objects / (ID_RANGE_END / width) > capacity)
+        width /= 2;
+    for (;; width /= 2) {
+        struct error why = {0};
+
+        w->range = (struct id_range){from, from + width < ID_RANGE_END ? from + width : ID_RANGE_END};
+        int rc = fill_filter(w, &why);
+        if (rc != -EOVERFLOW || width == 1)
+            return rc ? error_set(err, rc, "%s", why.text[0] ? why.text : error_text(rc)) : 0;
+        s->rc = 0;
+    }
 }
 
 WAITS static int sweep_entry(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
@@ -76,26 +122,31 @@ WAITS static int sweep_entry(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const
     struct sweep *w = ctx;
     bool old = entry->modified_us && entry->modified_us < w->before_us;
 
-    assert(id_range_has(w->needs.range, id));
-    return old && !needs_find(&w->needs, id) ? add_to_batch(&w->batch, id, err) : 0;
+    assert(id_range_has(w->range, id));
+    if (!old || id_filter_has(&w->needed, id, 0))
+        return 0;
+    int rc = credit_take(&w->batch_turn, 1, TASK_FOREVER);
+    if (rc)
+        return rc;
+    rc = add_to_batch(&w->batch, id, err);
+    credit_give(&w->batch_turn, 1);
+    return rc;
 }
 
 WAITS static int sweep_range(struct sweep *w, uint32_t *io_from, struct error *err)
 {
     struct series *s = &w->batch.series;
+    int64_t began = env_now(s->env);
+    int rc = find_needed(w, *io_from % ID_RANGE_END, err);
+    int64_t now = env_now(s->env), until = now + SWEEP_S * NS_PER_S + (now - began) * SWEEP_SHARE;
 
-    w->needs = (struct needs){.range = {*io_from % ID_RANGE_END, ID_RANGE_END}, .slots_max = NEEDS_SLOTS_MAX};
-    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .judge = end_on_error, .ctx = w});
-    int rc = series_result(s, err);
-    if (rc == 0)
-        rc = env_work(s->env, WORK_CPU, needs_sort, &w->needs);
-    if (rc == 0)
-        rc = series_list(s, w->needs.range, sweep_entry, w, err);
-    if (rc == 0)
-        rc = run_batch(&w->batch, err);
-    if (rc == 0)
-        *io_from = w->needs.range.to % ID_RANGE_END;
-    needs_done(&w->needs);
+    for (struct id_range left = w->range; rc == 0 && left.from < left.to && env_now(s->env) < until;) {
+        rc = series_list_some(s, &left, sweep_entry, w, err);
+        if (rc == 0)
+            rc = run_batch(&w->batch, err);
+        if (rc == 0)
+            *io_from = left.from % ID_RANGE_END;
+    }
     return rc;
 }
 
@@ -103,15 +154,16 @@ int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, 
                         struct error *err)
 {
     struct sweep w = {.batch.job = delete_object, .before_us = before_us};
-    struct series *s = &w.batch.series;
-    int rc = series_open(s, series, err);
+    int rc = series_open(&w.batch.series, series, err);
 
-    for (int64_t until = env_now(s->env) + SWEEP_S * NS_PER_S; rc == 0;) {
+    credit_init(&w.batch_turn, 1, LISTINGS_AT_ONCE);
+    for (int64_t until = env_now(w.batch.series.env) + SWEEP_S * NS_PER_S; rc == 0;) {
         rc = sweep_range(&w, io_from, err);
-        if (*io_from == 0 || env_now(s->env) >= until)
+        if (*io_from == 0 || env_now(w.batch.series.env) >= until)
             break;
     }
-    series_close(s);
+    id_filter_done(&w.needed);
+    series_close(&w.batch.series);
     return rc;
 }
 

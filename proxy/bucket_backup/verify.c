@@ -1,17 +1,24 @@
 /* proxy/bucket_backup/verify.c - checks what the snapshots of a series need, and finds those that damage reaches.
  *
  * A walk over the indexes collects the objects of a range of IDs. Those are checked in the order of their IDs, so each
- * is read once however many snapshots share it, and one ID tells how far the work has come. Damage takes a second walk. */
+ * is read once however many snapshots share it, and one ID tells how far the work has come. Damage takes a second walk.
+ *
+ * A check of presence first lists a range into a filter, and collects only the objects that the filter lacks. */
 #include "base/bytes.h"
+#include "proxy/bucket_backup/id_filter.h"
 #include "proxy/bucket_backup/needs.h"
 #include "proxy/target/usage.h"
+#include "proxy/target/verification.h"
 
 enum {
     BATCH = 64, /* Objects between two looks at the time and the budget. */
     READS_AT_ONCE = 8,
     WALK_SHARE = 10,  /* The budget ends no step before it has read this many times as much as its walk. */
     STEP_S = 15 * 60, /* For the objects of one call, at least. */
-    STEP_SHARE = 5,   /* The objects also get this many times as long as the walk took. */
+    STEP_SHARE = 20,  /* The objects also get this many times as long as the walk took. */
+    PRESENCE_OBJECTS_A_DAY = 1000000, /* Listings are billed, so a larger series is checked less often, */
+    PRESENCE_DAYS_MAX = 28,           /* but this often at least. */
+    LISTED_SPARE = 8,                 /* A listing ends when only this fraction of the filter is free. */
     IN_A_ROW_MAX =
         8 /* After so many reads without a result, the trouble is the target's, and the step ends. */
 };
@@ -22,6 +29,7 @@ struct verifying {
     struct bucket_verified *result;
     struct bucket_check check;
     struct needs needs;
+    struct id_filter listed; /* With the sealed sizes. Only in a check of presence. */
     size_t batch_at;
     bool found_damage;
     uint32_t undecided, in_a_row;   /* Reads that have shown neither the right bytes nor damage. */
@@ -56,7 +64,9 @@ static bool collect_need(void *ctx, const struct need *need, bool newest)
     struct verifying *v = ctx;
 
     (void)newest;
-    if (!need->checked)
+    if (need->checked || !id_range_has(v->needs.range, need->id))
+        return false;
+    if (!v->check.presence || !id_filter_has(&v->listed, need->id, series_sealed_size(need->size)))
         series_note(&v->series, needs_add(&v->needs, need), &(struct error){0});
     return false;
 }
@@ -93,14 +103,31 @@ static bool has_size(const struct need *need, uint64_t sealed)
     return need->size == 0 || series_sealed_size(need->size) == sealed;
 }
 
-static int note_listed(void *ctx, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+/* An object that a full filter leaves out is asked for. */
+static int note_listed(void *filter, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
                        struct error *err)
 {
-    struct need *need = needs_find(ctx, id);
-
     (void)err;
-    if (need && has_size(need, entry->size))
-        need->checked = true;
+    (void)id_filter_add(filter, id, entry->size);
+    return 0;
+}
+
+/* Ends the step's range where the filter is nearly full. */
+WAITS static int list_objects(struct verifying *v, struct error *err)
+{
+    struct series *s = &v->series;
+    struct id_range left = v->needs.range;
+
+    if (id_filter_init(&v->listed, series_count_objects(s->of->record).sum, ID_FILTER_FINE,
+                       env_random64(s->env)))
+        return error_set(err, -ENOMEM, "out of memory");
+    while (left.from < left.to && v->listed.count < v->listed.capacity - v->listed.capacity / LISTED_SPARE) {
+        int rc = series_list_some(s, &left, note_listed, &v->listed, err);
+
+        if (rc)
+            return rc;
+    }
+    v->needs.range.to = left.from;
     return 0;
 }
 
@@ -129,7 +156,7 @@ WAITS static void check_object(void *arg, uint32_t at)
     struct checking c = {.series = &v->series, .need = need};
     struct error err = {0};
 
-    if (v->series.rc || need->checked)
+    if (v->series.rc)
         return;
     arena_init(&c.arena, SERIES_ARENA);
     int rc = v->check.presence ? ask_for_object(&c, &err)
@@ -194,12 +221,14 @@ WAITS static void trace_damage(struct verifying *v)
 WAITS static int verify(struct verifying *v, struct error *err)
 {
     struct series *s = &v->series;
-    int64_t began = env_now(s->env);
+    int rc = v->check.presence ? list_objects(v, err) : 0;
 
+    if (rc)
+        return rc;
+    int64_t began = env_now(s->env);
     walk(v, collect_need);
-    int rc = env_work(s->env, WORK_CPU, needs_sort, &v->needs);
-    if (rc == 0 && s->rc == 0 && v->check.presence)
-        rc = series_list(s, v->needs.range, note_listed, &v->needs, err);
+    id_filter_done(&v->listed);
+    rc = env_work(s->env, WORK_CPU, needs_sort, &v->needs);
     if (rc)
         return rc;
     int64_t now = env_now(s->env);
@@ -213,6 +242,13 @@ WAITS static int verify(struct verifying *v, struct error *err)
         v->result->progress = v->decided;
     const struct error *why = s->rc ? &s->err : &v->why;
     return error_set(err, why->code, "%s", why->text);
+}
+
+uint32_t bucket_presence_days(uint64_t objects)
+{
+    uint64_t days = VERIFY_PRESENCE_DAYS + objects / PRESENCE_OBJECTS_A_DAY;
+
+    return days < PRESENCE_DAYS_MAX ? (uint32_t)days : PRESENCE_DAYS_MAX;
 }
 
 int bucket_backup_verify(const struct bucket_series *series, struct bucket_check check, struct arena *arena,
@@ -233,6 +269,7 @@ int bucket_backup_verify(const struct bucket_series *series, struct bucket_check
     if (rc == 0)
         rc = verify(&v, err);
     series_close(&v.series);
+    id_filter_done(&v.listed);
     needs_done(&v.needs);
     return rc;
 }
