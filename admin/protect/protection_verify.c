@@ -15,7 +15,8 @@
 #include "proxy/target/verification.h"
 
 enum {
-    WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
+    WARN_DAYS =
+        BUCKET_DAMAGE_DAYS, /* No backup of the control store leads to a replaced snapshot for longer. */
     PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };

@@ -3,6 +3,8 @@
 
 After each step a second reader of the format must find exactly the bucket in its newest backup. Arguments pick cases
 by name. SEED repeats the choices of a run."""
+import ctypes
+import itertools
 import json
 import os
 import random
@@ -158,6 +160,43 @@ def test_upkeep(site, rng):
     check(first.keys['pack'] - needed and model.vault.current('bucket-backups/').keys() == needed)
 
 
+def name_that_begins_a_node():
+    """By the hashes of save_walk.c and tree.c."""
+    xxh3 = ctypes.CDLL('libxxhash.so.0').XXH3_64bits_withSeed
+    xxh3.argtypes, xxh3.restype = (ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64), ctypes.c_uint64
+    names = (b'm%d' % number for number in itertools.count())
+    return next(one for one in names if xxh3(one, len(one), 0) % 512 == xxh3(one, len(one), 32) % 32 == 0).decode()
+
+
+def test_node(site, rng):
+    """a lost node of an older backup stops the sweeps only while health warns of it"""
+    def sweep_after(days):
+        site.pass_time(days * DAY_S)
+        site.run('protect', 'now')
+        site.pass_time(2)
+        site.run('cluster', 'backups', '--now')
+        site.pass_time(DAY_S + 60)
+        site.run('protect', 'now')
+    model, border = BucketModel(site, rng), name_that_begins_a_node()
+    model.put(['a', border], 3000)
+    protect(site)
+    old = model.check()
+    model.put(['a'], 3000)
+    model.back_up()
+    shared = old.needs() & model.check().needs()
+    lost, = old.keys['node'] - shared
+    below = (old.keys['page'] | old.keys['pack']) - shared
+    del model.vault.keys[lost]
+    sweep_after(3)
+    site.warns('backup_damaged')
+    sweep_after(26)
+    check('protection.not_swept' in site.cloud.log() and below <= model.vault.current().keys())
+    site.warns('backup_damaged')
+    sweep_after(5)
+    site.warns('backup_damaged', False)
+    check(model.vault.current('bucket-backups/').keys() == model.check().needs() | old.keys['snapshot'])
+
+
 def test_packs(site, rng):
     """the packs of many small backups are merged"""
     model = BucketModel(site, rng)
@@ -213,7 +252,7 @@ def test_upgrade(site, rng):
 def main():
     print(f'# SEED={SEED}')
     report = Report()
-    for test in test_changes, test_resume, test_upkeep, test_packs, test_upgrade:
+    for test in test_changes, test_resume, test_upkeep, test_node, test_packs, test_upgrade:
         if sys.argv[1:] and test.__name__[5:] not in sys.argv:
             continue
         clock = Clock()
