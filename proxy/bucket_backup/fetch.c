@@ -14,6 +14,7 @@ WAITS static int get_object(void *arg, struct error *err)
     struct fetch *f = arg;
 
     (void)err;
+    assert(!f->done.set);
     f->rc = series_get(f->series, f->id, &f->arena, &f->plain, &f->err);
     event_set(&f->done);
     return 0;
@@ -33,6 +34,7 @@ int fetches_add(struct fetches *list, const uint8_t id[BUCKET_ID_BYTES], uint64_
         free(f);
         return rc;
     }
+    assert(*list->end == NULL && (list->count == 0) == (list->first == NULL));
     *list->end = f;
     list->end = &f->next;
     list->count++;
@@ -75,4 +77,5 @@ void fetches_done(struct fetches *list)
     (void)transfer_finish(&list->transfer, -ECANCELED, NULL);
     while (list->first)
         fetches_drop_first(list);
+    assert(list->count == 0);
 }

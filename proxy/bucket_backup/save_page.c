@@ -252,6 +252,7 @@ static struct pack *pack_of(struct paging *p, uint32_t at)
     for (uint32_t i = 0; i < p->pack_count; i++)
         if (slice_equal(pb_slice(p->pack[i].data->id), pb_slice(data->id)))
             return &p->pack[i];
+    assert(p->pack_count < 2 * p->count);
     p->pack[p->pack_count] = (struct pack){.paging = p, .data = data};
     return &p->pack[p->pack_count++];
 }
@@ -343,6 +344,7 @@ static int add_pack(struct paging *p, uint32_t first)
         data->size += slot->entry->size;
         end = slice_put(end, pb_slice(slot->entry->chunks));
     }
+    assert(p->slot[first].entry->pack == data && data->size <= CHUNK_BYTES); /* A pack is one object. */
     series_id(&p->saving->series, slice_of(members, (size_t)(end - members)), id);
     data->id = pb_data(slice_of(id, BUCKET_ID_BYTES));
     data->is_pack = true;
@@ -360,6 +362,7 @@ static int fill_pack(void *arg, uint8_t *plain, struct error *err)
 
         if (pack_of(p, i) != pack)
             continue;
+        assert(p->slot[i].bytes);
         if (entry->pack_offset + entry->size > pack->data->size)
             return error_set(err, -E_CORRUPT, "a version lies outside its pack");
         memcpy(plain + entry->pack_offset, p->slot[i].bytes, entry->size);
@@ -444,6 +447,7 @@ WAITS static int start_page(struct paging *p, struct transfer *transfer, struct 
     for (uint32_t i = 0; i < p->count; i++) {
         if (p->slot[i].entry == NULL)
             continue;
+        assert(!needs_pack(&p->slot[i])); /* Or the page would name chunks that nobody sends. */
         p->slot[i].entry->older = slice_equal(p->row[i].name, previous);
         previous = p->row[i].name;
         page.versions[page.n_versions++] = p->slot[i].entry;
@@ -476,6 +480,7 @@ int saving_put_page(struct saving *s, struct page_plan *plan, struct arena *aren
                        .count = (uint32_t)(plan->rows.size / sizeof *p.row)};
     struct transfer transfer;
 
+    assert(p.count > 0 && plan->old_count <= PAGE_OLDS_MAX);
     p.slot = arena_array(p.arena, struct slot, p.count);
     p.pack =
         arena_array(p.arena, struct pack, 2 * (size_t)p.count); /* Each version may leave one and join one. */

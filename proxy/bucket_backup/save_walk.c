@@ -91,6 +91,7 @@ static void drop_first(struct walk *w)
 {
     struct queued *q = w->first;
 
+    assert(q && w->queued > 0 && (q->next == NULL) == (w->queued == 1));
     w->first = q->next;
     if (--w->queued == 0)
         w->end = &w->first;
@@ -175,6 +176,7 @@ WAITS static int start_page(struct walk *w, struct error *err)
     struct queued *q = enqueue(w);
     uint64_t bytes = w->plan.page_bytes;
 
+    assert(w->plan.digest != 0); /* 0 is the digest of an old page whose rows are not known. */
     if (q == NULL)
         return -ENOMEM;
     q->plan = w->plan;
@@ -234,6 +236,7 @@ WAITS static int store_snapshot(struct walk *w, const struct tree_cursor *rest,
 {
     int rc = drain(w, 0, err);
 
+    assert(rc || (w->first == NULL && w->plan.rows.size == 0)); /* Every listed row is in the index. */
     if (rc == 0)
         rc = saving_confirm_cut(w->saving);
     if (rc == 0 && rest == NULL)
@@ -248,8 +251,10 @@ WAITS static int store_draft(struct walk *w, struct error *err)
     struct saving *s = w->saving;
     uint8_t id[BUCKET_ID_BYTES];
     struct saving_base base;
-    int rc = store_snapshot(w, &w->old, id, err);
 
+    /* A draft that did not advance would never end the backup, and release 0.4 reads none. */
+    assert(!s->flat && slice_compare(w->last.name, w->draft_end.name) > 0);
+    int rc = store_snapshot(w, &w->old, id, err);
     if (rc)
         return rc;
     draft.saved_at = s->series.of->record->saved_at;
@@ -398,6 +403,7 @@ static int plan_row(struct page_plan *plan, struct page_row row, const struct ve
     uint64_t size = object_size_of(item->meta, item->stored);
     uint8_t stamp[9] = {plan->continues};
 
+    assert(!is_full(plan, old));
     if (plan_lacks(plan, old) &&
         (plan->old[plan->old_count++] = record_copy(&plan->arena, &old->base)) == NULL)
         return -ENOMEM;
