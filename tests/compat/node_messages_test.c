@@ -8,7 +8,9 @@
 #include "proto/cluster.pb-c.h"
 #include "proto/credentials.pb-c.h"
 #include "proto/disk.pb-c.h"
+#include "proto/row_changes.pb-c.h"
 #include "proto/storage.pb-c.h"
+#include "storage/row/row_change_log.h"
 
 static void status__of_a_proxy_that_reaches_the_store(void **state)
 {
@@ -94,6 +96,59 @@ static void disk_log_append__before_a_discard(void **state)
     rs__disk_log_append__free_unpacked(append, NULL);
 }
 
+static void row_changes__request(void **state)
+{
+    static const uint8_t sample[] = "\x08\x07\x12\x01s\x18\x03\x21\x02\x01\0\0\0\0\0\0\x28\x09\x30\xac\x02";
+    Rs__RowChangesRequest *request = rs__row_changes_request__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_non_null(request);
+    assert_compare(METHOD_ROW_CHANGES, ==, 13);
+    assert_compare(request->device, ==, 7);
+    assert_true(slice_is(slice_of(request->shard.data, request->shard.len), "s"));
+    assert_compare(request->replicas, ==, 3);
+    assert_compare(request->log, ==, 0x102);
+    assert_compare(request->since, ==, 9);
+    assert_compare(request->from, ==, 300);
+    rs__row_changes_request__free_unpacked(request, NULL);
+}
+
+static int64_t time_zero(struct env *env)
+{
+    (void)env;
+    return 0;
+}
+
+static void fill_with_ones(struct env *env, void *bytes, size_t size)
+{
+    (void)env;
+    memset(bytes, 1, size);
+}
+
+/* The names are those of a replica's log, byte for byte. */
+static void row_changes__reply(void **state)
+{
+    static const uint8_t sample[] = "\x09\x02\x01\0\0\0\0\0\0\x10\x07\x1a\x07\0\x01x\0\x02yz";
+    static const uint8_t shard[SHARD_ID_BYTES];
+    static const struct env_ops ops = {.now = time_zero, .random = fill_with_ones};
+    Rs__RowChangesReply *reply = rs__row_changes_reply__unpack(NULL, sizeof sample - 1, sample);
+    struct row_change_logs *logs = NULL;
+    struct row_log_position start;
+    struct slice names;
+
+    (void)state;
+    assert_non_null(reply);
+    assert_compare(reply->log, ==, 0x102);
+    assert_int_equal(row_change_log_open(&logs, &(struct env){.ops = &ops}, shard, &start), 0);
+    row_change_log_add(logs, shard, SLICE("x"));
+    row_change_log_add(logs, shard, SLICE("yz"));
+    assert_int_equal(row_change_log_read(logs, shard, start, &names), 0);
+    assert_true(slice_equal(names, slice_of(reply->names.data, reply->names.len)));
+    assert_compare(reply->end, ==, start.at + names.size);
+    row_change_logs_free(logs);
+    rs__row_changes_reply__free_unpacked(reply, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -103,6 +158,8 @@ int main(void)
         cmocka_unit_test(shared_disk__reply),
         cmocka_unit_test(blob_read__of_a_caller_that_checks_the_segment),
         cmocka_unit_test(disk_log_append__before_a_discard),
+        cmocka_unit_test(row_changes__request),
+        cmocka_unit_test(row_changes__reply),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
