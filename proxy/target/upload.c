@@ -144,6 +144,12 @@ int target_upload_add(struct target_upload *u, struct slice bytes, struct error 
     return rc;
 }
 
+int target_upload_put(struct target_upload *u, uint32_t index, struct slice bytes, struct error *err)
+{
+    assert(u->id.size && index < u->count);
+    return send_part(&(struct part){.upload = u, .index = index, .bytes = bytes}, err);
+}
+
 WAITS static int send_and_free_part(void *arg, struct error *err)
 {
     struct part *part = arg;

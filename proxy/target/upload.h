@@ -20,6 +20,8 @@ struct target_upload {
 };
 
 WAITS int target_upload_add(struct target_upload *u, struct slice bytes, struct error *err);
+/* Sends the part of this index, below 'count', of an upload that has begun. Several tasks may do so at once. */
+WAITS int target_upload_put(struct target_upload *u, uint32_t index, struct slice bytes, struct error *err);
 /* Sends the next part as a step of 'transfer', from a buffer of the pool, which it gives back in any case.
  * A failure ends the upload. An upload has only such parts, or none. */
 WAITS int target_upload_start(struct target_upload *u, struct transfer *transfer, uint8_t *bytes, size_t size,
