@@ -1,11 +1,11 @@
 /* admin/control_backup/control_backup_places.c - see control_backups.h: backups on drives and at targets. */
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/base64.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "admin/control_backup/control_backup_transfer.h"
 #include "admin/control_backup/control_backups.h"
 #include "admin/handlers.h"
 #include "admin/node_ask.h"
@@ -26,13 +26,11 @@ enum {
     DRIVES_AT_ONCE = 16,
     PART_BYTES = 512 * 1024, /* In base 64 it fits the head of a call. */
     CALL_MS = 20000,
-    PART_MS = 120000,    /* For a part after the first, once the node has shown that it answers. */
-    RESTART_S = 90,      /* The other nodes wait so long for one that was interrupted, ... */
-    TARGET_TURN_S = 600, /* ... and the other targets so long. */
+    PART_MS = 120000, /* For a part after the first, once the node has shown that it answers. */
+    RESTART_S = 90,   /* The other nodes wait so long for one that was interrupted. */
     DRIVE_DAYS = 7,
     TARGET_DAYS = 30,
     UPLOAD_LEFT_S = 86400, /* An older multipart upload belongs to a proxy that has died. */
-    READ_BACK_BYTES = 4 * 1024 * 1024,
     DRIVE_BYTES_MAX = 1 << 30,
     PATH_BYTES = ENV_PATH_MAX + sizeof SEALED_DUMP_DIRECTORY + ENV_NAME_MAX + 2
 };
@@ -338,75 +336,6 @@ int control_backups_of(struct target_client *client, struct sealed_dumps *list, 
     return rc;
 }
 
-/* Targets get their backups in turn. */
-WAITS static bool await_target(struct cloud *cloud, int rc, int64_t *io_until)
-{
-    uint32_t count = 0;
-
-    if (cloud->stopping)
-        return false;
-    for (const Rs__Target *t = target_next(cloud->services->targets, NULL); t;
-         t = target_next(cloud->services->targets, t->name))
-        count += t->bucket[0] != '\0';
-    return resume_await_retry(cloud->env, rc, count > 1 ? TARGET_TURN_S : RESUME_PATIENCE_S, io_until);
-}
-
-/* The cluster cannot decrypt a backup later, so the only check of its bytes is against those that were sent. */
-WAITS static int read_back(struct cloud *cloud, struct target_client *client, const char *key,
-                           struct slice file, struct error *err)
-{
-    struct arena arena;
-    int rc = 0;
-
-    assert(file.data);
-    arena_init(&arena, 4 * (size_t)READ_BACK_BYTES);
-    for (size_t at = 0; at < file.size && rc == 0; at += READ_BACK_BYTES) {
-        struct slice sent = slice_of(file.data + at,
-                                     file.size - at < READ_BACK_BYTES ? file.size - at : READ_BACK_BYTES),
-                     got;
-
-        int64_t until = 0;
-        do {
-            arena_reset(&arena);
-            rc = target_get_range(client, key, (int64_t)at, sent.size, &arena, &got, err);
-        } while (file.size > TARGET_PART_BYTES && await_target(cloud, rc, &until));
-        if (rc == 0 && !slice_equal(got, sent))
-            rc = error_set(err, -E_CORRUPT, "the target returns other bytes than it was sent for %s", key);
-    }
-    arena_done(&arena);
-    return rc;
-}
-
-_Static_assert((uint64_t)TARGET_PARTS_MAX *TARGET_PART_BYTES >= SEALED_DUMP_BYTES_MAX, "a backup fits");
-
-WAITS static int send_to_target(struct cloud *cloud, const char *target, const char *key, struct slice file,
-                                struct error *err)
-{
-    struct arena arena;
-    struct target_upload upload = {.target = target_pool_new(cloud->services->targets, cloud->env, target),
-                                   .name = slice_str(key),
-                                   .arena = &arena};
-    int rc = upload.target ? 0 : error_set(err, -ENOMEM, "no memory");
-
-    arena_init(&arena, 4 * (size_t)TARGET_BODY_DEFAULT);
-    for (size_t at = 0; rc == 0 && at < file.size; at += TARGET_PART_BYTES) {
-        int64_t until = 0;
-
-        do
-            rc = file.size - at > TARGET_PART_BYTES
-                     ? target_upload_add(&upload, slice_of(file.data + at, TARGET_PART_BYTES), err)
-                     : target_upload_finish(&upload, slice_from(file, at), err);
-        while (at > 0 && !upload.forgotten && await_target(cloud, rc, &until));
-    }
-    if (upload.forgotten &&
-        upload.has_last) /* Perhaps only an answer was lost. The caller reads the backup back. */
-        rc = 0;
-    target_upload_end(&upload);
-    target_pool_free(upload.target);
-    arena_done(&arena);
-    return rc;
-}
-
 /* A target may refuse to list or delete, for example under Object Lock. The backup is good all the same. */
 WAITS static int store_at_target(struct cloud *cloud, const char *target, struct target_client *client,
                                  const struct sealed_dump *about, struct slice file, struct error *err)
@@ -415,11 +344,7 @@ WAITS static int store_at_target(struct cloud *cloud, const char *target, struct
     struct sealed_dumps list = {0};
 
     snprintf(key, sizeof key, SEALED_DUMP_PREFIX "%s", about->name);
-    int rc = send_to_target(cloud, target, key, file, err);
-    if (rc == 0)
-        rc = target_confirm(client, key, file.size, err);
-    if (rc == 0)
-        rc = read_back(cloud, client, key, file, err);
+    int rc = control_backup_transfer(cloud, target, key, file, err);
     if (rc)
         return rc;
     if (file.size > TARGET_PART_BYTES)

@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 from testkit import s3_client
 from testkit.cinder_lab import MIB, Lab
 from testkit.cloud import Cloud, Nodes, Report, check, counter, md5, payload, until
+from testkit.fake_s3 import KEYS, FakeS3
 from testkit.lab import on
 from testkit.target_backups import Wire
 from testkit.targets import add_target
@@ -116,6 +118,23 @@ def test_control_backup():
         check(not s3.list_multipart_uploads(Bucket='vault').get('Uploads'))
 
 
+def test_control_backup_in_steps():
+    """The second part hangs until the third has arrived, and so does the first range that is read back."""
+    def watch(method, key, query):
+        if 'control-store/' in key and (method == 'GET' or query.get('partNumber') in ('2', '3')):
+            arrived.append(method)
+            changed.notify_all()
+            together.append(changed.wait_for(lambda: arrived.count(method) > 1, 10))
+    far, arrived, together = FakeS3(), [], []
+    far.make('vault')
+    changed, far.refuse = threading.Condition(far.lock), watch
+    on(cloud, 'target', 'remove', 'far', '--force')
+    fill_control_store()
+    add_target(cloud.data, 'near', far.url, KEYS, '--bucket', 'vault')
+    on(cloud, 'cluster', 'backups', '--now')
+    check(set(arrived) == {'PUT', 'GET'} and all(together))
+
+
 report = Report()
 with Cloud('--no-compute') as cloud:
     lab = Lab(cloud)
@@ -125,9 +144,12 @@ with Cloud('--no-compute') as cloud:
         test_reimage()
     with report.test('a volume is uploaded as qcow2'):
         test_upload()
-with Cloud('--no-compute') as cloud, report.test('the control store is sent to a target'):
+with Cloud('--no-compute') as cloud:
     lab = Lab(cloud)
-    test_control_backup()
+    with report.test('the control store is sent to a target', essential=True):
+        test_control_backup()
+    with report.test('its parts are in flight together'):
+        test_control_backup_in_steps()
 with Nodes() as cloud, report.test('the control store is sent to nodes that crash'):
     lab = Lab(cloud)
     test_control_backup_on_drives()
