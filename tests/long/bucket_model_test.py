@@ -134,6 +134,16 @@ def test_resume(site, rng):
         model.check()
 
 
+def allow_sweep(site):
+    """A sweep needs a backup of the control store from a later second than the bucket's, by the cloud's time."""
+    def date():
+        site.nova.call('GET', '//')
+        return site.nova.headers['Date']
+    saved = date()
+    until('the next second has begun', lambda: date() != saved, 10)
+    site.run('cluster', 'backups', '--now')
+
+
 def test_upkeep(site, rng):
     """locks follow the changes, and sweeps leave exactly what kept backups need"""
     model = BucketModel(site, rng)
@@ -153,8 +163,7 @@ def test_upkeep(site, rng):
         locks.append(len(cost.keys('LOCK')))
         snapshot, stored = model.check(), model.vault.current()
         check(min(stored[key].locked_until for key in snapshot.needs()) > site.clock.now() + LOCK_DAYS * DAY_S)
-        site.pass_time(2)
-        site.run('cluster', 'backups', '--now')
+        allow_sweep(site)
     check(sorted(locks)[4] < 10 < max(locks), locks)
     needed = set().union(*(one.needs() for one in model.snapshots()))
     check(first.keys['pack'] - needed and model.vault.current('bucket-backups/').keys() == needed)
@@ -173,8 +182,7 @@ def test_node(site, rng):
     def sweep_after(days):
         site.pass_time(days * DAY_S)
         site.run('protect', 'now')
-        site.pass_time(2)
-        site.run('cluster', 'backups', '--now')
+        allow_sweep(site)
         site.pass_time(DAY_S + 60)
         site.run('protect', 'now')
     model, border = BucketModel(site, rng), name_that_begins_a_node()
