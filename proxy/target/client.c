@@ -278,6 +278,7 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 
 struct hashing {
     struct slice body;
+    bool md5_only;
     struct target_payload *payload;
 };
 
@@ -285,15 +286,15 @@ static void hash_work(void *arg)
 {
     const struct hashing *h = arg;
 
-    target_hash_payload(h->body, h->payload);
+    target_hash_payload(h->body, h->md5_only, h->payload);
 }
 
-WAITS static int describe_payload(struct target_client *client, const struct target_call *call,
+WAITS static int describe_payload(struct target_client *client, const struct target_call *call, bool md5_only,
                                   struct target_payload *ret_payload)
 {
-    struct hashing hashing = {call->body, ret_payload};
+    struct hashing hashing = {call->body, md5_only, ret_payload};
 
-    *ret_payload = (struct target_payload){.sha256 = "UNSIGNED-PAYLOAD"};
+    *ret_payload = (struct target_payload){.sha256 = TARGET_UNSIGNED_PAYLOAD};
     if (call->source || client->settings.record.realm[0])
         return 0;
     if (call->body.size > HASH_INLINE_MAX)
@@ -429,33 +430,60 @@ static int check_method(const struct target_client *client, const char *method, 
                      client->name);
 }
 
-int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
-                struct target_answer *ret_answer, struct error *err)
+WAITS static int send_with_retries(struct target_client *client, const struct target_call *call,
+                                   bool md5_only, struct arena *arena, struct target_answer *ret_answer,
+                                   struct error *err)
 {
-    assert(!client->busy && !(call->source && call->body.size));
     struct target_payload payload;
     uint32_t failed = 0;
+    int rc = describe_payload(client, call, md5_only, &payload);
 
-    *ret_answer = (struct target_answer){.code = ""};
-    client->busy = true;
-    int rc = check_method(client, call->method, err);
-    if (rc == 0)
-        rc = prepare(client, err);
-    if (rc == 0 && (rc = describe_payload(client, call, &payload)) != 0)
-        error_set(err, rc, "%s", error_text(rc));
-    for (bool again = rc == 0; again;) {
+    if (rc)
+        return error_set(err, rc, "%s", error_text(rc));
+    for (bool again = true; again;) {
         struct attempt a = {client, call, arena, ret_answer, .lent = call->body, .body.limit = SIZE_MAX / 2};
 
         rc = try_once(&a, &payload, &again, err);
         again = again && back_off(client, call, ++failed);
     }
-    client->busy = false;
-    if (rc == -ENOENT && is_vague_404(call, ret_answer) && !named_mutant("outage-is-damage"))
-        rc = -E_UNAVAILABLE;
     if (rc == 0) {
         uint32_t refunded = client->retry_quota + (failed ? RETRY_COST : 1);
         client->retry_quota = refunded < RETRY_QUOTA ? refunded : RETRY_QUOTA;
     }
+    return rc;
+}
+
+/* The signature covers a backup's data through its Content-MD5. A SHA-256 too would more than double the hashing at
+ * both ends, so it is sent only to a target that demands it, as a bucket's policy can. */
+WAITS static int send_with_needed_hashes(struct target_client *client, const struct target_call *call,
+                                         struct arena *arena, struct target_answer *ret_answer,
+                                         struct error *err)
+{
+    bool md5_only = call->bucket == NULL && call->body.size > HASH_INLINE_MAX && !client->link->needs_sha256;
+    int rc = send_with_retries(client, call, md5_only, arena, ret_answer, err);
+
+    if (!md5_only || (rc != -E_FORBIDDEN && rc != -E_SYNTAX))
+        return rc;
+    rc = send_with_retries(client, call, false, arena, ret_answer, err);
+    if (rc == 0)
+        client->link->needs_sha256 = true;
+    return rc;
+}
+
+int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
+                struct target_answer *ret_answer, struct error *err)
+{
+    assert(!client->busy && !(call->source && call->body.size));
+    *ret_answer = (struct target_answer){.code = ""};
+    client->busy = true;
+    int rc = check_method(client, call->method, err);
+    if (rc == 0)
+        rc = prepare(client, err);
+    if (rc == 0)
+        rc = send_with_needed_hashes(client, call, arena, ret_answer, err);
+    client->busy = false;
+    if (rc == -ENOENT && is_vague_404(call, ret_answer) && !named_mutant("outage-is-damage"))
+        rc = -E_UNAVAILABLE;
     if (rc == -E_UNAVAILABLE || rc == -E_FORBIDDEN)
         counter_inc(target_failures);
     return rc && task_cancelled() ? -ECANCELED : rc;

@@ -44,7 +44,7 @@ struct target_call {
     const struct target_header *headers; /* All are signed. A control character in one is -E_SYNTAX. */
     uint32_t header_count;
 
-    /* The body in memory. It is sent with its Content-MD5, which Object Lock demands, and a signed hash. */
+    /* The body in memory. It is sent with its Content-MD5, which Object Lock demands and the signature covers. */
     struct slice body;
     /* Or a stream of 'size' bytes, with an unsigned payload: give a checksum in 'headers'. 'source' lends the next
      * bytes from 'offset' on, at least one, until it is called again. A retry begins at offset 0. Its error ends

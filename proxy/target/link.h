@@ -30,6 +30,8 @@ struct target_link {
     struct target_pace send, receive;
     struct target_lane lanes[RANKS];
     struct target_unsaved unsaved;
+    _Atomic bool
+        needs_sha256; /* The target has refused a body without that hash, and taken it with the hash. */
 };
 
 #endif

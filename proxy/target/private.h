@@ -6,6 +6,7 @@
 #include "proxy/target/versions.h"
 
 #define TARGET_PROBE_KEY "probe"
+#define TARGET_UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 
 enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024, LIST_PAGES_MAX = 1000 * 1000, TARGET_VERSIONS_CACHED = 32 };
 
@@ -39,7 +40,7 @@ struct target_payload {
     char sha256[65]; /* As it is signed. */
     char md5[25];    /* "": no Content-MD5. */
 };
-void target_hash_payload(struct slice body, struct target_payload *ret_payload);
+void target_hash_payload(struct slice body, bool md5_only, struct target_payload *ret_payload);
 int target_request_make(const struct target_settings *settings, const struct target_call *call,
                         const struct target_payload *payload, int64_t now_s, struct arena *arena,
                         struct target_request *ret_request, struct error *err);

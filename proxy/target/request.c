@@ -20,15 +20,17 @@ struct draft {
     uint32_t count;
 };
 
-void target_hash_payload(struct slice body, struct target_payload *ret)
+void target_hash_payload(struct slice body, bool md5_only, struct target_payload *ret)
 {
     uint8_t digest[SHA256_BYTES];
 
-    hash_sha256(body, digest);
-    hex_encode(ret->sha256, digest, SHA256_BYTES);
-    ret->md5[0] = '\0';
+    *ret = (struct target_payload){.sha256 = TARGET_UNSIGNED_PAYLOAD};
     if (body.data && EVP_Digest(body.data, body.size, digest, NULL, EVP_md5(), NULL))
         base64_encode(ret->md5, digest, MD5_BYTES);
+    if (md5_only && ret->md5[0]) /* A library in FIPS mode has no MD5. */
+        return;
+    hash_sha256(body, digest);
+    hex_encode(ret->sha256, digest, SHA256_BYTES);
 }
 
 static struct slice path_of(const Rs__Target *target, const char *root, const struct target_call *call,

@@ -2,10 +2,8 @@
 #include "proxy/target/upload.h"
 
 #include <assert.h>
-#include <openssl/evp.h>
 #include <stdio.h>
 
-#include "base/base64.h"
 #include "base/text.h"
 #include "proxy/aws/xml.h"
 
@@ -78,29 +76,8 @@ struct part {
     struct target_upload *upload;
     uint32_t index;
     struct slice bytes;
-    char md5[sizeof "1B2M2Y8AsgTpgAmY7PhCfg=="];
 };
 
-static void hash_part(void *arg)
-{
-    struct part *part = arg;
-    uint8_t digest[EVP_MAX_MD_SIZE];
-    unsigned size = 0;
-
-    if (EVP_Digest(part->bytes.data, part->bytes.size, digest, &size, EVP_md5(), NULL))
-        base64_encode(part->md5, digest, size);
-}
-
-static int lend_part(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
-{
-    const struct part *part = ctx;
-
-    (void)err;
-    *ret_bytes = slice_from(part->bytes, offset);
-    return 0;
-}
-
-/* The signature covers the body through its MD5. A SHA-256 too would more than double the hashing at both ends. */
 WAITS static int send_part(struct part *part, struct error *err)
 {
     struct target_upload *u = part->upload;
@@ -108,23 +85,11 @@ WAITS static int send_part(struct part *part, struct error *err)
     struct target_answer answer;
 
     assert(part->index < TARGET_PARTS_MAX);
-    int rc = env_work(u->target->env, WORK_CPU, hash_part, part);
-    if (rc)
-        return error_set(err, rc, "%s", error_text(rc));
     snprintf(number, sizeof number, "%u", part->index + 1);
     struct http_query query[] = {{SLICE("partNumber"), slice_str(number)}, {SLICE("uploadId"), u->id}};
-    struct target_header md5 = {"Content-MD5", part->md5};
-    struct target_call call = {.method = "PUT", .key = u->name, .query = query, .query_count = 2};
-    if (part->md5[0]) {
-        call.headers = &md5;
-        call.header_count = 1;
-        call.size = part->bytes.size;
-        call.source = lend_part;
-        call.ctx = part;
-    } else {
-        call.body = part->bytes;
-    }
-    rc = target_pool_call(u->target, &call, u->arena, &answer, err);
+    struct target_call call = {
+        .method = "PUT", .key = u->name, .query = query, .query_count = 2, .body = part->bytes};
+    int rc = target_pool_call(u->target, &call, u->arena, &answer, err);
     if (rc)
         return upload_result(u, rc);
     const char *etag = target_answer_header(&answer, "etag");

@@ -42,6 +42,7 @@ struct target_link *target_link_of(struct targets *targets, const char *name)
     pthread_mutex_lock(&traffic_lock);
     snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
     link->unsaved = (struct target_unsaved){0};
+    link->needs_sha256 = false;
     pthread_mutex_unlock(&traffic_lock);
     return link;
 }

@@ -27,7 +27,7 @@ struct fixture {
     size_t stored_size;
     uint32_t requests, failures, listed, connections, heads_missing;
     char last_peer[64];
-    bool hangs_up;
+    bool hangs_up, demands_sha256, had_sha256, had_md5;
 };
 
 WAITS static void serve_listing(struct http_request *rq)
@@ -86,7 +86,9 @@ WAITS static void serve(void *ctx, struct http_request *rq)
         for (f->stored_size = 0; size && f->stored_size < OBJECT_BYTES; f->stored_size += size)
             if (http_body_read(rq, f->stored + f->stored_size, OBJECT_BYTES - f->stored_size, &size) != 0)
                 return;
-        http_reply_begin(rq, 200);
+        f->had_sha256 = !slice_is(http_header(rq, "x-amz-content-sha256"), TARGET_UNSIGNED_PAYLOAD);
+        f->had_md5 = http_header(rq, "content-md5").size > 0;
+        http_reply_begin(rq, f->demands_sha256 && !f->had_sha256 ? 403 : 200);
         http_reply_body(rq, "application/xml",
                         fails ? SLICE("<Error><Code>InternalError</Code></Error>") : SLICE(""));
     }
@@ -228,6 +230,26 @@ WAITS static void bodies_are_bounded_and_headers_stay_one_line(struct fixture *f
     assert_int_equal(target_call(f->client, &call, &f->arena, &answer, NULL), -E_SYNTAX);
 }
 
+WAITS static void large_bodies_get_a_sha256_only_where_it_is_demanded(struct fixture *f)
+{
+    const struct slice large = slice_of(f->sent, PIECE_BYTES);
+    struct target_client *second = NULL;
+
+    assert_int_equal(target_put(f->client, "k", SLICE("small"), NULL), 0);
+    assert_true(f->had_md5 && f->had_sha256);
+    assert_int_equal(target_put(f->client, "k", large, NULL), 0);
+    assert_true(f->had_md5 && !f->had_sha256);
+
+    f->demands_sha256 = true;
+    f->requests = 0;
+    assert_int_equal(target_put(f->client, "k", large, NULL), 0);
+    assert_int_equal(target_client_open(f->targets, f->env, "far", &second, NULL), 0);
+    assert_int_equal(target_put(second, "k", large, NULL), 0);
+    assert_int_equal(f->requests, 3);
+    assert_memory_equal(f->stored, f->sent, PIECE_BYTES);
+    target_client_free(second);
+}
+
 WAITS static void an_object_may_appear_while_it_is_looked_for(struct fixture *f)
 {
     assert_int_equal(target_put(f->client, "k", SLICE("\n"), NULL), 0);
@@ -353,6 +375,7 @@ int main(void)
         IN_LOOP(streams_begin_again_after_a_failure),
         IN_LOOP(a_single_attempt_reuses_the_connection_and_is_never_repeated),
         IN_LOOP(bodies_are_bounded_and_headers_stay_one_line),
+        IN_LOOP(large_bodies_get_a_sha256_only_where_it_is_demanded),
         IN_LOOP(an_object_may_appear_while_it_is_looked_for),
         IN_LOOP(a_listing_goes_through_its_pages),
         IN_LOOP(an_open_client_follows_the_limit_and_the_removal),
