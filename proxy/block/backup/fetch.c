@@ -4,6 +4,7 @@
  * its hash before anything of its piece is written. */
 #include "proxy/block/backup/fetch.h"
 
+#include <assert.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <zstd.h>
@@ -11,12 +12,14 @@
 #include "base/counter.h"
 #include "base/task_each.h"
 #include "proxy/block/backup/batch.h"
+#include "proxy/block/backup/chunk_hash.h"
 
 COUNTER(backup_restored_bytes, "Bytes that were read from backups, unpacked.");
 
 enum {
     PIECE_BYTES = BUF_SIZE_MAX,
     PIECE_BLOCKS = PIECE_BYTES / BACKUP_BLOCK,
+    PIECE_CHUNKS = PIECE_BYTES / BACKUP_CHUNK,
     BYTES_PER_UNPACKER = 12 * 1024 * 1024,
     READS_AT_ONCE = 32,
     WRITES_AT_ONCE = 16,
@@ -52,6 +55,9 @@ struct piece {
         uint32_t at, size;
     } run[PIECE_BLOCKS];
     uint32_t runs;
+    struct chunk_hash whole[PIECE_CHUNKS]; /* Chunks in 'plain' that are still to be hashed, ... */
+    const struct chunk_entry *whole_entry[PIECE_CHUNKS]; /* ... and their entries. */
+    uint32_t wholes;
     ZSTD_DCtx *zstd;
     struct gcm *gcm[BACKUP_CHAIN_MAX];
     uint8_t opened[BACKUP_CHUNK], blocks[BACKUP_CHUNK];
@@ -84,11 +90,9 @@ static int unpack_entry(struct piece *p, uint32_t i, uint8_t *to)
     const struct chunk_entry *e = &b->entry[i];
     uint16_t range = b->plan.range_of[i];
     struct slice from = slice_of(b->packed[range] + (e->offset - b->plan.range[range].offset), e->size);
-    bool sealed = b->fetch->manifest->sealed;
     size_t size = entry_plain_bytes(e);
-    uint8_t digest[EVP_MAX_MD_SIZE];
 
-    if (sealed) {
+    if (b->fetch->manifest->sealed) {
         int rc = unseal_entry(p, e, from, p->opened);
         if (rc)
             return rc;
@@ -98,9 +102,44 @@ static int unpack_entry(struct piece *p, uint32_t i, uint8_t *to)
         slice_put(to, from);
     else if (ZSTD_decompressDCtx(p->zstd, to, size, from.data, from.size) != size)
         return -E_CORRUPT;
-    if (EVP_Digest(to, size, digest, NULL, EVP_sha256(), NULL) != 1)
+    return 0;
+}
+
+static bool has_hash(const struct piece *p, const struct chunk_entry *e, const uint8_t *digest)
+{
+    size_t size = p->batch->fetch->manifest->sealed ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES;
+
+    return memcmp(digest, e->hash, size) == 0;
+}
+
+static int unpack_and_verify(struct piece *p, uint32_t i, uint8_t *to)
+{
+    const struct chunk_entry *e = &p->batch->entry[i];
+    uint8_t digest[EVP_MAX_MD_SIZE];
+    int rc = unpack_entry(p, i, to);
+
+    if (rc)
+        return rc;
+    if (EVP_Digest(to, entry_plain_bytes(e), digest, NULL, EVP_sha256(), NULL) != 1)
         return -ENOMEM;
-    return memcmp(digest, e->hash, sealed ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES) ? -E_CORRUPT : 0;
+    return has_hash(p, e, digest) ? 0 : -E_CORRUPT;
+}
+
+static int report_damage(struct piece *p, uint32_t chunk)
+{
+    return error_set(&p->err, -E_CORRUPT,
+                     "the backup is damaged: chunk %u of part %u has other bytes than were saved", chunk,
+                     p->batch->part);
+}
+
+static int verify_whole_chunks(struct piece *p)
+{
+    int rc = chunk_hash_all(p->whole, p->wholes);
+
+    for (uint32_t i = 0; rc == 0 && i < p->wholes; i++)
+        if (!has_hash(p, p->whole_entry[i], p->whole[i].digest))
+            rc = report_damage(p, p->whole_entry[i]->chunk);
+    return rc;
 }
 
 static size_t bytes_before(uint16_t blocks, uint32_t block)
@@ -113,9 +152,15 @@ static int place_entry(struct piece *p, uint32_t i, uint16_t live, uint8_t *to)
 {
     const struct chunk_entry *e = &p->batch->entry[i];
 
-    if (e->stored == live && e->live == live)
+    if (e->stored == BACKUP_ALL_BLOCKS && e->live == BACKUP_ALL_BLOCKS) {
+        assert(p->wholes < PIECE_CHUNKS);
+        p->whole[p->wholes].data = to;
+        p->whole_entry[p->wholes++] = e;
         return unpack_entry(p, i, to);
-    int rc = unpack_entry(p, i, p->blocks);
+    }
+    if (e->stored == live && e->live == live)
+        return unpack_and_verify(p, i, to);
+    int rc = unpack_and_verify(p, i, p->blocks);
     for (uint32_t block = 0; rc == 0 && block < BACKUP_CHUNK_BLOCKS; block++)
         if (e->live >> block & 1)
             memcpy(to + bytes_before(live, block), p->blocks + bytes_before(e->stored, block), BACKUP_BLOCK);
@@ -152,14 +197,13 @@ static void unpack_piece(void *arg)
         for (; i < end && p->rc == 0; i++)
             p->rc = place_entry(p, i, live, p->plain->data + at);
         if (p->rc == -E_CORRUPT)
-            error_set(&p->err, p->rc,
-                      "the backup is damaged: chunk %u of part %u has other bytes than were saved", chunk,
-                      b->part);
+            report_damage(p, chunk);
         if (p->rc)
             return;
         add_runs(p, chunk, live, at);
         at += block_count(live) * BACKUP_BLOCK;
     }
+    p->rc = verify_whole_chunks(p);
     for (const struct run *run = p->run; run < p->run + p->runs && p->rc == 0 && b->fetch->key; run++)
         p->rc = disk_decrypt(b->fetch->key, run->offset, p->plain->data + run->at, run->size);
 }
@@ -187,7 +231,7 @@ WAITS static int write_next_piece(struct piece *p)
     while (b->next < b->plan.entries && blocks + BACKUP_CHUNK_BLOCKS <= PIECE_BLOCKS)
         blocks += block_count(next_chunk(b, &b->next));
     p->end = b->next;
-    p->runs = 0;
+    p->runs = p->wholes = 0;
     p->plain = buf_new((size_t)blocks * BACKUP_BLOCK);
     int rc = p->plain ? env_work(env, WORK_CPU, unpack_piece, p) : -ENOMEM;
     if (rc == 0 && p->rc == 0)

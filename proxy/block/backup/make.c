@@ -12,6 +12,7 @@
 #include "base/counter.h"
 #include "base/task_each.h"
 #include "proxy/block/backup/batch.h"
+#include "proxy/block/backup/chunk_hash.h"
 #include "proxy/block/backup/private.h"
 #include "proxy/block/disk/changes_since.h"
 #include "proxy/block/disk/usage.h"
@@ -109,6 +110,25 @@ static struct slice pick(struct batch *b, const uint8_t *plain, uint16_t blocks)
     return slice_of(b->picked, size);
 }
 
+static void note_hash(const struct batch *b, const uint8_t *digest, uint16_t blocks, struct chunk_entry *out)
+{
+    memcpy(out->hash, digest, b->gcm ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES);
+    out->stored = blocks;
+}
+
+static void hash_whole_chunks(struct batch *b)
+{
+    struct chunk_hash whole[BATCH_CHUNKS];
+    uint32_t          count = 0;
+
+    for (uint32_t i = 0; i < b->in->count; i++)
+        if (b->in->chunk[i].changed == BACKUP_ALL_BLOCKS)
+            whole[count++] = (struct chunk_hash) { .data = b->plain + i * (size_t)BACKUP_CHUNK };
+    b->failed |= chunk_hash_all(whole, count) != 0;
+    for (uint32_t i = 0; i < count; i++)
+        note_hash(b, whole[i].digest, BACKUP_ALL_BLOCKS, &b->in->chunk[(whole[i].data - b->plain) / BACKUP_CHUNK].out);
+}
+
 /* Into out->hash, unless that is of these blocks already. */
 static void hash_blocks(struct batch *b, const uint8_t *plain, uint16_t blocks, struct chunk_entry *out)
 {
@@ -118,8 +138,7 @@ static void hash_blocks(struct batch *b, const uint8_t *plain, uint16_t blocks, 
         return;
     struct slice bytes = pick(b, plain, blocks);
     b->failed |= EVP_Digest(bytes.data, bytes.size, digest, NULL, EVP_sha256(), NULL) != 1;
-    memcpy(out->hash, digest, b->gcm ? BACKUP_SEALED_HASH_BYTES : BACKUP_HASH_BYTES);
-    out->stored = blocks;
+    note_hash(b, digest, blocks, out);
 }
 
 static void look_at_chunk(struct batch *b, uint32_t i, uint8_t *to)
@@ -159,6 +178,7 @@ static void look_at_chunks(void *arg)
     uint8_t      *to = b->packed;
 
     gather(b);
+    hash_whole_chunks(b);
     for (uint32_t i = 0; i < b->in->count && !b->failed; to += b->in->chunk[i++].out.size)
         look_at_chunk(b, i, to);
 }
