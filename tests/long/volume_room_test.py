@@ -18,6 +18,7 @@ from testkit.target_backups import Record, Site, Wire
 
 DRIVE_MIB = 384
 RAW_MIB = 6 * (DRIVE_MIB - 32 - 56)   # Less the reserve, the journals and the ballast.
+RESENT = 0.09   # Of the volume. After so large a change, a backup sends old blocks again to keep its restore short.
 
 
 def filled_volume(api: Api, port: int, policy: str, fill: float) -> tuple[Record, AgedVolume]:
@@ -45,7 +46,7 @@ def backed_up_volume(fill: float = 0.65) -> Iterator[tuple[Site, Wire, Record, A
 def check_next_backup(site: Site, wire: Wire, record: Record, volume: AgedVolume, changed: float) -> None:
     sent, versions = wire.sent, list(volume.versions)
     backup = site.send(record, incremental=True)
-    check(wire.sent - sent < (changed + 0.03) * len(versions) * 4096, wire.sent - sent)
+    check(wire.sent - sent < (changed + RESENT) * len(versions) * 4096, wire.sent - sent)
     with volume:
         volume.trim(0, len(versions))
     until('the discard frees space', lambda: sum(map(data_file_bytes, dev_drives(site.cloud))) < 300 * MIB, 90)
