@@ -372,6 +372,25 @@ WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, cons
     return rc;
 }
 
+void blob_store_expect_garbage(struct blob_store *store, int64_t until)
+{
+    if (until > store->garbage_until)
+        store->garbage_until = until;
+}
+
+enum { CLIENTS_ROOM_PART = 10 };
+#define CLIENTS_ROOM_BYTES_MAX (UINT64_C(16) << 30)
+
+/* Otherwise a rebuild would fill a drive that is back from an outage before the deletions that the drive missed make room. */
+static bool rebuild_must_wait(const struct blob_store *store)
+{
+    const struct device *device = store->device;
+    uint64_t             room = device_room(device->free_bytes, device->reserve_bytes);
+
+    return task_flow().flow_class == FLOW_REBUILD && env_now(store->env) < store->garbage_until &&
+           room < device->total_bytes / CLIENTS_ROOM_PART && room < CLIENTS_ROOM_BYTES_MAX;
+}
+
 WAITS int blob_store_write(struct blob_store *store, const struct volume_record *record, const struct buf_part *parts,
                            uint32_t count, bool sync)
 {
@@ -383,6 +402,8 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
         rc = volume_record_check(record);
     if (rc == 0 && store->device->full && !record->use_reserve && !*open_slot(store, record->blob, record->fragment))
         rc = -ENOSPC;   /* A fragment that was begun may finish in the reserve. */
+    if (rc == 0 && rebuild_must_wait(store))
+        rc = -E_OVERLOAD;   /* After -ENOSPC, the sender's clients would avoid the drive too. */
     for (uint32_t i = 0; i < count; i++)
         bytes += parts[i].size;
     if (rc == 0 && bytes != record->length)

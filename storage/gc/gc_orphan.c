@@ -474,12 +474,16 @@ WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const 
     int rc = blob_named(gc, blob, owner, false, ret_named);
     if (rc)
         return rc;
-    if (*ret_named)   /* Repair would copy back what the other devices have deleted. */
-        return newest == 0 ? -EBUSY : 0;
-    for (uint32_t i = 0; i < gc->count; i++)
-        if (gc->worker[i]->job == GC_ORPHANS)
+    if (*ret_named && newest)
+        return 0;
+    for (uint32_t i = 0; i < gc->count; i++) {
+        if (gc->worker[i]->job != GC_ORPHANS)
+            continue;
+        blob_store_expect_garbage(gc->worker[i]->device.device->blobs, env_now(gc->env) + NS_PER_MS * 2 * gc->o.orphan_settle_ms);
+        if (!*ret_named)
             report(gc->worker[i], blob, 0);
-    return 0;
+    }
+    return *ret_named ? -EBUSY : 0;   /* Repair would copy back what the other devices have deleted. */
 }
 
 WAITS int gc_blob_current(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)

@@ -155,10 +155,33 @@ def outage_beyond_the_advised_fill() -> None:
     outage('ec-4-2', 0.75, 0.1, warns=True)
 
 
+def return_of_a_machine() -> None:
+    """The machine gets the new data before it has freed the old. Objects in ec-4-2 need room on all of its drives."""
+    nodes = Nodes()
+    with on_small_drives(nodes, node_drives(nodes), DRIVE_MIB):
+        storage_node = types.SimpleNamespace(data=os.path.join(nodes.dir, 'node2'))
+        _, volume = filled_volume(Api(nodes), nodes.base + 9, 'replicated-3', 0.65)
+        client = nodes.client()
+        check(client.call('PUT', '/c', headers={'X-Storage-Policy': 'ec-4-2'})[0] == 201)
+        with volume:
+            nodes.processes[4].kill()
+            volume.overwrite(1, 64)
+        until('health misses the copies', lambda: 'data_degraded' in names(storage_node), 90)
+        nodes.processes[4].start()
+
+        def is_repaired() -> bool:
+            status = client.call('PUT', '/c/o', payload(1, 100000))[0]
+            check(status == 201, status)
+            return 'data_degraded' not in names(storage_node)
+        until('the machine has all data', is_repaired, 420, pause=2)
+        volume.verify()
+
+
 private_mounts()
 report = Report()
 for case in picked(base_of_a_backup, stuck_backup, objects_beside_a_stuck_backup, backup_into_the_cluster,
-                   restore_that_does_not_fit, outage_replicated, outage_erasure_coded, outage_beyond_the_advised_fill):
+                   restore_that_does_not_fit, outage_replicated, outage_erasure_coded, outage_beyond_the_advised_fill,
+                   return_of_a_machine):
     with report.test(case.__name__.replace('_', ' ')):
         case()
 report.exit()
