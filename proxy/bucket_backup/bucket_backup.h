@@ -26,7 +26,7 @@ struct bucket_series {
     struct object_service *objects;
     struct targets *targets;
     const Rs__ProtectedBucket *record;
-    const struct job_lock *lock; /* Of a job that changes the series. No request begins after its lease. */
+    const struct job_lock *lock; /* Of a job that changes the series. No deletion is sent after its lease. */
 };
 int64_t bucket_series_deadline(const struct bucket_series *series); /* Of one step in this cluster. */
 
