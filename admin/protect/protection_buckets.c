@@ -421,7 +421,7 @@ static bool set_swept(struct protection *pr, void *record, const void *arg, stru
     return b->id[0];
 }
 
-/* A lost part of an index stops the sweeps for a time. The check of presence that follows marks it, so health tells.
+/* A lost part of an index stops the sweeps while its snapshot is listed. A check of presence marks it, so health tells.
  * What was sent after the last good backup began is in no snapshot yet, and the next one may need it. */
 WAITS static void sweep(struct series_job *job, const struct bucket_series *series, Rs__ProtectedBucket *b,
                         struct arena *arena)

@@ -15,8 +15,7 @@
 #include "proxy/target/verification.h"
 
 enum {
-    WARN_DAYS =
-        BUCKET_DAMAGE_DAYS, /* No backup of the control store leads to a replaced snapshot for longer. */
+    WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
     PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 10 /* Of each kind. */
 };
@@ -57,11 +56,12 @@ static bool is_kept(struct protection *pr, const Rs__ProtectedBucket *b)
 struct damage {
     uint32_t snapshots;
     int64_t found_at; /* The latest. */
-    bool warns;
+    const Rs__BucketSnapshotRef *newest;
+    bool stops_sweeps, warns;
 };
 
 /* Damage of the newest snapshot always warns. That of another warns from when it was found or replaced, whichever is
- * later, and so for as long as a recovery can come upon it. */
+ * later, and so for as long as a recovery can come upon it. Damage also warns while it stops the sweeps. */
 static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket *b)
 {
     struct damage damage = {0};
@@ -71,12 +71,16 @@ static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket 
 
         if (found_at == 0)
             continue;
-        damage.snapshots++;
+        if (damage.snapshots++ == 0)
+            damage.newest = b->snapshots[i];
         if (found_at > damage.found_at)
             damage.found_at = found_at;
         damage.warns |= i == 0 || !has_passed(pr, found_at, WARN_DAYS * PROTECTION_DAY_US) ||
                         !has_passed(pr, b->snapshots[i - 1]->taken_at, WARN_DAYS * PROTECTION_DAY_US);
     }
+    damage.stops_sweeps = damage.snapshots > 0 && b->loss_seen_at >= b->swept_at &&
+                          !has_passed(pr, b->loss_seen_at, WARN_DAYS * PROTECTION_DAY_US);
+    damage.warns |= damage.stops_sweeps;
     return damage;
 }
 
@@ -393,6 +397,21 @@ static void add_trouble(struct protection *pr, json_t *troubles, enum backup_tro
     json_decref(what);
 }
 
+static json_t *describe_damage(const Rs__ProtectedBucket *b, const struct damage *damage)
+{
+    const char *newest = b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest";
+    char id[UUID_TEXT_MAX];
+
+    if (!damage->stops_sweeps || b->snapshots[0]->damaged_at)
+        return json_sprintf("damage in %u of its %zu backups at target %s, %s", damage->snapshots,
+                            b->n_snapshots, b->target, newest);
+    protection_name_snapshot(damage->newest, id);
+    return json_sprintf("damage in %u of its %zu backups at target %s, %s; no space is freed there until the "
+                        "damaged ones, up to backup %s, are whole or have expired, which takes changes of "
+                        "the bucket on about 30 days",
+                        damage->snapshots, b->n_snapshots, b->target, newest, id);
+}
+
 void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
 {
     struct protection *pr = cloud->services->protection;
@@ -408,11 +427,7 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
         if (!is_kept(pr, b))
             continue;
         if (damage.warns && damaged++ < TROUBLES_SHOWN)
-            add_trouble(
-                pr, troubles, BACKUP_DAMAGED, b,
-                json_sprintf("damage in %u of its %zu backups at target %s, %s", damage.snapshots,
-                             b->n_snapshots, b->target,
-                             b->snapshots[0]->damaged_at ? "the newest too" : "but not in the newest"));
+            add_trouble(pr, troubles, BACKUP_DAMAGED, b, describe_damage(b, &damage));
         uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
         if (has_passed(pr, b->verified_at, days * PROTECTION_DAY_US) && overdue++ < TROUBLES_SHOWN)
             add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,

@@ -13,7 +13,6 @@ enum {
     BUCKET_ID_BYTES = 16,
     BUCKET_KEY_BYTES = 32,
     BUCKET_SERIES_TEXT_MAX = 2 * BUCKET_ID_BYTES + 1,
-    BUCKET_DAMAGE_DAYS = 30,  /* For an operator to bring back what an older snapshot has lost. */
     BUCKET_SUSPECTS_MAX = 256 /* Damaged objects that a record names. */
 };
 
@@ -160,9 +159,7 @@ WAITS int bucket_backup_policy(const struct bucket_series *series, const Rs__Buc
                                struct arena *arena, const char **ret_name, struct error *err);
 
 /* Deletes the objects from before 'before_us' that none of the record's snapshots needs. '*io_from' is 0 at the
- * start and at the end; a large series takes several calls, and one without snapshots never.
- * -E_CORRUPT: part of an index is lost, and nothing was deleted. That ends once the snapshot is an older one, is past its
- * keep-until date, and has been marked as damaged for BUCKET_DAMAGE_DAYS. */
+ * start and at the end; a large series takes several calls, and one without snapshots never. */
 WAITS int bucket_backup_sweep(const struct bucket_series *series, uint64_t before_us, uint32_t *io_from,
                               struct error *err);
 /* Under Object Lock, keeps all that the record's newest snapshot needs locked for as long as a new object would be.

@@ -1,13 +1,10 @@
 /* proxy/bucket_backup/upkeep.c - finds what snapshots need, to lock that or to delete the rest. */
-#include <stdlib.h>
-
 #include "proxy/aws/xml.h"
 #include "proxy/bucket_backup/id_filter.h"
 #include "proxy/bucket_backup/needs.h"
 #include "proxy/bucket_backup/tree.h"
 #include "proxy/target/keep_until.h"
 #include "proxy/target/lock.h"
-#include "proxy/target/traffic.h"
 
 enum {
     BATCH = 512,
@@ -58,7 +55,6 @@ struct sweep {
     struct id_filter needed;  /* In that range. An object that it has in error stays until the next sweep. */
     struct credit batch_turn; /* For the listings. */
     uint64_t before_us;
-    struct error loss; /* The first of an index. */
 };
 
 WAITS static void delete_object(void *arg, uint32_t at)
@@ -70,24 +66,10 @@ WAITS static void delete_object(void *arg, uint32_t at)
         series_note(&b->series, series_delete(&b->series, b->id[at], &err), &err);
 }
 
-static bool judge_read(void *ctx, int rc, const struct error *err)
+static bool end_on_error(void *ctx, int rc, const struct error *err)
 {
-    struct sweep *w = ctx;
-
-    if (rc != -E_CORRUPT)
-        series_note(&w->batch.series, rc, err);
-    else if (w->loss.code == 0)
-        error_set(&w->loss, rc, "%s", err->text[0] ? err->text : error_text(rc));
-    return rc == -E_CORRUPT;
-}
-
-/* No restore can reach what only a lost node names. That is kept while the node may come back. */
-static bool is_loss_final(const struct series *s, size_t at)
-{
-    const Rs__BucketSnapshotRef *ref = s->of->record->snapshots[at];
-
-    return at > 0 && ref->damaged_at && ref->keep_until && keep_until_has_passed(s->env, ref->keep_until) &&
-           keep_until_has_passed(s->env, ref->damaged_at + BUCKET_DAMAGE_DAYS * TRAFFIC_DAY_US);
+    series_note(&((struct sweep *)ctx)->batch.series, rc, err);
+    return false;
 }
 
 static bool keep_object(void *ctx, const struct need *need, bool newest)
@@ -109,15 +91,7 @@ WAITS static int fill_filter(struct sweep *w, struct error *err)
     if (id_filter_init(&w->needed, series_count_objects(s->of->record).sum, ID_FILTER_ROUGH,
                        env_random64(s->env)))
         return error_set(err, -ENOMEM, "out of memory");
-    bool *damaged = calloc(s->of->record->n_snapshots + 1, sizeof *damaged);
-    if (damaged == NULL)
-        return error_set(err, -ENOMEM, "out of memory");
-    needs_walk(
-        s, &(struct needs_visitor){.visit = keep_object, .judge = judge_read, .ctx = w, .damaged = damaged});
-    for (size_t i = 0; i < s->of->record->n_snapshots; i++)
-        if (damaged[i] && !is_loss_final(s, i))
-            series_note(s, -E_CORRUPT, &w->loss);
-    free(damaged);
+    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .judge = end_on_error, .ctx = w});
     return series_result(s, err);
 }
 

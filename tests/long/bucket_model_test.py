@@ -178,7 +178,7 @@ def name_that_begins_a_node():
 
 
 def test_node(site, rng):
-    """a lost node of an older backup stops the sweeps only while health warns of it"""
+    """no sweep passes an unreadable node of a listed backup, and health warns until the node is back"""
     def sweep_after(days):
         site.pass_time(days * DAY_S)
         site.run('protect', 'now')
@@ -192,17 +192,23 @@ def test_node(site, rng):
     model.put(['a'], 3000)
     model.back_up()
     shared = old.needs() & model.check().needs()
-    lost, = old.keys['node'] - shared
-    below = (old.keys['page'] | old.keys['pack']) - shared
-    del model.vault.keys[lost]
-    sweep_after(3)
+    node, = old.keys['node'] - shared
+    pack, = old.keys['pack'] - shared
+    del model.vault.keys[pack]
+    sweep_after(8)
     site.warns('backup_damaged')
-    sweep_after(26)
-    check('protection.not_swept' in site.cloud.log() and below <= model.vault.current().keys())
-    site.warns('backup_damaged')
-    sweep_after(5)
+    sweep_after(31)
     site.warns('backup_damaged', False)
-    check(model.vault.current('bucket-backups/').keys() == model.check().needs() | old.keys['snapshot'])
+
+    hidden = model.vault.keys.pop(node)
+    for days in 1, 31:
+        sweep_after(days)
+        check(old.needs() - model.vault.current().keys() == {pack, node})
+        check('no space is freed' in site.warns('backup_damaged'))
+    model.vault.keys[node] = hidden
+    sweep_after(1)
+    site.warns('backup_damaged', False)
+    check(old.needs() - model.vault.current().keys() == {pack})
 
 
 def test_packs(site, rng):
