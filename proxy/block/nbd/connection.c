@@ -475,17 +475,14 @@ WAITS static void parked_run(void *request)
 WAITS static int park(struct nbd_request *r, uint32_t head_bytes)
 {
     struct nbd_connection *c = r->connection;
-    int                    rc = 0;
+    int                    rc = c->loan ? nbd_loan_note(c->loan, head_bytes, &r->entry) : 0;
 
-    while (rc == 0 && c->parked >= NBD_PARKED_MAX)
-        rc = await_room(c);
-    if (rc == 0 && c->loan)
-        rc = nbd_loan_note(c->loan, head_bytes, &r->entry);
     if (rc != 0) {
         free(r);
         return rc;
     }
     c->parked++;
+    assert(c->requests + c->parked <= NBD_REQUESTS_MAX);
     if (task_spawn(c->env->sched, &c->group, "nbd.parked", parked_run, r) != 0)
         parked_run(r);
     return 0;
@@ -718,7 +715,7 @@ WAITS static void serve(struct nbd_connection *c)
     int rc = 0;
 
     task_group_init(&c->group, c->env->sched);
-    credit_init(&c->admission, 1, NBD_PARKED_MAX + 1);
+    credit_init(&c->admission, 1, NBD_REQUESTS_MAX);
     c->reading = task_spawn(c->env->sched, &c->group, "nbd.reader", reader_run, c) == 0;
     if (c->loan)
         begin_loan(c);

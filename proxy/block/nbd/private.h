@@ -22,7 +22,6 @@ enum {
     NBD_PAYLOAD_BYTES = 1024 * 1024,     /* Buffers of long payloads: whole chunks of blobs (storage/blob/blob.h). */
     NBD_SHARE_MIN = 1024 * 1024,         /* Of BUDGET_NBD, in flight for a busy connection. */
     NBD_SHARE_MAX = 64 * 1024 * 1024,
-    NBD_PARKED_MAX = 16,                 /* Of a connection. Each has a task, and those of all connections stay below TASKS_MAX. */
     NBD_EXTENTS_MAX = 1024               /* In a reply of BLOCK_STATUS. */
 };
 

@@ -299,29 +299,47 @@ static void requests_for_missing_blocks_hold_no_room(struct fixture *f)
 
 static void parked_requests_are_bounded_and_all_answered(struct fixture *f)
 {
-    enum { READS = 2 * NBD_PARKED_MAX };
+    enum { READS = NBD_REQUESTS_MAX + 16 };
     struct lent l;
-    uint64_t cookie, answered = 0;
+    bool answered[READS] = {false};
 
     f->disk->missing = DISK_BLOCK;
     lend(f, &l, 0);
     for (uint32_t i = 0; i < READS; i++)
         client_ask(&l.client, NBD_CMD_READ, 0, i, 0, i % 8 ? DISK_BLOCK : NBD_RELAYED_BYTES + DISK_BLOCK);
     client_ask(&l.client, NBD_CMD_DISC, 0, 0, 0, 0);
-    UNTIL(f, f->disk->fetching >= NBD_PARKED_MAX);
-    assert_int_equal(f->disk->fetching, NBD_PARKED_MAX);
+    UNTIL(f, f->disk->fetching >= NBD_REQUESTS_MAX);
+    assert_int_equal(f->disk->fetching, NBD_REQUESTS_MAX);
     event_set(&f->disk->source);
     for (uint32_t i = 0; i < READS; i++) {
         uint8_t head[NBD_SIMPLE_REPLY_BYTES];
 
         client_read(&l.client, head, sizeof head);
         assert_int_equal(get_u32be(head + 4), 0);
-        cookie = get_u64be(head + 8);
+        uint64_t cookie = get_u64be(head + 8);
+        assert_in_range(cookie, 0, READS - 1);
+        assert_false(answered[cookie]);
         client_read(&l.client, data, cookie % 8 ? DISK_BLOCK : NBD_RELAYED_BYTES + DISK_BLOCK);
-        answered |= UINT64_C(1) << cookie;
+        answered[cookie] = true;
     }
-    assert_int_equal(answered, (UINT64_C(1) << READS) - 1);
     leave(&l);
+}
+
+static void requests_pass_many_parked_reads(struct fixture *f)
+{
+    enum { READS = NBD_REQUESTS_MAX - 1 };
+    struct lent l;
+
+    f->disk->missing = DISK_BLOCK;
+    lend(f, &l, 0);
+    for (uint32_t i = 0; i < READS; i++)
+        client_ask(&l.client, NBD_CMD_READ, 0, i, 0, DISK_BLOCK);
+    UNTIL(f, f->disk->fetching == READS);
+    assert_int_equal(client_do(&l.client, NBD_CMD_WRITE, 0, DISK_BLOCK, data), 0);
+    assert_int_equal(client_do(&l.client, NBD_CMD_FLUSH, 0, 0, NULL), 0);
+    assert_int_equal(client_do(&l.client, NBD_CMD_READ, DISK_BLOCK, DISK_BLOCK, data), 0);
+    leave(&l);
+    UNTIL(f, f->disk->fetching == 0);
 }
 
 static void a_damaged_block_fails_only_its_request(struct fixture *f)
@@ -394,6 +412,7 @@ int main(int argc, char **argv)
         CASE(a_broken_loan_ends_before_the_disk_has_closed, 0),
         CASE(requests_for_missing_blocks_hold_no_room, 0),
         CASE(parked_requests_are_bounded_and_all_answered, 0),
+        CASE(requests_pass_many_parked_reads, 0),
         CASE(a_damaged_block_fails_only_its_request, 0),
         CASE(a_hang_up_ends_a_write_that_lacks_a_block, 50),
     };
