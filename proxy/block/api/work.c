@@ -16,6 +16,7 @@
 /* --- Reporting. --- */
 
 enum { NEEDS_COPY = 1 };   /* From cinder_disk_create(). */
+enum { WAIT_ENDED = CINDER_RECYCLED + 1 };   /* From upload(). */
 
 struct result {
     Rs__CinderJob next;    /* Of a volume. */
@@ -205,18 +206,29 @@ bool cinder_is_source(const struct mirror *mirror, const char *id)
 
 /* --- Volumes. --- */
 
-static int note_image_made(struct rest_call *call)
+static int note_wait(struct rest_call *call, bool waits)
 {
     const struct mirror_record *record = mirror_get(call->mirror, VOLUME, call->param[0]);
     Rs__CinderVolume           *v = record ? rest_copy(call, record) : NULL;
 
     if (v == NULL || v->upload == NULL || strcmp(v->upload->image_id, call->inside->arg) != 0)
         return call->status;
-    v->copied_for = v->upload->image_id;
+    v->copied_for = waits ? v->upload->image_id : "";
     return rest_put(call, record, &v->base);
 }
 
-/* An upload of a lazy disk waits. Its image is made only once, so that the image's deletion ends the wait. */
+static int begin_wait(struct rest_call *call)
+{
+    return note_wait(call, true);
+}
+
+static int end_wait(struct rest_call *call)
+{
+    return note_wait(call, false);
+}
+
+/* An upload of a lazy disk waits. Its image is not made again meanwhile, so that the image's deletion ends the wait.
+ * Each look counts as an attempt, so after the wait the job begins anew. */
 WAITS static int upload(struct cinder *cinder, const Rs__CinderVolume *v, int64_t deadline, struct error *err)
 {
     struct disk_id id = disk_id_of(v->id), unused;
@@ -229,11 +241,16 @@ WAITS static int upload(struct cinder *cinder, const Rs__CinderVolume *v, int64_
     if (rc)
         return rc;
     rc = cinder_lazy_check(cinder, v->id, err);
-    if (rc == -EAGAIN && !waited)
-        return rest_inside(&cinder->rest, &(struct rest_inside) { .param = v->id, .arg = image }, note_image_made, err) ?: rc;
-    if (rc == -EAGAIN && cinder->images->disk(cinder->images->ctx, image, "", &unused, NULL) == -ENOENT)
+    if (rc && rc != -EAGAIN)
+        return rc;
+    if (rc == 0 && !waited)
+        return cinder->images->fill(cinder->images->ctx, image, &id, deadline, err);
+    struct rest_inside inside = { .param = v->id, .arg = image };
+    if (!waited)
+        return rest_inside(&cinder->rest, &inside, begin_wait, err) ?: -EAGAIN;
+    if (cinder->images->disk(cinder->images->ctx, image, "", &unused, NULL) == -ENOENT)
         return 0;
-    return rc ? rc : cinder->images->fill(cinder->images->ctx, image, &id, deadline, err);
+    return rc == 0 && rest_inside(&cinder->rest, &inside, end_wait, err) == 0 ? WAIT_ENDED : -EAGAIN;
 }
 
 /* After a restore that failed. The snapshot has no record, and does not exist if nothing was written. */
@@ -320,7 +337,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     else if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE)
         task_set_job(FLOW_JOB_VOLUME_COPY, FLOW_BULK);
     int lacking = lazy_check_job(cinder, record, err), rc = lacking ? lacking : do_volume(cinder, v, err);
-    if (rc == CINDER_RECYCLED)
+    if (rc == CINDER_RECYCLED || rc == WAIT_ENDED)
         return 0;
     if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
         return report(cinder, cinder->volumes, key, v->job, &(struct result) { .next = RS__CINDER_JOB__CINDER_COPY_IMAGE, .status = v->status }, arena);
