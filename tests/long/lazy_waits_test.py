@@ -154,7 +154,10 @@ with Site(compute=True) as cloud:
     with report.test('an image of a server waits for its root disk, unless it is deleted'):
         far.refuse = hold_root
         server = Restored().server
-        delete_image(create_image(server))
+        image = create_image(server)
+        for action in 'os-stop', 'migrate', 'shelve':
+            lab.api.ok(409, 'POST', f'/servers/{server}/action', {action: None})
+        delete_image(image)
         lab.reach(server, 'ACTIVE')
         image = create_image(server)
         check(status(image) == 'saving')
@@ -176,13 +179,16 @@ with Site(compute=True) as cloud:
         lab.says(restored.server, LINE)
         lab.delete(restored.server)
 
-    with report.test('a restore onto the volume waits'):
+    with report.test('a restore onto the volume is refused until the volume is filled'):
         far.refuse = hold_reads
         restored = Restored()
         restored.detach()
         Contents(cloud, restored.volume).write(HELD, 0, 4096)
-        api.ok(202, 'POST', waiting[-2] + '/restore', {'restore': {'volume_id': restored.volume}})
+        request = 'POST', waiting[-2] + '/restore', {'restore': {'volume_id': restored.volume}}
+        check('still being restored' in str(api.ok(400, *request)))
         far.refuse = None
+        reaches(lab.api, restored.restore, 'completed')
+        api.ok(202, *request)
         await_status(restored.path, 'available')
         Contents(cloud, restored.volume).verify()
         lab.delete(restored.server)

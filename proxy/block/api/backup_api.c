@@ -474,7 +474,7 @@ int backup_restore_volume(struct rest_call *call, bool lazy)
         if (size > volume->size)
             return rest_fail(call, 400, "Invalid volume: volume size %lld is too small to restore backup of size %lld.", (long long)volume->size,
                              (long long)size);
-        if (lazy_refuse_damaged(call, volume->id) || lazy_refuse_awaited(call, 400, volume->id))
+        if (cinder_lazy_refuse(cinder_of(call), call, 400, volume->id))
             return call->status;
         volume->status = "restoring-backup";
         cinder_volume_put(call, r, volume);

@@ -15,10 +15,7 @@ static const char *disk_of_volume_job(const Rs__CinderVolume *v)
 
 static const char *disk_of_backup_job(const Rs__CinderBackup *b)
 {
-    if (backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
-        return b->volume_id;
-    return backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE && !b->restore_new ? b->restore_volume_id
-                                                                                        : "";
+    return backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE ? b->volume_id : "";
 }
 
 /* A damaged disk decides, since no wait would help. */
@@ -106,9 +103,9 @@ int lazy_refuse_awaited(struct rest_call *call, int status, const char *volume_i
 static void wake_if_ended(void *ctx, const char *key)
 {
     struct cinder *cinder = ctx;
-    struct agent *const agents[] = {cinder->volumes,         cinder->copies,          cinder->snapshots,
-                                    cinder->groups,          cinder->group_snapshots, cinder->backup_saves,
-                                    cinder->backup_restores, cinder->sealed_backups};
+    struct agent *const agents[] = {cinder->volumes,       cinder->copies,          cinder->snapshots,
+                                    cinder->groups,        cinder->group_snapshots, cinder->backup_saves,
+                                    cinder->sealed_backups};
 
     /* Without a key, each agent looks at all records by itself. */
     if (key == NULL || !slice_starts(slice_str(key), SLICE("lazy/")) ||
