@@ -1,8 +1,11 @@
 /* The head of a lazy disk, the records of its restore, and its filler's RPC, as release 0.5 has them. */
 #include "admin/recover/disaster_private.h"
 #include "base/slice.h"
+#include "compute/server/image_wait.h"
+#include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/disk.pb-c.h"
+#include "proto/server.pb-c.h"
 #include "tests/lib/test.h"
 
 static void head__holds_the_pending_range_and_the_view(void **state)
@@ -34,6 +37,30 @@ static void record__names_the_disk_and_its_backup(void **state)
     assert_int_equal(lazy->done_bytes, 5);
     assert_true(lazy->makes_volume && lazy->damaged && lazy->no_room);
     rs__cinder_lazy_restore__free_unpacked(lazy, NULL);
+}
+
+static void server__tells_that_its_image_waits(void **state)
+{
+    struct slice sample = SLICE("\210\2\15\232\2\1i\250\3\1");
+    Rs__NovaServer *server = rs__nova_server__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_int_equal(server->job, RS__NOVA_JOB__NOVA_SNAPSHOT);
+    assert_string_equal(server->job_image, "i");
+    assert_int_equal(server->step, IMAGE_AWAITS_ROOT);
+    rs__nova_server__free_unpacked(server, NULL);
+}
+
+static void volume__tells_that_its_image_waits(void **state)
+{
+    struct slice sample = SLICE("\250\1\5\352\2\3\12\1i\252\13\1i");
+    Rs__CinderVolume *volume = rs__cinder_volume__unpack(NULL, sample.size, sample.data);
+
+    (void)state;
+    assert_int_equal(volume->job, RS__CINDER_JOB__CINDER_UPLOAD);
+    assert_string_equal(volume->upload->image_id, "i");
+    assert_string_equal(volume->copied_for, "i");
+    rs__cinder_volume__free_unpacked(volume, NULL);
 }
 
 static void ask__carries_a_fill(void **state)
@@ -78,6 +105,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(head__holds_the_pending_range_and_the_view),
                                        cmocka_unit_test(record__names_the_disk_and_its_backup),
+                                       cmocka_unit_test(server__tells_that_its_image_waits),
+                                       cmocka_unit_test(volume__tells_that_its_image_waits),
                                        cmocka_unit_test(ask__carries_a_fill),
                                        cmocka_unit_test(recovery__starts_early_unless_its_state_forbids)};
 
