@@ -28,7 +28,7 @@ int fuzz_write(struct conn *conn, const struct iovec *iov, int count, int64_t de
 
 #define env_now(env) ((void)(env), INT64_C(0))
 #define waitq_wait(queue, deadline) ((void)(deadline), -E_LIMIT)
-#define credit_take(credit, amount, deadline) 0
+#define credit_take(credit, amount, deadline) ((void)(deadline), 0)
 #define credit_give(credit, amount) ((void)0)
 /* NOLINTBEGIN(bugprone-suspicious-include) */
 #include "proxy/block/nbd/input.c"
