@@ -504,6 +504,8 @@ WAITS int journals_append(struct disk *disk, const struct batch *b, uint64_t seq
     }
     for (;;) {
         disk->space.journal_uses_reserve = space_journal_may_use_reserve(disk);
+        if (disk->space.discards == 0)   /* A refused batch stays here, and the next discard gets its own moves. */
+            moves = 0;
         uint32_t lost = disk->journals.lost;
         int      why = -E_UNAVAILABLE, rc = disk->journals.must_renew ? -EAGAIN : append(disk, b, seq, &lost, &why);
 
