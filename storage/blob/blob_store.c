@@ -372,14 +372,20 @@ WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, cons
     return rc;
 }
 
-void blob_store_expect_garbage(struct blob_store *store, int64_t until)
+enum { CLIENTS_ROOM_PART = 10 };
+#define CLIENTS_ROOM_BYTES_MAX (UINT64_C(16) << 30)
+
+void blob_store_expect_garbage(struct blob_store *store, int64_t within, int64_t longest)
 {
+    int64_t now = env_now(store->env), until = now + within;
+
+    if (store->garbage_until == 0 || now >= store->garbage_until + (store->garbage_until - store->garbage_since))
+        store->garbage_since = now;
+    if (until > store->garbage_since + longest)
+        until = store->garbage_since + longest;
     if (until > store->garbage_until)
         store->garbage_until = until;
 }
-
-enum { CLIENTS_ROOM_PART = 10 };
-#define CLIENTS_ROOM_BYTES_MAX (UINT64_C(16) << 30)
 
 /* Otherwise a rebuild would fill a drive that is back from an outage before the deletions that the drive missed make room. */
 static bool rebuild_must_wait(const struct blob_store *store)

@@ -51,8 +51,9 @@ WAITS struct blob_store *blob_store_close(struct blob_store *store);   /* No cal
  * for all chunks up to this one. -E_LIMIT, -EINVAL (payload and record differ), -ENOSPC, -E_OVERLOAD. */
 WAITS int blob_store_write(struct blob_store *store, const struct volume_record *record,
                            const struct buf_part *parts, uint32_t count, bool sync);
-/* Deletions may soon make room. Until that time, a rebuild that is not urgent leaves the last room to clients. */
-void blob_store_expect_garbage(struct blob_store *store, int64_t until);
+/* Deletions may make room within that time. Meanwhile a rebuild that is not urgent leaves the last room to clients.
+ * Repeated calls prolong the wait to 'longest' at most. The rebuild then goes on for as long, whatever is expected. */
+void blob_store_expect_garbage(struct blob_store *store, int64_t within, int64_t longest);
 /* -ENOENT: not all chunks [0, chunks) were written to this device since it started. */
 WAITS int blob_store_sync(struct blob_store *store, const uint8_t blob[16], uint8_t fragment, uint32_t chunks);
 /* -ENOENT, -E_CORRUPT, -EINVAL (range). The part's reference is the caller's. */

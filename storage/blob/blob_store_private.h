@@ -59,7 +59,7 @@ struct blob_store {
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
     int64_t           deleted_at;        /* The last chunk. */
-    int64_t           garbage_until;     /* See blob_store_expect_garbage(). */
+    int64_t           garbage_since, garbage_until;   /* See blob_store_expect_garbage(). */
     uint64_t          rests_below;   /* The drive rests until the active volume is written up to here. */
     bool              flushing, closing;
     uint32_t          quarantined;       /* Chunks, in this life. */

@@ -322,7 +322,7 @@ int gc_add(struct gc *gc, struct device *device)
     int rc = gc->count + GC_JOBS <= GC_DEVICES_MAX * GC_JOBS ? 0 : -E_LIMIT;
 
     if (device->blobs)   /* The drive may have missed deletions, which repair needs a moment to notice. */
-        blob_store_expect_garbage(device->blobs, env_now(gc->env) + NS_PER_MS * gc->o.orphan_settle_ms / 8);
+        blob_store_expect_garbage(device->blobs, gc_garbage_wait(gc) / 16, gc_garbage_wait(gc));
     for (int job = 0; job < GC_JOBS && rc == 0; job++)
         rc = add_worker(gc, device, job);
     return rc;

@@ -479,7 +479,7 @@ WAITS int gc_blob_named(struct gc *gc, const uint8_t blob[BLOB_ID_BYTES], const 
     for (uint32_t i = 0; i < gc->count; i++) {
         if (gc->worker[i]->job != GC_ORPHANS)
             continue;
-        blob_store_expect_garbage(gc->worker[i]->device.device->blobs, env_now(gc->env) + NS_PER_MS * 2 * gc->o.orphan_settle_ms);
+        blob_store_expect_garbage(gc->worker[i]->device.device->blobs, gc_garbage_wait(gc), gc_garbage_wait(gc));
         if (!*ret_named)
             report(gc->worker[i], blob, 0);
     }

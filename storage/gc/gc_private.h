@@ -209,4 +209,10 @@ WAITS void gc_pieces(struct gc *gc, struct gc_device *d);
 /* Whether the value has the blob among its extents. */
 bool gc_names(const Rs__RowValue *value, struct slice blob);
 
+/* How long a rebuild may wait for garbage that repair has found. It stays below MEND_STALLED_S. */
+static inline int64_t gc_garbage_wait(const struct gc *gc)
+{
+    return NS_PER_MS * 2 * gc->o.orphan_settle_ms;
+}
+
 #endif

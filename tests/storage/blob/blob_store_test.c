@@ -548,19 +548,32 @@ WAITS static int put_as(struct world *w, enum flow_class flow_class, uint32_t bl
     return rc;
 }
 
+#define HOUR (3600 * NS_PER_S)
+
+static void pass_time(struct world *w, int64_t ns)
+{
+    w->device->blobs->garbage_since -= ns;
+    w->device->blobs->garbage_until -= ns;
+}
+
 CASE(blob_store__a_rebuild_leaves_room_while_garbage_is_expected)
 {
     struct world *w = arg;
 
     reopen(w);
     assert_int_equal(put_as(w, FLOW_REBUILD, 1, 90), 0);
-    blob_store_expect_garbage(w->device->blobs, env_now(w->device->env) + NS_PER_S);
+    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
     assert_int_equal(put_as(w, FLOW_REBUILD, 2, 90), -E_OVERLOAD);
     assert_int_equal(put_as(w, FLOW_REBUILD, 3, 110), 0);
     assert_int_equal(put_as(w, FLOW_URGENT_REBUILD, 4, 90), 0);
     assert_int_equal(put_as(w, FLOW_BULK, 5, 90), 0);
-    assert_int_equal(task_sleep(NS_PER_S), 0);
+
+    pass_time(w, HOUR * 3 / 2);   /* Garbage keeps turning up. */
+    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
     assert_int_equal(put_as(w, FLOW_REBUILD, 2, 90), 0);
+    pass_time(w, HOUR);
+    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
+    assert_int_equal(put_as(w, FLOW_REBUILD, 6, 90), -E_OVERLOAD);
     device_close(w->device);
 }
 
