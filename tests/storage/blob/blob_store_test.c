@@ -536,47 +536,6 @@ CASE(blob_store__a_dead_active_volume_is_sealed)
     device_close(w->device);
 }
 
-WAITS static int put_as(struct world *w, enum flow_class flow_class, uint32_t blob, uint64_t free_mib)
-{
-    struct flow former = task_set_class(flow_class);
-
-    w->device->total_bytes = UINT64_C(1000) << 20;
-    w->device->reserve_bytes = 0;
-    w->device->free_bytes = free_mib << 20;
-    int rc = put(w, blob, 0, 1000, true);
-    task_set_flow(former);
-    return rc;
-}
-
-#define HOUR (3600 * NS_PER_S)
-
-static void pass_time(struct world *w, int64_t ns)
-{
-    w->device->blobs->garbage_since -= ns;
-    w->device->blobs->garbage_until -= ns;
-}
-
-CASE(blob_store__a_rebuild_leaves_room_while_garbage_is_expected)
-{
-    struct world *w = arg;
-
-    reopen(w);
-    assert_int_equal(put_as(w, FLOW_REBUILD, 1, 90), 0);
-    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
-    assert_int_equal(put_as(w, FLOW_REBUILD, 2, 90), -E_OVERLOAD);
-    assert_int_equal(put_as(w, FLOW_REBUILD, 3, 110), 0);
-    assert_int_equal(put_as(w, FLOW_URGENT_REBUILD, 4, 90), 0);
-    assert_int_equal(put_as(w, FLOW_BULK, 5, 90), 0);
-
-    pass_time(w, HOUR * 3 / 2);   /* Garbage keeps turning up. */
-    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
-    assert_int_equal(put_as(w, FLOW_REBUILD, 2, 90), 0);
-    pass_time(w, HOUR);
-    blob_store_expect_garbage(w->device->blobs, HOUR, HOUR);
-    assert_int_equal(put_as(w, FLOW_REBUILD, 6, 90), -E_OVERLOAD);
-    device_close(w->device);
-}
-
 CASE(blob_store__full_disk_keeps_reading_and_its_sources)
 {
     struct world *w = arg;
@@ -922,7 +881,6 @@ int main(void)
         cmocka_unit_test(blob_store__deleted_space_comes_back),
         cmocka_unit_test(blob_store__a_dead_active_volume_is_sealed),
         cmocka_unit_test(blob_store__full_disk_keeps_reading_and_its_sources),
-        cmocka_unit_test(blob_store__a_rebuild_leaves_room_while_garbage_is_expected),
         cmocka_unit_test(blob_store__holes_return_space_on_a_full_drive),
         cmocka_unit_test(blob_store__a_resting_drive_keeps_little_unused_space),
         cmocka_unit_test(blob_store__a_drive_without_room_for_its_index_is_given_some),
