@@ -29,7 +29,8 @@ enum {
     SKEW_MAX_S = 4 * 60,         /* A refusal by a clock further off than this is put down to that. */
     HASH_INLINE_MAX = 32 * 1024, /* Larger bodies are hashed by a worker. */
     BACKGROUND_BYTES_PER_S = 32 * 1024 * 1024,
-    PIECES_PER_S = 16, /* Under a bandwidth limit. */
+    PIECES_PER_S = 16,   /* Under a bandwidth limit. */
+    LIMIT_LOOK_MS = 500, /* Bytes that wait for their turn notice a new limit so soon. */
     ERROR_BODY_MAX = 1024 * 1024
 };
 
@@ -196,33 +197,59 @@ WAITS static int prepare(struct target_client *client, struct error *err)
 
 /* --- Bodies. --- */
 
-/* Only a sender can put small requests first, and a target is not ours. So a background download must leave room on
- * the inbound link. 0: no limit. */
-static uint64_t choose_download_rate(const struct target_client *client)
+/* The client's settings stay as they are during a request, which can take hours under a low limit. 0: none. */
+static uint64_t current_limit(const struct target_client *client)
 {
-    if (client->settings.record.bytes_per_s)
-        return client->settings.record.bytes_per_s;
-    if (task_flow().flow_class != FLOW_BACKGROUND)
-        return 0;
+    const Rs__Target *record = target_find(client->targets, client->name);
+
+    return record ? record->bytes_per_s : client->settings.record.bytes_per_s;
+}
+
+/* Only a sender can put small requests first, and a target is not ours. So a background download must leave room on
+ * the inbound link. 0: any rate. */
+static uint64_t choose_rate(const struct target_client *client, const struct target_pace *pace,
+                            uint64_t limit)
+{
+    if (limit || pace == &client->link->send || task_flow().flow_class != FLOW_BACKGROUND)
+        return limit;
     uint64_t needed = target_verify_rate(client->targets, client->name);
     return needed > BACKGROUND_BYTES_PER_S ? needed : BACKGROUND_BYTES_PER_S;
 }
 
-/* Books the link for these bytes, and waits for their turn. */
-WAITS static int throttle(const struct target_client *client, struct target_pace *pace, uint64_t rate,
-                          size_t size)
+/* -ERESTART: the limit has changed meanwhile. */
+WAITS static int await_booking(const struct target_client *client, int64_t turn, uint64_t limit)
 {
-    if (rate == 0)
-        return 0;
-    int64_t now = env_now(client->env);
-    int64_t turn = target_pace_book(pace, target_rank_of(task_flow()), rate, size, now);
-    return turn > now ? progress_sleep(turn - now) : 0;
+    for (int64_t left; (left = turn - env_now(client->env)) > 0;) {
+        if (current_limit(client) != limit)
+            return -ERESTART;
+        int rc = progress_sleep(left < LIMIT_LOOK_MS * NS_PER_MS ? left : LIMIT_LOOK_MS * NS_PER_MS);
+        if (rc)
+            return rc;
+    }
+    return 0;
+}
+
+/* Books the link for these bytes, and waits for their turn. */
+WAITS static int throttle(const struct target_client *client, struct target_pace *pace, size_t size)
+{
+    int rc = -ERESTART;
+
+    while (rc == -ERESTART) {
+        uint64_t limit = current_limit(client), rate = choose_rate(client, pace, limit);
+
+        target_pace_follow(pace, limit);
+        if (rate == 0)
+            return 0;
+        int64_t turn = target_pace_book(pace, target_rank_of(task_flow()), rate, size, env_now(client->env));
+        rc = await_booking(client, turn, limit);
+    }
+    return rc;
 }
 
 WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
 {
     struct attempt *a = ctx;
-    uint64_t piece = a->client->settings.record.bytes_per_s / PIECES_PER_S;
+    uint64_t piece = current_limit(a->client) / PIECES_PER_S;
 
     if (a->call->source && (offset < a->lent_at || offset >= a->lent_at + a->lent.size)) {
         int rc = a->call->source(a->call->ctx, offset, &a->lent, err);
@@ -236,8 +263,7 @@ WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struc
         ret_bytes->size = piece;
     counter_add(target_sent_bytes, ret_bytes->size);
     a->moved.sent_bytes += ret_bytes->size;
-    return throttle(a->client, &a->client->link->send, a->client->settings.record.bytes_per_s,
-                    ret_bytes->size);
+    return throttle(a->client, &a->client->link->send, ret_bytes->size);
 }
 
 static int note_head(struct attempt *a)
@@ -259,7 +285,7 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
     a->moved.received_bytes += bytes.size;
     progress_add_bytes(success ? bytes.size : 0);
     if (rc == 0)
-        rc = throttle(a->client, &a->client->link->receive, choose_download_rate(a->client), bytes.size);
+        rc = throttle(a->client, &a->client->link->receive, bytes.size);
     if (rc)
         return rc;
     if (success && call->sink) {

@@ -17,6 +17,15 @@ enum target_rank target_rank_of(struct flow flow)
     return flow.job == FLOW_JOB_VERIFICATION ? RANK_VERIFICATION : RANK_BACKUP;
 }
 
+void target_pace_follow(struct target_pace *pace, uint64_t limit)
+{
+    if (pace->limit == limit || atomic_exchange(&pace->limit, limit) == limit)
+        return;
+    pace->free_at = 0;
+    for (enum target_rank rank = 0; rank < RANKS; rank++)
+        pace->rank_free_at[rank] = pace->rank_active_until[rank] = 0;
+}
+
 static int64_t book(_Atomic int64_t *free_at, int64_t cost, int64_t now)
 {
     int64_t seen = *free_at, turn;

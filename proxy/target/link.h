@@ -12,10 +12,13 @@ enum target_rank target_rank_of(struct flow flow);
 
 /* One direction under a bandwidth limit. Times are by env_now(). Any loop. */
 struct target_pace {
+    _Atomic uint64_t limit; /* The target's setting under which the bookings were made. */
     _Atomic int64_t free_at;
     _Atomic int64_t rank_free_at[RANKS], rank_active_until[RANKS];
 };
 
+/* Drops the bookings if the limit has changed. Those who wait for one book again. */
+void target_pace_follow(struct target_pace *pace, uint64_t limit);
 /* Books the link for 'size' bytes. Returns the time at which they may pass. */
 int64_t target_pace_book(struct target_pace *pace, enum target_rank rank, uint64_t bytes_per_s, size_t size,
                          int64_t now);

@@ -32,7 +32,7 @@ struct transfer_claim {
     struct target_link *link; /* NULL: the step has no target. */
     enum target_rank rank;
     uint32_t project;
-    uint64_t bytes, bytes_per_s;
+    uint64_t bytes;
     int64_t granted_at;
     bool granted;
     struct credit turn;
@@ -50,6 +50,13 @@ static uint64_t measured_window(const struct target_lane *lane)
     uint64_t window = lane->window;
 
     return window ? window : WINDOW_FIRST_BYTES;
+}
+
+static uint64_t limit_of(const struct target_pool *pool)
+{
+    const Rs__Target *record = target_find(pool->targets, pool->name);
+
+    return record ? record->bytes_per_s : 0;
 }
 
 /* Under a limit, more than a second's bytes in flight would only lengthen the queue that a new job meets. */
@@ -124,7 +131,7 @@ static struct transfer_claim *next_of_lane(const struct targets *targets, const 
         if (c->granted || lane_of(c) != lane)
             continue;
         struct holdings held = holdings_of(targets, c);
-        if (held.job && lane->held >= window_of(lane, c->bytes_per_s) / divisor_of(c))
+        if (held.job && lane->held >= window_of(lane, limit_of(c->pool)) / divisor_of(c))
             continue;
         if (best == NULL || held.project < least.project ||
             (held.project == least.project && held.job < least.job)) {
@@ -167,13 +174,6 @@ static void drop_claim(struct targets *targets, struct transfer_claim *c)
             serve_lane(targets, &targets->slots[i].link.lanes[rank]);
 }
 
-static uint64_t limit_of(const struct target_pool *pool)
-{
-    const Rs__Target *record = target_find(pool->targets, pool->name);
-
-    return record ? record->bytes_per_s : 0;
-}
-
 WAITS static int await_grant(struct targets *targets, struct transfer_claim *c)
 {
     struct transfer_claim **at = &targets->claims;
@@ -201,7 +201,6 @@ WAITS static int take_room(struct transfer_claim *c)
         return credit_take(&c->transfer->local, 1, TASK_FOREVER);
     task_visit(&visit, targets_env(pool->targets));
     c->link = target_link_of(pool->targets, pool->name);
-    c->bytes_per_s = limit_of(pool);
     int rc = await_grant(pool->targets, c);
     task_visit_end(&visit);
     c->transfer->lane = lane_of(c);

@@ -88,6 +88,25 @@ def test_unlisted(site, s3, vault):
     until('the next check ends that', lambda: not warns())
 
 
+def test_new_limit(site, s3, vault):
+    """A higher limit, or none, reaches requests that would take a minute under the former one"""
+    def raise_limit(direction, limit, path):
+        moved = counter(site.cloud, direction)
+        until('data is under way', lambda: counter(site.cloud, direction) > moved + 32 * 1024, 60)
+        site.run('target', 'set', 'far', '--limit', limit)
+        until('the job ends', lambda: site.show(path)['status'] == 'available', 30)
+        site.run('target', 'set', 'far', '--limit', '64K')
+    volume = site.filled(payload(1, 8 * MIB))
+    site.run('target', 'set', 'far', '--limit', '64K')
+    for limit in 'none', '100M':
+        backup = site.begin(volume)
+        raise_limit('target_sent_bytes', limit, backup)
+        site.api.ok(202, 'POST', backup + '/restore', {'restore': {'volume_id': volume['id']}})
+        raise_limit('target_received_bytes', limit, backup)
+        check(site.read(volume, 8 * MIB) == payload(1, 8 * MIB))
+    site.run('target', 'set', 'far', '--limit', 'none')
+
+
 def test_behind(site, s3, vault):
     """The status tells how long a recovery takes, and health tells when backups take longer than their interval"""
     def pace():
@@ -108,4 +127,4 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
-run_cases(test_budget, test_presence, test_unlisted, test_behind)
+run_cases(test_budget, test_presence, test_unlisted, test_new_limit, test_behind)

@@ -269,6 +269,18 @@ static void ranks_share_a_limit(void **state)
     share_limit(RANK_BACKUP, RANK_VERIFICATION);
 }
 
+static void only_a_new_limit_drops_the_bookings(void **state)
+{
+    struct target_pace pace = {0};
+
+    (void)state;
+    for (uint64_t limit = 1024; limit <= MIB; limit *= 32)
+        for (int64_t turn = 0; turn < 300; turn += 100) {
+            target_pace_follow(&pace, limit);
+            assert_int_equal(target_pace_book(&pace, RANK_RESTORE, limit, 100 * limit, 0), turn * NS_PER_S);
+        }
+}
+
 #define IN_LOOP(test) ((struct CMUnitTest){#test, run_in_loop, NULL, NULL, (void *)(test)})
 
 int main(void)
@@ -283,6 +295,7 @@ int main(void)
         IN_LOOP(only_jobs_of_one_target_rank_and_size_wait_for_each_other),
         IN_LOOP(projects_and_their_jobs_take_turns),
         cmocka_unit_test(ranks_share_a_limit),
+        cmocka_unit_test(only_a_new_limit_drops_the_bookings),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
