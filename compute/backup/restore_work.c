@@ -1,7 +1,9 @@
 /* The agent of restores. Everything that it makes has its ID in the record first, so each stage can be repeated.
  *
  *   QUEUED: volumes ---> HANDING: ports, firmware state, the server ---> SAVING: it is built and filled ---> completed
- *      '--------------------'---> error, CLEANING */
+ *      '--------------------'---> error, CLEANING
+ *
+ * Damage in the backup of a server that runs gives the status "error" within SAVING, since the disks may yet become whole. */
 #include "base/counter.h"
 #include "base/log_event.h"
 #include "compute/backup/private.h"
@@ -23,11 +25,26 @@ void restore_count_end(const Rs__RecoveryRestore *restore)
                         .project = restore->project_id, .failed = true, .why = restore->fail_reason));
 }
 
+static bool has_met_damage(const Rs__RecoveryRestore *restore)
+{
+    return restore->stage == STAGE(SAVING) && !restore_is_running(restore);
+}
+
+static bool lacks_blocks(const struct recovery *recovery, const Rs__RecoveryRestore *restore)
+{
+    for (size_t i = 0; i < restore->n_volume_ids; i++)
+        if (cinder_lazy_check(recovery->nova->options.cinder, restore->volume_ids[i], NULL))
+            return true;
+    return false;
+}
+
 bool restore_wants(void *recovery, const struct mirror_record *record)
 {
     if (RESTORE_OF(record)->step != IN_PLACE(DONE) ||
         (RESTORE_OF(record)->job && restore_is_running(RESTORE_OF(record))))
         return false;
+    if (has_met_damage(RESTORE_OF(record)))
+        return !lacks_blocks(recovery, RESTORE_OF(record));
     return RESTORE_OF(record)->stage != STAGE(DONE) ||
            project_is_gone(recovery, RESTORE_OF(record)->project_id);
 }
@@ -269,7 +286,7 @@ WAITS static int check_filled(struct attempt *a, const Rs__RecoveryRestore *rest
         rc = key ? mirror_refresh(&cinder_rest(cinder)->mirror, slice_str(key)) : -ENOMEM;
         rc = rc ? -EAGAIN : cinder_lazy_check(cinder, id, a->err);
     }
-    return rc == -E_CORRUPT ? -EINVAL : rc;
+    return rc;
 }
 
 WAITS static int check_built(struct attempt *a, const Rs__RecoveryRestore *restore)
@@ -342,7 +359,8 @@ WAITS static int advance_restore(struct attempt *a, Rs__RecoveryRestore *restore
         return rc;
     if (rc) {
         restore->status = "error";
-        restore->stage = STAGE(CLEANING);
+        if (restore->stage != STAGE(SAVING) || rc != -E_CORRUPT)
+            restore->stage = STAGE(CLEANING);
         restore->fail_reason = attempt_reason(a, rc);
         restore_count_end(restore);
     } else if (restore->stage == STAGE(SAVING) || restore->server_id[0] == '\0') {
@@ -351,6 +369,36 @@ WAITS static int advance_restore(struct attempt *a, Rs__RecoveryRestore *restore
         restore_count_end(restore);
     } else {
         restore->stage = restore->stage == STAGE(QUEUED) ? STAGE(HANDING) : STAGE(SAVING);
+    }
+    return attempt_commit(a, NULL, &restore->base);
+}
+
+/* A disk also stops needing its backup when it is deleted. -ENOENT: one was. */
+static int check_volumes_exist(struct attempt *a, const Rs__RecoveryRestore *restore)
+{
+    for (size_t i = 0; i < restore->n_volume_ids; i++) {
+        struct cinder_volume volume;
+        int rc = cinder_volume_get(a->services->cinder, restore->volume_ids[i], a->arena, &volume);
+
+        if (rc)
+            return rc;
+        if (rest_is_word("deleting error_deleting", slice_str(volume.status)))
+            return -ENOENT;
+    }
+    return 0;
+}
+
+WAITS static int end_after_damage(struct attempt *a, Rs__RecoveryRestore *restore)
+{
+    int rc = check_filled(a, restore) ? -EAGAIN : check_volumes_exist(a, restore);
+
+    if (rc && rc != -ENOENT)
+        return rc;
+    restore->stage = STAGE(DONE);
+    if (rc == 0) {
+        restore->status = "completed";
+        restore->fail_reason = "";
+        restore_count_end(restore);
     }
     return attempt_commit(a, NULL, &restore->base);
 }
@@ -372,6 +420,8 @@ int restore_work(void *ctx, const char *key, uint32_t tries, struct arena *arena
         return 0;
     if (restore->stage == STAGE(CLEANING))
         rc = clean_up(&a, restore);
+    else if (has_met_damage(restore))
+        rc = end_after_damage(&a, restore);
     else if (restore->stage != STAGE(DONE))
         rc = advance_restore(&a, restore);
     else if (project_is_gone(recovery, restore->project_id))

@@ -28,6 +28,10 @@ def begin(point):
     return '/restores/' + restore['id'], restore['server_id'], Contents(lab.cloud, restore['volume_ids'][1])
 
 
+def shown(path):
+    return lab.api.ok(200, 'GET', path)['restore']
+
+
 def check_only_the_chunk_fails(contents):
     with contents.disk() as disk:
         check(disk.read(HELD + CHUNK, CHUNK) == contents.data[HELD][CHUNK:2 * CHUNK])
@@ -123,6 +127,7 @@ with tempfile.TemporaryDirectory() as safe:
             flip(*vault.current(HELD_PART).values())
             far.refuse = stall_last_part
             path, server, contents = begin(point)
+            doomed_path, doomed, _ = begin(point)
             try:
                 until('health tells before the fill ends', lambda: 'damaged' in str(old.health('restore_blocked')), 60)
             finally:
@@ -132,9 +137,13 @@ with tempfile.TemporaryDirectory() as safe:
             contents.write(FAR, 512, 512)
             check('damaged' in reaches(lab.api, path, 'error')['fail_reason'])
             check_only_the_chunk_fails(contents)
+            reaches(lab.api, doomed_path, 'error')
+            lab.delete(doomed)
             with following(old, restore_blocked='restore an older backup'):
                 contents.write(HELD, 0, CHUNK)
+            until('the restore is completed', lambda: shown(path)['status'] == 'completed')
             forget(lab, point)
+            check(not shown(path)['fail_reason'] and shown(doomed_path)['status'] == 'error')
             contents.verify()
             lab.delete(server)
         check([old.client().call('PUT', name, b'')[0] for name in ('/box', '/box/thing')] == [201, 201])
