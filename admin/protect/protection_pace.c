@@ -34,14 +34,6 @@ static void note_duration(struct pace *pace, const char *project, int64_t durati
 
 /* --- Disks. --- */
 
-/* Releases before 0.5 did not record the figure. */
-static uint64_t estimate_needed_bytes(const Rs__CinderBackup *b)
-{
-    if (b->needed_bytes)
-        return (uint64_t)b->needed_bytes;
-    return b->parent_id[0] ? (uint64_t)b->size << 30 : (uint64_t)b->stored_bytes;
-}
-
 /* A first backup says nothing about the rate of changes, and a failure has a warning of its own. */
 static int64_t measure_backup(const Rs__CinderBackup *b, int64_t now)
 {
@@ -85,7 +77,7 @@ static void add_disks(struct pace *pace)
             continue;
         int64_t last_us = measure_backup(b, now),
                 next_us = measure_backup(find_backup(cinder, running, disk), now);
-        pace->recovery_bytes += estimate_needed_bytes(b);
+        pace->recovery_bytes += cinder_backup_needed_bytes(b);
         note_duration(pace, b->project_id, last_us > next_us ? last_us : next_us, 0);
     }
     json_decref(newest);

@@ -116,7 +116,8 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
         verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
     v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b->check_tried_at);
     return is_kept(pr, b) && verification_is_due(&v, now) &&
-           (b->check_asked || target_may_verify(targets, b->target, damage.warns || b->suspected_since));
+           (b->check_asked || target_may_verify(targets, b->target, bucket_verify_step_bytes(b),
+                                                damage.warns || b->suspected_since));
 }
 
 /* The series take turns, so one that never ends holds up no other. */
@@ -384,8 +385,8 @@ static const char *advice(struct protection *pr, enum backup_trouble kind)
 static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
                         const Rs__ProtectedBucket *b, json_t *what)
 {
-    bool spent =
-        kind == BACKUP_UNVERIFIED && !target_may_verify(pr->cloud->services->targets, b->target, false);
+    bool spent = kind == BACKUP_UNVERIFIED && !target_may_verify(pr->cloud->services->targets, b->target,
+                                                                 bucket_verify_step_bytes(b), false);
     const char *fix = spent ? TARGET_BUDGET_ADVICE : advice(pr, kind);
     struct arena arena;
 

@@ -147,6 +147,8 @@ struct bucket_check {
 WAITS int bucket_backup_verify(const struct bucket_series *series, struct bucket_check check,
                                struct arena *arena, struct bucket_verified *ret, struct error *err);
 
+/* About what the shortest step downloads. */
+uint64_t bucket_verify_step_bytes(const Rs__ProtectedBucket *record);
 /* Days between the checks of presence of a series whose newest snapshot needs so many objects. */
 uint32_t bucket_presence_days(uint64_t objects);
 

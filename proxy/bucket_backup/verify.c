@@ -13,6 +13,7 @@
 enum {
     BATCH = 64, /* Objects between two looks at the time and the budget. */
     READS_AT_ONCE = 8,
+    INDEX_ENTRY_BYTES = 32, /* Of an object, about. */
     WALK_SHARE = 10,  /* The budget ends no step before it has read this many times as much as its walk. */
     STEP_S = 15 * 60, /* For the objects of one call, at least. */
     STEP_SHARE = 20,  /* The objects also get this many times as long as the walk took. */
@@ -179,6 +180,18 @@ static struct bucket_progress progress_of(const struct verifying *v)
     return progress;
 }
 
+static bool fits_budget(const struct verifying *v, uint32_t count)
+{
+    uint64_t bytes = 0;
+
+    if (v->check.asked || v->check.presence)
+        return true;
+    for (uint32_t i = 0; i < count; i++)
+        bytes += series_sealed_size(v->needs.need[v->batch_at + i].size);
+    return bytes <=
+           target_verify_allowance(v->series.of->targets, v->series.of->record->target, v->check.urgent);
+}
+
 WAITS static void check_objects(struct verifying *v, int64_t until)
 {
     struct series *s = &v->series;
@@ -192,13 +205,15 @@ WAITS static void check_objects(struct verifying *v, int64_t until)
         size_t left = v->needs.count - v->batch_at;
         uint32_t count = left < BATCH ? (uint32_t)left : BATCH;
 
+        while (count && !fits_budget(v, count))
+            count /= 2;
+        if (count == 0 && s->read_bytes > least_bytes)
+            break;
+        count = count ? count : 1;
         series_note(s, series_each(s, count, READS_AT_ONCE, check_object, v, &err), &err);
         v->batch_at += count;
         if (s->rc == 0 && v->undecided == 0)
             v->decided = progress_of(v);
-        if (!v->check.asked && s->read_bytes > least_bytes &&
-            !target_may_verify(s->of->targets, s->of->record->target, v->check.urgent))
-            break;
     }
     v->result->progress = progress_of(v);
 }
@@ -242,6 +257,15 @@ WAITS static int verify(struct verifying *v, struct error *err)
         v->result->progress = v->decided;
     const struct error *why = s->rc ? &s->err : &v->why;
     return error_set(err, why->code, "%s", why->text);
+}
+
+uint64_t bucket_verify_step_bytes(const Rs__ProtectedBucket *record)
+{
+    if (record->n_snapshots == 0)
+        return 0;
+    const Rs__BucketSnapshotRef *newest = record->snapshots[0];
+    return newest->objects * INDEX_ENTRY_BYTES * WALK_SHARE +
+           (newest->bytes < CHUNK_BYTES ? newest->bytes : CHUNK_BYTES);
 }
 
 uint32_t bucket_presence_days(uint64_t objects)

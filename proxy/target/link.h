@@ -34,6 +34,7 @@ struct target_link {
     struct target_pace send, receive;
     struct target_lane lanes[RANKS];
     struct target_unsaved unsaved;
+    int64_t doubted_us; /* The time of a listing whose sum is still to be confirmed. On the control loop. */
     _Atomic uint32_t large_bodies;                   /* That are being sent. */
     struct target_hash_batch *open_batch[LOOPS_MAX]; /* Each loop's own: the bodies that wait to be hashed. */
     _Atomic bool

@@ -43,6 +43,7 @@ struct target_link *target_link_of(struct targets *targets, const char *name)
     snprintf(targets->slots[spare].name, sizeof targets->slots[spare].name, "%s", name);
     link->unsaved = (struct target_unsaved){0};
     link->needs_sha256 = false;
+    link->doubted_us = 0;
     pthread_mutex_unlock(&traffic_lock);
     return link;
 }
@@ -160,20 +161,47 @@ static int count_object(void *ctx, const struct target_entry *entry, struct erro
     return 0;
 }
 
-int target_measure_stored(struct targets *targets, const char *name, struct error *err)
+/* An empty target is cheap to list, and would otherwise count as empty for a day after its first backup. */
+static bool is_listing_due(struct targets *targets, const char *name)
 {
     const Rs__TargetUsage *stored = find_stored(targets, name);
     int64_t days = stored->stored_objects > DAILY_OBJECTS_MAX ? VERIFY_PRESENCE_DAYS : 1;
+    int64_t now = now_us_of(targets);
+
+    if (llabs(now - target_link_of(targets, name)->doubted_us) < TRAFFIC_DAY_US)
+        return false;
+    return stored->stored_objects == 0 || llabs(now - stored->listed_at) >= days * TRAFFIC_DAY_US;
+}
+
+/* A target can be up without its data. So a fall to under half counts only when the next listing shows it too. */
+WAITS static int note_listing(struct targets *targets, const char *name, const struct target_usage *listed)
+{
+    const Rs__TargetUsage *stored = find_stored(targets, name);
+    struct target_link *link = target_link_of(targets, name);
+    bool stays_empty = stored->listed_at && stored->stored_objects == 0 && listed->stored_objects == 0;
+
+    if (listed->stored_bytes < stored->stored_bytes / 2 && link->doubted_us == 0) {
+        link->doubted_us = listed->listed_us;
+        return 0;
+    }
+    link->doubted_us = 0;
+    return stays_empty ? 0 : store_usage(targets, name, &(struct target_traffic){0}, listed);
+}
+
+int target_measure_stored(struct targets *targets, const char *name, struct error *err)
+{
     struct target_usage listed = {.listed_us = now_us_of(targets)};
     struct target_client *client = NULL;
 
-    if (llabs(listed.listed_us - stored->listed_at) < days * TRAFFIC_DAY_US)
+    if (!is_listing_due(targets, name))
         return 0;
     int rc = target_client_open(targets, targets->mirror.env, name, &client, err);
     for (int i = 0; rc == 0 && target_backup_folders[i]; i++)
         rc = target_list(client, target_backup_folders[i], false, count_object, &listed, err);
     target_client_free(client);
-    return rc ? rc : store_usage(targets, name, &(struct target_traffic){0}, &listed);
+    if (rc || target_find(targets, name) == NULL)
+        return rc;
+    return note_listing(targets, name, &listed);
 }
 
 /* --- Verification. --- */
@@ -199,15 +227,26 @@ uint64_t target_verify_budget(struct targets *targets, const char *name)
     return stored->listed_at ? stored->stored_bytes / 2 : VERIFY_UNLIMITED;
 }
 
-bool target_may_verify(struct targets *targets, const char *name, bool urgent)
+uint64_t target_verify_allowance(struct targets *targets, const char *name, bool urgent)
 {
     uint64_t budget = target_verify_budget(targets, name);
 
     if (budget == VERIFY_UNLIMITED)
-        return true;
+        return budget;
     if (urgent && target_find(targets, name)->verify_budget == 0)
         budget = 2 * budget + VERIFY_URGENT_BYTES;
-    return target_usage_of(targets, name).verified_bytes <= budget;
+    uint64_t used = target_usage_of(targets, name).verified_bytes;
+    return used < budget ? budget - used : 0;
+}
+
+bool target_may_verify(struct targets *targets, const char *name, uint64_t bytes, bool urgent)
+{
+    uint64_t left = target_verify_allowance(targets, name, urgent);
+
+    if (left == 0 || bytes <= left)
+        return left > 0;
+    /* So large a step might never fit, and the default must leave no backup unverified. */
+    return target_find(targets, name)->verify_budget == 0 && bytes > target_verify_budget(targets, name) / 2;
 }
 
 uint64_t target_verify_rate(const struct targets *targets, const char *name)

@@ -24,11 +24,13 @@ struct target_usage target_usage_of(struct targets *targets, const char *name);
 /* Lists the backups at the target if the stored bytes are out of date. On the control loop of one proxy. */
 WAITS int target_measure_stored(struct targets *targets, const char *name, struct error *err);
 
-/* For these three, a name of no target stands for backups in the cluster. */
+/* For these four, a name of no target stands for backups in the cluster. */
 uint32_t target_verify_days(const struct targets *targets, const char *name);
 uint64_t target_verify_budget(struct targets *targets,
                               const char *name); /* Bytes a month, or VERIFY_UNLIMITED. */
-/* May an automatic verification read on? 'urgent': damage is known or suspected. */
-bool target_may_verify(struct targets *targets, const char *name, bool urgent);
+/* What is left of the budget. 'urgent': damage is known or suspected. */
+uint64_t target_verify_allowance(struct targets *targets, const char *name, bool urgent);
+/* May an automatic verification begin a step that downloads 'bytes'? */
+bool target_may_verify(struct targets *targets, const char *name, uint64_t bytes, bool urgent);
 
 #endif

@@ -5,8 +5,8 @@ import json
 from testkit.advice import following
 from testkit.cinder_lab import MIB
 from testkit.cloud import check, counter, payload, until, until_seen
-from testkit.fake_s3 import DAY_S
-from testkit.faulty_site import first_part, run_cases, series
+from testkit.fake_s3 import DAY_S, FakeS3
+from testkit.faulty_site import Clock, faulty_site, first_part, run_cases, series
 
 PART = 256 * MIB
 
@@ -23,7 +23,7 @@ def pass_days(site, days, backups):
 
 
 def test_budget(site, s3, vault):
-    """By default a month downloads about half of the stored bytes, and a budget that is too small is reported"""
+    """By default a month downloads at most half of the stored bytes, and a budget that is too small is reported"""
     site.run('target', 'set', 'far', '--verify-every', 'default')
     for seed in range(7):
         site.send(site.filled(payload(seed, MIB)))
@@ -32,7 +32,7 @@ def test_budget(site, s3, vault):
     pass_days(site, 69, 7)
     check(s3.bytes_read - before < MIB // 20 and 7 * MIB < shown(site)['stored']['bytes'] < 8 * MIB)
     check(shown(site)['last_month']['sent_bytes'] < MIB)
-    for days, verified in (7, 4), (7, 4), (25, 7):   # The fourth begins within the budget.
+    for days, verified in (7, 3), (7, 3), (25, 6), (32, 7):
         pass_days(site, days, 7)
         until_seen('so many are read', lambda: (s3.bytes_read - before) // MIB, verified.__eq__, seconds=30)
     check('backup_unverified' not in site.warnings())
@@ -42,6 +42,33 @@ def test_budget(site, s3, vault):
     with following(site.cloud, backup_unverified='ringstack target set NAME --verify-budget SIZE'):
         site.run('target', 'set', 'far', '--verify-budget', '1G')
     site.run('target', 'set', 'far', '--verify-budget', 'default')
+
+
+def test_empty_listing(site, s3, vault):
+    """The stored bytes fall only when a second listing agrees"""
+    site.run('target', 'set', 'far', '--verify-every', 'default')
+    part = first_part(vault, site.send(site.filled(payload(1, 8 * MIB))))
+    for part.listed, stored_mib in (True, 8), (False, 8), (True, 8), (False, 8), (False, 0):
+        pass_days(site, 7, 1)
+        check(shown(site)['stored']['bytes'] // MIB == stored_mib, shown(site))
+
+
+def test_bucket_budget(*_):
+    """The verification of a bucket pauses before the object that would exceed the budget"""
+    clock = Clock()   # Backups of buckets would outlast the case, so it has its own cloud.
+    s3 = FakeS3(clock.now)
+    s3.make('vault')
+    with faulty_site(clock, s3) as site:
+        for path, body in ('/box', b''), ('/box/thing', payload(1, 24 * MIB)):
+            check(site.cloud.client().call('PUT', path, body)[0] == 201)
+        site.run('protect', 'start', 'far', '--project', site.api.project)
+        site.run('protect', 'stop', '--all')
+        site.run('target', 'set', 'far', '--verify-every', '30d', '--verify-budget', '10M')
+        for read_mib in 8, 16, 24:
+            site.pass_time(32 * DAY_S)
+            until_seen('so much is read', lambda: counter(site.cloud, 'target_received_bytes') // MIB,
+                       read_mib.__eq__, seconds=30)
+            until('that is counted', lambda: 8 * MIB < shown(site)['last_month']['received_bytes'] < 10 * MIB)
 
 
 def test_presence(site, s3, vault):
@@ -127,4 +154,5 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
-run_cases(test_budget, test_presence, test_unlisted, test_new_limit, test_behind)
+run_cases(test_budget, test_empty_listing, test_presence, test_unlisted, test_new_limit, test_bucket_budget,
+          test_behind)

@@ -244,7 +244,8 @@ static void add_if_overdue(struct troubles *t, const struct cinder *cinder, cons
     }
     snprintf(age, sizeof age, "%u days", days);
     add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs data that was not verified for ", age);
-    if (at < json_array_size(t->list) && !target_may_verify(cinder->targets, b->target, false))
+    if (at < json_array_size(t->list) &&
+        !target_may_verify(cinder->targets, b->target, backup_verify_step_bytes(b), false))
         json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_BUDGET_ADVICE));
 }
 

@@ -14,8 +14,11 @@
 #include "base/mutant.h"
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/backups.h"
 #include "proxy/block/api/message.h"
+#include "proxy/block/backup/format.h"
 #include "proxy/target/state.h"
+#include "proxy/target/transfer.h"
 #include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
 
@@ -26,6 +29,8 @@ enum {
     FRESH_DAYS = 3, /* A check spares a suspect its work for so long. */
     TICK_MS = 1000,
     NOTE_S = 60, /* Between notes of the progress. */
+    /* Between two chances to pause: a part, and what is in flight of the next. */
+    STEP_BYTES_MAX = BACKUP_PART + TRANSFER_MEMORY_BYTES / 3,
     RECORDS_ARENA = 32 * 1024 * 1024
 };
 
@@ -231,9 +236,25 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
 
 /* --- What is due. Distances are absolute, so that a clock that was set back holds nothing up. --- */
 
+/* Releases before 0.5 did not record the figure. */
+uint64_t cinder_backup_needed_bytes(const Rs__CinderBackup *b)
+{
+    if (b->needed_bytes)
+        return (uint64_t)b->needed_bytes;
+    return b->parent_id[0] ? (uint64_t)b->size << 30 : (uint64_t)b->stored_bytes;
+}
+
+uint64_t backup_verify_step_bytes(const Rs__CinderBackup *b)
+{
+    uint64_t needed = cinder_backup_needed_bytes(b);
+
+    return needed < STEP_BYTES_MAX ? needed : STEP_BYTES_MAX;
+}
+
 static bool is_within_budget(const struct cinder *cinder, const Rs__CinderBackup *b)
 {
-    return target_may_verify(cinder->targets, b->target, backup_checked_at(b) == 0);
+    return target_may_verify(cinder->targets, b->target, backup_verify_step_bytes(b),
+                             backup_checked_at(b) == 0);
 }
 
 static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64_t now)
@@ -274,7 +295,7 @@ static bool goes_before(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
 static const struct mirror_record *next_due(const struct cinder *cinder)
 {
     const struct mirror_record *next = NULL;
-    const char *spent = NULL; /* Thousands of backups may wait for one target's budget. */
+    const Rs__CinderBackup *spent = NULL; /* Thousands of backups may wait for one target's budget. */
     int64_t now = backup_now_us(cinder);
 
     for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
@@ -282,12 +303,13 @@ static const struct mirror_record *next_due(const struct cinder *cinder)
 
         if (!is_due(cinder, b, now) || (next && !goes_before(b, BACKUP_OF(next))))
             continue;
-        if (spent && strcmp(spent, b->target) == 0 && backup_checked_at(b))
+        if (spent && strcmp(spent->target, b->target) == 0 && backup_checked_at(b) &&
+            backup_verify_step_bytes(b) >= backup_verify_step_bytes(spent))
             continue;
         if (is_within_budget(cinder, b))
             next = r;
         else
-            spent = b->target;
+            spent = b;
     }
     return next;
 }
@@ -338,9 +360,10 @@ WAITS static int note_progress(void *ctx, const struct backup_progress *progress
 
     if (!agent_works(v->cinder->sealed_backups) || !mirror_get(&v->cinder->rest.mirror, BACKUP, v->b->id))
         return -E_GONE;
-    /* A pause before any part is settled, or after the last one, would only waste what was read. */
+    /* A pause before any part is settled, or after the last one, would only waste what was read. A small
+     * backup is one step. */
     bool pauses = progress->settled > v->first_part && progress->done < progress->size &&
-                  !is_within_budget(v->cinder, v->b);
+                  backup_verify_step_bytes(v->b) == STEP_BYTES_MAX && !is_within_budget(v->cinder, v->b);
     if (!pauses && now - v->noted < NOTE_S * NS_PER_S)
         return 0;
     v->noted = now;

@@ -5,6 +5,7 @@
 #ifndef PROXY_BLOCK_API_BACKUPS_H
 #define PROXY_BLOCK_API_BACKUPS_H
 
+#include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/cinder.h"
 
 enum {
@@ -147,5 +148,8 @@ struct cinder_catalog {
 };
 WAITS int cinder_backup_catalog(struct cinder *cinder, const struct cinder_catalog_request *request,
                                 struct arena *arena, struct cinder_catalog *ret, struct error *err);
+
+/* About what a restore of the backup downloads. */
+uint64_t cinder_backup_needed_bytes(const Rs__CinderBackup *backup);
 
 #endif
