@@ -34,13 +34,13 @@ static void note_duration(struct pace *pace, const char *project, int64_t durati
 
 /* --- Disks. --- */
 
-/* A first backup says nothing about the rate of changes, and a failure has a warning of its own. */
+/* A full backup counts only while it runs, since the next one sends less. A failure has a warning of its own. */
 static int64_t measure_backup(const Rs__CinderBackup *b, int64_t now)
 {
     if (b == NULL || b->fail_reason[0])
         return 0;
     if (strcmp(b->status, "creating") == 0)
-        return b->parent_id[0] || !b->prefix[0] ? now - b->created_at : 0;
+        return now - b->created_at;
     int64_t took = b->finished_at - b->created_at;
     /* A disk that got no later backup for as long is gone, or no longer waits. */
     return b->parent_id[0] && b->finished_at && now - b->finished_at < 2 * took ? took : 0;
@@ -69,6 +69,7 @@ static void add_disks(struct pace *pace)
             (other == NULL || other->data_timestamp < b->data_timestamp))
             json_object_set_new(ids, b->volume_id, json_string(b->id));
     }
+    json_object_update_missing(newest, running); /* First backups. */
     for (void *at = json_object_iter(newest); at; at = json_object_iter_next(newest, at)) {
         const char *disk = json_object_iter_key(at);
         const Rs__CinderBackup *b = find_backup(cinder, newest, disk);
@@ -77,7 +78,8 @@ static void add_disks(struct pace *pace)
             continue;
         int64_t last_us = measure_backup(b, now),
                 next_us = measure_backup(find_backup(cinder, running, disk), now);
-        pace->recovery_bytes += cinder_backup_needed_bytes(b);
+        if (strcmp(b->status, "creating") != 0)
+            pace->recovery_bytes += cinder_backup_needed_bytes(b);
         note_duration(pace, b->project_id, last_us > next_us ? last_us : next_us, 0);
     }
     json_decref(newest);
@@ -91,9 +93,9 @@ static void add_buckets(struct pace *pace)
     MIRROR_EACH_BY(r, &pace->pr->mirror, PROTECTED_BUCKET, "target", pace->target) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
 
-        if (b->n_snapshots == 0 || b->gone_at || b->absent || b->superseded)
+        if (b->erased || b->gone_at || b->absent || b->superseded)
             continue;
-        pace->recovery_bytes += b->snapshots[0]->bytes;
+        pace->recovery_bytes += b->n_snapshots ? b->snapshots[0]->bytes : 0;
         /* Changes during a long first backup have waited for no fault of the link. */
         int64_t since = b->wanted_at > b->saved_at ? b->wanted_at : b->saved_at;
         if (b->wanted_at && !b->failure[0])

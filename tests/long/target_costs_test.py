@@ -141,7 +141,19 @@ def test_behind(site, s3, vault):
     for old in site.api.ok(200, 'GET', '/volumes')['volumes']:
         site.api.delete('/volumes/' + old['id'])
     volume = site.filled(payload(1, 4 * MIB))
-    site.run('protect', 'start', 'far', '--project', site.api.project, '--every', '1h')
+    for path, body in ('/first', b''), ('/first/thing', payload(1, 4 * MIB)):
+        check(site.cloud.client().call('PUT', path, body)[0] == 201)
+    site.run('target', 'set', 'far', '--limit', '64K')
+    site.run('protect', 'start', 'far', '--project', site.api.project, '--every', '1h', '--detach')
+    until('the first backups run', lambda: site.api.ok(200, 'GET', '/backups?status=creating')['backups']
+          and '2 being backed up' in site.run('protect', 'status'))
+    check(pace()['behind'] == 0, pace())
+    site.pass_time(2 * 3600)
+    check('2 disks and buckets' in site.warns('backups_behind') and pace()['recovery_bytes'] == 0, pace())
+    site.run('target', 'set', 'far', '--limit', 'none')
+    until('they end', lambda: pace()['recovery_bytes'] >= 8 * MIB, 30)
+    check(site.cloud.client().call('DELETE', '/first/thing')[0] == 204)
+    site.run('protect', 'now')
     site.run('target', 'set', 'far', '--limit', '64K')
     check(pace()['behind'] == 0 and 64 <= pace()['recovery_seconds'] <= 66, pace())
     site.fill(volume, 4 * MIB, seed=2)
