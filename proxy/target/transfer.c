@@ -224,6 +224,15 @@ WAITS static void give_room(struct transfer_claim *c, bool succeeded)
     task_visit_end(&visit);
 }
 
+void transfer_expect_guests(const struct target_pool *pool)
+{
+    if (pool == NULL || target_find(pool->targets, pool->name) == NULL)
+        return;
+    struct target_lane *lane = &target_link_of(pool->targets, pool->name)->lanes[RANK_RESTORE];
+    if (lane->held == 0)
+        lane->window = WINDOW_MIN_BYTES;
+}
+
 /* --- Steps. --- */
 
 void transfer_init(struct transfer *transfer, struct env *env, struct target_pool *pool)

@@ -37,6 +37,9 @@ WAITS int transfer_start(struct transfer *transfer, size_t bytes, transfer_step 
 /* Waits for all steps, and returns the first error. If 'rc' is not 0, it cancels them and returns 'rc'. The
  * transfer is then as new. */
 WAITS int transfer_finish(struct transfer *transfer, int rc, struct error *err);
+/* For a restore beside which guests will read. An idle lane of restores then begins with its smallest window, because
+ * requests that are under way on a slow link cannot make room. On the control loop. */
+void transfer_expect_guests(const struct target_pool *pool);
 /* For a step: how many requests one of that size may have in flight; at least one. */
 uint32_t transfer_width(const struct transfer *transfer, size_t bytes);
 

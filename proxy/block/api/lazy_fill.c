@@ -11,6 +11,7 @@
 #include "proxy/block/backup/format.h"
 #include "proxy/block/backup/restore_room.h"
 #include "proxy/block/disk/usage.h"
+#include "proxy/target/transfer.h"
 
 enum {
     NOTE_MS = 3000,
@@ -170,6 +171,7 @@ WAITS static int fill_parts(struct fill *f, struct target_turn *turn, struct err
 
     tools.rereads = true;
     tools.turn = turn;
+    transfer_expect_guests(tools.target);
     while (rc == 0 && f->part < parts && !still_damaged) {
         rc = backup_restore_to(&tools, &f->source->access.place, &sink,
                                &(struct backup_watch){note_moved, f, f->part}, err);

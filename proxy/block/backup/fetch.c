@@ -10,6 +10,7 @@
 #include <zstd.h>
 
 #include "base/counter.h"
+#include "base/flow.h"
 #include "base/task_each.h"
 #include "proxy/block/backup/batch.h"
 #include "proxy/block/backup/chunk_hash.h"
@@ -23,6 +24,8 @@ enum {
     BYTES_PER_UNPACKER = 12 * 1024 * 1024,
     READS_AT_ONCE = 32,
     WRITES_AT_ONCE = 16,
+    STRIPES_MAX = 4,
+    STRIPE_BYTES_MIN = 64 * 1024,
     FIND_ARENA = 64 * 1024 * 1024
 };
 
@@ -269,6 +272,38 @@ static bool fills_buffer(const struct batch *b, uint32_t range)
     return b->fetch->b->target && size > TARGET_POOL_BUFFER_BYTES / 4 * 3 && size <= TARGET_POOL_BUFFER_BYTES;
 }
 
+/* A range that is read with several requests at once. */
+struct stripes {
+    struct batch *batch;
+    const struct stored *object;
+    uint32_t range, count;
+};
+
+/* Connections share a full link equally, so a read that a guest waits for takes several. */
+static uint32_t count_stripes(const struct batch *b, uint32_t range)
+{
+    uint32_t count = b->plan.range[range].size / STRIPE_BYTES_MIN;
+    struct flow flow = task_flow();
+
+    if (count == 0 || !b->fetch->b->target || flow.job != FLOW_JOB_RESTORE ||
+        flow.flow_class != FLOW_INTERACTIVE)
+        return 1;
+    return count < STRIPES_MAX ? count : STRIPES_MAX;
+}
+
+WAITS static void read_stripe(void *arg, uint32_t i)
+{
+    const struct stripes *s = arg;
+    struct batch *b = s->batch;
+    const struct batch_range *range = &b->plan.range[s->range];
+    uint64_t from = (uint64_t)range->size * i / s->count, end = (uint64_t)range->size * (i + 1) / s->count;
+    struct error err = {0};
+    int rc = stored_read(b->fetch->b, s->object, range->offset + from, end - from, b->packed[s->range] + from,
+                         &err);
+
+    note_result(b, rc, &err);
+}
+
 WAITS static void read_range(void *arg, uint32_t i)
 {
     struct batch *b = arg;
@@ -286,8 +321,9 @@ WAITS static void read_range(void *arg, uint32_t i)
     int rc = b->packed[i] && object.name.data ? 0 : -ENOMEM;
     if (rc == 0 && f->b->target == NULL) /* A target needs only the name, which saves a round trip. */
         rc = stored_find(f->b, &place, object.name, &arena, &object, &err);
+    struct stripes stripes = {b, &object, i, count_stripes(b, i)};
     if (rc == 0)
-        rc = stored_read(f->b, &object, range->offset, range->size, b->packed[i], &err);
+        task_each(f->b->env->sched, "backup.stripe", stripes.count, stripes.count, read_stripe, &stripes);
     arena_done(&arena);
     note_result(b, rc, &err);
 }

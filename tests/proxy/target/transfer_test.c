@@ -179,6 +179,19 @@ WAITS static void a_limit_keeps_the_queue_short_and_a_new_job_starts(void)
     assert_int_equal(start("limited", FLOW_JOB_RESTORE, 1)->running, 1);
 }
 
+WAITS static void a_restore_beside_guests_begins_small_and_grows(void)
+{
+    const struct target_pool pool = {.targets = f.targets, .name = "far"};
+
+    transfer_expect_guests(&pool);
+    struct job *fill = start("far", FLOW_JOB_RESTORE, 1);
+    assert_int_equal(fill->running, 2);
+    advance(fill);
+    transfer_expect_guests(&pool);
+    assert_compare(fill->running * STEP_BYTES, >=, 64 * MIB);
+    assert_compare(target_link_of(f.targets, "far")->lanes[RANK_RESTORE].window, >=, 64 * MIB);
+}
+
 WAITS static void the_first_failure_ends_the_transfer(void)
 {
     struct job *job = start("far", FLOW_JOB_BACKUP, 1);
@@ -291,6 +304,7 @@ int main(void)
         IN_LOOP(a_hung_job_leaves_a_step_to_others_of_its_lane),
         IN_LOOP(projects_share_equally),
         IN_LOOP(a_limit_keeps_the_queue_short_and_a_new_job_starts),
+        IN_LOOP(a_restore_beside_guests_begins_small_and_grows),
         IN_LOOP(the_first_failure_ends_the_transfer),
         IN_LOOP(only_jobs_of_one_target_rank_and_size_wait_for_each_other),
         IN_LOOP(projects_and_their_jobs_take_turns),
