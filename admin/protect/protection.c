@@ -301,16 +301,36 @@ WAITS static int scan(struct protection *pr)
     return rc;
 }
 
+static void note_change(void *ctx, const char *key)
+{
+    struct protection *pr = ctx;
+
+    if (key == NULL || slice_starts(slice_str(key), slice_str(kinds[PLAN].prefix)))
+        event_set(&pr->plans_changed);
+}
+
+static bool is_unused(struct protection *pr)
+{
+    return pr->mirror.count == 0 && !target_rolled_back_at(pr->cloud->services->targets);
+}
+
+static bool is_scan_due(struct protection *pr)
+{
+    return !is_unused(pr) && (env_now(pr->cloud->env) >= pr->scan_at || owes_scan(pr));
+}
+
 /* Apart from the plans, which thousands of buckets must not hold up. */
 WAITS static int scan_buckets(void *arg)
 {
     struct protection *pr = arg;
     struct env *env = pr->cloud->env;
-    int64_t began = env_now(env);
 
-    bool idle = pr->mirror.count == 0 && !target_rolled_back_at(pr->cloud->services->targets);
-    if (!has_work(pr) || idle || (began < pr->scan_at && !owes_scan(pr)))
+    event_clear(&pr->plans_changed);
+    if (has_work(pr) && !is_scan_due(pr)) /* An operator's request then waits for no tick. */
+        (void)event_wait(&pr->plans_changed, is_unused(pr) ? env_now(env) + SCAN_S * NS_PER_S : pr->scan_at);
+    if (task_cancelled() || !has_work(pr) || !is_scan_due(pr))
         return 0;
+    int64_t began = env_now(env);
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     protection_merge_catalogs(pr);
     note_failure("buckets", pr->mirror.count ? scan(pr) : 0);
@@ -362,6 +382,8 @@ int protection_start(struct cloud *cloud, struct error *err)
     cloud->services->protection = pr;
     task_group_init(&pr->tasks, sched);
     kms_set_backups(cloud->services->kms, protection_has_bucket_backups, pr);
+    pr->listener = (struct mirror_listener){.changed = note_change, .ctx = pr};
+    mirror_listen(&pr->mirror, &pr->listener);
     rc = mirror_load(&pr->mirror);
     if (rc == 0)
         rc = task_spawn(sched, &pr->tasks, "protection.records", follow_records, &pr->mirror);
@@ -397,6 +419,7 @@ void protection_stop(struct cloud *cloud)
     pr->agent = agent_stop(pr->agent);
     kms_set_backups(cloud->services->kms, NULL, NULL);
     json_decref(pr->merged);
+    mirror_unlisten(&pr->mirror, &pr->listener);
     mirror_done(&pr->mirror);
     cloud->services->protection = NULL;
 }

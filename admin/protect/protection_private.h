@@ -57,6 +57,8 @@ struct protection {
     int64_t plans_request, images_request; /* The last 'protect now' that each of the two jobs has served. */
     int64_t image_checks_at, scan_at;      /* By env_now(). */
     int64_t status_fills_at;               /* Likewise: no status looks for filled disks before this time. */
+    struct mirror_listener listener;
+    struct event plans_changed;
     json_t *merged; /* Keys: the targets, or TARGET/SERIES, whose catalogs this process has merged. */
 
     /* Of a recovery, on the proxy that does its work. */
