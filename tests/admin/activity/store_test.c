@@ -204,13 +204,19 @@ static void sample__keeps_its_meaning(void **state)
     const char *directory = "tests/compat/activity", *project = "5d41402abc4b2a76b9719d911017c592";
 
     (void)state;
-    expect(directory, (struct activity_query){0}, "7 6 5 4 3 2 1 ");
+    expect(directory, (struct activity_query){0}, "8 7 6 5 4 3 2 1 ");
     expect(directory, (struct activity_query){.project = project, .words = {"192.0.2.7"}}, "2 1 ");
     expect(directory, (struct activity_query){.project = project, .words = {"192.0.2.7"}, .tenant = true},
            "1 ");
     expect(directory, (struct activity_query){.project = project, .words = {"host=b"}}, "3 ");
     expect(directory, (struct activity_query){.project = project, .words = {"host=b"}, .tenant = true}, "");
     expect(directory, (struct activity_query){.words = {"caf\xc3\xa9"}}, "2 ");
+
+    const struct activity_query newest = {.from = "", .before = "", .project = "", .limit = 1};
+    json_t *page = json_array();
+    assert_int_equal(activity_search(directory, &newest, page), 0);
+    assert_string_equal(json_text_of(json_array_get(page, 0), "subject_kind"), "backup");
+    json_decref(page);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_directory, remove_directory)
