@@ -9,7 +9,8 @@
 
 enum {
     NAMES_AT_ONCE = 64,
-    CHUNKS_BYTES = 64 * 1024 * 1024, /* In memory, of the versions that are being placed. */
+    /* In memory, of the versions that are being placed. Half of it fills a link while the other half is written. */
+    CHUNKS_BYTES = 96 * 1024 * 1024,
     MANIFEST_BYTES =
         CHUNKS_BYTES / 4, /* What a manifest counts as, since its segments may take a load of their own. */
     AHEAD_BYTES = 48 * 1024 * 1024, /* Of the pages and packs that are read ahead. */

@@ -51,6 +51,12 @@ struct target_client {
         took_large_body; /* The target has, and has refused nothing since. A refusal in mid-body may lose its reason. */
 };
 
+/* Memory in the caller's arena for a large body, which saves a copy. The attempts of a call share it. */
+struct body_room {
+    uint8_t *data;
+    size_t size;
+};
+
 struct attempt {
     struct target_client *client;
     const struct target_call *call;
@@ -61,6 +67,8 @@ struct attempt {
     uint64_t lent_at, received;
     struct target_rate_sample moved;
     struct text body;
+    struct body_room *room;
+    bool fills_room; /* Instead of 'body'. */
     bool caller_failed;
 };
 
@@ -274,6 +282,28 @@ static int note_head(struct attempt *a)
     return target_answer_parse_head(a->exchange.head, a->arena, a->answer);
 }
 
+static bool find_room(struct attempt *a, size_t limit)
+{
+    uint64_t size = 0;
+
+    if (!slice_u64(slice_str(target_answer_header(a->answer, "content-length")), &size) ||
+        size < TARGET_LARGE_BODY_BYTES || size > limit)
+        return false;
+    if (a->room->data == NULL)
+        *a->room = (struct body_room){arena_alloc(a->arena, size + 1), size};
+    return a->room->data && size <= a->room->size;
+}
+
+static int fill_room(struct attempt *a, struct slice bytes, struct error *err)
+{
+    if (bytes.size > a->room->size - a->received)
+        return error_set(err, -E_UNAVAILABLE, "the answer is longer than its Content-Length");
+    slice_put(a->room->data + a->received, bytes);
+    a->received += bytes.size;
+    a->room->data[a->received] = '\0'; /* As arena_dup() does. */
+    return 0;
+}
+
 WAITS static int take(void *ctx, struct slice bytes, struct error *err)
 {
     struct attempt *a = ctx;
@@ -295,6 +325,10 @@ WAITS static int take(void *ctx, struct slice bytes, struct error *err)
         return rc;
     }
     size_t limit = call->body_max ? call->body_max : TARGET_BODY_DEFAULT;
+    if (success && a->received == 0 && a->body.size == 0)
+        a->fills_room = find_room(a, limit);
+    if (a->fills_room)
+        return fill_room(a, bytes, err);
     if (!success)
         limit = ERROR_BODY_MAX;
     if (bytes.size > limit - a->body.size)
@@ -392,7 +426,8 @@ WAITS static int try_once(struct attempt *a, const struct target_payload *payloa
     int rc = transfer(a, payload, err);
 
     if (rc == 0) {
-        a->answer->body = arena_dup(a->arena, text_slice(&a->body));
+        a->answer->body =
+            a->fills_room ? slice_of(a->room->data, a->received) : arena_dup(a->arena, text_slice(&a->body));
         rc = a->answer->body.data ? target_answer_judge(a->client->name, a->call, a->arena, a->answer, err)
                                   : error_set(err, -ENOMEM, "no memory");
     }
@@ -451,6 +486,7 @@ WAITS static int send_with_retries(struct target_client *client, const struct ta
                                    struct error *err)
 {
     struct target_payload payload;
+    struct body_room room = {0};
     uint32_t failed = 0;
     int rc = describe_payload(client, call, md5_only, &payload);
 
@@ -459,7 +495,8 @@ WAITS static int send_with_retries(struct target_client *client, const struct ta
     struct target_link *link = client->link;
     link->large_bodies += call->body.size >= TARGET_LARGE_BODY_BYTES;
     for (bool again = true; again;) {
-        struct attempt a = {client, call, arena, ret_answer, .lent = call->body, .body.limit = SIZE_MAX / 2};
+        struct attempt a = {
+            client, call, arena, ret_answer, .lent = call->body, .body.limit = SIZE_MAX / 2, .room = &room};
 
         rc = try_once(&a, &payload, &again, err);
         again = again && back_off(client, call, ++failed);

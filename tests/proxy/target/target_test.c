@@ -200,6 +200,20 @@ WAITS static void streams_begin_again_after_a_failure(struct fixture *f)
     assert_int_equal(f->requests, 5);
 }
 
+WAITS static void a_large_body_takes_its_memory_once(struct fixture *f)
+{
+    struct slice body = SLICE_NONE, sent = slice_of(f->sent, OBJECT_BYTES);
+    struct arena tight;
+
+    arena_init(&tight, (size_t)OBJECT_BYTES * 3 / 2);
+    assert_int_equal(target_put(f->client, "k", sent, NULL), 0);
+    assert_int_equal(target_get(f->client, "k", OBJECT_BYTES - 1, &tight, &body, NULL), -E_LIMIT);
+    f->failures = 1;
+    assert_int_equal(target_get(f->client, "k", OBJECT_BYTES, &tight, &body, NULL), 0);
+    assert_true(slice_equal(body, sent));
+    arena_done(&tight);
+}
+
 WAITS static void a_single_attempt_reuses_the_connection_and_is_never_repeated(struct fixture *f)
 {
     const struct target_call put = {"PUT", "b", SLICE("k"), .body = SLICE("bytes"), .attempts = 1};
@@ -387,6 +401,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         IN_LOOP(streams_begin_again_after_a_failure),
+        IN_LOOP(a_large_body_takes_its_memory_once),
         IN_LOOP(a_single_attempt_reuses_the_connection_and_is_never_repeated),
         IN_LOOP(bodies_are_bounded_and_headers_stay_one_line),
         IN_LOOP(large_bodies_get_a_sha256_only_where_it_is_demanded),
