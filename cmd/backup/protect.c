@@ -12,7 +12,9 @@
 
 enum {
     POLL_MS = 500,
-    PATIENCE_POLLS = 120 /* For backups that have met a failure and are being retried. */
+    POLL_MS_MIN = 100,
+    POLL_SHARE = 10,    /* Between those bounds, a pause is so many times as long as the status took. */
+    PATIENCE_MS = 60000 /* For backups that have met a failure and are being retried. */
 };
 
 /* clang-format off */
@@ -118,11 +120,29 @@ static bool only_failures_wait(const json_t *status)
     return true;
 }
 
+static int64_t now_ms(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+static int64_t choose_pause_ms(int64_t call_ms)
+{
+    int64_t pause_ms = call_ms * POLL_SHARE;
+
+    if (pause_ms < POLL_MS_MIN)
+        return POLL_MS_MIN;
+    return pause_ms < POLL_MS ? pause_ms : POLL_MS;
+}
+
 static int await_backups(struct client *c, json_t **io_status)
 {
     json_int_t said = -1;
+    int64_t pause_ms = POLL_MS_MIN;
 
-    for (int patience = PATIENCE_POLLS; patience > 0;) {
+    for (int64_t patience = PATIENCE_MS; patience > 0;) {
         json_int_t waiting = number_of(*io_status, "waiting");
         bool searching = flag_of(*io_status, "searching");
 
@@ -132,13 +152,15 @@ static int await_backups(struct client *c, json_t **io_status)
             fprintf(stderr, "%lld protected, %lld being backed up\n", number_of(*io_status, "protected"),
                     waiting);
         said = searching ? said : waiting;
-        patience = !searching && only_failures_wait(*io_status) ? patience - 1 : PATIENCE_POLLS;
-        nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000000L}, NULL);
+        patience = !searching && only_failures_wait(*io_status) ? patience - pause_ms : PATIENCE_MS;
+        nanosleep(&(struct timespec){.tv_nsec = pause_ms * 1000000L}, NULL);
         json_decref(*io_status);
         *io_status = NULL;
+        int64_t asked_ms = now_ms();
         int rc = client_call(c, "GET", "/protection", NULL, io_status);
         if (rc)
             return rc;
+        pause_ms = choose_pause_ms(now_ms() - asked_ms);
     }
     return 0;
 }
