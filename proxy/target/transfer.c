@@ -106,7 +106,7 @@ static uint64_t divisor_of(const struct transfer_claim *c)
 
 static bool has_memory(const struct targets *targets, const struct transfer_claim *c)
 {
-    static const uint64_t percent_of_free[RANKS] = {400, 200, 100, 50};
+    static const uint64_t percent_of_free[RANKS] = {400, 200, 150, 50};
     uint64_t memory = budget_bytes() / BUDGET_SHARE, held = targets->claimed_bytes + c->bytes;
 
     if (memory > TRANSFER_MEMORY_BYTES)
