@@ -20,6 +20,7 @@
 #define MARK_REPLY "0x10000"
 #define MARK_INVALID "0x20000"
 #define MARK_RELATED "0x40000"
+#define RESET_KEY(ip) "meta iif . " ip " saddr . " ip " daddr . tcp sport . tcp dport"
 /* What IPv6 needs on a link. */
 #define ND_OUT "{ 130, 131, 132, 133, 135, 136, 143 }"
 #define ND_IN "{ 130, 131, 132, 134, 135, 136, 143 }"
@@ -348,6 +349,22 @@ static void put_gate(struct want_draft *d, const char *chain, const char *hook, 
 
 /* --- Both tables. --- */
 
+/* A connection over an extra route crosses its network twice. Conntrack forgets a refused connection at the first sight of the
+ * reset, so the reset would be invalid on its way from the router. These sets remember it for that long. */
+static void put_resets(struct text *out)
+{
+    enum { RESETS_MAX = 65535 };
+
+    for (int version = 4; version <= 6; version += 2)
+        want_text(out, " set resets%d {\n  type iface_index . ipv%d_addr . ipv%d_addr . inet_service . inet_service\n"
+                       "  size %d\n  flags dynamic,timeout\n  timeout 1s\n }\n", version, version, version, RESETS_MAX);
+    want_text(out, " chain refusal {\n"
+                   "  ct direction reply ct status & assured == 0 update @resets4 { " RESET_KEY("ip") " }\n"
+                   "  ct direction reply ct status & assured == 0 update @resets6 { " RESET_KEY("ip6") " }\n");
+    want_text(out, "  ct state invalid " RESET_KEY("ip") " @resets4 meta mark set meta mark | " MARK_REPLY " accept\n"
+                   "  ct state invalid " RESET_KEY("ip6") " @resets6 meta mark set meta mark | " MARK_REPLY " accept\n }\n");
+}
+
 static void put_states(struct want_draft *d)
 {
     struct text *out = &d->main->rules;
@@ -356,8 +373,11 @@ static void put_states(struct want_draft *d)
     for (uint32_t i = 0; i < d->net_count; i++)
         if (d->nets[i].here)
             want_text(out, "  iifname \"%s\" ct zone set %u\n", d->nets[i].bridge, d->nets[i].zone);
-    want_text(out, " }\n chain state {\n  type filter hook forward priority 0\n  iifname != \"rsb-*\" accept\n"
+    want_text(out, " }\n");
+    put_resets(out);
+    want_text(out, " chain state {\n  type filter hook forward priority 0\n  iifname != \"rsb-*\" accept\n"
                    "  meta mark set meta mark & 0xfff8ffff\n"
+                   "  tcp flags & rst != 0 jump refusal\n"
                    "  ct direction reply ct state established meta mark set meta mark | " MARK_REPLY " accept\n"
                    "  ct state related meta mark set meta mark | " MARK_RELATED " accept\n"
                    "  ct state invalid meta mark set meta mark | " MARK_INVALID "\n }\n}\n");

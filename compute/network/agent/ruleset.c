@@ -106,12 +106,17 @@ static uint32_t kernel_generation(void)
 /* The order of rules counts; that of chains and sets, which depends on when they were added, does not. */
 static uint64_t hash_table(const char *line)
 {
+    static const char dynamic_flag[] = "\t\tflags dynamic";
     uint64_t sum = 0, block = 0;
+    bool dynamic = false; /* Packets fill such a set. */
 
     while (*line) {
         size_t size = strcspn(line, "\n");
-        block = XXH3_64bits_withSeed(line, size, strncmp(line, "\t\t", 2) == 0 ? block : 0);
-        sum += block;
+        bool inside = strncmp(line, "\t\t", 2) == 0;
+
+        dynamic = inside && (dynamic || strncmp(line, dynamic_flag, strlen(dynamic_flag)) == 0);
+        block = XXH3_64bits_withSeed(line, size, inside ? block : 0);
+        sum += dynamic ? 0 : block;
         line += size + strspn(line + size, "\n");
     }
     return sum;

@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Changes of rules and of NAT apply to flows that already exist, and a gateway hides private addresses."""
 import contextlib
+import errno
 import itertools
 import select
 import socket
@@ -196,6 +197,46 @@ def test_extra_route(lab, net):
     check(await_answer(peer, (net.floating, 8001), udp(lab, net.a, 8001))[0] == OUTSIDE)
 
 
+def add_pods(lab, guest, number):
+    """As Kubernetes' route controller does. Returns the routes."""
+    guest.pods = f'10.8.{number}.5', f'fd08:{number}::5'
+    cidrs = f'10.8.{number}.0/24', f'fd08:{number}::/64'
+    lab.update('ports', 'port', guest.port, allowed_address_pairs=[{'ip_address': cidr} for cidr in cidrs])
+    guest('ip', 'addr', 'add', guest.pods[0], 'dev', 'eth0')
+    guest('ip', 'addr', 'add', guest.pods[1], 'dev', 'eth0', 'nodad')
+    return [{'destination': cidr, 'nexthop': hop} for cidr, hop in zip(cidrs, (guest.ip, guest.ip6))]
+
+
+def add_neighbour(lab, guest, machine):
+    network = lab.neutron('networks/' + guest.port['network_id'])['network']
+    other = lab.site.guest(lab.neutron, machine, network)
+    other.ip6 = other.port['fixed_ips'][1]['ip_address']
+    other('ip', 'addr', 'add', other.ip6 + '/64', 'dev', 'eth0', 'nodad')
+    other('ip', '-6', 'route', 'add', 'default', 'via', 'fd00:1::1', 'metric', '1')
+    lab.update('ports', 'port', other.port, security_groups=[guest.group['id']])
+    return other
+
+
+def test_closed_port(lab, net):
+    """a closed port refuses a connection over extra routes, wherever the guests and the router run"""
+    nodes = [net.a, *(add_neighbour(lab, net.a, machine) for machine in (lab.one, lab.two, lab.two))]
+    for node in nodes:   # A node forwards for its pods, so it ignores the router's hints of a shorter way.
+        sh(node.name, 'for f in /proc/sys/net/ipv*/conf/*/accept_redirects; do echo 0 >$f; done')
+    lab.update('routers', 'router', net.router,
+               routes=[route for number, node in enumerate(nodes, 1) for route in add_pods(lab, node, number)])
+    for (client, server), v6 in itertools.product(itertools.permutations(nodes, 2), (False, True)):
+        family = socket.AF_INET6 if v6 else socket.AF_INET
+        with lab.socket(client, family, socket.SOCK_DGRAM) as near, lab.socket(server, family, near.type) as far:
+            near.bind((client.pods[v6], 0))
+            far.bind((server.pods[v6], 0))
+            await_answer(near, far.getsockname()[:2], far)
+        for source, target in itertools.product(*((g.pods[v6], g.ip6 if v6 else g.ip) for g in (client, server))):
+            with lab.socket(client, family, socket.SOCK_STREAM) as end:
+                end.bind((source, 0))
+                end.settimeout(10)
+                check(end.connect_ex((target, 9)) == errno.ECONNREFUSED, f'from {source} to {target}')
+
+
 def main():
     if why := usable():
         report.skip('flows', why)
@@ -205,7 +246,7 @@ def main():
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         for test in (test_rule_removed, test_echo, test_floating_again, test_floating_moved, test_forwarding,
-                     test_private_addresses, test_inside_source, test_extra_route):
+                     test_private_addresses, test_inside_source, test_extra_route, test_closed_port):
             with report.test(test.__doc__):
                 test(lab, net)
             associate(lab, net, net.a)
