@@ -23,6 +23,11 @@ bool neutron_owns(const struct rest_call *call, const struct mirror_record *reco
     return network && strcmp(network->project_id, call->project) == 0;
 }
 
+static bool sees_network(const struct rest_call *call, const Rs__NeutronNetwork *network)
+{
+    return neutron_granted(call->mirror, network->id, ACCESS_EXTERNAL, call->project) || neutron_may_use(call, network, call->project);
+}
+
 bool neutron_sees(const struct rest_call *call, const struct mirror_record *record)
 {
     const Rs__NeutronNetwork *network;
@@ -30,10 +35,8 @@ bool neutron_sees(const struct rest_call *call, const struct mirror_record *reco
     if (neutron_owns(call, record))
         return true;
     switch (record->kind) {
-    case NETWORK:
-        network = NETWORK_OF(record);
-        return neutron_granted(call->mirror, network->id, ACCESS_EXTERNAL, call->project) || neutron_may_use(call, network, call->project);
-    case SUBNET: return (network = network_of(call, record->message)) && neutron_may_use(call, network, call->project);
+    case NETWORK: return sees_network(call, NETWORK_OF(record));
+    case SUBNET: return (network = network_of(call, record->message)) && sees_network(call, network);
     default:
         return record_text(record->message, "shared_with")[0] ||
                neutron_granted(call->mirror, record_text(record->message, "id"), ACCESS_SHARED, call->project);

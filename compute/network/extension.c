@@ -72,6 +72,7 @@ static const struct extension {
     { "standard-attr-tag", "Tag support for resources with standard attribute", "Tags, and lists by them.", "2017-01-01T00:00:00-00:00" },
     { "standard-attr-timestamp", "Resource timestamps", "Everything says when it was made and changed.", "2016-09-12T10:00:00-00:00" },
     { "stateful-security-group", "Stateful security group", "Groups without connection tracking.", "2019-11-26T09:00:00-00:00" },
+    { "subnet-external-network", "Subnet belongs to an external network", "Subnets show router:external.", "2024-02-05T10:00:00-00:00" },
     { "subnet-service-types", "Subnet service types", "Subnets for some kinds of ports only.", "2016-03-15T18:00:00-00:00" },
     { "subnet_allocation", "Subnet Allocation", "Subnets from pools of prefixes.", "2015-03-30T10:00:00-00:00" },
     { "subnetpool-prefix-ops", "Subnet Pool Prefix Operations", "Prefixes come to a pool and go.", "2019-02-08T10:00:00-00:00" },

@@ -17,6 +17,7 @@ static const struct rest_field fields[] = {
     { .name = "subnetpool_id", REST_TEXT, REST_NULL | REST_FILTER | REST_SORT },
     { .name = "service_types", REST_TEXTS, REST_FILTER },
     { .name = "shared", REST_ANY, REST_FILTER | REST_HIDDEN },
+    { .name = "router:external", REST_ANY, REST_FILTER | REST_HIDDEN },
 };
 
 #define CHANGEABLE                                                                                 \
@@ -46,6 +47,13 @@ static const struct rest_object update_body = { REST_TABLE(update_fields) };
 
 /* --- Out. --- */
 
+static bool is_external(const struct rest_call *call, const char *network_id)
+{
+    const struct mirror_record *network = mirror_get(call->mirror, NETWORK, network_id);
+
+    return network && NETWORK_OF(network)->external;
+}
+
 static json_t *show(struct rest_call *call, const ProtobufCMessage *record)
 {
     const Rs__NeutronSubnet *subnet = (const void *)record;
@@ -57,16 +65,18 @@ static json_t *show(struct rest_call *call, const ProtobufCMessage *record)
         json_array_append_new(routes, json_pack("{s:s, s:s}", "destination", subnet->host_routes[i]->destination, "nexthop", subnet->host_routes[i]->nexthop));
     json_object_set_new(object, "allocation_pools", pools);
     json_object_set_new(object, "host_routes", routes);
+    json_object_set_new(object, "router:external", json_boolean(is_external(call, subnet->network_id)));
     return object;
 }
 
-/* "shared": as its network is. */
+/* "shared" and "router:external": as its network is. */
 static bool fits(struct rest_call *call, const ProtobufCMessage *record, const struct rest_field *field, struct slice value)
 {
     const char *network = ((const Rs__NeutronSubnet *)(const void *)record)->network_id;
     bool        wanted;
 
-    (void)field;
+    if (strcmp(field->name, "router:external") == 0)
+        return rest_bool_parse(value, &wanted) && is_external(call, network) == wanted;
     return rest_bool_parse(value, &wanted) && neutron_granted(call->mirror, network, ACCESS_SHARED, call->project) == wanted;
 }
 

@@ -194,7 +194,10 @@ static int check_endpoint(struct rest_call *call, const char *type, const char *
     if (cidr)
         return 0;
     const struct mirror_record *subnet = mirror_get(call->mirror, SUBNET, endpoint);
-    if (!subnet || !rest_sees(call, subnet))
+    /* An endpoint keeps its subnet from being deleted, so seeing an external subnet is not enough. */
+    if (!subnet ||
+        !(neutron_owns(call, subnet) ||
+          neutron_granted(call->mirror, SUBNET_OF(subnet)->network_id, ACCESS_SHARED, call->project)))
         return rest_fail_as(call, 400, "NonExistingSubnetInEndpointGroup",
                             "Subnet %s in endpoint group does not exist", endpoint);
     rest_pass(call, SUBNET_OF(subnet)->network_id);

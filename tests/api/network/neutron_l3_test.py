@@ -178,13 +178,22 @@ def test_port_forwardings(admin, demo):
 
 def test_outside_by_policy(admin, demo):
     """Networks outside are for whom a policy names."""
-    network, _ = admin.net('192.0.2.0/24')
+    network, subnet = admin.net('192.0.2.0/24')
+    demo.one('subnet', subnet['id'], 404)
     demo.make('router', 404, external_gateway_info={'network_id': network['id']})
     policy = admin.make('rbac_policy', object_type='network', object_id=network['id'], action='access_as_external', target_tenant=demo.project)
     router = demo.make('router', external_gateway_info={'network_id': network['id']})
     check(admin.drop('rbac_policy', policy, 409)['type'] == 'RbacPolicyInUse')
+    seen, = demo.list('subnet', 'router:external=true&network_id=' + network['id'])
+    check(seen == demo.one('subnet', subnet['id']) and seen['router:external'] is True, seen)
+    check(seen in demo.list('subnet') and seen not in demo.list('subnet', 'router:external=false'))
+    demo.set('subnet', subnet, 404, name='mine')
+    demo.drop('subnet', subnet, 404)
+    demo.ok(404, 'PUT', '/v2.0/subnets/%s/tags/mine' % subnet['id'])
+    demo.make('port', 403, network_id=network['id'])
+    demo.ok(400, 'POST', '/v2.0/vpn/endpoint-groups', {'endpoint_group': {'type': 'subnet', 'endpoints': [subnet['id']]}})
     demo.drop('router', router)
-    ip = demo.make('floatingip', floating_network_id=network['id'])
+    ip = demo.make('floatingip', floating_network_id=network['id'], subnet_id=seen['id'])
     admin.drop('network', network)
     demo.one('floatingip', ip['id'], 404)
 
