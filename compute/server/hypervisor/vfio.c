@@ -1,6 +1,7 @@
 /* See vfio.h. */
 #include "compute/server/hypervisor/vfio.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -11,7 +12,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { PATH_BYTES = 512, CLASS_PCI_BRIDGE = 0x0604 };
+enum { PATH_BYTES = 512, CLASS_PCI_BRIDGE = 0x0604, CLASS_DISPLAY = 0x03, FUNCTION_DIGIT_AT = 11 };
 
 static const char *root(void)
 {
@@ -42,17 +43,26 @@ int vfio_parse_address(const char *text, char ret[VFIO_WORD_MAX], struct error *
 
 /* --- Reading. --- */
 
-static bool read_hex(const char *address, const char *name, uint32_t *ret)
+static bool read_text(const char *path, char ret[VFIO_WORD_MAX])
 {
-    char path[PATH_BYTES], text[VFIO_WORD_MAX] = "", *end;
-    int fd = open(path_of(address, name, path), O_RDONLY | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
 
     if (fd < 0)
         return false;
-    ssize_t size = read(fd, text, sizeof text - 1);
+    ssize_t size = read(fd, ret, VFIO_WORD_MAX - 1);
     close(fd);
+    ret[size > 0 ? size : 0] = '\0';
+    return size > 0;
+}
+
+static bool read_hex(const char *address, const char *name, uint32_t *ret)
+{
+    char path[PATH_BYTES], text[VFIO_WORD_MAX], *end;
+
+    if (!read_text(path_of(address, name, path), text))
+        return false;
     *ret = (uint32_t)strtoul(text, &end, 16);
-    return size > 0 && end != text;
+    return end != text;
 }
 
 /* The last part of a link's target; "" without the link. */
@@ -133,18 +143,29 @@ static int add_member(struct vfio_group *group, const char *address, struct erro
     if (group->count == VFIO_FUNCTIONS_MAX)
         return error_set(err, -E_CONFLICT, "IOMMU group %s has more than %d functions", f.group,
                          VFIO_FUNCTIONS_MAX);
-    group->function[group->count++] = f;
+    uint32_t at = group->count++;
+    for (; at > 0 && strcmp(group->function[at - 1].address, address) > 0; at--)
+        group->function[at] = group->function[at - 1];
+    group->function[at] = f;
     return 0;
 }
 
-int vfio_inspect(const char *address, struct vfio_group *ret, struct error *err)
+static bool has_function(const struct vfio_group *group, const char *address)
+{
+    for (uint32_t i = 0; i < group->count; i++)
+        if (strcmp(group->function[i].address, address) == 0)
+            return true;
+    return false;
+}
+
+int vfio_add_group(struct vfio_group *group, const char *address, struct error *err)
 {
     char path[PATH_BYTES];
     struct vfio_function f;
     glob_t found = {0};
     int rc = read_function(address, &f, err);
 
-    if (rc)
+    if (rc || has_function(group, address))
         return rc;
     if (is_bridge(&f))
         return error_set(err, -E_CONFLICT, "%s is a bridge; offer a device behind it", address);
@@ -153,13 +174,78 @@ int vfio_inspect(const char *address, struct vfio_group *ret, struct error *err)
                          "no IOMMU covers %s; enable VT-d or AMD-Vi in the firmware, and on Intel boot with "
                          "intel_iommu=on",
                          address);
-    ret->count = 0;
     if (glob(path_of(address, "iommu_group/devices/*", path), GLOB_ERR, NULL, &found) != 0)
         rc = error_set(err, -E_CONFLICT, "cannot list IOMMU group %s", f.group);
     for (size_t i = 0; rc == 0 && i < found.gl_pathc; i++)
-        rc = add_member(ret, basename(found.gl_pathv[i]), err);
+        rc = add_member(group, basename(found.gl_pathv[i]), err);
     globfree(&found);
     return rc;
+}
+
+int vfio_inspect(const char *address, struct vfio_group *ret, struct error *err)
+{
+    ret->count = 0;
+    return vfio_add_group(ret, address, err);
+}
+
+/* A function in the same slot. False for those of SR-IOV, which are devices of their own. */
+static bool read_sibling(const char *address, int number, struct vfio_function *ret)
+{
+    char sibling[VFIO_WORD_MAX], parent[VFIO_WORD_MAX];
+
+    snprintf(sibling, sizeof sibling, "%.*s%d", FUNCTION_DIGIT_AT, address, number);
+    read_link(sibling, "physfn", parent);
+    return !parent[0] && read_function(sibling, ret, NULL) == 0 && !is_bridge(ret);
+}
+
+/* The ports of a network card have resets of their own, and can go to different servers. */
+static bool needs_its_card(const struct vfio_function *f)
+{
+    char path[PATH_BYTES], methods[VFIO_WORD_MAX];
+
+    if (f->class_code >> 16 == CLASS_DISPLAY || access(path_of(f->address, "reset", path), F_OK) != 0)
+        return true;
+    return read_text(path_of(f->address, "reset_method", path), methods) && strcmp(methods, "bus\n") == 0;
+}
+
+int vfio_add_card(struct vfio_group *group, const char *address, struct error *err)
+{
+    struct vfio_group card = {0};
+    struct vfio_function f;
+    bool together = false;
+    int rc = 0;
+
+    for (int number = 0; number < VFIO_FUNCTIONS_MAX; number++) {
+        if (!read_sibling(address, number, &f) || strcmp(f.driver, VFIO_DRIVER) != 0)
+            continue;
+        card.function[card.count++] = f;
+        together |= needs_its_card(&f);
+    }
+    if (!together || !has_function(&card, address))
+        return 0;
+    for (uint32_t i = 0; rc == 0 && i < card.count; i++)
+        rc = vfio_add_group(group, card.function[i].address, err);
+    return rc;
+}
+
+uint32_t vfio_address_bits(void)
+{
+    enum { MGAW_SHIFT = 16, MGAW_MASK = 0x3f }; /* In VT-d's capability register. */
+    char path[PATH_BYTES], text[VFIO_WORD_MAX];
+    glob_t found = {0};
+    uint32_t least = 0;
+
+    snprintf(path, sizeof path, "%.300s/sys/class/iommu/*/intel-iommu/cap", root());
+    glob(path, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        if (!read_text(found.gl_pathv[i], text))
+            continue;
+        uint32_t bits = 1 + (strtoull(text, NULL, 16) >> MGAW_SHIFT & MGAW_MASK);
+        if (least == 0 || bits < least)
+            least = bits;
+    }
+    globfree(&found);
+    return least;
 }
 
 /* --- Resetting. --- */
@@ -184,45 +270,88 @@ static bool reset_function(const char *address)
     return done;
 }
 
-/* Many graphics cards, and their audio functions, have no other reset. The kernel refuses this one if it would reach
- * a device outside the group. Returns 0 or an errno. */
-static int reset_bus(int group, const char *address)
+/* The kernel lets one process at a time open a group. */
+struct open_groups {
+    struct {
+        uint32_t size, flags, count;
+        int32_t fds[VFIO_FUNCTIONS_MAX];
+    } request; /* A struct vfio_pci_hot_reset. */
+    int fd_of_function[VFIO_FUNCTIONS_MAX];
+};
+
+static int open_group_of(struct open_groups *open, const struct vfio_group *group, uint32_t index,
+                         struct error *err)
 {
-    /* A struct vfio_pci_hot_reset: size, flags, the count of groups, and the group. */
-    int32_t request[4] = {sizeof request, 0, 1, group};
+    const char *number = group->function[index].group;
+
+    for (uint32_t i = 0; i < index; i++)
+        if (strcmp(group->function[i].group, number) == 0) {
+            open->fd_of_function[index] = open->fd_of_function[i];
+            return 0;
+        }
+    int fd = open_vfio(number);
+    if (fd < 0 && errno == EBUSY)
+        return error_set(err, -EBUSY, "another process uses /dev/vfio/%s", number);
+    if (fd < 0)
+        return error_set(err, -E_CONFLICT, "cannot open /dev/vfio/%s: %s", number, strerror(errno));
+    open->fd_of_function[index] = open->request.fds[open->request.count++] = fd;
+    return 0;
+}
+
+/* Many graphics cards, and their audio functions, have no other reset. The kernel refuses this one if it would reach
+ * a device outside the groups. Returns 0 or an errno. */
+static int reset_bus(const struct open_groups *open, int group, const char *address)
+{
     int container = open_vfio("vfio"), device = -1;
+    uint32_t joined = 0;
 
     if (container < 0)
         return errno;
-    if (ioctl(group, VFIO_GROUP_SET_CONTAINER, &container) == 0 &&
-        ioctl(container, VFIO_SET_IOMMU, VFIO_TYPE1v2_IOMMU) == 0)
+    while (joined < open->request.count &&
+           ioctl(open->request.fds[joined], VFIO_GROUP_SET_CONTAINER, &container) == 0)
+        joined++;
+    if (joined == open->request.count && ioctl(container, VFIO_SET_IOMMU, VFIO_TYPE1v2_IOMMU) == 0)
         device = ioctl(group, VFIO_GROUP_GET_DEVICE_FD, address);
-    int failure = device >= 0 && ioctl(device, VFIO_DEVICE_PCI_HOT_RESET, request) == 0 ? 0 : errno;
+    int failure = device >= 0 && ioctl(device, VFIO_DEVICE_PCI_HOT_RESET, &open->request) == 0 ? 0 : errno;
     if (device >= 0)
         close(device);
-    ioctl(group, VFIO_GROUP_UNSET_CONTAINER);
+    while (joined > 0)
+        ioctl(open->request.fds[--joined], VFIO_GROUP_UNSET_CONTAINER);
     close(container);
     return failure;
+}
+
+static int explain_failed_reset(const char *address, int failure, struct error *err)
+{
+    struct vfio_function f;
+
+    for (int number = 0; number < VFIO_FUNCTIONS_MAX; number++)
+        if (read_sibling(address, number, &f) && strcmp(f.driver, VFIO_DRIVER) != 0)
+            return error_set(err, -E_CONFLICT,
+                             "%s cannot be reset without %s on the same card; if the host can spare that "
+                             "function, run 'driverctl set-override %s " VFIO_DRIVER "'",
+                             address, f.address, f.address);
+    return error_set(err, -E_CONFLICT, "%s cannot be reset, neither alone nor with its bus: %s", address,
+                     strerror(failure));
 }
 
 /* VFIO and QEMU reset a device too, but go on when that fails. */
 int vfio_reset(const struct vfio_group *group, struct error *err)
 {
-    const char *number = group->function[0].group;
-    int fd = open_vfio(number), rc = 0; /* The kernel lets one process at a time open a group. */
+    struct open_groups open = {.request.size = sizeof open.request};
+    int rc = 0;
 
-    if (fd < 0 && errno == EBUSY)
-        return error_set(err, -EBUSY, "another process uses /dev/vfio/%s", number);
-    if (fd < 0)
-        return error_set(err, -E_CONFLICT, "cannot open /dev/vfio/%s: %s", number, strerror(errno));
+    assert(group->count <= VFIO_FUNCTIONS_MAX);
+    for (uint32_t i = 0; rc == 0 && i < group->count; i++)
+        rc = open_group_of(&open, group, i, err);
     for (uint32_t i = 0; rc == 0 && i < group->count; i++) {
         const char *address = group->function[i].address;
-        int failure = reset_function(address) ? 0 : reset_bus(fd, address);
+        int failure = reset_function(address) ? 0 : reset_bus(&open, open.fd_of_function[i], address);
 
         if (failure)
-            rc = error_set(err, -E_CONFLICT, "%s cannot be reset, neither alone nor with its bus: %s",
-                           address, strerror(failure));
+            rc = explain_failed_reset(address, failure, err);
     }
-    close(fd);
+    for (uint32_t i = 0; i < open.request.count; i++)
+        close(open.request.fds[i]);
     return rc;
 }

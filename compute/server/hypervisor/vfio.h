@@ -14,7 +14,7 @@
 
 enum {
     VFIO_WORD_MAX = 32,
-    VFIO_FUNCTIONS_MAX = 8, /* Of one IOMMU group: as many as a card can have. */
+    VFIO_FUNCTIONS_MAX = 8, /* Of one device: as many as a card can have. */
 };
 
 struct vfio_function {
@@ -25,7 +25,8 @@ struct vfio_function {
     uint32_t class_code;
 };
 
-/* The functions of an IOMMU group can reach each other, so they share an owner. Bridges stay with the host. */
+/* The functions of an IOMMU group can reach each other, so they share an owner. Bridges stay with the host.
+ * The groups of a card that is reset as a whole count as one. */
 struct vfio_group {
     struct vfio_function function[VFIO_FUNCTIONS_MAX]; /* By address. */
     uint32_t count;
@@ -37,6 +38,12 @@ int vfio_parse_address(const char *text, char ret[VFIO_WORD_MAX], struct error *
 int vfio_list(json_t **ret_list, struct error *err);
 /* The group of a function. -E_CONFLICT: no guest can have that group, and 'err' says why. */
 int vfio_inspect(const char *address, struct vfio_group *ret, struct error *err);
+/* Adds the group of another function, unless 'group' has that function. Fails as vfio_inspect() does. */
+int vfio_add_group(struct vfio_group *group, const char *address, struct error *err);
+/* Adds the groups of the same card that belong with the function, as far as they are bound to VFIO. */
+int vfio_add_card(struct vfio_group *group, const char *address, struct error *err);
+/* Of the narrowest Intel IOMMU; 0: there is none. */
+uint32_t vfio_address_bits(void);
 /* Resets every function. -E_CONFLICT: one cannot be reset. -EBUSY: a process uses the group, which stays untouched. */
 int vfio_reset(const struct vfio_group *group, struct error *err);
 

@@ -154,11 +154,23 @@ static bool is_as_offered(const struct vfio_group *group, const Rs__NovaPciDevic
     return true;
 }
 
+/* An offered device keeps its functions, even if more of its card has been bound to VFIO since. */
+static int find_functions(struct probe *p)
+{
+    int rc = vfio_inspect(p->address, &p->group, &p->trouble);
+
+    if (rc == 0 && !p->offered)
+        return vfio_add_card(&p->group, p->address, &p->trouble);
+    for (size_t i = 0; rc == 0 && i < p->offered->n_functions; i++)
+        rc = vfio_add_group(&p->group, p->offered->functions[i], &p->trouble);
+    return rc;
+}
+
 static void run_probe(void *arg)
 {
     struct probe *p = arg;
 
-    if (vfio_inspect(p->address, &p->group, &p->trouble))
+    if (find_functions(p))
         return;
     if (p->offered && !is_as_offered(&p->group, p->offered))
         error_set(
@@ -348,7 +360,7 @@ static int check_offer(struct change *c, const void *arg)
         if (strcmp(d->address, o->address) == 0 && strcmp(d->resource_class, o->resource_class) == 0 &&
             is_as_offered(group, d))
             return -EALREADY;
-        return error_set(c->err, -E_CONFLICT, "%s is offered as '%s' already, with its whole IOMMU group",
+        return error_set(c->err, -E_CONFLICT, "%s is offered as '%s' already, with its other functions",
                          d->address, d->name);
     }
     if (c->host->n_pci_devices >= PCI_HOST_MAX)
@@ -381,7 +393,12 @@ static int add_offer(struct change *c, const void *arg)
 
 WAITS static int probe_offer(struct change *c, struct offer *o, bool reset, host_edit then)
 {
+    const Rs__NovaHost *host = own_host(c->nova);
+    size_t index = host ? find_device(host, o->address) : 0;
+
     o->probe = (struct probe){.address = o->address, .reset = reset};
+    if (host && index < host->n_pci_devices)
+        o->probe.offered = record_copy(c->arena, &host->pci_devices[index]->base);
     int rc = env_work(c->nova->options.env, WORK_IO, run_probe, &o->probe);
 
     if (rc == 0 && o->probe.trouble.code)

@@ -1,5 +1,6 @@
 /* PCI devices keep to one owner on three hosts, on virtual time. All hosts see the same made-up sysfs tree, and the
  * ledger of fake_host.c aborts when two guests of a host share a device. */
+#include <linux/vfio.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -7,6 +8,7 @@
 
 #include "base/log.h"
 #include "compute/placement/claim.h"
+#include "compute/server/hypervisor/vfio.h"
 #include "compute/server/life/relocate.h"
 #include "compute/server/pci.h"
 #include "tests/lib/compare.h"
@@ -189,6 +191,75 @@ static void device__stays_with_its_owner_and_is_reset_for_the_next(void **state)
     assert_string_equal(devices_of(C), FIRST " ");
     assert_true(was_reset(FIRST));
     close_cloud(state);
+}
+
+static void plug_function(const char *address, const char *group, const char *class_code)
+{
+    plug(address, group);
+    put(file_of(address, "class"), class_code);
+    was_reset(address);
+}
+
+static void card__in_several_groups_is_one_device_unless_its_functions_are_independent(void **state)
+{
+    begin(1);
+    plug_function("0000:03:00.0", "3", "0x030000");
+    plug_function("0000:03:00.1", "4", "0x040300");
+    assert_int_equal(offer(1, "gpu", "0000:03:00.0"), 0);
+    assert_int_equal(offer(1, "sound", "0000:03:00.1"), -E_CONFLICT);
+    plug_function("0000:03:00.2", "5", "0x0c0330");
+    assert_int_equal(offer(1, "gpu", "0000:03:00.0"), 0);
+    add_server(B, with_gpu);
+    assert_string_equal(devices_of(B), "0000:03:00.0 0000:03:00.1 ");
+
+    plug_function("0000:04:00.0", "6", "0x020000");
+    plug_function("0000:04:00.1", "7", "0x020000");
+    assert_int_equal(offer(1, "nic", "0000:04:00.0"), 0);
+    assert_int_equal(offer(1, "nic", "0000:04:00.1"), 0);
+    close_cloud(state);
+}
+
+/* As the kernel does for a card of two groups. */
+int __wrap_ioctl(int fd, unsigned long request, const struct vfio_pci_hot_reset *reset);
+int __wrap_ioctl(int fd, unsigned long request, const struct vfio_pci_hot_reset *reset)
+{
+    if (request == VFIO_GROUP_GET_DEVICE_FD)
+        return dup(fd);
+    errno = EINVAL;
+    if (request == VFIO_DEVICE_PCI_HOT_RESET &&
+        (reset->count != 2 || reset->group_fds[0] == reset->group_fds[1]))
+        return -1;
+    return 0;
+}
+
+static void card__is_reset_with_its_bus_once_the_host_has_let_go_of_it(void **state)
+{
+    struct vfio_group group;
+    struct error err;
+
+    begin(1);
+    put(arena_printf(&arena, "dev/vfio/vfio"), "");
+    plug("0000:05:00.0", "8");
+    plug("0000:05:00.1", "9");
+    unlink(file_of("0000:05:00.1", "driver"));
+    assert_int_equal(offer(1, "gpu", "0000:05:00.0"), -E_CONFLICT);
+    assert_int_equal(vfio_inspect("0000:05:00.0", &group, &err), 0);
+    assert_int_equal(vfio_reset(&group, &err), -E_CONFLICT);
+    assert_non_null(strstr(err.text, "driverctl set-override 0000:05:00.1"));
+    assert_int_equal(symlink("vfio-pci", file_of("0000:05:00.1", "driver")), 0);
+    assert_int_equal(offer(1, "gpu", "0000:05:00.0"), 0);
+    add_server(B, with_gpu);
+    assert_string_equal(devices_of(B), "0000:05:00.0 0000:05:00.1 ");
+    close_cloud(state);
+}
+
+static void iommu__the_narrowest_limits_addresses(void **state)
+{
+    (void)state;
+    assert_int_equal(vfio_address_bits(), 0);
+    put(arena_printf(&arena, "sys/class/iommu/dmar0/intel-iommu/cap"), "8d2078c106f0466\n");
+    put(arena_printf(&arena, "sys/class/iommu/dmar1/intel-iommu/cap"), "d2008c40660462\n");
+    assert_int_equal(vfio_address_bits(), 39);
 }
 
 static void resize__needs_no_second_device_and_keeps_the_way_back(void **state)
@@ -478,6 +549,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(device__stays_with_its_owner_and_is_reset_for_the_next),
+        cmocka_unit_test(card__in_several_groups_is_one_device_unless_its_functions_are_independent),
+        cmocka_unit_test(card__is_reset_with_its_bus_once_the_host_has_let_go_of_it),
+        cmocka_unit_test(iommu__the_narrowest_limits_addresses),
         cmocka_unit_test(resize__needs_no_second_device_and_keeps_the_way_back),
         cmocka_unit_test(reset__that_fails_sets_the_device_aside_until_it_works),
         cmocka_unit_test(trouble__outlasts_a_former_owner_that_runs),
