@@ -18,6 +18,8 @@ RUN --mount=type=bind,from=build,source=/src/build/deb,target=/deb \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/archives/*.deb && \
     useradd --uid 10001 --user-group --home-dir /var/lib/ringstack --shell /usr/sbin/nologin ringstack && \
     chown ringstack: /var/lib/ringstack
+# Podman sets this variable by itself, and Docker does not.
+ENV container=oci
 USER 10001:10001
 VOLUME /var/lib/ringstack
 # S3 and Swift, Keystone, the dashboard, metrics.

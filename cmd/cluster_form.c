@@ -6,7 +6,6 @@
 
 #include <arpa/inet.h>
 #include <dirent.h>
-#include <ifaddrs.h>
 #include <inttypes.h>
 #include <limits.h>
 #include <net/if.h>
@@ -26,6 +25,7 @@
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
 #include "cmd/backup/recovery_key_file.h"
+#include "cmd/own_address.h"
 #include "admin/public_link.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"
@@ -69,40 +69,6 @@ struct forming {
 
 /* --- This machine. --- */
 
-static bool first_address(char ret[INET_ADDRSTRLEN])
-{
-    struct ifaddrs *all, *a;
-    bool            found = false;
-
-    if (getifaddrs(&all) != 0)
-        return false;
-    for (a = all; a && !found; a = a->ifa_next)
-        found = a->ifa_addr && a->ifa_addr->sa_family == AF_INET && (a->ifa_flags & IFF_UP) && !(a->ifa_flags & IFF_LOOPBACK) &&
-                inet_ntop(AF_INET, &((struct sockaddr_in *)a->ifa_addr)->sin_addr, ret, INET_ADDRSTRLEN);
-    freeifaddrs(all);
-    return found;
-}
-
-/* The address from which this machine reaches another one; no packet is sent for it. */
-static bool address_towards(const char *to, char ret[INET6_ADDRSTRLEN])
-{
-    char                    host[TOKEN_ADDRESS_MAX];
-    struct addrinfo         hints = { .ai_socktype = SOCK_DGRAM }, *found;
-    struct sockaddr_storage own;
-    socklen_t               size = sizeof own;
-
-    member_host(to, host);
-    if (getaddrinfo(host, "1", &hints, &found) != 0)
-        return false;
-    int  fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool good = fd >= 0 && connect(fd, found->ai_addr, found->ai_addrlen) == 0 && getsockname(fd, (struct sockaddr *)&own, &size) == 0 &&
-                getnameinfo((struct sockaddr *)&own, size, ret, INET6_ADDRSTRLEN, NULL, 0, NI_NUMERICHOST) == 0;
-    if (fd >= 0)
-        close(fd);
-    freeaddrinfo(found);
-    return good;
-}
-
 /* 'towards' NULL: the first machine. */
 static int find_address(struct forming *f, const char *towards, struct error *err)
 {
@@ -110,7 +76,7 @@ static int find_address(struct forming *f, const char *towards, struct error *er
 
     if (f->address)
         snprintf(f->own, sizeof f->own, "%s", f->address);
-    else if (towards ? address_towards(towards, ip) : first_address(ip))
+    else if (towards ? own_address_towards(towards, ip) : own_address_first(ip))
         snprintf(f->own, sizeof f->own, strchr(ip, ':') ? "[%s]:%d" : "%s:%d", ip, RPC_PORT);
     else
         return error_set(err, -EINVAL, "cannot detect this machine's address; set it with --address HOST:PORT");

@@ -9,6 +9,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
+#include "identity/catalog_host.h"
 #include "identity/public_name.h"
 #include "base/ports.h"
 #include "identity/resource.h"
@@ -90,11 +91,32 @@ static bool name_covers(const char *name, struct slice host)
     return label > 0 && slice_is_nocase(slice_from(host, label), name + 1);
 }
 
+void identity_echo_request_host(struct identity *identity, bool echo)
+{
+    task_exclusive();
+    identity->echoes_host = echo;
+}
+
+/* A Host header without its port. Empty unless the rest is a plain name, or the address of one machine. */
+static struct slice plain_host(struct slice header)
+{
+    bool         v6 = header.size > 0 && header.data[0] == '[';
+    struct slice rest = slice_from(header, v6), host = slice_cut(&rest, v6 ? ']' : ':');
+
+    for (size_t i = 0; i < host.size; i++)
+        if (!isalnum(host.data[i]) && !memchr(".-_:", host.data[i], 4))
+            return SLICE_NONE;
+    return slice_is(host, "0.0.0.0") || slice_is(host, "::") ? SLICE_NONE : host;
+}
+
 static void choose_host(const struct identity *identity, const struct http_request *rq, char *out, size_t capacity)
 {
     struct slice rest = rq ? rq->host : SLICE_NONE, host = slice_cut(&rest, ':');
 
     snprintf(out, capacity, "%s", identity->public_host);
+    struct slice asked = identity->echoes_host && host.size > 0 ? plain_host(rq->host) : SLICE_NONE;
+    if (asked.size > 0 && asked.size < capacity)
+        snprintf(out, capacity, "%.*s", SLICE_ARG(asked));
     for (uint32_t i = 0; i < identity->public_name_count && host.size < capacity; i++) {
         if (!name_covers(identity->public_names[i], host))
             continue;

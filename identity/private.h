@@ -70,6 +70,7 @@ struct identity {
     struct identity_caches *caches[LOOPS_MAX];         /* By loop; made at their first use. */
     uint64_t               cache_seed;
     uint64_t               nonces[OAUTH_NONCES];       /* Of signed requests, seen lately; oauth.c. */
+    bool                   echoes_host;
     char                   public_host[256], public_names[PUBLIC_NAMES_MAX][256];
     uint32_t               public_name_count;
     const char          *(*public_url)(const void *ctx, unsigned rank);

@@ -2,6 +2,7 @@
 #ifndef CMD_NODE_ASSEMBLY_H
 #define CMD_NODE_ASSEMBLY_H
 
+#include "cluster/member_text.h"
 #include "admin/services.h"
 #include "compute/network/agent/agent.h"
 
@@ -21,6 +22,7 @@ struct process {
     const char *metadata_secret;
 
     struct network_agent *network_agent; /* NULL: this host makes no networks. */
+    char own_host[TOKEN_ADDRESS_MAX];    /* For cloud_own_host(). */
     char tunnel_ip[IP_TEXT_MAX];         /* "": this is the only host. */
     struct error no_compute;             /* Why servers cannot run here. */
     bool compute_stopping;
@@ -153,6 +155,9 @@ WAITS int cloud_credentials_turn(struct cloud *cloud, struct error *err);
 WAITS int cloud_credentials_made(struct cloud *cloud, struct error *err);
 /* Brings the URLs in these files up to date, and logs a failure. */
 WAITS void cloud_credentials_readdress(struct cloud *cloud);
+WAITS void cloud_credentials_follow_own_host(struct cloud *cloud);
+const char *cloud_own_host(const struct cloud *cloud); /* Never 0.0.0.0, and never the public address. */
+void cloud_name_public_host(struct cloud *cloud);      /* In the catalog. */
 /* s3.env: the admin's access key. */
 WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err);
 /* Keeps the files of any proxy up to date with `cluster reset-admin`. */

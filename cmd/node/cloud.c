@@ -198,12 +198,16 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
     };
     int rc = identity_new(cloud->env, cloud->control, &options, &cloud->services->identity, &cloud->arena, &admin, &demo, err);
     free(rules);
+    if (rc == 0)
+        cloud_name_public_host(cloud);
     if (rc == 0 && plan->credentials)
         rc = cloud_credentials_made(cloud, err);
     if (rc == 0 && plan->credentials)
         rc = cloud_credentials_s3(cloud, err);
     if (rc == 0 && cloud_public_url(plan, RANK_IDENTITY))
         cloud_credentials_readdress(cloud);
+    else if (rc == 0 && plan->credentials && !plan->stored)
+        cloud_credentials_follow_own_host(cloud);
     return rc ? rc : cloud_credentials_follow(cloud);
 }
 
@@ -479,12 +483,12 @@ static void announce(const struct cloud *cloud)
     if (plan->proxy) {
         for (const struct service_port *s = service_ports; s < service_ports + RANKS; s++)
             if (s->banner)
-                printf("%-10.*s %s://%s:%u%s\n", (int)strcspn(s->title, " "), s->title, scheme, plan->listen,
+                printf("%-10.*s %s://%s:%u%s\n", (int)strcspn(s->title, " "), s->title, scheme, cloud_own_host(cloud),
                        cloud_port(plan, (unsigned)(s - service_ports)), s->banner);
         printf("NBD        port %u, and %s/nbd.sock\n", cloud_port(plan, RANK_NBD), plan->data);
         cloud_dashboard_announce(cloud);
     }
-    printf("metrics    http://%s:%u/metrics\n", plan->listen, cloud_port(plan, RANK_METRICS));
+    printf("metrics    http://%s:%u/metrics\n", cloud_own_host(cloud), cloud_port(plan, RANK_METRICS));
     if (plan->proxy || plan->compute)
         cloud_compute_announce(cloud);
     if (hooks.announce)

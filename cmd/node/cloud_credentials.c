@@ -447,6 +447,18 @@ void cloud_credentials_readdress(struct cloud *cloud)
     readdress(cloud, "s3.env", "export AWS_ENDPOINT_URL=", RANK_OBJECT, trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
 }
 
+/* A machine's address can change between two starts. A name in openrc is the operator's choice, and stays. */
+void cloud_credentials_follow_own_host(struct cloud *cloud)
+{
+    const char *old = read_value(cloud, "openrc", "export OS_AUTH_URL="), *url = service_url(cloud, RANK_IDENTITY, "/v3");
+    const char *host = old ? strstr(old, "//") : NULL;
+
+    if (cloud_own_host(cloud) == cloud->plan->listen || !host || !url || strcmp(old, url) == 0)
+        return;
+    if (strncmp(host, "//[::]", 6) == 0 || host[strspn(host, "/0123456789.")] == ':')
+        cloud_credentials_readdress(cloud);
+}
+
 /* --- After `cluster reset-admin`. --- */
 
 enum { FOLLOW_MS = 1000 };

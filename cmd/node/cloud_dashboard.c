@@ -48,7 +48,7 @@ void cloud_dashboard_announce(const struct cloud *cloud)
         printf("dashboard  not included: npm was missing when this program was built\n");
         return;
     }
-    printf("dashboard  %s://%s:%u/\n", cloud->process->tls ? "https" : "http", cloud->plan->listen, cloud_port(cloud->plan, RANK_DASHBOARD));
+    printf("dashboard  %s://%s:%u/\n", cloud->process->tls ? "https" : "http", cloud_own_host(cloud), cloud_port(cloud->plan, RANK_DASHBOARD));
     if (cloud->plan->credentials)
         printf("           log in as admin; the password is OS_PASSWORD in %s/openrc\n", cloud->plan->data);
     else
