@@ -120,6 +120,7 @@ struct cloud_plan {
     uint64_t             migrate_port;    /* For guests that come from other hosts; 0: any. */
     const char          *netns;           /* "": that of the process. NULL: an own one. */
     const char          *virt_type;       /* "auto", "qemu", "kvm" */
+    const char          *secure_boot_certificates;   /* A folder; may be NULL. */
     const char          *cpu_model;       /* NULL: the default. */
     uint64_t             reserved_memory_mib;   /* Or CLOUD_RESERVE_AUTO. */
     const char          *external_interface;    /* Of the physical network "public", or "none"; 'physical_networks' overrides it. */

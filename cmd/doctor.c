@@ -255,6 +255,8 @@ static void run_checks(struct doctor *doctor)
         {"clock", "the clock is synchronized", check_clock, false},
         {"limits", "open files, processes and memory suffice", check_limits, false},
         {"data", "the data directory is writable and has space", check_data, false},
+        {"firmware", "Secure Boot has Microsoft's certificates of 2011 and 2023", doctor_check_firmware,
+         true},
         {"pci", "the IOMMU is on, and no PCI device is bound to vfio-pci", doctor_check_pci, true},
         {"modules", "the kernel modules for tenant networks work", doctor_check_kernel, true},
     };

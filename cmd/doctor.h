@@ -24,6 +24,7 @@ struct doctor {
 void doctor_report(struct doctor *doctor, enum doctor_status status, const char *fix, const char *format, ...)
     PRINTF_LIKE(4, 5);
 
+void doctor_check_firmware(struct doctor *doctor);
 void doctor_check_pci(struct doctor *doctor);
 /* Moves the process into a scratch network namespace for good, so it must be the last check. */
 void doctor_check_kernel(struct doctor *doctor);

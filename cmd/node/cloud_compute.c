@@ -114,6 +114,7 @@ WAITS static int start(struct cloud *cloud, struct error *err)
         .name = network.host, .directory = path_of(cloud, "servers"), .virt_type = plan->virt_type, .nbd_socket = path_of(cloud, "nbd.sock"),
         .migrate_ip = plan->tunnel_ip ? plan->tunnel_ip : network.tunnel_ip, .migrate_port = plan->migrate_port, .server_tls = cloud->process->rpc_server_tls, .client_tls = cloud->process->rpc_client_tls,
         .keep = plan->keep_guests, .disk_gb = disk_gb(cloud), .cpu_model = plan->cpu_model, .force_stop = &cloud->process->force_stop, .awaiting = on_awaiting,
+        .secure_boot_certificates = plan->secure_boot_certificates,
         .storage_ready = cloud_storage_seen, .peer_is = access_peer_is,
         .reconnect = cloud_hypervisor_reconnect, .ctx = cloud,
         .reserved_memory_mib = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO ? NOVA_RESERVED_MEMORY_AUTO : (int64_t)plan->reserved_memory_mib,

@@ -2,6 +2,7 @@
  * users have added. */
 #include <stdlib.h>
 
+#include "base/text.h"
 #include "compute/placement/private.h"
 
 static const char *const classes[] = {
@@ -12,7 +13,8 @@ static const char *const classes[] = {
 
 /* In order. */
 static const char *const traits[] = {
-    "COMPUTE_ACCELERATORS", "COMPUTE_ARCH_AARCH64", "COMPUTE_ARCH_MIPSEL", "COMPUTE_ARCH_PPC64LE", "COMPUTE_ARCH_RISCV64", "COMPUTE_ARCH_S390X",
+    "COMPUTE_ACCELERATORS", "COMPUTE_ADDRESS_SPACE_EMULATED", "COMPUTE_ADDRESS_SPACE_PASSTHROUGH",
+    "COMPUTE_ARCH_AARCH64", "COMPUTE_ARCH_MIPSEL", "COMPUTE_ARCH_PPC64LE", "COMPUTE_ARCH_RISCV64", "COMPUTE_ARCH_S390X",
     "COMPUTE_ARCH_X86_64", "COMPUTE_CONFIG_DRIVE_REGENERATION", "COMPUTE_DEVICE_TAGGING", "COMPUTE_EPHEMERAL_ENCRYPTION",
     "COMPUTE_EPHEMERAL_ENCRYPTION_LUKS", "COMPUTE_EPHEMERAL_ENCRYPTION_LUKSV2", "COMPUTE_EPHEMERAL_ENCRYPTION_PLAIN", "COMPUTE_FIRMWARE_BIOS",
     "COMPUTE_FIRMWARE_UEFI", "COMPUTE_GRAPHICS_MODEL_BOCHS", "COMPUTE_GRAPHICS_MODEL_CIRRUS", "COMPUTE_GRAPHICS_MODEL_GOP",
@@ -93,13 +95,13 @@ bool placement_is_standard(bool trait, const char *name)
     return false;
 }
 
-/* Hosts may write no class records, so the classes of their PCI devices exist by their inventories. */
+/* Hosts may write no such records, so the classes of their PCI devices and their custom traits exist by being used. */
 bool names_is_known(const struct mirror *mirror, bool trait, const char *name)
 {
     if (placement_is_standard(trait, name) || (strchr(name, '/') == NULL && mirror_get(mirror, trait ? TRAIT : CLASS, name) != NULL))
         return true;
-    for (const struct mirror_record *r = mirror->first[PROVIDER]; r && !trait; r = r->after)
-        if (placement_inventory(PROVIDER_OF(r), name))
+    for (const struct mirror_record *r = mirror->first[PROVIDER]; r; r = r->after)
+        if (trait ? texts_have(PROVIDER_OF(r)->traits, PROVIDER_OF(r)->n_traits, name) : placement_inventory(PROVIDER_OF(r), name) != NULL)
             return true;
     return false;
 }

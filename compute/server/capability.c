@@ -30,6 +30,8 @@ const char *host_lacks_for_machine(const struct mirror *mirror, const char *host
         return "the package ovmf, for hw_firmware_type=uefi";
     if (m->guest.tpm_version && !provider_has_trait(provider, TRAIT_TPM_2_0))
         return "the packages swtpm and swtpm-tools, for hw_tpm_version or hw:tpm_version";
+    if (m->guest.address_mode && !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
+        return "the upgrade that hw_maxphysaddr_mode or hw:maxphysaddr_mode needs";
     return NULL;
 }
 

@@ -134,6 +134,21 @@ static int choose_firmware(struct machine *m, struct error *err)
     return 0;
 }
 
+static int check_address_width(const struct guest *g, struct error *err)
+{
+    bool emulated = is(g->address_mode, "emulate");
+
+    if (emulated && g->address_bits < MACHINE_ADDRESS_BITS_MIN)
+        return error_set(err, -EINVAL,
+                         "The mode emulate needs hw_maxphysaddr_bits or hw:maxphysaddr_bits, from %d to %d.",
+                         MACHINE_ADDRESS_BITS_MIN, MACHINE_ADDRESS_BITS_MAX);
+    if (!emulated && g->address_bits)
+        return error_set(err, -EINVAL,
+                         "hw_maxphysaddr_bits or hw:maxphysaddr_bits needs the mode emulate "
+                         "(hw_maxphysaddr_mode, hw:maxphysaddr_mode).");
+    return 0;
+}
+
 static int check_rate(const struct guest_io_rate *rate, const char *unit, struct error *err)
 {
     if (rate->total && (rate->read || rate->write))
@@ -160,7 +175,8 @@ static int complete(struct machine *m, const Rs__NovaServer *s, bool rescue, str
         return error_set(err, -EINVAL,
                          "Image property hw_video_ram exceeds flavor extra spec hw_video:ram_max_mb.");
     if (choose_chipset(m, s, rescue, err) || choose_firmware(m, err) || choose_topology(m, err) ||
-        check_rate(&m->disk_limits.bytes, "bytes", err) || check_rate(&m->disk_limits.iops, "iops", err))
+        check_address_width(&m->guest, err) || check_rate(&m->disk_limits.bytes, "bytes", err) ||
+        check_rate(&m->disk_limits.iops, "iops", err))
         return -EINVAL;
     return 0;
 }

@@ -10,6 +10,7 @@
 /* NovaFlavorCopy.machine_version. Version 0 reads only a few properties, unchecked, and has other default
  * devices. Version 2 adds the panic device. A server keeps its version, so an upgrade does not change its hardware. */
 enum { MACHINE_VERSION = 2, MACHINE_IDE_DISKS_MAX = 4 };
+enum { MACHINE_ADDRESS_BITS_MIN = 36, MACHINE_ADDRESS_BITS_MAX = 52 };
 
 struct machine {
     struct guest guest; /* Without disks and interfaces. Strings are borrowed from the server. */
@@ -78,6 +79,9 @@ int device_names_at_boot(const struct machine *m, Rs__NovaServer *s, struct aren
 
 /* --- capability.c: what a host must offer. --- */
 #define TRAIT_UEFI "COMPUTE_SECURITY_UEFI_SECURE_BOOT"
+#define TRAIT_SECURE_BOOT_2023 "CUSTOM_SECURE_BOOT_2023"
+#define TRAIT_ADDRESS_EMULATED "COMPUTE_ADDRESS_SPACE_EMULATED"
+#define TRAIT_ADDRESS_PASSTHROUGH "COMPUTE_ADDRESS_SPACE_PASSTHROUGH"
 #define TRAIT_TPM_1_2 "COMPUTE_SECURITY_TPM_1_2"
 #define TRAIT_TPM_2_0 "COMPUTE_SECURITY_TPM_2_0"
 bool provider_has_trait(const Rs__PlacementProvider *provider, const char *trait);

@@ -66,6 +66,7 @@ struct nova_host_options {
     const char           *name;          /* The host's. */
     const char           *directory;
     const char           *virt_type;     /* "kvm", "qemu"; "auto" or NULL: KVM where it can run a guest kernel. */
+    const char           *secure_boot_certificates;   /* A folder; may be NULL. */
     const char           *cpu_model;     /* "host-model", "host-passthrough", or one of libvirt's; "" or NULL: the default. */
     int64_t               reserved_memory_mib;   /* Not given to servers; or NOVA_RESERVED_MEMORY_AUTO. */
     const char           *nbd_socket;

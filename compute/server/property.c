@@ -58,6 +58,8 @@ const struct property machine_properties[] = {
     {HW("cpu_policy"), ONE_OF("shared")},
     {HW("numa_nodes"), ONE_OF("1")},
     {HW("mem_page_size"), ONE_OF("small", "any"), IMAGE_WINS},
+    {HW("maxphysaddr_mode"), ONE_OF("passthrough", "emulate"), SETS(guest.address_mode)},
+    {HW("maxphysaddr_bits"), UP_TO(MACHINE_ADDRESS_BITS_MAX), SETS(guest.address_bits)},
 
     /* Disks. */
     {IMAGE("hw_disk_bus"), BUS, SETS(disk_bus), VERSION_0},
@@ -114,7 +116,6 @@ const struct property machine_properties[] = {
     {SPEC("hw:emulator_threads_policy"), REFUSED},
     {HW("numa_cpus.*"), REFUSED},
     {HW("numa_mem.*"), REFUSED},
-    {HW("maxphysaddr_*"), REFUSED},
     {SPEC("hw:pmem"), REFUSED},
     {HW("viommu_model"), REFUSED},
     {HW("virtio_packed_ring"), OFF},

@@ -4,9 +4,9 @@
 #ifndef COMPUTE_SERVER_HYPERVISOR_BOOT_ENTRIES_H
 #define COMPUTE_SERVER_HYPERVISOR_BOOT_ENTRIES_H
 
-#include "base/slice.h"
+#include "compute/server/hypervisor/uefi_store.h"
 
-/* Adds the entries to a copy of OVMF's template of variables. False: it is of an unknown form, or full. */
-bool boot_entries_add(uint8_t *file, size_t size);
+/* Adds the entries to a copy of OVMF's template of variables. False: the store is full. */
+bool boot_entries_add(struct uefi_store *store);
 
 #endif

@@ -70,7 +70,8 @@ static void write_features(const struct guest *guest, const char *type, struct t
     xml_put(t, "</features>");
 }
 
-static void write_cpu(const struct guest *guest, const char *model, bool kvm, struct text *t)
+static void write_cpu(const struct guest *guest, const char *model, uint64_t address_bits, bool kvm,
+                      struct text *t)
 {
     const struct guest_topology *topology = &guest->topology;
 
@@ -90,6 +91,9 @@ static void write_cpu(const struct guest *guest, const char *model, bool kvm, st
     if (topology->sockets)
         xml_put(t, "<topology sockets='#' cores='#' threads='#'/>", topology->sockets, topology->cores,
                 topology->threads);
+    /* Debian 12's libvirt accepts the mode 'passthrough' only with the CPU 'host-passthrough'. */
+    if (address_bits)
+        xml_put(t, "<maxphysaddr mode='emulate' bits='#'/>", address_bits);
     xml_put(t, "</cpu>");
 }
 
@@ -189,6 +193,9 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
     if (guest->disk_count > GUEST_DISKS_MAX || guest->nic_count > GUEST_NICS_MAX)
         return error_set(err, -E_LIMIT, "a server has at most %d disks and %d interfaces", GUEST_DISKS_MAX,
                          GUEST_NICS_MAX);
+    if (kvm && h->address_width.cpu && guest->address_bits > h->address_width.cpu)
+        return error_set(err, -EINVAL, "hw_maxphysaddr_bits exceeds the %u bits of the host's processor",
+                         h->address_width.cpu);
     xml_put(t, "<domain type='%'><name>%</name><uuid>%</uuid>", h->virt_type, guest->id, guest->id);
     if (guest->name && *guest->name)
         xml_put(t, "<title>%</title>", guest->name);
@@ -200,7 +207,8 @@ int guest_write(const struct hypervisor *h, const struct guest *guest, struct te
     if (rc)
         return rc;
     write_features(guest, h->virt_type, t);
-    write_cpu(guest, text_or(guest->cpu, text_or(h->options.cpu_model, kvm ? "host-model" : "")), kvm, t);
+    write_cpu(guest, text_or(guest->cpu, text_or(h->options.cpu_model, kvm ? "host-model" : "")),
+              address_width_of_guest(h->address_width, guest), kvm, t);
     write_clock(guest, kvm, t);
     xml_put(t, "<pm><suspend-to-mem enabled='no'/><suspend-to-disk enabled='no'/></pm>"
                "<on_poweroff>destroy</on_poweroff><on_reboot>restart</on_reboot><on_crash>destroy</on_crash>"

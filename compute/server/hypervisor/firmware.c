@@ -1,5 +1,6 @@
 /* compute/server/hypervisor/firmware.c - reads and restores the files in which QEMU keeps a guest's UEFI
  * variables and swtpm its TPM. Guests' processes own those directories, so no link in them is followed. */
+#include <assert.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <limits.h>
@@ -11,8 +12,10 @@
 #include <xxhash.h>
 #include <zstd.h>
 
+#include "base/log.h"
 #include "compute/server/hypervisor/boot_entries.h"
 #include "compute/server/hypervisor/private.h"
+#include "compute/server/hypervisor/secure_boot.h"
 
 enum { FILE_BYTES_MAX = 1024 * 1024, READ_TRIES_MAX = 20, PATH_BYTES = ENV_PATH_MAX + 128 };
 
@@ -140,7 +143,7 @@ int guest_firmware_read(struct hypervisor *h, const char *id, struct arena *aren
     return rc;
 }
 
-static int replace_file(int directory, const char *name, struct slice bytes)
+static int replace_file(int directory, const char *name, struct slice bytes, uid_t owner)
 {
     char draft[NAME_MAX];
 
@@ -150,9 +153,8 @@ static int replace_file(int directory, const char *name, struct slice bytes)
     if (fd < 0)
         return -errno;
     errno = ENOSPC; /* A short write sets none. */
-    bool done = write(fd, bytes.data, bytes.size) == (ssize_t)bytes.size &&
-                fchown(fd, GUEST_USER, GUEST_USER) == 0 && fsync(fd) == 0 &&
-                renameat(directory, draft, directory, name) == 0 && fsync(directory) == 0;
+    bool done = write(fd, bytes.data, bytes.size) == (ssize_t)bytes.size && fchown(fd, owner, owner) == 0 &&
+                fsync(fd) == 0 && renameat(directory, draft, directory, name) == 0 && fsync(directory) == 0;
     int rc = done ? 0 : -errno;
     close(fd);
     return rc;
@@ -169,7 +171,8 @@ static int install_file(char *path, struct slice bytes)
     int directory = open_without_links(path, O_RDONLY | O_DIRECTORY);
     if (directory < 0)
         return -errno;
-    rc = fchown(directory, GUEST_USER, GUEST_USER) == 0 ? replace_file(directory, name, bytes) : -errno;
+    rc = fchown(directory, GUEST_USER, GUEST_USER) == 0 ? replace_file(directory, name, bytes, GUEST_USER)
+                                                        : -errno;
     close(directory);
     return rc;
 }
@@ -186,28 +189,78 @@ static int write_file(struct job *job, char *path, struct slice *packed)
     return install_file(path, slice_of(job->buffer, size));
 }
 
+static int save_host_template(const struct hypervisor *h, const struct uefi_template *template,
+                              struct error *err)
+{
+    int directory = open(h->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int rc = directory < 0 ? -errno : 0;
+
+    if (rc == 0) {
+        rc = replace_file(directory, SECURE_BOOT_HOST_TEMPLATE, slice_of(template->bytes, template->size),
+                          geteuid());
+        close(directory);
+    }
+    return rc ? error_set(err, rc, "cannot write " SECURE_BOOT_HOST_TEMPLATE ": %s", error_text(rc)) : 0;
+}
+
+int guest_firmware_prepare(struct hypervisor *h, struct error *err)
+{
+    const char *folder = h->options.secure_boot_certificates;
+    struct uefi_template *template;
+    struct error why;
+
+    if (uefi_template_load(SECURE_BOOT_OVMF_TEMPLATE, &template, &why))
+        return folder ? error_set(err, -EINVAL, "secure-boot-certificates needs ovmf: %s", why.text) : 0;
+    int rc = secure_boot_enrol(&template->store, folder, err);
+    if (rc) {
+        free(template);
+        return rc;
+    }
+    h->secure_template = template;
+    /* Only `doctor` reads the file, so a full disk must not keep the host from starting. */
+    if (save_host_template(h, template, &why))
+        log_warn("hypervisor.template_unsaved", "why=\"%s\"", why.text);
+    return 0;
+}
+
+static int copy_template(const struct hypervisor *h, bool secure_boot, struct uefi_template **ret,
+                         struct error *err)
+{
+    if (!secure_boot || !h->secure_template)
+        return uefi_template_load(secure_boot ? SECURE_BOOT_OVMF_TEMPLATE : GUEST_OVMF "VARS_4M.fd", ret,
+                                  err);
+    struct uefi_template *copy = malloc(sizeof *copy);
+    if (!copy)
+        return -ENOMEM;
+    copy->size = h->secure_template->size;
+    memcpy(copy->bytes, h->secure_template->bytes, copy->size);
+    bool valid = uefi_store_open(&copy->store, copy->bytes, copy->size);
+    assert(valid);
+    *ret = copy;
+    return 0;
+}
+
+/* Variables that exist stay as they are: another certificate would make BitLocker ask for its recovery key. */
 int guest_firmware_seed(const struct hypervisor *h, const struct guest *guest, struct error *err)
 {
-    const char *template = guest->secure_boot ? GUEST_OVMF "VARS_4M.ms.fd" : GUEST_OVMF "VARS_4M.fd";
+    struct uefi_template *template;
     char path[PATH_BYTES];
     struct stat st;
 
-    if (!guest->boot_entries || !slice_is(slice_str(guest->firmware), "uefi"))
+    if (!text_is(guest->firmware, "uefi") || !(guest->boot_entries || guest->secure_boot))
         return 0;
     path_of(h, guest->id, guest->secure_boot ? 1 : 0, path);
     if (lstat(path, &st) == 0 || errno != ENOENT)
         return 0;
-    int fd = open(template, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return error_set(err, -errno, "cannot read %s: %s", template, error_text(errno));
-    uint8_t *bytes = malloc(FILE_BYTES_MAX);
-    ssize_t size = bytes ? pread(fd, bytes, FILE_BYTES_MAX, 0) : 0;
-    bool added = size > 0 && size < FILE_BYTES_MAX && boot_entries_add(bytes, (size_t)size);
-    int rc = added ? install_file(path, slice_of(bytes, (size_t)size)) : -ENOTSUP;
-    close(fd);
-    free(bytes);
-    return rc ? error_set(err, rc, "cannot add boot entries to a copy of %s: %s", template, error_text(rc))
-              : 0;
+    int rc = copy_template(h, guest->secure_boot, &template, err);
+    if (rc)
+        return rc;
+    if (guest->boot_entries && !boot_entries_add(&template->store))
+        rc = -E_LIMIT;
+    else
+        rc = install_file(path, slice_of(template->bytes, template->size));
+    free(template);
+    return rc ? error_set(err, rc, "cannot create the UEFI variables: %s", error_text(rc)) : 0;
 }
 
 int guest_firmware_write(struct hypervisor *h, const char *id, const struct guest_firmware *state,

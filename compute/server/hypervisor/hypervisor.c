@@ -9,6 +9,7 @@
 #include "base/child.h"
 #include "base/log.h"
 #include "compute/server/hypervisor/relay.h"
+#include "compute/server/hypervisor/secure_boot.h"
 
 enum { VERSION_MS = 20000 };
 
@@ -88,6 +89,7 @@ static int describe_machine(const struct hypervisor *h, struct hypervisor_info *
     *ret = (struct hypervisor_info) { .vcpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN), .type = "QEMU", .version = h->version };
     ret->memory_mib = (uint64_t)system.totalram * system.mem_unit >> 20;
     ret->uefi = h->uefi;
+    ret->secure_boot_2023 = h->secure_template && !secure_boot_find_missing(&h->secure_template->store);
     ret->tpm = h->tpm;
     ret->kvm = strcmp(h->virt_type, "kvm") == 0;
     snprintf(ret->accelerator, sizeof ret->accelerator, "%s", h->accelerator);
@@ -129,6 +131,7 @@ static struct hypervisor *hypervisor_free(struct hypervisor *h)
     free((char *)h->options.nbd_socket);
     free((char *)h->options.migrate_ip);
     free((char *)h->options.uri);
+    free(h->secure_template);
     free(h);
     return NULL;
 }
@@ -164,6 +167,9 @@ static void prepare(void *arg)
     p->rc = daemon_prepare(p->h, p->err);
     if (p->rc == 0)
         p->rc = accelerator_choose(p->h, p->err);
+    if (p->rc == 0)
+        p->rc = guest_firmware_prepare(p->h, p->err);
+    p->h->address_width = address_width_of_host();
     p->running = p->rc == 0 && daemon_has_running(p->h);
     p->h->uefi = access(GUEST_OVMF "CODE_4M.fd", R_OK) == 0;
     p->h->tpm = access("/usr/bin/swtpm", X_OK) == 0 && access("/usr/bin/swtpm_setup", X_OK) == 0;

@@ -26,6 +26,7 @@ struct hypervisor_options {
     const char *netns;                 /* Path of the namespace of taps; NULL: the process's own. */
     const char *virt_type;             /* "kvm", "qemu"; "auto" or NULL: KVM if kvm_probe() passes. */
     const char *cpu_model;             /* "host-model", "host-passthrough", or one of libvirt's; "" or NULL: the default. */
+    const char *secure_boot_certificates;   /* A folder, read only at the start; may be NULL. */
     const char *nbd_socket;            /* Of this host's NBD server. */
     const char *migrate_ip;            /* Where other hosts reach this one; NULL: no migration. */
     uint16_t    migrate_port;          /* 0: any. */
@@ -55,7 +56,7 @@ struct hypervisor_info {
     uint64_t memory_mib;
     char     type[16], cpu[8192];      /* "QEMU"; JSON as in Nova's cpu_info. */
     uint32_t version;                  /* 7002022 */
-    bool     kvm, uefi, tpm;
+    bool     kvm, uefi, tpm, secure_boot_2023;
     char     accelerator[256];         /* For operators: "KVM", or why not. */
 };
 int hypervisor_info(struct hypervisor *h, struct hypervisor_info *ret);   /* Needs no daemon. */
@@ -100,6 +101,8 @@ struct guest {
     bool        secure_boot, boot_menu, boot_entries, windows, hpet, hide_hypervisor;
     bool        conventional_pci;      /* It has, or may get, devices that fit no PCIe port. */
     struct guest_topology topology;    /* Zeros: a socket for each vCPU. */
+    const char *address_mode;          /* NULL, "passthrough", or "emulate" with ... */
+    uint64_t    address_bits;          /* ... so many bits of a physical address. */
     const char *tpm_version, *tpm_model, *watchdog;   /* NULL: none; "tpm-tis"; none. */
     const char *video, *input_bus;     /* NULL: "vga"; a USB tablet alone. */
     uint64_t    video_mib, serial_ports, rng_bytes, rng_period_ms;   /* 0: the default. */

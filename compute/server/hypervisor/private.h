@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "base/uuid.h"
 #include "base/watchdog.h"
+#include "compute/server/hypervisor/address_width.h"
 #include "compute/server/hypervisor/stand_in.h"
 #include "compute/server/hypervisor/virt.h"
 
@@ -81,6 +82,8 @@ struct hypervisor {
     const char *virt_type;                   /* Of guests that start here: "kvm", "qemu". */
     char        accelerator[256];            /* As in hypervisor_info. */
     bool        uefi, tpm;                   /* Likewise. */
+    struct address_width  address_width;     /* Likewise. */
+    struct uefi_template *secure_template;   /* Likewise; NULL without OVMF. */
     bool        own_users;                   /* Each guest runs as a user of its own (users.c). */
 
     /* On the loop thread. */
@@ -113,6 +116,7 @@ struct hypervisor {
 WAITS int accelerator_await(const struct hypervisor *h);                   /* accelerator.c: for a /dev/kvm that comes late. */
 int  accelerator_choose(struct hypervisor *h, struct error *err);          /* accelerator.c, on workers. */
 void guest_firmware_remove(const struct hypervisor *h, const char *id);   /* firmware.c, on workers. */
+int  guest_firmware_prepare(struct hypervisor *h, struct error *err);   /* Once: secure_boot.h. */
 int  guest_firmware_seed(const struct hypervisor *h, const struct guest *guest, struct error *err);   /* Before a start: boot_entries.h. */
 
 /* --- setup.c, on workers. --- */

@@ -483,6 +483,9 @@ static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *
     const struct hypervisor_info *info = &nova->life->info;
     if (set_trait(p, TRAIT_TPM_1_2, info->tpm, arena) || set_trait(p, TRAIT_TPM_2_0, info->tpm, arena) || set_trait(p, TRAIT_UEFI, info->uefi, arena))
         return -ENOMEM;
+    if (set_trait(p, TRAIT_SECURE_BOOT_2023, info->secure_boot_2023, arena) || set_trait(p, TRAIT_ADDRESS_EMULATED, true, arena) ||
+        set_trait(p, TRAIT_ADDRESS_PASSTHROUGH, true, arena))
+        return -ENOMEM;
     p->generation++;
     p->updated_at = now_us;
     txn_set(txn, PROVIDER, p->id, &p->base);
@@ -666,6 +669,7 @@ WAITS static int start_hypervisor(struct nova *nova, struct error *err)
         .migrate_ip = host->migrate_ip, .migrate_port = host->migrate_port, .server_tls = host->server_tls, .client_tls = host->client_tls,
         .keep = host->keep, .changed = on_guest, .reconnect = on_reconnect, .admits = admits, .ctx = nova,
         .cpu_model = host->cpu_model, .shutdown_ms = shutdown_ms, .awaiting = on_awaiting, .force_stop = host->force_stop,
+        .secure_boot_certificates = host->secure_boot_certificates,
     };
     int rc = hypervisor_start(&options, &nova->hypervisor, err);
 

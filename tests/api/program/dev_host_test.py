@@ -67,6 +67,10 @@ def everything(cloud):
         until('the server was not started', lambda: 'server.starts_again' in cloud.log(), 30)
         lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
         interrupt_twice(cloud, lab)
+    with report.test('a_folder_without_certificates_stops_the_start'):
+        cloud.process.args += ['--secure-boot-certificates', '/usr/share/OVMF']
+        check("has none of Microsoft's certificates" in refusal(cloud, sudo=True))
+        del cloud.process.args[-2:]
     with report.test('an_unknown_cpu_model_stops_the_start'):
         cloud.process.args += ['--cpu-model', 'Abacus']
         check('Abacus' in refusal(cloud, sudo=True))

@@ -41,6 +41,10 @@ with report.test('doctor: missing packages'):
     finds('packages', 'error', 'install dnsmasq-base', setup='mount -t tmpfs none /usr/sbin')
     finds('smart', 'warning', 'install smartmontools', setup='mount -t tmpfs none /usr/sbin')
     finds('packages', 'warning', 'install ovmf', setup='mount -t tmpfs none /usr/share/OVMF')
+with report.test("doctor: Secure Boot without Microsoft's certificates of 2023"):
+    finds('firmware', 'warning', 'secure-boot-certificates',
+          setup='mount --bind /usr/share/OVMF/OVMF_VARS_4M.snakeoil.fd /usr/share/OVMF/OVMF_VARS_4M.ms.fd && '
+                'mount -t tmpfs none /usr/lib/python3')
 with report.test('doctor: no KVM, a missing kernel module, no namespaces'):
     finds('kvm', 'warning', 'VT-x', setup='mount -t tmpfs none /dev')
     finds('modules', 'error', 'modprobe tun', setup='mount -t tmpfs none /dev')

@@ -72,6 +72,9 @@ static void machine__refuses_by_name(void **state)
         {"hw_machine_type=q35 hw_disk_bus=ide", "", "hw_disk_bus"},
         {"hw_machine_type=pc-q35-7.2,accel=kvm", "", "hw_machine_type"},
         {"architecture=aarch64", "", "architecture"},
+        {"hw_maxphysaddr_mode=emulate", "", "hw_maxphysaddr_bits"},
+        {"hw_maxphysaddr_mode=emulate", "hw:maxphysaddr_bits=53", "hw:maxphysaddr_bits"},
+        {"hw_maxphysaddr_bits=42", "", "hw_maxphysaddr_mode"},
         {"hw_video_ram=64", "", "hw_video_ram"},
         {"os_shutdown_timeout=3601", "", "os_shutdown_timeout"},
     };

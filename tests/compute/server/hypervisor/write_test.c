@@ -81,6 +81,7 @@ static struct text write_guest(const struct guest *guest, const char *virt_type,
     struct text              xml = { .limit = HYPERVISOR_XML_MAX };
 
     h.virt_type = virt_type;
+    h.address_width = (struct address_width) { .cpu = 46, .iommu = 39 };
     err.text[0] = '\0';
     assert_int_equal(guest_write(&h, guest, &xml, &err), want);
     return xml;
@@ -175,6 +176,26 @@ static void read__finds_pci_functions_by_their_address_on_the_host(void **state)
     text_done(&xml);
 }
 
+static void write__gives_devices_the_address_width_of_the_host(void **state)
+{
+    char *address = "0000:af:00.0";
+    const struct { struct guest guest; const char *bits; } cases[] = {
+        { { .id = ID, .pci = &address, .pci_count = 1 }, "39" },
+        { { .id = ID, .address_mode = "passthrough" }, "46" },
+        { { .id = ID, .address_mode = "emulate", .address_bits = 42 }, "42" },
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct text xml = write_guest(&cases[i].guest, "kvm", 0);
+        assert_string_equal(find(&xml, "/domain/cpu/maxphysaddr@bits"), cases[i].bits);
+        text_done(&xml);
+    }
+    assert_int_equal(address_width_of_guest((struct address_width) { .cpu = 46 }, &cases[0].guest), 46);
+    assert_int_equal(address_width_of_guest((struct address_width) { .cpu = 46 }, &(struct guest) { 0 }), 0);
+    write_guest(&(struct guest) { .id = ID, .address_bits = 47 }, "kvm", -EINVAL);
+}
+
 static void write__escapes_everything(void **state)
 {
     static const char       evil[] = "'/><x a=\"&lt;\" b='>]]>\n\x01\xef\xbf\xbf%#%s";
@@ -236,6 +257,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(write__has_what_was_asked), cmocka_unit_test(read__finds_pci_functions_by_their_address_on_the_host),
+        cmocka_unit_test(write__gives_devices_the_address_width_of_the_host),
         cmocka_unit_test(write__escapes_everything), cmocka_unit_test(write__refuses_what_it_cannot),
         cmocka_unit_test(write__gives_new_guests_an_io_thread_and_no_write_cache), cmocka_unit_test(alias__is_what_libvirt_takes),
     };
