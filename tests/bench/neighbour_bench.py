@@ -5,13 +5,15 @@
 
   WORK      rebuild, scrub, backup, copy, downloads or uploads (all)
   limited   each node's link carries 250 Mbit/s in each direction
-  T         seconds per measurement (5), which also sets how much data is stored
+  T         seconds per measurement (3), which also sets how much data is stored
+  ROUNDS    of each kind of work, alone and beside small requests in turn (3); each figure is their median
   RINGSTACK another program to measure, such as the previous release's
 
 Prints one JSON line for the idle cluster, and one for each kind of bulk work."""
 import contextlib
 import json
 import os
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -26,13 +28,15 @@ from testkit.projects import add_admin_project
 from testkit.rack import Rack
 
 MIB = 1 << 20
-SECONDS = float(os.environ.get('T', '5'))
+SECONDS = float(os.environ.get('T', '3'))
+ROUNDS = int(os.environ.get('ROUNDS', '3'))
 LINK_BITS_PER_S = {'loopback': None, 'limited': 250_000_000}
 REBUILD_MIB_PER_S = {'loopback': 200, 'limited': 40}   # The size of one rebuild, for each of those seconds.
 WRITE_BYTES, BEGUN_BYTES = 4 * MIB, 2 * MIB
 DOWNLOADED_OBJECTS = 16
 RECEIVED_COLUMN, SENT_COLUMN = 9, 1   # Of /proc/net/dev, for the far end of a machine's link.
 LOOK_S, REBUILD_S = 0.1, 120
+FORGET_S = 3   # For so long, drives and links still make way for the small requests of the last round.
 
 
 def fill(uri, offset, size):
@@ -45,6 +49,15 @@ def fill(uri, offset, size):
 def link_bytes(machine, column):
     lines = map(str.split, Path('/proc/net/dev').read_text().splitlines())
     return next(int(words[column]) for words in lines if words[0] == machine.link + ':')
+
+
+def idle_core_seconds():
+    words = Path('/proc/stat').read_text().split()
+    return (int(words[4]) + int(words[5])) / os.sysconf('SC_CLK_TCK')
+
+
+def busy_share(idle_before, seconds):
+    return round(1 - (idle_core_seconds() - idle_before) / seconds / os.cpu_count(), 2)
 
 
 @contextlib.contextmanager
@@ -71,8 +84,8 @@ class Site:
         add_admin_project(self.first, 'bulk')
         run(*transfers(self, '--op=put', f'--count={DOWNLOADED_OBJECTS}'))
         self.api = self.log_in('bulk')
-        self.half_bytes = max(4, int(SECONDS * REBUILD_MIB_PER_S[links] * MIB / WRITE_BYTES)) * WRITE_BYTES
-        self.source, self.stored_bytes = self.api.volume(size=1 + (2 * self.half_bytes >> 30)), 0
+        self.part_bytes = max(4, int(SECONDS * REBUILD_MIB_PER_S[links] * MIB / WRITE_BYTES)) * WRITE_BYTES
+        self.source, self.stored_bytes = self.api.volume(size=1 + (2 * ROUNDS * self.part_bytes >> 30)), 0
         database, client, file = self.uri(admin.volume()), self.first.client(), Path(top, 'file')
         fill(database, 0, small.AREA_BYTES)
         check(client.call('PUT', '/small')[0] == 201)
@@ -100,20 +113,20 @@ class Site:
     def limit_links(self):
         self.change_links('add', 'tbf', 'rate', str(self.bits_per_s), 'burst', '128k', 'latency', '5ms')
 
-    def store_half(self):
+    def store_part(self):
         self.change_links('del')
-        fill(self.uri(self.source), self.stored_bytes, self.half_bytes)
-        self.stored_bytes += self.half_bytes
+        fill(self.uri(self.source), self.stored_bytes, self.part_bytes)
+        self.stored_bytes += self.part_bytes
         self.limit_links()
 
     def store_all(self):
-        while self.stored_bytes < 2 * self.half_bytes:
-            self.store_half()
+        while self.stored_bytes < 2 * self.part_bytes:
+            self.store_part()
 
     def miss_writes(self):
         self.first.command('repair', 'pause')
         self.last.stop()
-        self.store_half()
+        self.store_part()
         self.last.start()
         self.rack.in_service()
 
@@ -136,7 +149,7 @@ class Site:
 
 @contextlib.contextmanager
 def rebuild(site):
-    goal = site.total('mend_bytes') + site.half_bytes
+    goal = site.total('mend_bytes') + site.part_bytes
     site.first.command('repair', 'resume')
     site.first.command('repair', 'start')
     yield lambda: site.total('mend_bytes') >= goal
@@ -198,37 +211,52 @@ def measure(site, work, kinds):
     else:
         site.store_all()
     site.await_rest()
+    if not kinds:
+        time.sleep(FORGET_S)
     with small.SmallRequests(kinds) as requests:
         at_rest = progress()
         with work(site) as ended:
             until('the work begins', lambda: progress() > at_rest + BEGUN_BYTES, pause=0.02)
             requests.start()
-            began, before = time.monotonic(), progress()
+            began, before, idle = time.monotonic(), progress(), idle_core_seconds()
             until('the work ends', lambda: ended() or (work is not rebuild and time.monotonic() > began + SECONDS),
                   REBUILD_S + SECONDS, pause=LOOK_S)
             after, seconds = progress(), time.monotonic() - began
-            latencies = requests.stop()
+            busy, latencies = busy_share(idle, seconds), requests.stop()
     if kinds and work is downloads:
         after -= 2 * latencies['write']['count'] * small.BLOCK + latencies['get']['count'] * small.OBJECT_BYTES
     elif kinds and work is not scrub:
         after -= latencies['write']['count'] * small.BLOCK
-    result = {'mb_per_s': round((after - before) / seconds / 1e6, 1), 'seconds': round(seconds, 1), **latencies}
+    result = {'mb_per_s': round((after - before) / seconds / 1e6, 1), 'seconds': round(seconds, 1), 'cpu': busy, **latencies}
     if work is rebuild:
-        result['sent_ratio'] = round((after - at_rest) / site.half_bytes, 3)
+        result['sent_ratio'] = round((after - at_rest) / site.part_bytes, 3)
         result['mb_per_s'] = round(result['mb_per_s'] / result['sent_ratio'], 1)
     return result
 
 
-def measure_all(site, names):
-    site.first.command('scrub', 'pause')
+def measure_idle(site):
     site.await_rest()
     with small.SmallRequests(site.kinds) as requests:
         requests.start()
+        idle = idle_core_seconds()
         time.sleep(SECONDS)
-        print(json.dumps({'work': 'idle', 'link_bits_per_s': site.bits_per_s, 'beside': requests.stop()}), flush=True)
+        return {'cpu': busy_share(idle, SECONDS), **requests.stop()}
+
+
+def medians(rounds):
+    if isinstance(rounds[0], dict):
+        return {key: medians([one[key] for one in rounds]) for key in rounds[0]}
+    return statistics.median(rounds)
+
+
+def measure_all(site, names):
+    site.first.command('scrub', 'pause')
+    idle = medians([measure_idle(site) for _ in range(ROUNDS)])
+    print(json.dumps({'work': 'idle', 'link_bits_per_s': site.bits_per_s, 'beside': idle}), flush=True)
     for name in names:
-        print(json.dumps({'work': name, 'alone': measure(site, WORKS[name], {}),
-                          'beside': measure(site, WORKS[name], site.kinds)}), flush=True)
+        rounds = [{'alone': measure(site, WORKS[name], {}), 'beside': measure(site, WORKS[name], site.kinds)}
+                  for _ in range(ROUNDS)]
+        print(json.dumps({'work': name, **medians(rounds)}), flush=True)
 
 
 def main():
