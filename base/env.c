@@ -110,6 +110,8 @@ WAITS static int move_in_pieces(struct file *file, enum io_kind kind, const stru
         done += moved;
     } while (rc == 0 && moved == piece.bytes && done < size);
     io_queue_leave(&ticket);
+    if (ticket.boosted)
+        (void)task_yield();   /* The caller's work on the data waits for the turn of its own class. */
     if (rc == 0 && ret_size)
         *ret_size = done;
     return rc;

@@ -25,6 +25,7 @@
 #include "base/json_memory.h"
 #include "base/log.h"
 #include "base/machine.h"
+#include "base/task_private.h"
 
 COUNTER(work_overload, "Jobs refused because too many waited for a worker.");
 
@@ -213,6 +214,9 @@ int kernel_uring_move(struct file *file, bool write, bool sync, int fd, const st
         return rc;
     }
     k->jobs++;
+    /* The end of the loop's turn may be a long step of bulk work away. */
+    if (task_flow().flow_class == FLOW_INTERACTIVE && sched_bulk_ready(k->env.sched))
+        uring_submit(&k->uring);
     if (file->queue)
         spin_note_io(&k->spin, write, iov_total(iov, count), clock_read(CLOCK_MONOTONIC));
     wait_group_add(&call.finished, 1);

@@ -426,6 +426,24 @@ static void learn_from(struct io_queue *queue, const struct io_ticket *ticket, i
     io_window_adjust(&queue->windows, ticket->window, io_cost(&queue->windows, bytes), took, limited);
 }
 
+/* A tight window holds about one piece. The drive would idle after each piece while the task waits behind the loop's
+ * other bulk work, and that wait would count as the drive's time. Starting a piece takes only microseconds. */
+static void boost_if_tight(struct io_queue *queue, struct io_ticket *ticket, int64_t now)
+{
+    if (ticket->kind != IO_READ && ticket->kind != IO_WRITE)
+        return;
+    ticket->boosted = choose_window(queue, ticket->flow, now) == IO_WINDOW_TIGHT;
+    if (ticket->boosted)
+        ticket->task_flow = task_set_class(FLOW_INTERACTIVE);
+}
+
+static void release_ticket(struct io_ticket *ticket)
+{
+    if (ticket->boosted)
+        task_set_flow(ticket->task_flow);
+    ticket->queue = io_queue_unref(ticket->queue);
+}
+
 WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t bytes, struct io_ticket *ticket)
 {
     *ticket =
@@ -441,6 +459,7 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
     if (named_mutant("drive-fifo"))
         ticket->flow = FLOW_SYSTEM;
     note_arrival(queue, ticket, arrived);
+    boost_if_tight(queue, ticket, arrived);
     (*waiting)++;
     int rc = take_room(queue, ticket, arrived);
     (*waiting)--;
@@ -450,7 +469,7 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
         rc = -ECANCELED;
     }
     if (rc) {
-        ticket->queue = io_queue_unref(queue);
+        release_ticket(ticket);
         return rc;
     }
     ticket->waited = now - arrived;
@@ -534,7 +553,7 @@ void io_queue_leave(struct io_ticket *ticket)
         flow_usage_add(queue->env, ticket->kind == IO_READ ? FLOW_DRIVE_READ : FLOW_DRIVE_WRITE, ticket->flow,
                        ticket->bytes, ticket->waited);
     give_room(queue, ticket, now);
-    ticket->queue = io_queue_unref(queue);
+    release_ticket(ticket);
 }
 
 WAITS void io_queue_await_backlog(struct io_queue *queue)

@@ -34,10 +34,12 @@ struct io_ticket {
     struct io_queue *queue;
     struct io_ticket *next, *prev;
     struct flow flow;
+    struct flow task_flow; /* What the task gets back at the end. */
     struct event admitted;
     enum io_kind kind;
     uint8_t window;
-    bool alone; /* Nothing else was in progress when it began. */
+    bool alone;   /* Nothing else was in progress when it began. */
+    bool boosted; /* The task is interactive on its loop until the end. */
     uint64_t bytes, piece;
     int64_t started, waited;
 };

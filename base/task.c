@@ -462,6 +462,11 @@ uint32_t sched_tasks(const struct sched *sched)
     return sched->tasks;
 }
 
+bool sched_bulk_ready(const struct sched *sched)
+{
+    return (sched->ready.waiting & ~(uint32_t)FAIR_INTERACTIVE_ONLY) != 0;
+}
+
 bool sched_ready(const struct sched *sched)
 {
     return sched->ready.count > 0;

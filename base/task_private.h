@@ -103,6 +103,8 @@ struct sched {
     struct fair_queue ready;
 };
 
+bool sched_bulk_ready(const struct sched *sched);   /* For env_kernel.c: is a task runnable that is not interactive? */
+
 /* For task_visit.c. */
 int  sched_adopt(struct sched *sched, struct task_group *group, struct task *task);   /* Makes it ready. -ENOMEM. */
 void sched_disown(struct task *task);

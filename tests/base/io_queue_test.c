@@ -167,6 +167,7 @@ WAITS static void run_stream(void *arg)
 
         if (request(load) == 0)
             load->took[load->done++ % SAMPLES_MAX] = world.now - began;
+        assert_int_equal(task_flow().flow_class, load->flow.flow_class);
     }
 }
 
@@ -375,6 +376,27 @@ static void the_loop_turns_to_small_requests(void **state)
     stop_loads();
 }
 
+static void a_busy_loop_keeps_its_drive_busy(void **state)
+{
+    struct load small = {.flow.project = 1, .kind = IO_COMMIT, .bytes = BLOCK, .pause_ms = 20};
+    struct load bulk = {.flow = {.project = 2, .flow_class = FLOW_BULK}, .kind = IO_WRITE, .bytes = MIB};
+    struct load hashing = {.flow = bulk.flow};
+
+    (void)state;
+    start_load(&small, 1);
+    run_for(1);
+    start_load(&bulk, 16);
+    measure(&small, &bulk);
+    uint32_t on_an_idle_loop = bulk.done;
+    bulk.done = 0;
+    for (int i = 0; i < 20; i++)
+        assert_int_equal(env_spawn(&world.env, "hashing", compute, &hashing), 0);
+    for (int64_t end = world.now + 10 * NS_PER_S; world.now < end;)
+        sched_run_some(world.env.sched, 1);
+    assert_compare(bulk.done, >=, on_an_idle_loop * 80 / 100);
+    stop_loads();
+}
+
 static void turns_are_short_among_projects(void **state)
 {
     struct load a = {.flow.project = 1}, b = {.flow.project = 2};
@@ -429,7 +451,7 @@ int main(void)
         ON(hard_disk, shares_of_a_drive),           ON(caching_ssd, pieces_move_the_same_bytes),
         ON(nvme, projects_share_a_budget),          ON(nvme, turns_are_short_among_projects),
         ON(nvme, the_loop_turns_to_small_requests), ON(hard_disk, a_brief_client_is_soon_forgotten),
-        ON(nvme, a_lone_project_keeps_its_batches),
+        ON(nvme, a_lone_project_keeps_its_batches), ON(caching_ssd, a_busy_loop_keeps_its_drive_busy),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
