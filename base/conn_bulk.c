@@ -274,6 +274,16 @@ static void charge_step(struct conn *conn, size_t bytes)
     pthread_mutex_unlock(&clients_lock);
 }
 
+/* At several Gbit/s, the system calls and wake-ups of a pacer's largest steps would cost a third of the rate. */
+static void widen_download_step(struct conn_pace *pace)
+{
+    pthread_mutex_lock(&clients_lock);
+    uint64_t bytes = link_clients_step_bytes(&clients, pacing_of(pace)->pacer.rate);
+    pthread_mutex_unlock(&clients_lock);
+    if (bytes > pace->step_bytes)
+        pace->step_bytes = bytes;
+}
+
 static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
 {
     struct conn_pace *pace = conn->pace;
@@ -281,6 +291,8 @@ static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
     if (fair_credit_take(&pace->path->turn, 1) != 0)
         return -ECANCELED;
     int rc = wait_for_pacer(conn);
+    if (pace->step_bytes == LINK_STEP_BYTES_MAX)
+        widen_download_step(pace);
     if (is_paced(conn) && pace->step_bytes < *io_bytes)
         *io_bytes = pace->step_bytes;
     charge_step(conn, *io_bytes);

@@ -8,6 +8,8 @@
 
 enum {
     RATE_MIN = 256 * 1024,
+    STEP_US = 600,
+    STEP_BYTES_MAX = 1024 * 1024,
     CUT_APART_MS = 200,
     SAMPLE_MS = 150,
     PRESENT_MS = 300,
@@ -94,6 +96,13 @@ uint64_t link_clients_spare_bytes(struct link_clients *clients, int64_t now)
     if (floor_rate(clients) < RATE_MIN || clients->write_at > now)
         return 0;
     return (uint64_t)(floor_rate(clients) * NS_PER_MS / NS_PER_S);
+}
+
+uint64_t link_clients_step_bytes(const struct link_clients *clients, double paced_rate)
+{
+    double rate = fmin(paced_rate, fmin(clients->out_rate, floor_rate(clients) / FLOOR));
+
+    return (uint64_t)fmin(STEP_BYTES_MAX, rate * STEP_US * NS_PER_US / NS_PER_S);
 }
 
 void link_clients_note_queue(struct link_clients *clients, int64_t now)

@@ -36,6 +36,8 @@ void link_clients_note_download(struct link_clients *clients, int64_t now, uint3
 uint64_t link_clients_spare_bytes(struct link_clients *clients, int64_t now);
 /* The same for a project whose downloads are below their share of the link. The others' pacers then give way. */
 uint64_t link_clients_owed_bytes(const struct link_clients *clients, int64_t now, uint32_t project);
+/* The bytes that one write of a download may have, by what both the link and 'paced_rate' carry in a moment. */
+uint64_t link_clients_step_bytes(const struct link_clients *clients, double paced_rate);
 /* A pacer has met a queue. The limit falls if uploads are the busier direction. */
 void link_clients_note_queue(struct link_clients *clients, int64_t now);
 /* A queue has outlasted any burst. If the link is far below the floor meanwhile, the floor was that of a faster link. */

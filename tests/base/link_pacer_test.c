@@ -303,6 +303,20 @@ static void clients__a_project_is_owed_its_share_of_the_link(void **state)
     assert_in_range(total, 13.5e6, 15e6);
 }
 
+static void clients__only_a_fast_link_gets_large_steps(void **state)
+{
+    struct link_clients clients = {0};
+    int64_t now = download_for(&clients, NS_PER_S, 1, 20000000);
+
+    (void)state;
+    assert_int_equal(link_clients_step_bytes(&clients, 64e9), 0);
+    now = download_for(&clients, now, 1000, 1000000);
+    assert_in_range(link_clients_step_bytes(&clients, 64e9), 4 * LINK_STEP_BYTES_MAX, 1000000);
+    assert_in_range(link_clients_step_bytes(&clients, 125e6), 1, LINK_STEP_BYTES_MAX);
+    download_for(&clients, now, 200, 125000);
+    assert_in_range(link_clients_step_bytes(&clients, 64e9), 1, LINK_STEP_BYTES_MAX);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -312,6 +326,7 @@ int main(void)
         cmocka_unit_test(pacer__more_connections_gain_a_project_little),
         cmocka_unit_test(pacer__gives_up_beside_foreign_traffic),
         cmocka_unit_test(clients__the_floor_ignores_a_burst_and_a_faster_link),
+        cmocka_unit_test(clients__only_a_fast_link_gets_large_steps),
         cmocka_unit_test(clients__a_project_is_owed_its_share_of_the_link),
         cmocka_unit_test(clients__stays_just_below_a_link_that_uploads_fill),
         cmocka_unit_test(clients__bursts_take_neither_direction_below_the_floor),
