@@ -166,7 +166,8 @@ def scrub(site):
 
 @contextlib.contextmanager
 def backup(site):
-    made = site.api.ok(202, 'POST', '/backups', {'backup': {'volume_id': site.source['id']}})
+    container = f'backups-{time.monotonic_ns()}'   # Or the chunks of the last round would not be sent again.
+    made = site.api.ok(202, 'POST', '/backups', {'backup': {'volume_id': site.source['id'], 'container': container}})
     path = '/backups/' + made['backup']['id']
 
     def ended():
