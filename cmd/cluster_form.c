@@ -25,7 +25,7 @@
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_compute.h"
 #include "cmd/backup/recovery_key_file.h"
-#include "cmd/own_address.h"
+#include "cmd/node/own_address.h"
 #include "admin/public_link.h"
 #include "cluster/file_system.h"
 #include "cluster/members/cluster_etcd.h"

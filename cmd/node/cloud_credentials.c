@@ -447,16 +447,23 @@ void cloud_credentials_readdress(struct cloud *cloud)
     readdress(cloud, "s3.env", "export AWS_ENDPOINT_URL=", RANK_OBJECT, trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
 }
 
-/* A machine's address can change between two starts. A name in openrc is the operator's choice, and stays. */
+/* A machine's address can change between two starts. Any host but the last one that was written is the operator's choice, and stays. */
 void cloud_credentials_follow_own_host(struct cloud *cloud)
 {
-    const char *old = read_value(cloud, "openrc", "export OS_AUTH_URL="), *url = service_url(cloud, RANK_IDENTITY, "/v3");
-    const char *host = old ? strstr(old, "//") : NULL;
+    static const char *const files[] = { "openrc", "openrc-demo", "clouds.yaml", "s3.env" };
+    struct arena *a = &cloud->arena;
+    const char   *host = cloud_own_host(cloud);
 
-    if (cloud_own_host(cloud) == cloud->plan->listen || !host || !url || strcmp(old, url) == 0)
+    if (host == cloud->plan->listen)
         return;
-    if (strncmp(host, "//[::]", 6) == 0 || host[strspn(host, "/0123456789.")] == ':')
-        cloud_credentials_readdress(cloud);
+    const char *last = read_value(cloud, "own-address", "address="), *note = arena_printf(a, "address=%s\n", host);
+    if (!last)   /* Release 0.4 wrote the listen address. */
+        last = strchr(cloud->plan->listen, ':') ? "[::]" : "0.0.0.0";
+    if (!note || strcmp(last, host) == 0)
+        return;
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
+        replace_text(cloud, files[i], arena_printf(a, "://%s:", last), arena_printf(a, "://%s:", host));
+    (void)cloud_write_file(cloud, "own-address", note, &(struct error) { 0 });   /* Or the next start tries again. */
 }
 
 /* --- After `cluster reset-admin`. --- */

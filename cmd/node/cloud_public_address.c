@@ -6,7 +6,7 @@
 #include "admin/public_link.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_web_ports.h"
-#include "cmd/own_address.h"
+#include "cmd/node/own_address.h"
 #include "identity/catalog_host.h"
 
 enum { LULL_LOOK_MS = 5 };

@@ -164,6 +164,22 @@ static bool is_wanted(struct slice filter, const char *name)
     return false;
 }
 
+/* Those without a record: see names_is_known(). */
+static void add_traits_of_hosts(struct rest_call *call, struct slice filter, json_t *array)
+{
+    json_t *seen = json_object();
+
+    for (const struct mirror_record *r = call->mirror->first[PROVIDER]; r; r = r->after)
+        for (size_t i = 0; i < PROVIDER_OF(r)->n_traits; i++) {
+            const char *name = PROVIDER_OF(r)->traits[i];
+            if (!names_is_custom(name) || !is_wanted(filter, name) || mirror_get(call->mirror, TRAIT, name) || json_object_get(seen, name))
+                continue;
+            json_object_set_new(seen, name, json_true());
+            json_array_append_new(array, json_string(name));
+        }
+    json_decref(seen);
+}
+
 static int trait_list(struct rest_call *call)
 {
     struct slice      filter = http_query(call->rq, "name"), associated = http_query(call->rq, "associated");
@@ -183,6 +199,8 @@ static int trait_list(struct rest_call *call)
     while ((name = names_at(call->mirror, true, &walk)) != NULL)
         if (is_wanted(filter, name) && (associated.data == NULL || is_used(call->mirror, true, name) == used))
             json_array_append_new(array, json_string(name));
+    if (associated.data == NULL || used)
+        add_traits_of_hosts(call, filter, array);
     return placement_answer(call, json_pack("{s:o}", "traits", array), 0);
 }
 

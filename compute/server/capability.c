@@ -15,6 +15,16 @@ bool provider_has_trait(const Rs__PlacementProvider *provider, const char *trait
     return texts_have(provider->traits, provider->n_traits, trait);
 }
 
+/* 0: the host does not say. */
+static uint64_t address_bits_of(const Rs__NovaHost *host)
+{
+    json_t *info = json_loads(host->cpu_info, 0, NULL);
+    json_int_t bits = json_integer_value(json_object_get(json_object_get(info, "maxphysaddr"), "bits"));
+
+    json_decref(info);
+    return (uint64_t)bits;
+}
+
 const char *host_lacks_for_machine(const struct mirror *mirror, const char *host, const struct machine *m)
 {
     const Rs__NovaHost *h = find_host(mirror, host);
@@ -32,6 +42,9 @@ const char *host_lacks_for_machine(const struct mirror *mirror, const char *host
         return "the packages swtpm and swtpm-tools, for hw_tpm_version or hw:tpm_version";
     if (m->guest.address_mode && !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
         return "the upgrade that hw_maxphysaddr_mode or hw:maxphysaddr_mode needs";
+    if (m->guest.address_bits && strcmp(h->virt_type, "kvm") == 0 &&
+        m->guest.address_bits > address_bits_of(h))
+        return "a CPU with the address width of hw_maxphysaddr_bits or hw:maxphysaddr_bits";
     return NULL;
 }
 
@@ -66,6 +79,13 @@ static bool cpu_is_compatible(const Rs__NovaHost *origin, const Rs__NovaHost *ta
     return compatible;
 }
 
+static bool has_width_of_host(const Rs__NovaServer *s)
+{
+    struct machine m;
+
+    return machine_of(s, s->flavor, &m, NULL) == 0 && m.guest.address_mode && !m.guest.address_bits;
+}
+
 const char *host_lacks_for_migration(const struct mirror *mirror, const char *host, const Rs__NovaServer *s)
 {
     const Rs__NovaHost *target = find_host(mirror, host), *origin = find_host(mirror, s->started_on);
@@ -80,5 +100,7 @@ const char *host_lacks_for_migration(const struct mirror *mirror, const char *ho
         origin = find_host(mirror, s->host);
     if (origin && !cpu_is_compatible(origin, target, s->cpu_model))
         return "a CPU that is compatible with this server's (cpu-model)";
+    if (origin && has_width_of_host(s) && address_bits_of(target) < address_bits_of(origin))
+        return "a CPU with this server's address width (hw_maxphysaddr_mode)";
     return NULL;
 }

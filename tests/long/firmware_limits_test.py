@@ -9,14 +9,12 @@ import tempfile
 from pathlib import Path
 
 from testkit import images
-from testkit.cloud import PROGRAM, Cloud, Report, check, openssl
-from testkit.firmware import bare_disk
+from testkit.cloud import PROGRAM, Cloud, Report, check, openssl, until
 from testkit.hosts import run
 from testkit.server_lab import SLOW_S, Lab
 
 NAMES = {'windows': 'Windows UEFI CA 2023', 'linux': 'Microsoft UEFI CA 2023',
          'kek': 'Microsoft Corporation KEK 2K CA 2023', 'other': 'Another Vendor CA 2023'}
-SHOW_BAR = 'dmesg | grep "00:10.0.*64bit pref" | head -1; poweroff -f\n'
 
 
 def make_certificates(folder):
@@ -57,16 +55,23 @@ def cpu_option(lab, name, specs):
     return words[words.index('-cpu') + 1]
 
 
-def bar_address(disk, cpu):
-    """Where the firmware has put the BAR of QEMU's test device, which no server can be given."""
-    console = subprocess.run(
-        ['qemu-system-x86_64', '-nodefaults', '-display', 'none', '-serial', 'stdio', '-machine', 'q35', '-m', '256',
-         '-cpu', cpu, '-snapshot', '-device', 'pci-testdev,addr=10,membar=32G',
-         '-drive', 'if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd',
-         '-drive', 'if=pflash,format=raw,file=/usr/share/OVMF/OVMF_VARS_4M.fd',
-         '-drive', 'if=virtio,format=raw,file=' + disk],
-        stdin=subprocess.DEVNULL, capture_output=True, text=True, errors='replace', timeout=SLOW_S).stdout
-    return int(re.search(r'\[mem (0x\w+)-', console)[1], 16)
+def maps_large_bar(cpu):
+    """By QEMU's test device, which no server can be given."""
+    with tempfile.NamedTemporaryFile() as console, subprocess.Popen(
+            ['qemu-system-x86_64', '-nodefaults', '-display', 'none', '-serial', 'file:' + console.name,
+             '-monitor', 'stdio', '-machine', 'q35', '-m', '256', '-cpu', cpu, '-snapshot',
+             '-device', 'pci-testdev,membar=32G',
+             '-drive', 'if=pflash,format=raw,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.fd',
+             '-drive', 'if=pflash,format=raw,file=/usr/share/OVMF/OVMF_VARS_4M.fd', '-device', 'virtio-rng-pci'],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as qemu:
+        try:
+            until('the firmware is through', lambda: b'BdsDxe' in Path(console.name).read_bytes(), SLOW_S)
+            devices, _ = qemu.communicate('info pci\nquit\n', SLOW_S)
+        finally:
+            qemu.kill()
+    check('1b36:0005' in devices, devices)
+    found = re.search(r'BAR2: 64 bit prefetchable memory at (0x\w+)', devices)
+    return bool(found) and 0 < int(found[1], 16) < 1 << 52
 
 
 def firmware_finding(cloud):
@@ -90,7 +95,6 @@ with tempfile.TemporaryDirectory() as top, Cloud('--virt-type', 'qemu', '--cpu-m
         option = cpu_option(servers, 'emulate', {'hw:maxphysaddr_mode': 'emulate', 'hw:maxphysaddr_bits': '42'})
         check('phys-bits=42' in option, option)
     with report.test("a BAR of 32 GiB needs the host's address width"):
-        bare = bare_disk(top, SHOW_BAR)
-        check(bar_address(bare, 'Nehalem') == 0)
-        check(bar_address(bare, cpu_option(servers, 'wide', {'hw:maxphysaddr_mode': 'passthrough'})) >= 32 << 30)
+        check(not maps_large_bar('Nehalem'))
+        check(maps_large_bar(cpu_option(servers, 'wide', {'hw:maxphysaddr_mode': 'passthrough'})))
 report.exit()

@@ -53,7 +53,7 @@ static struct slice cpu_field(struct slice info, const char *name)
     return SLICE_NONE;
 }
 
-static void write_cpu(struct text *t, struct slice info, uint32_t vcpus)
+static void write_cpu(struct text *t, struct slice info, uint32_t vcpus, uint32_t address_bits)
 {
     struct slice flags = cpu_field(info, "flags");
     bool         first = true;
@@ -62,7 +62,9 @@ static void write_cpu(struct text *t, struct slice info, uint32_t vcpus)
     text_json(t, cpu_field(info, "vendor_id"));
     text_lit(t, ", \"model\": ");
     text_json(t, cpu_field(info, "model name"));
-    text_lit(t, ", \"topology\": {\"cells\": 1, \"sockets\": 1, \"cores\": ");
+    text_lit(t, ", \"maxphysaddr\": {\"mode\": \"emulate\", \"bits\": ");
+    text_number(t, address_bits);
+    text_lit(t, "}, \"topology\": {\"cells\": 1, \"sockets\": 1, \"cores\": ");
     text_number(t, vcpus);
     text_lit(t, ", \"threads\": 1}, \"features\": [");
     while (flags.size) {
@@ -93,7 +95,7 @@ static int describe_machine(const struct hypervisor *h, struct hypervisor_info *
     ret->tpm = h->tpm;
     ret->kvm = strcmp(h->virt_type, "kvm") == 0;
     snprintf(ret->accelerator, sizeof ret->accelerator, "%s", h->accelerator);
-    write_cpu(&t, slice_of(info, size), ret->vcpus);
+    write_cpu(&t, slice_of(info, size), ret->vcpus, h->address_width.cpu);
     if (t.failed)
         memcpy(ret->cpu, "{}", 3);
     else

@@ -360,7 +360,8 @@ static int check_offer(struct change *c, const void *arg)
         if (strcmp(d->address, o->address) == 0 && strcmp(d->resource_class, o->resource_class) == 0 &&
             is_as_offered(group, d))
             return -EALREADY;
-        return error_set(c->err, -E_CONFLICT, "%s is offered as '%s' already, with its other functions",
+        return error_set(c->err, -E_CONFLICT,
+                         "%s is offered as '%s' already, and belongs with this function; withdraw it first",
                          d->address, d->name);
     }
     if (c->host->n_pci_devices >= PCI_HOST_MAX)

@@ -318,13 +318,16 @@ static double part_free(const Rs__PlacementProvider *p, const char *resource_cla
 }
 
 /* Free memory in GiB, so that large and empty hosts come first; who wants company, or none, comes before that; a node that runs, before all. */
-static double weight(const struct schedule *s, const struct option *o)
+static double weight(const struct schedule *s, const struct option *o, const struct machine *machine)
 {
     const Rs__PlacementInventory *memory = placement_inventory(o->provider, "MEMORY_MB");
     const Rs__NovaGroup          *g = group_of(s);
     int64_t                       all, here = g && strncmp(g->policy, "soft-", 5) == 0 ? members(s, g, o->host->name, &all) : 0;
     double                        free_gib = memory ? (double)(placement_capacity(memory) - placement_used(o->provider, "MEMORY_MB")) / 1024 : 0;
 
+    /* A server keeps the certificates of the host where it first starts. */
+    if (machine->guest.secure_boot && provider_has_trait(o->provider, TRAIT_SECURE_BOOT_2023))
+        free_gib += 1e5;
     return free_gib + part_free(o->provider, "VCPU") + 1e6 * (double)(here && strcmp(g->policy, "soft-affinity") == 0 ? here : -here) -
            (keeps_it_down(s, o) ? 1e12 : 0);
 }
@@ -361,7 +364,7 @@ const Rs__NovaHost *schedule_choose(const struct schedule *s, const char **ret_w
             lacking = what;
             continue;
         }
-        double w = weight(s, &o);
+        double w = weight(s, &o, &machine);
         equals = best && w == best_weight ? equals + 1 : 1;
         if (best == NULL || w > best_weight || (w == best_weight && s->random % equals == 0)) {
             best = o.host;

@@ -46,10 +46,15 @@ with Cloud('--listen', '0.0.0.0', '--no-compute', '--drives', '1') as dev:
         dev.process.env = {'container': 'oci'}
         restart(dev)
         check_files(dev, '127.0.0.1')
-    with report.test('a name that the operator has put into openrc stays'):
+    with report.test('an address that the operator has put into openrc stays'):
         openrc = Path(dev.data, 'openrc')
-        openrc.write_text(openrc.read_text().replace('127.0.0.1', 'cloud.example'))
+        openrc.write_text(openrc.read_text().replace('127.0.0.1', '10.1.2.3'))
         dev.process.env = None
         restart(dev)
-        check('//cloud.example:' in openrc.read_text())
+        check('//10.1.2.3:' in openrc.read_text() and '//10.66.0.2:' in Path(dev.data, 's3.env').read_text())
+    with report.test('the address that release 0.4 wrote is corrected'):
+        openrc.write_text(openrc.read_text().replace('10.1.2.3', '0.0.0.0'))
+        Path(dev.data, 'own-address').unlink()
+        restart(dev)
+        check_files(dev, '10.66.0.2')
 report.exit()

@@ -144,14 +144,16 @@ static void names__are_counted_by_driver(void **state)
 }
 
 static void add_host(struct mirror *mirror, char *name, char *virt_type, char *cpu_model,
-                     const char *features)
+                     const char *features, int address_bits)
 {
     Rs__NovaHost host = RS__NOVA_HOST__INIT;
 
     host.virt_type = virt_type;
     host.cpu_model = cpu_model;
-    host.cpu_info =
-        arena_printf(&arena, "{\"vendor\": \"v\", \"model\": \"%s\", \"features\": [%s]}", name, features);
+    host.cpu_info = arena_printf(&arena,
+                                 "{\"vendor\": \"v\", \"model\": \"%s\", \"features\": [%s], "
+                                 "\"maxphysaddr\": {\"bits\": %d}}",
+                                 name, features, address_bits);
     struct control_entry entry = {.key = slice_str(arena_printf(&arena, "nova/host/%s", name)),
                                   .value = record_pack(&arena, &host.base),
                                   .mod_revision = 1};
@@ -165,9 +167,9 @@ static void migration__needs_accelerator_and_cpu(void **state)
 
     (void)state;
     assert_int_equal(mirror_init(&mirror, NULL, NULL, "nova/", nova_kinds, NOVA_KINDS), 0);
-    add_host(&mirror, "old", "kvm", "Nehalem", "\"sse\"");
-    add_host(&mirror, "new", "kvm", "host-model", "\"avx\", \"sse\"");
-    add_host(&mirror, "emulator", "qemu", "", "\"avx\", \"sse\"");
+    add_host(&mirror, "old", "kvm", "Nehalem", "\"sse\"", 39);
+    add_host(&mirror, "new", "kvm", "host-model", "\"avx\", \"sse\"", 46);
+    add_host(&mirror, "emulator", "qemu", "", "\"avx\", \"sse\"", 46);
     s->started_on = "new";
     s->cpu_model = "host-model";
     s->virt_type = "qemu";
@@ -177,6 +179,8 @@ static void migration__needs_accelerator_and_cpu(void **state)
     assert_non_null(host_lacks_for_migration(&mirror, "old", s));
     s->cpu_model = "Nehalem";
     assert_null(host_lacks_for_migration(&mirror, "old", s));
+    s->n_image_properties = parse("hw_maxphysaddr_mode=passthrough", &s->image_properties);
+    assert_non_null(host_lacks_for_migration(&mirror, "old", s));
     s->started_on = "old";
     assert_null(host_lacks_for_migration(&mirror, "new", s));
     s->cpu_model = "host-passthrough";

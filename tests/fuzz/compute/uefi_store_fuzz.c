@@ -14,11 +14,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     slice_put(file, slice_of(data, size));
     if (uefi_store_open(&store, file, size)) {
-        bool is_new = uefi_store_get(&store, UEFI_GLOBAL_GUID, "KEK").size == 0;
+        bool is_new = !memmem(file, size, "N\0e\0w", 5);
 
         secure_boot_find_missing(&store);
-        if (is_new && uefi_store_set(&store, UEFI_GLOBAL_GUID, "KEK", SLICE("a"), SLICE("b")))
-            assert(memmem(store.first, (size_t)(store.free - store.first), "ab", 2));
+        if (is_new && uefi_store_set(&store, UEFI_GLOBAL_GUID, "New", SLICE("a"), SLICE("b")))
+            assert(slice_is(uefi_store_get(&store, UEFI_GLOBAL_GUID, "New"), "ab"));
+        uefi_store_set(&store, UEFI_GLOBAL_GUID, "KEK", uefi_store_get(&store, UEFI_GLOBAL_GUID, "KEK"),
+                       SLICE("b"));
         boot_entries_add(&store);
         assert(store.free <= file + size);
     }

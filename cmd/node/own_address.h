@@ -1,6 +1,6 @@
-/* cmd/own_address.h - by which address others reach this machine. No packet is sent. */
-#ifndef CMD_OWN_ADDRESS_H
-#define CMD_OWN_ADDRESS_H
+/* cmd/node/own_address.h - by which address others reach this machine. No packet is sent. */
+#ifndef CMD_NODE_OWN_ADDRESS_H
+#define CMD_NODE_OWN_ADDRESS_H
 
 #include <netinet/in.h>
 #include <stdbool.h>

@@ -1,5 +1,5 @@
-/* cmd/own_address.c - see own_address.h. */
-#include "cmd/own_address.h"
+/* cmd/node/own_address.c - see own_address.h. */
+#include "cmd/node/own_address.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
