@@ -220,6 +220,8 @@ static int give_up(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 {
     struct glance *g = ctx;
 
+    if (rest_is_word("active deactivated", slice_str(image->status)))   /* It was completed first. */
+        return -EALREADY;
     glance_trash(txn, g->options.env, image->incoming, "");
     glance_trash(txn, g->options.env, image->view, "");
     image->incoming = image->view = NULL;

@@ -91,10 +91,15 @@ struct nova {
     uint32_t                 telling;
     bool                     silent;
     struct mirror            volumes;        /* With 'proxy_for': their sizes (life/grow.c). */
+    struct mirror_listener for_volumes;   /* api/for_volumes.c */
     struct delegated        *delegated;      /* Steps that run for other hosts (life/delegate.c). */
     struct wait_group        delegating;
 };
 static inline struct nova *nova_of(const struct rest_call *call) { return call->ctx; }
 int nova_query_time(struct rest_call *call, const char *name, int64_t *ret);
+
+/* api/for_volumes.c: between these two, the volume service can ask about zones and guests. */
+void nova_for_volumes_start(struct nova *nova);
+void nova_for_volumes_stop(struct nova *nova);
 
 #endif

@@ -85,10 +85,12 @@ int server_begin(struct rest_call *call, enum server_act act, struct server_edit
     if (lazy == -E_CORRUPT || (lazy && act == ACT_SHELVE))
         return cinder_lazy_refuse(nova_of(call)->options.cinder, call, 409, root->disk_id);
     if (rule->job != RS__NOVA_JOB__NOVA_NOTHING) {
+        bool fills_image = ret->server->job == RS__NOVA_JOB__NOVA_SNAPSHOT || ret->server->job == RS__NOVA_JOB__NOVA_DELETE;
+        if (!fills_image || rule->job != RS__NOVA_JOB__NOVA_DELETE)   /* A deletion gives the unfinished image up. */
+            ret->server->job_image = "";
         ret->server->job = rule->job;
         ret->server->task_state = rest_str(call, rule->task);
         ret->server->hard = act == ACT_HARD_REBOOT;
-        ret->server->job_image = "";
         ret->server->step = lazy ? IMAGE_AWAITS_ROOT : 0;
         ret->server->n_tried_hosts = 0;
         ret->server->request_id = call->rq->trace;

@@ -224,7 +224,11 @@ int guest_stop(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
     (void)grace_ms;
     return change(h, id, GUEST_OFF, err);
 }
-int guest_reboot(struct hypervisor *h, const char *id, struct error *err) { return fake.deaf ? -ETIMEDOUT : change(h, id, GUEST_RUNNING, err); }
+int guest_reboot(struct hypervisor *h, const char *id, struct error *err)
+{
+    return fails("guest_reboot") || fake.deaf ? -ETIMEDOUT : change(h, id, GUEST_RUNNING, err);
+}
+
 int guest_pause(struct hypervisor *h, const char *id, bool pause, struct error *err) { return change(h, id, pause ? GUEST_PAUSED : GUEST_RUNNING, err); }
 int guest_save(struct hypervisor *h, const char *id, struct error *err) { return change(h, id, GUEST_SAVED, err); }
 int guest_wake(struct hypervisor *h, const char *id, struct error *err)
@@ -238,8 +242,8 @@ int guest_wake(struct hypervisor *h, const char *id, struct error *err)
 int guest_nmi(struct hypervisor *h, const char *id, struct error *err) { return change(h, id, GUEST_RUNNING, err); }
 int guest_freeze(struct hypervisor *h, const char *id, bool freeze, struct error *err)
 {
-    (void)h, (void)id, (void)freeze, (void)err;
-    return -ENOSYS;
+    (void)h, (void)id, (void)err;
+    return freeze && fails("guest_freeze") ? -EIO : -ENOSYS;
 }
 
 int guest_console(struct hypervisor *h, const char *id, uint32_t lines, struct arena *arena, struct slice *ret, struct error *err)
@@ -324,6 +328,8 @@ int guest_attach_disk(struct hypervisor *h, const char *id, const struct guest_d
 int guest_detach_disk(struct hypervisor *h, const char *id, const char *export_name, struct error *err)
 {
     CALL("guest_detach_disk");
+    if (task_cancelled())
+        return -ECANCELED;
     struct fake_thing *g = guest_of(h, id);
     for (uint32_t i = 0; i < g->exports; i++)
         if (strcmp(g->export_name[i], export_name) == 0) {

@@ -326,6 +326,8 @@ WAITS static int nic_attach(struct rest_call *call)
     nics[s->n_nics++] = nic;
     s->nics = nics;
     want.port_id = nic->port_id;
+    if (!nic->own)   /* A port that is deleted just now is not made again. */
+        want.network_id = NULL;
     server_put(call, &edit);
     call->state = nic->port_id;
     int rc = neutron_nic_take(neutron, NULL, &want, s->host, &err);

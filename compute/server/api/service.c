@@ -142,6 +142,8 @@ int nova_start(const struct nova_options *options, struct nova **ret_nova, struc
         rc = life_start(nova, err);
     if (rc == 0)
         nova_delegate_start(nova);
+    if (rc == 0)
+        nova_for_volumes_start(nova);
     if (rc)
         nova_stop(nova);
     else
@@ -152,6 +154,7 @@ int nova_start(const struct nova_options *options, struct nova **ret_nova, struc
 struct nova *nova_stop(struct nova *nova)
 {
     if (nova) {
+        nova_for_volumes_stop(nova);
         nova_delegate_stop(nova);
         nova_tell_stop(nova);
         life_stop(nova);

@@ -189,8 +189,7 @@ static void touch(struct virt_domain *domain, const char *export_name)
     guest_alias(export_name, alias);
     for (size_t i = 0; i < 2; i++) {
         snprintf(command, sizeof command, forms[i], alias);
-        if (virt_with(domain, VIRT_MONITOR, command, 0) == 0)
-            return;
+        virt_with(domain, VIRT_MONITOR, command, 0);   /* Both: the monitor reports the wrong form only as text. */
     }
 }
 

@@ -45,6 +45,15 @@ int life_drop_shelved_disk(struct work *w)
     return w->nova->options.bin && w->s->shelved_image[0] ? life_disk_drop(w, w->s->shelved_image) : 0;
 }
 
+/* Of a snapshot that the deletion has overtaken. A complete image stays. */
+WAITS static void give_up_image(struct work *w)
+{
+    const struct cinder_images *images = glance_images(w->nova->options.glance);
+
+    images->kill(images->ctx, w->s->job_image);
+    w->s->job_image = "";
+}
+
 int life_delete(struct work *w)
 {
     bool kept = false;
@@ -52,6 +61,8 @@ int life_delete(struct work *w)
 
     if (rc == 0 && life_delegates(w))
         return life_delegate(w, STEP(DELETE), NULL, NULL, false);
+    if (rc == 0 && w->s->job_image[0])
+        give_up_image(w);
     if (rc == 0 && life_host_is_dead(w->nova, w->s->host))
         rc = life_disks_seize(w);
     if (rc == 0 && w->nova->options.bin)

@@ -89,7 +89,7 @@ WAITS static int make_volume(struct work *w, const Rs__NovaDisk *d)
     const struct cinder_volume_want want = {
         .id = d->volume_id, .project = w->s->project_id, .user = w->s->user_id, .type = d->volume_type, .size = d->size, .trace = w->s->request_id,
         .image_id = strcmp(d->source, "image") == 0 ? d->source_id : "", .snapshot_id = strcmp(d->source, "snapshot") == 0 ? d->source_id : "",
-        .source_volid = strcmp(d->source, "volume") == 0 ? d->source_id : "",
+        .source_volid = strcmp(d->source, "volume") == 0 ? d->source_id : "", .zone = w->s->zone,
     };
     return cinder_volume_make(w->nova->options.cinder, &want, life_deadline(w), w->err);
 }
@@ -150,7 +150,7 @@ int life_disk_leaves(struct work *w, const Rs__NovaDisk *d, bool with_server)
     if (life_delegates(w))   /* Never with the server: life_delete() is delegated as a whole. */
         return life_delegate(w, STEP(DISK_LEAVES), d->disk_id, NULL, false);
     int rc = d->attachment_id[0] ? cinder_detach(w->nova->options.cinder, d->attachment_id, w->err) : 0;
-    if (rc || !with_server || !d->delete_on_termination)
+    if (rc || !with_server || !d->delete_on_termination || d->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
         return rc;
     rc = cinder_volume_drop(w->nova->options.cinder, d->volume_id, w->err);
     if (rc && !life_may_pass(rc)) {   /* It has snapshots: that is no reason to keep the server. */
@@ -203,7 +203,7 @@ static bool uses_disk(const Rs__NovaServer *s, const char *id)
 {
     for (size_t i = 0; i < s->n_disks; i++)
         if (strcmp(s->disks[i]->disk_id, id) == 0)
-            return true;
+            return !life_is_unbuilt(s);
     return strcmp(s->rescue_disk, id) == 0;
 }
 

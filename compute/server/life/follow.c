@@ -64,6 +64,9 @@ WAITS static void follow(void *arg)
     for (uint32_t i = 1; event_wait(&f->over, env_now(nova->options.env) + FOLLOW_MS * NS_PER_MS) != 0 && !task_cancelled(); i++) {
         const Rs__NovaMigration *m = migration(nova, f->key);
         Rs__NovaWish             wish = m ? m->wish : heard;
+        const struct mirror_record *server = mirror_get(&nova->rest.mirror, SERVER, f->id);
+        if (server && SERVER_OF(server)->job == RS__NOVA_JOB__NOVA_DELETE)   /* A busy guest may never finish moving. */
+            wish = RS__NOVA_WISH__NOVA_ABORT;
         if (wish != heard && guest_hurry(nova->hypervisor, f->id, wish == RS__NOVA_WISH__NOVA_ABORT ? GUEST_STAY : GUEST_GO, &err) == 0) {
             log_info("server.migration", "server=%s wish=%s", f->id, wish == RS__NOVA_WISH__NOVA_ABORT ? "abort" : "force_complete");
             heard = wish;

@@ -1,54 +1,66 @@
 /* compute/server/life/grow.c - volumes that grow under servers that run.
  *
- * The volume service extends a volume by itself. Each host sees that in its records, notes the servers that have the volume, and their guests
- * are told when nothing else is being done to them. What grew while the host was away is found when its servers are looked at after the start. */
+ * The volume service extends a volume by itself. A host tells each guest whose record has a smaller size, as soon as its server has no job, and
+ * records the size. The volume service waits for that (../api/for_volumes.c). */
 #include "base/log.h"
 #include "compute/server/life/life.h"
 #include "proto/cinder.pb-c.h"
 
 #define GIB_BYTES (UINT64_C(1) << 30)
-enum { VOLUME_ARENA_BYTES = 64 * 1024 };
 
-/* GiB; 0: there is no such volume. */
-static int64_t size_of(struct nova *nova, const char *id, struct arena *arena)
+struct growth {
+    const char *disk_id, *request_id;
+    int64_t     size;                    /* GiB; 0: there is no such volume. */
+    int         rc;
+};
+
+static struct growth read_volume(struct nova *nova, const char *id, struct arena *arena)
 {
-    struct cinder_volume v;
+    const struct mirror_record *record = nova->options.proxy_for ? mirror_get(&nova->volumes, 0, id) : NULL;
+    struct cinder_volume        v;
 
-    if (!nova->options.proxy_for)
-        return cinder_volume_get(nova->options.cinder, id, arena, &v) == 0 ? v.size : 0;
-    const struct mirror_record *record = mirror_get(&nova->volumes, 0, id);
-    return record ? MIRROR_MESSAGE(record, Rs__CinderVolume)->size : 0;
+    if (record) {
+        const Rs__CinderVolume *stored = MIRROR_MESSAGE(record, Rs__CinderVolume);
+        return (struct growth) { .disk_id = id, .request_id = arena_str(arena, slice_str(stored->request_id)), .size = stored->size };
+    }
+    if (nova->options.proxy_for || cinder_volume_get(nova->options.cinder, id, arena, &v))
+        return (struct growth) { 0 };
+    return (struct growth) { .disk_id = id, .request_id = v.request_id, .size = v.size };
 }
 
-/* 0: it did not grow. */
-static int64_t new_size(struct nova *nova, const Rs__NovaDisk *d, struct arena *arena)
-{
-    int64_t size = d->volume_id[0] && d->state == RS__NOVA_PART_STATE__NOVA_ATTACHED ? size_of(nova, d->volume_id, arena) : 0;
-
-    return size > d->size ? size : 0;
-}
-
-static bool has_grown(struct nova *nova, const Rs__NovaServer *s, const char *volume_id)
+/* The first volume that is larger than the guest knows; or NULL. */
+static const char *find_grown(struct nova *nova, const Rs__NovaServer *s)
 {
     struct arena arena;
-    bool         grown = false;
+    const char  *id = NULL;
 
-    arena_init(&arena, VOLUME_ARENA_BYTES);
-    for (size_t i = 0; i < s->n_disks && !grown; i++)
-        grown = strcmp(s->disks[i]->volume_id, volume_id) == 0 && new_size(nova, s->disks[i], &arena) > 0;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (size_t i = 0; i < s->n_disks && id == NULL; i++) {
+        const Rs__NovaDisk *d = s->disks[i];
+        if (d->volume_id[0] && !d->source[0] && read_volume(nova, d->volume_id, &arena).size > d->size)
+            id = d->volume_id;
+        arena_reset(&arena);
+    }
     arena_done(&arena);
-    return grown;
+    return id;
+}
+
+bool life_growth_due(struct nova *nova, const Rs__NovaServer *s)
+{
+    return s->job == RS__NOVA_JOB__NOVA_NOTHING && life_guest_is_on(s) && strcmp(s->host, nova->host.name) == 0 && find_grown(nova, s);
 }
 
 void life_volume_changed(void *ctx, const char *key)
 {
     struct nova *nova = ctx;
 
-    if (key == NULL || strncmp(key, "volume/", 7) != 0 || nova->host.name == NULL)
+    if (nova->life->work && key == NULL)
+        agent_look(nova->life->work);
+    if (nova->life->work == NULL || key == NULL || strncmp(key, "volume/", 7) != 0)
         return;
     MIRROR_EACH_BY(r, &nova->rest.mirror, SERVER, "disks.volume_id", key + 7)
-        if (strcmp(SERVER_OF(r)->host, nova->host.name) == 0 && has_grown(nova, SERVER_OF(r), key + 7))
-            life_note(nova, SERVER_OF(r)->id);
+        if (life_growth_due(nova, SERVER_OF(r)))
+            agent_look_at(nova->life->work, r->key);
 }
 
 WAITS static void follow(void *mirror)
@@ -90,23 +102,19 @@ void life_volumes_stop(struct nova *nova)
     nova->volumes.env = NULL;
 }
 
-struct growth {
-    const char *disk_id;
-    int64_t     size;
-    int         rc;
-};
-
 static int grew(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     const struct growth *g = arg;
     Rs__NovaAction       action = RS__NOVA_ACTION__INIT;
     Rs__NovaEvent        event = RS__NOVA_EVENT__INIT, *events[] = { &event };
-    char                 id[UUID_TEXT_MAX];
+    char                 id[MIRROR_KEY_MAX];
 
     for (size_t i = 0; i < s->n_disks; i++)
         if (strcmp(s->disks[i]->disk_id, g->disk_id) == 0)
             s->disks[i]->size = g->size;
-    uuid_new(w->nova->options.env, id);
+    /* The action has the id of the extension's request, by which the volume service finds it. A volume that the server's own request made has not grown. */
+    if (!g->request_id[0] || mirror_key(id, "%s/%s", s->id, g->request_id) || mirror_get(txn->mirror, ACTION, id))
+        return 0;
     event.event = "compute_extend_volume";
     event.started_at = w->started_us;
     event.finished_at = s->updated_at;
@@ -114,7 +122,7 @@ static int grew(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *
     event.host = s->host;
     event.details = g->rc ? w->err->text : "";
     action.server_id = s->id;
-    action.request_id = arena_printf(w->arena, "req-%s", id);
+    action.request_id = (char *)(uintptr_t)g->request_id;
     action.project_id = s->project_id;
     action.user_id = s->user_id;
     action.action = "extend_volume";
@@ -123,26 +131,32 @@ static int grew(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *
     action.updated_at = s->updated_at;
     action.events = events;
     action.n_events = 1;
-    if (action.request_id == NULL)
-        return -ENOMEM;
     txn_put(txn, &action.base, "action/%s/%s", s->id, action.request_id);
     return 0;
 }
 
+WAITS static int tell_guest(struct work *w, const void *arg)
+{
+    const struct growth *g = arg;
+
+    return guest_refresh_disk(w->nova->hypervisor, w->s->id, g->disk_id, (uint64_t)g->size * GIB_BYTES, w->err);
+}
+
 int life_grow(struct work *w)
 {
-    int rc = 0;
+    const char *id = find_grown(w->nova, w->s);
 
-    for (size_t i = 0; i < w->s->n_disks && rc == 0; i++) {
-        const Rs__NovaDisk *d = w->s->disks[i];
-        struct growth       g = { .disk_id = d->disk_id, .size = new_size(w->nova, d, w->arena) };
-        if (g.size == 0)
-            continue;
-        g.rc = guest_refresh_disk(w->nova->hypervisor, w->s->id, d->disk_id, (uint64_t)g.size * GIB_BYTES, w->err);
-        if (g.rc == -ECANCELED)
-            return g.rc;
-        log_info("server.volume_grew", "server=%s volume=%s gib=%lld error=%s", w->s->id, d->volume_id, (long long)g.size, g.rc ? error_name(g.rc) : "none");
-        rc = life_change(w, grew, &g);   /* After a failure the guest sees it when it is switched on the next time. */
-    }
-    return rc;
+    if (id == NULL)
+        return 0;
+    struct growth g = read_volume(w->nova, id, w->arena);
+    if (g.request_id == NULL)
+        return -ENOMEM;
+    g.rc = life_await_guest(w, tell_guest, &g);
+    if (g.rc == -E_STALE)
+        return 0;
+    if (g.rc == -ECANCELED || (g.rc && life_may_pass(g.rc) && w->tries < LIFE_TRIES_MAX))
+        return g.rc;
+    log_info("server.volume_grew", "server=%s volume=%s gib=%lld error=%s", w->s->id, id, (long long)g.size, g.rc ? error_name(g.rc) : "none");
+    int rc = life_change(w, grew, &g);   /* After a failure the guest sees it when it is switched on the next time. */
+    return rc == -E_STALE ? 0 : rc;
 }

@@ -83,17 +83,32 @@ WAITS static int add_disks(struct work *w, const struct machine *m, struct guest
 
 /* --- Interfaces. --- */
 
+enum { PORT_LOOK_MS = 2000 };
+
+/* -EAGAIN: the port was deleted, and the next attempt does without it. */
+WAITS static int await_tap(struct work *w, const char *port_id, bool multi_queue, struct network_tap *tap)
+{
+    int rc = -ETIMEDOUT;
+
+    for (int ms = 0; ms < LIFE_STEP_MS && rc == -ETIMEDOUT; ms += PORT_LOOK_MS) {
+        *w->err = (struct error) { 0 };
+        if (life_port_is_deleted(w, port_id))
+            return -EAGAIN;
+        rc = network_agent_guest_tap(w->nova->host.network, port_id, multi_queue, env_now(w->nova->options.env) + PORT_LOOK_MS * NS_PER_MS, tap, w->err);
+    }
+    return rc;
+}
+
 int life_guest_nic(struct work *w, const struct machine *m, const char *port_id, struct guest_nic *ret)
 {
     struct network_tap *tap = arena_new(w->arena, struct network_tap);
-    int64_t             deadline = env_now(w->nova->options.env) + LIFE_STEP_MS * NS_PER_MS;
     uint32_t            queues = 1;
 
     if (tap == NULL)
         return -ENOMEM;
     if (m->multiqueue && (m->vif_model == NULL || strcmp(m->vif_model, "virtio") == 0))
         queues = m->guest.vcpus < NIC_QUEUES_MAX ? m->guest.vcpus : NIC_QUEUES_MAX;
-    int rc = network_agent_guest_tap(w->nova->host.network, port_id, queues > 1, deadline, tap, w->err);
+    int rc = await_tap(w, port_id, queues > 1, tap);
     *ret = (struct guest_nic) { .tap = tap->name, .mac = tap->mac, .mtu = (uint32_t)tap->mtu, .model = m->vif_model, .queues = queues };
     return rc;
 }
@@ -176,6 +191,8 @@ int life_guest_on(struct work *w)
     if (rc == 0 && state != GUEST_RUNNING)
         rc = record_boot(w);
     if (rc == 0)
+        rc = life_nics_prune(w);
+    if (rc == 0)
         rc = life_guest_of(w, &guest);
     if (rc == 0 && state != GUEST_RUNNING)
         rc = life_firmware_restore(w, &guest);
@@ -200,39 +217,17 @@ uint32_t life_shutdown_ms(const Rs__NovaServer *s)
     return own && slice_u64(slice_str(own), &seconds) && seconds <= SERVER_SHUTDOWN_S_MAX ? (uint32_t)seconds * 1000 : LIFE_STOP_MS;
 }
 
-enum { LOOK_MS = 500 };   /* How often the record is looked at meanwhile. */
-
-struct stopping {
-    struct work *work;
-    struct event ended;
-    int          rc;
-};
-
-WAITS static void stop_guest(void *arg)
+WAITS static int stop_guest(struct work *w, const void *arg)
 {
-    struct stopping *s = arg;
-
-    if (!s->work->s->hard && life_shutdown_ms(s->work->s) > PROGRESS_STALLED_S / 2 * 1000)   /* Its image allows the guest so long. */
+    (void)arg;
+    if (!w->s->hard && life_shutdown_ms(w->s) > PROGRESS_STALLED_S / 2 * 1000)   /* Its image allows the guest so long. */
         progress_end(0, NULL, 0);
-    s->rc = guest_stop(s->work->nova->hypervisor, s->work->s->id, s->work->s->hard ? 0 : life_shutdown_ms(s->work->s), s->work->err);
-    event_set(&s->ended);
+    return guest_stop(w->nova->hypervisor, w->s->id, w->s->hard ? 0 : life_shutdown_ms(w->s), w->err);
 }
 
-/* Nobody waits for a guest to shut down whose server is deleted meanwhile. */
 int life_guest_off(struct work *w)
 {
-    struct env       *env = w->nova->options.env;
-    struct stopping   s = { .work = w };
-    struct task_group group;
-
-    task_group_init(&group, env->sched);
-    int rc = task_spawn(env->sched, &group, "server.off", stop_guest, &s);
-    while (rc == 0 && !s.ended.set && life_still(w)) {
-        rc = event_wait(&s.ended, env_now(env) + LOOK_MS * NS_PER_MS);
-        rc = rc == -ETIMEDOUT ? 0 : rc;
-    }
-    task_group_close(&group);
-    return rc ? rc : s.ended.set ? s.rc : -E_STALE;
+    return life_await_guest(w, stop_guest, NULL);
 }
 
 int life_guest_leaves(struct work *w)

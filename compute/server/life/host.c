@@ -217,8 +217,6 @@ int life_look(struct work *w)
         rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
     if (rc)
         return rc;
-    if (state == GUEST_RUNNING && (rc = life_grow(w)) != 0)
-        return rc == -E_STALE ? 0 : rc;
     if (has_news_of_boot(w->s) && state == GUEST_RUNNING && (rc = life_change(w, has_booted, NULL)) == -E_STALE)
         rc = 0;
     if (runs && !paused && state == GUEST_PAUSED)   /* Nobody asked for that. */
@@ -287,7 +285,7 @@ static bool expects_guest(const Rs__NovaServer *s)
 
     for (size_t i = 0; i < REST_COUNT(jobs); i++)
         if (s->job == jobs[i])
-            return s->power_state == GUEST_RUNNING || s->power_state == GUEST_PAUSED;
+            return life_guest_is_on(s);
     return false;
 }
 
@@ -323,6 +321,8 @@ static bool wants(void *ctx, const struct mirror_record *record)
 
     if (life_is_held(nova, s))
         return false;
+    if (life_growth_due(nova, s))
+        return true;
     return life_wants(s, nova->host.name) || is_outdated(nova, s) || (nova->life->note_count && strcmp(s->host, nova->host.name) == 0 && life_is_noted(nova->life, s->id));
 }
 

@@ -82,21 +82,30 @@ int life_image_step(struct work *w, Rs__NovaStep__What what)
 
 /* --- Snapshots. --- */
 
+WAITS static int freeze(struct work *w, const void *on)
+{
+    return guest_freeze(w->nova->hypervisor, w->s->id, *(const bool *)on, &(struct error) { 0 });
+}
+
 /* File systems are still meanwhile, if the guest has an agent that can do it. */
 WAITS static int fill(struct work *w)
 {
     const Rs__NovaDisk *root = server_root(w->s);
-    struct error        ignored;
 
     if (root == NULL)
         return error_set(w->err, -EINVAL, "The server has no disk that it boots from.");
-    bool           quiet = strcmp(w->s->vm_state, "active") == 0 && guest_freeze(w->nova->hypervisor, w->s->id, true, &ignored) == 0;
+    int rc = strcmp(w->s->vm_state, "active") == 0 ? life_await_guest(w, freeze, &(bool) { true }) : -ENOSYS;
+    if (rc == -E_STALE || rc == -ECANCELED) {   /* The freeze may have succeeded all the same. */
+        freeze(w, &(bool) { false });
+        return rc;
+    }
+    bool           quiet = rc == 0;
     struct machine m;
     if (!quiet && w->s->job == RS__NOVA_JOB__NOVA_SNAPSHOT && strcmp(w->s->vm_state, "active") == 0 && machine_of(w->s, w->s->flavor, &m, NULL) == 0 && m.require_quiesce)
         return error_set(w->err, -EINVAL, "The image has os_require_quiesce, but the QEMU guest agent did not freeze the file systems.");
-    int rc = life_image_step(w, STEP(IMAGE_FILL));
+    rc = life_image_step(w, STEP(IMAGE_FILL));
     if (quiet)
-        guest_freeze(w->nova->hypervisor, w->s->id, false, &ignored);
+        freeze(w, &(bool) { false });
     return rc;
 }
 

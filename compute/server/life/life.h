@@ -95,6 +95,7 @@ bool life_needs_host(const Rs__NovaServer *s);                  /* The scheduler
 bool life_wants(const Rs__NovaServer *s, const char *host);     /* That host's. */
 bool life_is_start(const Rs__NovaServer *s);                    /* A start or a reboot. */
 bool life_is_refused(const Rs__NovaServer *s);                  /* One that its host has given up: any proxy's. */
+bool life_guest_is_on(const Rs__NovaServer *s);                 /* Running or paused, by the record. */
 bool life_may_pass(int rc);
 
 /* --- The agent of this host (work.c, host.c). --- */
@@ -113,7 +114,15 @@ WAITS int  life_volumes_start(struct nova *nova, struct error *err);   /* grow.c
 void       life_volumes_stop(struct nova *nova);
 /* grow.c: a listener of the volume service's records; the guest gets to know which of its volumes grew. */
 void      life_volume_changed(void *nova, const char *key);
+bool      life_growth_due(struct nova *nova, const Rs__NovaServer *s);   /* On this host, now. */
 WAITS int life_grow(struct work *w);
+/* await.c: runs a call that waits for the guest. -E_STALE: a later request has ended the wait. */
+typedef WAITS int (*life_guest_call)(struct work *w, const void *arg);
+WAITS int life_await_guest(struct work *w, life_guest_call call, const void *arg);
+/* unbuilt.c: a server whose build has failed gives its volumes back. */
+bool      life_is_unbuilt(const Rs__NovaServer *s);
+bool      life_unbuilt_has_volumes(const Rs__NovaServer *s);
+WAITS int life_unbuilt_release(struct work *w);
 
 /* --- Steps: 0 when it is so. --- */
 /* disk.c: all that are wanted, in the order in which they are called: made, attached in the guest, known as attached. */
@@ -131,6 +140,8 @@ WAITS int life_nic_comes(struct work *w, const Rs__NovaNic *n);
 WAITS int life_nic_bind(struct work *w, const Rs__NovaNic *n, const char *host, bool coming);
 WAITS int life_nic_leaves(struct work *w, const Rs__NovaNic *n);
 WAITS int life_nics_leave(struct work *w);
+WAITS bool life_port_is_deleted(struct work *w, const char *port_id);   /* False if that is in doubt. */
+WAITS int life_nics_prune(struct work *w);                      /* Interfaces whose ports were deleted are to leave. */
 /* guest.c: it runs, with everything that the record has; the same if it is to run; nothing of it is left on this host. */
 WAITS int life_guest_of(struct work *w, struct guest *ret);     /* Not a step: what it is, with taps and config drive made. */
 WAITS int life_guest_on(struct work *w);

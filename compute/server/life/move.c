@@ -304,7 +304,13 @@ int life_give_up_host(struct work *w, int rc)
 
 int life_build_failed(struct work *w, int rc)
 {
-    return life_may_pass(rc) && life_has_choice(w) ? life_give_up_host(w, rc) : life_end(w, rc, NULL, NULL);
+    struct error why = *w->err;
+
+    if (life_may_pass(rc) && life_has_choice(w))
+        return life_give_up_host(w, rc);
+    life_guest_gone(w);   /* A step after the start may have failed, and the volumes are about to be given back. */
+    *w->err = why;
+    return life_end(w, rc, NULL, NULL);
 }
 
 /* An operator who evacuates may have named the host. */

@@ -24,7 +24,7 @@ int life_nic_comes(struct work *w, const Rs__NovaNic *n)
 {
     const Rs__NovaServer         *s = w->s;
     const struct neutron_nic_want want = {
-        .port_id = n->port_id, .network_id = n->network_id, .fixed_ip = n->fixed_ip, .project = s->project_id, .user = s->user_id,
+        .port_id = n->port_id, .network_id = n->own ? n->network_id : NULL, .fixed_ip = n->fixed_ip, .project = s->project_id, .user = s->user_id,
         .server_id = s->id, .zone = s->zone, .groups = (const char *const *)s->security_groups, .group_count = (uint32_t)s->n_security_groups,
         .dns_name = s->hostname,
     };
@@ -51,13 +51,46 @@ int life_nic_leaves(struct work *w, const Rs__NovaNic *n)
     return neutron_nic_leave(w->nova->options.neutron, &guard, n->port_id, w->s->id, n->own, w->err);
 }
 
-int life_nics(struct work *w)
+bool life_port_is_deleted(struct work *w, const char *port_id)
+{
+    struct neutron_nic   nic;
+    struct control_entry entry;
+
+    if (neutron_nic_get(w->nova->options.neutron, port_id, w->arena, &nic) != -ENOENT)
+        return false;
+    const char *key = arena_printf(w->arena, "neutron/port/%s", port_id);   /* This node may not have heard of a new port yet. */
+    return key && control_get(w->nova->rest.mirror.control, slice_str(key), w->arena, &entry) == -ENOENT;
+}
+
+static int mark_leaving(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *port_id)
+{
+    (void)w, (void)txn;
+    for (size_t i = 0; i < s->n_nics; i++)
+        if (strcmp(s->nics[i]->port_id, port_id) == 0)
+            s->nics[i]->state = RS__NOVA_PART_STATE__NOVA_LEAVING;
+    return 0;
+}
+
+int life_nics_prune(struct work *w)
 {
     int rc = 0;
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++)
+        if (w->s->nics[i]->state != RS__NOVA_PART_STATE__NOVA_LEAVING && life_port_is_deleted(w, w->s->nics[i]->port_id))
+            rc = life_change(w, mark_leaving, w->s->nics[i]->port_id);
+    return rc;
+}
+
+int life_nics(struct work *w)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < w->s->n_nics && rc == 0; i++) {
         if (w->s->nics[i]->state == RS__NOVA_PART_STATE__NOVA_WANTED)   /* The others are bound since they were attached. */
             rc = life_nic_comes(w, w->s->nics[i]);
+        if (rc == -ENOENT && w->s->launched_at && !w->s->nics[i]->own)   /* The guest starts without a deleted port. */
+            rc = life_port_is_deleted(w, w->s->nics[i]->port_id) ? 0 : -EAGAIN;
+    }
     return rc;
 }
 

@@ -142,10 +142,20 @@ WAITS static int plug_disk(struct work *w, Rs__NovaDisk *d, struct part *p)
     return rc;
 }
 
+WAITS static int unplug_disk(struct work *w, const void *disk_id)
+{
+    return guest_detach_disk(w->nova->hypervisor, w->s->id, disk_id, w->err);
+}
+
+WAITS static int unplug_nic(struct work *w, const void *mac)
+{
+    return guest_detach_nic(w->nova->hypervisor, w->s->id, mac, w->err);
+}
+
 WAITS static int change_disk(struct work *w, Rs__NovaDisk *d, bool on, struct part *p)
 {
     if (!p->comes) {
-        int rc = on ? guest_detach_disk(w->nova->hypervisor, w->s->id, d->disk_id, w->err) : 0;
+        int rc = on ? life_await_guest(w, unplug_disk, d->disk_id) : 0;
         return rc ? rc : life_disk_leaves(w, d, false);
     }
     int rc = life_disk_comes(w, d);
@@ -167,7 +177,7 @@ WAITS static int change_nic(struct work *w, const Rs__NovaNic *n, bool on, struc
     if (!p->comes) {
         rc = on ? neutron_nic_get(w->nova->options.neutron, n->port_id, arena, &nic) : -ENOENT;
         if (rc == 0)
-            rc = guest_detach_nic(w->nova->hypervisor, w->s->id, nic.mac, w->err);
+            rc = life_await_guest(w, unplug_nic, nic.mac);
         return rc && rc != -ENOENT ? rc : life_nic_leaves(w, n);
     }
     rc = life_nic_comes(w, n);
@@ -220,6 +230,15 @@ static Rs__NovaNic *due_nic(const Rs__NovaServer *s)
 
 bool life_parts_due(const Rs__NovaServer *s) { return due_disk(s) || due_nic(s); }
 
+/* QEMU keeps an unplugged disk open if libvirt closes it too early, as after a repeated request. The record no longer admits a new connection. */
+static void cut_connection(const struct work *w, const Rs__NovaDisk *d)
+{
+    if (!life_delegates(w))
+        cinder_reconnect(w->nova->options.cinder, d->disk_id);
+    else if (w->nova->host.reconnect)
+        w->nova->host.reconnect(w->nova->host.ctx, w->s->id);
+}
+
 int life_parts(struct work *w)
 {
     enum guest_state state = GUEST_NONE;
@@ -235,12 +254,17 @@ int life_parts(struct work *w)
         rc = guest_get_state(w->nova->hypervisor, w->s->id, &state, w->err);
     if (rc == 0)
         rc = d ? change_disk(w, d, is_on(state), &p) : change_nic(w, n, is_on(state), &p);
-    if (rc == -ECANCELED || rc == -EAGAIN || (rc && life_may_pass(rc) && w->tries < LIFE_TRIES_MAX))
+    if (rc == -E_STALE && !life_still(w))   /* The new job goes first, and this part stays due. */
+        return 0;
+    bool holds_up_job = rc == -ETIMEDOUT && !p.comes && w->s->job != RS__NOVA_JOB__NOVA_NOTHING;
+    if (rc == -ECANCELED || rc == -EAGAIN || (rc && life_may_pass(rc) && !holds_up_job && w->tries < LIFE_TRIES_MAX))
         return rc;
     if (rc)
         undo(w, d, n, p.comes);
     p.rc = rc;
     rc = life_change(w, part_settled, &p);
+    if (rc == 0 && d && !p.comes && p.rc == 0 && is_on(state))
+        cut_connection(w, d);
     return rc == -E_STALE ? 0 : rc;
 }
 

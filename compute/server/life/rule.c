@@ -130,6 +130,11 @@ bool life_is_refused(const Rs__NovaServer *s)
     return life_is_start(s) && s->step == 1;
 }
 
+bool life_guest_is_on(const Rs__NovaServer *s)
+{
+    return s->power_state == GUEST_RUNNING || s->power_state == GUEST_PAUSED;
+}
+
 static bool parts_want(const Rs__NovaServer *s)
 {
     for (size_t i = 0; i < s->n_disks; i++)
@@ -151,6 +156,6 @@ bool life_wants(const Rs__NovaServer *s, const char *host)
 {
     if (strcmp(turn(s), host) != 0 || life_needs_host(s) || life_is_refused(s))
         return false;
-    /* What a failed build has left stays until the server is deleted. */
+    /* The parts of a server in error wait for its next job; but see unbuilt.c. */
     return s->job != RS__NOVA_JOB__NOVA_NOTHING || (strcmp(s->vm_state, "error") != 0 && parts_want(s));
 }

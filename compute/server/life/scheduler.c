@@ -190,11 +190,11 @@ static bool needs_host(void *ctx, const struct mirror_record *record)
     return life_needs_host(SERVER_OF(record));
 }
 
-/* --- Servers without a live host have nobody else: deleted, or with a volume or port that leaves them. Nor have those that crashed. --- */
+/* --- Servers without a live host have nobody else: deleted, or with a volume or port that leaves them. Nor have those that crashed or were not built. --- */
 
 static bool is_mine(const struct nova *nova, const Rs__NovaServer *s)
 {
-    if (crash_is_reported(s))
+    if (crash_is_reported(s) || life_unbuilt_has_volumes(s))
         return true;
     if (s->host[0])
         return (s->job == RS__NOVA_JOB__NOVA_DELETE || life_parts_leaving(s)) && life_host_is_dead(nova, s->host);
@@ -210,6 +210,8 @@ WAITS static int clean(void *ctx, const char *key, uint32_t tries, struct arena 
         return 0;
     if (crash_is_reported(w.s))
         return crash_restart(&w);
+    if (life_unbuilt_has_volumes(w.s))
+        return life_unbuilt_release(&w);
     if (w.s->job == RS__NOVA_JOB__NOVA_DELETE)
         return life_delete(&w);
     return w.s->host[0] ? life_parts_abandon(&w) : life_parts(&w);

@@ -12,11 +12,21 @@
 /* Nobody misses what the guest had in memory. */
 WAITS static int unplug(struct work *w) { return guest_stop(w->nova->hypervisor, w->s->id, 0, w->err); }
 
-/* One that does not listen is switched off and on. */
+WAITS static int reboot_softly(struct work *w, const void *arg)
+{
+    (void)arg;
+    return guest_reboot(w->nova->hypervisor, w->s->id, w->err);
+}
+
+/* One that does not listen is switched off and on. So is one whose devices are to change. */
 WAITS static int reboot(struct work *w)
 {
-    int rc = w->s->hard ? -ETIMEDOUT : guest_reboot(w->nova->hypervisor, w->s->id, w->err);
-    return rc ? guest_stop(w->nova->hypervisor, w->s->id, 0, w->err) : 0;
+    if (w->s->hard)
+        return unplug(w);
+    if (life_parts_due(w->s))
+        return life_guest_off(w);
+    int rc = life_await_guest(w, reboot_softly, NULL);
+    return rc && rc != -E_STALE ? unplug(w) : rc;
 }
 
 WAITS static int pause(struct work *w) { return guest_pause(w->nova->hypervisor, w->s->id, true, w->err); }
@@ -33,6 +43,9 @@ WAITS static int resume(struct work *w)
     if (rc)
         return rc;
     rc = guest_wake(w->nova->hypervisor, w->s->id, w->err);
+    for (size_t i = 0; rc && rc != -ENOENT && i < w->s->n_nics; i++)
+        if (life_port_is_deleted(w, w->s->nics[i]->port_id))
+            return error_set(w->err, -EINVAL, "The saved guest needs port %s, which was deleted. A hard reboot starts it without.", w->s->nics[i]->port_id);
     if (rc != -ENOENT)
         return rc;
     *w->err = (struct error) { 0 };
@@ -78,12 +91,23 @@ static const step jobs[][STEPS_MAX] = {
     ROW(CRASH) = { crash },
 };
 
-bool life_job_boots(const Rs__NovaServer *s)
+static bool has_step(const Rs__NovaServer *s, step wanted)
 {
     for (int i = 0; (size_t)s->job < sizeof jobs / sizeof jobs[0] && i < STEPS_MAX; i++)
-        if (jobs[s->job][i] == life_guest_on || jobs[s->job][i] == life_guest_as_wanted || jobs[s->job][i] == resume)
+        if (jobs[s->job][i] == wanted)
             return true;
     return false;
+}
+
+bool life_job_boots(const Rs__NovaServer *s)
+{
+    return has_step(s, life_guest_on) || has_step(s, life_guest_as_wanted) || has_step(s, resume);
+}
+
+/* These jobs keep the guest's memory, and with it its devices. Changes of devices that were accepted before have to come first. */
+static bool follows_parts(const Rs__NovaServer *s)
+{
+    return has_step(s, pause) || has_step(s, suspend) || (has_step(s, life_migrate) && s->step == 2);
 }
 
 /* What the guest was started with is attached now; what left before it started is gone. And it is where it was to go. */
@@ -94,7 +118,8 @@ static int parts_settled(struct work *w, struct txn *txn, Rs__NovaServer *s, con
     (void)arg;
     if ((size_t)s->job < sizeof moved / sizeof moved[0] && moved[s->job])
         nova_migration_note(txn, s, moved[s->job], s->updated_at);
-    life_parts_settle(w->s, s);
+    if (has_step(s, life_disks_came))
+        life_parts_settle(w->s, s);
     return 0;
 }
 
@@ -191,9 +216,11 @@ int life_work(void *ctx, const char *key, uint32_t tries, struct arena *arena, s
     int rc = life_end_outdated_guest(&w);
     if (rc)
         return rc == -E_STALE ? -EAGAIN : rc;
+    if (life_growth_due(nova, w.s))   /* Before any detach, which may take long. */
+        return life_grow(&w);
     if (!life_wants(w.s, nova->host.name))
         return life_look(&w);
-    if (w.s->job)
+    if (w.s->job && !(follows_parts(w.s) && life_parts_due(w.s)))
         return do_job(&w);
     progress_begin(nova->options.env, "device change", "server %s", w.s->id);
     return life_parts(&w);

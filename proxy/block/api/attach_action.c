@@ -25,7 +25,7 @@ static int roll_back(struct rest_call *call, const char *from)
 
     if (volume == NULL || strcmp(volume->status, from) != 0 || attachment_check(call, volume, NULL))
         return call->status;
-    volume->status = volume->n_attachments ? "in-use" : "available";
+    volume->status = attachment_volume_status(call->mirror, volume, NULL);
     return cinder_volume_put(call, record, volume);
 }
 
@@ -70,7 +70,7 @@ static int attach(struct rest_call *call)
     if (instance[0] == '\0' && host[0] == '\0')
         return rest_fail(call, 400, "Invalid input for field/attribute os-attach. It needs an 'instance_uuid' or a 'host_name'.");
     if (is_attached(call, a.volume, instance, host)) {
-        a.volume->status = "in-use";
+        cinder_status_set_use(a.volume, "in-use");
         return cinder_volume_put(call, a.volume_record, a.volume);
     }
     mode = mode[0] ? mode : "rw";
@@ -108,7 +108,7 @@ static int detach(struct rest_call *call)
         return rest_fail(call, 400, "Invalid input received: Mismatched volume and attachment");
     if (a.record == NULL) {   /* Not attached at all, or no more. */
         if (rest_is_word("attaching in-use detaching reserved", slice_str(a.volume->status)))
-            a.volume->status = a.volume->n_attachments ? "in-use" : "available";
+            a.volume->status = attachment_volume_status(call->mirror, a.volume, NULL);
         return cinder_volume_put(call, a.volume_record, a.volume);
     }
     a.attachment = rest_copy(call, a.record);

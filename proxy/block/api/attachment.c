@@ -48,14 +48,13 @@ void cinder_volume_detach(struct rest_call *call, Rs__CinderVolume *volume)
             txn_replace(call->txn, r, NULL);
 }
 
-/* As the volume's attachments are, with 'changed' instead of the one of the same id. */
-static char *status_of(const struct rest_call *call, const Rs__CinderVolume *volume, const Rs__CinderAttachment *changed)
+char *attachment_volume_status(const struct mirror *mirror, const Rs__CinderVolume *volume, const Rs__CinderAttachment *changed)
 {
     static const char *const order[][2] = { { "attached", "in-use" }, { "attaching", "attaching" }, { "reserved", "reserved" } };
 
     for (int k = 0; k < 3; k++)
         for (size_t i = 0; i < volume->n_attachments; i++) {
-            const Rs__CinderAttachment *a = attachment_of(call->mirror, volume, i);
+            const Rs__CinderAttachment *a = attachment_of(mirror, volume, i);
             if (changed && strcmp(changed->id, volume->attachments[i]) == 0)
                 a = changed;
             if (a && strcmp(a->status, order[k][0]) == 0)
@@ -107,7 +106,7 @@ int attachment_put(struct rest_call *call, struct attaching *a, bool settle)
         return call->status;   /* A lazy disk does not open read-only. */
     a->attachment->updated_at = rest_now_us(call);
     if (settle)
-        a->volume->status = status_of(call, a->volume, a->attachment);
+        cinder_status_set_use(a->volume, attachment_volume_status(call->mirror, a->volume, a->attachment));
     if (a->record)
         txn_replace(call->txn, a->record, &a->attachment->base);
     else
@@ -123,7 +122,7 @@ int attachment_drop(struct rest_call *call, struct attaching *a)
         if (strcmp(a->volume->attachments[i], a->attachment->id) != 0)
             a->volume->attachments[kept++] = a->volume->attachments[i];
     a->volume->n_attachments = kept;
-    a->volume->status = status_of(call, a->volume, NULL);
+    cinder_status_set_use(a->volume, attachment_volume_status(call->mirror, a->volume, NULL));
     txn_replace(call->txn, a->record, NULL);
     return cinder_volume_put(call, a->volume_record, a->volume);
 }

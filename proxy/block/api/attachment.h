@@ -22,6 +22,8 @@ struct attaching {                       /* A volume and one of its attachments,
 };
 /* The volume's i-th attachment; NULL: it has not so many. */
 const Rs__CinderAttachment *attachment_of(const struct mirror *mirror, const Rs__CinderVolume *volume, size_t i);
+/* The status that follows from the volume's attachments, with 'changed', if not NULL, instead of the one of the same id. */
+char *attachment_volume_status(const struct mirror *mirror, const Rs__CinderVolume *volume, const Rs__CinderAttachment *changed);
 /* A new one. Fails with 400 past ATTACHMENTS_MAX. */
 int attachment_add(struct rest_call *call, struct attaching *a, const char *instance, const char *mode);
 /* May a client change how it is attached? Not while a server of this cloud has it: fails with 409. 'only': this one; NULL: any of the volume's. */

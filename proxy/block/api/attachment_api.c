@@ -158,7 +158,7 @@ static int update(struct rest_call *call)
             return rest_fail(call, 409, "duplicate connectors detected on volume %s", a.volume->id);
     if (connect(call, &a))
         return call->status;
-    a.volume->status = "attaching";
+    cinder_status_set_use(a.volume, "attaching");
     attachment_put(call, &a, false);
     return answer(call, &a);
 }

@@ -157,8 +157,7 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
         if (lazy_refuse_damaged(call, volume->id))
             return call->status;
         backup->data_timestamp = backup->created_at;
-        volume->previous_status = volume->status;
-        volume->status = "backing-up";
+        cinder_status_begin(call->mirror, volume, "backing-up");
         return cinder_volume_put(call, volume_record, volume);
     }
     const struct mirror_record *record = rest_find(call, SNAPSHOT, snapshot_id, "Snapshot");
@@ -201,13 +200,14 @@ void backup_init(struct rest_call *call, Rs__CinderBackup *backup, const Rs__Cin
     backup->status = "creating";
 }
 
-/* A backup's availability zone is the cluster's, or the name of a target. */
+/* A backup's availability zone is one of the cluster's, or the name of a target. A target wins over an aggregate's zone. */
 WAITS static int read_target(struct rest_call *call, const char **ret_target)
 {
     const char  *zone = rest_text(call, "availability_zone");
     struct error err = { 0 };
 
-    *ret_target = strcmp(zone, CINDER_ZONE) == 0 ? "" : zone;
+    bool local = cinder_zone_exists(cinder_of(call), zone) && target_find(cinder_of(call)->targets, zone) == NULL;
+    *ret_target = local || strcmp(zone, CINDER_ZONE) == 0 ? "" : zone;
     if ((*ret_target)[0] == '\0')
         return 0;
     int rc = backup_check_target(cinder_of(call), zone, call->project, NULL, &err);
@@ -237,6 +237,8 @@ WAITS static int create(struct rest_call *call)
     SET_PAIRS(&backup, metadata, metadata);
     backup_init(call, &backup, volume, target);
     backup.sealed = target[0] != '\0';
+    if (!backup.sealed && cinder_zone_read(call, volume->availability_zone, &backup.availability_zone))
+        return call->status;
     if (cinder_service_check_backup(call) || hold_source(call, volume, record, &backup) || backup_claim(call, volume->size))
         return call->status;
     if (rest_bool(call, "incremental", false)) {
@@ -399,6 +401,16 @@ const struct mirror_record *cinder_backup_source(struct rest_call *call, const c
     return record;
 }
 
+static const char *restored_zone(const Rs__CinderBackup *backup)
+{
+    return backup->target[0] ? CINDER_ZONE : backup->availability_zone;
+}
+
+const char *cinder_backup_zone(const struct mirror_record *backup)
+{
+    return restored_zone(BACKUP_OF(backup));
+}
+
 int cinder_backup_fill(struct rest_call *call, const struct mirror_record *backup, const Rs__CinderVolume *volume)
 {
     return begin_restore(call, backup, volume, true);
@@ -447,7 +459,7 @@ static int new_volume(struct rest_call *call, const Rs__CinderBackup *backup, Rs
         volume->policy = rest_str(call, cinder_stored_policy(call->arena, volume->policy, true));
         volume->compress = false;
     }
-    volume->availability_zone = CINDER_ZONE;
+    volume->availability_zone = rest_str(call, restored_zone(backup));
     volume->status = "restoring-backup";
     volume->created_at = rest_now_us(call);
     txn_require(call->txn, CONTROL_IF_MISSING, 0, "volume/%s", volume->id);

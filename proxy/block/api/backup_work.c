@@ -365,8 +365,7 @@ int backup_let_go(struct txn *txn, const Rs__CinderBackup *b, bool restored, str
         Rs__CinderVolume *v = record_copy(txn->arena, volume->message);
         if (v == NULL)
             return -ENOMEM;
-        v->status = v->previous_status[0] ? v->previous_status : "available";
-        v->previous_status = "";
+        cinder_status_end(txn->mirror, v);
         txn_replace(txn, volume, &v->base);
     }
     return 0;

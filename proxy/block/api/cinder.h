@@ -52,6 +52,7 @@ struct rest *cinder_rest(struct cinder *cinder);
 /* --- For servers (server.c). All are idempotent: repeated after a crash they finish what was begun. --- */
 struct cinder_volume {                   /* All in the arena. */
     const char      *id, *project, *name, *status, *type_id, *image_id, *policy;   /* 'policy': the storage policy of its disk. */
+    const char      *request_id;         /* Of its last job. */
     int64_t          size;               /* GiB. */
     bool             bootable, multiattach, read_only;
     struct rest_pairs image_metadata;
@@ -68,7 +69,7 @@ int cinder_snapshot_get(struct cinder *cinder, const char *id, struct arena *are
 
 struct cinder_volume_want {              /* "" and NULL are the same. */
     const char *id;                      /* Chosen by the caller. */
-    const char *project, *user, *name, *description, *type;
+    const char *project, *user, *name, *description, *type, *zone;
     const char *image_id, *snapshot_id, *source_volid;   /* At most one; none: it is empty. */
     int64_t     size;                    /* GiB; 0: as large as the snapshot or volume. */
     const char *trace;                   /* Request id of who wants it. */
@@ -78,7 +79,7 @@ WAITS int cinder_volume_make(struct cinder *cinder, const struct cinder_volume_w
 /* Its disk gets what is in want->image_id, unless it has that already, and this waits for it; its snapshots stay. For a server that has it and is off. -EAGAIN:
  * that takes longer than 'deadline'. -EINVAL: it cannot be done. */
 WAITS int cinder_volume_refill(struct cinder *cinder, const struct cinder_volume_want *want, int64_t deadline, struct error *err);
-/* Deletes it with its attachments, unless it is in use elsewhere or has snapshots: -EINVAL. 0 when it is gone. */
+/* Deletes it with its attachments, unless it is in use elsewhere or has snapshots: -EINVAL. -EAGAIN: work holds it. 0 when it is gone. */
 WAITS int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err);
 
 /* What becomes of a volume and its attachment, in this order. From the first on nobody else can have it. */

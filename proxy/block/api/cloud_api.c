@@ -98,11 +98,6 @@ int cinder_limits_get(struct rest_call *call)
     return rest_answer_one(call, "limits", json_pack("{s:[], s:o}", "rate", "absolute", absolute));
 }
 
-int cinder_zone_list(struct rest_call *call)
-{
-    return rest_answer_one(call, "availabilityZoneInfo", json_pack("[{s:s, s:{s:b}}]", "zoneName", CINDER_ZONE, "zoneState", "available", 1));
-}
-
 static json_t *filters_json(const struct rest_call *call, const struct cinder_resource *r)
 {
     json_t *names = json_array();

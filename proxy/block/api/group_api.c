@@ -124,7 +124,6 @@ static int start_group(struct rest_call *call, Rs__CinderGroup *group)
     group->user_id = rest_str(call, call->who.user_id);
     group->name = rest_text(call, "name");
     group->description = rest_text(call, "description");
-    group->availability_zone = CINDER_ZONE;
     group->created_at = rest_now_us(call);
     rest_gate(call, ".group-types");   /* So that its type does not go meanwhile. */
     return claim_group(call);
@@ -154,13 +153,10 @@ static int read_types(struct rest_call *call, Rs__CinderGroup *group)
 static int create(struct rest_call *call)
 {
     const struct mirror_record *type = group_type_find(call, rest_text(call, "group_type"));
-    const char                 *zone = rest_text(call, "availability_zone");
     Rs__CinderGroup             group = RS__CINDER_GROUP__INIT;
 
-    if (type == NULL || read_types(call, &group))
+    if (type == NULL || read_types(call, &group) || cinder_zone_read(call, "", &group.availability_zone))
         return call->status;
-    if (zone[0] && strcmp(zone, CINDER_ZONE) != 0)
-        return rest_fail(call, 400, "Invalid input received: Availability zone '%s' is invalid.", zone);
     group.group_type_id = rest_str(call, GROUP_TYPE_OF(type)->id);
     group.status = "available";
     if (start_group(call, &group))
@@ -221,7 +217,7 @@ static int clone_one(struct rest_call *call, const Rs__CinderGroup *group, const
     volume.compress = VOLUME_OF(from)->compress;
     volume.multiattach = VOLUME_OF(from)->multiattach;
     volume.bootable = VOLUME_OF(from)->bootable;
-    volume.availability_zone = CINDER_ZONE;
+    volume.availability_zone = group->availability_zone;
     volume.group_id = group->id;
     volume.snapshot_id = snapshot ? rest_str(call, SNAPSHOT_OF(source)->id) : "";
     volume.source_volid = snapshot ? "" : rest_str(call, VOLUME_OF(source)->id);
@@ -244,6 +240,7 @@ static int create_from(struct rest_call *call)
     if (find_sources(call, sources, &count, &source) || group_claim(call, "volumes", sources, count) || start_group(call, &group))
         return call->status;
     const Rs__CinderGroup *old = GROUP_OF(source);
+    group.availability_zone = rest_str(call, old->availability_zone);
     group.group_type_id = rest_str(call, old->group_type_id);
     group.volume_types = arena_array(call->arena, char *, old->n_volume_types + 1);
     for (size_t i = 0; group.volume_types && i < old->n_volume_types; i++)

@@ -48,8 +48,7 @@ static int hold_volume(struct rest_call *call)
             return rest_fail(call, 409, "A snapshot of volume %s is being made.", id);
     if (cinder_is_source(call->mirror, id))
         return rest_fail(call, 409, "A clone of volume %s is being made.", id);
-    v->previous_status = v->status;
-    v->status = HELD;
+    cinder_status_begin(call->mirror, v, HELD);
     v->request_id = rest_str(call, holder);
     return cinder_volume_put(call, record, v);
 }
@@ -72,10 +71,9 @@ static int release_volume(struct rest_call *call)
     Rs__CinderVolume *v = rest_copy(call, record);
     if (v == NULL)
         return call->status;
-    v->status = v->n_attachments ? "in-use" : "available";
-    if (!*restored && strcmp(v->previous_status, "error_restoring") == 0)
-        v->status = v->previous_status;
-    v->previous_status = "";
+    if (*restored) /* An earlier restore's failure no longer matters. */
+        v->previous_status = "";
+    cinder_status_end(call->mirror, v);
     return cinder_volume_put(call, record, v);
 }
 

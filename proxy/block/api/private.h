@@ -59,6 +59,9 @@ struct cinder {
     bool                  lazy_noting;
     struct nbd_server    *nbd;
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
+    const struct cinder_servers *servers;    /* NULL: the server service does not run. */
+    void                 *servers_ctx;
+    struct agent         *statuses;          /* status.c */
     struct mirror_listener limits;           /* Of its connections. */
 };
 static inline struct cinder *cinder_of(const struct rest_call *call) { return call->ctx; }
@@ -76,6 +79,19 @@ Rs__CinderSnapshot *cinder_snapshot_copy(struct rest_call *call, const struct mi
 int cinder_volume_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderVolume *volume);
 /* The next snapshot of a volume; NULL: the first one. */
 const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, const char *volume_id, const struct mirror_record *after);
+
+/* --- A volume's status (status.c). --- */
+bool    cinder_status_is_busy(const Rs__CinderVolume *v);   /* Work holds the volume. */
+void    cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char *work);
+void    cinder_status_set_use(Rs__CinderVolume *v, char *use);   /* Its attachments have changed. The status of work stays. */
+void    cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v);
+int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v);   /* The old one until guests know the new one. */
+int     cinder_status_start(struct cinder *cinder);
+
+/* --- Availability zones (zone.c). --- */
+bool cinder_zone_exists(const struct cinder *cinder, const char *name);
+/* The request's zone, or else 'inherited', or the default if that is "". Fails with 400. */
+int  cinder_zone_read(struct rest_call *call, const char *inherited, char **ret_zone);
 
 /* --- Types (type.c): what a volume gets by its type. --- */
 /* By id or name, if the caller may use it; "" is the default. NULL: call->status is 404. */
@@ -133,6 +149,7 @@ void    cinder_volume_detach(struct rest_call *call, Rs__CinderVolume *volume);
 int     cinder_group_check(struct rest_call *call, const struct mirror_record *group, const char *volume_id, const char *type_id);
 /* A backup that a volume can be made of, and its size in GiB. NULL: the call failed. Then what begins that (backup_api.c). */
 const struct mirror_record *cinder_backup_source(struct rest_call *call, const char *id, int64_t *ret_size);
+const char *cinder_backup_zone(const struct mirror_record *backup);   /* For volumes that are made of it. */
 int     cinder_backup_fill(struct rest_call *call, const struct mirror_record *backup, const Rs__CinderVolume *volume);
 
 /* --- Images (image_api.c). --- */

@@ -30,8 +30,7 @@ int cinder_volume_reimage(struct rest_call *call)
                          reserved[0] ? " or reserved" : "", v->status);
     if (lazy_refuse_awaited(call, 409, v->id) || cinder_image_source(call, rest_text(call, "image_id"), v->size, &image_id, &metadata))
         return call->status;
-    v->previous_status = strcmp(v->status, "error") != 0 ? v->status : v->n_attachments ? "in-use" : "available";
-    v->status = "downloading";
+    cinder_status_begin(call->mirror, v, "downloading");
     v->job = RS__CINDER_JOB__CINDER_REIMAGE;
     v->request_id = rest_str(call, call->rq->trace);
     v->image_id = rest_str(call, image_id);

@@ -15,7 +15,7 @@ int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena
         return record ? -ENOMEM : -ENOENT;
     *ret = (struct cinder_volume) {
         .id = v->id, .project = v->project_id, .name = v->name, .status = v->status, .type_id = v->type_id, .image_id = v->image_id,
-        .policy = cinder_volume_policy(v), .size = v->size,
+        .policy = cinder_volume_policy(v), .request_id = v->request_id, .size = v->size,
         .bootable = v->bootable, .multiattach = v->multiattach, .read_only = strcmp(v->readonly, "True") == 0,
         .image_metadata = PAIRS(v, image_metadata), .attachments = (uint32_t)v->n_attachments,
     };
@@ -58,6 +58,7 @@ WAITS static int create(struct cinder *cinder, const struct cinder_volume_want *
     add(body, "name", want->name);
     add(body, "description", want->description);
     add(body, "volume_type", want->type);
+    add(body, "availability_zone", want->zone);
     add(body, "imageRef", want->image_id);
     add(body, "snapshot_id", want->snapshot_id);
     add(body, "source_volid", want->source_volid);
@@ -103,7 +104,11 @@ WAITS static int drop(struct cinder *cinder, const char *id, rest_handler handle
 
 int cinder_volume_drop(struct cinder *cinder, const char *id, struct error *err)
 {
-    return drop(cinder, id, cinder_volume_delete, err);
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, id);
+    bool                        busy = record && VOLUME_OF(record)->n_attachments == 0 && cinder_status_is_busy(VOLUME_OF(record));
+    int                         rc = drop(cinder, id, cinder_volume_delete, err);
+
+    return rc == -EINVAL && busy ? -EAGAIN : rc;
 }
 
 int cinder_volume_discard(struct cinder *cinder, const char *id, struct error *err)
@@ -156,7 +161,7 @@ static int attach(struct rest_call *call)
         return call->status;
     connect(call, a.attachment, want);
     if (want->use == CINDER_DETACHING)
-        a.volume->status = "detaching";
+        cinder_status_set_use(a.volume, "detaching");
     return attachment_put(call, &a, want->use != CINDER_DETACHING);
 }
 

@@ -25,8 +25,7 @@ int cinder_volume_extend(struct rest_call *call)
         return rest_fail(call, 413, "Requested volume size %lldG is larger than maximum allowed limit %lldG.", (long long)size, (long long)limit);
     if (cinder_quota_claim(call, volume->project_id, volume->type_id, 0, 0, size - volume->size))
         return call->status;
-    volume->previous_status = volume->status;
-    volume->status = "extending";
+    cinder_status_begin(call->mirror, volume, "extending");
     volume->job = RS__CINDER_JOB__CINDER_EXTEND;
     volume->request_id = rest_str(call, call->rq->trace);
     volume->new_size = size;
@@ -80,6 +79,7 @@ int cinder_volume_reset(struct rest_call *call)
     if (status[0]) {
         cinder_retype_end(volume, false);
         volume->status = status;
+        volume->new_size = 0;
         volume->job = RS__CINDER_JOB__CINDER_NOTHING;
     }
     return cinder_volume_put(call, record, volume);
@@ -112,8 +112,7 @@ int cinder_volume_revert(struct rest_call *call)
     rest_gate(call, volume->project_id);
     snapshot->status = "restoring";
     rest_put(call, latest, &snapshot->base);
-    volume->previous_status = volume->status;
-    volume->status = "reverting";
+    cinder_status_begin(call->mirror, volume, "reverting");
     volume->job = RS__CINDER_JOB__CINDER_REVERT;
     volume->revert_to = snapshot->id;
     return cinder_volume_put(call, record, volume);

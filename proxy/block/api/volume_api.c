@@ -1,6 +1,7 @@
 /* proxy/block/api/volume_api.c - /volumes: lists, creation, changes, deletion. */
 #include <stdio.h>
 
+#include "proxy/block/api/attachment.h"
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/private.h"
 
@@ -51,6 +52,7 @@ static json_t *cinder_volume_json(struct rest_call *call, const Rs__CinderVolume
     json_object_set_new(object, "links", cinder_links_json(call, "volumes", volume->id));
     if (view == VIEW_BRIEF)
         return object;
+    json_object_set_new(object, "size", json_integer(cinder_shown_size(cinder_of(call), volume)));
     json_object_set_new(object, "bootable", json_string(volume->bootable ? "true" : "false"));
     json_object_set_new(object, "volume_type", type[0] ? json_string(type) : json_null());
     json_object_set_new(object, "encrypted", json_boolean(cinder_volume_encrypted(volume)));
@@ -280,17 +282,28 @@ static int join_group(struct rest_call *call, Rs__CinderVolume *volume)
     return group ? cinder_group_check(call, group, volume->id, volume->type_id) : call->status;
 }
 
+static const char *inherited_zone(struct rest_call *call, const struct source *source)
+{
+    const struct mirror_record *group = mirror_get(call->mirror, GROUP, rest_text(call, "group_id"));
+
+    if (group)
+        return record_text(group->message, "availability_zone");
+    if (source->backup)
+        return cinder_backup_zone(source->backup);
+    return source->volume ? source->volume->availability_zone : "";
+}
+
 int cinder_volume_create(struct rest_call *call)
 {
     Rs__CinderVolume  volume = RS__CINDER_VOLUME__INIT;
     struct source     source = { 0 };
     struct rest_pairs metadata;
-    char             *zone = rest_text(call, "availability_zone"), *name = rest_text(call, "name"), *text = rest_text(call, "description");
+    char             *name = rest_text(call, "name"), *text = rest_text(call, "description");
 
     if (refuse_unbuilt(call) || read_source(call, &source) || read_size(call, &source, &volume.size) || choose_type(call, &source, &volume))
         return call->status;
-    if (zone[0] && strcmp(zone, CINDER_ZONE) != 0)
-        return rest_fail(call, 400, "Availability zone '%s' is invalid.", zone);
+    if (cinder_zone_read(call, inherited_zone(call, &source), &volume.availability_zone))
+        return call->status;
     if (rest_pairs_merge(call, (struct rest_pairs) { 0 }, json_object_get(call->body, "metadata"), &metadata) ||
         cinder_quota_claim(call, call->project, volume.type_id, 1, 0, volume.size))
         return call->status;
@@ -300,7 +313,6 @@ int cinder_volume_create(struct rest_call *call)
     volume.user_id = rest_str(call, call->who.user_id);
     volume.name = name[0] ? name : rest_text(call, "display_name");
     volume.description = text[0] ? text : rest_text(call, "display_description");
-    volume.availability_zone = CINDER_ZONE;
     volume.snapshot_id = rest_text(call, "snapshot_id");
     volume.source_volid = rest_text(call, "source_volid");
     if (lazy_refuse_damaged(call, volume.source_volid))
@@ -330,11 +342,6 @@ Rs__CinderVolume *cinder_volume_copy(struct rest_call *call, const struct mirror
 
 int cinder_volume_put(struct rest_call *call, const struct mirror_record *record, Rs__CinderVolume *volume)
 {
-    /* A server that is deleted detaches its volumes at any time. That status applies after the retype. */
-    if (volume->job == RS__CINDER_JOB__CINDER_RETYPE && strcmp(volume->status, "retyping") != 0) {
-        volume->previous_status = volume->status;
-        volume->status = "retyping";
-    }
     if (!rest_is_word("error deleting", slice_str(volume->status)))
         volume->never_used = false;
     return rest_put(call, record, &volume->base);
@@ -407,6 +414,8 @@ static int delete(struct rest_call *call, bool force, bool cascade, bool unused)
         return rest_fail(call, 400, "Invalid volume: Volume status must be available or error or error_restoring or error_extending or "
                          "error_managing and must not be migrating, attached, belong to a group, have snapshots, awaiting a transfer, or be "
                          "disassociated from snapshots after volume transfer.");
+    if (!force && attachment_check(call, volume, NULL))   /* A server may have a volume that is in error. */
+        return call->status;
     rest_gate(call, volume->project_id);
     if (cascade && delete_snapshots(call, volume, force))
         return call->status;

@@ -20,27 +20,35 @@ enum { WAIT_ENDED = CINDER_RECYCLED + 1 };   /* From upload(). */
 
 struct result {
     Rs__CinderJob next;    /* Of a volume. */
-    char *status;          /* NULL: the previous one. */
+    char *status;          /* NULL: as its attachments say. */
     bool  gone;            /* The record is deleted. */
     char *progress;
     const struct cinder_message *why;   /* It failed, and whoever asked for it is to know. NULL: it went well. */
 };
 
-static void finish_volume(Rs__CinderVolume *v, const struct result *r)
+static void finish_volume(const struct mirror *mirror, Rs__CinderVolume *v, const struct result *r)
 {
-    if (v->job == RS__CINDER_JOB__CINDER_EXTEND && r->status == NULL)
+    bool grown = v->job == RS__CINDER_JOB__CINDER_EXTEND && r->status == NULL && r->why == NULL;
+
+    if (grown)
         v->size = v->new_size;
     if (v->job == RS__CINDER_JOB__CINDER_CREATE || v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)
         v->never_used = r->why != NULL;
     else if (v->job == RS__CINDER_JOB__CINDER_DELETE)   /* It stays, perhaps because somebody has it open. */
         v->never_used = false;
     cinder_retype_end(v, v->job == RS__CINDER_JOB__CINDER_RETYPE && r->why == NULL);
-    v->status = r->status ? r->status : v->previous_status;
-    v->previous_status = v->revert_to = v->copied_for = "";
+    cinder_status_end(mirror, v);
+    if (r->status)
+        v->status = r->status;
+    v->revert_to = v->copied_for = "";
     v->copied_pieces = 0;
     v->new_size = 0;
     v->upload = NULL;
     v->job = r->next;
+    if (grown && v->n_attachments) {   /* status.c ends this when the guests were told. */
+        v->status = "extending";
+        v->new_size = v->size;
+    }
 }
 
 enum { SNAPSHOTS_AT_ONCE = 100 };
@@ -86,7 +94,7 @@ WAITS static int report(struct cinder *cinder, struct agent *agent, const char *
         agent_fence(agent, txn);
         if (volume) {
             more = finish_snapshots(txn, VOLUME_OF(record), result, arena);
-            finish_volume((Rs__CinderVolume *)copy, result);
+            finish_volume(mirror, (Rs__CinderVolume *)copy, result);
             ((Rs__CinderVolume *)copy)->updated_at = env_wall(cinder->options.env) / NS_PER_US;
         } else {
             Rs__CinderSnapshot *s = (Rs__CinderSnapshot *)copy;
@@ -368,7 +376,7 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
         why.detail = DETAIL_NO_BACKEND;
     }
     /* Somebody has it open, without an attachment: it stays. */
-    struct result result = { .status = rc == -EBUSY && lane == LANE_QUICK ? "available" : rc ? words[v->job].bad : words[v->job].good,
+    struct result result = { .status = rc == -EBUSY && lane == LANE_QUICK ? NULL : rc ? words[v->job].bad : words[v->job].good,
                              .gone = rc == 0 && v->job == RS__CINDER_JOB__CINDER_DELETE, .why = rc && why.action != MESSAGE_NONE ? &why : NULL };
     struct agent *agents[] = { [LANE_QUICK] = cinder->volumes, [LANE_COPIES] = cinder->copies, [LANE_IMAGE_COPIES] = cinder->image_copies };
     return report(cinder, agents[lane], key, v->job, &result, arena);
@@ -471,7 +479,7 @@ int cinder_work_start(struct cinder *cinder, struct error *err)
     if (rc == 0)
         rc = agent_start(&snapshots, &cinder->snapshots) ?: agent_start(&copies, &cinder->copies);
     if (rc == 0)
-        rc = agent_start(&image_copies, &cinder->image_copies);
+        rc = agent_start(&image_copies, &cinder->image_copies) ?: cinder_status_start(cinder);
     if (rc == 0)
         return cinder_groups_start(cinder, err);
     return rc ? error_set(err, rc, "the agents of volumes cannot start: %s", error_text(rc)) : 0;
@@ -483,6 +491,7 @@ void cinder_work_stop(struct cinder *cinder)
         task_group_close(&cinder->backup_watchers);
     lazy_restores_stop(cinder);
     cinder->volumes = agent_stop(cinder->volumes);
+    cinder->statuses = agent_stop(cinder->statuses);
     cinder->copies = agent_stop(cinder->copies);
     cinder->image_copies = agent_stop(cinder->image_copies);
     cinder->snapshots = agent_stop(cinder->snapshots);

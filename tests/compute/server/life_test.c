@@ -535,6 +535,113 @@ static void build__that_hangs_is_a_stalled_job(void **state)
     close_world();
 }
 
+/* --- Requests that do not wait for each other. --- */
+
+#define JOB(name) RS__NOVA_JOB__NOVA_##name
+
+static void port_leaves(Rs__NovaServer *s) { s->nics[0]->state = RS__NOVA_PART_STATE__NOVA_LEAVING; }
+static void hard(Rs__NovaServer *s) { s->hard = true; }
+
+static void ask_and_run(Rs__NovaJob job, void (*edit)(Rs__NovaServer *s))
+{
+    request(ask, (struct request) { .id = SERVER_ID(1), .job = job, .edit = edit });
+    sim_run_until(&world.sim, world.sim.now + 3 * NS_PER_S);
+}
+
+static void prepare_server(void)
+{
+    prepare();
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    settle(SERVER_ID(1));
+}
+
+static void waits__end_with_a_stop_a_hard_reboot_or_a_delete(void **state)
+{
+    static const struct { const char *call; Rs__NovaJob job; void (*edit)(Rs__NovaServer *s); } waits[] = {
+        { "guest_detach_disk", JOB(NOTHING), leaves }, { "guest_detach_nic", JOB(NOTHING), port_leaves },
+        { "guest_reboot", JOB(REBOOT), NULL }, { "guest_freeze", JOB(SNAPSHOT), NULL },
+    };
+    static const Rs__NovaJob ends[] = { JOB(STOP), JOB(REBOOT), JOB(DELETE) };
+
+    (void)state;
+    for (size_t i = 0; i < REST_COUNT(waits); i++)
+        for (size_t k = 0; k < REST_COUNT(ends); k++) {
+            prepare_server();
+            fake.hangs_in = waits[i].call;
+            ask_and_run(waits[i].job, waits[i].edit);
+            assert_true(life_wants(server(SERVER_ID(1)), "host1"));
+            ask_and_run(ends[k], ends[k] == JOB(REBOOT) ? hard : NULL);
+            if (ends[k] == JOB(DELETE))
+                assert_nothing_left();
+            else
+                assert_int_equal(server(SERVER_ID(1))->job, JOB(NOTHING));
+            if (ends[k] == JOB(STOP))
+                assert_false(life_parts_due(server(SERVER_ID(1))));
+            close_world();
+        }
+}
+
+static void delete__ends_a_live_migration(void **state)
+{
+    (void)state;
+    prepare_server();
+    world.second = start("host2", world.process->control);
+    fake.slow = true;
+    ask_and_run(JOB(MIGRATE_LIVE), moves);
+    assert_int_equal(fake.move, FAKE_MOVING);
+    ask_and_run(JOB(DELETE), NULL);
+    assert_null(server(SERVER_ID(1)));
+    close_world();
+}
+
+static void parts__are_not_lost_behind_a_job(void **state)
+{
+    static const Rs__NovaJob jobs[] = { JOB(STOP), JOB(PAUSE), JOB(SUSPEND), JOB(REBOOT), JOB(CRASH) };
+
+    (void)state;
+    for (size_t i = 0; i < REST_COUNT(jobs); i++) {
+        prepare_server();
+        ask_and_run(JOB(NOTHING), leaves);
+        ask_and_run(jobs[i], comes);
+        assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "in-use");
+        if (jobs[i] != JOB(STOP))
+            assert_int_equal(fake_find(FAKE_GUEST, SERVER_ID(1))->exports, 3);
+        close_world();
+    }
+}
+
+static void doomed_leaves(Rs__NovaServer *s)
+{
+    for (size_t i = 0; i < s->n_disks; i++)
+        s->disks[i]->delete_on_termination = true;
+    leaves(s);
+}
+
+static void delete__spares_a_volume_that_is_being_detached(void **state)
+{
+    (void)state;
+    prepare_server();
+    ask_and_run(JOB(DELETE), doomed_leaves);
+    assert_non_null(fake_find(FAKE_VOLUME, VOLUME_ID));
+    assert_nothing_left();
+    close_world();
+}
+
+static void build__that_fails_gives_its_volumes_back(void **state)
+{
+    (void)state;
+    prepare();
+    fake.fails = -EINVAL;
+    fake.fails_in = "guest_start";
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    sim_run_until(&world.sim, world.sim.now + 10 * NS_PER_S);
+    assert_state(SERVER_ID(1), "error", 0);
+    assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
+    ask_and_run(JOB(DELETE), NULL);
+    assert_nothing_left();
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -557,6 +664,11 @@ int main(void)
         cmocka_unit_test(parts__come_and_go),
         cmocka_unit_test(parts__may_leave_while_they_come),
         cmocka_unit_test(parts__volumes_are_taken_on_the_shelf),
+        cmocka_unit_test(waits__end_with_a_stop_a_hard_reboot_or_a_delete),
+        cmocka_unit_test(delete__ends_a_live_migration),
+        cmocka_unit_test(parts__are_not_lost_behind_a_job),
+        cmocka_unit_test(delete__spares_a_volume_that_is_being_detached),
+        cmocka_unit_test(build__that_fails_gives_its_volumes_back),
         cmocka_unit_test(guests__change_by_themselves),
     };
 

@@ -1,0 +1,134 @@
+/* A volume's status. While work holds the volume, the status names that work. Afterwards it follows from the
+ * attachments, which may have changed meanwhile. docs/formats/volume-status.md has the stored fields. */
+#include "proxy/block/api/attachment.h"
+#include "proxy/block/api/message.h"
+#include "proxy/block/api/servers.h"
+
+#define FAILED_RESTORE "error_restoring"
+
+/* The disk has grown, and guests may not know yet. An admin's reset to "extending" has no new size. */
+static bool awaits_guests(const Rs__CinderVolume *v)
+{
+    return v->job == RS__CINDER_JOB__CINDER_NOTHING && v->new_size == v->size &&
+           strcmp(v->status, "extending") == 0;
+}
+
+bool cinder_status_is_busy(const Rs__CinderVolume *v)
+{
+    return v->job != RS__CINDER_JOB__CINDER_NOTHING || awaits_guests(v) ||
+           rest_is_word("backing-up restoring-backup", slice_str(v->status));
+}
+
+void cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char *work)
+{
+    bool failed = strcmp(v->status, FAILED_RESTORE) == 0;
+
+    v->previous_status = failed ? FAILED_RESTORE : attachment_volume_status(mirror, v, NULL);
+    v->status = work;
+}
+
+void cinder_status_set_use(Rs__CinderVolume *v, char *use)
+{
+    if (!cinder_status_is_busy(v))
+        v->status = use;
+    else if (strcmp(v->previous_status, FAILED_RESTORE) != 0)
+        v->previous_status = use; /* For a proxy of release 0.4, which may be the one to end the work. */
+}
+
+void cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v)
+{
+    bool failed = strcmp(v->previous_status, FAILED_RESTORE) == 0;
+
+    v->status = failed ? FAILED_RESTORE : attachment_volume_status(mirror, v, NULL);
+    v->previous_status = "";
+}
+
+/* --- Extensions that wait for guests. --- */
+
+static struct cinder_growth growth_of(const struct cinder *cinder, const Rs__CinderVolume *v)
+{
+    if (cinder->servers == NULL)
+        return (struct cinder_growth){0};
+    return cinder->servers->growth(cinder->servers_ctx, v->id, v->size, v->request_id);
+}
+
+/* Kubernetes' driver takes the new size alone as proof that an extension is done. */
+int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v)
+{
+    int64_t known = awaits_guests(v) ? growth_of(cinder, v).known_gib : 0;
+
+    return known ? known : v->size;
+}
+
+/* --- The agent for statuses that no job will end. --- */
+
+/* Releases up to 0.4 put a saved status back, which could be outdated or erased by then. */
+static bool is_stuck(const Rs__CinderVolume *v)
+{
+    return v->job == RS__CINDER_JOB__CINDER_NOTHING &&
+           (v->status[0] == '\0' || (v->n_attachments == 0 && strcmp(v->status, "in-use") == 0));
+}
+
+static bool is_unsettled(void *ctx, const struct mirror_record *record)
+{
+    (void)ctx;
+    return awaits_guests(VOLUME_OF(record)) || is_stuck(VOLUME_OF(record));
+}
+
+static int settle_volume(struct rest_call *call)
+{
+    const struct mirror_record *record = mirror_find(call->mirror, VOLUME, call->inside->arg);
+    Rs__CinderVolume *v = record && is_unsettled(NULL, record) ? rest_copy(call, record) : NULL;
+
+    if (v == NULL)
+        return call->status;
+    struct cinder_growth growth = {.known_gib = v->size};
+    if (awaits_guests(v) && v->n_attachments)
+        growth = growth_of(cinder_of(call), v);
+    if (growth.known_gib < v->size)
+        return 0;
+    cinder_status_end(call->mirror, v);
+    v->new_size = 0;
+    if (growth.failed) {
+        v->status = "error_extending";
+        cinder_message_add(call->txn, &(struct cinder_message){v->project_id, v->request_id, "VOLUME", v->id,
+                                                               MESSAGE_EXTEND, DETAIL_EXTEND});
+    }
+    return cinder_volume_put(call, record, v);
+}
+
+WAITS static int settle(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
+{
+    struct cinder *cinder = ctx;
+
+    (void)tries, (void)arena;
+    return rest_inside(&cinder->rest, &(struct rest_inside){.arg = key}, settle_volume, err);
+}
+
+/* Every proxy runs it, so that a dead proxy's lock holds up no extension. */
+int cinder_status_start(struct cinder *cinder)
+{
+    const struct agent_options options = {.mirror = &cinder->rest.mirror,
+                                          .name = "volume-statuses",
+                                          .kind = VOLUME,
+                                          .wants = is_unsettled,
+                                          .make = settle,
+                                          .ctx = cinder};
+
+    return agent_start(&options, &cinder->statuses);
+}
+
+void cinder_set_servers(struct cinder *cinder, const struct cinder_servers *servers, void *ctx)
+{
+    cinder->servers = servers;
+    cinder->servers_ctx = ctx;
+    agent_look(cinder->statuses);
+}
+
+void cinder_review_volume(struct cinder *cinder, const char *volume_id)
+{
+    const struct mirror_record *record = mirror_get(&cinder->rest.mirror, VOLUME, volume_id);
+
+    if (record)
+        agent_look_at(cinder->statuses, record->key);
+}
