@@ -1,0 +1,174 @@
+#!/usr/bin/env tests/python
+"""The requests of Kubernetes' Cinder CSI controller, with its microversions and in its order, as a member."""
+import os
+import signal
+import urllib.parse
+
+from testkit.action_pairs import REST_S, halting_lab, play_pairs
+from testkit.cloud import Cloud, Report, check, until, until_seen
+from testkit.server_lab import missing
+
+ZONE = 'rack-1'
+TAGS = {'cinder.csi.openstack.org/cluster': 'kubernetes', 'csi.storage.k8s.io/pvc/name': 'data'}
+
+
+def cinder(status, method, path, body=None, version=None):
+    return lab.api.ok(status, method, f'//v3/{lab.api.project}{path}', body, version, service='volume')
+
+
+def get(one, kind='volume'):
+    return cinder(200, 'GET', f'/{kind}s/{one}')[kind]
+
+
+def ready(one, kind='volume'):
+    return until_seen(kind, lambda: get(one, kind), lambda seen: seen['status'] in ('available', 'in-use'), REST_S)
+
+
+def gone(one, kind='volume'):
+    until(f'the {kind} stays', lambda: lab.api.call('GET', f'//v3/{kind}s/{one}', service='volume')[0] == 404, REST_S)
+
+
+def delete(one, kind='volume'):
+    cinder(202, 'DELETE', f'/{kind}s/{one}')
+    gone(one, kind)
+
+
+def create_volume(name, **fields):
+    if found := cinder(200, 'GET', '/volumes/detail?name=' + name, version='3.34')['volumes']:
+        return found[0]
+    body = {'volume': {'name': name, 'size': 1, 'description': 'CSI', 'metadata': TAGS, **fields}}
+    made = cinder(202, 'POST', '/volumes', body, '3.51' if 'backup_id' in fields else None)['volume']
+    check(ready(made['id'])['availability_zone'] == made['availability_zone'])
+    return made
+
+
+def publish(volume):
+    lab.attach(node, volume)
+    attachment, = until('not attached', lambda: get(volume)['attachments'], REST_S)
+    check(get(volume)['status'] == 'in-use' and attachment['server_id'] == node and attachment['device'])
+
+
+def unpublish(volume):
+    lab.api.ok(202, 'DELETE', f'/servers/{node}/os-volume_attachments/{volume}')
+    until('still attached', lambda: not get(volume)['attachments'], REST_S)
+    check(get(volume)['status'] == 'available')
+
+
+def expand(volume, size):
+    version = '3.42' if get(volume)['status'] == 'in-use' else None
+    cinder(202, 'POST', f'/volumes/{volume}/action', {'os-extend': {'new_size': size}}, version)
+
+
+def times_told():
+    actions = lab.api.ok(200, 'GET', f'/servers/{node}/os-instance-actions')['instanceActions']
+    return sum(action['action'] == 'extend_volume' and not action['message'] for action in actions)
+
+
+def mapping(index, source, uuid, **fields):
+    return {'boot_index': index, 'source_type': source, 'uuid': uuid, 'destination_type': 'volume', **fields}
+
+
+def test_zones():
+    """CreateVolume takes the node's zone, and a repeated one finds the volume"""
+    zones = cinder(200, 'GET', '/os-availability-zone')['availabilityZoneInfo']
+    check([zone['zoneName'] for zone in zones] == ['nova', ZONE])
+    volume = create_volume('pvc', availability_zone=lab.show(node)['OS-EXT-AZ:availability_zone'])
+    check(volume['availability_zone'] == ZONE and create_volume('pvc')['id'] == volume['id'])
+    check(create_volume('plain')['availability_zone'] == 'nova')
+    cinder(400, 'POST', '/volumes', {'volume': {'size': 1, 'availability_zone': 'nowhere'}})
+    root, = lab.show(node)['os-extended-volumes:volumes_attached']
+    listed = cinder(200, 'GET', '/volumes?availability_zone=' + ZONE)['volumes']
+    check({one['id'] for one in listed} == {volume['id'], root['id']})
+
+
+def test_sources():
+    """Volumes from a snapshot, a volume and a backup have the zone that is asked for, or their source's"""
+    volume = create_volume('pvc')['id']
+    check(cinder(200, 'GET', '/snapshots?name=snap')['snapshots'] == [])
+    body = {'name': 'snap', 'volume_id': volume, 'force': True, 'metadata': TAGS}
+    snapshot = ready(cinder(202, 'POST', '/snapshots', {'snapshot': body})['snapshot']['id'], 'snapshot')['id']
+    check(len(cinder(200, 'GET', f'/snapshots?status=available&volume_id={volume}')['snapshots']) == 1)
+    body = {'backup': {**body, 'snapshot_id': snapshot, 'availability_zone': ZONE}}
+    backup = ready(cinder(202, 'POST', '/backups', body, '3.51')['backup']['id'], 'backup')
+    check(backup['availability_zone'] == ZONE)
+    for field, source in ('snapshot_id', snapshot), ('source_volid', volume), ('backup_id', backup['id']):
+        for wanted in {}, {'availability_zone': ZONE}, {'availability_zone': 'nova'}:
+            made = create_volume('copy', **{field: source}, **wanted)
+            check(made['availability_zone'] == wanted.get('availability_zone', ZONE), field)
+            delete(made['id'])
+    delete(snapshot, 'snapshot')
+    delete(backup['id'], 'backup')
+
+
+def test_listing():
+    """ListVolumes follows the markers"""
+    first = cinder(200, 'GET', '/volumes/detail?limit=2')
+    marker, = urllib.parse.parse_qs(urllib.parse.urlsplit(first['volumes_links'][0]['href']).query)['marker']
+    rest = cinder(200, 'GET', '/volumes/detail?limit=2&marker=' + marker)
+    check(first['volumes'] + rest['volumes'] == cinder(200, 'GET', '/volumes/detail')['volumes'])
+
+
+def test_expansion():
+    """An expansion shows neither its end nor the new size before the guest was told"""
+    volume, other = create_volume('pvc')['id'], create_volume('plain')['id']
+    publish(volume)
+    qemu = int(lab.guests()[0])
+    os.kill(qemu, signal.SIGSTOP)
+    try:
+        expand(volume, 2)
+        begun = get(volume)
+        expand(other, 2)   # These two outlast the growth of the first volume's disk.
+        check(ready(other)['size'] == 2)
+        delete(other)
+        check([(seen['status'], seen['size']) for seen in (begun, get(volume))] == [('extending', 1)] * 2)
+    finally:
+        os.kill(qemu, signal.SIGCONT)
+    check(ready(volume)['size'] == 2 and times_told() == 1)
+    lab.act(node, 'pause', 'PAUSED')
+    expand(volume, 3)
+    check(ready(volume)['size'] == 3 and times_told() == 2)
+    lab.act(node, 'unpause', 'ACTIVE')
+    unpublish(volume)
+    delete(volume)
+
+
+def test_failed_build():
+    """A failed build gives its volumes back, and its deletion takes only those that go with it"""
+    kept, doomed = lab.new_volume(), lab.new_volume()
+    disks = [mapping(-1, 'volume', kept), mapping(-1, 'volume', doomed, delete_on_termination=True)]
+    failed = lab.create(availability_zone='nova', networks='none', block_device_mapping_v2=disks)   # It has no host.
+    lab.reach(failed, 'ERROR')
+    check([ready(volume)['status'] for volume in (kept, doomed)] == ['available'] * 2)
+    until('the server has both', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 1, REST_S)
+    publish(kept)
+    lab.delete(failed)
+    gone(doomed)
+    unpublish(kept)
+
+
+def test_busy_root():
+    """A volume that goes with its server does so also during a backup, which is completed"""
+    root = lab.show(node)['os-extended-volumes:volumes_attached'][0]['id']
+    backup = cinder(202, 'POST', '/backups', {'backup': {'volume_id': root, 'force': True}})['backup']['id']
+    lab.delete(node)
+    gone(root)
+    ready(backup, 'backup')
+
+
+report = Report()
+if why := missing():
+    report.skip('the CSI controller', why)
+    report.exit()
+with Cloud() as cloud:
+    lab = halting_lab(cloud)
+    host = lab.admin.ok(200, 'GET', '/os-services?binary=nova-compute')['services'][0]['host']
+    rack = lab.admin.ok(200, 'POST', '/os-aggregates', {'aggregate': {'name': 'rack', 'availability_zone': ZONE}})
+    lab.admin.ok(200, 'POST', f'/os-aggregates/{rack["aggregate"]["id"]}/action', {'add_host': {'host': host}})
+    node = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
+        mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
+    lab.reach(node, 'ACTIVE')
+    for case in test_zones, test_sources, test_listing, test_expansion, test_failed_build, test_busy_root:
+        with report.test(case.__doc__):
+            case()
+    play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
+report.exit()
