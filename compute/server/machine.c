@@ -116,6 +116,11 @@ static int choose_chipset(struct machine *m, const Rs__NovaServer *s, bool rescu
     return 0;
 }
 
+static bool has_emulated_scsi(const struct machine *m)
+{
+    return m->guest.scsi_model && !is(m->guest.scsi_model, "virtio-scsi");
+}
+
 static int choose_firmware(struct machine *m, struct error *err)
 {
     struct guest *g = &m->guest;
@@ -125,6 +130,11 @@ static int choose_firmware(struct machine *m, struct error *err)
         return error_set(err, -EINVAL,
                          "Secure Boot (os_secure_boot, os:secure_boot) needs the image property "
                          "hw_firmware_type=uefi and the machine type q35, which has no ide bus.");
+    if (is(g->firmware, "uefi") && is(m->disk_bus, "scsi") && has_emulated_scsi(m))
+        return error_set(err, -EINVAL,
+                         "hw_firmware_type=uefi cannot boot from hw_scsi_model=%s: use virtio-scsi, or "
+                         "another hw_disk_bus.",
+                         g->scsi_model);
     g->secure_boot = possible && m->secure_boot && !is(m->secure_boot, "disabled");
     if (g->tpm_model && !g->tpm_version)
         return error_set(err, -EINVAL,
@@ -168,6 +178,7 @@ static int complete(struct machine *m, const Rs__NovaServer *s, bool rescue, str
         m->guest.watchdog || (m->vif_model && !is(m->vif_model, "virtio")) || is(m->disk_bus, "sata");
     for (size_t i = 0; i < s->n_disks; i++) /* The seventh SATA disk needs another controller. */
         m->guest.conventional_pci |= is(s->disks[i]->bus, "sata");
+    m->guest.conventional_pci |= has_emulated_scsi(m);
     m->guest.conventional_pci |= m->pci_spec != NULL;
     if (pci_parse(m->pci_spec, &(struct pci_request){0}, err))
         return -EINVAL;

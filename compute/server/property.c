@@ -64,7 +64,8 @@ const struct property machine_properties[] = {
     /* Disks. */
     {IMAGE("hw_disk_bus"), BUS, SETS(disk_bus), VERSION_0},
     {IMAGE("hw_cdrom_bus"), BUS, SETS(cdrom_bus)},
-    {IMAGE("hw_scsi_model"), ONE_OF("virtio-scsi")},
+    {IMAGE("hw_scsi_model"), ONE_OF("virtio-scsi", "vmpvscsi", "lsisas1068", "lsisas1078", "lsilogic"),
+     SETS(guest.scsi_model)},
     {IMAGE("hw_rescue_bus"), BUS, SETS(rescue_bus)},
     {IMAGE("hw_rescue_device"), ONE_OF("disk", "cdrom"), SETS(rescue_device)},
     {IMAGE("img_config_drive"), ONE_OF("optional", "mandatory")},

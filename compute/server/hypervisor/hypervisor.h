@@ -89,6 +89,7 @@ struct guest {
     const char *machine, *firmware, *cpu;   /* "" or NULL: "q35", "bios", the default. */
     const struct guest_disk *disks;
     uint32_t    disk_count;
+    const char *scsi_model;            /* As hw_scsi_model; NULL: "virtio-scsi". */
     const struct guest_nic *nics;
     uint32_t    nic_count;
     char      **pci;                   /* Addresses of the host's PCI functions that it drives (vfio.h). */

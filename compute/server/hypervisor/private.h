@@ -218,6 +218,7 @@ WAITS int guest_halt(struct hypervisor *h, const char *id, uint32_t grace_ms, st
 struct guest_view {
     uint32_t disk_count, nic_count;
     bool     scsi;                                           /* Has a controller for it. */
+    char     scsi_model[16];                                 /* Of that controller; "": virtio-scsi. */
     bool     pcie;
     bool     io_thread;                                      /* Has one. A guest without one also keeps its disks' write cache. */
     uint32_t disk_bus;                                       /* Index of the PCI bridge for virtio disks; 0: it has none. */

@@ -32,7 +32,10 @@ static void on_start(void *ctx, const XML_Char *name, const XML_Char **a)
     if (r->part == OTHER) {
         r->part = strcmp(name, "disk") == 0 && v->disk_count < GUEST_DISKS_MAX ? DISK : strcmp(name, "interface") == 0 && v->nic_count < GUEST_NICS_MAX ? NIC : OTHER;
         r->part_depth = r->depth;
-        v->scsi |= strcmp(name, "controller") == 0 && strcmp(attribute(a, "type"), "scsi") == 0;
+        if (!v->scsi && strcmp(name, "controller") == 0 && strcmp(attribute(a, "type"), "scsi") == 0) {
+            v->scsi = true;
+            KEEP(v->scsi_model, attribute(a, "model"));
+        }
         v->io_thread |= strcmp(name, "iothreads") == 0;
         if (strcmp(name, "controller") == 0) {
             r->controller = (uint32_t)strtoul(attribute(a, "index"), NULL, 10);

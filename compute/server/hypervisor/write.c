@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <xxhash.h>
 
 /* Any text of anybody as a value, between quotes of either kind or between tags. What XML cannot say at all becomes '?'. */
 static void put_value(struct text *t, struct slice s)
@@ -134,6 +135,33 @@ static uint64_t device_index(const char *device)
     return number - 1;
 }
 
+static bool has_virtio_scsi(const struct guest_view *view)
+{
+    return text_is(text_or(view->scsi_model, "virtio-scsi"), "virtio-scsi");
+}
+
+/* SeaBIOS looks at no more targets of an emulated controller, and the next ID is that of a parallel controller itself. */
+enum { SCSI_TARGETS = 7 };
+
+/* Disks are the units of one target on virtio-scsi, and targets elsewhere. libvirt calls the targets of lsilogic units. */
+static void write_scsi_address(const struct guest_view *view, const char *device, const char *alias, struct text *t)
+{
+    uint64_t index = device_index(device);
+    char     wwn[17];
+
+    if (has_virtio_scsi(view)) {
+        xml_put(t, "<address type='drive' controller='0' unit='#'/>", index);
+        return;
+    }
+    xml_put(t, "<address type='drive' controller='#' %='#'/>", index / SCSI_TARGETS, text_is(view->scsi_model, "lsilogic") ? "unit" : "target",
+            index % SCSI_TARGETS);
+    if (!text_is(view->scsi_model, "lsisas1068"))
+        return;
+    /* A SAS driver tells disks apart by this address. NAA 3 is locally assigned. */
+    snprintf(wwn, sizeof wwn, "3%015llx", (unsigned long long)(XXH64(alias, strlen(alias), 0) >> 4));
+    xml_put(t, "<wwn>%</wwn>", wwn);
+}
+
 /* Errors stop the guest until its disk is back (link.c). Every acknowledged write is durable, so 'directsync' tells the
  * guest of no write cache, and the guest sends no flushes. */
 static void write_driver(const struct guest_view *view, const struct bus *bus, struct text *t)
@@ -159,7 +187,7 @@ int guest_write_disk(const struct guest_disk *disk, const struct guest_view *vie
     if (on_bridge)
         xml_put(t, "<address type='pci' bus='#' slot='#'/>", (uint64_t)view->disk_bus, device_index(device) + 1);
     else if (text_is(bus->name, "scsi"))
-        xml_put(t, "<address type='drive' controller='0' unit='#'/>", device_index(device));
+        write_scsi_address(view, device, alias, t);
     write_driver(view, bus, t);
     if (disk->export_name)
         xml_put(t, "<source protocol='nbd' name='%'><host transport='unix' socket='" GUEST_NBD "'/></source>", disk->export_name);
@@ -185,8 +213,10 @@ int guest_write_disk(const struct guest_disk *disk, const struct guest_view *vie
 
 int guest_write_disks(const struct guest *guest, struct guest_view *view, struct text *t, struct error *err)
 {
-    bool scsi = false;
+    bool     scsi = false;
+    uint64_t last = 0;
 
+    snprintf(view->scsi_model, sizeof view->scsi_model, "%s", text_or(guest->scsi_model, ""));
     /* Names that were asked for go first: the others get what is left. */
     for (int named = 1; named >= 0; named--) {
         for (uint32_t i = 0; i < guest->disk_count; i++) {
@@ -200,11 +230,17 @@ int guest_write_disks(const struct guest *guest, struct guest_view *view, struct
             int rc = guest_write_disk(disk, view, device, file, t, err);
             if (rc)
                 return rc;
-            scsi |= text_is(bus_of(disk)->name, "scsi");
+            if (!text_is(bus_of(disk)->name, "scsi"))
+                continue;
+            scsi = true;
+            last = device_index(device) > last ? device_index(device) : last;
         }
     }
-    if (scsi)
+    if (scsi && has_virtio_scsi(view))
         xml_put(t, GUEST_SCSI);
+    /* The first is there even without a disk: a controller that libvirt adds for a hot-plugged disk takes its model. */
+    for (uint64_t index = 0; !has_virtio_scsi(view) && index <= last / SCSI_TARGETS; index++)
+        xml_put(t, "<controller type='scsi' index='#' model='%'/>", index, view->scsi_model);
     return 0;
 }
 
