@@ -3,6 +3,7 @@
  * While a piece is being filled, the ones before it are on their way to the devices; each is hashed on a worker meanwhile. */
 #include "compute/image/bytes.h"
 
+#include <assert.h>
 #include <openssl/evp.h>
 #include <stdlib.h>
 
@@ -39,6 +40,7 @@ struct image_sink {
     uint64_t             announced, size;
     uint64_t             inherited;              /* The size of an earlier attempt's disk. */
     bool                 resumes;
+    bool                 skipped;                /* Some zeros were not hashed, so there are no sums. */
     struct piece        *piece;                  /* Being filled. */
     EVP_MD_CTX          *md5, *sha512;
     struct task_group    tasks;
@@ -260,7 +262,7 @@ WAITS static int submit(struct image_sink *s, struct error *err)
     rc = task_spawn(s->env->sched, &s->tasks, "image-write", write_piece, p);
     if (rc == 0) {
         s->piece = NULL;
-        rc = env_work(s->env, WORK_CPU, hash, &h);
+        rc = s->skipped ? 0 : env_work(s->env, WORK_CPU, hash, &h);
     } else {
         credit_give(&s->writes, 1);
     }
@@ -318,6 +320,35 @@ int image_sink_write(struct image_sink *s, struct slice bytes, struct error *err
     return 0;
 }
 
+void image_sink_expect(struct image_sink *s, uint64_t size)
+{
+    assert(s->size == 0);
+    s->announced = size;
+}
+
+int image_sink_skip(struct image_sink *s, uint64_t size, struct error *err)
+{
+    assert(!s->resumes);
+    while (size) {
+        uint8_t *data;
+        size_t   room;
+        int      rc = image_sink_room(s, &data, &room, err);
+        if (rc)
+            return rc;
+        if (s->piece->size == 0 && size > SINK_PIECE_BYTES) {   /* The last piece is filled, as it may set the disk's end. */
+            uint64_t jump = (size - 1) / SINK_PIECE_BYTES * SINK_PIECE_BYTES;
+            s->piece->offset = s->size += jump;
+            s->skipped = true;
+            size -= jump;
+        }
+        room = room < size ? room : (size_t)size;
+        memset(data, 0, room);
+        image_sink_filled(s, room);
+        size -= room;
+    }
+    return 0;
+}
+
 int image_sink_end(struct image_sink *s, struct image_sums *ret_sums, struct error *err)
 {
     struct image_sums sums = { .size = s->size };
@@ -331,7 +362,7 @@ int image_sink_end(struct image_sink *s, struct image_sums *ret_sums, struct err
         rc = error_set(err, s->rc, "%s", s->err.text);
     if (rc == 0)
         rc = disk_snapshot(s->disks, &s->id, &s->id, 1, soon(s), err);
-    if (rc == 0)
+    if (rc == 0 && !s->skipped)
         rc = hex_of(s->md5, sums.checksum) ?: hex_of(s->sha512, sums.hash);
     if (rc == 0)
         *ret_sums = sums;

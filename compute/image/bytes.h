@@ -32,6 +32,10 @@ WAITS int image_sink_resume(struct image_sink *sink, struct error *err);
 WAITS int image_sink_room(struct image_sink *sink, uint8_t **ret_data, size_t *ret_capacity, struct error *err);
 void      image_sink_filled(struct image_sink *sink, size_t n);
 WAITS int image_sink_write(struct image_sink *sink, struct slice bytes, struct error *err);   /* Both in one. */
+/* Before the first byte: the 'size' that image_sink_new() did not know. */
+void      image_sink_expect(struct image_sink *sink, uint64_t size);
+/* Adds zeros at a cost that does not grow with their number, so the sums may end up "". Not after image_sink_resume(). */
+WAITS int image_sink_skip(struct image_sink *sink, uint64_t size, struct error *err);
 /* Everything is durable, and the snapshot made. */
 WAITS int image_sink_end(struct image_sink *sink, struct image_sums *ret_sums, struct error *err);
 /* Accepts NULL; returns NULL. The disk stays, also when it was never finished: it is the caller's to delete. */

@@ -216,12 +216,12 @@ WAITS static int store(struct upload *u, struct error *err)
     struct disk_id         disk = disk_id_of(u->copy->disk);
     struct image_sink     *sink = NULL;
     uint64_t               left = http_body_left(u->call->rq);
-    bool                   inflates = u->encoded && slice_starts(slice_str(decoding_of(u)), SLICE("gzip"));
+    bool                   changes_size = u->encoded && !slice_starts(slice_str(decoding_of(u)), SLICE("identity"));
     struct upload_slot     slot;
 
     int rc = take_slot(u->glance, &slot);
     if (rc == 0)
-        rc = image_sink_new(o->env, o->disks, &disk, u->policy, left == UINT64_MAX || inflates ? 0 : left, &sink);
+        rc = image_sink_new(o->env, o->disks, &disk, u->policy, left == UINT64_MAX || changes_size ? 0 : left, &sink);
     if (rc == 0)
         rc = u->encoded ? receive_encoded(u, sink, err) : receive(u, sink, err);
     image_sink_free(sink);
@@ -246,7 +246,7 @@ WAITS static int upload(struct rest_call *call, bool stage, bool encoded)
     if (u == NULL)
         return -ENOMEM;
     *u = (struct upload) { .call = call, .glance = glance_of(call), .stage = stage, .encoded = encoded };
-    if (!slice_starts(type, SLICE("application/octet-stream")))
+    if (!slice_starts(type, SLICE("application/octet-stream")) && !(encoded && slice_is(type, DECODE_SPARSE_TYPE)))
         return rest_fail(call, 415, "The type of image data is application/octet-stream.");
     int rc = begin(u);
     if (rc)

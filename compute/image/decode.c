@@ -6,9 +6,11 @@
 #define ZLIB_CONST
 #include <zlib.h>
 
+#include "base/bytes.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "compute/image/bytes.h"
+#include "compute/image/vmdk_join.h"
 
 enum { INPUT_BYTES = 256 * 1024, GZIP_ONLY = 16 + MAX_WBITS };
 
@@ -18,7 +20,8 @@ struct decoder {
     struct error *err;
     uint64_t room; /* Bytes that the image may still get. */
     EVP_MD_CTX *digest;
-    bool gzip;
+    bool gzip, sparse;
+    uint64_t zeros, data, later; /* Bytes of a sparse file to come: in this run, and after it. */
     z_stream stream;
     int status; /* Of the last inflate(). */
     size_t size;
@@ -63,7 +66,7 @@ static void inflate_some(void *arg)
     d->status = inflate(&d->stream, Z_NO_FLUSH);
 }
 
-static int take_room(struct decoder *d, size_t size)
+static int take_room(struct decoder *d, uint64_t size)
 {
     if (size > d->room)
         return error_set(d->err, -EILSEQ, "the file is larger than an image may be");
@@ -103,9 +106,96 @@ static void hash_input(void *arg)
     EVP_DigestUpdate(d->digest, d->input, d->size);
 }
 
-/* Up to 'left' bytes of the body. */
+WAITS static int read_exactly(void *ctx, uint8_t *out, size_t size)
+{
+    struct decoder *d = ctx;
+
+    for (size_t got = 0; size; out += got, size -= got) {
+        int rc = http_body_read(d->rq, out, size, &got);
+
+        if (rc || got == 0)
+            return rc ? rc : error_set(d->err, -EILSEQ, "the upload is truncated");
+    }
+    return 0;
+}
+
+WAITS static int write_plain(void *ctx, struct slice bytes)
+{
+    struct decoder *d = ctx;
+    int rc = take_room(d, bytes.size);
+
+    return rc ? rc : image_sink_write(d->sink, bytes, d->err);
+}
+
+WAITS static int begin_sparse(struct decoder *d, bool hashed)
+{
+    int rc = read_exactly(d, d->input, sizeof(uint64_t));
+
+    if (rc)
+        return rc;
+    d->later = get_u64be(d->input);
+    if (hashed && d->later > DECODE_SPARSE_HASHED_MAX)
+        return error_set(d->err, -EILSEQ, "the file is too large for a sparse upload with a digest");
+    image_sink_expect(d->sink, d->later);
+    return take_room(d, d->later);
+}
+
+WAITS static int begin_run(struct decoder *d)
+{
+    int rc = read_exactly(d, d->input, 2 * sizeof(uint64_t));
+
+    if (rc)
+        return rc;
+    d->zeros = get_u64be(d->input);
+    d->data = get_u64be(d->input + sizeof(uint64_t));
+    if (d->zeros > d->later || d->data > d->later - d->zeros || d->zeros + d->data == 0)
+        return error_set(d->err, -EILSEQ, "a run of the sparse upload is empty, or ends after the file");
+    d->later -= d->zeros + d->data;
+    return 0;
+}
+
+/* Takes what it copies off '*left'. */
+WAITS static int copy_from_run(struct decoder *d, uint64_t *left, bool hashed)
+{
+    bool zeros = d->zeros > 0;
+    uint64_t *run = zeros ? &d->zeros : &d->data, size = *run < *left ? *run : *left;
+    int rc = 0;
+
+    if (size > INPUT_BYTES && (hashed || !zeros))
+        size = INPUT_BYTES;
+    *run -= size;
+    *left -= size;
+    if (zeros && !hashed)
+        return image_sink_skip(d->sink, size, d->err);
+    d->size = (size_t)size;
+    if (zeros)
+        memset(d->input, 0, d->size);
+    else
+        rc = read_exactly(d, d->input, d->size);
+    if (rc == 0 && hashed)
+        rc = env_work(d->rq->env, WORK_CPU, hash_input, d);
+    return rc ? rc : image_sink_write(d->sink, slice_of(d->input, d->size), d->err);
+}
+
+static bool has_runs(const struct decoder *d)
+{
+    return d->zeros || d->data || d->later;
+}
+
+WAITS static int copy_sparse(struct decoder *d, uint64_t left, bool hashed)
+{
+    int rc = 0;
+
+    while (rc == 0 && left && has_runs(d))
+        rc = d->zeros || d->data ? copy_from_run(d, &left, hashed) : begin_run(d);
+    return rc;
+}
+
+/* Up to 'left' bytes of the file. */
 WAITS static int copy(struct decoder *d, uint64_t left, bool hashed)
 {
+    if (d->sparse)
+        return copy_sparse(d, left, hashed);
     for (; left; left -= d->size) {
         int rc = http_body_read(d->rq, d->input, left < INPUT_BYTES ? (size_t)left : INPUT_BYTES, &d->size);
 
@@ -114,9 +204,7 @@ WAITS static int copy(struct decoder *d, uint64_t left, bool hashed)
         if (hashed)
             rc = env_work(d->rq->env, WORK_CPU, hash_input, d);
         if (rc == 0)
-            rc = d->gzip ? write_inflated(d) : take_room(d, d->size);
-        if (rc == 0 && !d->gzip)
-            rc = image_sink_write(d->sink, slice_of(d->input, d->size), d->err);
+            rc = d->gzip ? write_inflated(d) : write_plain(d, slice_of(d->input, d->size));
         if (rc)
             return rc;
     }
@@ -141,16 +229,31 @@ WAITS static int copy_part(struct decoder *d, struct slice word)
 
 WAITS static int copy_all(struct decoder *d, struct slice parts)
 {
-    int rc = parts.size ? 0 : copy(d, UINT64_MAX, false);
+    int rc = d->sparse ? begin_sparse(d, parts.size > 0) : 0;
 
+    if (rc == 0 && parts.size == 0)
+        rc = copy(d, UINT64_MAX, false);
     while (rc == 0 && parts.size)
         rc = copy_part(d, slice_cut(&parts, ' '));
     if (rc == 0)
         rc = http_body_read(d->rq, d->input, 1, &d->size);
-    if (rc == 0 && d->size)
-        return error_set(d->err, -EILSEQ, "the file is longer than its digests cover");
+    if (rc == 0 && (d->size || has_runs(d)))
+        return error_set(d->err, -EILSEQ, "the file is longer than its size or its digests cover");
     if (rc == 0 && d->gzip && d->status != Z_STREAM_END)
         return error_set(d->err, -EILSEQ, "the gzip data is truncated");
+    return rc;
+}
+
+WAITS static int copy_extents(struct decoder *d, struct slice sizes)
+{
+    uint64_t grain_bytes = 0;
+    int rc = vmdk_join(&(struct vmdk_stream){read_exactly, write_plain, d}, sizes, &grain_bytes, d->err);
+    uint64_t room = d->room;
+
+    if (rc == 0)
+        rc = copy(d, UINT64_MAX, false);
+    if (rc == 0 && room - d->room != grain_bytes)
+        return error_set(d->err, -EILSEQ, "the upload is not as long as the disk's extents");
     return rc;
 }
 
@@ -158,9 +261,15 @@ int image_decode(struct http_request *rq, const char *decoding, uint64_t size_ma
                  struct error *err)
 {
     struct slice parts = slice_str(decoding), encoding = slice_cut(&parts, ' ');
+    bool sparse = slice_is(http_header(rq, "Content-Type"), DECODE_SPARSE_TYPE);
+    bool extents = slice_is(encoding, DECODE_EXTENTS);
 
-    if (!slice_is(encoding, "gzip") && !slice_is(encoding, "identity"))
-        return error_set(err, -EILSEQ, "the property " DECODE_PROPERTY " must begin with gzip or identity");
+    if (sparse && !slice_is(encoding, "identity"))
+        return error_set(err, -EILSEQ, "a sparse upload needs the " DECODE_PROPERTY " identity");
+    if (!slice_is(encoding, "gzip") && !slice_is(encoding, "identity") && !extents)
+        return error_set(err, -EILSEQ,
+                         "the property " DECODE_PROPERTY
+                         " must begin with gzip, identity or " DECODE_EXTENTS);
     struct decoder *d = calloc(1, sizeof *d);
     if (!d)
         return -ENOMEM;
@@ -169,8 +278,11 @@ int image_decode(struct http_request *rq, const char *decoding, uint64_t size_ma
     d->err = err;
     d->room = size_max;
     d->gzip = slice_is(encoding, "gzip");
+    d->sparse = sparse;
     d->digest = EVP_MD_CTX_new();
-    int rc = d->digest && inflateInit2(&d->stream, GZIP_ONLY) == Z_OK ? copy_all(d, parts) : -ENOMEM;
+    int rc = d->digest && inflateInit2(&d->stream, GZIP_ONLY) == Z_OK ? 0 : -ENOMEM;
+    if (rc == 0)
+        rc = extents ? copy_extents(d, parts) : copy_all(d, parts);
     inflateEnd(&d->stream);
     EVP_MD_CTX_free(d->digest);
     free(d);

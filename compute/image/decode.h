@@ -1,7 +1,10 @@
 /* compute/image/decode.h - an upload that is checked against a manifest, and decompressed, as it arrives.
  *
  * The image's DECODE_PROPERTY is "gzip" or "identity". A word "SIZE:ALGORITHM:HEX" may follow for each consecutive
- * part of the body as it is sent. */
+ * part of the body as it is sent. The property may also be DECODE_EXTENTS and the sizes of vmdk_join.h.
+ *
+ * A body of DECODE_SPARSE_TYPE leaves out the zeros of an "identity" file. The file's size comes first. Each run then has
+ * a count of zeros, a count of data bytes, and those bytes. Numbers have 64 bits, big-endian. */
 #ifndef COMPUTE_IMAGE_DECODE_H
 #define COMPUTE_IMAGE_DECODE_H
 
@@ -10,6 +13,12 @@
 #include "base/http/http.h"
 
 #define DECODE_PROPERTY "import_decoding"
+#define DECODE_EXTENTS "vmdk-extents"
+#define DECODE_SPARSE_TYPE "application/vnd.ringstack.sparse"
+#define DECODE_TAG_PREFIX "machine-import-" /* Of the images that last only as long as an import. */
+
+/* A digest covers the zeros too, and the client sees no progress while they are hashed. */
+#define DECODE_SPARSE_HASHED_MAX (UINT64_C(64) << 30)
 
 struct image_sink;
 
