@@ -68,8 +68,8 @@ static json_t *request_into(struct api_client *c, const char *method, const char
 {
     struct text text = {.limit = ANSWER_MAX};
     struct download download = {c->curl, fd, &text};
-    struct curl_slist *headers = curl_slist_append(NULL, upload ? "Content-Type: application/octet-stream"
-                                                                : "Content-Type: application/json");
+    struct curl_slist *headers =
+        curl_slist_append(NULL, upload ? upload->type_header : "Content-Type: application/json");
     long status = 0;
 
     if (headers && upload) /* Glance's errors are HTML otherwise. */

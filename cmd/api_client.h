@@ -18,7 +18,8 @@ struct api_upload {
     size_t (*read)(void *ctx, char *out,
                    size_t size); /* Returns how many it gave; SIZE_MAX aborts the request. */
     void *ctx;
-    int64_t size;
+    int64_t size;            /* -1: not known. */
+    const char *type_header; /* "Content-Type: ..." */
 };
 
 struct api_request {

@@ -9,16 +9,20 @@
 #include <xxhash.h>
 
 #include "base/base64.h"
+#include "base/bytes.h"
 #include "base/cli.h"
 #include "base/json.h"
 #include "cmd/api_client.h"
 #include "cmd/commands.h"
+#include "compute/image/decode.h"
 #include "compute/import/bundle.h"
 
 enum {
     READS_MAX = 1024,
     SCAN_BYTES = 1024 * 1024,
     RECHECK_BYTES = 16 * 1024 * 1024, /* Between looks at the other files during an upload. */
+    RUN_BYTES = 128 * 1024,           /* Of data in one run of a sparse upload. */
+    RUN_HEADER_BYTES = 16,
     PAUSE_MS = 2000,
     LOGIN_S = 60,   /* An import outlasts a token, so it logs in again after this time. */
     PROGRESS_S = 30 /* Between lines, when the output is no terminal. */
@@ -40,7 +44,9 @@ struct importer {
     /* Of the upload in progress. */
     const json_t *ranges;
     size_t range;
-    int64_t range_sent, sent, total;
+    int64_t range_sent, sent, total; /* Holes count as sent. */
+    uint8_t *run;                    /* Of a sparse upload. */
+    struct slice unsent;             /* In 'run'. */
 };
 
 /* --- Files. --- */
@@ -215,6 +221,53 @@ static size_t next_bytes(void *ctx, char *out, size_t size)
     return 0;
 }
 
+/* Passes the hole at the upload's place, if there is one, and returns its size. The range's last byte is left to
+ * next_bytes(), which notices a file that has changed. A block device tells of no holes. */
+static int64_t skip_hole(struct importer *c)
+{
+    const json_t *range = json_array_get(c->ranges, c->range);
+    size_t index = (size_t)json_number_of(range, "file");
+    int64_t at = json_number_of(range, "offset") + c->range_sent,
+            size = json_number_of(range, "size") - c->range_sent - 1;
+
+    if (size <= 0 || index >= json_array_size(c->files) || c->is_device[index])
+        return 0;
+    off_t data = lseek(c->fds[index], at, SEEK_DATA);
+    if (data < 0 && errno != ENXIO)
+        return 0;
+    if (data >= 0 && data - at < size)
+        size = data - at;
+    c->range_sent += size;
+    c->sent += size;
+    return size;
+}
+
+/* As compute/image/decode.h describes. Zeros that were written are left out like holes. */
+static size_t next_sparse_bytes(void *ctx, char *out, size_t size)
+{
+    struct importer *c = ctx;
+
+    if (c->unsent.size == 0) {
+        char *data = (char *)c->run + RUN_HEADER_BYTES;
+        uint64_t zeros = (uint64_t)skip_hole(c);
+        size_t count = next_bytes(c, data, RUN_BYTES);
+
+        if (count == 0 || count == SIZE_MAX)
+            return count;
+        if (data[0] == 0 && memcmp(data, data + 1, count - 1) == 0) {
+            zeros += count;
+            count = 0;
+        }
+        put_u64be(c->run, zeros);
+        put_u64be(c->run + sizeof zeros, count);
+        c->unsent = slice_of(c->run, RUN_HEADER_BYTES + count);
+    }
+    size = size < c->unsent.size ? size : c->unsent.size;
+    memcpy(out, c->unsent.data, size);
+    c->unsent = slice_from(c->unsent, size);
+    return size;
+}
+
 static void start_reading(struct importer *c, const json_t *ranges)
 {
     c->ranges = ranges;
@@ -254,7 +307,12 @@ static int upload(struct importer *c, const json_t *what)
     struct error err = {0};
 
     start_reading(c, json_object_get(what, "ranges"));
-    const struct api_upload source = {next_bytes, c, c->total};
+    struct api_upload source = {next_bytes, c, c->total, "Content-Type: application/octet-stream"};
+    if (json_is_true(json_object_get(what, "sparse"))) {
+        source = (struct api_upload){next_sparse_bytes, c, -1, "Content-Type: " DECODE_SPARSE_TYPE};
+        put_u64be(c->run, (uint64_t)c->total);
+        c->unsent = slice_of(c->run, sizeof(uint64_t));
+    }
     const struct api_request request = {"PUT", "/images", json_text_of(what, "image_id"), "/encoded/file",
                                         .upload = &source};
     struct api_client *glance = api_client_open("image", "/v2", &err);
@@ -297,12 +355,13 @@ static const char *text_or(const json_t *object, const char *name, const char *o
     return json_text_of(object, name)[0] ? json_text_of(object, name) : otherwise;
 }
 
-static void print_list(FILE *out, const char *heading, const json_t *texts)
+static void print_list(FILE *out, const char *heading, const json_t *texts, const json_t *except)
 {
     if (json_array_size(texts))
         fprintf(out, "\n%s\n", heading);
     for (size_t i = 0; i < json_array_size(texts); i++)
-        fprintf(out, "  - %.*s\n", SLICE_ARG(json_slice(json_array_get(texts, i))));
+        if (!json_has_text(except, json_string_value(json_array_get(texts, i))))
+            fprintf(out, "  - %.*s\n", SLICE_ARG(json_slice(json_array_get(texts, i))));
 }
 
 static void print_plan(FILE *out, const json_t *plan)
@@ -317,6 +376,8 @@ static void print_plan(FILE *out, const json_t *plan)
             continue;
         fprintf(out, "Disk       %s: %s, %s", json_text_of(item, "slot"), text_or(item, "file", "blank"),
                 json_text_of(item, "bus"));
+        if (json_text_of(item, "controller")[0])
+            fprintf(out, " (%s)", json_text_of(item, "controller"));
         if (json_number_of(item, "size"))
             fprintf(out, ", %lld GiB", json_number_of(item, "size"));
         fputs(json_is_true(json_object_get(item, "uploaded")) ? ", uploaded\n" : "\n", out);
@@ -325,8 +386,9 @@ static void print_plan(FILE *out, const json_t *plan)
         fprintf(out, "Interface  %s: '%s' -> %s, %s, %s\n", json_text_of(item, "slot"),
                 json_text_of(item, "source_network"), text_or(item, "network", "no network"),
                 json_text_of(item, "model"), text_or(item, "mac_address", "new MAC address"));
-    print_list(out, "Not carried over:", json_object_get(plan, "notes"));
-    print_list(out, "Problems:", json_object_get(plan, "problems"));
+    print_list(out, "Not carried over:", json_object_get(plan, "notes"), json_object_get(plan, "warnings"));
+    print_list(out, "Not carried over, and may stop the boot:", json_object_get(plan, "warnings"), NULL);
+    print_list(out, "Problems:", json_object_get(plan, "problems"), NULL);
     fputc('\n', out);
     fflush(out);
 }
@@ -407,9 +469,9 @@ int cmd_import(int argc, char **argv)
         CLI_END};
     const struct cli_command command = {
         .name = "ringstack import",
-        .summary = "Make a server from an OVA, or from an OVF descriptor, libvirt domain or Proxmox VE "
-                   "configuration "
-                   "and its disks. Run it again to resume. Logs in with the OS_* variables.",
+        .summary = "Make a server from an OVA, or from a .vmx file, OVF descriptor, libvirt domain or "
+                   "Proxmox VE configuration and its disks. Run it again to resume. Logs in with the OS_* "
+                   "variables.",
         .operands = "FILE...",
         .operands_max = BUNDLE_FILES_MAX,
         .options = options};
@@ -425,7 +487,8 @@ int cmd_import(int argc, char **argv)
     c.options = json_object_get(c.body, "import");
     c.files = json_object_get(c.options, "files");
     c.checksum = XXH3_createState();
-    if (!c.checksum)
+    c.run = malloc(RUN_HEADER_BYTES + RUN_BYTES);
+    if (!c.checksum || !c.run)
         rc = error_set(&c.err, -ENOMEM, "out of memory");
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
         if (values[i] && json_object_set_new(c.options, members[i], json_string(values[i])))
@@ -443,6 +506,7 @@ int cmd_import(int argc, char **argv)
     json_decref(c.answer);
     json_decref(c.body);
     XXH3_freeState(c.checksum);
+    free(c.run);
     api_client_free(c.api);
     return c.err.code ? cli_failed(&command, &c.err) : 0;
 }

@@ -46,8 +46,7 @@ static struct slice stem_of(const char *name)
     return stem;
 }
 
-/* Empty after a failure. */
-WAITS static struct slice read_start(struct bundle *b, const struct bundle_file *file, size_t limit)
+struct slice bundle_read_start(struct bundle *b, const struct bundle_file *file, size_t limit)
 {
     size_t size = file->bytes.size < limit ? (size_t)file->bytes.size : limit;
     uint8_t *bytes = arena_alloc(b->vm.arena, size + 1);
@@ -122,7 +121,7 @@ WAITS static void read_manifest(struct bundle *b, size_t first, const struct bun
     if (file->bytes.size > MANIFEST_MAX)
         vm_fail(&b->vm, "The manifest is larger than %d KiB.", MANIFEST_MAX / 1024);
     file->taken = true;
-    b->manifest = read_start(b, file, MANIFEST_MAX);
+    b->manifest = bundle_read_start(b, file, MANIFEST_MAX);
     const EVP_MD *kind = find_digest(b, description->name, &expected);
     if (!kind)
         vm_note(&b->vm, "A checksum of %s: no manifest lists the file.", description->name);
@@ -151,7 +150,7 @@ static void add_member(void *ctx, const char *name, const struct image_file *byt
 
 WAITS static void read_description(struct bundle *b)
 {
-    static const char *const endings[] = {".ova", ".ovf", ".xml", ".conf"};
+    static const char *const endings[] = {".ova", ".ovf", ".vmx", ".vmtx", ".xml", ".conf"};
     struct bundle_file *file = NULL;
     size_t first = 0;
 
@@ -159,7 +158,7 @@ WAITS static void read_description(struct bundle *b)
         file = find_ending(b, 0, endings[i]);
     file = file ? file : b->files;
     file->taken = true;
-    struct slice head = read_start(b, file, SECTOR);
+    struct slice head = bundle_read_start(b, file, SECTOR);
     if (image_is_compressed(head))
         vm_fail(&b->vm, "%.100s is compressed as a whole. Decompress it first.", file->name);
     if (image_is_tar(head) && !b->vm.failure.code) {
@@ -168,16 +167,16 @@ WAITS static void read_description(struct bundle *b)
         file = find_ending(b, first, ".ovf");
     }
     if (!file || file->bytes.size > VM_DESCRIPTION_MAX) {
-        vm_fail(
-            &b->vm,
-            "The files have no description of up to %d KiB: an .ovf, a libvirt .xml or a Proxmox VE .conf.",
-            VM_DESCRIPTION_MAX / 1024);
+        vm_fail(&b->vm,
+                "The files have no description of up to %d MiB: an .ovf, a .vmx, a libvirt .xml or a Proxmox "
+                "VE .conf.",
+                VM_DESCRIPTION_MAX >> 20);
         return;
     }
     if (file->bytes.size == 0)
         vm_fail(&b->vm, "%.100s is empty.", file->name);
     file->taken = true;
-    b->description = read_start(b, file, VM_DESCRIPTION_MAX);
+    b->description = bundle_read_start(b, file, VM_DESCRIPTION_MAX);
     read_manifest(b, first, file);
     if (b->vm.failure.code || vm_read(&b->vm, b->description) || b->vm.name[0])
         return;
@@ -186,7 +185,7 @@ WAITS static void read_description(struct bundle *b)
 
 /* --- The disks. --- */
 
-enum likeness { UNLIKE, SAME_STEM, SAME_NAME, SAME_PATH };
+enum likeness { UNLIKE, OTHER_CASE, SAME_STEM, SAME_NAME, SAME_PATH };
 
 static enum likeness likeness_of(const char *path, const char *name)
 {
@@ -201,7 +200,9 @@ static enum likeness likeness_of(const char *path, const char *name)
         folder = slice_cut(&rest, '/');
     if (ends_with(name, "/disk.raw") && slice_equal(stem, folder))
         return SAME_NAME;
-    return slice_equal(stem, stem_of(last_part(name))) ? SAME_STEM : UNLIKE;
+    if (slice_equal(stem, stem_of(last_part(name))))
+        return SAME_STEM;
+    return strcasecmp(last_part(path), last_part(name)) == 0 ? OTHER_CASE : UNLIKE;
 }
 
 /* Such as the old copy of a disk that was moved, or the base of an overlay. */
@@ -221,7 +222,8 @@ static bool may_be_rival(const struct vm *vm, const char *path, const char *name
 static bool add_part(struct bundle *b, struct bundle_disk *d, const char *path)
 {
     struct bundle_file *found = NULL;
-    enum likeness best = SAME_STEM;
+    enum likeness best =
+        same_text(b->vm.format, "vmx") ? OTHER_CASE : SAME_STEM; /* It may be from Windows. */
     bool several = false;
 
     for (struct bundle_file *f = b->files; f < b->files + b->file_count; f++) {
@@ -261,6 +263,12 @@ static void find_parts(struct bundle *b, struct bundle_disk *d, const char *chos
         d->problem = vm_text(
             &b->vm, "%s could also be a backing file, or a disk that is not imported; choose the disk's file",
             d->parts[0]->name);
+    if (!d->part_count)
+        return;
+    d->name = d->parts[0]->name;
+    if (same_text(b->vm.format, "vmx") && last_part(path) != path && !same_text(path, d->name))
+        vm_warn(&b->vm, "The folder of disk %s: %s is taken for %s. Check that it is the same disk.",
+                d->disk->slot, d->name, path);
 }
 
 /* Whether the file wraps its disk in a way that is not read here, and so would pass for a raw disk. */
@@ -285,10 +293,9 @@ static bool is_foreign(struct slice head)
 }
 
 /* Refuses now what the image service would refuse after the upload. Returns whether the file is gzipped. */
-WAITS static bool inspect_disk(struct bundle *b, struct bundle_disk *d)
+static bool inspect_disk(struct bundle *b, struct bundle_disk *d, struct slice head)
 {
     const char *name = last_part(d->parts[0]->name);
-    struct slice head = read_start(b, d->parts[0], HEAD_BYTES);
     bool gzipped = slice_starts(head, SLICE("\x1f\x8b\x08"));
     struct image_inside inside = {0};
     struct error err = {0};
@@ -352,7 +359,8 @@ WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char 
     struct text decoding = {.limit = MANIFEST_MAX};
     size_t listed = 0;
 
-    d->parts = arena_array(b->vm.arena, struct bundle_file *, b->file_count);
+    d->parts =
+        arena_array(b->vm.arena, struct bundle_file *, 2 * b->file_count); /* A sparse extent has two. */
     if (!d->parts) {
         vm_fail(&b->vm, "There is no memory for the description.");
         return;
@@ -360,18 +368,27 @@ WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char 
     find_parts(b, d, chosen);
     if (d->problem || !d->part_count)
         return;
-    text_add(&decoding, slice_str(inspect_disk(b, d) ? "gzip" : "identity"));
-    while (listed < d->part_count &&
+    struct slice head = bundle_read_start(b, d->parts[0], HEAD_BYTES);
+    bool has_extents = bundle_read_vmdk(b, d, head);
+    if (d->problem)
+        return;
+    if (!has_extents)
+        d->decoding = inspect_disk(b, d, head) ? "gzip" : "identity";
+    text_add(&decoding, slice_str(d->decoding));
+    while (!d->rearranged && listed < d->part_count &&
            add_digest(b, &decoding, d->parts[listed]->name, d->parts[listed]->bytes.size))
         listed++;
-    if (!listed && d->part_count > 1 && add_digest(b, &decoding, d->disk->path, d->upload_size))
+    if (!listed && !has_extents && d->part_count > 1 &&
+        add_digest(b, &decoding, d->disk->path, d->upload_size))
         listed = d->part_count;
     if (listed && listed < d->part_count)
         d->problem = "the manifest lists only some of its chunks";
     if (!listed && d->upload_size < d->disk->file_size &&
         likeness_of(d->disk->path, d->parts[0]->name) >= SAME_NAME)
         d->problem = "the file is shorter than the descriptor says";
-    if (!listed && same_text(b->vm.format, "ovf"))
+    if (has_extents && b->manifest.size)
+        vm_note(&b->vm, "A checksum of the descriptor %s%s.", d->name, listed ? "" : " and its extents");
+    else if (!listed && same_text(b->vm.format, "ovf"))
         vm_note(&b->vm, "A checksum of %s: no manifest lists the file.", d->parts[0]->name);
     d->decoding = arena_str(b->vm.arena, text_slice(&decoding));
     if (!d->decoding || decoding.failed)

@@ -19,6 +19,7 @@ struct bundle_file {
 
 struct bundle_disk {
     struct vm_disk *disk;
+    const char *name;           /* Of its file, first chunk or descriptor; NULL: none was found. */
     struct bundle_file **parts; /* Joined, they are the disk's file. */
     size_t part_count;
     uint64_t upload_size;
@@ -28,6 +29,7 @@ struct bundle_disk {
     const char *decoding; /* For compute/image/decode.h. */
     const char *problem;  /* NULL: none. */
     bool left_out;
+    bool rearranged; /* The parts are not whole files, so no digest fits them. */
 };
 
 struct bundle {
@@ -41,5 +43,12 @@ struct bundle {
 /* The caller has set the arena and the client's files. 'chosen' maps slots to file names or "none", and may be NULL.
  * Returns the code of the machine's failure, which may be that of a file's read(). */
 WAITS int bundle_read(struct bundle *bundle, const json_t *chosen);
+
+/* --- Between bundle.c and the readers of files. --- */
+
+/* Empty after a failure. */
+WAITS struct slice bundle_read_start(struct bundle *bundle, const struct bundle_file *file, size_t limit);
+/* 'head' begins the disk's only part. True: the extents that it names are now the parts, or the disk has a problem. */
+WAITS bool bundle_read_vmdk(struct bundle *bundle, struct bundle_disk *disk, struct slice head);
 
 #endif

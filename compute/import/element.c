@@ -3,7 +3,7 @@
 
 #include <expat.h>
 
-enum { ELEMENTS_MAX = 20000 };
+enum { ELEMENTS_MAX = 50000 };
 
 struct reader {
     struct vm *vm;

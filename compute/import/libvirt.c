@@ -26,6 +26,18 @@ static void note_others(struct vm *vm, const struct element *parent, const char 
             vm_note(vm, "<%s> of %s.", e->name, owner);
 }
 
+static const char *controller_of(struct vm *vm, const struct element *domain, const char *model)
+{
+    if (strstr(model, "virtio"))
+        return "scsi";
+    if (!model[0] || same_text(model, "auto"))
+        model = "lsilogic";
+    if (same_text(model, "lsilogic") &&
+        (element_has(domain, "type", "vmware") || element_has(domain, "type", "vbox")))
+        return vm_vmware_scsi(vm, model);
+    return model;
+}
+
 static const char *bus_of(struct vm *vm, const struct element *disk)
 {
     const char *bus = attribute_in(disk, "target", "bus"), *name = attribute_in(disk, "target", "dev");
@@ -40,9 +52,9 @@ static const char *bus_of(struct vm *vm, const struct element *disk)
 
         if (same_text(e->name, "controller") && element_has(e, "type", "scsi") &&
             (!index[0] || element_has(e, "index", index)))
-            return strstr(model, "virtio") ? "scsi" : vm_text(vm, "%s (SCSI)", model);
+            return controller_of(vm, disk->parent->parent, model);
     }
-    return "lsilogic (SCSI)";
+    return controller_of(vm, disk->parent->parent, "");
 }
 
 /* libvirt keeps the buses in the order of their first disks, and sorts the disks of a bus by name. */
@@ -143,8 +155,34 @@ static void read_firmware(struct vm *vm, const struct element *os)
     if (vm->secure_boot || (code[0] && !capable && !strstr(code, "secboot")))
         return;
     vm->secure_boot = capable && !variables[0];
-    vm_note(vm, "Whether Secure Boot is on: the domain does not say. Choose the firmware %s.",
+    vm_warn(vm, "Whether Secure Boot is on: the domain does not say. Choose the firmware %s.",
             vm->secure_boot ? "uefi if the guest is not signed" : "secure-boot to have it");
+}
+
+/* The order is in <os>, or on each device. The firmware passes over a drive without a medium. */
+static void read_boot_order(struct vm *vm, const struct element *os, const struct element *devices)
+{
+    uint64_t first_disk = UINT64_MAX;
+    bool has_medium = false;
+
+    for (size_t i = 0; i < vm->disk_count; i++)
+        if (vm->disks[i].boot && vm->disks[i].boot < first_disk)
+            first_disk = vm->disks[i].boot;
+    for (const struct element *e = element_child(devices, NULL); e; e = e->next) {
+        uint64_t place = vm_number(vm, "the boot order", attribute_in(e, "boot", "order"), 1);
+        bool drive = element_has(e, "device", "cdrom") || element_has(e, "device", "floppy");
+
+        if (drive && !source_of(e)[0])
+            continue;
+        has_medium |= drive;
+        if (place && place < first_disk)
+            vm_lose_boot_device(vm, drive ? attribute_in(e, "target", "dev") : vm_text(vm, "<%s>", e->name));
+    }
+    for (const struct element *e = element_child(os, "boot"); e && !element_has(e, "dev", "hd"); e = e->next)
+        if (same_text(e->name, "boot") && (has_medium || element_has(e, "dev", "network")))
+            vm_lose_boot_device(vm, element_attribute(e, "dev"));
+    if (element_text(os, "kernel")[0])
+        vm_lose_boot_device(vm, "<kernel>");
 }
 
 static uint64_t memory_mib(struct vm *vm, const struct element *domain, const char *name)
@@ -168,7 +206,7 @@ void vm_read_libvirt(struct vm *vm, const struct element *domain)
     if (element_child(os, "type") && !same_text(element_text(os, "type"), "hvm"))
         vm_fail(vm, "The domain is a container or paravirtualized. Only the type hvm can be imported.");
     if (element_attribute(domain, "id")[0] && !element_has(domain, "id", "-1"))
-        vm_note(
+        vm_warn(
             vm,
             "The running state: the domain ran when it was dumped. Shut it down before its disks are read.");
     vm->name = element_text(domain, "name");
@@ -193,4 +231,5 @@ void vm_read_libvirt(struct vm *vm, const struct element *domain)
     const struct element *device = element_child(element_child(domain, "devices"), NULL);
     for (; device && !vm->failure.code; device = device->next)
         read_device(vm, device);
+    read_boot_order(vm, os, element_child(domain, "devices"));
 }

@@ -1,6 +1,7 @@
 /* Finds what earlier requests of an import have made, in the other services. */
 #include <openssl/sha.h>
 
+#include "compute/image/decode.h"
 #include "compute/import/private.h"
 
 json_t *import_keep(struct machine_import *m, json_t *value)
@@ -47,8 +48,8 @@ const char *import_derive_id(struct machine_import *m, json_t *inputs)
 void import_open(struct machine_import *m, const char *name)
 {
     m->name = name;
-    m->tag =
-        vm_text(m->vm, "machine-import-%s", import_derive_id(m, json_pack("[s, s]", m->call->project, name)));
+    m->tag = vm_text(m->vm, DECODE_TAG_PREFIX "%s",
+                     import_derive_id(m, json_pack("[s, s]", m->call->project, name)));
     const char *path =
         vm_text(m->vm, "/images?limit=%d&owner=%s&tag=%s", REST_PAGE_MAX, m->call->project, m->tag);
     m->images = json_object_get(import_ask(m, IMPORT_GLANCE, "GET", path, NULL), "images");

@@ -100,8 +100,8 @@ static const char *bus_of(struct ovf *o, const struct element *controller)
         return "ide";
     if (strcasestr(model, "virtio"))
         return "scsi";
-    if (type == SCSI)
-        return vm_text(o->vm, "%s (SCSI)", model);
+    if (type == SCSI || strcasestr(model, "lsilogic")) /* VirtualBox's SAS controller is of another type. */
+        return vm_vmware_scsi(o->vm, model);
     return !model[0] || strcasestr(model, "ahci") ? "sata" : model;
 }
 
@@ -225,6 +225,27 @@ static void read_vmware_setting(struct vm *vm, const struct element *setting)
         vm_note(vm, "VMware's advanced settings, and those of VMware Tools.");
 }
 
+/* 'entry' and its siblings of the same name are in the order of the boot. An export's CD-ROM drive is usually empty. */
+static void read_boot_order(struct vm *vm, const struct element *entry, const char *attribute)
+{
+    const char *removable = NULL;
+
+    for (const struct element *e = entry; e; e = e->next) {
+        const char *device = element_attribute(e, attribute);
+
+        if (!same_text(e->name, entry->name) || element_has(e, attribute, "None"))
+            continue;
+        if (strcasestr(device, "disk"))
+            return;
+        if (strcasestr(device, "net"))
+            vm_lose_boot_device(vm, device);
+        else
+            removable = device;
+    }
+    if (removable)
+        vm_lose_boot_device(vm, removable);
+}
+
 static void read_virtualbox(struct ovf *o, const struct element *machine)
 {
     const struct element *hardware = element_child(machine, "Hardware");
@@ -234,9 +255,10 @@ static void read_virtualbox(struct ovf *o, const struct element *machine)
     const struct element *clock = element_child(platform ? platform : hardware, "RTC");
 
     o->adapter = element_child(element_child(hardware, "Network"), "Adapter");
+    read_boot_order(o->vm, element_child(element_child(hardware, "Boot"), "Order"), "device");
     o->vm->uefi = strncasecmp(firmware, "efi", 3) == 0;
     if (same_text(firmware, "EFI32"))
-        vm_note(o->vm, "The 32-bit UEFI: the server's starts only 64-bit boot loaders.");
+        vm_warn(o->vm, "The 32-bit UEFI: the server's starts only 64-bit boot loaders.");
     if (o->vm->uefi)
         vm_note(o->vm, "Whether Secure Boot is on: VirtualBox does not say. Choose the firmware secure-boot "
                        "to have it.");
@@ -264,7 +286,7 @@ static void read_sections(struct ovf *o)
         if (same_text(e->name, "Machine"))
             read_virtualbox(o, e);
         else if (element_child(e, "Property"))
-            vm_note(o->vm, "The OVF properties: the guest gets no OVF environment to configure itself from.");
+            vm_warn(o->vm, "The OVF properties: the guest gets no OVF environment to configure itself from.");
         else if (!rest_is_word("Info Name OperatingSystemSection VirtualHardwareSection BootOrderSection",
                                slice_str(e->name)))
             vm_note(o->vm, "The descriptor's %s.", e->name);
@@ -310,6 +332,7 @@ void vm_read_ovf(struct vm *vm, const struct element *envelope)
         vm_note(vm, "Other deployment options than '%s'.", o.configuration);
     o.hardware = element_child(o.system, "VirtualHardwareSection");
     read_sections(&o);
+    read_boot_order(vm, element_child(o.system, "BootOrderSection"), "type");
     for (const struct element *e = element_child(o.hardware, NULL); e && !vm->failure.code; e = e->next) {
         if (rest_is_word("Item StorageItem EthernetPortItem", slice_str(e->name)))
             read_item(&o, e);

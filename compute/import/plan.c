@@ -44,24 +44,6 @@ static const char *image_id_of(struct machine_import *m, const struct bundle_dis
     return import_derive_id(m, inputs);
 }
 
-static void choose_buses(struct machine_import *m)
-{
-    const char *wanted = rest_text(m->call, "disk_bus");
-    struct vm *vm = m->vm;
-    size_t ide = 0;
-
-    for (size_t i = 0; i < vm->disk_count; i++) {
-        if (m->bundle.disks[i].left_out)
-            continue;
-        if (wanted[0]) {
-            vm->disks[i].bus = wanted;
-        } else if (same_text(vm->disks[i].bus, "ide") && (vm->secure_boot || ++ide > MACHINE_IDE_DISKS_MAX)) {
-            vm->disks[i].bus = "sata";
-            vm_note(vm, "The IDE controller: it takes four disks, and none with Secure Boot.");
-        }
-    }
-}
-
 static bool has_upload(const struct machine_import *m, size_t disk)
 {
     return same_text(json_text_of(import_image(m, disk), "status"), "active");
@@ -102,7 +84,7 @@ static json_t *plan_disks(struct machine_import *m)
     json_t *shown = json_array(), *slots = json_array();
     struct vm *vm = m->vm;
 
-    choose_buses(m);
+    import_choose_buses(m);
     for (size_t i = 0; i < vm->disk_count; i++) {
         const struct bundle_disk *d = &m->bundle.disks[i];
         const char *slot = d->disk->slot;
@@ -114,11 +96,12 @@ static json_t *plan_disks(struct machine_import *m)
             check_size(m, i);
         }
         json_array_append_new(slots, json_string(slot));
-        json_array_append_new(shown, json_pack("{s:s, s:s, s:s, s:I, s:I, s:b, s:b}", "slot", slot, "file",
-                                               d->part_count ? d->parts[0]->name : d->disk->path, "bus",
-                                               d->disk->bus, "size", (json_int_t)import_volume_gib(m, i),
-                                               "bytes", (json_int_t)d->upload_size, "uploaded",
-                                               has_upload(m, i), "left_out", d->left_out));
+        json_array_append_new(
+            shown, json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:b, s:b}", "slot", slot, "file",
+                             d->name ? d->name : d->disk->path, "bus", d->disk->bus, "controller",
+                             same_text(d->disk->bus, "scsi") ? d->disk->controller : "", "size",
+                             (json_int_t)import_volume_gib(m, i), "bytes", (json_int_t)d->upload_size,
+                             "uploaded", has_upload(m, i), "left_out", d->left_out));
     }
     check_keys(m, "disks", "disk", slots);
     return shown;
@@ -241,7 +224,7 @@ WAITS static int64_t check_addresses(struct machine_import *m)
     return missing;
 }
 
-/* --- CPUs, memory and firmware. --- */
+/* --- CPUs and memory. --- */
 
 /* The one that is named, or else the smallest that is large enough and adds nothing to the machine. */
 static const Rs__NovaFlavor *find_flavor(const struct machine_import *m, const char *wanted)
@@ -295,79 +278,6 @@ static const Rs__NovaFlavor *choose_flavor(struct machine_import *m)
     vm->vcpus = (uint64_t)f->vcpus;
     vm->memory_mib = (uint64_t)f->ram;
     return f;
-}
-
-static const char *choose_firmware(struct machine_import *m)
-{
-    const char *wanted = rest_text(m->call, "firmware");
-
-    if (wanted[0]) {
-        m->vm->uefi = !same_text(wanted, "bios");
-        m->vm->secure_boot = same_text(wanted, "secure-boot");
-    }
-    if (!m->vm->uefi)
-        return "bios";
-    vm_note(m->vm, "UEFI variables, such as boot entries and your own keys. The firmware looks for the usual "
-                   "boot loaders.");
-    return m->vm->secure_boot ? "secure-boot" : "uefi";
-}
-
-static json_t *properties_of(struct machine_import *m)
-{
-    struct vm *vm = m->vm;
-    bool topology = vm->cores * vm->threads > 1;
-
-    if (topology && vm->vcpus % (vm->cores * vm->threads)) {
-        vm_note(vm, "The CPU topology: it does not fit %" PRIu64 " vCPUs.", vm->vcpus);
-        topology = false;
-    }
-    const char *const pairs[][2] = {
-        {"hw_firmware_type", vm->uefi ? "uefi" : "bios"},
-        {"hw_uefi_boot_entries", vm->uefi ? "true" : ""},
-        {"os_secure_boot", vm->secure_boot ? "required" : ""},
-        {"hw_tpm_version", vm->tpm},
-        {"hw_disk_bus", vm->disks[0].bus},
-        {"hw_vif_model", m->nic_model},
-        {"hw_cpu_cores", topology ? vm_text(vm, "%" PRIu64, vm->cores) : ""},
-        {"hw_cpu_threads", topology ? vm_text(vm, "%" PRIu64, vm->threads) : ""},
-        {"hw_qemu_guest_agent", vm->agent ? "true" : ""},
-        {"os_type", vm->windows ? "windows" : ""},
-    };
-    json_t *properties = import_keep(m, json_object());
-
-    for (size_t i = 0; i < REST_COUNT(pairs); i++)
-        if (json_object_set_new(properties, pairs[i][0], json_string(pairs[i][1])))
-            rest_no_memory(m->call);
-    return properties;
-}
-
-/* By the rules that the server's creation will apply. */
-static void check_hardware(struct machine_import *m, const Rs__NovaFlavor *flavor)
-{
-    Rs__NovaFlavorCopy copy = RS__NOVA_FLAVOR_COPY__INIT;
-    Rs__NovaServer server = RS__NOVA_SERVER__INIT;
-    Rs__NovaDisk disks[VM_DISKS_MAX], *pointers[VM_DISKS_MAX];
-    struct rest_pairs properties;
-    struct machine machine;
-    struct error err = {0};
-
-    if (rest_pairs_merge(m->call, (struct rest_pairs){0}, m->properties, &properties))
-        return;
-    server.image_properties = properties.pair;
-    server.n_image_properties = properties.count;
-    server.disks = pointers;
-    for (size_t i = 0; i < m->vm->disk_count; i++) {
-        rs__nova_disk__init(&disks[i]);
-        disks[i].bus = rest_str(m->call, m->vm->disks[i].bus);
-        if (!m->bundle.disks[i].left_out)
-            pointers[server.n_disks++] = &disks[i];
-    }
-    copy.vcpus = (int64_t)m->vm->vcpus;
-    copy.machine_version = MACHINE_VERSION;
-    copy.extra_specs = flavor ? flavor->extra_specs : NULL;
-    copy.n_extra_specs = flavor ? flavor->n_extra_specs : 0;
-    if (machine_of(&server, &copy, &machine, &err))
-        add_problem(m, vm_text(m->vm, "%s", err.text));
 }
 
 /* --- The whole. --- */
@@ -437,20 +347,31 @@ static const char *fingerprint_of(struct machine_import *m, const char *firmware
                                                 m->bundle.disks[i].left_out));
     for (size_t i = 0; i < m->vm->nic_count; i++)
         json_array_append_new(inputs, json_pack("[s?]", m->nics[i].network_id));
+    if (m->scsi_model[0])
+        json_array_append_new(inputs, json_string(m->scsi_model));
     return import_derive_id(m, inputs);
+}
+
+static json_t *warnings_of(struct machine_import *m)
+{
+    json_t *warnings = json_array();
+
+    for (size_t i = 0; i < m->vm->note_count; i++)
+        if (m->vm->may_stop_boot[i] && json_array_append_new(warnings, json_string(m->vm->notes[i])))
+            rest_no_memory(m->call);
+    return warnings;
 }
 
 void import_plan(struct machine_import *m)
 {
     struct vm *vm = m->vm;
-    const char *firmware = choose_firmware(m);
+    const char *firmware = import_choose_firmware(m);
     json_t *disks = plan_disks(m);
     json_t *nics = plan_nics(m);
     const Rs__NovaFlavor *flavor = choose_flavor(m);
     bool imported;
 
-    m->properties = properties_of(m);
-    check_hardware(m, flavor);
+    m->properties = import_properties(m);
     vm_note(vm, "The CPU model, chipset, PCI addresses, UUID and serial numbers. Interfaces may get other "
                 "names in the guest.");
     m->fingerprint = fingerprint_of(m, firmware);
@@ -469,12 +390,16 @@ void import_plan(struct machine_import *m)
         add_problem(
             m, vm_text(vm, "There is a server named %s, from other files or options. Choose another name.",
                        m->name));
+    const char *obstacle = imported ? NULL : import_check_server(m, flavor);
+    if (obstacle)
+        add_problem(m, obstacle);
     if (!imported)
         check_quotas(m, check_addresses(m));
-    m->answer = import_keep(m, json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:O, s:b}",
-                                         "status", "planned", "name", m->name, "format", vm->format, "vcpus",
-                                         (json_int_t)vm->vcpus, "ram", (json_int_t)vm->memory_mib, "flavor",
-                                         m->flavor_name, "firmware", firmware, "tpm", vm->tpm, "disks", disks,
-                                         "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
-                                         "problems", m->problems, "begun", begun));
+    m->answer =
+        import_keep(m, json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:b}",
+                                 "status", "planned", "name", m->name, "format", vm->format, "vcpus",
+                                 (json_int_t)vm->vcpus, "ram", (json_int_t)vm->memory_mib, "flavor",
+                                 m->flavor_name, "firmware", firmware, "tpm", vm->tpm, "disks", disks,
+                                 "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
+                                 "warnings", warnings_of(m), "problems", m->problems, "begun", begun));
 }

@@ -31,7 +31,8 @@ struct machine_import {
     const char *image_ids[VM_DISKS_MAX]; /* NULL: the disk has no file. */
     struct import_nic nics[VM_NICS_MAX];
     const char *nic_model;
-    const char *flavor_id; /* NULL: one named 'flavor_name' is to be made. */
+    const char *scsi_model; /* "": virtio-scsi, or no disk needs one. */
+    const char *flavor_id;  /* NULL: one named 'flavor_name' is to be made. */
     const char *flavor_name;
     json_t *properties; /* Of the boot disk; "": unset. */
 };
@@ -54,6 +55,14 @@ WAITS const json_t *import_port(struct machine_import *m,
 uint64_t import_found_size(const struct machine_import *m,
                            size_t disk); /* Of the disk in its file; 0: not known yet. */
 int64_t import_volume_gib(const struct machine_import *m, size_t disk);
+
+/* --- hardware.c --- */
+
+const char *import_choose_firmware(struct machine_import *m); /* Returns it as the request would name it. */
+void import_choose_buses(struct machine_import *m);           /* After the firmware. */
+json_t *import_properties(struct machine_import *m);
+/* Why the server would be refused, or get no host now; NULL: no reason. 'flavor' may be NULL. */
+const char *import_check_server(struct machine_import *m, const Rs__NovaFlavor *flavor);
 
 /* --- plan.c --- */
 

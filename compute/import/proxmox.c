@@ -36,10 +36,10 @@ static void split_lines(struct config *c, struct slice text)
         value = slice_trim(value);
         if (name.size == line.size || strspn(key, "abcdefghijklmnopqrstuvwxyz0123456789_-.") != name.size ||
             memchr(line.data, '\r', line.size)) {
-            vm_fail(
-                c->vm,
-                "The description is not an OVA or XML, and its line %zu is not Proxmox VE's 'key: value'.",
-                number);
+            vm_fail(c->vm,
+                    "The description is not an OVA, XML or .vmx, and its line %zu is not Proxmox VE's 'key: "
+                    "value'.",
+                    number);
         } else if (at == SETTINGS_MAX) {
             vm_fail(c->vm, "The configuration has more than %d settings.", SETTINGS_MAX);
         } else {
@@ -156,6 +156,17 @@ static void read_other_volumes(struct config *c)
     }
 }
 
+static const char *controller_of(const char *scsihw)
+{
+    static const char *const models[][2] = {
+        {"", "lsilogic"}, {"lsi", "lsilogic"}, {"megasas", "lsisas1078"}, {"pvscsi", "vmpvscsi"}};
+
+    for (size_t i = 0; i < REST_COUNT(models); i++)
+        if (same_text(scsihw, models[i][0]))
+            return models[i][1];
+    return strstr(scsihw, "virtio") ? "scsi" : scsihw;
+}
+
 static void read_disk(struct config *c, const char *bus, const char *slot)
 {
     struct vm *vm = c->vm;
@@ -172,8 +183,8 @@ static void read_disk(struct config *c, const char *bus, const char *slot)
         vm_note(vm, "The CD-ROM drive %s (%s).", slot, volume);
         return;
     }
-    if (same_text(bus, "scsi") && !strstr(controller, "virtio"))
-        bus = vm_text(vm, "%s (SCSI)", controller[0] ? controller : "lsi");
+    if (same_text(bus, "scsi"))
+        bus = controller_of(controller);
     if (!path[0])
         vm_fail(vm, "Disk %s names no volume.", slot);
     note_options(vm, slot, value, "file volume size format media cache aio iothread discard");
@@ -207,6 +218,29 @@ static void read_nic(struct config *c, const char *slot)
     /* Each VLAN of a bridge is a network of its own. */
     vm_add_nic(vm, tag[0] ? vm_text(vm, "%s.%s", bridge, tag) : bridge, model, mac);
     note_options(vm, slot, value, vm_text(vm, "model macaddr bridge tag %s", model));
+}
+
+/* The order is a list of devices, or letters: c for the disk, d for the CD-ROM and n for the network. */
+static void read_boot_order(struct config *c)
+{
+    struct vm *vm = c->vm;
+    const char *letters = option(vm, take(c, "boot"), "legacy", true);
+
+    if (letters[strcspn(letters, "cn")] == 'n')
+        vm_lose_boot_device(vm, "network");
+    if (strchr(letters, 'd') && !strchr(letters, 'c'))
+        vm_lose_boot_device(vm, "cdrom");
+    for (struct slice order = slice_str(option(vm, take(c, "boot"), "order", false)); order.size;) {
+        struct slice name = slice_trim(slice_cut(&order, ';'));
+        const char *slot = vm_text(vm, "%.*s", SLICE_ARG(name)), *value = take(c, slot);
+        const char *path = path_of(volume_of(vm, value));
+
+        for (size_t i = 0; i < vm->disk_count; i++)
+            if (same_text(vm->disks[i].slot, slot))
+                return;
+        if (value[0] && !same_text(path, "none") && !is_cloud_init(path))
+            vm_lose_boot_device(vm, slot);
+    }
 }
 
 static void read_platform(struct config *c)
@@ -251,6 +285,9 @@ void vm_read_proxmox(struct vm *vm, struct slice text)
             read_disk(&c, buses[b], vm_text(vm, "%s%d", buses[b], i));
     for (int i = 0; i < DEVICES_MAX; i++)
         read_nic(&c, vm_text(vm, "net%d", i));
+    read_boot_order(&c);
+    if (take(&c, "args")[0])
+        vm_warn(vm, "The setting args: QEMU gets no further arguments.");
     /* Values are not repeated, since some are passwords. */
     for (size_t i = 0; i < c.count; i++)
         if (!c.used[i] && !rest_is_word("meta digest parent bootdisk", slice_str(c.keys[i])))

@@ -68,7 +68,11 @@ WAITS static bool is_uploaded(struct machine_import *m, size_t index)
                                                     "offset", (json_int_t)d->parts[i]->bytes.offset, "size",
                                                     (json_int_t)d->parts[i]->bytes.size)))
             rest_no_memory(m->call);
-    json_object_set_new(m->answer, "upload", json_pack("{s:s, s:o}", "image_id", id, "ranges", ranges));
+    struct slice digests = slice_str(d->decoding);
+    bool sparse = slice_is(slice_cut(&digests, ' '), "identity") &&
+                  (digests.size == 0 || d->upload_size <= DECODE_SPARSE_HASHED_MAX);
+    json_object_set_new(m->answer, "upload",
+                        json_pack("{s:s, s:o, s:b}", "image_id", id, "ranges", ranges, "sparse", sparse));
     set_status(m, "uploading", vm_text(m->vm, "Uploading disk %s.", d->disk->slot));
     return false;
 }

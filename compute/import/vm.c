@@ -50,20 +50,52 @@ char *vm_text(struct vm *vm, const char *format, ...)
     return "";
 }
 
-void vm_note(struct vm *vm, const char *format, ...)
+PRINTF_LIKE(3, 0) static void add_note(struct vm *vm, bool may_stop_boot, const char *format, va_list args)
 {
     char text[REST_MESSAGE_MAX];
+
+    format_clean(text, sizeof text, format, args);
+    if (vm->failure.code || texts_have(vm->notes, vm->note_count, text))
+        return;
+    if (vm->note_count == VM_NOTES_MAX) {
+        vm_fail(vm, "The description has more than %d settings that cannot be carried over.", VM_NOTES_MAX);
+        return;
+    }
+    vm->may_stop_boot[vm->note_count] = may_stop_boot;
+    vm->notes[vm->note_count++] = vm_text(vm, "%s", text);
+}
+
+void vm_note(struct vm *vm, const char *format, ...)
+{
     va_list args;
 
     va_start(args, format);
-    format_clean(text, sizeof text, format, args);
+    add_note(vm, false, format, args);
     va_end(args);
-    if (vm->failure.code || texts_have(vm->notes, vm->note_count, text))
-        return;
-    if (vm->note_count == VM_NOTES_MAX)
-        vm_fail(vm, "The description has more than %d settings that cannot be carried over.", VM_NOTES_MAX);
-    else
-        vm->notes[vm->note_count++] = vm_text(vm, "%s", text);
+}
+
+void vm_warn(struct vm *vm, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    add_note(vm, true, format, args);
+    va_end(args);
+}
+
+void vm_lose_boot_device(struct vm *vm, const char *device)
+{
+    vm_warn(vm, "The boot device %s is not carried over: the server boots from its first disk.", device);
+}
+
+/* VMware's lsilogic is a 53C1030, which needs another driver than QEMU's controller of that name. */
+const char *vm_vmware_scsi(struct vm *vm, const char *model)
+{
+    if (strcasecmp(model, "pvscsi") == 0 || strcasecmp(model, "VirtualSCSI") == 0)
+        return "vmpvscsi";
+    if (strcasecmp(model, "lsisas1068") == 0 || strcasecmp(model, "lsilogicsas") == 0)
+        return "lsisas1068";
+    return vm_text(vm, "%s (SCSI)", model[0] ? model : "buslogic");
 }
 
 void vm_add_rival(struct vm *vm, const char *path)
@@ -110,12 +142,10 @@ void vm_add_disk(struct vm *vm, struct vm_disk disk)
         vm_fail(vm, "Disk '%.60s' has neither a file nor a size.", disk.slot);
     if (vm->failure.code)
         return;
-    if (!rest_is_word("virtio scsi sata ide usb", slice_str(disk.bus))) {
-        vm_note(vm,
-                "The disk controller %s. On sata, the guest needs its AHCI driver at boot; without it, "
-                "choose the bus ide.",
-                disk.bus);
-        disk.bus = "sata";
+    disk.controller = "virtio-scsi";
+    if (rest_is_word("vmpvscsi lsisas1068 lsisas1078 lsilogic", slice_str(disk.bus))) {
+        disk.controller = disk.bus;
+        disk.bus = "scsi";
     }
     for (; at > 0 && vm->disks[at - 1].position > disk.position; at--)
         vm->disks[at] = vm->disks[at - 1];
@@ -188,7 +218,7 @@ static void complete(struct vm *vm)
         vm_note(vm, "The size of the memory: the description has none.");
     }
     if (vm->tpm[0])
-        vm_note(vm, "The contents of the TPM. A disk that the TPM unlocks, as with BitLocker, needs its "
+        vm_warn(vm, "The contents of the TPM. A disk that the TPM unlocks, as with BitLocker, needs its "
                     "recovery key.");
 }
 
@@ -206,19 +236,26 @@ static void read_xml(struct vm *vm, struct slice description)
         vm_fail(vm, "The XML element <%.40s> is neither an OVF envelope nor a libvirt domain.", root->name);
 }
 
-int vm_read(struct vm *vm, struct slice description)
+static void read_any(struct vm *vm, struct slice description)
 {
     struct slice text = description;
 
-    vm->name = vm->tpm = "";
     if (slice_starts(text, SLICE("\xef\xbb\xbf")))
         text = slice_from(text, 3);
-    if (slice_starts(text, SLICE("\xff\xfe")) || slice_starts(text, SLICE("\xfe\xff")))
-        read_xml(vm, text);
-    else if (slice_starts(slice_trim(text), SLICE("<")))
+    if (slice_starts(slice_trim(text), SLICE("<")))
         read_xml(vm, slice_trim(text));
+    else if (vm_read_vmx(vm, description))
+        return;
+    else if (slice_starts(text, SLICE("\xff\xfe")) || slice_starts(text, SLICE("\xfe\xff")))
+        read_xml(vm, text);
     else
         vm_read_proxmox(vm, text);
+}
+
+int vm_read(struct vm *vm, struct slice description)
+{
+    vm->name = vm->tpm = "";
+    read_any(vm, description);
     complete(vm);
     return vm->failure.code;
 }

@@ -228,8 +228,11 @@ WAITS static int read_body(struct rest_call *call)
 
     if (call->root)   /* Another service's: rest_ask(). */
         return 0;
-    size_t limit = call->rest->api->many || call->rest->api->large_bodies ? REST_MANY_BODY_MAX : REST_BODY_MAX;
-    int    rc = http_body_all(call->rq, limit, &body);
+    enum { LARGE_BODY_MAX = 4 * REST_MANY_BODY_MAX };   /* An appliance's descriptor, in base64. */
+    size_t limit = call->rest->api->many ? REST_MANY_BODY_MAX : REST_BODY_MAX;
+    if (call->rest->api->large_bodies)
+        limit = LARGE_BODY_MAX;
+    int rc = http_body_all(call->rq, limit, &body);
     if (rc)
         return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large. A body has at most %zu bytes.", limit) : fail_code(call, rc);
     if (body.size > REST_BODY_MAX)

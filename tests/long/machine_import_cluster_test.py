@@ -46,7 +46,7 @@ with Site() as site:
     lab, cli = Lab(first, None), Importer(first, site.dir)
     words = cli.write('100.conf', proxmox(['boot', 'data.raw'])), 'boot', 'data.raw', '--network=none'
     cli.write('boot', guest_vm.small_image())
-    cli.write('data.raw', b'')
+    cli.write('data.raw', TAIL * 256)   # Zeros would be uploaded too quickly to interrupt.
     write_tail(TAIL)
 
     with report.test('the import stops when its proxy dies', essential=True):

@@ -13,9 +13,18 @@ export interface ImportPlan {
     flavor: string
     firmware: string
     tpm: string
-    disks: { slot: string; file: string; bus: string; size: number; bytes: number; uploaded: boolean }[]
+    disks: {
+        slot: string
+        file: string
+        bus: string
+        controller?: string
+        size: number
+        bytes: number
+        uploaded: boolean
+    }[]
     interfaces: { slot: string; source_network: string; mac_address: string; model: string }[]
     notes: string[]
+    warnings?: string[]
     problems: string[]
     begun: boolean
     message?: string

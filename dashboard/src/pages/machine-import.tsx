@@ -78,6 +78,20 @@ async function run({ shown, message }: Job, progress: (share: number) => void, s
     }
 }
 
+function Notes({ title, notes }: { title: string; notes: string[] }) {
+    if (!notes.length) return null
+    return (
+        <>
+            <strong>{title}</strong>
+            <ul class="names" tabIndex={0} aria-label={title}>
+                {notes.map(note => (
+                    <li key={note}>{note}</li>
+                ))}
+            </ul>
+        </>
+    )
+}
+
 function Plan({ machine, values, job }: { machine: Machine; values: Values; job: Job }) {
     const [maps, setMaps] = useState<Record<'disks' | 'networks', Record<string, string>>>({ disks: {}, networks: {} })
     const [{ of, plan, error }, setResult] = useState<{ of?: object; plan?: ImportPlan; error?: unknown }>({})
@@ -150,7 +164,12 @@ function Plan({ machine, values, job }: { machine: Machine; values: Values; job:
                         choice(
                             'disks',
                             d.slot,
-                            [d.file, d.bus, d.size ? gib(d.size) : '', d.uploaded ? t('importUploaded') : ''],
+                            [
+                                d.file,
+                                d.controller || d.bus,
+                                d.size ? gib(d.size) : '',
+                                d.uploaded ? t('importUploaded') : '',
+                            ],
                             t('importAsItIs'),
                             files,
                         ),
@@ -172,12 +191,8 @@ function Plan({ machine, values, job }: { machine: Machine; values: Values; job:
                             usable,
                         ),
                     )}
-                    <strong>{t('importNotCarried')}</strong>
-                    <ul class="names" tabIndex={0} aria-label={t('importNotCarried')}>
-                        {plan.notes.map(note => (
-                            <li key={note}>{note}</li>
-                        ))}
-                    </ul>
+                    <Notes title={t('importMayStopBoot')} notes={plan.warnings ?? []} />
+                    <Notes title={t('importNotCarried')} notes={plan.notes.filter(n => !plan.warnings?.includes(n))} />
                     {plan.problems.map(problem => (
                         <Trouble key={problem} error={new Error(problem)} />
                     ))}

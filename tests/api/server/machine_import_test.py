@@ -53,7 +53,7 @@ def check_server(server, disks=DISKS, prefix='sd', **properties):
 def test_plans():
     with report.test('each format gives the same machine, and names what is lost'):
         for name, text, files, network, bus, model, lost in (
-                ('a.ovf', vmware(VMDKS), VMDKS, 'VM Network', 'sata', 'vmxnet3', 'VMCI'),
+                ('a.ovf', vmware(VMDKS), VMDKS, 'VM Network', 'scsi', 'vmxnet3', 'VMCI'),
                 ('a.ovf', virtualbox(VMDKS).encode('utf-16'), VMDKS, 'NAT', 'ide', 'e1000', 'sound'),
                 ('a.xml', libvirt(FILES), FILES, 'default', 'virtio', 'virtio', 'cdrom drive sda'),
                 ('a.conf', proxmox(FILES).replace('\n', '\r\n'), FILES, 'vmbr0.20', 'scsi', 'virtio', 'firewall=1')):
@@ -122,7 +122,7 @@ def test_details():
                 (libvirt(VMDKS, "<loader secure='yes'>OVMF_CODE.secboot.fd</loader>"), 'guest is not signed'),
                 (libvirt(VMDKS).replace('<os>', more), '<currentMemory>', '<kvm>'),
                 (proxmox(VMDKS, 'unused0: old:x'), 'unused0 (old:x)', "machine's notes", 'Snapshots'),
-                (virtualbox(VMDKS), 'clock'), (vmware(VMDKS), 'AHCI', 'exact size of disk vmdisk1')):
+                (virtualbox(VMDKS), 'clock'), (vmware(VMDKS, 'uefi'), 'AHCI', 'exact size of disk vmdisk1')):
             plan = plan_of(text)
             check(all(noted(plan, note) for note in notes), plan)
         check(noted(plan_of(vmware(VMDKS), cli.write('empty.mf', '\n')), 'checksum of machine'))
@@ -132,7 +132,7 @@ def test_details():
         lab.api.ok(200, 'PUT', quotas, {'quota_set': {'volumes': 26}}, service='volume')
         files = [cli.write(f'part{n}', bytes(16384)) for n in range(252)]
         text = ''.join(f'ide{n}: local:part{n}\n' for n in range(26)) + 'net0: e1000\n'
-        plan = plan_of(text.ljust(256 << 10), *files, cli.write('empty.mf', '\n' * 65536), '--disk=ide1=none')
+        plan = plan_of(text.ljust(2 << 20), *files, cli.write('empty.mf', '\n' * 65536), '--disk=ide1=none')
         check(column(plan, 'bus')[4:6] == ['ide', 'sata'] and noted(plan, 'Further files'))
 
 
@@ -241,7 +241,8 @@ def test_servers():
                             file_attributes=f'ovf:compression="gzip" ovf:chunkSize="{MIB}"',
                             more=item(17, 9, AddressOnParent=1, Parent=3, VirtualQuantity=MIB))
         cli.write('web.ova', ova(descriptor, chunks, 'SHA1'))
-        lab.new_flavor('nowhere', {'trait:CUSTOM_ABSENT': 'required'})
+        lab.api.ok(200, 'PUT', '/os-quota-sets/' + lab.api.project, {'quota_set': {'cores': -1}})
+        lab.new_flavor('nowhere', {'resources:VCPU': '1'}, vcpus=1000)   # Only QEMU refuses it.
         cli.refused('could not be built', 'web.ova', NETWORK, '--flavor=nowhere')
         lab.delete(re.search(r'Server (\S+) could not', cli.said)[1])
         clients = [cli.start('--yes', 'web.ova', NETWORK) for _ in range(2)]
@@ -255,6 +256,7 @@ def test_servers():
 
     with report.test('an import resumes after a crash, and uploads a changed file again'):
         with open(cli.folder / 'data.raw', 'wb') as endless:
+            endless.write(gzip.compress(DISKS[1]))   # The holes of a gzip file are uploaded.
             endless.truncate(100 << 30)
         words = 'a.xml', 'boot', 'data.raw', NETWORK
         client = cli.start('--yes', *words)

@@ -1,4 +1,4 @@
-/* tests/fuzz/compute/machine_import_fuzz.c - an OVA or a description, then a manifest and a disk, parted by form feeds. */
+/* tests/fuzz/compute/machine_import_fuzz.c - an OVA or a description, then a manifest, a disk and two more files, parted by form feeds. */
 #include <assert.h>
 
 #include "compute/import/bundle.h"
@@ -23,7 +23,7 @@ static bool is_printable(const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const char *const names[] = {"machine", "web.mf", "disk1"};
+    static const char *const names[] = {"machine", "web.mf", "disk1", "file2", "file3"};
     struct slice rest = slice_of(data, size), files[REST_COUNT(names)];
     struct arena arena;
     struct bundle b = {.vm.arena = &arena, .file_count = REST_COUNT(names)};

@@ -56,6 +56,34 @@ def vmware(files, firmware='bios', ram=128, file_attributes='', more=''):
 </VirtualHardwareSection>''')
 
 
+def vmx(files, controller='pvscsi', ram=128, more=''):
+    disks = ''.join(f'scsi0:{n}.present = "TRUE"\nscsi0:{n}.fileName = "{file}"\n' for n, file in enumerate(files))
+    return f'''.encoding = "UTF-8"
+config.version = "8"
+displayName = "web"
+guestOS = "debian12-64"
+guestinfo.password = "hush"
+numvcpus = "2"
+memSize = "{ram}"
+scsi0.present = "TRUE"
+scsi0.virtualDev = "{controller}"
+{disks}ide1:0.present = "TRUE"
+ide1:0.deviceType = "cdrom-image"
+ide1:0.fileName = "/isos/debian.iso"
+ethernet0.present = "TRUE"
+ethernet0.virtualDev = "vmxnet3"
+ethernet0.networkName = "VM Network"
+ethernet0.addressType = "generated"
+ethernet0.generatedAddress = "{MAC}"
+sound.present = "TRUE"
+{more}
+'''
+
+
+def vmdk_descriptor(*extents):
+    return '# Disk DescriptorFile\nversion=1\nCID=12abcd\nparentCID=ffffffff\ncreateType="vmfs"\n' + '\n'.join(extents)
+
+
 def virtualbox(files, firmware='bios', ram=128):
     """Under BIOS, the disks are on IDE."""
     bios = firmware == 'bios'

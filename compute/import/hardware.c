@@ -1,0 +1,185 @@
+/* The firmware and the disk controllers that a machine gets, and whether a host can run it. */
+#include "compute/import/private.h"
+#include "compute/server/life/life.h"
+
+static void move_to_sata(struct vm *vm, struct vm_disk *disk, const char *controller, const char *why)
+{
+    vm_warn(vm, "The disk controller %s: %s. On sata, the guest needs its AHCI driver at boot%s.", controller,
+            why, vm->secure_boot ? "" : "; without it, choose the bus ide");
+    disk->bus = "sata";
+}
+
+/* A server has one model of SCSI controller. The guest has the driver for that of its first such disk. */
+static void choose_scsi_model(struct machine_import *m)
+{
+    struct vm *vm = m->vm;
+    const char *model = NULL, *unbootable = "";
+
+    if (vm->uefi && !same_text(vm->disks[0].controller, "virtio-scsi"))
+        unbootable = vm->disks[0].controller;
+    for (size_t i = 0; i < vm->disk_count; i++) {
+        struct vm_disk *disk = &vm->disks[i];
+
+        if (m->bundle.disks[i].left_out || !same_text(disk->bus, "scsi"))
+            continue;
+        if (same_text(disk->controller, unbootable)) {
+            move_to_sata(vm, disk, disk->controller, "the UEFI firmware cannot boot from it");
+            continue;
+        }
+        if (!model)
+            model = disk->controller;
+        if (!same_text(model, disk->controller))
+            vm_note(vm, "The controller %s of disk %s: all SCSI disks of the server are on %s.",
+                    disk->controller, disk->slot, model);
+        disk->controller = model;
+    }
+    m->scsi_model = model && !same_text(model, "virtio-scsi") ? model : "";
+}
+
+void import_choose_buses(struct machine_import *m)
+{
+    const char *wanted = rest_text(m->call, "disk_bus");
+    struct vm *vm = m->vm;
+    size_t ide = 0;
+
+    for (size_t i = 0; i < vm->disk_count; i++) {
+        struct vm_disk *disk = &vm->disks[i];
+        bool known = rest_is_word("virtio scsi sata ide usb", slice_str(disk->bus));
+
+        if (m->bundle.disks[i].left_out) {
+            disk->bus = known ? disk->bus : "sata";
+        } else if (wanted[0]) {
+            if (!same_text(wanted, disk->bus) || !same_text(disk->controller, "virtio-scsi"))
+                vm_warn(vm, "The disk controller: the guest needs its %s driver at boot.",
+                        same_text(wanted, "scsi") ? "virtio-scsi" : wanted);
+            disk->bus = wanted;
+            disk->controller = "virtio-scsi";
+        } else if (!known) {
+            move_to_sata(vm, disk, disk->bus, "servers have none of that model");
+        } else if (same_text(disk->bus, "ide") && (vm->secure_boot || ++ide > MACHINE_IDE_DISKS_MAX)) {
+            disk->bus = "sata";
+            vm_warn(vm, "The IDE controller: it takes four disks, and none with Secure Boot.");
+        }
+    }
+    choose_scsi_model(m);
+}
+
+const char *import_choose_firmware(struct machine_import *m)
+{
+    const char *wanted = rest_text(m->call, "firmware");
+
+    if (wanted[0]) {
+        if (m->vm->uefi == same_text(wanted, "bios"))
+            vm_warn(m->vm, "The firmware: the disk needs a boot loader for %s.", wanted);
+        m->vm->uefi = !same_text(wanted, "bios");
+        m->vm->secure_boot = same_text(wanted, "secure-boot");
+    }
+    if (!m->vm->uefi)
+        return "bios";
+    vm_warn(m->vm, "UEFI variables, such as boot entries and your own keys. The firmware looks for the usual "
+                   "boot loaders.");
+    return m->vm->secure_boot ? "secure-boot" : "uefi";
+}
+
+json_t *import_properties(struct machine_import *m)
+{
+    struct vm *vm = m->vm;
+    bool topology = vm->cores * vm->threads > 1;
+
+    if (topology && vm->vcpus % (vm->cores * vm->threads)) {
+        vm_note(vm, "The CPU topology: it does not fit %" PRIu64 " vCPUs.", vm->vcpus);
+        topology = false;
+    }
+    const char *const pairs[][2] = {
+        {"hw_firmware_type", vm->uefi ? "uefi" : "bios"},
+        {"hw_uefi_boot_entries", vm->uefi ? "true" : ""},
+        {"os_secure_boot", vm->secure_boot ? "required" : ""},
+        {"hw_tpm_version", vm->tpm},
+        {"hw_disk_bus", vm->disks[0].bus},
+        {"hw_scsi_model", m->scsi_model},
+        {"hw_vif_model", m->nic_model},
+        {"hw_cpu_cores", topology ? vm_text(vm, "%" PRIu64, vm->cores) : ""},
+        {"hw_cpu_threads", topology ? vm_text(vm, "%" PRIu64, vm->threads) : ""},
+        {"hw_qemu_guest_agent", vm->agent ? "true" : ""},
+        {"os_type", vm->windows ? "windows" : ""},
+    };
+    json_t *properties = import_keep(m, json_object());
+
+    for (size_t i = 0; i < REST_COUNT(pairs); i++)
+        if (json_object_set_new(properties, pairs[i][0], json_string(pairs[i][1])))
+            rest_no_memory(m->call);
+    return properties;
+}
+
+static bool has_host(struct machine_import *m, const Rs__NovaServer *server, const char **ret_why)
+{
+    const struct schedule schedule = {.mirror = m->call->mirror,
+                                      .server = server,
+                                      .flavor = server->flavor,
+                                      .now_us = rest_now_us(m->call),
+                                      .arena = m->call->arena};
+
+    return schedule_choose(&schedule, ret_why) != NULL;
+}
+
+/* Shrinks the server's flavor to learn what the hosts are short of. */
+static const char *ask_scheduler(struct machine_import *m, Rs__NovaServer *server)
+{
+    Rs__NovaFlavorCopy *flavor = server->flavor;
+    const char *memory = vm_text(m->vm, "%" PRId64 " MiB of memory", flavor->ram);
+    const char *cpus = vm_text(m->vm, "%" PRId64 " vCPUs", flavor->vcpus), *why = NULL;
+    const struct {
+        int64_t ram, vcpus;
+        const char *lacking;
+    } smaller[] = {{1, flavor->vcpus, memory},
+                   {flavor->ram, 1, cpus},
+                   {1, 1, vm_text(m->vm, "%s and %s", cpus, memory)}};
+
+    if (has_host(m, server, &why))
+        return NULL;
+    for (size_t i = 0; i < REST_COUNT(smaller); i++) {
+        flavor->ram = smaller[i].ram;
+        flavor->vcpus = smaller[i].vcpus;
+        if (has_host(m, server, &why))
+            return vm_text(m->vm, "No host has room for %s. Choose a smaller flavor, or make room.",
+                           smaller[i].lacking);
+    }
+    return vm_text(m->vm, "No host can run the machine: %s.", rest_str(m->call, why));
+}
+
+const char *import_check_server(struct machine_import *m, const Rs__NovaFlavor *flavor)
+{
+    Rs__NovaFlavorCopy copy = RS__NOVA_FLAVOR_COPY__INIT;
+    Rs__NovaServer server = RS__NOVA_SERVER__INIT;
+    Rs__NovaDisk disks[VM_DISKS_MAX], *pointers[VM_DISKS_MAX];
+    struct rest_pairs properties;
+    struct machine machine;
+    struct error err = {0};
+
+    if (rest_pairs_merge(m->call, (struct rest_pairs){0}, m->properties, &properties))
+        return NULL;
+    server.project_id = rest_str(m->call, m->call->project);
+    server.job = RS__NOVA_JOB__NOVA_BUILD;
+    server.flavor = &copy;
+    server.image_properties = properties.pair;
+    server.n_image_properties = properties.count;
+    server.disks = pointers;
+    for (size_t i = 0; i < m->vm->disk_count; i++) {
+        rs__nova_disk__init(&disks[i]);
+        disks[i].bus = rest_str(m->call, m->vm->disks[i].bus);
+        if (!m->bundle.disks[i].left_out)
+            pointers[server.n_disks++] = &disks[i];
+    }
+    copy.vcpus = (int64_t)m->vm->vcpus;
+    copy.machine_version = MACHINE_VERSION;
+    copy.ram = (int64_t)m->vm->memory_mib;
+    if (flavor) {
+        copy.extra_specs = flavor->extra_specs;
+        copy.n_extra_specs = flavor->n_extra_specs;
+        copy.ephemeral = flavor->ephemeral;
+        copy.swap = flavor->swap;
+    }
+    if (machine_of(&server, &copy, &machine, &err))
+        return vm_text(m->vm, "%s", err.text);
+    return ask_scheduler(m, &server);
+}

@@ -1,0 +1,212 @@
+#!/usr/bin/env tests/python
+"""`ringstack import`: VMware's own files, holes, disk controllers, and what the plan says about the boot."""
+import hashlib
+import os
+import struct
+import subprocess
+from pathlib import Path
+
+from testkit import guest_vm
+from testkit.cloud import Cloud, Report, check, payload
+from testkit.exports import MAC, Importer, libvirt, proxmox, virtualbox, vmdk_descriptor, vmware, vmx
+from testkit.nbd_client import Disk
+from testkit.server_lab import Lab
+
+KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
+BOOT, NETWORK, PAIR = guest_vm.small_image().ljust(MIB, b'\0'), '--network=n', ('a.vmdk', 'b.vmdk')
+FLAT = f'RW {len(BOOT) // 512} VMFS "web-flat.vmdk"'
+
+
+def qemu_img(*words):
+    subprocess.run(['qemu-img', *words], cwd=cli.folder, check=True, stdout=subprocess.DEVNULL)
+
+
+def plan_of(text, *words):
+    return cli.plan(cli.write('machine', text), *PAIR, *words, NETWORK)
+
+
+def warns(plan, text):
+    return any(text in warning for warning in plan['warnings'])
+
+
+def sparse_extent(name, data):
+    """Returns the extent's line for a descriptor."""
+    qemu_img('convert', '-O', 'vmdk', '-o', 'subformat=twoGbMaxExtentSparse', cli.write('part', data), 'part.vmdk')
+    os.rename(cli.folder / 'part-s001.vmdk', cli.folder / name)
+    return f'RW {len(data) // 512} SPARSE "{name}"'
+
+
+def open_disk(server, device, size=1):
+    attached = lab.api.ok(200, 'GET', f'/servers/{server}/os-volume_attachments')['volumeAttachments']
+    volume, = (a['volumeId'] for a in attached if a['device'] == device)
+    return Disk(cloud.base + 9, lab.new_volume(source_volid=volume, size=size))
+
+
+def loopback_bytes():
+    line, = (line for line in Path('/proc/net/dev').read_text().splitlines() if line.split()[0] == 'lo:')
+    return int(line.split()[1])
+
+
+def test_descriptions():
+    with report.test('a .vmx file gives the same plan however it is written'):
+        text = vmx(PAIR)
+        plan = plan_of(text)
+        check([plan[key] for key in ('name', 'vcpus', 'ram', 'firmware', 'warnings')] == ['web', 2, 128, 'bios', []])
+        check([(i['source_network'], i['mac_address'], i['model']) for i in plan['interfaces']] ==
+              [('VM Network', MAC, 'vmxnet3')])
+        check('The device sound.' in plan['notes'] and 'hush' not in cli.said)
+        for other in (text.replace('\n', '\r\n').encode('utf-16'), text.encode('utf-8-sig'), text.replace('"', ''),
+                      text.replace('scsi0', 'SCSI0').replace('TRUE', 'true').replace('a.vmdk', 'A.VMDK'),
+                      '#!/usr/bin/vmware\nmemsize="4"\n' + text.replace('"\n', '" # remark\n')):
+            check(plan_of(other) == plan, other)
+
+    with report.test('encodings and escapes hold for names and for files'):
+        for label, codec, name in ('windows-1252', 'cp1252', 'Büro "1"'), ('Shift_JIS', 'cp932', 'ポ表'):
+            escaped = name.encode(codec).replace(b'|', b'|7C').replace(b'"', b'|22')
+            text = vmx(['web.vmdk']).replace('UTF-8', label).encode().replace(b'web', escaped)
+            descriptor = vmdk_descriptor(f'encoding="{label}"', FLAT).encode().replace(b'web', escaped)
+            files = cli.write(name + '.vmdk', descriptor), cli.write(name + '-flat.vmdk', BOOT)
+            check(plan_of(text, *files)['name'] == name)
+
+    with report.test("a .vmx file's firmware, boot disk and static address"):
+        plan = plan_of(vmx(PAIR, more='firmware = "efi"\nuefi.secureBoot.enabled = "TRUE"\nvtpm.present = "TRUE"\n'
+                           'bios.hddOrder = "scsi0:1"\nethernet0.addressType = "static"\n'
+                           'ethernet0.address = "00:50:56:00:00:07"'))
+        check((plan['firmware'], plan['tpm'], plan['disks'][0]['file']) == ('secure-boot', '2.0', 'b.vmdk'))
+        check(plan['interfaces'][0]['mac_address'] == '00:50:56:00:00:07')
+
+    with report.test('a long licence or annotation changes nothing'):
+        licence = '<EulaSection><License>%s</License></EulaSection><Name>' % ('Terms.\n' * 250000)
+        for short, long in ((vmware(PAIR), vmware(PAIR).replace('<Name>', licence)),
+                            (vmx(PAIR), vmx(PAIR, more='annotation = "%s"' % ('Line|0A' * 100000)))):
+            check(plan_of(long)['disks'] == plan_of(short)['disks'])
+
+
+def test_refusals():
+    with report.test('a disk whose data is incomplete or elsewhere is refused by name'):
+        words = cli.write('web.vmx', vmx(['web.vmdk'])), 'web.vmdk', 'web-flat.vmdk', NETWORK
+        (cli.folder / 'other').mkdir()
+        for why, *lines in (('linked clone of base.vmdk', FLAT, 'parentFileNameHint="base.vmdk"'),
+                            ('outside', FLAT.replace('"web', '"../web')), ('outside', FLAT.replace('"web', '"C:\\web')),
+                            ('x-flat.vmdk is not among', FLAT.replace('web', 'x')), ('several', FLAT, FLAT),
+                            ('shorter', FLAT + ' 1'), ('VMFSRDM', FLAT.replace('VMFS', 'VMFSRDM')),
+                            ('damaged', FLAT.replace('VMFS', 'SPARSE')), ('no setting or extent', FLAT, 'R 1 FLAT "x"'),
+                            ('encrypted', FLAT, 'encryption.keySafe = "x"'), ('no extent',)):
+            cli.write('web.vmdk', vmdk_descriptor(*lines))
+            cli.refused(why, *words, cli.write('other/x-flat.vmdk', BOOT))
+        qemu_img('create', '-f', 'vmdk', '-b', 'a.vmdk', '-F', 'vmdk', 'a-000001.vmdk')
+        for why, text in (('linked clone of a.vmdk', vmx(['a-000001.vmdk'])), ('not among', vmx(['a-000002.vmdk'])),
+                          ('suspended', vmx(PAIR, more='checkpoint.vmState = "web.vmss"')),
+                          ('encrypted', 'encryption.data = "x"'), ('Line 2', 'memsize = "4"\nnumvcpus = "2')):
+            cli.refused(why, cli.write('web.vmx', text), *PAIR, 'a-000001.vmdk', NETWORK)
+        check(warns(plan_of(vmx(['/vmfs/volumes/other/a.vmdk'])), 'a.vmdk is taken for /vmfs/volumes/other/a.vmdk'))
+
+    with report.test('a machine that fits no host is refused before the upload'):
+        lab.api.ok(200, 'PUT', '/os-quota-sets/' + lab.api.project, {'quota_set': {'cores': -1, 'ram': -1}})
+        lab.new_flavor('nowhere', {'trait:CUSTOM_ABSENT': 'required'})
+        for why, more, *words in (('room for 99999999 MiB of memory.', 'memsize = 99999999'),
+                                  ('room for 4000 vCPUs.', 'numvcpus = 4000'), ('traits', '', '--flavor=nowhere')):
+            cli.refused(why, cli.write('web.vmx', vmx(PAIR, more=more)), *PAIR, NETWORK, *words)
+            check('Uploading' not in cli.said)
+
+    with report.test('a sparse upload that does not add up is refused'):
+        fields = {'name': 'runs', 'disk_format': 'raw', 'container_format': 'bare', 'import_decoding': 'identity'}
+        image = lab.api.ok(201, 'POST', '//v2/images', fields, service='image')['id']
+        for status, *numbers in ((415, 512), (415, 512, 513, 0), (415, 512, 0, 0), (415, 512, 0, 512),
+                                 (415, 512, 1, 2 ** 64 - 1), (415, 2 ** 41, 2 ** 41, 0), (415, 512, 512, 0, 0),
+                                 (204, 512, 512, 0)):
+            lab.api.ok(status, 'PUT', f'//v2/images/{image}/encoded/file', service='image',
+                       raw=struct.pack(f'>{len(numbers)}Q', *numbers),
+                       headers={'Content-Type': 'application/vnd.ringstack.sparse', 'Accept': 'application/json'})
+
+
+def test_boot():
+    with report.test('a SCSI controller stays if QEMU has it and the firmware boots from it'):
+        on_scsi = libvirt(PAIR, more="<controller type='scsi' model='lsisas1078'/>").replace("s='virtio'", "s='scsi'")
+        for text, controller, *words in (
+                (vmx(PAIR), 'vmpvscsi'), (vmware(PAIR), 'vmpvscsi'), (vmx(PAIR, 'lsisas1068'), 'lsisas1068'),
+                (vmware(PAIR).replace('VirtualSCSI', 'lsilogicsas'), 'lsisas1068'), (on_scsi, 'lsisas1078'),
+                (proxmox(PAIR, 'scsihw: lsi'), 'lsilogic'), (vmx(PAIR), 'virtio-scsi', '--disk-bus=scsi'),
+                (vmx(PAIR, 'lsilogic'), 'sata'), (vmx(PAIR), 'sata', '--firmware=uefi')):
+            plan = plan_of(text, *words)
+            check({disk['controller'] or disk['bus'] for disk in plan['disks']} == {controller}, text)
+            check(warns(plan, 'AHCI') == (controller == 'sata'))
+
+    with report.test('a boot device that is lost stands apart from the trivia'):
+        order = '<Hardware><Boot><Order device="DVD"/><Order device="%s"/><Order device="HardDisk"/></Boot>'
+        for device, text in (
+                ('hostpci0', proxmox(PAIR, 'hostpci0: 01:00.0\nboot: order=hostpci0;scsi2')),
+                ('network', proxmox(PAIR, 'boot: nc')), ('network', libvirt(PAIR, "<boot dev='network'/>")),
+                ('<hostdev>', libvirt(PAIR, more="<hostdev><boot order='1'/></hostdev>")),
+                ('<kernel>', libvirt(PAIR, '<kernel>/vmlinuz</kernel>')),
+                ('ide1:0', vmx(PAIR, more='bios.bootOrder = "cdrom,hdd"')),
+                ('Network', virtualbox(PAIR).replace('<Hardware>', order % 'Network'))):
+            warning, = plan_of(text)['warnings']
+            check(f'boot device {device} is not' in warning and cli.said.count(warning) == 1)
+            check('may stop the boot:\n  - ' + warning in cli.said)
+        for text in (proxmox(PAIR), libvirt(PAIR, "<boot dev='cdrom'/><boot dev='hd'/><boot dev='network'/>"),
+                     virtualbox(PAIR).replace('<Hardware>', order % 'None')):
+            check(plan_of(text)['warnings'] == [], text)
+
+
+def test_disks():
+    with report.test('flat and split disks arrive whole and without their holes, and the guest boots on PVSCSI'):
+        parts = (payload(1, 64 * KIB) + bytes(33 * MIB) + payload(2, 128 * KIB), bytes(MIB), payload(3, 65 * KIB))
+        marks = {at: payload(at % 251, 5000) for at in (7 * MIB - 1, 3 * GIB + 12345, 5 * GIB)}
+        with open(cli.folder / 'holes.raw', 'wb') as holes:
+            holes.truncate(200 * GIB)
+            for at, data in (GIB, bytes(64 * MIB)), *marks.items():
+                os.pwrite(holes.fileno(), data, at)
+        extents = [sparse_extent(f's{n}', part) for n, part in enumerate(parts)]
+        disks = (cli.write('web.vmdk', vmdk_descriptor(FLAT)), cli.write('split.vmdk', vmdk_descriptor(*extents)),
+                 cli.write('flat.vmdk', vmdk_descriptor('RW 3 FLAT "F2" 1', 'RW 130 FLAT "f1" 0')), 'holes.raw')
+        manifest = cli.write('web.mf', f'SHA256(web-flat.vmdk)= {hashlib.sha256(BOOT).hexdigest()}')
+        before = loopback_bytes()
+        server = cli.run(*disks, cli.write('web.vmx', vmx(disks)), 'web-flat.vmdk', 's2', 's1', 's0', manifest,
+                         cli.write('f1', parts[2]), cli.write('f2', parts[0][:4096]), NETWORK)
+        check(loopback_bytes() - before < 32 * MIB)
+        lab.says(server, 'a line of the console')
+        lab.made.append(server)
+        guest, = lab.guests()
+        check('pvscsi' in Path(f'/proc/{guest}/cmdline').read_text())
+        for device, data in ('/dev/sdb', b''.join(parts)), ('/dev/sdc', parts[0][512:2048] + parts[2]):
+            with open_disk(server, device) as disk:
+                for at in range(0, len(data), MIB):
+                    check(disk.read(at, MIB) == data[at:at + MIB].ljust(MIB, b'\0'), at)
+        with open_disk(server, '/dev/sdd', 200) as disk:
+            for at, data in marks.items():
+                check(disk.read(at - at % MIB, 2 * MIB) == (bytes(at % MIB) + data).ljust(2 * MIB, b'\0'))
+        lab.delete(server)
+
+    with report.test('the eighth disk gets another controller, when it is attached and at the next start'):
+        lab.api.ok(200, 'PUT', f'//v3/{lab.api.project}/os-quota-sets/{lab.api.project}',
+                   {'quota_set': {'volumes': -1}}, service='volume')
+        disks = [cli.write(f'{n}.raw', BOOT) for n in range(7)]
+        server = cli.run(cli.write('web.vmx', vmx(disks, 'lsisas1068')), *disks, NETWORK)
+        lab.made.append(server)
+        lab.says(server, 'a line of the console')
+        volume = lab.new_volume()
+        check(lab.attach(server, volume)['device'] == '/dev/sdh')
+        lab.volume(volume, 'in-use')
+        lab.act(server, 'reboot', 'ACTIVE', {'type': 'HARD'})
+        guest, = lab.guests()
+        check(Path(f'/proc/{guest}/cmdline').read_text().count('mptsas1068') == 2)
+        lab.delete(server)
+
+    with report.test('a sparse extent that is cut off makes no server'):
+        os.truncate(cli.folder / 's2', (cli.folder / 's2').stat().st_size - 64 * KIB)
+        cli.refused('extent 3 of the disk is truncated', cli.write('web.vmx', vmx(['split.vmdk'])), 'split.vmdk',
+                    's0', 's1', 's2', NETWORK)
+
+
+report = Report()
+with Cloud() as cloud:
+    cli = Importer(cloud, cloud.dir)
+    lab = Lab(cloud, cli.folder / cli.write('web-flat.vmdk', BOOT))
+    for name in PAIR:
+        qemu_img('convert', '-f', 'raw', '-O', 'vmdk', 'web-flat.vmdk', name)
+    test_descriptions()
+    test_refusals()
+    test_boot()
+    test_disks()
+report.exit()
