@@ -371,6 +371,8 @@ static void print_plan(FILE *out, const json_t *plan)
     fprintf(out, "Server     %s\nSize       %lld vCPUs, %lld MiB (flavor %s)\nFirmware   %s\nTPM        %s\n",
             json_text_of(plan, "name"), json_number_of(plan, "vcpus"), json_number_of(plan, "ram"),
             text_or(plan, "flavor", "missing"), json_text_of(plan, "firmware"), text_or(plan, "tpm", "none"));
+    if (json_text_of(plan, "uefi_variables")[0])
+        fprintf(out, "Variables  %s\n", json_text_of(plan, "uefi_variables"));
     for (size_t i = 0; (item = json_array_get(disks, i)); i++) {
         if (json_is_true(json_object_get(item, "left_out")))
             continue;

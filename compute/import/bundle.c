@@ -396,6 +396,28 @@ WAITS static void read_disk(struct bundle *b, struct bundle_disk *d, const char 
     text_done(&decoding);
 }
 
+/* After the disks: on another storage, one of them may have the name of the variables' file. */
+WAITS static void find_variables(struct bundle *b, const char *chosen)
+{
+    const char *path = chosen[0] ? chosen : b->vm.variables_path;
+    struct bundle_file *file = NULL;
+    struct bundle_disk found = {.parts = &file};
+
+    if (!path[0] || same_text(chosen, "none"))
+        return;
+    if (!add_part(b, &found, path)) {
+        if (chosen[0])
+            b->variables_problem = found.problem ? found.problem : "the file is not among the files";
+        return;
+    }
+    b->variables_name = file->name;
+    if (!bundle_read_variables(b, file))
+        b->variables_problem = vm_text(
+            &b->vm,
+            "%s is no raw or plain qcow2 file of OVMF's variables; convert it to a raw file, or leave it out",
+            file->name);
+}
+
 static void note_other_files(struct bundle *b)
 {
     size_t count = 0;
@@ -428,6 +450,8 @@ int bundle_read(struct bundle *b, const json_t *chosen)
         else if (file[0] || d->disk->path[0])
             read_disk(b, d, file);
     }
+    if (vm->uefi && vm->variables_slot && !vm->failure.code)
+        find_variables(b, json_text_of(chosen, vm->variables_slot));
     note_other_files(b);
     return vm->failure.code;
 }

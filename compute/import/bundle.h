@@ -38,6 +38,8 @@ struct bundle {
     size_t file_count;
     struct slice description, manifest;
     struct bundle_disk disks[VM_DISKS_MAX]; /* As the machine's. */
+    struct slice variables; /* The server's first UEFI variables, as OVMF's file. Empty: it gets new ones. */
+    const char *variables_name, *variables_problem; /* Of the machine's file; NULL: none. */
 };
 
 /* The caller has set the arena and the client's files. 'chosen' maps slots to file names or "none", and may be NULL.
@@ -50,5 +52,7 @@ WAITS int bundle_read(struct bundle *bundle, const json_t *chosen);
 WAITS struct slice bundle_read_start(struct bundle *bundle, const struct bundle_file *file, size_t limit);
 /* 'head' begins the disk's only part. True: the extents that it names are now the parts, or the disk has a problem. */
 WAITS bool bundle_read_vmdk(struct bundle *bundle, struct bundle_disk *disk, struct slice head);
+/* Sets 'variables', and by them whether Secure Boot is on. False: the file has none that can be read. */
+WAITS bool bundle_read_variables(struct bundle *bundle, const struct bundle_file *file);
 
 #endif

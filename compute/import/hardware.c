@@ -64,21 +64,68 @@ void import_choose_buses(struct machine_import *m)
     choose_scsi_model(m);
 }
 
+static void check_certificates(struct machine_import *m)
+{
+    size_t with = 0, without = 0;
+
+    for (const struct mirror_record *r = m->call->mirror->first[PROVIDER]; r; r = r->after) {
+        const Rs__PlacementProvider *provider = MIRROR_MESSAGE(r, Rs__PlacementProvider);
+
+        if (provider_has_trait(provider, TRAIT_SECURE_BOOT_2023))
+            with++;
+        else
+            without += provider_has_trait(provider, TRAIT_UEFI);
+    }
+    if (without)
+        vm_warn(
+            m->vm,
+            "Microsoft's Secure Boot certificates of 2023, which an updated Windows needs: %s them. Ask an "
+            "admin to add them, or choose the firmware uefi.",
+            with ? "some hosts lack" : "no host has");
+}
+
+static void warn_of_new_variables(struct machine_import *m)
+{
+    struct vm *vm = m->vm;
+    const char *advice = "";
+
+    if (m->bundle.variables_name && !m->bundle.variables_problem)
+        advice = " The machine's are for another firmware than the chosen one.";
+    else if (vm->variables_path && vm->variables_path[0])
+        advice =
+            vm_text(vm, " To keep them, give %s as the disk %s.", vm->variables_path, vm->variables_slot);
+    vm_warn(vm,
+            "UEFI variables, such as boot entries and your own keys. The firmware looks for the usual boot "
+            "loaders.%s",
+            advice);
+    if (vm->secure_boot)
+        check_certificates(m);
+}
+
+static const char *firmware_of(const struct vm *vm)
+{
+    if (!vm->uefi)
+        return "bios";
+    return vm->secure_boot ? "secure-boot" : "uefi";
+}
+
 const char *import_choose_firmware(struct machine_import *m)
 {
     const char *wanted = rest_text(m->call, "firmware");
+    struct vm *vm = m->vm;
 
-    if (wanted[0]) {
-        if (m->vm->uefi == same_text(wanted, "bios"))
-            vm_warn(m->vm, "The firmware: the disk needs a boot loader for %s.", wanted);
-        m->vm->uefi = !same_text(wanted, "bios");
-        m->vm->secure_boot = same_text(wanted, "secure-boot");
+    if (!wanted[0] && vm->secure_boot_doubt)
+        vm_warn(vm, "%s", vm->secure_boot_doubt);
+    if (wanted[0] && !same_text(wanted, firmware_of(vm))) {
+        if (vm->uefi == same_text(wanted, "bios"))
+            vm_warn(vm, "The firmware: the disk needs a boot loader for %s.", wanted);
+        vm->uefi = !same_text(wanted, "bios");
+        vm->secure_boot = same_text(wanted, "secure-boot");
+        m->bundle.variables = SLICE_NONE; /* They would switch Secure Boot back. */
     }
-    if (!m->vm->uefi)
-        return "bios";
-    vm_warn(m->vm, "UEFI variables, such as boot entries and your own keys. The firmware looks for the usual "
-                   "boot loaders.");
-    return m->vm->secure_boot ? "secure-boot" : "uefi";
+    if (vm->uefi && m->bundle.variables.size == 0)
+        warn_of_new_variables(m);
+    return firmware_of(vm);
 }
 
 json_t *import_properties(struct machine_import *m)

@@ -142,6 +142,9 @@ static void read_firmware(struct vm *vm, const struct element *os)
     const char *code = element_text(os, "loader"), *variables = attribute_in(os, "nvram", "template");
     const char *telling = variables[0] ? variables : code;
 
+    vm->variables_slot = "nvram";
+    vm->variables_path =
+        element_text(os, "nvram")[0] ? element_text(os, "nvram") : source_of(element_child(os, "nvram"));
     vm->uefi = element_has(os, "firmware", "efi") || element_has(loader, "type", "pflash") ||
                strcasestr(code, "ovmf");
     if (!vm->uefi || element_has(secure, "enabled", "no"))
@@ -155,8 +158,9 @@ static void read_firmware(struct vm *vm, const struct element *os)
     if (vm->secure_boot || (code[0] && !capable && !strstr(code, "secboot")))
         return;
     vm->secure_boot = capable && !variables[0];
-    vm_warn(vm, "Whether Secure Boot is on: the domain does not say. Choose the firmware %s.",
-            vm->secure_boot ? "uefi if the guest is not signed" : "secure-boot to have it");
+    vm->secure_boot_doubt =
+        vm_text(vm, "Whether Secure Boot is on: the domain does not say. Choose the firmware %s.",
+                vm->secure_boot ? "uefi if the guest is not signed" : "secure-boot to have it");
 }
 
 /* The order is in <os>, or on each device. The firmware passes over a drive without a medium. */

@@ -103,6 +103,10 @@ static json_t *plan_disks(struct machine_import *m)
                              (json_int_t)import_volume_gib(m, i), "bytes", (json_int_t)d->upload_size,
                              "uploaded", has_upload(m, i), "left_out", d->left_out));
     }
+    if (m->bundle.variables_problem)
+        add_problem(m, vm_text(vm, "Disk %s: %s.", vm->variables_slot, m->bundle.variables_problem));
+    if (vm->uefi && vm->variables_slot)
+        json_array_append_new(slots, json_string(vm->variables_slot));
     check_keys(m, "disks", "disk", slots);
     return shown;
 }
@@ -347,6 +351,9 @@ static const char *fingerprint_of(struct machine_import *m, const char *firmware
                                                 m->bundle.disks[i].left_out));
     for (size_t i = 0; i < m->vm->nic_count; i++)
         json_array_append_new(inputs, json_pack("[s?]", m->nics[i].network_id));
+    if (m->bundle.variables.size)
+        json_array_append_new(
+            inputs, json_integer((json_int_t)XXH64(m->bundle.variables.data, m->bundle.variables.size, 0)));
     if (m->scsi_model[0])
         json_array_append_new(inputs, json_string(m->scsi_model));
     return import_derive_id(m, inputs);
@@ -395,11 +402,12 @@ void import_plan(struct machine_import *m)
         add_problem(m, obstacle);
     if (!imported)
         check_quotas(m, check_addresses(m));
-    m->answer =
-        import_keep(m, json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:b}",
-                                 "status", "planned", "name", m->name, "format", vm->format, "vcpus",
-                                 (json_int_t)vm->vcpus, "ram", (json_int_t)vm->memory_mib, "flavor",
-                                 m->flavor_name, "firmware", firmware, "tpm", vm->tpm, "disks", disks,
-                                 "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
-                                 "warnings", warnings_of(m), "problems", m->problems, "begun", begun));
+    m->answer = import_keep(
+        m,
+        json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:b, s:s}", "status",
+                  "planned", "name", m->name, "format", vm->format, "vcpus", (json_int_t)vm->vcpus, "ram",
+                  (json_int_t)vm->memory_mib, "flavor", m->flavor_name, "firmware", firmware, "tpm", vm->tpm,
+                  "disks", disks, "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
+                  "warnings", warnings_of(m), "problems", m->problems, "begun", begun, "uefi_variables",
+                  m->bundle.variables.size ? m->bundle.variables_name : ""));
 }

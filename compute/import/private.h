@@ -68,6 +68,11 @@ const char *import_check_server(struct machine_import *m, const Rs__NovaFlavor *
 
 WAITS void import_plan(struct machine_import *m); /* Changes nothing in the cloud. */
 
+/* --- create.c --- */
+
+WAITS void import_create_server(struct machine_import *m,
+                                json_t *body); /* Takes the body of POST /servers. */
+
 /* --- step.c --- */
 
 WAITS void import_step(struct machine_import *m);

@@ -264,6 +264,8 @@ static void read_platform(struct config *c)
     vm->uefi = same_text(take(c, "bios"), "ovmf");
     vm->secure_boot = same_text(option(vm, variables, "efitype", false), "4m") &&
                       is_on(option(vm, variables, "pre-enrolled-keys", false));
+    vm->variables_slot = "efidisk0";
+    vm->variables_path = path_of(volume_of(vm, variables));
     vm->windows = take(c, "ostype")[0] == 'w';
     vm->agent = is_on(option(vm, take(c, "agent"), "enabled", true));
     if (tpm[0])

@@ -178,11 +178,11 @@ WAITS static void make_server(struct machine_import *m)
     for (size_t i = 0; i < m->vm->nic_count; i++)
         if (m->nics[i].network_id && json_array_append_new(networks, make_interface(m, &m->nics[i])))
             rest_no_memory(m->call);
-    import_ask(
-        m, IMPORT_NOVA, "POST", "/servers",
-        json_pack("{s:{s:s, s:s, s:o, s:o, s:{s:s}}}", "server", "name", m->name, "flavorRef", m->flavor_id,
-                  "networks", json_array_size(networks) ? json_incref(networks) : json_string("none"),
-                  "block_device_mapping_v2", block_devices(m), "metadata", IMPORT_MARK, m->fingerprint));
+    import_create_server(m, json_pack("{s:{s:s, s:s, s:o, s:o, s:{s:s}}}", "server", "name", m->name,
+                                      "flavorRef", m->flavor_id, "networks",
+                                      json_array_size(networks) ? json_incref(networks) : json_string("none"),
+                                      "block_device_mapping_v2", block_devices(m), "metadata", IMPORT_MARK,
+                                      m->fingerprint));
 }
 
 /* Two clients of one import reach this step together. control/lock.h would not part two requests on one node. */

@@ -41,7 +41,9 @@ struct vm {
     struct arena *arena; /* The caller sets it, and zeroes the rest. */
     struct error failure;
     const char *format, *name;
-    const char *tpm; /* Its version; "": none. */
+    const char *tpm;                             /* Its version; "": none. */
+    const char *variables_slot, *variables_path; /* Of OVMF's variables; NULL: the format has no such file. */
+    const char *secure_boot_doubt; /* A warning, unless the variables or the user settle it; NULL: none. */
     uint64_t vcpus, cores, threads, memory_mib;
     bool uefi, secure_boot, windows, agent;
     struct vm_disk disks[VM_DISKS_MAX]; /* The boot disk is the first. */

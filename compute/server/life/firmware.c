@@ -6,6 +6,7 @@
  * record, which fences a host that the server has left. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <zstd.h>
 
 #include "base/log.h"
 #include "compute/server/life/life.h"
@@ -167,6 +168,33 @@ int life_firmware_restore(struct work *w, const struct guest *guest)
     if (rc)
         return error_set(w->err, rc, "cannot load UEFI variables and TPM state: %s", error_text(rc));
     return guest_firmware_write(w->nova->hypervisor, w->s->id, &stored.state, !stored.ours, w->err);
+}
+
+/* The copy names no host, so each takes it. */
+int life_firmware_put(struct txn *txn, const char *server_id, bool secure_boot, struct slice variables)
+{
+    const char *key = arena_printf(txn->arena, KEY_FORMAT, server_id);
+    size_t capacity = ZSTD_compressBound(variables.size);
+    uint8_t *packed = arena_alloc(txn->arena, capacity);
+    ZSTD_CCtx *zstd = key && packed ? ZSTD_createCCtx() : NULL;
+    ProtobufCBinaryData files[] = {{.data = packed}, {.data = packed}};
+    Rs__NovaFirmware record = RS__NOVA_FIRMWARE__INIT;
+
+    if (zstd == NULL)
+        return -ENOMEM;
+    ZSTD_CCtx_setParameter(zstd, ZSTD_c_checksumFlag, 1);
+    size_t size = ZSTD_compress2(zstd, packed, capacity, variables.data, variables.size);
+    ZSTD_freeCCtx(zstd);
+    if (ZSTD_isError(size))
+        return -ENOMEM;
+    files[secure_boot].len = size;
+    record.files = files;
+    record.n_files = REST_COUNT(files);
+    struct slice value = record_pack(txn->arena, &record.base);
+    if (value.data == NULL)
+        return -ENOMEM;
+    txn_put_foreign(txn, slice_str(key), value);
+    return 0;
 }
 
 int life_firmware_drop(struct txn *txn, const char *server_id)

@@ -156,6 +156,7 @@ WAITS int life_guest_nic(struct work *w, const struct machine *m, const char *po
 WAITS int life_firmware_restore(struct work *w, const struct guest *guest);   /* Before the guest starts or arrives. */
 WAITS int life_firmware_claim(struct work *w);                  /* After that: this host's files count, and are followed. */
 WAITS int life_firmware_save(struct work *w);
+int       life_firmware_put(struct txn *txn, const char *server_id, bool secure_boot, struct slice variables);   /* OVMF's file, for a new server. */
 int       life_firmware_drop(struct txn *txn, const char *server_id);
 int       life_firmware_watch(struct nova *nova, const char *server_id);
 WAITS void life_firmware_follow(void *nova);                    /* A task: saves what changes. */

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from testkit import guest_vm
 from testkit.cloud import Cloud, Report, check, payload
-from testkit.exports import MAC, Importer, libvirt, proxmox, virtualbox, vmdk_descriptor, vmware, vmx
+from testkit.exports import MAC, Importer, libvirt, ovmf_variables, proxmox, virtualbox, vmdk_descriptor, vmware, vmx
 from testkit.nbd_client import Disk
 from testkit.server_lab import Lab
 
@@ -149,6 +149,46 @@ def test_boot():
             check(plan_of(text)['warnings'] == [], text)
 
 
+def test_variables():
+    domain = libvirt(PAIR, "<loader secure='yes' type='pflash'>OVMF.fd</loader><nvram>/nvram/vars.fd</nvram>")
+    config = proxmox(PAIR, 'bios: ovmf\nefidisk0: local:100/vars.qcow2,efitype=4m')
+    switched_off = ovmf_variables('_4M.ms', 'f0a30bc7-af08-4556-99c4-001009c93a44', SecureBootEnable=b'\0')
+
+    with report.test('UEFI variables say whether Secure Boot is on'):
+        for data, firmware in ((ovmf_variables(''), 'uefi'), (switched_off, 'uefi'),
+                               (ovmf_variables('_4M.ms', Mine=payload(4, 99 * KIB)), 'secure-boot')):
+            qemu_img('convert', '-O', 'qcow2', cli.write('vars.fd', data), 'vars.qcow2')
+            for text, file in (domain, 'vars.fd'), (config, 'vars.qcow2'):
+                plan = plan_of(text, file)
+                check((plan['firmware'], plan['uefi_variables'], plan['warnings']) == (firmware, file, []))
+
+    with report.test('variables that are missing, unfit or damaged are named'):
+        check(warns(plan_of(config), 'give 100/vars.qcow2 as the disk efidisk0'))
+        plan = plan_of(domain, 'vars.fd', '--firmware=uefi')
+        check(warns(plan, 'for another firmware') and not plan['uefi_variables'])
+        qemu_img('convert', '-c', '-O', 'qcow2', 'vars.fd', 'packed')
+        for file in 'packed', cli.write('zeros', bytes(MIB)), cli.write('short', switched_off[:9999]):
+            cli.refused("of OVMF's variables", 'machine', *PAIR, '--disk=nvram=' + file, NETWORK)
+
+    with report.test('the guest starts with its variables'):
+        server = cli.run(cli.write('machine', config), *PAIR, 'vars.qcow2', NETWORK)
+        file, = Path(cloud.data).rglob(server + '.secure.fd')
+        check(payload(4, 99 * KIB) in file.read_bytes())
+        lab.delete(server)
+
+    with report.test("the plan says when no host has Microsoft's certificates of 2023"):
+        def placement(method, path, body=None):
+            return lab.api.ok(200, method, '//resource_providers' + path, body, service='placement', version='1.6')
+
+        lab.api.RANKS['placement'] = 6
+        path = '/%s/traits' % placement('GET', '')['resource_providers'][0]['uuid']
+        lab.api.call('PUT', '//traits/CUSTOM_SECURE_BOOT_2023', version='1.6', service='placement')
+        for trait in [], ['CUSTOM_SECURE_BOOT_2023']:
+            placement('PUT', path, {**placement('GET', path), 'traits': ['COMPUTE_SECURITY_UEFI_SECURE_BOOT', *trait]})
+            check(warns(plan_of(vmware(PAIR, 'secure-boot')), 'no host has them') == (not trait))
+            check(not warns(plan_of(vmware(PAIR, 'uefi')), '2023'))
+
+
 def test_disks():
     with report.test('flat and split disks arrive whole and without their holes, and the guest boots on PVSCSI'):
         parts = (payload(1, 64 * KIB) + bytes(33 * MIB) + payload(2, 128 * KIB), bytes(MIB), payload(3, 65 * KIB))
@@ -208,5 +248,6 @@ with Cloud() as cloud:
     test_descriptions()
     test_refusals()
     test_boot()
+    test_variables()
     test_disks()
 report.exit()

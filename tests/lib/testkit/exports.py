@@ -4,8 +4,10 @@ The machine has two CPUs, two disks and an interface."""
 import hashlib
 import io
 import json
+import struct
 import subprocess
 import tarfile
+import uuid
 from pathlib import Path
 
 from testkit.cloud import PASSWORD, PROGRAM, check
@@ -135,6 +137,23 @@ scsihw: virtio-scsi-single
 memory: 64
 scsi3: local-lvm:vm-100-disk-9,size=1G
 '''
+
+
+def ovmf_variables(template, vendor='8be4df61-93ca-11d2-aa0d-00e098032b8c', **variables):
+    """A copy of one of OVMF's templates, in which these are set."""
+    data, at = bytearray(Path(f'/usr/share/OVMF/OVMF_VARS{template}.fd').read_bytes()), 100
+    while data[at:at + 2] == b'\xaa\x55':
+        name_size, size = struct.unpack_from('<II', data, at + 36)
+        if data[at + 60:at + 58 + name_size].decode('utf-16le') in variables:
+            data[at + 2] = 0x3c
+        at += (63 + name_size + size) & ~3
+    for name, value in variables.items():
+        wide = (name + '\0').encode('utf-16le')
+        entry = struct.pack('<HHI28xII', 0x55aa, 0x3f, 7, len(wide), len(value)) + uuid.UUID(vendor).bytes_le
+        entry += wide + value
+        data[at:at + len(entry)] = entry
+        at += (len(entry) + 3) & ~3
+    return bytes(data)
 
 
 def converted(raw, kind='vmdk', options='subformat=streamOptimized'):
