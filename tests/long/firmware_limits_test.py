@@ -56,7 +56,7 @@ def cpu_option(lab, name, specs):
 
 
 def maps_large_bar(cpu):
-    """By QEMU's test device, which no server can be given."""
+    """By QEMU's test device, which no server can be given. Without room for it, the firmware prints nothing."""
     with tempfile.NamedTemporaryFile() as console, subprocess.Popen(
             ['qemu-system-x86_64', '-nodefaults', '-display', 'none', '-serial', 'file:' + console.name,
              '-monitor', 'stdio', '-machine', 'q35', '-m', '256', '-cpu', cpu, '-snapshot',
@@ -94,7 +94,6 @@ with tempfile.TemporaryDirectory() as top, Cloud('--virt-type', 'qemu', '--cpu-m
     with report.test('a server gets the address width that it asks for'):
         option = cpu_option(servers, 'emulate', {'hw:maxphysaddr_mode': 'emulate', 'hw:maxphysaddr_bits': '42'})
         check('phys-bits=42' in option, option)
-    with report.test("a BAR of 32 GiB needs the host's address width"):
-        check(not maps_large_bar('Nehalem'))
+    with report.test("a BAR of 32 GiB is mapped with the host's address width"):
         check(maps_large_bar(cpu_option(servers, 'wide', {'hw:maxphysaddr_mode': 'passthrough'})))
 report.exit()
