@@ -397,8 +397,7 @@ WAITS static int end_after_damage(struct attempt *a, Rs__RecoveryRestore *restor
     restore->stage = STAGE(DONE);
     if (rc == 0) {
         restore->status = "completed";
-        restore->fail_reason = "";
-        restore_count_end(restore);
+        restore->fail_reason = ""; /* The restore was counted when it failed. */
     }
     return attempt_commit(a, NULL, &restore->base);
 }

@@ -7,7 +7,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit.advice import following
-from testkit.cloud import Report, check, until
+from testkit.cloud import Report, check, counter, until
 from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import flip
 from testkit.lazy_restores import FAR, HELD, HELD_PART, LINE, NEAR, Contents, hold_part, start_server
@@ -139,10 +139,12 @@ with tempfile.TemporaryDirectory() as safe:
             check_only_the_chunk_fails(contents)
             reaches(lab.api, doomed_path, 'error')
             lab.delete(doomed)
+            completed = counter(old, 'restores_completed')
             with following(old, restore_blocked='restore an older backup'):
                 contents.write(HELD, 0, CHUNK)
             until('the restore is completed', lambda: shown(path)['status'] == 'completed')
             forget(lab, point)
+            check(counter(old, 'restores_completed') == completed)   # The restore has counted as failed.
             check(not shown(path)['fail_reason'] and shown(doomed_path)['status'] == 'error')
             contents.verify()
             lab.delete(server)
