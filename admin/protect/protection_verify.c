@@ -13,6 +13,7 @@
 #include "proxy/bucket_backup/bucket_backup.h"
 #include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
+#include "proxy/target/verify_queue.h"
 
 enum {
     WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
@@ -115,23 +116,37 @@ static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
     if (b->check_failure[0])
         verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
     v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b->check_tried_at);
-    return is_kept(pr, b) && verification_is_due(&v, now) &&
-           (b->check_asked || target_may_verify(targets, b->target, bucket_verify_step_bytes(b),
-                                                damage.warns || b->suspected_since));
+    return is_kept(pr, b) && verification_is_due(&v, now);
+}
+
+static bool is_urgent(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    return damage_of(pr, b).warns || b->suspected_since;
 }
 
 /* The series take turns, so one that never ends holds up no other. */
+static bool goes_before(const void *record, const void *other)
+{
+    const Rs__ProtectedBucket *a = record, *b = other;
+
+    if (a->check_tried_at != b->check_tried_at)
+        return a->check_tried_at < b->check_tried_at;
+    return a->verified_at < b->verified_at;
+}
+
 static const Rs__ProtectedBucket *next_due(struct protection *pr)
 {
-    const Rs__ProtectedBucket *next = NULL;
+    struct verify_queue queue = {.targets = pr->cloud->services->targets, .goes_before = goes_before};
 
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
         const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
+        const char *payer = b->check_asked ? "" : b->target;
 
-        if ((next == NULL || b->check_tried_at < next->check_tried_at) && is_due(pr, b))
-            next = b;
+        if (is_due(pr, b))
+            verify_queue_add(&queue,
+                             (struct verify_step){b, payer, bucket_verify_step_bytes(b), is_urgent(pr, b)});
     }
-    return next;
+    return verify_queue_pick(&queue);
 }
 
 /* Reading an object back shows its presence too. */
@@ -245,6 +260,7 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
     /* Pauses count from the end, but a request during the step is still to be met. */
     if (!is_requested(pr, b->check_tried_at))
         b->check_tried_at = protection_now_us(pr);
+    b->check_step_bytes = step->found.step_bytes;
     b->check_skipped |= step->found.skipped;
     if (step->failure || !b->check_skipped)
         b->check_failure = step->failure ? (char *)step->failure : "";
@@ -268,6 +284,7 @@ static bool note_presence(struct protection *pr, void *record, const void *arg, 
     note_damage(pr, b, step, arena);
     for (size_t i = 0; b->check_began_at == 0 && i < b->n_snapshots; i++)
         b->snapshots[i]->damage_seen = false;
+    b->check_step_bytes = step->found.step_bytes;
     b->presence_tried_at = step->failure ? protection_now_us(pr) : 0;
     if (progress->state == BUCKET_MOVED)
         b->presence_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
@@ -287,7 +304,7 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
                                        .skips =
                                            presence ? b->presence_tried_at != 0 : b->check_failure[0] != '\0',
                                        .asked = b->check_asked,
-                                       .urgent = damage_of(pr, b).warns || b->suspected_since};
+                                       .urgent = is_urgent(pr, b)};
     struct step *step = arena_new(arena, struct step);
     struct error err = {0};
     size_t damaged = 0;
@@ -346,6 +363,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
     b->check_failure = stored->check_failure;
     b->check_skipped = stored->check_skipped;
     b->check_asked = stored->check_asked;
+    b->check_step_bytes = stored->check_step_bytes;
     b->present_at = stored->present_at;
     b->presence_from = stored->presence_from;
     b->presence_tried_at = stored->presence_tried_at;
@@ -370,13 +388,18 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 /* --- Health. --- */
 
 /* 'ringstack protect now' is refused while there is no plan. */
-static const char *advice(struct protection *pr, enum backup_trouble kind)
+static const char *advice(struct protection *pr, enum backup_trouble kind, const Rs__ProtectedBucket *b)
 {
+    struct targets *targets = pr->cloud->services->targets;
     bool planned = pr->mirror.first[PLAN] != NULL;
 
     if (kind == BACKUP_DAMAGED)
         return planned ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
                        : "bring the objects of the target back if you can; they are read again within a week";
+    if (target_budget_wanted_mib(targets, b->target, bucket_verify_step_bytes(b)))
+        return TARGET_SMALL_BUDGET_ADVICE;
+    if (!target_may_verify(targets, b->target, bucket_verify_step_bytes(b), false))
+        return TARGET_BUDGET_ADVICE;
     return planned ? "see 'ringstack target check NAME', then run 'ringstack protect now'"
                    : "see 'ringstack target check NAME'; the backups are read again within a week";
 }
@@ -385,9 +408,7 @@ static const char *advice(struct protection *pr, enum backup_trouble kind)
 static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
                         const Rs__ProtectedBucket *b, json_t *what)
 {
-    bool spent = kind == BACKUP_UNVERIFIED && !target_may_verify(pr->cloud->services->targets, b->target,
-                                                                 bucket_verify_step_bytes(b), false);
-    const char *fix = spent ? TARGET_BUDGET_ADVICE : advice(pr, kind);
+    const char *fix = advice(pr, kind, b);
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -433,7 +454,13 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
         if (damage.warns && damaged++ < TROUBLES_SHOWN)
             add_trouble(pr, troubles, BACKUP_DAMAGED, b, describe_damage(b, &damage));
         uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
-        if (has_passed(pr, b->verified_at, days * PROTECTION_DAY_US) && overdue++ < TROUBLES_SHOWN)
+        uint32_t mib =
+            target_budget_wanted_mib(cloud->services->targets, b->target, bucket_verify_step_bytes(b));
+        if (mib && overdue++ < TROUBLES_SHOWN)
+            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
+                        json_sprintf("backups that need a --verify-budget of at least %uM at target %s", mib,
+                                     b->target));
+        else if (has_passed(pr, b->verified_at, days * PROTECTION_DAY_US) && overdue++ < TROUBLES_SHOWN)
             add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
                         json_sprintf("backups at target %s that were not verified for %u days%s%s", b->target,
                                      days, b->check_failure[0] ? ": " : "", b->check_failure));

@@ -132,7 +132,8 @@ struct bucket_verified {
     bool skipped; /* That progress has gone past objects that could not be read. */
     uint8_t suspects[BUCKET_SUSPECTS_MAX][BUCKET_ID_BYTES]; /* The damaged objects of the newest snapshot. */
     uint32_t suspect_count;
-    bool all_suspect; /* It has more of those. */
+    bool all_suspect;    /* It has more of those. */
+    uint64_t step_bytes; /* For the record's 'check_step_bytes'. */
 };
 struct bucket_check {
     bool

@@ -14,9 +14,9 @@ enum {
     BATCH = 64, /* Objects between two looks at the time and the budget. */
     READS_AT_ONCE = 8,
     INDEX_ENTRY_BYTES = 32, /* Of an object, about. */
-    WALK_SHARE = 10,  /* The budget ends no step before it has read this many times as much as its walk. */
-    STEP_S = 15 * 60, /* For the objects of one call, at least. */
-    STEP_SHARE = 20,  /* The objects also get this many times as long as the walk took. */
+    WALK_SHARE = 10,        /* A step waits until the budget has room for this many times its walk. */
+    STEP_S = 15 * 60,       /* For the objects of one call, at least. */
+    STEP_SHARE = 20,        /* The objects also get this many times as long as the walk took. */
     PRESENCE_OBJECTS_A_DAY = 1000000, /* Listings are billed, so a larger series is checked less often, */
     PRESENCE_DAYS_MAX = 28,           /* but this often at least. */
     LISTED_SPARE = 8,                 /* A listing ends when only this fraction of the filter is free. */
@@ -32,6 +32,9 @@ struct verifying {
     struct needs needs;
     struct id_filter listed; /* With the sealed sizes. Only in a check of presence. */
     size_t batch_at;
+    uint32_t largest; /* Of the objects that the walk has not read itself. */
+    bool capped;      /* The budget may end the step anywhere. */
+    bool walk_cut;    /* The budget has ended the walk. */
     bool found_damage;
     uint32_t undecided, in_a_row;   /* Reads that have shown neither the right bytes nor damage. */
     struct error why;               /* Of the first of those. */
@@ -58,13 +61,33 @@ static bool judge(void *ctx, int rc, const struct error *err)
     return false;
 }
 
+static uint64_t allowance_of(const struct verifying *v)
+{
+    return target_verify_allowance(v->series.of->targets, v->series.of->record->target, v->check.urgent);
+}
+
 /* --- The walks. --- */
+
+/* The indexes may have grown since they were measured. */
+static bool judge_within_budget(void *ctx, int rc, const struct error *err)
+{
+    struct verifying *v = ctx;
+    bool damaged = judge(v, rc, err);
+
+    if (v->capped && v->series.rc == 0 && allowance_of(v) == 0) {
+        v->walk_cut = true;
+        series_note(&v->series, -E_LIMIT, &(struct error){0});
+    }
+    return damaged;
+}
 
 static bool collect_need(void *ctx, const struct need *need, bool newest)
 {
     struct verifying *v = ctx;
 
     (void)newest;
+    if (!need->checked && need->size > v->largest)
+        v->largest = need->size;
     if (need->checked || !id_range_has(v->needs.range, need->id))
         return false;
     if (!v->check.presence || !id_filter_has(&v->listed, need->id, series_sealed_size(need->size)))
@@ -86,9 +109,26 @@ static bool trace_need(void *ctx, const struct need *need, bool newest)
     return true;
 }
 
-WAITS static void walk(struct verifying *v, bool (*visit)(void *ctx, const struct need *need, bool newest))
+WAITS static void walk(struct verifying *v, struct needs_visitor visitor)
 {
-    needs_walk(&v->series, &(struct needs_visitor){visit, judge, v, v->check.presence, v->result->damaged});
+    visitor.ctx = v;
+    visitor.spares_pages = v->check.presence;
+    visitor.damaged = v->result->damaged;
+    needs_walk(&v->series, &visitor);
+}
+
+/* A walk that has left something out can only raise the figure. A check of presence leaves out the pages of older flat
+ * snapshots, which have no count of objects. */
+static void measure_step(struct verifying *v)
+{
+    const Rs__ProtectedBucket *record = v->series.of->record;
+    uint64_t bytes = v->series.read_bytes * WALK_SHARE + series_sealed_size(v->largest);
+    bool partial = v->series.rc || v->undecided;
+
+    for (size_t i = 1; v->check.presence && i < record->n_snapshots; i++)
+        partial |= record->snapshots[i]->objects == 0;
+    if (!partial || bytes > bucket_verify_step_bytes(record))
+        v->result->step_bytes = bytes;
 }
 
 /* --- The objects. --- */
@@ -188,8 +228,7 @@ static bool fits_budget(const struct verifying *v, uint32_t count)
         return true;
     for (uint32_t i = 0; i < count; i++)
         bytes += series_sealed_size(v->needs.need[v->batch_at + i].size);
-    return bytes <=
-           target_verify_allowance(v->series.of->targets, v->series.of->record->target, v->check.urgent);
+    return bytes <= allowance_of(v);
 }
 
 WAITS static void check_objects(struct verifying *v, int64_t until)
@@ -207,7 +246,7 @@ WAITS static void check_objects(struct verifying *v, int64_t until)
 
         while (count && !fits_budget(v, count))
             count /= 2;
-        if (count == 0 && s->read_bytes > least_bytes)
+        if (count == 0 && (v->capped || s->read_bytes > least_bytes))
             break;
         count = count ? count : 1;
         series_note(s, series_each(s, count, READS_AT_ONCE, check_object, v, &err), &err);
@@ -226,7 +265,7 @@ WAITS static void trace_damage(struct verifying *v)
 
     v->series.rc = 0;
     v->in_a_row = 0;
-    walk(v, trace_need);
+    walk(v, (struct needs_visitor){.visit = trace_need, .judge = judge});
     if (v->series.rc || v->undecided != undecided)
         v->decided.state = BUCKET_STAYED;
     series_note(&v->series, ended, &v->why);
@@ -241,7 +280,10 @@ WAITS static int verify(struct verifying *v, struct error *err)
     if (rc)
         return rc;
     int64_t began = env_now(s->env);
-    walk(v, collect_need);
+    walk(v, (struct needs_visitor){.visit = collect_need, .judge = judge_within_budget});
+    measure_step(v);
+    if (v->walk_cut)
+        return 0;
     id_filter_done(&v->listed);
     rc = env_work(s->env, WORK_CPU, needs_sort, &v->needs);
     if (rc)
@@ -261,11 +303,14 @@ WAITS static int verify(struct verifying *v, struct error *err)
 
 uint64_t bucket_verify_step_bytes(const Rs__ProtectedBucket *record)
 {
-    if (record->n_snapshots == 0)
-        return 0;
-    const Rs__BucketSnapshotRef *newest = record->snapshots[0];
-    return newest->objects * INDEX_ENTRY_BYTES * WALK_SHARE +
-           (newest->bytes < CHUNK_BYTES ? newest->bytes : CHUNK_BYTES);
+    uint64_t bytes = 0;
+
+    if (record->check_step_bytes)
+        return record->check_step_bytes;
+    for (size_t i = 0; i < record->n_snapshots; i++)
+        bytes += record->snapshots[i]->bytes;
+    return series_count_objects(record).largest * INDEX_ENTRY_BYTES * WALK_SHARE +
+           (bytes < CHUNK_BYTES ? bytes : CHUNK_BYTES);
 }
 
 uint32_t bucket_presence_days(uint64_t objects)
@@ -283,9 +328,13 @@ int bucket_backup_verify(const struct bucket_series *series, struct bucket_check
     size_t count = series->record->n_snapshots;
 
     assert(count > 0);
+    v.capped =
+        !check.asked && !check.presence && target_budget_is_set(series->targets, series->record->target);
     if (check.from.size == BUCKET_ID_BYTES)
         v.needs.range.from = get_u16be(check.from.data);
-    *ret = (struct bucket_verified){.damaged = arena_array(arena, bool, count)};
+    *ret = (struct bucket_verified){.damaged = arena_array(arena, bool, count),
+                                    .progress.state = BUCKET_STAYED,
+                                    .step_bytes = series->record->check_step_bytes};
     if (ret->damaged == NULL)
         return error_set(err, -ENOMEM, "out of memory");
     memset(ret->damaged, 0, count * sizeof *ret->damaged);

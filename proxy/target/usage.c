@@ -14,6 +14,7 @@ enum {
     TICK_S = 10,
     QUIET_TICKS = 60, /* Between writes of a record while there is little traffic. */
     BUSY_BYTES = 16 * 1024 * 1024,
+    BUDGET_STEPS_MIN = 2,      /* Checks of presence use the budget too, so all of it is never free. */
     DAILY_OBJECTS_MAX = 100000 /* More are listed every VERIFY_PRESENCE_DAYS. */
 };
 
@@ -247,6 +248,22 @@ bool target_may_verify(struct targets *targets, const char *name, uint64_t bytes
         return left > 0;
     /* So large a step might never fit, and the default must leave no backup unverified. */
     return target_find(targets, name)->verify_budget == 0 && bytes > target_verify_budget(targets, name) / 2;
+}
+
+bool target_budget_is_set(const struct targets *targets, const char *name)
+{
+    const Rs__Target *target = target_find(targets, name);
+
+    return target && target->verify_budget > 0;
+}
+
+uint32_t target_budget_wanted_mib(const struct targets *targets, const char *name, uint64_t bytes)
+{
+    uint64_t wanted = BUDGET_STEPS_MIN * bytes;
+
+    if (!target_budget_is_set(targets, name) || wanted <= (uint64_t)target_find(targets, name)->verify_budget)
+        return 0;
+    return (uint32_t)((wanted - 1) >> 20) + 1;
 }
 
 uint64_t target_verify_rate(const struct targets *targets, const char *name)

@@ -9,6 +9,7 @@
 #define TARGET_BUDGET_ADVICE                                                                                 \
     "the target's download budget is used up: raise it with 'ringstack target set NAME --verify-budget "     \
     "SIZE', or give a longer --verify-every"
+#define TARGET_SMALL_BUDGET_ADVICE "raise the budget with 'ringstack target set NAME --verify-budget SIZE'"
 
 enum { TARGET_MONTH_DAYS = 30 };
 
@@ -24,7 +25,7 @@ struct target_usage target_usage_of(struct targets *targets, const char *name);
 /* Lists the backups at the target if the stored bytes are out of date. On the control loop of one proxy. */
 WAITS int target_measure_stored(struct targets *targets, const char *name, struct error *err);
 
-/* For these four, a name of no target stands for backups in the cluster. */
+/* For the rest, a name of no target stands for backups in the cluster. */
 uint32_t target_verify_days(const struct targets *targets, const char *name);
 uint64_t target_verify_budget(struct targets *targets,
                               const char *name); /* Bytes a month, or VERIFY_UNLIMITED. */
@@ -32,5 +33,9 @@ uint64_t target_verify_budget(struct targets *targets,
 uint64_t target_verify_allowance(struct targets *targets, const char *name, bool urgent);
 /* May an automatic verification begin a step that downloads 'bytes'? */
 bool target_may_verify(struct targets *targets, const char *name, uint64_t bytes, bool urgent);
+/* Has the operator set the budget? Only the default one gives way to a large step. */
+bool target_budget_is_set(const struct targets *targets, const char *name);
+/* The budget that steps of 'bytes' need, if the one that is set is smaller; otherwise 0. */
+uint32_t target_budget_wanted_mib(const struct targets *targets, const char *name, uint64_t bytes);
 
 #endif

@@ -145,16 +145,32 @@ static void bucket_series__keep_their_names(void **state)
     assert_string_equal(id, "1bfc4c3150a02ae9df5bb4c1be2402f5");
 }
 
+static void bucket__has_a_measured_step_or_an_estimate_from_all_snapshots(void **state)
+{
+    struct arena arena;
+
+    (void)state;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    const Rs__ProtectedBucket *b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\xa0\3\x80\x08"));
+    assert_int_equal(bucket_verify_step_bytes(b), 1024);
+    /* Of release 0.4: an empty snapshot, and an older one with 100 versions and 7 bytes. */
+    b = RECORD_UNPACK(&arena, rs__protected_bucket, SLICE("\x3a\0\x3a\4\x18\x64\x20\7"));
+    assert_int_equal(bucket_verify_step_bytes(b), 32007);
+    arena_done(&arena);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(record__keeps_its_checks_and_lock),
-                                       cmocka_unit_test(record__keeps_its_size_and_presence),
-                                       cmocka_unit_test(plan__keeps_its_place),
-                                       cmocka_unit_test(account_and_image__keep_their_fields),
-                                       cmocka_unit_test(bucket__keeps_its_account_and_its_successor),
-                                       cmocka_unit_test(bucket__keeps_its_verification),
-                                       cmocka_unit_test(series__keeps_its_key),
-                                       cmocka_unit_test(bucket_series__keep_their_names)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bucket__has_a_measured_step_or_an_estimate_from_all_snapshots),
+        cmocka_unit_test(record__keeps_its_checks_and_lock),
+        cmocka_unit_test(record__keeps_its_size_and_presence),
+        cmocka_unit_test(plan__keeps_its_place),
+        cmocka_unit_test(account_and_image__keep_their_fields),
+        cmocka_unit_test(bucket__keeps_its_account_and_its_successor),
+        cmocka_unit_test(bucket__keeps_its_verification),
+        cmocka_unit_test(series__keeps_its_key),
+        cmocka_unit_test(bucket_series__keep_their_names)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

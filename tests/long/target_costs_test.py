@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """What a target costs: the period and budget of verification, counts of traffic, and a slow link."""
+import contextlib
 import json
 
 from testkit.advice import following
@@ -38,9 +39,32 @@ def test_budget(site, s3, vault):
     check('backup_unverified' not in site.warnings())
 
     site.run('target', 'set', 'far', '--verify-budget', '1K')
+    check('at least 3M at target far' in site.warns('backup_unverified'))
+    site.run('target', 'set', 'far', '--verify-budget', '3M')
+    site.warns('backup_unverified', False)
+    site.run('target', 'set', 'far', '--verify-budget', '1K')
     pass_days(site, 161, 7)
     with following(site.cloud, backup_unverified='ringstack target set NAME --verify-budget SIZE'):
         site.run('target', 'set', 'far', '--verify-budget', '1G')
+    site.run('target', 'set', 'far', '--verify-budget', 'default')
+
+
+def test_budget_turns(site, s3, vault):
+    """Small backups wait behind an older one that will fit the budget, but not behind one that never will"""
+    def were_read():
+        return [part.read for part in parts]
+    site.run('target', 'set', 'far', '--verify-every', '100d', '--verify-budget', '5M')
+    parts = [first_part(vault, site.send(site.filled(payload(seed, size))))
+             for seed, size in enumerate([6 * MIB, 2 * MIB, 2 * MIB, 2 * MIB, MIB // 4])]
+    for part in parts:
+        part.read = False
+    pass_days(site, 101, 5)
+    until('two are read', lambda: parts[2].read, 30)
+    for _ in range(2):
+        pass_days(site, 8, 5)
+    check(were_read() == [False, True, True, False, False], were_read())
+    site.pass_time(24 * DAY_S)
+    until_seen('the others follow', were_read, [False, True, True, True, True].__eq__, seconds=30)
     site.run('target', 'set', 'far', '--verify-budget', 'default')
 
 
@@ -53,12 +77,40 @@ def test_empty_listing(site, s3, vault):
         check(shown(site)['stored']['bytes'] // MIB == stored_mib, shown(site))
 
 
-def test_bucket_budget(*_):
-    """The verification of a bucket pauses before the object that would exceed the budget"""
-    clock = Clock()   # Backups of buckets would outlast the case, so it has its own cloud.
+@contextlib.contextmanager
+def own_site():
+    """Backups of buckets would outlast their case."""
+    clock = Clock()
     s3 = FakeS3(clock.now)
     s3.make('vault')
     with faulty_site(clock, s3) as site:
+        yield site
+
+
+def test_index_budget(*_):
+    """A bucket's step is measured, so a bucket of metadata keeps within the budget too"""
+    def received():
+        return counter(site.cloud, 'target_received_bytes')
+    with own_site() as site:
+        client = site.cloud.client()
+        check(client.call('PUT', '/box', b'')[0] == 201)
+        for seed in range(100):
+            check(client.call('PUT', '/box/' + payload(seed, 450).hex(), b'')[0] == 201)
+        site.run('protect', 'start', 'far', '--project', site.api.project)
+        site.run('protect', 'stop', '--all')
+        site.run('target', 'set', 'far', '--verify-every', '2d', '--verify-budget', '16K')
+        before = received()
+        site.pass_time(3 * DAY_S)
+        check('at least 1M at target far' in site.warns('backup_unverified'))
+        check(received() - before < 32 * 1024, received() - before)   # With the audits' reads.
+        with following(site.cloud, backup_unverified='ringstack target set NAME --verify-budget SIZE') as advice:
+            advice.run(NAME='far', SIZE='1M')
+        until('the names are read', lambda: received() - before > 100 * 450, 30)
+
+
+def test_bucket_budget(*_):
+    """The verification of a bucket pauses before the object that would exceed the budget"""
+    with own_site() as site:
         for path, body in ('/box', b''), ('/box/thing', payload(1, 24 * MIB)):
             check(site.cloud.client().call('PUT', path, body)[0] == 201)
         site.run('protect', 'start', 'far', '--project', site.api.project)
@@ -166,5 +218,5 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
-run_cases(test_budget, test_empty_listing, test_presence, test_unlisted, test_new_limit, test_bucket_budget,
-          test_behind)
+run_cases(test_budget, test_budget_turns, test_empty_listing, test_presence, test_unlisted, test_new_limit,
+          test_index_budget, test_bucket_budget, test_behind)

@@ -249,6 +249,21 @@ static void add_if_overdue(struct troubles *t, const struct cinder *cinder, cons
         json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_BUDGET_ADVICE));
 }
 
+static bool add_if_over_budget(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
+{
+    uint32_t mib = target_budget_wanted_mib(cinder->targets, b->target, backup_verify_step_bytes(b));
+    size_t at = json_array_size(t->list);
+    char wanted[TARGET_NAME_MAX + 32];
+
+    if (mib == 0)
+        return false;
+    snprintf(wanted, sizeof wanted, "%uM at target %s", mib, b->target);
+    add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs a --verify-budget of at least ", wanted);
+    if (at < json_array_size(t->list))
+        json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_SMALL_BUDGET_ADVICE));
+    return true;
+}
+
 static bool has_later(const struct mirror *mirror, const Rs__CinderBackup *b)
 {
     for (const struct mirror_record *r = NULL;
@@ -309,7 +324,8 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
             add_backup_trouble(&t, BACKUP_DAMAGED, b, "cannot be restored: ", b->fail_reason);
         if (!backup_is_whole(b))
             continue;
-        add_if_overdue(&t, cinder, b);
+        if (!add_if_over_budget(&t, cinder, b))
+            add_if_overdue(&t, cinder, b);
         if (b->lock_failure[0] && t.count[BACKUP_UNLOCKED] < TROUBLES_SHOWN && !has_later(mirror, b))
             add_backup_trouble(&t, BACKUP_UNLOCKED, b,
                                "may need objects whose Object Lock ends too early: ", b->lock_failure);

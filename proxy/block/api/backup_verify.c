@@ -21,6 +21,7 @@
 #include "proxy/target/transfer.h"
 #include "proxy/target/usage.h"
 #include "proxy/target/verification.h"
+#include "proxy/target/verify_queue.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
@@ -279,8 +280,10 @@ static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64
 }
 
 /* Damaged ones go last, and one that keeps failing holds up no other. */
-static bool goes_before(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
+static bool goes_before(const void *record, const void *other)
 {
+    const Rs__CinderBackup *a = record, *b = other;
+
     if (a->damaged != b->damaged)
         return b->damaged;
     if (a->check_tried_at != b->check_tried_at)
@@ -292,26 +295,19 @@ static bool goes_before(const Rs__CinderBackup *a, const Rs__CinderBackup *b)
     return a->data_timestamp > b->data_timestamp;
 }
 
-static const struct mirror_record *next_due(const struct cinder *cinder)
+static const Rs__CinderBackup *next_due(const struct cinder *cinder)
 {
-    const struct mirror_record *next = NULL;
-    const Rs__CinderBackup *spent = NULL; /* Thousands of backups may wait for one target's budget. */
+    struct verify_queue queue = {.targets = cinder->targets, .goes_before = goes_before};
     int64_t now = backup_now_us(cinder);
 
     for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
         const Rs__CinderBackup *b = BACKUP_OF(r);
 
-        if (!is_due(cinder, b, now) || (next && !goes_before(b, BACKUP_OF(next))))
-            continue;
-        if (spent && strcmp(spent->target, b->target) == 0 && backup_checked_at(b) &&
-            backup_verify_step_bytes(b) >= backup_verify_step_bytes(spent))
-            continue;
-        if (is_within_budget(cinder, b))
-            next = r;
-        else
-            spent = b;
+        if (is_due(cinder, b, now))
+            verify_queue_add(&queue, (struct verify_step){b, b->target, backup_verify_step_bytes(b),
+                                                          backup_checked_at(b) == 0});
     }
-    return next;
+    return verify_queue_pick(&queue);
 }
 
 /* A budget can stretch the checks of one series over months. */
@@ -444,11 +440,11 @@ void backup_verify_run(void *arg)
     bool busy = false;
 
     while (task_sleep(busy ? NS_PER_MS : TICK_MS * NS_PER_MS) == 0) {
-        const struct mirror_record *record = agent_works(cinder->sealed_backups) ? next_due(cinder) : NULL;
+        const Rs__CinderBackup *due = agent_works(cinder->sealed_backups) ? next_due(cinder) : NULL;
         struct arena arena;
 
         arena_init(&arena, RECORDS_ARENA);
-        const Rs__CinderBackup *b = record ? record_copy(&arena, record->message) : NULL;
+        const Rs__CinderBackup *b = due ? record_copy(&arena, &due->base) : NULL;
         busy = b && verify(cinder, b, &arena) == 0;
         arena_done(&arena);
     }
