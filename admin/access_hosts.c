@@ -57,8 +57,10 @@ struct slice host_sees_volume(const struct key_change *read)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__CinderVolume *volume = record_unpack(&arena, &rs__cinder_volume__descriptor, read->before);
     shown.size = volume ? volume->size : 0;
-    arena_done(&arena);
+    if (volume && strcmp(volume->status, "extending") == 0) /* The host reports its result under this id. */
+        shown.request_id = volume->request_id;
     struct slice packed = record_pack(read->arena, &shown.base);
+    arena_done(&arena);
     if (!packed.data)
         *read->failure = -ENOMEM;
     return packed;

@@ -40,6 +40,7 @@ def test_life(lab, server, volume):
                    service='volume', headers={'OpenStack-API-Version': 'volume 3.42'})
         until('the server is told',
               lambda: 'extend_volume' in str(lab.api.ok(200, 'GET', f'/servers/{server}/os-instance-actions')), 90)
+        check(lab.volume(volume, 'in-use')['size'] == 2)
         lab.act(server, 'os-stop', 'SHUTOFF')
         lab.api.ok(202, 'DELETE', f'/servers/{server}/os-volume_attachments/{volume}')
         lab.volume(volume, 'available')
