@@ -42,6 +42,10 @@ const char *host_lacks_for_machine(const struct mirror *mirror, const char *host
         return "the packages swtpm and swtpm-tools, for hw_tpm_version or hw:tpm_version";
     if (m->guest.address_mode && !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
         return "the upgrade that hw_maxphysaddr_mode or hw:maxphysaddr_mode needs";
+    /* The hosts with this trait are those of release 0.5 or later. */
+    if (m->guest.scsi_model && strcmp(m->guest.scsi_model, "virtio-scsi") != 0 &&
+        !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
+        return "the upgrade that this hw_scsi_model needs";
     if (m->guest.address_bits && strcmp(h->virt_type, "kvm") == 0 &&
         m->guest.address_bits > address_bits_of(h))
         return "a CPU with the address width of hw_maxphysaddr_bits or hw:maxphysaddr_bits";

@@ -121,7 +121,26 @@ static bool has_emulated_scsi(const struct machine *m)
     return m->guest.scsi_model && !is(m->guest.scsi_model, "virtio-scsi");
 }
 
-static int choose_firmware(struct machine *m, struct error *err)
+static bool is_on_scsi(const char *bus, bool cdrom)
+{
+    return is(bus, "scsi") || (cdrom && is(bus, "virtio"));
+}
+
+static bool boots_from_scsi(const struct machine *m, const Rs__NovaServer *s)
+{
+    if (m->rescue_bus)
+        return is_on_scsi(m->rescue_bus, m->rescue_cdrom);
+    for (size_t i = 0; i < s->n_disks; i++) {
+        const Rs__NovaDisk *disk = s->disks[i];
+
+        if ((disk->boot_index == 0 || disk == server_iso(s)) &&
+            is_on_scsi(machine_disk_bus(m, disk), disk_is_cdrom(disk)))
+            return true;
+    }
+    return is(m->disk_bus, "scsi");
+}
+
+static int choose_firmware(struct machine *m, const Rs__NovaServer *s, struct error *err)
 {
     struct guest *g = &m->guest;
     bool possible = is(g->firmware, "uefi") && is_q35(g->machine);
@@ -130,10 +149,10 @@ static int choose_firmware(struct machine *m, struct error *err)
         return error_set(err, -EINVAL,
                          "Secure Boot (os_secure_boot, os:secure_boot) needs the image property "
                          "hw_firmware_type=uefi and the machine type q35, which has no ide bus.");
-    if (is(g->firmware, "uefi") && is(m->disk_bus, "scsi") && has_emulated_scsi(m))
+    if (is(g->firmware, "uefi") && has_emulated_scsi(m) && boots_from_scsi(m, s))
         return error_set(err, -EINVAL,
                          "hw_firmware_type=uefi cannot boot from hw_scsi_model=%s: use virtio-scsi, or "
-                         "another hw_disk_bus.",
+                         "another bus (hw_disk_bus, hw_cdrom_bus, hw_rescue_bus, disk_bus).",
                          g->scsi_model);
     g->secure_boot = possible && m->secure_boot && !is(m->secure_boot, "disabled");
     if (g->tpm_model && !g->tpm_version)
@@ -185,7 +204,7 @@ static int complete(struct machine *m, const Rs__NovaServer *s, bool rescue, str
     if (m->guest.video_mib > m->max_video_mib)
         return error_set(err, -EINVAL,
                          "Image property hw_video_ram exceeds flavor extra spec hw_video:ram_max_mb.");
-    if (choose_chipset(m, s, rescue, err) || choose_firmware(m, err) || choose_topology(m, err) ||
+    if (choose_chipset(m, s, rescue, err) || choose_firmware(m, s, err) || choose_topology(m, err) ||
         check_address_width(&m->guest, err) || check_rate(&m->disk_limits.bytes, "bytes", err) ||
         check_rate(&m->disk_limits.iops, "iops", err))
         return -EINVAL;

@@ -87,6 +87,27 @@ static void machine__refuses_by_name(void **state)
         build(server("os_distro=debian kernel_id= hypervisor_type=QEMU", "hw:mem_encryption=no")), 0);
 }
 
+static void uefi__boots_from_no_emulated_scsi(void **state)
+{
+    Rs__NovaServer *s = server("hw_firmware_type=uefi hw_scsi_model=vmpvscsi hw_cdrom_bus=virtio", "");
+    Rs__NovaDisk *disk = add_disk(s, "/dev/sda");
+
+    (void)state;
+    disk->bus = "scsi";
+    assert_int_equal(build(s), -EINVAL);
+    disk->boot_index = -1;
+    assert_int_equal(build(s), 0);
+    disk->bus = "";
+    disk->kind = "iso";
+    disk->device_type = "cdrom";
+    assert_int_equal(build(s), -EINVAL);
+    s->rescue_image = record_new(&arena, &rs__nova_rescue_image__descriptor);
+    s->rescue_image->n_properties = parse("hw_rescue_bus=sata", &s->rescue_image->properties);
+    assert_int_equal(machine_of_rescue(s, &m, &err), 0);
+    s->rescue_image->properties[0]->value = "scsi";
+    assert_int_equal(machine_of_rescue(s, &m, &err), -EINVAL);
+}
+
 static void machine__chooses_a_topology(void **state)
 {
     static const struct {
@@ -237,6 +258,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(machine__refuses_by_name),
+        cmocka_unit_test(uefi__boots_from_no_emulated_scsi),
         cmocka_unit_test(machine__chooses_a_topology),
         cmocka_unit_test(machine__of_version_0_stays),
         cmocka_unit_test(names__are_counted_by_driver),
