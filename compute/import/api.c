@@ -2,6 +2,7 @@
 #include "base/base64.h"
 #include "compute/import/machine_import.h"
 #include "compute/import/private.h"
+#include "proxy/rest/body_limit.h"
 
 enum { PIECES_MAX = 512 };
 
@@ -148,5 +149,6 @@ void machine_import_handle(struct nova *nova, struct http_request *rq)
     if (!rest)
         return; /* Without a reply it is a 500. */
     rest_borrow(rest, &machine_import_api, &nova->rest);
+    rest_allow_file_body(rq);
     rest_handle(rest, rq);
 }

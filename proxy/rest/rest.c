@@ -11,6 +11,7 @@
 #include "base/http/failure.h"
 #include "base/log.h"
 #include "proxy/rest/authorize.h"
+#include "proxy/rest/body_limit.h"
 #include "proxy/rest/subject.h"
 
 COUNTER(rest_repeated, "Requests that were judged again, because what they had seen was changed meanwhile.");
@@ -228,11 +229,8 @@ WAITS static int read_body(struct rest_call *call)
 
     if (call->root)   /* Another service's: rest_ask(). */
         return 0;
-    enum { LARGE_BODY_MAX = 4 * REST_MANY_BODY_MAX };   /* An appliance's descriptor, in base64. */
-    size_t limit = call->rest->api->many ? REST_MANY_BODY_MAX : REST_BODY_MAX;
-    if (call->rest->api->large_bodies)
-        limit = LARGE_BODY_MAX;
-    int rc = http_body_all(call->rq, limit, &body);
+    size_t limit = rest_body_limit(call->rest->api, call->rq);
+    int    rc = http_body_all(call->rq, limit, &body);
     if (rc)
         return rc == -E_LIMIT ? rest_fail(call, 413, "Request is too large. A body has at most %zu bytes.", limit) : fail_code(call, rc);
     if (body.size > REST_BODY_MAX)
