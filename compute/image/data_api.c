@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "compute/image/checksums.h"
 #include "compute/image/decode.h"
+#include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 
 struct upload {
@@ -34,6 +35,9 @@ static int judge(struct rest_call *call, const Rs__GlanceImage *image, bool stag
         return rest_fail(call, 400, "Only web-download verifies '" CHECKSUMS_PROPERTY "'. Remove the property to upload data.");
     if (!stage && (image->disk_format[0] == '\0' || image->container_format[0] == '\0'))
         return rest_fail(call, 400, "Properties disk_format, container_format must be set prior to saving data.");
+    /* The holes of any other image would be hashed, and hold up everybody's checksums. */
+    if (slice_is(http_header(call->rq, "Content-Type"), DECODE_SPARSE_TYPE) && !image_has_import_tag(image))
+        return rest_fail(call, 400, "Only the image of a machine import takes a sparse upload.");
     if (http_body_left(call->rq) != UINT64_MAX && http_body_left(call->rq) > GLANCE_SIZE_MAX)
         return rest_fail(call, 413, "The incoming image is too large: up to %llu bytes are taken.", (unsigned long long)GLANCE_SIZE_MAX);
     return glance_claim(call, image->owner, GLANCE_UPLOADING, 1) ?: glance_claim(call, image->owner, stage ? GLANCE_STAGING : GLANCE_ROOM, 0);

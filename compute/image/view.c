@@ -15,7 +15,7 @@
 #include "base/progress.h"
 #include "base/resume.h"
 #include "base/text.h"
-#include "compute/image/decode.h"
+#include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 #include "compute/image/slices.h"
 #include "proxy/block/disk/reclaim.h"
@@ -449,9 +449,8 @@ static int set_sums(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 static bool wants_sums(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    for (size_t i = 0; i < IMAGE_OF(record)->n_tags; i++)   /* Hashing its holes would outlast such an image. */
-        if (slice_starts(slice_str(IMAGE_OF(record)->tags[i]), SLICE(DECODE_TAG_PREFIX)))
-            return false;
+    if (image_has_import_tag(IMAGE_OF(record)))   /* Hashing its holes would outlast such an image. */
+        return false;
     return IMAGE_OF(record)->n_copies && IMAGE_OF(record)->checksum[0] == '\0';
 }
 
