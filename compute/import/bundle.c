@@ -450,6 +450,7 @@ int bundle_read(struct bundle *b, const json_t *chosen)
         else if (file[0] || d->disk->path[0])
             read_disk(b, d, file);
     }
+    b->described_secure_boot = vm->secure_boot;
     if (vm->uefi && vm->variables_slot && !vm->failure.code)
         find_variables(b, json_text_of(chosen, vm->variables_slot));
     note_other_files(b);

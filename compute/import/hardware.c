@@ -9,20 +9,26 @@ static void move_to_sata(struct vm *vm, struct vm_disk *disk, const char *contro
     disk->bus = "sata";
 }
 
+/* Unless the description names the boot disk, the system may be on any disk. */
+static bool may_hide_system(const struct vm *vm, const char *controller)
+{
+    if (!vm->uefi || same_text(controller, "virtio-scsi"))
+        return false;
+    return !vm->disks[0].boot || same_text(controller, vm->disks[0].controller);
+}
+
 /* A server has one model of SCSI controller. The guest has the driver for that of its first such disk. */
 static void choose_scsi_model(struct machine_import *m)
 {
     struct vm *vm = m->vm;
-    const char *model = NULL, *unbootable = "";
+    const char *model = NULL;
 
-    if (vm->uefi && !same_text(vm->disks[0].controller, "virtio-scsi"))
-        unbootable = vm->disks[0].controller;
     for (size_t i = 0; i < vm->disk_count; i++) {
         struct vm_disk *disk = &vm->disks[i];
 
         if (m->bundle.disks[i].left_out || !same_text(disk->bus, "scsi"))
             continue;
-        if (same_text(disk->controller, unbootable)) {
+        if (may_hide_system(vm, disk->controller)) {
             move_to_sata(vm, disk, disk->controller, "the UEFI firmware cannot boot from it");
             continue;
         }
@@ -36,6 +42,11 @@ static void choose_scsi_model(struct machine_import *m)
     m->scsi_model = model && !same_text(model, "virtio-scsi") ? model : "";
 }
 
+static bool has_known_bus(const struct vm_disk *disk)
+{
+    return rest_is_word("virtio scsi sata ide usb", slice_str(disk->bus));
+}
+
 void import_choose_buses(struct machine_import *m)
 {
     const char *wanted = rest_text(m->call, "disk_bus");
@@ -44,7 +55,7 @@ void import_choose_buses(struct machine_import *m)
 
     for (size_t i = 0; i < vm->disk_count; i++) {
         struct vm_disk *disk = &vm->disks[i];
-        bool known = rest_is_word("virtio scsi sata ide usb", slice_str(disk->bus));
+        bool known = has_known_bus(disk);
 
         if (m->bundle.disks[i].left_out) {
             disk->bus = known ? disk->bus : "sata";
@@ -123,9 +134,36 @@ const char *import_choose_firmware(struct machine_import *m)
         vm->secure_boot = same_text(wanted, "secure-boot");
         m->bundle.variables = SLICE_NONE; /* They would switch Secure Boot back. */
     }
+    if (!vm->uefi)
+        m->bundle.variables_problem = NULL;
     if (vm->uefi && m->bundle.variables.size == 0)
         warn_of_new_variables(m);
     return firmware_of(vm);
+}
+
+struct import_hardware import_hardware_of_0_4(const struct machine_import *m)
+{
+    const char *firmware = rest_text(m->call, "firmware"), *wanted = rest_text(m->call, "disk_bus");
+    struct import_hardware old = {.firmware = m->vm->uefi ? "uefi" : "bios", .scsi_model = ""};
+    size_t ide = 0;
+
+    if (firmware[0])
+        old.firmware = firmware;
+    else if (m->bundle.described_secure_boot)
+        old.firmware = "secure-boot";
+    for (size_t i = 0; i < m->vm->disk_count; i++) {
+        const struct vm_disk *disk = &m->vm->disks[i];
+
+        old.buses[i] = has_known_bus(disk) && same_text(disk->controller, "virtio-scsi") ? disk->bus : "sata";
+        if (m->bundle.disks[i].left_out)
+            continue;
+        if (wanted[0])
+            old.buses[i] = wanted;
+        else if (same_text(disk->bus, "ide") &&
+                 (same_text(old.firmware, "secure-boot") || ++ide > MACHINE_IDE_DISKS_MAX))
+            old.buses[i] = "sata";
+    }
+    return old;
 }
 
 json_t *import_properties(struct machine_import *m)
@@ -169,7 +207,7 @@ static bool has_host(struct machine_import *m, const Rs__NovaServer *server, con
     return schedule_choose(&schedule, ret_why) != NULL;
 }
 
-/* Shrinks the server's flavor to learn what the hosts are short of. */
+/* Takes the server's SCSI model away, and shrinks its flavor, to learn what the hosts are short of. */
 static const char *ask_scheduler(struct machine_import *m, Rs__NovaServer *server)
 {
     Rs__NovaFlavorCopy *flavor = server->flavor;
@@ -184,6 +222,14 @@ static const char *ask_scheduler(struct machine_import *m, Rs__NovaServer *serve
 
     if (has_host(m, server, &why))
         return NULL;
+    for (size_t i = 0; i < server->n_image_properties; i++)
+        if (same_text(server->image_properties[i]->name, "hw_scsi_model"))
+            server->image_properties[i]->value = rest_str(m->call, "");
+    if (m->scsi_model[0] && has_host(m, server, &why))
+        return vm_text(m->vm,
+                       "The hosts with room need an upgrade for the disk controller %s. Wait for the "
+                       "upgrade, or choose the bus sata (--disk-bus sata).",
+                       m->scsi_model);
     for (size_t i = 0; i < REST_COUNT(smaller); i++) {
         flavor->ram = smaller[i].ram;
         flavor->vcpus = smaller[i].vcpus;
@@ -213,6 +259,7 @@ const char *import_check_server(struct machine_import *m, const Rs__NovaFlavor *
     server.disks = pointers;
     for (size_t i = 0; i < m->vm->disk_count; i++) {
         rs__nova_disk__init(&disks[i]);
+        disks[i].boot_index = (int64_t)i;
         disks[i].bus = rest_str(m->call, m->vm->disks[i].bus);
         if (!m->bundle.disks[i].left_out)
             pointers[server.n_disks++] = &disks[i];

@@ -105,7 +105,7 @@ static json_t *plan_disks(struct machine_import *m)
     }
     if (m->bundle.variables_problem)
         add_problem(m, vm_text(vm, "Disk %s: %s.", vm->variables_slot, m->bundle.variables_problem));
-    if (vm->uefi && vm->variables_slot)
+    if (vm->variables_slot && (vm->uefi || m->bundle.variables_name))
         json_array_append_new(slots, json_string(vm->variables_slot));
     check_keys(m, "disks", "disk", slots);
     return shown;
@@ -340,23 +340,43 @@ WAITS static void check_quotas(struct machine_import *m, int64_t ports)
     }
 }
 
-static const char *fingerprint_of(struct machine_import *m, const char *firmware)
+static const char *fingerprint_of(struct machine_import *m, const struct import_hardware *h)
 {
     uint64_t description = XXH64(m->bundle.description.data, m->bundle.description.size, 0);
-    json_t *inputs = json_pack("[I, s, s, s]", (json_int_t)description, firmware, m->nic_model,
+    json_t *inputs = json_pack("[I, s, s, s]", (json_int_t)description, h->firmware, m->nic_model,
                                rest_text(m->call, "flavor"));
 
     for (size_t i = 0; i < m->vm->disk_count; i++)
-        json_array_append_new(inputs, json_pack("[s?, s, b]", m->image_ids[i], m->vm->disks[i].bus,
-                                                m->bundle.disks[i].left_out));
+        json_array_append_new(
+            inputs, json_pack("[s?, s, b]", m->image_ids[i], h->buses[i], m->bundle.disks[i].left_out));
     for (size_t i = 0; i < m->vm->nic_count; i++)
         json_array_append_new(inputs, json_pack("[s?]", m->nics[i].network_id));
-    if (m->bundle.variables.size)
-        json_array_append_new(
-            inputs, json_integer((json_int_t)XXH64(m->bundle.variables.data, m->bundle.variables.size, 0)));
-    if (m->scsi_model[0])
-        json_array_append_new(inputs, json_string(m->scsi_model));
+    if (h->variables.size)
+        json_array_append_new(inputs,
+                              json_integer((json_int_t)XXH64(h->variables.data, h->variables.size, 0)));
+    if (h->scsi_model[0])
+        json_array_append_new(inputs, json_string(h->scsi_model));
     return import_derive_id(m, inputs);
+}
+
+/* An import that spans the upgrade keeps the fingerprint that release 0.4 gave its server. */
+static void choose_fingerprint(struct machine_import *m, const char *firmware,
+                               const struct import_hardware *old)
+{
+    struct import_hardware chosen = {
+        .firmware = firmware, .scsi_model = m->scsi_model, .variables = m->bundle.variables};
+    bool imported;
+
+    for (size_t i = 0; i < m->vm->disk_count; i++)
+        chosen.buses[i] = m->vm->disks[i].bus;
+    const char *current = fingerprint_of(m, &chosen);
+    m->fingerprint = fingerprint_of(m, old);
+    import_server(m, &imported);
+    if (!imported)
+        m->fingerprint = current;
+    else if (!same_text(m->fingerprint, current))
+        vm_warn(m->vm, "The SCSI controller or UEFI variables of this plan: the server was already made "
+                       "without them. To have them, choose another name.");
 }
 
 static json_t *warnings_of(struct machine_import *m)
@@ -372,6 +392,7 @@ static json_t *warnings_of(struct machine_import *m)
 void import_plan(struct machine_import *m)
 {
     struct vm *vm = m->vm;
+    const struct import_hardware old = import_hardware_of_0_4(m);
     const char *firmware = import_choose_firmware(m);
     json_t *disks = plan_disks(m);
     json_t *nics = plan_nics(m);
@@ -381,7 +402,7 @@ void import_plan(struct machine_import *m)
     m->properties = import_properties(m);
     vm_note(vm, "The CPU model, chipset, PCI addresses, UUID and serial numbers. Interfaces may get other "
                 "names in the guest.");
-    m->fingerprint = fingerprint_of(m, firmware);
+    choose_fingerprint(m, firmware, &old);
     if (rest_characters(slice_str(m->name)) > SERVER_NAME_MAX || !m->name[0])
         add_problem(m, "Choose a name of 1 to 255 characters.");
     const Rs__NovaServer *server = import_server(m, &imported);

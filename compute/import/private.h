@@ -58,6 +58,13 @@ int64_t import_volume_gib(const struct machine_import *m, size_t disk);
 
 /* --- hardware.c --- */
 
+/* The part of a fingerprint that releases choose differently. */
+struct import_hardware {
+    const char *firmware, *scsi_model, *buses[VM_DISKS_MAX];
+    struct slice variables;
+};
+struct import_hardware import_hardware_of_0_4(const struct machine_import *m); /* Before any choice. */
+
 const char *import_choose_firmware(struct machine_import *m); /* Returns it as the request would name it. */
 void import_choose_buses(struct machine_import *m);           /* After the firmware. */
 json_t *import_properties(struct machine_import *m);

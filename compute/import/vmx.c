@@ -91,8 +91,10 @@ static void read_controller(struct vmx *x, const char *bus, int index)
             continue;
         }
         const char *path = take(x, slot, "filename");
-        if (strcasestr(path, ".vmdk"))
-            vm_note(x->vm, "The detached disk %s (%s).", slot, path);
+        if (!strcasestr(path, ".vmdk"))
+            continue;
+        vm_note(x->vm, "The detached disk %s (%s).", slot, path);
+        vm_add_rival(x->vm, path);
     }
 }
 

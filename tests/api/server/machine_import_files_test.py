@@ -1,9 +1,12 @@
 #!/usr/bin/env tests/python
 """`ringstack import`: VMware's own files, holes, disk controllers, and what the plan says about the boot."""
 import hashlib
+import http.client
+import http.server
 import os
 import struct
 import subprocess
+import threading
 from pathlib import Path
 
 from testkit import guest_vm
@@ -45,6 +48,45 @@ def open_disk(server, device, size=1):
 def loopback_bytes():
     line, = (line for line in Path('/proc/net/dev').read_text().splitlines() if line.split()[0] == 'lo:')
     return int(line.split()[1])
+
+
+def placement(method, path, body=None):
+    return lab.api.ok(200, method, '//resource_providers' + path, body, service='placement', version='1.6')
+
+
+def set_traits(traits):
+    """Returns those that the host had."""
+    path = '/%s/traits' % placement('GET', '')['resource_providers'][0]['uuid']
+    before = placement('GET', path)
+    placement('PUT', path, {**before, 'traits': traits})
+    return before['traits']
+
+
+class OldProxy(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to the cloud, but refuses a sparse upload as release 0.4 does."""
+    refusals = 0
+
+    def relay(self):
+        if 'sparse' in self.headers['Content-Type']:
+            OldProxy.refusals += 1
+            status, headers, data = 415, [], b'{"message": "The type of image data is application/octet-stream."}'
+        else:
+            _, _, address, path = self.path.split('/', 3)
+            link = http.client.HTTPConnection(address)
+            link.request(self.command, '/' + path, self.rfile.read(int(self.headers['Content-Length'] or 0)),
+                         dict(self.headers))
+            answer = link.getresponse()
+            status, headers, data = answer.status, answer.getheaders(), answer.read()
+            link.close()
+        self.send_response_only(status)
+        for name, value in headers:
+            if name.lower().startswith('x-'):
+                self.send_header(name, value)
+        self.send_header('Content-Length', len(data))
+        self.end_headers()
+        self.wfile.write(data)
+
+    do_GET = do_POST = do_PUT = relay
 
 
 def test_descriptions():
@@ -101,6 +143,18 @@ def test_refusals():
             cli.refused(why, cli.write('web.vmx', text), *PAIR, 'a-000001.vmdk', NETWORK)
         check(warns(plan_of(vmx(['/vmfs/volumes/other/a.vmdk'])), 'a.vmdk is taken for /vmfs/volumes/other/a.vmdk'))
 
+    with report.test('a detached disk is not taken for the live one of the same name'):
+        text = vmx(['/vmfs/volumes/new/a.vmdk'], more='scsi0:5.present = "FALSE"\nscsi0:5.fileName = "a.vmdk"')
+        cli.refused("choose the disk's file", cli.write('web.vmx', text), 'a.vmdk', NETWORK)
+        check(plan_of(text, '--disk=scsi0:0=a.vmdk')['disks'][0]['file'] == 'a.vmdk')
+
+    with report.test('only an import takes a body over 1 MiB, also in chunks'):
+        body = b'{"import": {"name": "absent", "files": []}}'
+        answer = lab.api.ok(404, 'POST', '/machine-imports/cancel', raw=iter([body.ljust(4 * MIB)]))
+        check('No import of absent' in str(answer))
+        lab.api.ok(413, 'POST', '//resource_providers', raw=b'', service='placement',
+                   headers={'Content-Length': str(MIB + 1), 'Expect': '100-continue'})
+
     with report.test('a machine that fits no host is refused before the upload'):
         lab.api.ok(200, 'PUT', '/os-quota-sets/' + lab.api.project, {'quota_set': {'cores': -1, 'ram': -1}})
         lab.new_flavor('nowhere', {'trait:CUSTOM_ABSENT': 'required'})
@@ -109,15 +163,18 @@ def test_refusals():
             cli.refused(why, cli.write('web.vmx', vmx(PAIR, more=more)), *PAIR, NETWORK, *words)
             check('Uploading' not in cli.said)
 
-    with report.test('a sparse upload that does not add up is refused'):
+    with report.test('a sparse upload that does not add up, or is not of an import, is refused'):
         fields = {'name': 'runs', 'disk_format': 'raw', 'container_format': 'bare', 'import_decoding': 'identity'}
         image = lab.api.ok(201, 'POST', '//v2/images', fields, service='image')['id']
+        headers = {'Content-Type': 'application/vnd.ringstack.sparse', 'Accept': 'application/json'}
+        lab.api.ok(400, 'PUT', f'//v2/images/{image}/encoded/file', service='image', headers=headers,
+                   raw=struct.pack('>3Q', GIB, GIB, 0))
+        lab.api.ok(204, 'PUT', f'//v2/images/{image}/tags/machine-import-runs', service='image')
         for status, *numbers in ((415, 512), (415, 512, 513, 0), (415, 512, 0, 0), (415, 512, 0, 512),
                                  (415, 512, 1, 2 ** 64 - 1), (415, 2 ** 41, 2 ** 41, 0), (415, 512, 512, 0, 0),
                                  (204, 512, 512, 0)):
             lab.api.ok(status, 'PUT', f'//v2/images/{image}/encoded/file', service='image',
-                       raw=struct.pack(f'>{len(numbers)}Q', *numbers),
-                       headers={'Content-Type': 'application/vnd.ringstack.sparse', 'Accept': 'application/json'})
+                       raw=struct.pack(f'>{len(numbers)}Q', *numbers), headers=headers)
 
 
 def test_boot():
@@ -131,6 +188,12 @@ def test_boot():
             plan = plan_of(text, *words)
             check({disk['controller'] or disk['bus'] for disk in plan['disks']} == {controller}, text)
             check(warns(plan, 'AHCI') == (controller == 'sata'))
+
+    with report.test('under UEFI, a SCSI controller stays only if another disk is known to boot'):
+        more = 'firmware = efi\nscsi1.virtualDev = pvscsi\nscsi1:0.present = TRUE\nscsi1:0.fileName = b.vmdk\n'
+        for order, bus in ('', 'sata'), ('bios.hddOrder = "scsi0:0"', 'scsi'):
+            plan = plan_of(vmx(PAIR[:1], 'lsisas1068', more=more + order))
+            check([disk['bus'] for disk in plan['disks']] == ['sata', bus])
 
     with report.test('a boot device that is lost stands apart from the trivia'):
         order = '<Hardware><Boot><Order device="DVD"/><Order device="%s"/><Order device="HardDisk"/></Boot>'
@@ -169,6 +232,7 @@ def test_variables():
         qemu_img('convert', '-c', '-O', 'qcow2', 'vars.fd', 'packed')
         for file in 'packed', cli.write('zeros', bytes(MIB)), cli.write('short', switched_off[:9999]):
             cli.refused("of OVMF's variables", 'machine', *PAIR, '--disk=nvram=' + file, NETWORK)
+        check(plan_of(domain, '--disk=nvram=zeros', '--firmware=bios')['problems'] == [])
 
     with report.test('the guest starts with its variables'):
         server = cli.run(cli.write('machine', config), *PAIR, 'vars.qcow2', NETWORK)
@@ -177,16 +241,37 @@ def test_variables():
         lab.delete(server)
 
     with report.test("the plan says when no host has Microsoft's certificates of 2023"):
-        def placement(method, path, body=None):
-            return lab.api.ok(200, method, '//resource_providers' + path, body, service='placement', version='1.6')
-
-        lab.api.RANKS['placement'] = 6
-        path = '/%s/traits' % placement('GET', '')['resource_providers'][0]['uuid']
         lab.api.call('PUT', '//traits/CUSTOM_SECURE_BOOT_2023', version='1.6', service='placement')
         for trait in [], ['CUSTOM_SECURE_BOOT_2023']:
-            placement('PUT', path, {**placement('GET', path), 'traits': ['COMPUTE_SECURITY_UEFI_SECURE_BOOT', *trait]})
+            before = set_traits(['COMPUTE_SECURITY_UEFI_SECURE_BOOT', *trait])
             check(warns(plan_of(vmware(PAIR, 'secure-boot')), 'no host has them') == (not trait))
             check(not warns(plan_of(vmware(PAIR, 'uefi')), '2023'))
+            set_traits(before)
+
+
+def test_upgrade():
+    words = cli.write('old.conf', proxmox(PAIR, 'scsihw: pvscsi')), *PAIR, NETWORK
+
+    with report.test('with only hosts of release 0.4, the plan asks for SATA'):
+        before = set_traits([])
+        cli.refused('--disk-bus sata', *words)
+        check(cli.plan(*words, '--disk-bus=sata')['problems'] == [])
+        set_traits(before)
+
+    with report.test('a proxy of release 0.4 gets the whole file'):
+        old = Importer(cloud, cli.folder)
+        with http.server.HTTPServer(('127.0.0.1', 0), OldProxy) as proxy:
+            threading.Thread(target=proxy.serve_forever, daemon=True).start()
+            old.env['http_proxy'] = f'http://127.0.0.1:{proxy.server_port}'
+            server = old.run(*words, '--disk-bus=sata')
+            proxy.shutdown()
+        check(OldProxy.refusals == len(PAIR))
+        lab.says(server, 'a line of the console')
+
+    with report.test('a server on SATA, as release 0.4 makes it, belongs to the same import'):
+        check(cli.run(*words) == server and warns(cli.plan(*words), 'already made'))
+        cli.refused('other files or options', *words, '--disk-bus=virtio')
+        lab.delete(server)
 
 
 def test_disks():
@@ -243,11 +328,13 @@ report = Report()
 with Cloud() as cloud:
     cli = Importer(cloud, cloud.dir)
     lab = Lab(cloud, cli.folder / cli.write('web-flat.vmdk', BOOT))
+    lab.api.RANKS['placement'] = 6
     for name in PAIR:
         qemu_img('convert', '-f', 'raw', '-O', 'vmdk', 'web-flat.vmdk', name)
     test_descriptions()
     test_refusals()
     test_boot()
     test_variables()
+    test_upgrade()
     test_disks()
 report.exit()
