@@ -146,6 +146,23 @@ def test_failed_build():
     unpublish(kept)
 
 
+def test_volumes_taken_from_failed_build():
+    """The deletion of a failed server spares volumes that have gone to another server or project"""
+    used, given = volumes = lab.new_volume(), lab.new_volume()
+    disks = [mapping(-1, 'volume', volume, delete_on_termination=True) for volume in volumes]
+    disks.append(mapping(-1, 'volume', lab.new_volume()))
+    failed = lab.create(availability_zone='nova', networks='none', block_device_mapping_v2=disks)
+    until('the server has all', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 2, REST_S)
+    publish(used)
+    unpublish(used)
+    offer = cinder(202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': given}})['transfer']
+    lab.admin.ok(202, 'POST', f'//v3/os-volume-transfer/{offer["id"]}/accept',
+                 {'accept': {'auth_key': offer['auth_key']}}, service='volume')
+    lab.delete(failed)
+    for volume in volumes:
+        check(lab.admin.ok(200, 'GET', '//v3/volumes/' + volume, service='volume')['volume']['status'] == 'available')
+
+
 def test_busy_root():
     """A volume that goes with its server does so also during a backup, which is completed"""
     root = lab.show(node)['os-extended-volumes:volumes_attached'][0]['id']
@@ -167,7 +184,8 @@ with Cloud() as cloud:
     node = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
         mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
     lab.reach(node, 'ACTIVE')
-    for case in test_zones, test_sources, test_listing, test_expansion, test_failed_build, test_busy_root:
+    for case in (test_zones, test_sources, test_listing, test_expansion, test_failed_build,
+                 test_volumes_taken_from_failed_build, test_busy_root):
         with report.test(case.__doc__):
             case()
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
