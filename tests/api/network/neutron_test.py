@@ -93,7 +93,7 @@ def test_subnets(admin, demo):
     demo.drop('network', network)
     demo.get('subnets/' + subnet['id'], 404)
     public = admin.get('networks?name=public')['networks'][0]
-    check(demo.get('subnets?network_id=' + public['id'])['subnets'] == [], 'subnets of an external network are its owner\'s')
+    check([s['id'] for s in demo.get('subnets?network_id=' + public['id'])['subnets']] == public['subnets'], 'members see an external network\'s subnets')
 
 
 def test_subnet_pools(admin, demo):
@@ -290,7 +290,7 @@ def test_races(admin, demo):
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(work, range(8)))
     there = {n['id'] for n in demo.get('networks?tenant_id=' + demo.project)['networks']}
-    subnets = {s['id']: s for s in demo.get('subnets')['subnets']}
+    subnets = {s['id']: s for s in demo.get('subnets?router:external=false')['subnets']}
     ports = demo.get('ports')['ports']
     ips = [(p['network_id'], ip['ip_address']) for p in ports for ip in p['fixed_ips']]
     check({s['network_id'] for s in subnets.values()} | {p['network_id'] for p in ports} <= there, 'nothing is on a network that is gone')
