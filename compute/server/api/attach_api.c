@@ -69,36 +69,12 @@ static int volume_show(struct rest_call *call)
     return record ? rest_answer_one(call, "volumeAttachment", disk_json(call, SERVER_OF(record), disk)) : call->status;
 }
 
-/* A server that was never built lists a volume without an attachment only to delete it. */
-static bool has_given_back(const Rs__NovaServer *s, const char *volume_id)
-{
-    return s->launched_at == 0 && s->job == RS__NOVA_JOB__NOVA_NOTHING && !disk_of(s, volume_id)->attachment_id[0];
-}
-
-static void unlist_volume(struct txn *txn, const char *server_id, const char *volume_id)
-{
-    Rs__NovaServer *s = txn_edit(txn, SERVER, server_id);
-    size_t          kept = 0;
-
-    if (s == NULL)
-        return;
-    for (size_t i = 0; i < s->n_disks; i++)
-        if (strcmp(s->disks[i]->volume_id, volume_id) != 0)
-            s->disks[kept++] = s->disks[i];
-    s->n_disks = kept;
-    txn_set(txn, SERVER, s->id, &s->base);
-}
-
 /* Whose is it? A volume that only one may have is nobody else's. */
 static int check_volume(struct rest_call *call, const Rs__NovaServer *s, const struct cinder_volume *v)
 {
     MIRROR_EACH_BY(r, call->mirror, SERVER, "disks.volume_id", v->id) {
-        if (disk_of(SERVER_OF(r), v->id) == NULL)
+        if (disk_of(SERVER_OF(r), v->id) == NULL || server_has_given_back(SERVER_OF(r), v->id))
             continue;
-        if (has_given_back(SERVER_OF(r), v->id)) {
-            unlist_volume(call->txn, SERVER_OF(r)->id, v->id);
-            continue;
-        }
         if (!v->multiattach)
             return rest_fail(call, 400, "Invalid volume: volume %s is already attached to instances: %s", v->id, SERVER_OF(r)->id);
         if (strcmp(SERVER_OF(r)->id, s->id) == 0)

@@ -148,11 +148,12 @@ def test_failed_build():
 
 def test_volumes_taken_from_failed_build():
     """The deletion of a failed server spares volumes that have gone to another server or project"""
-    used, given = volumes = lab.new_volume(), lab.new_volume()
+    used, retried, given = volumes = [lab.new_volume() for _ in range(3)]
     disks = [mapping(-1, 'volume', volume, delete_on_termination=True) for volume in volumes]
     disks.append(mapping(-1, 'volume', lab.new_volume()))
     failed = lab.create(availability_zone='nova', networks='none', block_device_mapping_v2=disks)
-    until('the server has all', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 2, REST_S)
+    until('the server has all', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 3, REST_S)
+    lab.delete(lab.create(networks='none', block_device_mapping_v2=[mapping(-1, 'volume', retried)]))
     publish(used)
     unpublish(used)
     offer = cinder(202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': given}})['transfer']
