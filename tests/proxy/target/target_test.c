@@ -223,7 +223,10 @@ WAITS static void a_single_attempt_reuses_the_connection_and_is_never_repeated(s
         assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), 0);
     assert_in_range(f->connections, 1, 10); /* A pause of a second ends a connection. */
     f->hangs_up = true;
-    assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), -E_UNAVAILABLE);
+    f->env->node_id = 3;
+    struct error err;
+    assert_int_equal(target_call(f->client, &put, &f->arena, &answer, &err), -E_UNAVAILABLE);
+    assert_non_null(strstr(err.text, "(from node 3)"));
     assert_int_equal(f->requests, 21);
     f->hangs_up = false;
     assert_int_equal(target_call(f->client, &put, &f->arena, &answer, NULL), 0);
