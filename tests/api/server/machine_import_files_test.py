@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """`ringstack import`: VMware's own files, holes, disk controllers, and what the plan says about the boot."""
+import ctypes
 import hashlib
 import http.client
 import http.server
@@ -43,6 +44,13 @@ def open_disk(server, device, size=1):
     attached = lab.api.ok(200, 'GET', f'/servers/{server}/os-volume_attachments')['volumeAttachments']
     volume, = (a['volumeId'] for a in attached if a['device'] == device)
     return Disk(cloud.base + 9, lab.new_volume(source_volid=volume, size=size))
+
+
+def take_own_loopback():
+    """Tests that run at the same time share one, and would add to loopback_bytes()."""
+    clone_newnet = 0x40000000
+    check(ctypes.CDLL(None).unshare(clone_newnet) == 0)
+    subprocess.run(['ip', 'link', 'set', 'lo', 'up'], check=True)
 
 
 def loopback_bytes():
@@ -324,6 +332,7 @@ def test_disks():
                     's0', 's1', 's2', NETWORK)
 
 
+take_own_loopback()
 report = Report()
 with Cloud() as cloud:
     cli = Importer(cloud, cloud.dir)

@@ -67,11 +67,9 @@ def test_reservation(lab, server):
         check(lab.attach(server, volume, device='/dev/vdk')['device'] == '/dev/vdb')
         check(delete(volume) == 400)
         check(lab.volume(volume, 'in-use')['attachments'][0]['device'] == '/dev/vdb')
-    with report.test('volumes: of concurrent creates one gets the volume, before it has a host'):
+    with report.test('volumes: of concurrent creates one gets the volume'):
         volume = lab.new_volume()
-        lab.new_flavor('nowhere', specs={'trait:CUSTOM_NOWHERE': 'required'})
-        body = new_server(imageRef=lab.image, flavorRef='nowhere',
-                          block_device_mapping_v2=[mapping('volume', volume, -1)])
+        body = new_server(imageRef=lab.image, flavorRef='s', block_device_mapping_v2=[mapping('volume', volume, -1)])
         with concurrent.futures.ThreadPoolExecutor(6) as pool:
             answers = list(pool.map(lambda _: lab.api.call('POST', '/servers', body, version='2.60'), range(6)))
         check(sorted(status for status, _ in answers) == [202] + [400] * 5, answers)

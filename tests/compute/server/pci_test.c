@@ -220,6 +220,7 @@ static void card__in_several_groups_is_one_device_unless_its_functions_are_indep
 }
 
 /* As the kernel does for a card of two groups. */
+/* NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's name. */
 int __wrap_ioctl(int fd, unsigned long request, const struct vfio_pci_hot_reset *reset);
 int __wrap_ioctl(int fd, unsigned long request, const struct vfio_pci_hot_reset *reset)
 {
