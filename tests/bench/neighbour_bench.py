@@ -228,7 +228,8 @@ def measure(site, work, kinds):
         after -= 2 * latencies['write']['count'] * small.BLOCK + latencies['get']['count'] * small.OBJECT_BYTES
     elif kinds and work is not scrub:
         after -= latencies['write']['count'] * small.BLOCK
-    result = {'mb_per_s': round((after - before) / seconds / 1e6, 1), 'seconds': round(seconds, 1), 'cpu': busy, **latencies}
+    result = {'mb_per_s': round((after - before) / seconds / 1e6, 1), 'seconds': round(seconds, 1), 'cpu': busy,
+              **latencies}
     if work is rebuild:
         result['sent_ratio'] = round((after - at_rest) / site.part_bytes, 3)
         result['mb_per_s'] = round(result['mb_per_s'] / result['sent_ratio'], 1)
