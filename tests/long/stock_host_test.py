@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from testkit import pages
+from testkit import cluster_recipe, pages
 from testkit.cloud import TOP, Report, check, until, until_seen
 from testkit.failover_lab import reachable
 from testkit.hosts import enclose
@@ -31,6 +31,11 @@ exec -a "$0" "$0.real" "$@"
 
 def printed(page: str, heading: str, index: int = 0, language: str = 'sh') -> str:
     return str(pages.blocks(pages.section(f'{TOP}/docs/operations/{page}.md', heading), language)[index])
+
+
+def init_alone(interface: str) -> str:
+    commands = cluster_recipe.init('--drive /srv/drive1 --drive /srv/drive2')
+    return str(commands.replace('eth1', interface).replace('--machines 3', ''))
 
 
 class Drill:
@@ -88,9 +93,7 @@ class Compute(Drill):
     def form(self) -> None:
         """an earlier package forms a cloud"""
         self.install(self.earlier_package())
-        commands = printed('compute-hosts', 'Form a cloud').replace('eth1', EXTERNAL_INTERFACE)
-        commands = commands.replace('--machines 3', '').replace('--mtu 9000', '--drive /srv/drive1 --drive /srv/drive2')
-        self.host.run(commands)
+        self.host.run(init_alone(EXTERNAL_INTERFACE))
         self.host.await_log('ringstack: ready')
         self.work = Workload(self.site, self.host.run(f'. {DATA}/openrc; echo "$OS_PASSWORD"'))
 
@@ -227,10 +230,12 @@ class Member(Drill):
         self.token = first.form('init', '--address', '192.168.77.3:6200', '--policies', 'replicated-1',
                                 '--drive', self.site.dir + '/drive')['token']
         first.start()
-        self.host.run(f'TOKEN={self.token}\n' + printed('cluster', 'Form a cluster', 1))
+        join = cluster_recipe.replaced(cluster_recipe.JOIN, ' compute" --drive /srv/drive0',
+                                       '" --drive /srv/drive0 --drive /srv/drive1')
+        self.host.run(f'TOKEN={self.token}\n{join}')
         self.host.await_log('has all changes, and a vote')
         self.host.await_log('ringstack: ready')
-        status = self.host.run(printed('cluster', 'Form a cluster', 2))
+        status = self.host.run(printed('cluster', 'Form a cluster'))
         check(len(re.findall(r'^\d+ +\S+ +up ', status, re.M)) == 2, status)
         check(self.host.service('UnitFileState') == 'enabled')
 
@@ -261,13 +266,12 @@ class Bond(Drill):
         """a cloud is formed on the bonds of the manual"""
         self.host.add_second_switch(self.site)
         self.install(self.package)
-        bonds = printed('compute-hosts', 'Form a cloud', language='text').replace('10.0.0.11', ADDRESS)
+        bonds = printed('compute-hosts', 'Set up hosts and networks', language='text').replace('10.0.0.11', ADDRESS)
         bonds = bonds.replace('eth0 eth1', 'ens3 ens5').replace('eth2 eth3', 'ens4 ens6')
         self.host.run('apt-get install -y ifenslave; cat >/etc/network/interfaces',
                       f'auto lo\niface lo inet loopback\n\n{bonds}'.encode())
         self.host.reboot()
-        commands = printed('compute-hosts', 'Form a cloud').replace('eth1', 'bond1').replace('--machines 3', '')
-        self.host.run(commands.replace('--mtu 9000', '--drive /srv/drive1 --drive /srv/drive2'))
+        self.host.run(init_alone('bond1'))
         self.host.await_log('ringstack: ready')
         self.work = Workload(self.site, self.host.run(f'. {DATA}/openrc; echo "$OS_PASSWORD"'))
         public = self.work.neutron('networks?name=public')['networks'][0]['id']

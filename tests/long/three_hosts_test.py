@@ -8,13 +8,14 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from testkit import first_server, images, pages
+from testkit import cluster_recipe, first_server, images, pages
 from testkit.cloud import TOP, Report, check, until
 from testkit.hosts import enclose
 from testkit.network_lab import Machine, Site, sh
 from testkit.terminal import Terminal
 
-INIT, JOIN, NETWORK = pages.blocks(pages.section(TOP + '/docs/operations/compute-hosts.md', 'Form a cloud'), 'sh')[:3]
+INIT, JOIN = cluster_recipe.init('--mtu 9000'), cluster_recipe.JOIN
+NETWORK = pages.blocks(pages.section(TOP + '/docs/operations/compute-hosts.md', 'Set up hosts and networks'), 'sh')[0]
 MTU = 8950
 # No systemd runs here, so `systemctl enable --now` starts the unit's command itself.
 BOOT = '''hostname {name}
