@@ -57,7 +57,8 @@ struct slice host_sees_volume(const struct key_change *read)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const Rs__CinderVolume *volume = record_unpack(&arena, &rs__cinder_volume__descriptor, read->before);
     shown.size = volume ? volume->size : 0;
-    if (volume && strcmp(volume->status, "extending") == 0) /* The host reports its result under this id. */
+    /* The host reports its result under this id, and finds it again in "error_extending". */
+    if (volume && strstr(volume->status, "extending"))
         shown.request_id = volume->request_id;
     struct slice packed = record_pack(read->arena, &shown.base);
     arena_done(&arena);

@@ -3,7 +3,7 @@
  * The volume service extends a volume by itself. A host tells each guest whose record has a smaller size, as soon as its server has no job, and
  * records the size. The volume service waits for that (../api/for_volumes.c). */
 #include "base/log.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/grow.h"
 #include "proto/cinder.pb-c.h"
 
 #define GIB_BYTES (UINT64_C(1) << 30)
@@ -28,7 +28,29 @@ static struct growth read_volume(struct nova *nova, const char *id, struct arena
     return (struct growth) { .disk_id = id, .request_id = v.request_id, .size = v.size };
 }
 
-/* The first volume that is larger than the guest knows; or NULL. */
+static bool is_given_up(const struct nova *nova, const Rs__NovaServer *s, const struct growth *g)
+{
+    char id[MIRROR_KEY_MAX];
+
+    if (g->request_id == NULL || mirror_key(id, "%s/%s", s->id, g->request_id))
+        return false;
+    const struct mirror_record *action = mirror_get(&nova->rest.mirror, ACTION, id);
+    return action && ACTION_OF(action)->message[0];
+}
+
+void life_growth_at_boot(const struct work *w, Rs__NovaServer *s)
+{
+    for (size_t i = 0; i < s->n_disks; i++) {
+        Rs__NovaDisk *d = s->disks[i];
+        if (!d->volume_id[0] || d->source[0])
+            continue;
+        struct growth g = read_volume(w->nova, d->volume_id, w->arena);
+        if (g.size > d->size && is_given_up(w->nova, s, &g))
+            d->size = g.size;
+    }
+}
+
+/* The first volume whose new size the guest is still to be told; or NULL. */
 static const char *find_grown(struct nova *nova, const Rs__NovaServer *s)
 {
     struct arena arena;
@@ -37,7 +59,10 @@ static const char *find_grown(struct nova *nova, const Rs__NovaServer *s)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     for (size_t i = 0; i < s->n_disks && id == NULL; i++) {
         const Rs__NovaDisk *d = s->disks[i];
-        if (d->volume_id[0] && !d->source[0] && read_volume(nova, d->volume_id, &arena).size > d->size)
+        if (!d->volume_id[0] || d->source[0])
+            continue;
+        struct growth g = read_volume(nova, d->volume_id, &arena);
+        if (g.size > d->size && !is_given_up(nova, s, &g))
             id = d->volume_id;
         arena_reset(&arena);
     }
@@ -109,11 +134,13 @@ static int grew(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *
     Rs__NovaEvent        event = RS__NOVA_EVENT__INIT, *events[] = { &event };
     char                 id[MIRROR_KEY_MAX];
 
-    for (size_t i = 0; i < s->n_disks; i++)
+    /* The action has the id of the extension's request, by which the volume service finds it. A volume that the server's own request made has not grown. */
+    bool reports = g->request_id[0] && mirror_key(id, "%s/%s", s->id, g->request_id) == 0 && !mirror_get(txn->mirror, ACTION, id);
+    /* A failed action ends the attempts. Without one, only the size can. */
+    for (size_t i = 0; i < s->n_disks && (g->rc == 0 || !reports); i++)
         if (strcmp(s->disks[i]->disk_id, g->disk_id) == 0)
             s->disks[i]->size = g->size;
-    /* The action has the id of the extension's request, by which the volume service finds it. A volume that the server's own request made has not grown. */
-    if (!g->request_id[0] || mirror_key(id, "%s/%s", s->id, g->request_id) || mirror_get(txn->mirror, ACTION, id))
+    if (!reports)
         return 0;
     event.event = "compute_extend_volume";
     event.started_at = w->started_us;

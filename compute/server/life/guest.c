@@ -5,7 +5,7 @@
 #include "base/progress.h"
 #include "base/text.h"
 #include "compute/network/agent/agent.h"
-#include "compute/server/life/life.h"
+#include "compute/server/life/grow.h"
 
 enum { NIC_QUEUES_MAX = 256 };   /* Of a tap. */
 
@@ -160,6 +160,7 @@ static int describe_boot(struct work *w, struct txn *txn, Rs__NovaServer *s, con
     s->started_on = s->host;
     s->virt_type = w->nova->life->info.kvm ? "kvm" : "qemu";
     s->cpu_model = life_cpu_model(w->nova);
+    life_growth_at_boot(w, s);
     int rc = machine_of(s, s->flavor, &m, w->err);
     if (rc == 0)
         rc = life_name_devices(s, w->arena);

@@ -1,16 +1,26 @@
 /* A volume's status. While work holds the volume, the status names that work. Afterwards it follows from the
  * attachments, which may have changed meanwhile. docs/formats/volume-status.md has the stored fields. */
+#include <stdlib.h>
+
+#include "base/text.h"
 #include "proxy/block/api/attachment.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/api/servers.h"
 
 #define FAILED_RESTORE "error_restoring"
 
-/* The disk has grown, and guests may not know yet. An admin's reset to "extending" has no new size. */
-static bool awaits_guests(const Rs__CinderVolume *v)
+enum { EXTEND_WAIT_S = 600 }; /* For guests, whose servers may have a long job. */
+
+/* The disk has grown, and guests may not know yet. An admin's reset of the status has no new size. */
+static bool is_ahead_of_guests(const Rs__CinderVolume *v)
 {
     return v->job == RS__CINDER_JOB__CINDER_NOTHING && v->new_size == v->size &&
-           strcmp(v->status, "extending") == 0;
+           rest_is_word("extending error_extending", slice_str(v->status));
+}
+
+static bool awaits_guests(const Rs__CinderVolume *v)
+{
+    return is_ahead_of_guests(v) && strcmp(v->status, "extending") == 0;
 }
 
 bool cinder_status_is_busy(const Rs__CinderVolume *v)
@@ -55,7 +65,7 @@ static struct cinder_growth growth_of(const struct cinder *cinder, const Rs__Cin
 /* Kubernetes' driver takes the new size alone as proof that an extension is done. */
 int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v)
 {
-    int64_t known = awaits_guests(v) ? growth_of(cinder, v).known_gib : 0;
+    int64_t known = is_ahead_of_guests(v) ? growth_of(cinder, v).known_gib : 0;
 
     return known ? known : v->size;
 }
@@ -72,7 +82,17 @@ static bool is_stuck(const Rs__CinderVolume *v)
 static bool is_unsettled(void *ctx, const struct mirror_record *record)
 {
     (void)ctx;
-    return awaits_guests(VOLUME_OF(record)) || is_stuck(VOLUME_OF(record));
+    return is_ahead_of_guests(VOLUME_OF(record)) || is_stuck(VOLUME_OF(record));
+}
+
+static bool is_overdue(struct rest_call *call, const Rs__CinderVolume *v)
+{
+    const char *for_tests = getenv("RINGSTACK_EXTEND_WAIT_S");
+    uint64_t limit_s;
+
+    if (!for_tests || !slice_u64(slice_str(for_tests), &limit_s))
+        limit_s = EXTEND_WAIT_S;
+    return (rest_now_us(call) - v->updated_at) / (NS_PER_S / NS_PER_US) >= (int64_t)limit_s;
 }
 
 static int settle_volume(struct rest_call *call)
@@ -83,17 +103,18 @@ static int settle_volume(struct rest_call *call)
     if (v == NULL)
         return call->status;
     struct cinder_growth growth = {.known_gib = v->size};
-    if (awaits_guests(v) && v->n_attachments)
+    if (is_ahead_of_guests(v) && v->n_attachments)
         growth = growth_of(cinder_of(call), v);
-    if (growth.known_gib < v->size)
-        return 0;
-    cinder_status_end(call->mirror, v);
-    v->new_size = 0;
-    if (growth.failed) {
-        v->status = "error_extending";
-        cinder_message_add(call->txn, &(struct cinder_message){v->project_id, v->request_id, "VOLUME", v->id,
-                                                               MESSAGE_EXTEND, DETAIL_EXTEND});
+    if (growth.known_gib >= v->size) {
+        cinder_status_end(call->mirror, v);
+        v->new_size = 0;
+        return cinder_volume_put(call, record, v);
     }
+    if (!awaits_guests(v) || (!growth.failed && !is_overdue(call, v)))
+        return 0;
+    v->status = "error_extending";
+    cinder_message_add(call->txn, &(struct cinder_message){v->project_id, v->request_id, "VOLUME", v->id,
+                                                           MESSAGE_EXTEND, DETAIL_EXTEND});
     return cinder_volume_put(call, record, v);
 }
 
