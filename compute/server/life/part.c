@@ -209,13 +209,17 @@ static bool is_due(const Rs__NovaServer *s, Rs__NovaPartState state, bool volume
 {
     if (state != RS__NOVA_PART_STATE__NOVA_WANTED)
         return state == RS__NOVA_PART_STATE__NOVA_LEAVING;
+    if (strcmp(s->vm_state, "error") == 0)
+        return false;
     return s->host[0] || (volume && strcmp(s->vm_state, "shelved_offloaded") == 0);
 }
 
 static Rs__NovaDisk *due_disk(const Rs__NovaServer *s)
 {
+    bool only_volumes = strcmp(s->vm_state, "error") == 0;   /* As in life_wants(). */
+
     for (size_t i = 0; i < s->n_disks; i++)
-        if (is_due(s, s->disks[i]->state, s->disks[i]->volume_id[0]))
+        if ((s->disks[i]->volume_id[0] || !only_volumes) && is_due(s, s->disks[i]->state, s->disks[i]->volume_id[0]))
             return s->disks[i];
     return NULL;
 }

@@ -135,13 +135,21 @@ bool life_guest_is_on(const Rs__NovaServer *s)
     return s->power_state == GUEST_RUNNING || s->power_state == GUEST_PAUSED;
 }
 
+/* Volumes and ports can leave a server in error. All else waits for its next job. */
+static bool part_wants(const Rs__NovaServer *s, Rs__NovaPartState state, bool own_disk)
+{
+    if (strcmp(s->vm_state, "error") == 0)
+        return state == RS__NOVA_PART_STATE__NOVA_LEAVING && !own_disk;
+    return state != RS__NOVA_PART_STATE__NOVA_ATTACHED;
+}
+
 static bool parts_want(const Rs__NovaServer *s)
 {
     for (size_t i = 0; i < s->n_disks; i++)
-        if (s->disks[i]->state != RS__NOVA_PART_STATE__NOVA_ATTACHED)
+        if (part_wants(s, s->disks[i]->state, !s->disks[i]->volume_id[0]))
             return true;
     for (size_t i = 0; i < s->n_nics; i++)
-        if (s->nics[i]->state != RS__NOVA_PART_STATE__NOVA_ATTACHED)
+        if (part_wants(s, s->nics[i]->state, false))
             return true;
     return false;
 }
@@ -156,6 +164,5 @@ bool life_wants(const Rs__NovaServer *s, const char *host)
 {
     if (strcmp(turn(s), host) != 0 || life_needs_host(s) || life_is_refused(s))
         return false;
-    /* The parts of a server in error wait for its next job; but see unbuilt.c. */
-    return s->job != RS__NOVA_JOB__NOVA_NOTHING || (strcmp(s->vm_state, "error") != 0 && parts_want(s));
+    return s->job != RS__NOVA_JOB__NOVA_NOTHING || parts_want(s);
 }
