@@ -158,7 +158,7 @@ static void hide_kept_disks(Rs__NovaServer *s, const Rs__BinEntry *entry)
 
 /* --- The deletion. --- */
 
-/* The volumes that a failed build made hold nothing of the user's, until they are given back. */
+/* The volumes that a failed build made hold nothing of the user's. */
 WAITS static int discard_new_volumes(struct work *w)
 {
     struct cinder *cinder = w->nova->options.cinder;
@@ -166,7 +166,7 @@ WAITS static int discard_new_volumes(struct work *w)
     for (size_t i = 0; i < w->s->n_disks; i++) {
         const Rs__NovaDisk *d = w->s->disks[i];
 
-        if (!d->attachment_id[0] || !d->source[0] || !d->delete_on_termination)
+        if (!d->volume_id[0] || !d->source[0] || !d->delete_on_termination)
             continue;
         int rc = cinder_detach(cinder, d->attachment_id, w->err);
         if (rc == 0)

@@ -574,11 +574,16 @@ int neutron_nic_get(struct neutron *neutron, const char *port_id, struct arena *
 
 /* --- Volumes. --- */
 
-/* Volumes here never grow. */
 int cinder_volume_get(struct cinder *cinder, const char *id, struct arena *arena, struct cinder_volume *ret)
 {
-    (void)cinder, (void)id, (void)arena, (void)ret;
-    return -ENOENT;
+    const struct fake_thing *v = fake_find(FAKE_VOLUME, id);
+
+    (void)cinder;
+    if (v == NULL)
+        return -ENOENT;
+    *ret = (struct cinder_volume) { .id = id, .project = "project", .status = arena_str(arena, slice_str(v->status)),
+                                    .request_id = "req-volume", .size = (int64_t)(v->size >> 30) };
+    return 0;
 }
 
 void cinder_reconnect(struct cinder *cinder, const char *volume_id)

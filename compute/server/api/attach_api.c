@@ -73,7 +73,7 @@ static int volume_show(struct rest_call *call)
 static int check_volume(struct rest_call *call, const Rs__NovaServer *s, const struct cinder_volume *v)
 {
     MIRROR_EACH_BY(r, call->mirror, SERVER, "disks.volume_id", v->id) {
-        if (disk_of(SERVER_OF(r), v->id) == NULL || server_has_given_back(SERVER_OF(r), v->id))
+        if (disk_of(SERVER_OF(r), v->id) == NULL)
             continue;
         if (!v->multiattach)
             return rest_fail(call, 400, "Invalid volume: volume %s is already attached to instances: %s", v->id, SERVER_OF(r)->id);

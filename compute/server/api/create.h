@@ -23,7 +23,5 @@ int server_access(struct rest_call *call, Rs__NovaServer *s);         /* "access
 int server_host_name_check(struct rest_call *call, const char *name);
 
 WAITS int server_create(struct rest_call *call);
-/* Has the server's build failed, so that it lists the volume only to delete it? A reservation takes the volume off that list. */
-bool server_has_given_back(const Rs__NovaServer *s, const char *volume_id);
 
 #endif

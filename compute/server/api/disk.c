@@ -2,7 +2,6 @@
  *
  * Each entry of a body becomes a NovaDisk that says what is wanted: an id, and what it is made from. Volumes that are there are reserved
  * in the transaction that gives them to the server. */
-#include "compute/server/api/create.h"
 #include "compute/server/machine.h"
 #include "compute/server/pci.h"
 
@@ -385,30 +384,6 @@ int server_rebuild_disks(struct rest_call *call, Rs__NovaServer *server, const s
     return name_devices(&m);
 }
 
-bool server_has_given_back(const Rs__NovaServer *s, const char *volume_id)
-{
-    for (size_t i = 0; i < s->n_disks; i++)
-        if (strcmp(s->disks[i]->volume_id, volume_id) == 0)
-            return s->launched_at == 0 && s->job == RS__NOVA_JOB__NOVA_NOTHING && !s->disks[i]->attachment_id[0];
-    return false;
-}
-
-static void take_from_failed_builds(struct rest_call *call, const char *volume_id)
-{
-    MIRROR_EACH_BY(r, call->mirror, SERVER, "disks.volume_id", volume_id) {
-        Rs__NovaServer *s = server_has_given_back(SERVER_OF(r), volume_id) ? txn_edit(call->txn, SERVER, SERVER_OF(r)->id) : NULL;
-        size_t          kept = 0;
-
-        if (s == NULL)
-            continue;
-        for (size_t i = 0; i < s->n_disks; i++)
-            if (strcmp(s->disks[i]->volume_id, volume_id) != 0)
-                s->disks[kept++] = s->disks[i];
-        s->n_disks = kept;
-        txn_set(call->txn, SERVER, s->id, &s->base);
-    }
-}
-
 int server_reserve_volumes(struct rest_call *call, const Rs__NovaServer *server, size_t first)
 {
     struct cinder_attach *wants = arena_array(call->arena, struct cinder_attach, server->n_disks + 1);
@@ -421,7 +396,5 @@ int server_reserve_volumes(struct rest_call *call, const Rs__NovaServer *server,
         if (d->volume_id[0] && d->source[0] == '\0')
             wants[count++] = (struct cinder_attach) { .volume_id = d->volume_id, .server_id = server->id, .id = d->attachment_id, .use = CINDER_RESERVED };
     }
-    for (uint32_t i = 0; i < count; i++)
-        take_from_failed_builds(call, wants[i].volume_id);
     return count ? cinder_attach_with(nova_of(call)->options.cinder, call, wants, count) : 0;
 }

@@ -143,17 +143,6 @@ int life_disks_came(struct work *w)
     return rc;
 }
 
-/* A volume that a failed build has given back can be transferred. */
-static bool may_have_left_project(struct work *w, const Rs__NovaDisk *d)
-{
-    struct cinder_volume v;
-
-    if (d->attachment_id[0])
-        return false;
-    int rc = cinder_volume_get(w->nova->options.cinder, d->volume_id, w->arena, &v);
-    return rc ? rc != -ENOENT : strcmp(v.project, w->s->project_id) != 0;
-}
-
 int life_disk_leaves(struct work *w, const Rs__NovaDisk *d, bool with_server)
 {
     if (d->volume_id[0] == '\0')
@@ -161,7 +150,7 @@ int life_disk_leaves(struct work *w, const Rs__NovaDisk *d, bool with_server)
     if (life_delegates(w))   /* Never with the server: life_delete() is delegated as a whole. */
         return life_delegate(w, STEP(DISK_LEAVES), d->disk_id, NULL, false);
     int rc = d->attachment_id[0] ? cinder_detach(w->nova->options.cinder, d->attachment_id, w->err) : 0;
-    if (rc || !with_server || !d->delete_on_termination || d->state == RS__NOVA_PART_STATE__NOVA_LEAVING || may_have_left_project(w, d))
+    if (rc || !with_server || !d->delete_on_termination || d->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
         return rc;
     rc = cinder_volume_drop(w->nova->options.cinder, d->volume_id, w->err);
     if (rc && !life_may_pass(rc)) {   /* It has snapshots: that is no reason to keep the server. */

@@ -308,7 +308,10 @@ int life_build_failed(struct work *w, int rc)
 
     if (life_may_pass(rc) && life_has_choice(w))
         return life_give_up_host(w, rc);
-    life_guest_gone(w);   /* A step after the start may have failed, and the volumes are about to be given back. */
+    /* A step after the start may have failed. The end of the job gives the volumes back, so no guest may be left to write to them. */
+    int ended = life_guest_gone(w);
+    if (ended && strcmp(w->s->started_on, w->s->host) == 0)
+        return ended;
     *w->err = why;
     return life_end(w, rc, NULL, NULL);
 }

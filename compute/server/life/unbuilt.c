@@ -1,6 +1,7 @@
 /* Gives back the volumes of a server whose build has failed. Such a server can only be deleted.
  *
- * A volume that is to be deleted with the server stays in the server's record, without an attachment. */
+ * A volume that is given back must never be deleted with the server, whose deletion can come between any two steps.
+ * So the volume loses delete_on_termination first, then its attachment, and then its place in the record. */
 #include "compute/server/life/life.h"
 
 bool life_is_unbuilt(const Rs__NovaServer *s)
@@ -8,41 +9,67 @@ bool life_is_unbuilt(const Rs__NovaServer *s)
     return s->launched_at == 0 && s->job == RS__NOVA_JOB__NOVA_NOTHING && strcmp(s->vm_state, "error") == 0;
 }
 
-bool life_unbuilt_has_volumes(const Rs__NovaServer *s)
+static const Rs__NovaDisk *first_volume(const Rs__NovaServer *s)
 {
-    for (size_t i = 0; life_is_unbuilt(s) && i < s->n_disks; i++) {
-        const Rs__NovaDisk *d = s->disks[i];
-
-        if (d->volume_id[0] && (d->attachment_id[0] || !d->delete_on_termination))
-            return true;
-    }
-    return false;
+    for (size_t i = 0; i < s->n_disks; i++)
+        if (s->disks[i]->volume_id[0])
+            return s->disks[i];
+    return NULL;
 }
 
-static int forget_volumes(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+bool life_unbuilt_has_volumes(const Rs__NovaServer *s)
 {
-    size_t kept = 0;
+    return life_is_unbuilt(s) && first_volume(s);
+}
 
-    (void)w, (void)txn, (void)arg;
+/* With any other status, somebody may have used the volume since the build made it. */
+static bool is_new_and_unused(const struct work *w, const Rs__NovaDisk *d)
+{
+    struct cinder_volume v;
+
+    return d->source[0] && cinder_volume_get(w->nova->options.cinder, d->volume_id, w->arena, &v) == 0 &&
+           strcmp(v.project, w->s->project_id) == 0 && rest_is_word("attaching error", slice_str(v.status));
+}
+
+static int spare_volumes(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
+{
+    int rc = -EALREADY;
+
+    (void)txn, (void)arg;
     for (size_t i = 0; i < s->n_disks; i++) {
         Rs__NovaDisk *d = s->disks[i];
 
-        d->attachment_id = "";
-        if (!d->volume_id[0] || d->delete_on_termination)
-            s->disks[kept++] = d;
+        if (d->volume_id[0] && d->delete_on_termination && !is_new_and_unused(w, d)) {
+            d->delete_on_termination = false;
+            rc = 0;
+        }
     }
+    return rc;
+}
+
+static int forget_volume(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *volume_id)
+{
+    size_t kept = 0;
+
+    (void)w, (void)txn;
+    for (size_t i = 0; i < s->n_disks; i++)
+        if (strcmp(s->disks[i]->volume_id, volume_id) != 0)
+            s->disks[kept++] = s->disks[i];
     s->n_disks = kept;
     return 0;
 }
 
+/* One step for each attempt: the agent comes back while the record has volumes. */
 int life_unbuilt_release(struct work *w)
 {
-    int rc = 0;
+    const Rs__NovaDisk *d = first_volume(w->s);
+    int rc = life_change(w, spare_volumes, NULL);
 
-    for (size_t i = 0; i < w->s->n_disks && rc == 0; i++)
-        if (w->s->disks[i]->volume_id[0])
-            rc = life_disk_leaves(w, w->s->disks[i], false);
+    assert(d);
+    if (rc != -EALREADY)
+        return rc == -E_STALE ? 0 : rc;
+    rc = life_disk_leaves(w, d, true);
     if (rc == 0)
-        rc = life_change(w, forget_volumes, NULL);
+        rc = life_change(w, forget_volume, d->volume_id);
     return rc == -E_STALE ? 0 : rc;
 }

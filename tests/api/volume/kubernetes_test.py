@@ -1,11 +1,13 @@
 #!/usr/bin/env tests/python
 """The requests of Kubernetes' Cinder CSI controller, with its microversions and in its order, as a member."""
+import contextlib
 import os
 import signal
 import urllib.parse
 
 from testkit.action_pairs import REST_S, halting_lab, play_pairs
 from testkit.cloud import Cloud, Report, check, until, until_seen
+from testkit.nova import demo_of
 from testkit.server_lab import missing
 
 ZONE = 'rack-1'
@@ -64,6 +66,16 @@ def times_told():
     return sum(action['action'] == 'extend_volume' and not action['message'] for action in actions)
 
 
+@contextlib.contextmanager
+def frozen_node():
+    qemu = int(lab.guests()[0])
+    os.kill(qemu, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(qemu, signal.SIGCONT)
+
+
 def mapping(index, source, uuid, **fields):
     return {'boot_index': index, 'source_type': source, 'uuid': uuid, 'destination_type': 'volume', **fields}
 
@@ -100,6 +112,20 @@ def test_sources():
     delete(backup['id'], 'backup')
 
 
+def test_group_zones():
+    """A group takes a zone, and passes it on to its volumes and its copies"""
+    lab.admin.ok(202, 'POST', '//v3/group_types', {'group_type': {'name': 'set'}}, '3.11', service='volume')
+    fields = {'group_type': 'set', 'volume_types': ['packed']}
+    cinder(400, 'POST', '/groups', {'group': {**fields, 'availability_zone': 'nowhere'}}, '3.13')
+    group = cinder(202, 'POST', '/groups', {'group': {**fields, 'availability_zone': ZONE}}, '3.13')['group']['id']
+    body = {'volume': {'size': 1, 'volume_type': 'packed', 'group_id': group}}
+    ready(cinder(202, 'POST', '/volumes', body, '3.13')['volume']['id'])
+    copy = cinder(202, 'POST', '/groups/action', {'create-from-src': {'source_group_id': group}}, '3.14')['group']['id']
+    for one in group, copy:
+        shown = cinder(200, 'GET', f'/groups/{one}?list_volume=true', version='3.25')['group']
+        check(shown['availability_zone'] == ready(shown['volumes'][0])['availability_zone'] == ZONE)
+
+
 def test_listing():
     """ListVolumes follows the markers"""
     first = cinder(200, 'GET', '/volumes/detail?limit=2')
@@ -112,17 +138,13 @@ def test_expansion():
     """An expansion shows neither its end nor the new size before the guest was told"""
     volume, other = create_volume('pvc')['id'], create_volume('plain')['id']
     publish(volume)
-    qemu = int(lab.guests()[0])
-    os.kill(qemu, signal.SIGSTOP)
-    try:
+    with frozen_node():
         expand(volume, 2)
         begun = get(volume)
         expand(other, 2)   # These two outlast the growth of the first volume's disk.
         check(ready(other)['size'] == 2)
         delete(other)
         check([(seen['status'], seen['size']) for seen in (begun, get(volume))] == [('extending', 1)] * 2)
-    finally:
-        os.kill(qemu, signal.SIGCONT)
     check(ready(volume)['size'] == 2 and times_told() == 1)
     lab.act(node, 'pause', 'PAUSED')
     expand(volume, 3)
@@ -132,36 +154,60 @@ def test_expansion():
     delete(volume)
 
 
+def test_expansion_behind_detaches():
+    """An expansion behind 20 detaches is done only when the guest was told"""
+    volume, *others = volumes = [lab.new_volume() for _ in range(21)]
+    for one in volumes:
+        lab.attach(node, one)
+    lab.volume(others[-1], 'in-use')
+    told = times_told()
+    with frozen_node():
+        for one in others:
+            lab.api.ok(202, 'DELETE', f'/servers/{node}/os-volume_attachments/{one}')
+        expand(volume, 2)
+        delete(lab.new_volume())   # This outlasts the growth of the disk.
+        check(get(volume)['size'] == 1)
+    check(ready(volume)['size'] == 2 and times_told() == told + 1)
+    for one in others:
+        lab.volume(one, 'available')
+    unpublish(volume)
+
+
+def test_overdue_expansion():
+    """An expansion that waits too long shows error_extending and the old size, until the guest is told"""
+    cloud.process.env = {'RINGSTACK_EXTEND_WAIT_S': '1'}
+    lab.restart()
+    lab.admin, lab.api = lab.api, demo_of(cloud)
+    volume = lab.new_volume()
+    publish(volume)
+    told = times_told()
+    with frozen_node():
+        expand(volume, 2)
+        check(lab.volume(volume, 'error_extending')['size'] == 1)
+        check([one['resource_uuid'] for one in cinder(200, 'GET', '/messages', version='3.3')['messages']] == [volume])
+    check(ready(volume)['size'] == 2 and times_told() == told + 1)
+    unpublish(volume)
+
+
 def test_failed_build():
-    """A failed build gives its volumes back, and its deletion takes only those that go with it"""
-    kept, doomed = lab.new_volume(), lab.new_volume()
-    disks = [mapping(-1, 'volume', kept), mapping(-1, 'volume', doomed, delete_on_termination=True)]
-    failed = lab.create(availability_zone='nova', networks='none', block_device_mapping_v2=disks)   # It has no host.
-    lab.reach(failed, 'ERROR')
-    check([ready(volume)['status'] for volume in (kept, doomed)] == ['available'] * 2)
-    until('the server has both', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 1, REST_S)
-    publish(kept)
-    lab.delete(failed)
-    gone(doomed)
-    unpublish(kept)
-
-
-def test_volumes_taken_from_failed_build():
-    """The deletion of a failed server spares volumes that have gone to another server or project"""
-    used, retried, given = volumes = [lab.new_volume() for _ in range(3)]
-    disks = [mapping(-1, 'volume', volume, delete_on_termination=True) for volume in volumes]
-    disks.append(mapping(-1, 'volume', lab.new_volume()))
-    failed = lab.create(availability_zone='nova', networks='none', block_device_mapping_v2=disks)
-    until('the server has all', lambda: len(lab.show(failed)['os-extended-volumes:volumes_attached']) == 3, REST_S)
-    lab.delete(lab.create(networks='none', block_device_mapping_v2=[mapping(-1, 'volume', retried)]))
-    publish(used)
-    unpublish(used)
-    offer = cinder(202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': given}})['transfer']
-    lab.admin.ok(202, 'POST', f'//v3/os-volume-transfer/{offer["id"]}/accept',
-                 {'accept': {'auth_key': offer['auth_key']}}, service='volume')
-    lab.delete(failed)
-    for volume in volumes:
-        check(lab.admin.ok(200, 'GET', '//v3/volumes/' + volume, service='volume')['volume']['status'] == 'available')
+    """A failed build deletes only the volumes that it made to go with the server, and gives the others back for good"""
+    lab.admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'f', 'id': 'f', 'ram': 128, 'vcpus': 1000, 'disk': 1}})
+    lab.admin.ok(200, 'POST', '/flavors/f/os-extra_specs', {'extra_specs': {'resources:VCPU': '1'}})
+    for cause, made in ({'availability_zone': 'nova'}, []), ({'flavorRef': 'f'}, [2]):   # No host; QEMU refuses.
+        kept, flagged = lab.new_volume(), lab.new_volume()
+        before = {one['id'] for one in cinder(200, 'GET', '/volumes')['volumes']}
+        failed = lab.create(networks='none', **cause, block_device_mapping_v2=[
+            mapping(-1, 'volume', kept), mapping(-1, 'volume', flagged, delete_on_termination=True),
+            mapping(-1, 'image', lab.image, volume_size=2),
+            mapping(-1, 'image', lab.image, volume_size=3, delete_on_termination=True)])
+        lab.reach(failed, 'ERROR')
+        until('the server lists volumes', lambda: not lab.show(failed)['os-extended-volumes:volumes_attached'], REST_S)
+        until_seen('the volumes', lambda: cinder(200, 'GET', '/volumes/detail')['volumes'],
+                   lambda seen: [one['size'] for one in seen if one['id'] not in before] == made, REST_S)
+        publish(kept)
+        lab.delete(failed)
+        check(get(flagged)['status'] == 'available')
+        unpublish(kept)
 
 
 def test_busy_root():
@@ -185,8 +231,8 @@ with Cloud() as cloud:
     node = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
         mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
     lab.reach(node, 'ACTIVE')
-    for case in (test_zones, test_sources, test_listing, test_expansion, test_failed_build,
-                 test_volumes_taken_from_failed_build, test_busy_root):
+    for case in (test_zones, test_sources, test_listing, test_group_zones, test_expansion,
+                 test_expansion_behind_detaches, test_overdue_expansion, test_failed_build, test_busy_root):
         with report.test(case.__doc__):
             case()
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)

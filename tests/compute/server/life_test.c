@@ -642,6 +642,84 @@ static void build__that_fails_gives_its_volumes_back(void **state)
     close_world();
 }
 
+static void doom(Rs__NovaServer *s) { s->disks[1]->delete_on_termination = true; }
+
+/* The build waits before the start of a guest that cannot start. */
+static void prepare_failing_build(void)
+{
+    prepare();
+    fake.broken = "host";
+    fake.hangs_in = "guest_start";
+    request(create, (struct request) { .id = SERVER_ID(1) });
+    ask_and_run(JOB(BUILD), doom);
+}
+
+static void build__that_fails_lists_no_volume(void **state)
+{
+    (void)state;
+    prepare_failing_build();
+    fake.hangs_in = "cinder_detach";
+    settle(SERVER_ID(1));
+    ask_and_run(JOB(NOTHING), NULL);
+    assert_false(server(SERVER_ID(1))->disks[1]->delete_on_termination);   /* Before anybody else can have it. */
+    fake.hangs_in = NULL;
+    ask_and_run(JOB(NOTHING), NULL);
+    assert_int_equal(server(SERVER_ID(1))->n_disks, 1);
+    assert_int_equal(fake_count(FAKE_VOLUME), 1);
+    ask_and_run(JOB(DELETE), NULL);
+    assert_nothing_left();
+    close_world();
+}
+
+static void build__keeps_its_volumes_until_its_guest_is_ended(void **state)
+{
+    (void)state;
+    prepare_failing_build();
+    fake.hangs_in = NULL;
+    fake.fails_in = "guest_forget";
+    for (int i = 0; i < 600; i++) {
+        fake.fails = -EIO;
+        sim_run_until(&world.sim, world.sim.now + NS_PER_S / 10);
+    }
+    assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "attaching");
+    fake.fails = 0;
+    ask_and_run(JOB(BUILD), NULL);
+    assert_state(SERVER_ID(1), "error", 0);
+    assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
+    close_world();
+}
+
+static void parts__leave_a_server_in_error(void **state)
+{
+    (void)state;
+    prepare_server();
+    fake.hangs_in = "guest_detach_disk";
+    ask_and_run(JOB(NOTHING), leaves);
+    ask_and_run(JOB(NOTHING), port_leaves);
+    fake.fails = -EINVAL;
+    fake.fails_in = "guest_start";
+    ask_and_run(JOB(REBOOT), hard);
+    assert_string_equal(server(SERVER_ID(1))->vm_state, "error");
+    assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
+    assert_int_equal(server(SERVER_ID(1))->n_nics, 1);
+    close_world();
+}
+
+static void growth__that_fails_is_known_after_a_restart(void **state)
+{
+    (void)state;
+    prepare_server();
+    fake_find(FAKE_VOLUME, VOLUME_ID)->size = UINT64_C(2) << 30;
+    fake.fails = -EINVAL;
+    fake.fails_in = "guest_refresh_disk";
+    ask_and_run(JOB(NOTHING), NULL);
+    assert_string_equal(ACTION_OF(mirror_get(&world.process->nova.rest.mirror, ACTION, SERVER_ID(1) "/req-volume"))->message, "Error");
+    assert_int_equal(server(SERVER_ID(1))->disks[1]->size, 1);
+    ask_and_run(JOB(REBOOT), hard);
+    assert_int_equal(server(SERVER_ID(1))->disks[1]->size, 2);
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -669,6 +747,10 @@ int main(void)
         cmocka_unit_test(parts__are_not_lost_behind_a_job),
         cmocka_unit_test(delete__spares_a_volume_that_is_being_detached),
         cmocka_unit_test(build__that_fails_gives_its_volumes_back),
+        cmocka_unit_test(build__that_fails_lists_no_volume),
+        cmocka_unit_test(build__keeps_its_volumes_until_its_guest_is_ended),
+        cmocka_unit_test(parts__leave_a_server_in_error),
+        cmocka_unit_test(growth__that_fails_is_known_after_a_restart),
         cmocka_unit_test(guests__change_by_themselves),
     };
 
