@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 
 #define DISK_FORMATS "ami ari aki vhd vhdx vmdk raw qcow2 vdi iso ploop"
@@ -149,8 +150,11 @@ static int set_tags(struct rest_call *call, Rs__GlanceImage *image, const json_t
         if (!known)
             tags[count++] = rest_str(call, json_string_value(tag));
     }
+    bool needs_import_tag = image_needs_import_tag(image);
     image->tags = tags;
     image->n_tags = count;
+    if (needs_import_tag && !image_has_import_tag(image))
+        return rest_fail(call, 409, "Image %s has no checksum, so it keeps the tag of its machine import.", image->id);
     return 0;
 }
 

@@ -115,6 +115,11 @@ int glance_tag_delete(struct rest_call *call)
         return call->status;
     if (at == image->n_tags)
         return rest_fail(call, 404, "Image %s has no tag '%.100s'.", image->id, call->param[1]);
-    image->tags[at] = image->tags[--image->n_tags];
-    return rest_put(call, record, &image->base);
+    json_t *tags = json_texts(image->tags, image->n_tags);
+    if (json_array_remove(tags, at))
+        rest_no_memory(call);
+    else if (glance_set(call, image, "tags", tags) == 0)
+        rest_put(call, record, &image->base);
+    json_decref(tags);
+    return call->status;
 }

@@ -13,4 +13,10 @@ static inline bool image_has_import_tag(const Rs__GlanceImage *image)
     return false;
 }
 
+/* Without the tag, the holes of a sparse upload would be hashed. */
+static inline bool image_needs_import_tag(const Rs__GlanceImage *image)
+{
+    return image_has_import_tag(image) && !image->checksum[0] && strcmp(image->status, "queued") != 0;
+}
+
 #endif

@@ -180,9 +180,18 @@ def test_refusals():
         lab.api.ok(204, 'PUT', f'//v2/images/{image}/tags/machine-import-runs', service='image')
         for status, *numbers in ((415, 512), (415, 512, 513, 0), (415, 512, 0, 0), (415, 512, 0, 512),
                                  (415, 512, 1, 2 ** 64 - 1), (415, 2 ** 41, 2 ** 41, 0), (415, 512, 512, 0, 0),
-                                 (204, 512, 512, 0)):
+                                 (204, GIB, GIB, 0)):
             lab.api.ok(status, 'PUT', f'//v2/images/{image}/encoded/file', service='image',
                        raw=struct.pack(f'>{len(numbers)}Q', *numbers), headers=headers)
+
+    with report.test('a sparse upload keeps the tag that spares its holes from hashing'):
+        lab.api.ok(409, 'DELETE', f'//v2/images/{image}/tags/machine-import-runs', service='image', headers=headers)
+        lab.api.ok(409, 'PATCH', '//v2/images/' + image, service='image',
+                   raw=b'[{"op": "replace", "path": "/tags", "value": []}]',
+                   headers={**headers, 'Content-Type': 'application/openstack-images-v2.1-json-patch'})
+        for method in 'PUT', 'DELETE':
+            lab.api.ok(204, method, f'//v2/images/{image}/tags/other', service='image')
+        check(lab.api.ok(200, 'GET', '//v2/images/' + image, service='image')['tags'] == ['machine-import-runs'])
 
 
 def test_boot():
