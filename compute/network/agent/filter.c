@@ -20,7 +20,7 @@
 #define MARK_REPLY "0x10000"
 #define MARK_INVALID "0x20000"
 #define MARK_RELATED "0x40000"
-#define RESET_KEY(ip) "meta iif . " ip " saddr . " ip " daddr . tcp sport . tcp dport"
+#define RESET_KEY "%s saddr . %s daddr . tcp sport . tcp dport"
 /* What IPv6 needs on a link. */
 #define ND_OUT "{ 130, 131, 132, 133, 135, 136, 143 }"
 #define ND_IN "{ 130, 131, 132, 134, 135, 136, 143 }"
@@ -350,19 +350,36 @@ static void put_gate(struct want_draft *d, const char *chain, const char *hook, 
 /* --- Both tables. --- */
 
 /* A connection over an extra route crosses its network twice. Conntrack forgets a refused connection at the first sight of the
- * reset, so the reset would be invalid on its way from the router. These sets remember it for that long. */
-static void put_resets(struct text *out)
+ * reset, so the reset would be invalid on its way from the router. These sets remember it for that long. Each network has
+ * its own, so that a port scan fills no other tenant's. */
+static void put_network_resets(struct text *out, const char *bridge)
 {
-    enum { RESETS_MAX = 65535 };
+    enum { RESETS_MAX = 4096 };
 
     for (int version = 4; version <= 6; version += 2)
-        want_text(out, " set resets%d {\n  type iface_index . ipv%d_addr . ipv%d_addr . inet_service . inet_service\n"
-                       "  size %d\n  flags dynamic,timeout\n  timeout 1s\n }\n", version, version, version, RESETS_MAX);
-    want_text(out, " chain refusal {\n"
-                   "  ct direction reply ct status & assured == 0 update @resets4 { " RESET_KEY("ip") " }\n"
-                   "  ct direction reply ct status & assured == 0 update @resets6 { " RESET_KEY("ip6") " }\n");
-    want_text(out, "  ct state invalid " RESET_KEY("ip") " @resets4 meta mark set meta mark | " MARK_REPLY " accept\n"
-                   "  ct state invalid " RESET_KEY("ip6") " @resets6 meta mark set meta mark | " MARK_REPLY " accept\n }\n");
+        want_text(out, " set resets%d-%s {\n  type ipv%d_addr . ipv%d_addr . inet_service . inet_service\n"
+                       "  size %d\n  flags dynamic,timeout\n  timeout 1s\n }\n", version, bridge, version, version, RESETS_MAX);
+    want_text(out, " chain refusal-%s {\n", bridge);
+    for (int version = 4; version <= 6; version += 2) {
+        const char *ip = version == 4 ? "ip" : "ip6";
+        want_text(out, "  ct direction reply ct status & assured == 0 update @resets%d-%s { " RESET_KEY " }\n", version, bridge, ip, ip);
+        want_text(out, "  ct state invalid " RESET_KEY " @resets%d-%s meta mark set meta mark | " MARK_REPLY " accept\n", ip, ip, version, bridge);
+    }
+    want_text(out, " }\n");
+}
+
+static void put_resets(struct want_draft *d)
+{
+    struct text *out = &d->main->rules;
+
+    for (uint32_t i = 0; i < d->net_count; i++)
+        if (d->nets[i].here)
+            put_network_resets(out, d->nets[i].bridge);
+    want_text(out, " chain refusal {\n");
+    for (uint32_t i = 0; i < d->net_count; i++)
+        if (d->nets[i].here)
+            want_text(out, "  iifname \"%s\" goto refusal-%s\n", d->nets[i].bridge, d->nets[i].bridge);
+    want_text(out, " }\n");
 }
 
 static void put_states(struct want_draft *d)
@@ -374,7 +391,7 @@ static void put_states(struct want_draft *d)
         if (d->nets[i].here)
             want_text(out, "  iifname \"%s\" ct zone set %u\n", d->nets[i].bridge, d->nets[i].zone);
     want_text(out, " }\n");
-    put_resets(out);
+    put_resets(d);
     want_text(out, " chain state {\n  type filter hook forward priority 0\n  iifname != \"rsb-*\" accept\n"
                    "  meta mark set meta mark & 0xfff8ffff\n"
                    "  tcp flags & rst != 0 jump refusal\n"

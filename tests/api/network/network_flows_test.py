@@ -3,13 +3,15 @@
 import contextlib
 import errno
 import itertools
+import json
 import select
 import socket
+import struct
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Site, sh
-from testkit.packet_lab import OUTSIDE, Lab, Probe, Routed
+from testkit.packet_lab import OUTSIDE, Lab, Probe, Routed, checksum
 from testkit.trace_checks import trace
 
 SILENCE_S = 0.3
@@ -219,7 +221,7 @@ def add_neighbour(lab, guest, machine):
 
 def test_closed_port(lab, net):
     """a closed port refuses a connection over extra routes, wherever the guests and the router run"""
-    nodes = [net.a, *(add_neighbour(lab, net.a, machine) for machine in (lab.one, lab.two, lab.two))]
+    nodes = net.nodes = [net.a, *(add_neighbour(lab, net.a, machine) for machine in (lab.one, lab.two, lab.two))]
     for node in nodes:   # A node forwards for its pods, so it ignores the router's hints of a shorter way.
         sh(node.name, 'for f in /proc/sys/net/ipv*/conf/*/accept_redirects; do echo 0 >$f; done')
     lab.update('routers', 'router', net.router,
@@ -237,6 +239,41 @@ def test_closed_port(lab, net):
                 check(end.connect_ex((target, 9)) == errno.ECONNREFUSED, f'from {source} to {target}')
 
 
+def fill_reset_set(machine, guest):
+    """As a port scan in the guest's network does, but for longer."""
+    nft = 'ip', 'netns', 'exec', machine.taps(), 'nft'
+    name = 'resets4-rsb-' + guest.port['network_id'][:11]
+    listed = json.loads(run(*nft, '-j', 'list set inet rs ' + name).stdout)['nftables'][1]['set']
+    path = machine.data + '/resets.nft'
+    with open(path, 'w') as script:
+        keys = ', '.join(f'10.5.9.1 . 10.5.9.2 . 1 . {port} timeout 1h' for port in range(listed['size']))
+        script.write(f'flush set inet rs {name}\nadd element inet rs {name} {{ {keys} }}\n')
+    check(run(*nft, '-f', path).returncode == 0)
+
+
+def test_scan_elsewhere(lab, net):
+    """refusals in another network take no room from this one's"""
+    fill_reset_set(lab.two, net.b)
+    with lab.socket(net.nodes[2], socket.AF_INET, socket.SOCK_STREAM) as end:
+        end.bind((net.nodes[2].pods[0], 0))
+        end.settimeout(10)
+        check(end.connect_ex((net.nodes[3].pods[0], 9)) == errno.ECONNREFUSED)
+
+
+def test_stray_reset(lab, net):
+    """a reset that answers no connection is dropped, also when it is repeated"""
+    syn, rst, ack = 0x02, 0x04, 0x10
+    source, target = net.nodes[:2]
+    kind = socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_TCP
+    with lab.socket(source, *kind) as sender, lab.socket(target, *kind) as receiver:
+        for flags in rst, rst, rst | ack, rst | ack, syn:
+            header = struct.pack('!HHIIBBH', 4000, 4001, 1, 0, 5 << 4, flags, 1000)
+            pseudo = socket.inet_aton(source.ip) + socket.inet_aton(target.ip) + struct.pack('!HH', kind[2], 20)
+            sender.sendto(header + struct.pack('!HH', checksum(pseudo + header), 0), (target.ip, 0))
+        receiver.settimeout(10)
+        check(receiver.recv(100)[20:36] == header, 'a reset has arrived before the SYN')
+
+
 def main():
     if why := usable():
         report.skip('flows', why)
@@ -246,7 +283,8 @@ def main():
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         for test in (test_rule_removed, test_echo, test_floating_again, test_floating_moved, test_forwarding,
-                     test_private_addresses, test_inside_source, test_extra_route, test_closed_port):
+                     test_private_addresses, test_inside_source, test_extra_route, test_closed_port,
+                     test_scan_elsewhere, test_stray_reset):
             with report.test(test.__doc__):
                 test(lab, net)
             associate(lab, net, net.a)
