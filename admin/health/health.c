@@ -174,7 +174,7 @@ WAITS static int gather(void *arg)
         (void)event_queues_report_replication(cloud->services->events,
                                               env_now(cloud->env) + WEBHOOKS_TIMEOUT_MS * NS_PER_MS,
                                               facts.replication, &facts.replication_count);
-    if (cloud->operable)
+    if (cloud->operable && cloud->plan->proxy) /* Only a proxy may ask. */
         (void)disk_maintenance_totals(cloud, &facts.disks, &err);
     facts.stalled_jobs = json_array();
     facts.told = calloc(1, sizeof *facts.told);
