@@ -18,7 +18,7 @@ from testkit.server_lab import missing
 report = Report()
 
 
-def check_limits(first, host, mine, theirs, volumes):
+def check_limits(first, host, other_host, mine, theirs, volumes):
     with Peer(host, first) as peer:
         servers = peer.range('nova/server/')[1]
         record = servers['nova/server/' + mine]
@@ -29,9 +29,10 @@ def check_limits(first, host, mine, theirs, volumes):
         check('may not' in peer.put('nova/server/' + theirs, field(37, 'one')))
         check('not on host' in peer.call(rpc.HOST_STEP, field(1, 3) + field(2, theirs) + field(3, volumes[1]))[0])
         check('no part' in peer.call(rpc.HOST_STEP, field(1, 4) + field(2, mine) + field(3, volumes[1]))[0])
-    for server, volume, opens in (mine, 0, True), (mine, 1, False), (theirs, 1, False):
-        with Peer(host, first, stream=uuid.UUID(server).bytes) as peer:
-            check(peer.opens(volumes[volume]) == opens, (server, volume))
+    # A stream that opens a volume replaces the guest's own, whose I/O error would abort the migration of `mine`.
+    for speaker, server, opens in (other_host, theirs, True), (host, mine, False), (host, theirs, False):
+        with Peer(speaker, first, stream=uuid.UUID(server).bytes) as peer:
+            check(peer.opens(volumes[1]) == opens, (speaker.ip, server))
 
 
 def test_life(lab, server, volume):
@@ -112,7 +113,7 @@ def test_hosts(site):
         with socket.socket() as s:
             check(s.connect_ex((one.ip, BASE)) != 0, 'it serves Keystone')
     with report.test('compute_host__reaches_only_its_own_servers'):
-        check_limits(first, one, mine, theirs, volumes)
+        check_limits(first, one, two, mine, theirs, volumes)
     with report.test('compute_host__a_guest_keeps_its_user_and_its_disks_when_it_moves'):
         user = qemu(mine)[0]
         lab.act(mine, 'os-migrateLive', 'ACTIVE', {'host': 'two', 'block_migration': 'auto'}, version='2.30')
