@@ -166,7 +166,7 @@ WAITS static void read_description(struct bundle *b)
         ova_list(&file->bytes, add_member, &(struct archive_of){b, file->index}, &b->vm.failure);
         file = find_ending(b, first, ".ovf");
     }
-    if (!file || file->bytes.size > VM_DESCRIPTION_MAX) {
+    if (!file || file->bytes.size > VM_DESCRIPTION_MAX || ends_with(file->name, ".vmdk")) {
         vm_fail(&b->vm,
                 "The files have no description of up to %d MiB: an .ovf, a .vmx, a libvirt .xml or a Proxmox "
                 "VE .conf.",
@@ -451,7 +451,8 @@ int bundle_read(struct bundle *b, const json_t *chosen)
             read_disk(b, d, file);
     }
     b->described_secure_boot = vm->secure_boot;
-    if (vm->uefi && vm->variables_slot && !vm->failure.code)
+    b->takes_variables = vm->uefi && vm->variables_slot;
+    if (b->takes_variables && !vm->failure.code)
         find_variables(b, json_text_of(chosen, vm->variables_slot));
     note_other_files(b);
     return vm->failure.code;

@@ -40,7 +40,8 @@ struct bundle {
     struct bundle_disk disks[VM_DISKS_MAX]; /* As the machine's. */
     struct slice variables; /* The server's first UEFI variables, as OVMF's file. Empty: it gets new ones. */
     const char *variables_name, *variables_problem; /* Of the machine's file; NULL: none. */
-    bool described_secure_boot;                     /* Before the variables have decided. */
+    bool takes_variables;       /* The description has UEFI, and a slot for such a file. */
+    bool described_secure_boot; /* Before the variables have decided. */
 };
 
 /* The caller has set the arena and the client's files. 'chosen' maps slots to file names or "none", and may be NULL.

@@ -79,6 +79,12 @@ static void check_size(struct machine_import *m, size_t index)
                 d->disk->slot);
 }
 
+/* "": the request cannot choose a file of UEFI variables. */
+static const char *variables_slot_of(const struct machine_import *m)
+{
+    return m->bundle.takes_variables ? m->vm->variables_slot : "";
+}
+
 static json_t *plan_disks(struct machine_import *m)
 {
     json_t *shown = json_array(), *slots = json_array();
@@ -105,7 +111,7 @@ static json_t *plan_disks(struct machine_import *m)
     }
     if (m->bundle.variables_problem)
         add_problem(m, vm_text(vm, "Disk %s: %s.", vm->variables_slot, m->bundle.variables_problem));
-    if (vm->variables_slot && (vm->uefi || m->bundle.variables_name))
+    if (variables_slot_of(m)[0])
         json_array_append_new(slots, json_string(vm->variables_slot));
     check_keys(m, "disks", "disk", slots);
     return shown;
@@ -200,8 +206,10 @@ WAITS static json_t *plan_nics(struct machine_import *m)
                                                nic->network_id ? vm_text(vm, "%s", nic->network_name) : "",
                                                "model", nic->network_id ? m->nic_model : vm->nics[i].model));
     }
-    if (same_text(json_text_of(map, "*"), "none"))
-        json_array_append_new(known, json_string("*"));
+    if (vm->nic_count == 0 && json_object_get(map, "*") && !same_text(json_text_of(map, "*"), "none"))
+        add_problem(
+            m, "The machine has no interface. Import it without a network, and then add one to the server.");
+    json_array_append_new(known, json_string("*"));
     check_keys(m, "networks", "interface or network", known);
     return shown;
 }
@@ -425,10 +433,11 @@ void import_plan(struct machine_import *m)
         check_quotas(m, check_addresses(m));
     m->answer = import_keep(
         m,
-        json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:b, s:s}", "status",
-                  "planned", "name", m->name, "format", vm->format, "vcpus", (json_int_t)vm->vcpus, "ram",
-                  (json_int_t)vm->memory_mib, "flavor", m->flavor_name, "firmware", firmware, "tpm", vm->tpm,
-                  "disks", disks, "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
+        json_pack("{s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:O, s:b, s:s, s:s}",
+                  "status", "planned", "name", m->name, "format", vm->format, "vcpus", (json_int_t)vm->vcpus,
+                  "ram", (json_int_t)vm->memory_mib, "flavor", m->flavor_name, "firmware", firmware, "tpm",
+                  vm->tpm, "disks", disks, "interfaces", nics, "notes", json_texts(vm->notes, vm->note_count),
                   "warnings", warnings_of(m), "problems", m->problems, "begun", begun, "uefi_variables",
-                  m->bundle.variables.size ? m->bundle.variables_name : ""));
+                  m->bundle.variables.size ? m->bundle.variables_name : "", "uefi_variables_slot",
+                  variables_slot_of(m)));
 }

@@ -179,6 +179,8 @@ static void read_platform(struct vmx *x)
     vm->uefi = strcasestr(firmware, "efi") != NULL;
     if (firmware[0] && !vm->uefi && strcasecmp(firmware, "bios") != 0)
         vm_fail(vm, "The firmware '%.40s' is neither bios nor efi.", firmware);
+    if (strcasecmp(firmware, "efi32") == 0)
+        vm_warn(vm, "The 32-bit UEFI: the server's starts only 64-bit boot loaders.");
     vm->secure_boot = take_flag(x, "uefi", "secureboot.enabled", false);
     if (take_flag(x, "vtpm", "present", false) ||
         strcasecmp(take(x, "managedvm", "autoaddvtpm"), "software") == 0)

@@ -151,6 +151,12 @@ def test_refusals():
             cli.refused(why, cli.write('web.vmx', text), *PAIR, 'a-000001.vmdk', NETWORK)
         check(warns(plan_of(vmx(['/vmfs/volumes/other/a.vmdk'])), 'a.vmdk is taken for /vmfs/volumes/other/a.vmdk'))
 
+    with report.test('a missing description or interface is named as such'):
+        cli.refused('have no description', 'web.vmdk', 'web-flat.vmdk')
+        words = cli.write('web.vmx', vmx(PAIR, more='ethernet0.present = "FALSE"')), *PAIR
+        cli.refused('Import it without a network', *words, NETWORK)
+        check(cli.plan(*words, '--network=none')['problems'] == [])
+
     with report.test('a detached disk is not taken for the live one of the same name'):
         text = vmx(['/vmfs/volumes/new/a.vmdk'], more='scsi0:5.present = "FALSE"\nscsi0:5.fileName = "a.vmdk"')
         cli.refused("choose the disk's file", cli.write('web.vmx', text), 'a.vmdk', NETWORK)
@@ -212,6 +218,11 @@ def test_boot():
             plan = plan_of(vmx(PAIR[:1], 'lsisas1068', more=more + order))
             check([disk['bus'] for disk in plan['disks']] == ['sata', bus])
 
+    with report.test('a 32-bit UEFI may stop the boot'):
+        for kind in 'EFI', 'EFI32', 'EFI64':
+            for text in vmx(PAIR, more='firmware = ' + kind), virtualbox(PAIR, 'uefi').replace('"EFI"', f'"{kind}"'):
+                check(warns(plan_of(text), '32-bit') == (kind == 'EFI32'), text)
+
     with report.test('a boot device that is lost stands apart from the trivia'):
         order = '<Hardware><Boot><Order device="DVD"/><Order device="%s"/><Order device="HardDisk"/></Boot>'
         for device, text in (
@@ -250,6 +261,13 @@ def test_variables():
         for file in 'packed', cli.write('zeros', bytes(MIB)), cli.write('short', switched_off[:9999]):
             cli.refused("of OVMF's variables", 'machine', *PAIR, '--disk=nvram=' + file, NETWORK)
         check(plan_of(domain, '--disk=nvram=zeros', '--firmware=bios')['problems'] == [])
+
+    with report.test('the plan offers a choice of variables only where the choice is read'):
+        for text, slot in (domain, 'nvram'), (config, 'efidisk0'), (proxmox(PAIR), ''), (vmware(PAIR, 'uefi'), ''):
+            check(plan_of(text)['uefi_variables_slot'] == slot)
+        check(plan_of(config, '--disk=efidisk0=none', '--firmware=bios')['problems'] == [])
+        cli.refused("no disk 'efidisk0'", cli.write('machine', config.replace('ovmf', 'seabios')), *PAIR, NETWORK,
+                    '--firmware=secure-boot', '--disk=efidisk0=vars.fd')
 
     with report.test('the guest starts with its variables'):
         server = cli.run(cli.write('machine', config), *PAIR, 'vars.qcow2', NETWORK)
