@@ -6,6 +6,7 @@ import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
 import { swiftPath } from '../src/base/path'
 import { shellQuote } from '../src/base/save'
+import { withoutZeros } from '../src/base/sparse'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
 import { csvCell } from '../src/operator/usage'
 import { place } from '../src/pages/topology'
@@ -60,4 +61,27 @@ test('devices that would lie on each other get rows of their own', () => {
         ({ id, name: id, kind: 'server' as const, href: '', links: networks.map(n => ({ network: String(n), address: '' })) })
     const placed = place([device('router', 0, 2), device('a', 0), device('b', 1), device('c', 2), device('alone')], Number)
     assert.deepEqual(placed.map(p => [p.device.id, p.first, p.row]), [['router', 0, 0], ['a', 0, 1], ['b', 1, 1], ['c', 2, 0], ['alone', 0, 2]])
+})
+
+test('a sparse upload has every byte of the file, and no block of zeros', async () => {
+    const MIB = 2 ** 20
+    const marks = [0, 2 * MIB - 1, 2 * MIB + 4096, 3 * MIB + 6]
+    for (let chosen = 0; chosen < 2 ** marks.length; chosen++) {
+        const file = Buffer.alloc(3 * MIB + 7)
+        const set = marks.filter((_, i) => (chosen >> i) & 1)
+        for (const at of set) file[at] = 1
+        const sparse = await withoutZeros(new Blob([file]), () => {}, new AbortController().signal)
+        const body = Buffer.from(await sparse.arrayBuffer())
+        const parts = []
+        for (let at = 8; at < body.length; ) {
+            const [zeros, data] = [at, at + 8].map(from => Number(body.readBigUInt64BE(from)))
+            assert.ok(zeros + data > 0)
+            parts.push(Buffer.alloc(zeros), body.subarray(at + 16, at + 16 + data))
+            at += 16 + data
+        }
+        assert.equal(Number(body.readBigUInt64BE(0)), file.length)
+        assert.ok(Buffer.concat(parts).equals(file))
+        assert.ok(body.length < set.length * MIB + 100)
+    }
+    await assert.rejects(withoutZeros(new Blob(['x']), () => {}, AbortSignal.abort()), { name: 'AbortError' })
 })

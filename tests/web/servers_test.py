@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """Servers, on two hosts. One runs the tiny Linux guest; the others have one sector, which boots at once."""
+import hashlib
 import os
 
 from selenium.webdriver.common.keys import Keys
@@ -345,6 +346,33 @@ def machine_import(site):
     site.api.call('DELETE', 'network', '/networks/' + network['id'])
 
 
+def raw_import(site):
+    """The manifest's digest proves that the disk arrives whole without its zeros."""
+    browser, disk = site.browser, guest_vm.small_image().ljust(32 << 20, b'\0') + b'tail' * 128
+    files = {
+        '100.conf': b'name: raw\nbios: ovmf\nefidisk0: lvm:vm-100-disk-0\nvirtio0: local:100/disk.raw\n',
+        'disk.raw': disk,
+        'renamed.fd': exports.ovmf_variables('_4M.ms'),
+        '100.mf': f'SHA256(disk.raw)= {hashlib.sha256(disk).hexdigest()}'.encode(),
+    }
+    browser.open('servers')
+    browser.js("""const { send } = XMLHttpRequest.prototype; window.uploaded = 0
+        XMLHttpRequest.prototype.send = function (body) { window.uploaded += body.size; send.call(this, body) }""")
+    browser.press('@servers.import')
+    browser.fill(files='\n'.join(site.file(*file) for file in files.items()), flavor='m1.nano')
+    browser.sees('To keep them, give vm-100-disk-0')
+    browser.fill(efidisk0='renamed.fd')
+    browser.sees('UEFI variables, renamed.fd')
+    browser.submit(seconds=BOOT_S)
+    server = reaches(site, 'raw', 'ACTIVE')
+    check(0 < browser.js('return window.uploaded') < 2 << 20)
+    boot = cinder(site).get(server['os-extended-volumes:volumes_attached'][0])
+    check(boot['volume_image_metadata']['os_secure_boot'] == 'required')
+    browser.open('servers')
+    site.api.call('DELETE', 'compute', '/servers/' + server['id'])
+    nova(site).goes(server)
+
+
 def real_guest(site):
     """The server that `launch` made: its charts, and its login prompt on the screen and the serial line."""
     browser, server = site.browser, reaches(site, 'first', 'ACTIVE')
@@ -392,7 +420,8 @@ if __name__ == '__main__':
         run_tests(
             report,
             site,
-            [launch, power, log_and_consoles, changes, administration, install_from_iso, machine_import, real_guest],
+            [launch, power, log_and_consoles, changes, administration, install_from_iso, machine_import, raw_import,
+             real_guest],
             'member',
         )
     report.exit()

@@ -13,6 +13,8 @@ export interface ImportPlan {
     flavor: string
     firmware: string
     tpm: string
+    uefi_variables?: string
+    uefi_variables_slot?: string
     disks: {
         slot: string
         file: string
@@ -28,7 +30,7 @@ export interface ImportPlan {
     problems: string[]
     begun: boolean
     message?: string
-    upload?: { image_id: string; ranges: FileRange[] }
+    upload?: { image_id: string; ranges: FileRange[]; sparse?: boolean }
     server_id?: string
 }
 

@@ -3,9 +3,10 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { call, list } from '../api/client'
 import type { Named } from '../api/common'
 import type { FileRange, ImportAnswer, ImportPlan } from '../api/machine-import'
-import { send } from '../base/api'
+import { ApiError, send } from '../base/api'
 import { bytes } from '../base/format'
 import { go } from '../base/route'
+import { SPARSE_TYPE, withoutZeros } from '../base/sparse'
 import { Store, useStore } from '../base/store'
 import { t } from '../base/words'
 import type { Option, Values } from '../ui/form'
@@ -17,6 +18,7 @@ import { type Form, literal, named, pick } from './resource'
 
 const TYPING_MS = 300
 const PAUSE_MS = 2000
+const PLAIN_TYPE = 'application/octet-stream'
 const AS_IT_IS = ' ' // A required select cannot have an empty value.
 
 async function base64(blob: Blob): Promise<string> {
@@ -56,6 +58,33 @@ interface Job {
     message: Store<string>
 }
 
+async function upload(
+    machine: Machine,
+    what: NonNullable<ImportPlan['upload']>,
+    message: Store<string>,
+    report: (sent: number) => void,
+    signal: AbortSignal,
+): Promise<void> {
+    const path = `/images/${what.image_id}/encoded/file`
+    const data = new Blob(what.ranges.map(machine.slice))
+    const put = (body: Blob, type: string): Promise<void> =>
+        send('image', 'PUT', path, body, { 'Content-Type': type }, n => report((n / body.size) * data.size), signal)
+    if (!what.sparse) return put(data, PLAIN_TYPE)
+
+    const uploading = message.value
+    const scanned = (read: number): void =>
+        message.set(t('importScanning', { percent: Math.floor((100 * read) / data.size) }))
+    const sparse = await withoutZeros(data, scanned, signal)
+    message.set(uploading)
+    try {
+        await put(sparse, SPARSE_TYPE)
+    } catch (error) {
+        // A proxy of release 0.4 refuses the type. A damaged disk gets 415 too, and is not sent again.
+        if (!(error instanceof ApiError && error.status === 415 && error.message.includes(PLAIN_TYPE))) throw error
+        await put(data, PLAIN_TYPE)
+    }
+}
+
 async function run({ shown, message }: Job, progress: (share: number) => void, signal: AbortSignal): Promise<void> {
     if (!shown) throw new Error(t('importNeedsPlan'))
     const sum = (disks: ImportPlan['disks']): number => disks.reduce((total, disk) => total + disk.bytes, 0)
@@ -69,9 +98,7 @@ async function run({ shown, message }: Job, progress: (share: number) => void, s
         message.set(state.message ?? '')
         report(0)
         if (state.upload) {
-            const path = `/images/${state.upload.image_id}/encoded/file`
-            const data = new Blob(state.upload.ranges.map(shown.machine.slice))
-            await send('image', 'PUT', path, data, { 'Content-Type': 'application/octet-stream' }, report, signal)
+            await upload(shown.machine, state.upload, message, report, signal)
         } else {
             await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
         }
@@ -174,6 +201,14 @@ function Plan({ machine, values, job }: { machine: Machine; values: Values; job:
                             files,
                         ),
                     )}
+                    {plan.uefi_variables_slot &&
+                        choice(
+                            'disks',
+                            plan.uefi_variables_slot,
+                            [t('importVariables'), plan.uefi_variables ?? ''],
+                            t('importAsItIs'),
+                            files,
+                        )}
                     <div>
                         <Button
                             action="@servers.importDiscard"
