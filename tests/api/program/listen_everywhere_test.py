@@ -57,4 +57,9 @@ with Cloud('--listen', '0.0.0.0', '--no-compute', '--drives', '1') as dev:
         Path(dev.data, 'own-address').unlink()
         restart(dev)
         check_files(dev, '10.66.0.2')
+    with report.test('the sample of own-address names the host to replace'):
+        openrc.write_text(openrc.read_text().replace('10.66.0.2', '192.0.2.7'))
+        Path(dev.data, 'own-address').write_bytes((Path(__file__).parents[2] / 'compat/own-address').read_bytes())
+        restart(dev)
+        check_files(dev, '10.66.0.2')
 report.exit()

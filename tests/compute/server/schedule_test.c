@@ -45,6 +45,7 @@ static void add_host(const char *name, const char *zone, int64_t memory_mb, char
     provider.n_traits = trait != NULL;
     host.id = provider.id = host.name = provider.name = (char *)(uintptr_t)name;
     host.zone = (char *)(uintptr_t)zone;
+    host.virt_type = "qemu";
     host.seen_at = NOW_US - seen_s_ago * 1000000;
     put(arena_printf(&world.arena, "host/%s", name), &host.base);
     put(arena_printf(&world.arena, "provider/%s", name), &provider.base);
@@ -180,11 +181,48 @@ static void groups__keep_together_or_apart(void **state)
     assert_string_equal(choose(&s, NULL), "big");
 }
 
+static void add_trait(const char *host, char *trait)
+{
+    Rs__PlacementProvider *p = record_copy(&world.arena, mirror_get(&world.mirror, PROVIDER, host)->message);
+    char                  *traits[] = { p->traits[0], trait };
+
+    p->traits = traits;
+    p->n_traits = 2;
+    put(arena_printf(&world.arena, "provider/%s", host), &p->base);
+}
+
+static void secure_boot__prefers_the_certificates_of_2023(void **state)
+{
+    Rs__NovaServer     s = RS__NOVA_SERVER__INIT;
+    Rs__NovaFlavorCopy f = RS__NOVA_FLAVOR_COPY__INIT;
+    Rs__RestPair       uefi = RS__REST_PAIR__INIT, secure = RS__REST_PAIR__INIT, *properties[] = { &uefi, &secure };
+
+    (void)state;
+    add_host("old", "nova", 65536, TRAIT_UEFI, 5);
+    add_host("new", "nova", 1024, TRAIT_UEFI, 5);
+    add_trait("new", TRAIT_SECURE_BOOT_2023);
+    uefi.name = "hw_firmware_type", uefi.value = "uefi";
+    secure.name = "os_secure_boot", secure.value = "required";
+    s.id = "windows";
+    f.machine_version = 2;
+    s.flavor = &f;
+    f.vcpus = 1;
+    f.ram = 512;
+    s.image_properties = properties;
+    s.n_image_properties = 1;
+    assert_string_equal(choose(&s, NULL), "old");
+    s.n_image_properties = 2;
+    assert_string_equal(choose(&s, NULL), "new");
+    f.ram = 2048;
+    assert_string_equal(choose(&s, NULL), "old");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(filters__take_hosts_away, open_world, close_world),
         cmocka_unit_test_setup_teardown(groups__keep_together_or_apart, open_world, close_world),
+        cmocka_unit_test_setup_teardown(secure_boot__prefers_the_certificates_of_2023, open_world, close_world),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
