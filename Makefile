@@ -98,7 +98,7 @@ FUZZER_B = $(B)/fuzz
 # Too slow for `make test`: it boots several guests under emulation.
 API_LONG = tests/api/server/server_move_test.py
 API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*/*_test.py)))
-PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/tools/bench_test.py)
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/bench/method_test.py)
 LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/common/routes

@@ -9,19 +9,19 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from systems import SECONDS, System, report
+from systems import SECONDS, System
 from testkit.cloud import PROGRAM, TOP, check, until
 from testkit.hosts import BASE, enclose
 from testkit.one_cloud import OBJECTS, is_ready
-from testkit.rack import Machine, Rack
+from testkit.rack import Rack
 
 PROGRAMS = {'barrier': PROGRAM, 'none': TOP + '/build/tests/bench/ringstack-ungated'}
 ROUNDS = int(os.environ.get('ROUNDS', '5'))
 
 
-def measure(machine: Machine, *options: str) -> dict[str, Any]:
-    done = subprocess.run([PROGRAM, 'bench', '--json', '--secs=' + SECONDS, '--objects=200',
-                           f'--pid={machine.process.process.pid}', *options], capture_output=True, text=True)
+def measure(*options: str) -> dict[str, Any]:
+    done = subprocess.run([PROGRAM, 'bench', '--json', '--secs=' + SECONDS, '--objects=200', *options],
+                          capture_output=True, text=True)
     check(done.returncode == 0, done)
     return dict(json.loads(done.stdout))
 
@@ -36,7 +36,7 @@ def main() -> None:
                 'swift': [url + swift.path + '/container', '--token=' + swift.token]}
         cases = [(api, op) for api in apis for op in ('put', 'get')]
         for options in apis.values():
-            measure(machine, *options, '--op=put', '--secs=60', '--count=200')
+            measure(*options, '--op=put', '--secs=60', '--count=200')
         rounds: dict[tuple[str, str], list[dict[str, Any]]] = {case: [{} for _ in range(ROUNDS)] for case in cases}
         for number in range(ROUNDS):
             for name, program in PROGRAMS.items():
@@ -45,9 +45,10 @@ def main() -> None:
                 rack.in_service()
                 until('all are ready', lambda: all(map(is_ready, rack.machines)))
                 for api, op in cases:
-                    rounds[api, op][number][name] = measure(machine, *apis[api], '--op=' + op)
+                    rounds[api, op][number][name] = measure(*apis[api], '--op=' + op)
         for api, op in cases:
-            report(rounds[api, op], api=api, op=op)
+            ratios = [round(r['barrier']['ops_per_s'] / r['none']['ops_per_s'], 3) for r in rounds[api, op]]
+            print(json.dumps({'api': api, 'op': op, 'ratios': ratios}), flush=True)
 
 
 if __name__ == '__main__':

@@ -4,8 +4,9 @@ import os
 import subprocess
 import time
 from pathlib import Path
+from typing import NamedTuple
 
-from systems import SECONDS
+from method import Plan, alternate
 from testkit.cinder import Api
 from testkit.cloud import check, until
 
@@ -16,8 +17,14 @@ CASES = [('randread', '4k', 1), ('read', '1m', 8), ('randread', '4k', 32),
 # Only where one write waits for the other. The disk's other writes are direct, but not flushed.
 DURABLE = {'ringstack': ['--fsync=1'], 'previous': ['--fsync=1'], 'ceph': [], 'disk': ['--sync=dsync'],
            'nbd': ['--fsync=1']}
-IDLE_S, IDLE_KIB, SETTLE_S = 1, 8192, 600
+IDLE_S, IDLE_KIB_PER_S, SETTLE_S = 1, 8192, 600
+TURN_MS, GAP_S = 500, 0.25
 COMPACTION_DELAY_S = 11   # A drive compacts a file after two looks at it, which are 5 s apart.
+
+
+class Target(NamedTuple):
+    options: list   # For fio.
+    pids: list      # Of its servers.
 
 
 def new_volume(cluster):
@@ -31,14 +38,11 @@ def over_nbd(uri):
     return ['--ioengine=nbd', f'--uri={uri}']
 
 
-def row_name(case):
-    return 'volume {} {} QD {}'.format(*case)
-
-
 def fio(target, pattern, size, depth, *more):
     text = subprocess.check_output(['fio', '--name=bench', f'--size={GIB}g', '--output-format=json', *target,
                                     f'--rw={pattern}', f'--bs={size}', f'--iodepth={depth}', *more], text=True)
-    return json.loads(text[text.index('{'):])['jobs'][0]['read' if 'read' in pattern else 'write']['iops']
+    done = json.loads(text[text.index('{'):])['jobs'][0]['read' if 'read' in pattern else 'write']
+    return {'rate': round(done['iops'], 1), 'ops': done['total_ios']}
 
 
 def moved_kib():
@@ -48,19 +52,33 @@ def moved_kib():
     return sum(int(stat[sectors]) for stat in disks for sectors in (2, 6, 13)) // 2
 
 
-def disk_is_idle():
+def disk_is_idle(seconds):
     before = moved_kib()
-    time.sleep(IDLE_S)
-    return moved_kib() - before < IDLE_KIB
+    time.sleep(seconds)
+    return moved_kib() - before < IDLE_KIB_PER_S * seconds
 
 
 def settle(seconds=IDLE_S):
     """A system cleans up after its turn of writes, which would take the disk from whichever comes next."""
-    until('the disk is idle', lambda: all(disk_is_idle() for _ in range(seconds // IDLE_S)), SETTLE_S)
+    step = min(seconds, IDLE_S)
+    until('the disk is idle', lambda: all(disk_is_idle(step) for _ in range(round(seconds / step))), SETTLE_S)
 
 
-def measure(name, target, case):
-    if 'write' in case[0]:
-        settle(COMPACTION_DELAY_S if case[0] == 'write' else IDLE_S)
-    durable = DURABLE[name] if case == ('randwrite', '4k', 1) else []
-    return round(fio(target, *case, '--time_based', f'--runtime={SECONDS}', '--randrepeat=0', *durable), 1)
+def case_row(targets, case, plan=Plan()):
+    """The JSON line of a case, from turns of the targets."""
+    def prepare(_):
+        """Once a round is enough, because a round is about as short as the time until compaction begins."""
+        if case[0] == 'write':
+            settle(COMPACTION_DELAY_S)
+
+    def turn(name, number, meter):
+        if 'write' in case[0]:
+            settle(GAP_S)
+        options = ['--time_based', f'--runtime={TURN_MS}ms', '--randrepeat=0']
+        if 'rand' not in case[0]:   # Short turns would all stay at the start of the volume, which a cache can hold.
+            options += [f'--offset={number % 2 * GIB * 512}m', f'--size={GIB * 512}m']
+        if case == ('randwrite', '4k', 1):
+            options += DURABLE[name]
+        return {case: meter(targets[name].pids, lambda: fio(targets[name].options, *case, *options))}
+
+    return alternate(targets, turn, plan, prepare)[case].line('volume {} {} QD {}'.format(*case), case=case)

@@ -39,6 +39,7 @@ rbd_cache = false
 class Ceph:
     def __init__(self, lab, gib):
         self.lab, self.top, fsid = lab, lab.drive('ceph'), str(uuid.uuid4())
+        self.pids = []
         config = Path(self.top, 'ceph.conf')
         config.write_text(CONFIG.format(fsid=fsid, monitor=MONITOR, top=self.top))
         os.environ['CEPH_CONF'] = str(config)   # Also for fio.
@@ -64,6 +65,7 @@ class Ceph:
 
     def spawn(self, *command):
         process = subprocess.Popen([*command, '--foreground'], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.pids.append(process.pid)
         self.lab.callback(process.wait)
         self.lab.callback(process.kill)
 

@@ -1,40 +1,48 @@
 #!/usr/bin/env tests/python
 """Small objects beyond the caches: bytes written by a fill, GETs after a restart, listings after a mass delete.
 
-    tools/isolate tests/bench/cold_bench.py [previous]
+    tools/isolate tests/bench/cold_bench.py [previous] [ten-million]
 
-  previous  the previous release takes a turn in the rounds, as in previous_bench.py
-  OBJECTS   in the environment: how many the large cloud has (1000000); the small one has a tenth
+  previous      the previous release takes a turn in the rounds
+  ten-million   adds a cloud with ten times OBJECTS, of this release only
+  OBJECTS       in the environment: how many the large cloud has (1000000); the small one has a tenth
+  OBJECT_BYTES  in the environment: their size (4096)
 
-Prints one JSON line per measurement. Each release needs 14 KiB of disk space per object. See docs/performance.md."""
+Prints one JSON line per measurement. See docs/performance.md."""
 import contextlib
 import json
 import os
+import shutil
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 from pathlib import Path
 
-from rounds import rates, run_rows
-from systems import ROUNDS, SECONDS, releases, turns
-from testkit.cloud import PASSWORD, PROGRAM, Cloud, check
+from counters import timed
+from method import TURNS, Plan, alternate, run_rows
+from systems import releases, run_load
+from testkit.cloud import PROGRAM, Cloud, check
 
 OBJECTS = int(os.environ.get('OBJECTS', '1000000'))
-OBJECT_BYTES, GETS, PAGE = 4096, 50000, 1000
+OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '4096'))
+DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
+GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
+FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
 
 
-def report(case, **figures):
-    print(json.dumps({'case': case, **figures}), flush=True)
+def pids(cloud):
+    return [cloud.process.process.pid]
 
 
-def bench(cloud, *options):
-    url = f'http://127.0.0.1:{cloud.base + 1}/auth/v1.0'
-    done = subprocess.run([PROGRAM, 'bench', '--json', f'--auth-url={url}', '--user=admin:admin', f'--key={PASSWORD}',
-                           f'--pid={cloud.process.process.pid}', f'--size={OBJECT_BYTES}', *options],
-                          capture_output=True, text=True)
-    check(done.returncode == 0, done)
-    return json.loads(done.stdout)
+def bench(meter, cloud, *options):
+    """Logs in before the meter starts, because checking a password costs as much as a thousand requests."""
+    client = cloud.client()
+    command = [PROGRAM, 'bench', '--json', f'--url=http://127.0.0.1:{cloud.base + 1}{client.path}/bench',
+               f'--token={client.token}', f'--size={OBJECT_BYTES}', *options]
+    client.close()
+    return meter(pids(cloud), lambda: run_load(command))
 
 
 def bytes_written(cloud):
@@ -42,32 +50,28 @@ def bytes_written(cloud):
     return int(dict(line.split(': ') for line in lines)['write_bytes'])
 
 
-def wait_until_quiet(cloud):
+def wait_until_quiet(cloud, seconds=2):
     """Compactions that a load has caused belong to it."""
     before = -1 << 20
     while (now := bytes_written(cloud)) - before >= 1 << 20:
         before = now
-        time.sleep(2)
-
-
-def median(rounds, figure):
-    return statistics.median(r['ringstack'][figure] for r in rounds)
+        time.sleep(seconds)
 
 
 def fill(clouds, objects):
-    """Each round stores its share of the objects."""
-    def put(cloud, number):
-        start, end = objects * number // ROUNDS, objects * (number + 1) // ROUNDS
-        result = bench(cloud, '--op=put', f'--start={start}', f'--count={end - start}')
-        wait_until_quiet(cloud)
-        return result
+    """Each round stores its share of the objects, and so does the counted one."""
+    def turn(name, number, meter):
+        cloud = clouds[name]
+        start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
+        sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}')
+        wait_until_quiet(cloud, 2 if end == objects else 0.5)
+        return {'put': sample}
 
     before = bytes_written(clouds['ringstack'])
-    rounds = [turns(clouds, number, lambda name: put(clouds[name], number)) for number in range(ROUNDS)]
-    report('fill', objects=objects, ops_per_s=median(rounds, 'ops_per_s'),
-           cpu_us=median(rounds, 'server_cpu_us_per_op'),
-           write_amplification=round((bytes_written(clouds['ringstack']) - before) / objects / OBJECT_BYTES, 2))
-    return f'PUT {objects} objects', rates(rounds, lambda result: result['ops_per_s'])
+    row = alternate(clouds, turn, Plan(least=FILL_ROUNDS, most=FILL_ROUNDS))['put']
+    written = bytes_written(clouds['ringstack']) - before
+    return row.line(f'PUT {objects} objects', case='fill', objects=objects,
+                    write_amplification=round(written / objects / OBJECT_BYTES, 2))
 
 
 def prepare_page_cache(cloud, page_cache):
@@ -81,29 +85,23 @@ def prepare_page_cache(cloud, page_cache):
                 pass
 
 
-def get_after_restart(cloud, objects, page_cache, seed):
+def get_after_restart(cloud, objects, page_cache, seed, meter):
     """Leaves the cloud stopped, so that it does not disturb the others."""
     prepare_page_cache(cloud, page_cache)
     cloud.start()
-    result = bench(cloud, '--op=get', f'--objects={objects}', f'--count={GETS}', f'--seed={seed}')
+    result = bench(meter, cloud, '--op=get', f'--objects={objects}', f'--count={GETS}', f'--seed={seed}')
     cloud.process.stop()
     return result
 
 
 def compare_gets(by_size, page_cache):
-    rounds, cpu = {objects: [] for objects in by_size}, 'server_cpu_us_per_op'
-    for number in range(ROUNDS):
-        for objects, clouds in by_size.items():
-            rounds[objects].append(
-                turns(clouds, number, lambda name: get_after_restart(clouds[name], objects, page_cache, number + 1)))
-    ratios = sorted(round(large['ringstack'][cpu] / small['ringstack'][cpu], 2)
-                    for small, large in zip(*rounds.values()))
-    medians = {name: [median(of_size, figure) for of_size in rounds.values()]
-               for name, figure in (('cpu_us', cpu), ('ops_per_s', 'ops_per_s'))}
-    report('get', page_cache=page_cache, objects=list(by_size), **medians,
-           ratio=statistics.median(ratios), ratios=ratios)
-    for objects, of_size in rounds.items():
-        yield f'GET among {objects} objects, page cache {page_cache}', rates(of_size, lambda r: r['ops_per_s'])
+    def turn(name, number, meter):
+        return {objects: get_after_restart(clouds[name], objects, page_cache, number + 1, meter)
+                for objects, clouds in by_size.items() if name in clouds}
+
+    for objects, row in alternate(by_size[OBJECTS], turn, Plan(most=30)).items():
+        yield row.line(f'GET among {objects} objects, page cache {page_cache}', case='get', objects=objects,
+                       page_cache=page_cache, cpu_us=row.values('cpu_us'))
 
 
 def read_limit(cloud, page_cache):
@@ -116,7 +114,7 @@ def read_limit(cloud, page_cache):
          f'--invalidate={int(page_cache == "dropped")}']))['jobs'][0]
     path.unlink()
     cpu_us = (job['usr_cpu'] + job['sys_cpu']) / 100 * job['job_runtime'] * 1000
-    report('limit', page_cache=page_cache, read_cpu_us=round(cpu_us / GETS, 1))
+    return {'case': 'limit', 'page_cache': page_cache, 'read_cpu_us': round(cpu_us / GETS, 1)}
 
 
 def list_ms(client, query):
@@ -127,24 +125,25 @@ def list_ms(client, query):
     return ms
 
 
-def list_round(clouds, query):
-    """The median ms by release. The releases alternate with each request, so both meet the same noise."""
-    clients = {name: cloud.client() for name, cloud in clouds.items()}
-    times, end = [], time.monotonic() + int(SECONDS)
-    while time.monotonic() < end:
-        times.append(turns(clients, len(times), lambda name: list_ms(clients[name], query)))
-    return {name: statistics.median(turn[name] for turn in times) for name in clouds}
+def list_turn(client, query):
+    times, end = [], time.monotonic() + LIST_TURN_S
+    while not times or time.monotonic() < end:
+        times.append(list_ms(client, query))
+    return {'rate': 1000 / statistics.median(times), 'ops': len(times)}
 
 
 def list_pages(clouds, objects, deleted):
     queries = {'ahead': 'prefix=o0000000', 'across': f'marker=o{PAGE - 1:010}',
                'behind': f'marker=o{objects - PAGE - 1:010}'}
-    figures = {}
-    for page, query in queries.items():
-        rounds = [list_round(clouds, query) for _ in range(ROUNDS)]
-        figures[f'page_{page}_ms'] = round(statistics.median(r['ringstack'] for r in rounds), 1)
-        yield f'listing, page {page}, {deleted} objects deleted', rates(rounds, lambda ms: 1000 / ms)
-    report('list', deleted=deleted, **figures)
+    clients, figures = {name: cloud.client() for name, cloud in clouds.items()}, {}
+
+    def turn(name, _, meter):
+        return {page: meter(pids(clouds[name]), lambda: list_turn(clients[name], queries[page])) for page in queries}
+
+    for page, row in alternate(clouds, turn).items():
+        figures[f'page_{page}_ms'] = round(1000 / statistics.geometric_mean(row.values('rate')), 1)
+        yield row.line(f'listing, page {page}, {deleted} objects deleted')
+    yield {'case': 'list', 'deleted': deleted, **figures}
 
 
 def list_after_delete(clouds, objects):
@@ -153,15 +152,15 @@ def list_after_delete(clouds, objects):
         cloud.start()
     yield from list_pages(clouds, objects, 0)
     for cloud in clouds.values():
-        bench(cloud, '--op=delete', f'--start={PAGE}', f'--objects={objects - 2 * PAGE}')
+        bench(timed, cloud, '--op=delete', f'--start={PAGE}', f'--objects={objects - 2 * PAGE}')
         wait_until_quiet(cloud)
     yield from list_pages(clouds, objects, objects - 2 * PAGE)
 
 
-def rows(programs):
-    small, by_size = OBJECTS // 10, {}
+def rows(programs_by_size):
+    small, by_size = min(programs_by_size), {}
     with contextlib.ExitStack() as stack:
-        for objects in small, OBJECTS:
+        for objects, programs in programs_by_size.items():
             by_size[objects] = {name: stack.enter_context(Cloud('--no-compute', '--no-access-log', program=program))
                                 for name, program in programs.items()}
             yield fill(by_size[objects], objects)
@@ -169,15 +168,21 @@ def rows(programs):
                 cloud.process.stop()
         for page_cache in 'kept', 'dropped':
             yield from compare_gets(by_size, page_cache)
-            read_limit(by_size[small]['ringstack'], page_cache)
+            yield read_limit(by_size[small]['ringstack'], page_cache)
         yield from list_after_delete(by_size[small], small)
 
 
 def main():
     words = sys.argv[1:]
-    if words not in ([], ['previous']):
+    if set(words) - {'previous', 'ten-million'}:
         sys.exit(__doc__)
-    sys.exit(run_rows(rows(releases(words)), 'previous' in words))
+    programs_by_size = dict.fromkeys((OBJECTS // 10, OBJECTS), releases(words))
+    if 'ten-million' in words:
+        programs_by_size[10 * OBJECTS] = releases([])
+    needed = DISK_BYTES * sum(objects * len(programs) for objects, programs in programs_by_size.items())
+    if needed > shutil.disk_usage(tempfile.gettempdir()).free:
+        sys.exit(f'{tempfile.gettempdir()} needs {needed / 1e9:.0f} GB free; lower OBJECTS or OBJECT_BYTES')
+    sys.exit(run_rows(rows(programs_by_size), 'previous' in words))
 
 
 main()

@@ -1,16 +1,16 @@
 #!/usr/bin/env tests/python
 """S3 PUT and GET on three nodes, in turn with MinIO (4+2) and SeaweedFS (three copies). See docs/performance.md.
 
-    tools/isolate tests/bench/peers_bench.py [PART...] [SIZE...] [previous]      T: seconds per measurement (3)
+    tools/isolate tests/bench/peers_bench.py [PART...] [SIZE...] [previous]
 
   limits     the machine, and what its disk, AES-GCM and TCP on the loopback can do with nothing else in the way
   minio      warm and cold requests over HTTP; only Ringstack has TLS between its nodes
   seaweedfs  the same
   tls        HTTPS, and TLS between the nodes of both; with MinIO
-  stream     one PUT and one GET at a time, of 5 GiB or STREAM_SIZE, over HTTP; with MinIO
-  previous   the previous release takes a turn in the rounds of minio, seaweedfs and tls, as in previous_bench.py
+  stream     one PUT of 256 MiB, or one GET of 5 GiB or STREAM_SIZE, at a time, over HTTP; with MinIO
+  previous   the previous release takes a turn in the rounds
 
-Prints one JSON line per mode, peer, size and operation, with the medians of three alternating rounds."""
+Prints one JSON line per mode, size and operation."""
 import json
 import os
 import re
@@ -20,36 +20,28 @@ import sys
 import time
 from pathlib import Path
 
+from method import run_rows
+from object_load import OBJECTS, clusters, fresh_rows, restarted_rows, stream_rows
 from postgres import PROGRAMS as POSTGRES
-from rounds import complaint, print_verdict
-from systems import (MINIO, PROGRAM, ROUNDS, SECONDS, SIZES, STREAM_SIZE, WEED, Cluster, Lab, Minio, Seaweedfs,
-                     against_previous, check, object_rows, previous_program, report, stream_rounds)
+from systems import MINIO, PROGRAM, SECONDS, WEED, Lab, Minio, Seaweedfs, check, releases
 
 PARTS = ('limits', 'minio', 'seaweedfs', 'tls', 'stream')
-POLICIES = {'minio': 'ec-4-2', 'seaweedfs': 'replicated-3'}
-FILE_COUNTS = (1, 3, 6)
 
 
-def objects(lab, part, sizes, previous, cold):
-    """Returns the verdicts against the program 'previous', if there is one."""
+def objects(part, sizes, programs):
     https = part == 'tls'
-    peer = 'minio' if https else part
-    # The peer starts first: its ports are fixed, and a cluster takes any that are free.
-    theirs = Minio(lab, https) if peer == 'minio' else Seaweedfs(lab)
-    systems, verdicts = {'ringstack': Cluster(lab, https, POLICIES[peer])}, []
-    if previous:
-        systems['previous'] = Cluster(lab.enter_context(Lab()), https, POLICIES[peer], previous)
-    systems[peer] = theirs
-    for mode, op, size, rounds in object_rows(systems, sizes, warm=not cold, cold=cold):
-        report(rounds, mode='tls' if https else mode, peer=peer, op=op, size=size)
-        if previous:
-            verdicts.append(print_verdict(*against_previous(POLICIES[peer], https, mode, op, size, rounds)))
-    return verdicts
-
-
-def stream(lab):
-    for op, rounds in stream_rounds({'ringstack': Cluster(lab), 'minio': Minio(lab)}).items():
-        report(rounds, 'mb_per_s', mode='stream', peer='minio', op=op, size=STREAM_SIZE)
+    if part == 'seaweedfs':
+        stores = clusters(programs, 'replicated-3', seaweedfs=Seaweedfs)
+    else:
+        stores = clusters(programs, 'ec-4-2', https, minio=lambda lab: Minio(lab, https))
+    with stores:
+        if part == 'stream':
+            yield from stream_rows(stores)
+            return
+        for size in sizes:
+            yield from fresh_rows(stores, size, drop=not https)
+        if not https:
+            yield from restarted_rows(stores, sizes)
 
 
 def version(pattern, *command):
@@ -95,44 +87,31 @@ def loopback_cpu_us(size):
 
 
 def limits(lab):
-    def disk(direction, files):
-        """Reads have a file of their own, which fio fills first: a range that was never written costs no I/O."""
-        job = json.loads(subprocess.check_output(
-            ['fio', f'--name={direction}', f'--directory={lab.top}', f'--rw={direction}', '--bs=256k', '--direct=1',
-             '--ioengine=io_uring', '--iodepth=32', '--size=1g', f'--numjobs={files}', '--group_reporting',
-             '--time_based', f'--runtime={SECONDS}', '--end_fsync=1', '--output-format=json']))['jobs'][0]
-        return round(job[direction]['bw_bytes'] / 1e6)
-
-    writes = [{files: disk('write', files) for files in FILE_COUNTS} for _ in range(ROUNDS)]
+    read = json.loads(subprocess.check_output(
+        ['fio', '--name=read', f'--directory={lab.top}', '--rw=read', '--bs=256k', '--direct=1', '--ioengine=io_uring',
+         '--iodepth=32', '--size=1g', '--time_based', f'--runtime={SECONDS}', '--output-format=json']))['jobs'][0]
     aes = subprocess.run(['openssl', 'speed', '-mr', '-seconds', '1', '-bytes', '16384', '-evp', 'aes-128-gcm'],
                          capture_output=True, text=True, check=True).stdout
-    print(json.dumps({'mode': 'limits', 'machine': describe_machine(),
-                      'disk_write_mb_s': {files: [r[files] for r in writes] for files in FILE_COUNTS},
-                      'disk_read_mb_s': disk('read', 1),
-                      'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6),
-                      'loopback_cpu_us': {size: loopback_cpu_us(size) for size in (4096, 1 << 16, 1 << 20, 1 << 24)}}),
-          flush=True)
+    return {'mode': 'limits', 'machine': describe_machine(), 'disk_read_mb_s': round(read['read']['bw_bytes'] / 1e6),
+            'aes_gcm_mb_s': round(float(aes.strip().split(':')[-1]) / 1e6),
+            'loopback_cpu_us': {size: loopback_cpu_us(size) for size in (4096, 1 << 16, 1 << 20, 1 << 24)}}
+
+
+def rows(parts, sizes, programs):
+    for part in parts:
+        if part == 'limits':
+            with Lab() as lab:
+                yield limits(lab)
+        else:
+            yield from objects(part, sizes, programs)
 
 
 def main():
     words = sys.argv[1:]
-    sizes = [word for word in words if word not in (*PARTS, 'previous')] or SIZES
-    if not all(size[0].isdigit() for size in sizes):
+    if set(words) - {*PARTS, *OBJECTS, 'previous'}:
         sys.exit(__doc__)
-    previous, verdicts = previous_program() if 'previous' in words else None, []
-    for part in [part for part in PARTS if part in words] or PARTS:
-        with Lab() as lab:
-            if part == 'limits':
-                limits(lab)
-            elif part == 'stream':
-                stream(lab)
-            else:
-                verdicts += objects(lab, part, sizes, previous, cold=False)
-        if part in POLICIES:
-            with Lab() as lab:   # New systems: the objects of all rows together can fill the disk.
-                verdicts += objects(lab, part, sizes, previous, cold=True)
-    if previous:
-        sys.exit(complaint(verdicts))
+    parts, sizes = ([word for word in known if word in words] or known for known in (PARTS, OBJECTS))
+    sys.exit(run_rows(rows(parts, sizes, releases(words)), 'previous' in words))
 
 
 main()

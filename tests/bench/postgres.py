@@ -8,7 +8,6 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from systems import SECONDS
 from testkit.cloud import check, until
 
 PROGRAMS = max(Path('/usr/lib/postgresql').glob('*/bin'), key=lambda path: int(path.parent.name), default=Path())
@@ -87,11 +86,11 @@ class Postgres(contextlib.ExitStack):
     def flushes(self):
         return int(Path('/sys/block', Path(self.device).name, 'stat').read_text().split()[15])
 
-    def commits_per_s(self, clients):
+    def commit(self, clients, seconds):
         before = self.flushes()
         text = run(PROGRAMS / 'pgbench', '--no-vacuum', '--protocol=prepared', f'--client={clients}',
-                   f'--time={SECONDS}', **self.user)
+                   f'--time={seconds}', **self.user)
         commits, flushes = int(re.search(r'actually processed: (\d+)', text)[1]), self.flushes() - before
         # One flush can commit a transaction of each client.
         check(0 < commits <= flushes * clients, f'{self.uri}: {commits} commits with {flushes} flushes')
-        return round(float(re.search(r'tps = ([\d.]+)', text)[1]), 1)
+        return {'rate': round(float(re.search(r'tps = ([\d.]+)', text)[1]), 1), 'ops': commits}

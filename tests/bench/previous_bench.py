@@ -1,75 +1,61 @@
 #!/usr/bin/env tests/python
-"""Objects and volumes on three nodes, in turn with the previous release. See tests/bench/README.md.
+"""One path in turn with the previous release, within ten minutes. See tests/bench/README.md.
 
-    tools/isolate tests/bench/previous_bench.py [objects] [tls] [stream] [volume] [POLICY...] [SIZE...]
+    tools/bench previous POLICY SIZE [https] [cold]
+    tools/bench previous POLICY stream
+    tools/bench previous volume|one-loop PATTERN SIZE DEPTH
 
-  T            in the environment: seconds per measurement (3)
-  STREAM_SIZE  in the environment: of the object for stream (5g)
-  PREVIOUS     in the environment: another program to compare with
-
-Prints one JSON line per row, and fails if any is more than 10% slower in the median of three alternating rounds."""
-import contextlib
+  POLICY    ec-4-2 or replicated-3
+  SIZE      4k, 64k, 1m or 16m: PUT, GET with the page cache dropped, and warm GET; with cold, only GET after a restart
+  stream    one large PUT or GET at a time
+  volume    a case of block_load.py, such as randwrite 4k 1, on three nodes; one-loop: on one process with one loop
+  PREVIOUS  in the environment: another program to compare with"""
 import sys
 
-from block_load import CASES, fio, measure, new_volume, over_nbd, row_name
-from rounds import complaint, print_verdict
-from systems import (PROGRAM, ROUNDS, SIZES, STREAM_SIZE, Cluster, Lab, against_previous, object_rows,
-                     previous_program, stream_rounds, turns)
+from block_load import CASES, GIB, Target, case_row, fio, new_volume, over_nbd
+from method import Plan, run_rows
+from object_load import OBJECTS, clusters, fresh_rows, restarted_rows, stream_rows
+from systems import Cluster, Lab, OneProcess, releases
+from tables import POLICIES
+from testkit.cinder import Api
+from verdict import RATIO_MIN
 
-POLICIES = ('ec-4-2', 'replicated-3')
-
-
-@contextlib.contextmanager
-def both(previous, policy, https=False):
-    with Lab() as ours, Lab() as theirs:
-        yield {'ringstack': Cluster(ours, https, policy=policy),
-               'previous': Cluster(theirs, https, policy=policy, program=previous)}
+PLAN = Plan(most=200, clear=RATIO_MIN, patience_s=240, limit_s=420)
+STREAM_PLAN = PLAN._replace(patience_s=120, limit_s=180)   # For each of two rows.
 
 
-def objects(previous, policies, sizes, https=False):
-    for policy in policies:
-        with both(previous, policy, https) as systems:
-            for row in object_rows(systems, sizes, cold=not https):
-                yield against_previous(policy, https, *row)
+def cluster_volume(lab, program):
+    cluster = Cluster(lab, policy='replicated-3', program=program)
+    return Target(over_nbd(new_volume(cluster)), cluster.pids())
 
 
-def tls(previous, policies, sizes):
-    """With the first policy only."""
-    return objects(previous, policies[:1], sizes, https=True)
+def one_loop_volume(lab, program):
+    system = OneProcess(lab, '--loops', '1', program=program)
+    volume = Api(system.cloud).volume(size=GIB)
+    return Target(over_nbd(f'nbd+unix:///{volume["id"]}?socket={system.cloud.data}/nbd.sock'), system.pids())
 
 
-def stream(previous, policies, _):
-    """With the first policy only."""
-    with both(previous, policies[0]) as systems:
-        for op, rounds in stream_rounds(systems).items():
-            rates = [{name: result['mb_per_s'] for name, result in r.items()} for r in rounds]
-            yield f'{policies[0]} {op.upper()} {STREAM_SIZE}, one stream', rates
-
-
-def volume(previous, *_):
-    """The cases of block_bench.py, whatever the policies and sizes of objects."""
-    with both(previous, 'replicated-3') as systems:
-        targets = {name: over_nbd(new_volume(system)) for name, system in systems.items()}
+def volume_rows(start, case):
+    with Lab() as lab:
+        targets = {name: start(lab.enter_context(Lab()), program) for name, program in releases(['previous']).items()}
         for target in targets.values():
-            fio(target, 'write', '1m', 8)
-        for case in CASES:
-            yield row_name(case), [turns(targets, number, lambda name: measure(name, targets[name], case))
-                                   for number in range(ROUNDS)]
+            fio(target.options, 'write', '1m', 8)
+        yield case_row(targets, case, PLAN)
 
 
-def main():
-    def named(words):
-        return [word for word in words if word in sys.argv[1:]] or words
-    parts = {'objects': objects, 'tls': tls, 'stream': stream, 'volume': volume}
-    if unknown := set(sys.argv[1:]) - {*parts, *POLICIES, *SIZES}:
-        sys.exit(f'unknown: {" ".join(sorted(unknown))}\n{__doc__}')
-    previous = previous_program()
-    print(f'{PROGRAM} against {previous}', file=sys.stderr)
-    results = []
-    for part in named(parts):
-        for row, rounds in parts[part](previous, named(POLICIES), named(SIZES)):
-            results.append(print_verdict(row, rounds))
-    sys.exit(complaint(results))
+def rows(words):
+    cases = {tuple(map(str, case)): case for case in CASES}
+    match words:
+        case ['volume' | 'one-loop' as where, *case] if tuple(case) in cases:
+            yield from volume_rows(one_loop_volume if where == 'one-loop' else cluster_volume, cases[tuple(case)])
+        case [policy, 'stream'] if policy in POLICIES:
+            with clusters(releases(['previous']), policy) as stores:
+                yield from stream_rows(stores, STREAM_PLAN)
+        case [policy, size, *more] if policy in POLICIES and size in OBJECTS and set(more) <= {'https', 'cold'}:
+            with clusters(releases(['previous']), policy, 'https' in more) as stores:
+                yield from restarted_rows(stores, [size], PLAN) if 'cold' in more else fresh_rows(stores, size, PLAN)
+        case _:
+            sys.exit(__doc__)
 
 
-main()
+sys.exit(run_rows(rows(sys.argv[1:]), compared=True))

@@ -1,42 +1,40 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour]
+    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks]
 
-With 'failover' it writes only the tables of `tools/bench failover`, which it otherwise leaves alone.
-With 'neighbour' it writes only those of `tools/bench neighbour`.
+With the name of a part, it writes only that part's tables.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table that lacks results says so on
 the page, and fails the command once the others are written.
 A row that is slower than in the previous release fails the command too, and so does a part without that comparison."""
-import statistics
 import sys
 from pathlib import Path
 
 from chart import draw
-from rounds import complaints
-from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, Missing, Results, number,
-                    rewrite)
+from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, Missing, Results, multiple,
+                    number, rewrite, verdict_table)
+from verdict import complaints
 
 CHART = PAGE.parent / 'pictures/performance.svg'
-GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES}
-COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'previous-stream', 'loops', 'cold')   # With the previous release.
+GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES,
+          'hard-disks': {'hard-disks': TABLES['hard-disks']}}
+COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'stream', 'loops', 'cold')   # With the previous release.
 
 
 def chart(results):
     def bars(peer):
         kinds = ('PUT', 'warm', 'put'), ('GET', 'warm', 'get'), ('Cold GET', 'cold', 'get')
-        return [(f'{kind} {name}', results.one(peer, mode=mode, op=op, size=size)['ratio'])
+        return [(f'{kind} {name}', multiple(results.one(peer, mode=mode, op=op, size=size), peer))
                 for kind, mode, op in kinds for size, (name, _) in SIZES.items()]
-    volumes = [(name, statistics.median(results.multiples('ceph', case=list(case))))
-               for case, name in BLOCK_CASES.items()]
+    volumes = [(name, multiple(results.one('block', case=list(case)), 'ceph')) for case, name in BLOCK_CASES.items()]
     return draw("Ringstack's rate as a multiple of its peers', on three nodes",
                 {'MinIO, 4+2 erasure coding': bars('minio'), 'SeaweedFS, three copies': bars('seaweedfs'),
                  'Ceph RBD, three copies': volumes}, number)
 
 
 def main():
-    if len(sys.argv) < 2 or sys.argv[2:] not in ([], ['failover'], ['neighbour']) or not Path(sys.argv[1]).is_dir():
+    if len(sys.argv) not in (2, 3) or set(sys.argv[2:]) - set(GROUPS) or not Path(sys.argv[1]).is_dir():
         sys.exit(__doc__)
     results, partial = Results(sys.argv[1]), bool(sys.argv[2:])
     page, missing = rewrite(PAGE.read_text(), GROUPS[sys.argv[2]] if partial else TABLES, results)
@@ -47,6 +45,7 @@ def main():
     except Missing as error:
         missing.append(f'{CHART} is of an earlier run: {error}')
     if not partial:
+        print(verdict_table(line for part in COMPARED for line in results.lines(part)))
         missing += complaints({part: results.lines(part) for part in COMPARED})
     sys.exit('\n'.join(missing) or None)
 

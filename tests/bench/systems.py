@@ -14,9 +14,8 @@ from testkit.members import start, wait
 MINIO = Path(TOP, 'build/migration/bin/minio')
 MINIO_HOST, MINIO_PORT = '192.0.2.1', 9000   # A second address of the loopback: a MinIO cluster refuses 127.0.0.1.
 WEED = Path(TOP, 'build/seaweedfs/bin/weed')
+# For measurements that get no verdict. The others follow method.py.
 SECONDS, ROUNDS = os.environ.get('T', '3'), int(os.environ.get('ROUNDS', '3'))
-SIZES = ('4k', '64k', '1m', '16m')
-STREAM_SIZE = os.environ.get('STREAM_SIZE', '5g')
 os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests' clusters run without it.
 
 
@@ -43,6 +42,14 @@ def certificate(directory):
     return directory
 
 
+def run_load(command):
+    """The result of `ringstack bench`, as the meters of counters.py take it."""
+    done = subprocess.run(command, capture_output=True, text=True)
+    check(done.returncode == 0, done)
+    result = json.loads(done.stdout)
+    return {**result, 'rate': result['ops_per_s']}
+
+
 class System:
     """A subclass sets port, key, secret and ca (None: plain HTTP), and has pids()."""
 
@@ -55,13 +62,8 @@ class System:
         command = self.command('--op=put', '--count=100', '--timeout=3')   # A starting peer may never answer.
         until('the store takes writes', lambda: subprocess.run(command, capture_output=True).returncode == 0, pause=1)
 
-    def measure(self, *options):
-        return self.run('--secs=' + SECONDS, *options)
-
     def run(self, *options):
-        done = subprocess.run(self.command(*options), capture_output=True, text=True)
-        check(done.returncode == 0, done)
-        return json.loads(done.stdout)
+        return run_load(self.command(*options))
 
     def take_keys(self, data):
         env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(data, 's3.env').read_text()))
@@ -181,24 +183,6 @@ class Seaweedfs(Peer):
                        f'-master={self.master}')
 
 
-def report(rounds, rate='ops_per_s', **labels):
-    """Each round has a result by system. Prints the medians of the first and the last, and their ratio."""
-    ours, *_, theirs = rounds[0]
-    ratios = sorted(round(r[ours][rate] / r[theirs][rate], 2) for r in rounds)
-    medians = {name: {figure: sorted(r[name][figure] for r in rounds)[len(rounds) // 2]
-                      for figure in (rate, 'server_cpu_us_per_op')} for name in (ours, theirs)}
-    print(json.dumps({**labels, 'ratio': ratios[len(ratios) // 2], 'ratios': ratios, **medians}), flush=True)
-
-
-def turns(names, number, measure):
-    """A round's results by name. The first two swap turns in odd rounds: what one defers slows the next."""
-    order = list(names)
-    if number % 2:
-        order[:2] = order[1::-1]
-    results = {name: measure(name) for name in order}
-    return {name: results[name] for name in names}
-
-
 def drop_page_cache():
     os.sync()
     Path('/proc/sys/vm/drop_caches').write_text('3')
@@ -209,63 +193,3 @@ def read_once(system, names, count):
     result = system.run('--op=get', '--sequential', *names, f'--objects={count}')
     check(result['ops'] == count, result)
     return result
-
-
-def object_rows(systems, sizes, warm=True, cold=True):
-    """Yields the mode, the operation, the size and the alternating rounds of each row.
-
-    'warm' reads at random what it has just written. 'dropped' writes objects of its own, which no read has put into
-    a cache, drops the page cache and reads each once. 'cold' reads those once more after a restart."""
-    stored = {}
-
-    def names(mode, size, number):
-        return f'--size={size}', f'--prefix={mode}-{size}-{number}-'
-
-    def put_then_get(system, options):
-        put = system.measure('--op=put', *options)
-        return {'put': put, 'get': system.measure('--op=get', *options, f'--objects={put["next"]}')}
-
-    def drop_then_get(name, size, number):
-        options = names('cold', size, number)
-        stored[name, size, number] = systems[name].measure('--op=put', *options)['next']
-        drop_page_cache()
-        return read_once(systems[name], options, stored[name, size, number])
-
-    def restart_then_get(name, number):
-        systems[name].restart()
-        drop_page_cache()
-        return {size: read_once(systems[name], names('cold', size, number), stored[name, size, number])
-                for size in sizes}
-
-    for size in sizes if warm else ():
-        rounds = [turns(systems, number, lambda name: put_then_get(systems[name], names('warm', size, number)))
-                  for number in range(ROUNDS)]
-        for op in 'put', 'get':
-            yield 'warm', op, size, [{name: r[name][op] for name in systems} for r in rounds]
-    if not cold:
-        return
-    for size in sizes:
-        yield 'dropped', 'get', size, [turns(systems, number, lambda name: drop_then_get(name, size, number))
-                                       for number in range(ROUNDS)]
-    rounds = [turns(systems, number, lambda name: restart_then_get(name, number)) for number in range(ROUNDS)]
-    for size in sizes:
-        yield 'cold', 'get', size, [{name: r[name][size] for name in systems} for r in rounds]
-
-
-def against_previous(policy, https, mode, op, size, rounds):
-    """The name and the rates of a row of object_rows(), for the verdict."""
-    rates = [{name: r[name]['ops_per_s'] for name in ('ringstack', 'previous')} for r in rounds]
-    return f'{policy} {mode} {op.upper()} {size}{" HTTPS" if https else ""}', rates
-
-
-def stream_rounds(systems):
-    """By operation: alternating rounds of one large PUT, and of its GET. Only 'mb_per_s' has enough digits."""
-    options = f'--size={STREAM_SIZE}', '--prefix=one-', '--objects=1', '--count=1', '--concurrency=1', '--timeout=20m'
-    return {op: [turns(systems, number, lambda name: systems[name].run(f'--op={op}', *options))
-                 for number in range(ROUNDS)] for op in ('put', 'get')}
-
-
-def compare(systems, size, **labels):
-    """PUT and GET on two systems, in three alternating rounds."""
-    for _, op, _, rounds in object_rows(systems, [size], cold=False):
-        report(rounds, **labels, op=op, size=size)

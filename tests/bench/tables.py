@@ -5,14 +5,20 @@ import statistics
 from pathlib import Path
 
 from testkit.cloud import TOP, check
+from verdict import describe, interval, ratios
 
 PAGE = Path(TOP, 'docs/performance.md')
 SIZES = {'4k': ('4 KiB', 4096), '64k': ('64 KiB', 1 << 16), '1m': ('1 MiB', 1 << 20), '16m': ('16 MiB', 1 << 24)}
-PEERS = {'minio': ('MinIO', 1.5), 'seaweedfs': ('SeaweedFS', 3)}   # With the bytes written per byte stored.
+POLICIES = {'ec-4-2': 1.5, 'replicated-3': 3}   # Bytes written per byte stored.
+PEERS = {'minio': ('MinIO', 'ec-4-2'), 'seaweedfs': ('SeaweedFS', 'replicated-3')}
+UNITS = {'k': ('KiB', 1 << 10), 'm': ('MiB', 1 << 20), 'g': ('GiB', 1 << 30)}
+COSTS = {'ios': ('Drive I/Os', 1), 'seeks': ('Seeks', 1), 'syscalls': ('System calls', 1), 'cpu_us': ('CPU ms', 1000)}
+DETAILS = [*(title for title, _ in COSTS.values()), 'Against the previous release']
 # Multiples of the peer's rate, by size. None: see disk_share_table().
 GOALS = {'minio': {'put': (25, 9, None, None), 'get': (40, 8, 3, 1.1)},
          'seaweedfs': {'put': (8, 4, None, None), 'get': (13, 5, 1.5, 1.5)}}
-DISK_SHARE_GOAL, RESTART_RATIO_GOAL, COLD_GOAL = 0.9, 1.5, 1.2
+DISK_SHARE_GOAL, RESTART_RATIO_GOAL, COLD_GOAL = 0.9, 1.3, 1.2
+ADDED_MS_GOAL = 5   # By the control plane, to the p99.9 of writes.
 NBD_TIME_GOALS = {('randwrite', '4k', 1): 1.7, ('randread', '4k', 1): 1.2}   # Multiples of qemu-nbd's.
 FAULTS = ('power-off', 'freeze', 'isolation')
 # By part and field: the row, and the goal in seconds.
@@ -32,6 +38,10 @@ NOT_MEASURED = 'The run on this page did not measure this.\n'
 BLOCK_CASES = {('randwrite', '4k', 1): 'Durable 4 KiB writes, QD 1', ('randread', '4k', 1): '4 KiB reads, QD 1',
                ('randwrite', '4k', 32): '4 KiB writes, QD 32', ('randread', '4k', 32): '4 KiB reads, QD 32',
                ('write', '1m', 8): 'Sequential 1 MiB writes, QD 8', ('read', '1m', 8): 'Sequential 1 MiB reads, QD 8'}
+
+
+def size_bytes(size):
+    return int(size[:-1]) * UNITS[size[-1].lower()][1]
 
 
 def number(value):
@@ -57,6 +67,35 @@ def with_range(values):
     return f'{number(statistics.median(values))} ({number(min(values))} to {number(max(values))})'
 
 
+def with_interval(values):
+    return '{} ({} to {})'.format(*map(number, interval(values)))
+
+
+def rate(line, name, beside):
+    """Over the rounds in which 'beside' took part, so that a row's rates are of the same minutes."""
+    return statistics.geometric_mean(r[name] for r in line['rounds'] if beside in r)
+
+
+def multiple(line, over):
+    return statistics.geometric_mean(ratios(line['rounds'], over))
+
+
+def details(line, *others):
+    """The cells under DETAILS. Each cost is Ringstack's, and then that of the others."""
+    def cost(name, field):
+        value = line['costs'][name][field]
+        return 'not counted' if value is None else number(value / COSTS[field][1])
+    return [*(' / '.join(cost(name, field) for name in ('ringstack', *others)) for field in COSTS),
+            describe(line) if 'verdict' in line else 'not compared']
+
+
+def verdict_table(lines):
+    return table(['Row', 'Rounds', 'Rate, this release / previous', *DETAILS],
+                 [[line['row'], str(len(line['rounds'])),
+                   ' / '.join(number(rate(line, name, 'previous')) for name in ('ringstack', 'previous')),
+                   *details(line, 'previous')] for line in lines if 'verdict' in line])
+
+
 class Missing(Exception):
     pass
 
@@ -70,7 +109,7 @@ class Results:
         return [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
 
     def all(self, part, count, **labels):
-        found = [line for line in self.lines(part) if labels.items() <= line.items()]
+        found = self.some(part, **labels)
         if len(found) != count:
             raise Missing(f'{self.directory}/{part}.jsonl has {len(found)} lines with {labels}, not {count}')
         return found
@@ -78,89 +117,94 @@ class Results:
     def one(self, part, **labels):
         return self.all(part, 1, **labels)[0]
 
-    def rate(self, target, **labels):
-        return statistics.median(r[target] for r in self.one('block', **labels)['rounds'])
-
-    def multiples(self, over, **labels):
-        """Ringstack's rate over that of another target, in each round."""
-        return [r['ringstack'] / r[over] for r in self.one('block', **labels)['rounds']]
+    def some(self, part, **labels):
+        found = [line for line in self.lines(part) if labels.items() <= line.items()]
+        if not found:
+            raise Missing(f'{self.directory}/{part}.jsonl has no line with {labels}')
+        return found
 
 
 def machine_table(results):
     limits = results.one('limits')
-    writes = ', '.join(f'{max(rates):,} MB/s to {files}' for files, rates in limits['disk_write_mb_s'].items())
     loopback = ', '.join(f'{number(limits["loopback_cpu_us"][str(size)])} µs for {name}'
                          for name, size in SIZES.values())
     return table(['Part', 'Of this run'], [
         *limits['machine'].items(),
-        ('Disk, direct I/O', f'Writes {writes} files at once; reads {limits["disk_read_mb_s"]:,} MB/s from one'),
+        ('Disk, direct I/O', f'Reads one file at {limits["disk_read_mb_s"]:,} MB/s'),
         ('AES-128-GCM on one core', f'{limits["aes_gcm_mb_s"]:,} MB/s'),
         ('CPU of both ends for a TCP request and reply on the loopback', loopback)])
 
 
 def object_goal(peer, line):
     goal = GOALS[peer][line['op']][list(SIZES).index(line['size'])]
-    return judged(goal, line['ratio'] >= goal) if goal else ''
+    return judged(goal, multiple(line, peer) >= goal) if goal else ''
 
 
-def object_cells(peer, line, rate='ops_per_s'):
-    sides = line['ringstack'], line[peer]
-    size = '5 GiB' if line['size'] == '5g' else SIZES[line['size']][0]
-    return [f'{line["op"].upper()} {size}', *(number(side[rate]) for side in sides),
-            f'{number(line["ratio"])} ({number(line["ratios"][0])} to {number(line["ratios"][-1])})',
-            ', '.join(number(side['server_cpu_us_per_op'] / 1000) for side in sides)]
+def object_cells(peer, line):
+    size = f'{line["size"][:-1]} {UNITS[line["size"][-1].lower()][0]}'
+    return [f'{line["op"].upper()} {size}', *(number(rate(line, name, peer)) for name in ('ringstack', peer)),
+            with_interval(ratios(line['rounds'], peer)), *details(line, peer)]
 
 
 def object_table(results, peer):
     lines = [results.one(peer, mode='warm', op=op, size=size) for op in ('put', 'get') for size in SIZES]
-    return table(['Request', 'Ringstack', PEERS[peer][0], 'Multiple (range)', 'CPU ms of each', 'Goal'],
+    return table(['Request', 'Ringstack', PEERS[peer][0], 'Multiple (interval)', *DETAILS, 'Goal'],
                  [[*object_cells(peer, line), object_goal(peer, line)] for line in lines])
 
 
 def disk_share_table(results):
-    best = max(max(rates) for rates in results.one('limits')['disk_write_mb_s'].values())
-
     def row(peer, policy, size):
-        rate = results.one(peer, mode='warm', op='put', size=size)['ringstack']['ops_per_s']
-        written = rate * SIZES[size][1] * PEERS[peer][1] / 1e6
-        return [f'`{policy}`', f'PUT {SIZES[size][0]}', number(written), f'{written / best:.0%}',
-                judged(f'{DISK_SHARE_GOAL:.0%}', written / best >= DISK_SHARE_GOAL)]
-    return table(['Policy', 'Request', 'MB/s written', "Share of the disk's best rate", 'Goal'],
-                 [row(peer, policy, size) for peer, policy in zip(PEERS, ('ec-4-2', 'replicated-3'))
-                  for size in ('1m', '16m')])
+        line, mb = results.one(peer, mode='warm', op='put', size=size), size_bytes(size) * POLICIES[policy] / 1e6
+        share = interval([ratio * mb for ratio in ratios(line['rounds'], 'disk')])
+        return [f'`{policy}`', f'PUT {SIZES[size][0]}', number(rate(line, 'ringstack', 'disk') * mb),
+                number(rate(line, 'disk', 'disk')), '{:.0%} ({:.0%} to {:.0%})'.format(*share),
+                judged(f'{DISK_SHARE_GOAL:.0%}', share[0] >= DISK_SHARE_GOAL)]
+    return table(['Policy', 'Request', 'MB/s written', "fio's MB/s", "Share of fio's rate (interval)", 'Goal'],
+                 [row(peer, policy, size) for peer, (_, policy) in PEERS.items() for size in ('1m', '16m')])
 
 
 def cold_table(results, mode):
     lines = [(peer, results.one(peer, mode=mode, size=size)) for peer in PEERS for size in SIZES]
-    return table(['Peer', 'Request', 'Ringstack', 'The peer', 'Multiple (range)', 'CPU ms of each', 'Goal'],
-                 [[PEERS[peer][0], *object_cells(peer, line), judged(COLD_GOAL, line['ratio'] >= COLD_GOAL)]
+    return table(['Peer', 'Request', 'Ringstack', 'The peer', 'Multiple (interval)', *DETAILS, 'Goal'],
+                 [[PEERS[peer][0], *object_cells(peer, line), judged(COLD_GOAL, multiple(line, peer) >= COLD_GOAL)]
                   for peer, line in lines])
 
 
-def minio_table(results, part, mode, sizes, rate):
-    return table(['Request', 'Ringstack', 'MinIO', 'Multiple (range)', 'CPU ms of each'],
-                 [object_cells('minio', results.one(part, mode=mode, op=op, size=size), rate)
-                  for op in ('put', 'get') for size in sizes])
+def minio_table(results, part, sizes):
+    return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS],
+                 [object_cells('minio', line) for op in ('put', 'get') for line in results.all(part, sizes, op=op)])
+
+
+def hard_disk_table(results):
+    def row(line):
+        figures = [number(line[name][field]) if name in line else 'not measured'
+                   for field in ('seeks', 'mb_per_s') for name in ('ringstack', 'minio')]
+        goal = judged(line['goal'], line['ringstack']['seeks'] <= line['goal']) if 'goal' in line else ''
+        return [line['work'], line['per'], *figures, goal]
+    return table(['Work', 'Seeks per', "Ringstack's seeks", "MinIO's seeks", "Ringstack's MB/s", "MinIO's MB/s",
+                  'Goal'], map(row, results.some('hard-disks')))
 
 
 def block_table(results):
     def row(case):
-        rates = [number(results.rate(name, case=list(case))) for name in ('ringstack', 'ceph', 'nbd', 'disk')]
-        times, goal = [1 / ratio for ratio in results.multiples('nbd', case=list(case))], NBD_TIME_GOALS.get(case)
-        return [*rates, with_range(results.multiples('ceph', case=list(case))), with_range(times),
-                judged(goal, statistics.median(times) <= goal) if goal else '']
-    return table(['Requests', 'Ringstack', 'Ceph RBD', 'qemu-nbd', 'The disk', "Multiple of Ceph's rate (range)",
-                  "Multiple of qemu-nbd's time (range)", 'Goal'],
+        line, goal = results.one('block', case=list(case)), NBD_TIME_GOALS.get(case)
+        return [*(number(rate(line, name, 'ceph')) for name in ('ringstack', 'ceph', 'nbd', 'disk')),
+                with_interval(ratios(line['rounds'], 'ceph')),
+                with_interval([1 / ratio for ratio in ratios(line['rounds'], 'nbd')]), *details(line, 'ceph', 'nbd'),
+                judged(goal, 1 / multiple(line, 'nbd') <= goal) if goal else '']
+    return table(['Requests', 'Ringstack', 'Ceph RBD', 'qemu-nbd', 'The disk', "Multiple of Ceph's rate (interval)",
+                  "Multiple of qemu-nbd's time (interval)", *DETAILS, 'Goal'],
                  [[name, *row(case)] for case, name in BLOCK_CASES.items()])
 
 
 def postgres_table(results):
-    return table(['Clients', 'Ringstack', 'Ceph RBD', 'A file', "Multiple of Ceph's rate (range)",
-                  "Multiple of the file's rate (range)"],
-                 [[str(clients),
-                   *(number(results.rate(name, clients=clients)) for name in ('ringstack', 'ceph', 'nbd')),
-                   *(with_range(results.multiples(over, clients=clients)) for over in ('ceph', 'nbd'))]
-                  for clients in (1, 16)])
+    def row(line):
+        return [str(line['clients']), *(number(rate(line, name, 'ceph')) for name in ('ringstack', 'ceph', 'nbd')),
+                *(with_interval(ratios(line['rounds'], over)) for over in ('ceph', 'nbd')),
+                *details(line, 'ceph', 'nbd')]
+    return table(['Clients', 'Ringstack', 'Ceph RBD', 'A file', "Multiple of Ceph's rate (interval)",
+                  "Multiple of the file's rate (interval)", *DETAILS],
+                 [row(results.one('block', clients=clients)) for clients in (1, 16)])
 
 
 def missed_neighbour_goals(idle, line):
@@ -217,19 +261,24 @@ def spread_table(results):
 
 def control_table(results):
     measured = results.one('loops', mode='control')['ms_alone_and_beside']
-    return table(['Write latency in ms, alone and beside', 'Mean', 'p99', 'p99.9'],
-                 [[name, *(', '.join(map(number, pair)) for pair in measured[key].values())]
-                  for key, name in (('default', 'Default loops'), ('single', 'One loop'))])
+    alone, beside = measured['default']['p99.9']
+    goal = judged(f'{ADDED_MS_GOAL} ms more', beside - alone < ADDED_MS_GOAL)
+    return table(['Write latency in ms, alone and beside', 'Mean', 'p99', 'p99.9', 'Goal'],
+                 [[name, *(', '.join(map(number, pair)) for pair in measured[key].values()), met]
+                  for key, name, met in (('default', 'Default loops', goal), ('single', 'One loop', ''))])
 
 
 def restart_table(results):
-    fills = results.all('cold', 2, case='fill')
+    fills = results.some('cold', case='fill')
     rows = [['Bytes written to disk per byte stored', *(number(fill['write_amplification']) for fill in fills), '', '']]
     for page_cache in 'kept', 'dropped':
-        line = results.one('cold', case='get', page_cache=page_cache)
-        rows.append([f'CPU ms per GET, page cache {page_cache}', *(number(us / 1000) for us in line['cpu_us']),
-                     f'{line["ratio"]:.2f}', judged(RESTART_RATIO_GOAL, line['ratio'] <= RESTART_RATIO_GOAL)])
-    return table(['Measurement', *(f'{fill["objects"]:,} objects' for fill in fills), 'Ratio', 'Goal'], rows)
+        cpu = [line['cpu_us'] for line in results.all('cold', len(fills), case='get', page_cache=page_cache)]
+        steps = [interval([large / small for small, large in zip(*pair)]) for pair in zip(cpu, cpu[1:])]
+        rows.append([f'CPU ms per GET, page cache {page_cache}', *(number(statistics.median(us) / 1000) for us in cpu),
+                     '; '.join('{:.2f} ({:.2f} to {:.2f})'.format(*step) for step in steps),
+                     judged(RESTART_RATIO_GOAL, all(step[0] <= RESTART_RATIO_GOAL for step in steps))])
+    return table(['Measurement', *(f'{fill["objects"]:,} objects' for fill in fills),
+                  'Ratio for ten times the objects (interval)', 'Goal'], rows)
 
 
 def listing_table(results):
@@ -263,8 +312,8 @@ def reload_table(results):
 
 
 def barrier_table(results):
-    return table(['API', 'PUT 4 KiB (range)', 'GET 4 KiB (range)'],
-                 [[name, *(with_range(results.one('barrier', api=name.lower(), op=op)['ratios'])
+    return table(['API', 'PUT 4 KiB (interval)', 'GET 4 KiB (interval)'],
+                 [[name, *(with_interval(results.one('barrier', api=name.lower(), op=op)['ratios'])
                            for op in ('put', 'get'))] for name in ('S3', 'Swift')])
 
 
@@ -272,13 +321,13 @@ def barrier_table(results):
 NEIGHBOUR_TABLES = {'neighbour-loopback': [neighbour_table, 'neighbour-loopback'],
                     'neighbour-limited': [neighbour_table, 'neighbour-limited'], 'idle-rebuild': [idle_rebuild_table],
                     'neighbour-postgres': [postgres_neighbour_table]}
+FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
 TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweedfs': [object_table, 'seaweedfs'],
-          'disk-share': [disk_share_table], 'tls': [minio_table, 'tls', 'tls', SIZES, 'ops_per_s'],
-          'stream': [minio_table, 'stream', 'stream', ['5g'], 'mb_per_s'],
+          'disk-share': [disk_share_table], 'tls': [minio_table, 'tls', len(SIZES)],
+          'stream': [minio_table, 'stream', 1], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'restart': [restart_table], 'listing': [listing_table], **NEIGHBOUR_TABLES}
-FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
+          'restart': [restart_table], 'listing': [listing_table], **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
 
 
 def rewrite(page, tables, results):

@@ -1,0 +1,203 @@
+#!/usr/bin/env tests/python
+"""The verdict of `make bench` on rounds against the previous release, and its tables, from given and seeded rates."""
+import contextlib
+import io
+import json
+import os
+import random
+import tempfile
+from pathlib import Path
+from unittest import mock
+
+import counters
+import method
+import tables
+import verdict
+from testkit.cloud import Report, check
+
+COSTS = {'ios': 2, 'seeks': 0, 'syscalls': None, 'cpu_us': 1500}
+
+
+def judge(*rates):
+    return verdict.judge([{'ringstack': rate, 'previous': 100} for rate in rates])
+
+
+def simulate(speeds, seed=0, noise=0, **labels):
+    """The JSON line of systems with these speeds, whose turns vary by 'noise'."""
+    rng = random.Random(seed)
+
+    def turn(name, *_):
+        return {'key': {'rate': speeds[name] * rng.lognormvariate(0, noise), **COSTS}}
+    return method.alternate(speeds, turn)['key'].line('a row', **labels)
+
+
+def test_limit():
+    """a row is decided only if its whole interval is on one side of 0.95"""
+    check(judge(95.01, 95.01)['verdict'] == 'passes' and judge(94.99, 94.99)['verdict'] == 'slower')
+    check(judge(*[80, 125] * 20) == {'ratio': 1, 'interval': [0.93, 1.075], 'verdict': 'undecided'})
+    check(judge(*[64, 100] * 3)['verdict'] == 'undecided' and judge(*[64, 100] * 20)['verdict'] == 'slower')
+
+
+def test_coverage():
+    """95% of the intervals hold the true ratio, with few rounds too"""
+    rng = random.Random(1)
+    for rounds in 2, 6, 20:
+        found = [verdict.interval([rng.lognormvariate(0, 0.3) for _ in range(rounds)]) for _ in range(1000)]
+        check(930 <= sum(low <= 1 <= high for _, low, high in found) <= 970, rounds)
+
+
+def test_drift():
+    """each rate is compared with that of its own round"""
+    check(verdict.judge([{'ringstack': 0.9 * r, 'previous': r} for r in (50, 100, 900)])['interval'] == [0.9, 0.9])
+
+
+def test_error_rates():
+    """with turns that vary by 20%, equal releases do not fail, and most rows that are 15% slower do"""
+    def failures(speed):
+        lines = [simulate({'ringstack': speed, 'previous': 100}, seed, 0.2) for seed in range(100)]
+        return sum(line['verdict'] == 'slower' for line in lines)
+    check(failures(100) == 0)
+    check(failures(85) >= 80)
+
+
+def test_turns():
+    """the releases go first equally often, a peer leaves after ten rounds, and the counted round gives no rate"""
+    order = []
+
+    def turn(name, _, meter):
+        if meter is counters.counted:
+            return {'key': {**COSTS, 'rate': 1, 'ios': 7}}
+        order.append(name)
+        return {'key': {'rate': 50 if name == 'ringstack' else 100, 'cpu_us': 3}}
+    line = method.alternate(['ringstack', 'previous', 'peer'], turn)['key'].line('a row')
+    first = [name for name in order if name != 'peer'][::2]
+    check((first.count('ringstack'), first.count('previous'), order.count('peer')) == (30, 30, 10))
+    check(line['interval'] == [0.5, 0.5] and line['costs']['peer'] == {**COSTS, 'ios': 7, 'cpu_us': 3})
+
+
+def test_plan():
+    """a clear row ends early, an undecided one with the patience, and one that looks slower with the limit"""
+    plan = method.Plan(patience_s=60, limit_s=400)
+    for rates, ends in (([100, 100], [True] * 3), ([80, 125], [False, True, True]),
+                        ([93, 93], [False, False, True]), ([60, 100], [False, False, True])):
+        check([plan.is_done(10, seconds, [judge(*rates)]) for seconds in (1, 60, 400)] == ends, rates)
+
+
+def test_run_rows():
+    """all rows are shown with their verdicts, and only slower ones fail the run"""
+    lines = [simulate({'ringstack': speed, 'previous': 100}, 1, noise) for speed, noise in ((50, 0), (95, 1), (99, 0))]
+    with contextlib.redirect_stdout(io.StringIO()) as out, contextlib.redirect_stderr(io.StringIO()) as shown:
+        result = method.run_rows(iter(lines), True)
+    check(list(map(json.loads, out.getvalue().splitlines())) == lines)
+    check([row.split()[-2] for row in shown.getvalue().strip().splitlines()[2:]] == ['slower', 'undecided', 'passes'])
+    check(result.splitlines() == ['1 of 3 rows are more than 5% slower than the previous release:',
+                                  '  a row: 0.50 (0.50 to 0.50), slower'])
+
+
+def test_nothing_measured():
+    """a part without verdicts, a single round and a turn that did nothing do not pass"""
+    parts = {'block': [{'case': 'a table'}, judge(50, 200)], 'tls': [{'mode': 'tls'}], 'cold': []}
+    check(verdict.complaints(parts) == ['tls: no row was compared', 'cold: no row was compared'])
+    for rates, why in ([100], 'needs two rounds'), ([100, 0], 'no request'):
+        try:
+            result = judge(*rates)
+        except AssertionError as error:
+            result = str(error)
+        check(why in result, rates)
+
+
+def test_seeks():
+    """six interleaved runs seek once each, and seven seek at each I/O"""
+    for runs, seeks in (6, 6), (7, 70):
+        extents = [((run << 30) + (mib << 20), 1 << 20) for mib in range(10) for run in range(runs)]
+        check(counters.count_seeks(extents) == seeks)
+
+
+def test_not_counted():
+    """without tracepoints, the load runs and its counts are absent, with the reason"""
+    with mock.patch.object(counters, 'tracepoint', side_effect=OSError('no tracefs')):
+        with contextlib.redirect_stderr(io.StringIO()) as shown:
+            sample = counters.counted([os.getpid()], lambda: {'ops': 1})
+    check(sample == {'ops': 1, 'ios': None, 'seeks': None, 'syscalls': None} and 'no tracefs' in shown.getvalue())
+
+
+def page_from(places, **parts):
+    """The real page with these results, and the names of the tables that lack theirs."""
+    with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()):
+        for part, lines in parts.items():
+            Path(directory, part + '.jsonl').write_text(''.join(json.dumps(line) + '\n' for line in lines))
+        page, missing = tables.rewrite(tables.PAGE.read_text(), places, tables.Results(directory))
+    return page, {line.partition(':')[0] for line in missing}
+
+
+def test_failed_parts():
+    """the results of one part reach the page without the others, whose old tables go"""
+    places = tables.TABLES
+    speeds = {'ringstack': 300, 'ceph': 100, 'nbd': 600, 'disk': 900}
+    page, missing = page_from(places, block=[simulate(speeds, case=case) for case in tables.BLOCK_CASES])
+    check(missing == set(places) - {'block'}, missing)
+    check(page.count(tables.NOT_MEASURED) == len(missing) == page.count('<!-- bench:') - 1)
+    check('| 4 KiB reads, QD 1 | 300 | 100 | 600 | 900 | 3.0 (3.0 to 3.0) | 2.0 (2.0 to 2.0) | 2.0 / ' in page)
+
+
+def test_object_tables():
+    """a rate stands beside its costs and its verdict, and large PUTs beside fio's rate in the same rounds"""
+    speeds = {'ringstack': 100, 'previous': 200, 'minio': 25, 'seaweedfs': 50, 'disk': 629}
+    lines = [simulate(speeds, mode='warm', op=op, size=size) for op in ('put', 'get') for size in tables.SIZES]
+    for line in lines:
+        line['rounds'][-1]['ringstack'] = 9999   # A round without the peers.
+    page, _ = page_from(tables.TABLES, minio=lines, seaweedfs=lines)
+    check('| GET 64 KiB | 100 | 25 | 4.0 (4.0 to 4.0) | 2.0 / 2.0 | 0.0 / 0.0 | not counted / not counted | 1.5 / 1.5 '
+          '| 0.50 (0.50 to 0.50), slower |\n' in page)
+    check('| `replicated-3` | PUT 1 MiB | 315 | 629 | 50% (50% to 50%) |\n' in page)
+
+
+def test_hard_disks():
+    """a row for hard disks may lack MinIO and a goal"""
+    ours = {'seeks': 5.1, 'mb_per_s': 400}
+    lines = [{'work': 'GET', 'per': 'request', 'goal': 16, 'ringstack': ours, 'minio': {'seeks': 34, 'mb_per_s': 200}},
+             {'work': 'Rebuild', 'per': 'MiB rebuilt', 'ringstack': ours}]
+    check('| GET | request | 5.1 | 34 | 400 | 200 |\n| Rebuild | MiB rebuilt | 5.1 | not measured | 400 | not measured'
+          in page_from(tables.TABLES, **{'hard-disks': lines})[0])
+
+
+def test_third_size():
+    """each size of the cold part is compared with the one before"""
+    cpu = {10: 100, 100: 120, 1000: 180}
+    lines = [{'case': 'fill', 'objects': objects, 'write_amplification': 7} for objects in cpu]
+    lines += [{'case': 'get', 'page_cache': how, 'cpu_us': [us, us]}
+              for how in ('kept', 'dropped') for us in cpu.values()]
+    check('kept | 0.10 | 0.12 | 0.18 | 1.20 (1.20 to 1.20); 1.50 (1.50 to 1.50) |\n'
+          in page_from(tables.TABLES, cold=lines)[0])
+
+
+def test_longest_pause():
+    """a pause is the longest of the three machines', and needs all three"""
+    fields = [field for part, field in tables.PAUSES if part == 'pause']
+    pauses = [{'fault': fault, **dict.fromkeys(fields, s)} for fault in tables.FAULTS for s in (0.1, 4, 0.2)]
+    moves = [{'fault': fault, 'starting_s': 20, 'active_s': 25} for fault in tables.FAULTS]
+    page, _ = page_from(tables.FAILOVER_TABLES, pause=pauses, evacuation=moves)
+    check('| Pause of volume writes | 4.0 | 4.0 | 4.0 |\n' in page)
+    check('failover' in page_from(tables.FAILOVER_TABLES, pause=pauses[:-1], evacuation=moves)[1])
+
+
+def test_neighbour_goals():
+    """each goal beside bulk work is judged against the idle cluster, and a p99 under 20 ms always passes"""
+    def missed(median_ms, p99_ms, mb_per_s):
+        beside = {**idle, 'read': {'median_ms': median_ms, 'p99_ms': p99_ms}, 'mb_per_s': mb_per_s}
+        return list(tables.missed_neighbour_goals(idle, {'alone': {'mb_per_s': 100}, 'beside': beside}))
+    idle = dict.fromkeys(tables.SMALL_REQUESTS, {'median_ms': 1, 'p99_ms': 2})
+    check(missed(3, 20, 70) == [])
+    check(missed(3.1, 21, 69) == ['read median', 'read p99', 'bulk rate'])
+
+
+def main():
+    method.TURNS = 0   # Whatever the environment has.
+    report = Report()
+    for test in [test for name, test in globals().items() if name.startswith('test_')]:
+        with report.test('bench: ' + test.__doc__):
+            test()
+    report.exit()
+
+
+main()
