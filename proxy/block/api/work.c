@@ -274,6 +274,18 @@ WAITS static int undo_restore(struct disk_service *disks, const struct disk_id *
     return rc == -ECANCELED || !cinder_may_pass(rc) ? rc : -EAGAIN;   /* Giving up would leave the contents half restored. */
 }
 
+/* Clones and snapshots that were accepted before the job get the disk as it was: their records have its former size. */
+static bool waits_for_copies(const struct mirror *mirror, const Rs__CinderVolume *v)
+{
+    if (v->job != RS__CINDER_JOB__CINDER_EXTEND && v->job != RS__CINDER_JOB__CINDER_REVERT && v->job != RS__CINDER_JOB__CINDER_REIMAGE &&
+        v->job != RS__CINDER_JOB__CINDER_RETYPE)
+        return false;
+    for (const struct mirror_record *r = NULL; (r = cinder_snapshot_of(mirror, v->id, r)) != NULL;)
+        if (SNAPSHOT_OF(r)->job == RS__CINDER_JOB__CINDER_CREATE)
+            return true;
+    return cinder_is_source(mirror, v->id);
+}
+
 WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, struct error *err)
 {
     struct disk_service *disks = cinder->options.disks;
@@ -284,6 +296,8 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
     cinder_reclaim(cinder, &id);
     if (v->job == RS__CINDER_JOB__CINDER_REVERT && strcmp(v->status, "restoring-backup") == 0)
         return undo_restore(disks, &id, &snapshot, deadline, err);
+    if (waits_for_copies(&cinder->rest.mirror, v))
+        return -EAGAIN;
     switch (v->job) {
     case RS__CINDER_JOB__CINDER_COPY_IMAGE:
     case RS__CINDER_JOB__CINDER_CREATE: return cinder_disk_create(cinder, v, deadline, err);
