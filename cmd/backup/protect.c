@@ -80,6 +80,17 @@ static void print_pace(const json_t *target)
     putchar('\n');
 }
 
+/* The status counts these both as waiting and as failed. */
+static json_int_t count_retried(const json_t *gaps)
+{
+    json_int_t count = 0;
+
+    for (size_t i = 0; i < json_array_size(gaps); i++)
+        count +=
+            flag_of(json_array_get(gaps, i), "working") && string_of(json_array_get(gaps, i), "error")[0];
+    return count;
+}
+
 static void print_status(const json_t *status)
 {
     const json_t *plans = json_object_get(status, "plans"), *gaps = json_object_get(status, "unprotected"),
@@ -105,7 +116,8 @@ static void print_status(const json_t *status)
         printf(" (%s) is not protected\n", id);
     }
     printf("servers, volumes, images and buckets: %lld protected, %lld being backed up, %lld failed\n",
-           number_of(status, "protected"), number_of(status, "waiting"), number_of(status, "failed"));
+           number_of(status, "protected"), number_of(status, "waiting") - count_retried(gaps),
+           number_of(status, "failed"));
 }
 
 /* --- Waiting. --- */

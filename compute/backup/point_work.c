@@ -212,8 +212,8 @@ WAITS static int await_parts(struct attempt *a, Rs__RecoveryPoint *point)
         if (state == PART_GOOD)
             continue;
         error_set(a->err, -EIO, "The %s %s %s%s%.300s", part->type, part->id,
-                  state == PART_MAKING ? "is being retried" : "failed or was deleted",
-                  why.text[0] ? ": " : ".", why.text);
+                  state == PART_MAKING ? "is delayed" : "failed or was deleted", why.text[0] ? ": " : ".",
+                  why.text);
         if (state != PART_MAKING)
             return give_up_point(a, point, -EIO);
         making = true;

@@ -40,6 +40,14 @@ static json_t *servers_volumes(const struct recovery *recovery)
     return set;
 }
 
+/* A volume that had data before its restore keeps its schedule running. */
+static bool volume_has_data(const struct recovery *recovery, const Rs__CinderVolume *v)
+{
+    if (text_is(v->status, "restoring-backup"))
+        return mirror_get(&recovery->rest.mirror, SCHEDULE, v->id) != NULL;
+    return !rest_is_word("creating downloading deleting error_deleting", slice_str(v->status));
+}
+
 static void each_source(const struct recovery *recovery,
                         void (*visit)(void *ctx, const struct source *source), void *ctx)
 {
@@ -54,7 +62,7 @@ static void each_source(const struct recovery *recovery,
     for (const struct mirror_record *r = cinder->first[mirror_kind_of(cinder, "volume/")]; r; r = r->after) {
         const Rs__CinderVolume *v = MIRROR_MESSAGE(r, Rs__CinderVolume);
         bool has_data = !json_object_get(attached, v->id) && !project_is_gone(recovery, v->project_id) &&
-                        !rest_is_word("creating downloading deleting error_deleting", slice_str(v->status));
+                        volume_has_data(recovery, v);
         visit(ctx, &(struct source){"volume", v->id, v->name, v->project_id, v->user_id, NULL, has_data});
     }
     json_decref(attached);

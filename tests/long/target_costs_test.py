@@ -218,5 +218,24 @@ def test_behind(site, s3, vault):
         site.run('protect', 'now')
 
 
+def test_counts(site, s3, vault):
+    """The status leaves out a new volume until its restore has ended, and counts a bucket that is retried once"""
+    backup = site.send(site.filled(payload(1, 4 * MIB)))
+    site.run('protect', 'start', 'far', '--project', site.api.project)
+    site.run('target', 'set', 'far', '--limit', '16K')
+    new = site.api.ok(202, 'POST', f'/backups/{backup["id"]}/restore', {'restore': {}})['restore']['volume_id']
+    site.api.until('/volumes/' + new, 'restoring-backup')
+    check(json.loads(site.run('protect', 'status', '--json'))['unprotected'] == [])
+    site.run('target', 'set', 'far', '--limit', 'none')
+    site.api.until('/volumes/' + new, 'available')
+    site.run('protect', 'now')
+    check(site.api.ok(200, 'GET', '/backups?volume_id=' + new)['backups'])
+    s3.refuse = lambda method, key, query: 'bucket-backups/' in key and (403, 'AccessDenied')
+    check(site.cloud.client().call('PUT', '/refused')[0] == 201)
+    site.run('protect', 'now', '--detach')
+    until_seen('only failures are left', lambda: site.run('protect', 'status', status=None),
+               lambda text: 'AccessDenied' in text and ' 0 being backed up' in text, seconds=30)
+
+
 run_cases(test_budget, test_budget_turns, test_empty_listing, test_presence, test_unlisted, test_new_limit,
-          test_index_budget, test_bucket_budget, test_behind)
+          test_index_budget, test_bucket_budget, test_behind, test_counts)
