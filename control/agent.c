@@ -58,6 +58,8 @@ struct agent {
     struct event           news;
     struct control_lock    lock;
     struct control_watch  *lock_watch;  /* While another node has the lock. */
+    bool                   resigns;
+    int64_t                defers_until;   /* Since it resigned, others ask for a free lock first. */
 };
 
 /* --- Jobs. --- */
@@ -296,7 +298,7 @@ static void hand_out(struct agent *a)
 
 /* --- The lock. --- */
 
-enum { LOCK_PAUSE_MS = 10, LOCK_WATCHED_MS = 60 * 1000 };
+enum { LOCK_PAUSE_MS = 10, LOCK_WATCHED_MS = 60 * 1000, RESIGNED_S = 3600, DEFER_S = 5 };
 
 static struct slice lock_key(const struct agent *a, char out[CONTROL_KEY_MAX])
 {
@@ -308,6 +310,8 @@ WAITS static int take_lock(struct agent *a)
 {
     char text[CONTROL_KEY_MAX];
 
+    if (env_now(a->env) < a->defers_until && task_sleep(DEFER_S * NS_PER_S))
+        return -ECANCELED;
     a->lock = (struct control_lock) { .env = a->env, .control = a->options.mirror->control, .seconds = AGENT_LEASE_S, .shared = true };
     int rc = control_lock_take(&a->lock, lock_key(a, text));
     if (rc == 0)
@@ -348,15 +352,20 @@ WAITS static int wait_for_lock(struct agent *a, bool held)
 
 /* --- The task. --- */
 
+/* 0: the agent is to resign. */
 WAITS static int serve(struct agent *a)
 {
     int64_t until;
     int     rc;
 
+    if (a->options.alone && a->options.may_resign)   /* The last holder may have written a moment ago. */
+        (void)mirror_wait(a->options.mirror, a->lock.fence);
     agent_look(a);
     for (;;) {
         if (a->options.alone && !control_lock_keep(&a->lock, AGENT_KEEP_MS))
             return -E_FENCED;
+        if (a->resigns)
+            return 0;
         event_clear(&a->news);
         wake_due(a);
         hand_out(a);
@@ -369,6 +378,27 @@ WAITS static int serve(struct agent *a)
     }
 }
 
+WAITS static void end_work(struct agent *a)
+{
+    a->lock.fence = 0;
+    a->resigns = false;
+    task_group_close(&a->workers);
+    task_group_init(&a->workers, a->env->sched);
+    forget_all(a);
+}
+
+/* The lease outlives the lock, so a release that fails shows at the next take_lock(), which takes the lock again. */
+WAITS static void resign(struct agent *a)
+{
+    struct control_lock held = a->lock;
+    char                text[CONTROL_KEY_MAX];
+
+    log_info("agent.resigns", "agent=%s", a->options.name);
+    end_work(a);
+    control_lock_release(&held, lock_key(a, text));
+    a->defers_until = env_now(a->env) + RESIGNED_S * NS_PER_S;
+}
+
 WAITS static void run(void *arg)
 {
     struct agent *a = arg;
@@ -379,15 +409,14 @@ WAITS static void run(void *arg)
         if (rc == 0) {
             end_lock_watch(a);
             rc = serve(a);
+            if (rc == 0)
+                resign(a);
         } else if (rc != -ECANCELED && rc != -E_CLOSED) {
             rc = wait_for_lock(a, rc == -E_CONDITION);
         }
         if (a->lock.fence && rc == -E_FENCED) {
             log_warn("agent.stops", "agent=%s why=\"its lock is lost\"", a->options.name);
-            a->lock.fence = 0;
-            task_group_close(&a->workers);
-            task_group_init(&a->workers, a->env->sched);
-            forget_all(a);
+            end_work(a);
         }
     }
     end_lock_watch(a);
@@ -443,4 +472,28 @@ void agent_fence(const struct agent *a, struct txn *txn)
 bool agent_works(const struct agent *a)
 {
     return !a->options.alone || a->lock.fence != 0;
+}
+
+static struct agent *find_resignable(const struct mirror *mirror)
+{
+    for (const struct mirror_listener *listener = mirror->listeners; listener; listener = listener->next) {
+        struct agent *a = listener->changed == on_change ? listener->ctx : NULL;
+
+        if (a && a->options.may_resign && a->lock.fence && !a->resigns)
+            return a;
+    }
+    return NULL;
+}
+
+bool agents_can_resign(const struct mirror *mirror)
+{
+    return find_resignable(mirror) != NULL;
+}
+
+void agents_resign(const struct mirror *mirror)
+{
+    for (struct agent *a; (a = find_resignable(mirror)) != NULL;) {
+        a->resigns = true;
+        event_set(&a->news);
+    }
 }

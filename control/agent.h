@@ -33,6 +33,7 @@ struct agent_options {
     const char    *name;            /* "volumes": in logs, and its lock is "<prefix>agent/volumes". */
     int            kind;            /* Of the records. */
     bool           alone;
+    bool           may_resign;      /* See agents_resign(). */
     uint32_t       at_once;         /* 0: AGENT_AT_ONCE. */
     bool (*wants)(void *ctx, const struct mirror_record *record);   /* Must not wait. */
     /* 'key' is the record's, which may be gone or changed since; 'arena' is emptied afterwards. 'tries' counts the calls since one
@@ -50,5 +51,8 @@ bool agent_works(const struct agent *agent);   /* It has its lock, or needs none
 /* Looks at all records again: what wants() judges by has changed. */
 void agent_look(struct agent *agent);
 void agent_look_at(struct agent *agent, const char *key);   /* At this one. */
+/* Both are about the mirror's agents with 'may_resign'. One that resigns cancels its work and gives its lock back. */
+bool agents_can_resign(const struct mirror *mirror);   /* One of them has its lock. */
+void agents_resign(const struct mirror *mirror);
 
 #endif

@@ -120,6 +120,7 @@ const struct admin_call admin_calls[] = {
                  M("keep_monthly", COUNT, 0), M("keep_yearly", COUNT, 0)}},
     {POST("/protection/stop", "/protection/stop", protection_call_stop), .members = {M("project", TEXT, 0), M("all", FLAG, 0)}},
     {POST("/protection/now", "/protection/now", protection_call_now)},
+    {GET(NULL, NULL, protection_call_reach), AT(NODE, "target-reach")},
     {GET("/protection/erasable", NULL, protection_call_erasable), .members = {M("id", TEXT, 0), M("project", TEXT, 0), M("bucket", TEXT, 0)}},
     {POST("/protection/erase", NULL, protection_call_erase), .members = {M("id", TEXT, 0), M("project", TEXT, 0), M("bucket", TEXT, 0)}},
     {GET("/recovery", NULL, disaster_call_status), .early = true},

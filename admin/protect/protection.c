@@ -371,6 +371,7 @@ int protection_start(struct cloud *cloud, struct error *err)
                                           .name = "buckets",
                                           .kind = PROTECTED_BUCKET,
                                           .alone = true,
+                                          .may_resign = true,
                                           .wants = wants_nothing};
     struct sched *sched = cloud->env->sched;
     int rc = mirror_init(&pr->mirror, cloud->env, cloud->control, PROTECTION_PREFIX, kinds, PROTECTION_KINDS);
@@ -391,6 +392,8 @@ int protection_start(struct cloud *cloud, struct error *err)
         rc = agent_start(&options, &pr->agent);
     if (rc == 0)
         rc = protection_jobs_start(pr);
+    if (rc == 0)
+        rc = protection_handover_start(pr);
     if (rc == 0)
         rc = cloud_job(cloud, &pr->job[JOB_PLANS], "protection.plans", follow_plans, pr, TICK_MS, 0);
     if (rc == 0)

@@ -40,5 +40,8 @@ WAITS int protection_call_erasable(struct cloud *cloud, const json_t *request, j
                                    struct error *err);
 WAITS int protection_call_erase(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                                 struct error *err);
+/* Between nodes: which targets for backups answer this proxy. */
+WAITS int protection_call_reach(struct cloud *cloud, const json_t *request, json_t **ret_answer,
+                                struct error *err);
 
 #endif

@@ -40,6 +40,7 @@ enum {
     JOB_PROGRESS,
     JOB_FILLS,
     JOB_SERIES,
+    JOB_HANDOVER,
     PROTECTION_JOBS
 };
 enum { PROTECTION_STEP_MS = 30000, PROTECTION_ARENA = 64 * 1024 * 1024 };
@@ -120,6 +121,9 @@ void protection_each_bucket(struct protection *pr, protection_visit visit, void 
 int protection_jobs_start(struct protection *pr);
 void series_job_fence(const struct series_job *job, struct txn *txn);
 bool series_job_others_wait(const struct series_job *job); /* For a worker of this proxy. */
+
+/* handover.c */
+int protection_handover_start(struct protection *pr);
 
 /* protection_catalog.c. Both do nothing unless the control store was restored. */
 WAITS int protection_merge_series(struct series_job *job, const char *target, struct error *err);

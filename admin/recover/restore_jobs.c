@@ -280,6 +280,7 @@ int restore_jobs_start(struct cloud *cloud, struct restore_jobs **ret)
                                           .name = "restore-jobs",
                                           .kind = RESTORE,
                                           .alone = true,
+                                          .may_resign = true,
                                           .at_once = JOBS_AT_ONCE,
                                           .wants = wants_job,
                                           .make = make_job,

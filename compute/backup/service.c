@@ -120,6 +120,7 @@ static int start_agents(struct recovery *recovery)
         struct agent_options options = agents[i];
         options.mirror = &recovery->rest.mirror;
         options.alone = true;
+        options.may_resign = options.kind == RESTORE; /* The others may have frozen a guest. */
         options.ctx = recovery;
         int rc = agent_start(&options, slots[i]);
         if (rc)

@@ -402,6 +402,8 @@ WAITS static int transfer(struct attempt *a, const struct target_payload *payloa
         return error_set(err, rc, "%s", text);
     if (rc == -ETIMEDOUT || rc == -E_OVERLOAD)
         rc = -E_UNAVAILABLE;
+    if (rc == -E_UNAVAILABLE)
+        client->link->unanswered = true;
     if (rc == -E_UNAVAILABLE && client->env->node_id) /* Other nodes may well reach the target. */
         return error_set(err, rc, "target '%s': %s (from node %u)", client->name, text, client->env->node_id);
     return error_set(err, rc == -EINVAL ? -E_SYNTAX : rc, "target '%s': %s", client->name, text);

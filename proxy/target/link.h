@@ -37,6 +37,7 @@ struct target_link {
     int64_t doubted_us; /* The time of a listing whose sum is still to be confirmed. On the control loop. */
     _Atomic uint32_t large_bodies;                   /* That are being sent. */
     struct target_hash_batch *open_batch[LOOPS_MAX]; /* Each loop's own: the bodies that wait to be hashed. */
+    _Atomic bool unanswered;                         /* For targets_take_unanswered(). */
     _Atomic bool
         needs_sha256; /* The target has refused a body without that hash, and taken it with the hash. */
 };

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -54,6 +55,15 @@ void target_link_count(struct target_link *link, const struct target_traffic *tr
     pthread_mutex_lock(&traffic_lock);
     target_unsaved_add(&link->unsaved, traffic);
     pthread_mutex_unlock(&traffic_lock);
+}
+
+bool targets_take_unanswered(struct targets *targets)
+{
+    bool any = false;
+
+    for (uint32_t i = 0; i < TARGETS_MAX; i++)
+        any |= atomic_exchange(&targets->slots[i].link.unanswered, false);
+    return any;
 }
 
 static const Rs__TargetUsage *find_stored(const struct targets *targets, const char *name)

@@ -22,6 +22,9 @@ struct target_usage {
 };
 struct target_usage target_usage_of(struct targets *targets, const char *name);
 
+/* Has a request of this process to any target had no answer since the last call? */
+bool targets_take_unanswered(struct targets *targets);
+
 /* Lists the backups at the target if the stored bytes are out of date. On the control loop of one proxy. */
 WAITS int target_measure_stored(struct targets *targets, const char *name, struct error *err);
 

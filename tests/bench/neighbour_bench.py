@@ -98,9 +98,7 @@ class Site:
         self.limit_links()
 
     def log_in(self, project):
-        api = Api(self.first, project=project)
-        api.base = api.base.replace('127.0.0.1', self.first.address)
-        return api
+        return Api(self.first, project=project)
 
     def uri(self, volume):
         return f'nbd+unix:///{volume["id"]}?socket={self.first.data}/nbd.sock'

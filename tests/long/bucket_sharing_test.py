@@ -1,11 +1,11 @@
 #!/usr/bin/env tests/python
-"""Three machines with all roles share the backups and restores of buckets, while one is frozen or killed."""
+"""Three machines with all roles share the backups and restores of buckets, while one is cut off, frozen or killed."""
 import collections
 import json
 import subprocess
 import threading
 
-from testkit import nova
+from testkit import cinder, nova
 from testkit.cloud import PASSWORD, PROGRAM, Report, check, payload, until
 from testkit.fake_s3 import KEYS, FakeS3, Handler
 from testkit.hosts import address, enclose
@@ -21,6 +21,9 @@ Request = collections.namedtuple('Request', 'sender method series chunk')
 
 class Watching(Handler):
     def serve(self):
+        if self.client_address[0] in self.server.s3.cut_off:
+            self.close_connection = True
+            return
         self.server.s3.arrive(self)
         super().serve()
 
@@ -32,6 +35,7 @@ class Target(FakeS3):
 
     def __init__(self):
         self.changed, self.requests, self.received = threading.Condition(), 0, 0
+        self.cut_off = set()
         self.hold(lambda request: False)
         super().__init__(host=address(254))
         self.server.RequestHandlerClass, self.vault = Watching, self.make('vault')
@@ -145,8 +149,27 @@ class Drill:
         self.at.command('protect', 'now')
         for bucket, one in [(bucket, self.begin_restore(bucket)) for bucket in LARGE[:3]]:
             self.check_copy(bucket, one)
-        check(len({sender for _, sender in self.far.jobs('PUT') | self.far.jobs('GET')}) == 1)
+        moving = [one for one in self.far.seen if one.method == 'PUT' or one.chunk]   # Any proxy reads an index.
+        check({'GET', 'PUT'} <= {one.method for one in moving} and len({one.sender for one in moving}) == 1)
         self.at.command('target', 'set', 'far', '--limit', 'none')
+
+    def route(self):
+        """backups and restores go on while only one proxy, which is not the leader, reaches the target"""
+        (leader,) = {sender for _, sender in self.far.jobs('PUT')}   # Under the limit.
+        self.leave(leader)
+        self.far.cut_off = {machine.address for machine in self.rack.others(self.at)}
+        volumes = cinder.Api(self.at, 'admin', PASSWORD)
+        volume = volumes.volume()
+        self.put('small', 'rerouted', 3000)
+        self.at.command('protect', 'now', '--detach')
+
+        def is_protected():
+            status = json.loads(self.at.command('protect', 'status', '--json', status=None).stdout)
+            return not status['searching'] and not status['unprotected']
+        until('all is backed up', is_protected, 180)
+        self.check_copy('small', self.begin_restore('small'))
+        check(reaches(self.api, '/restores/' + self.begin_restore(volume['id'])['id'], 'completed'))
+        self.far.cut_off = set()
 
     def freeze(self):
         """a proxy that was frozen in a sweep deletes nothing of the series' next backup"""
@@ -196,7 +219,7 @@ def main():
         for machine in rack.machines:
             machine.public_address = machine.address
         drill = Drill(rack)
-        for case in drill.backups, drill.traffic, drill.restores, drill.limit, drill.freeze, drill.kill:
+        for case in drill.backups, drill.traffic, drill.restores, drill.limit, drill.route, drill.freeze, drill.kill:
             with report.test(case.__doc__, essential=True):
                 case()
     report.exit()

@@ -250,6 +250,7 @@ int lazy_restores_start(struct cinder *cinder)
                                     .name = "lazy-volumes",
                                     .kind = LAZY_RESTORE,
                                     .alone = true,
+                                    .may_resign = true,
                                     .wants = wants_volume,
                                     .make = lazy_make_volume,
                                     .ctx = cinder};

@@ -4,14 +4,14 @@ import urllib.error
 import urllib.request
 
 from testkit.cloud import PASSWORD, check, until_seen
-from testkit.keystone import Session
+from testkit.keystone import Session, host_of
 
 
 class Api(Session):
     """One user's view of a service. Calls give (status, body); `ok` also checks the status and gives the body alone."""
 
     def __init__(self, cloud, user='admin', password=PASSWORD, project=None):
-        self.base = 'http://127.0.0.1:%d' % (cloud.base + 3)
+        self.base = 'http://%s:%d' % (host_of(cloud), cloud.base + 3)
         super().__init__(cloud, user, password, project)
 
     def call(self, method, path, body=None, version=None, headers=None):
