@@ -456,6 +456,9 @@ $(B)/tests/%: $(B)/obj/tests/%.o $(TESTLIB) $(LIB)
 $(B)/tests/bench/ringstack-ungated: $(CMD_O) $(B)/obj/tests/lib/fake_lease.o $(LIB)
 	$(Q)mkdir -p $(@D) && $(CC) $(CFLAGS) $(LDFLAGS) -Wl,--wrap=credential_lease_take -o $@ $^ $(LDLIBS)
 
+$(B)/tests/bench/platter: tests/bench/platter.c
+	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -o $@ $< -lfuse3
+
 $(FAULTS): tests/cluster/faults.c
 	$(Q)mkdir -p $(@D) && $(CC) -std=gnu17 -O2 $(WARN) -D_GNU_SOURCE -shared -fPIC -o $@ $< -ldl
 
