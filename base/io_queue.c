@@ -556,12 +556,17 @@ void io_queue_leave(struct io_ticket *ticket)
     release_ticket(ticket);
 }
 
+bool io_queue_seeks(const struct io_queue *queue)
+{
+    return queue && queue->windows.access.ns >= SEEK_MS * NS_PER_MS;
+}
+
 WAITS void io_queue_await_backlog(struct io_queue *queue)
 {
     struct io_ticket turn;
 
-    if (!queue || task_flow().flow_class == FLOW_INTERACTIVE || queue->large.waiting.count == 0 ||
-        queue->windows.access.ns < SEEK_MS * NS_PER_MS)
+    if (!io_queue_seeks(queue) || task_flow().flow_class == FLOW_INTERACTIVE ||
+        queue->large.waiting.count == 0)
         return;
     if (io_queue_enter(queue, IO_TURN, 0, &turn) == 0)
         io_queue_leave(&turn);

@@ -63,6 +63,8 @@ WAITS int io_queue_enter(struct io_queue *queue, enum io_kind kind, uint64_t byt
 /* Before each piece of an IO_READ or IO_WRITE with so many bytes 'left'. Lets small requests pass. */
 WAITS struct io_piece io_queue_next_piece(struct io_ticket *ticket, uint64_t left);
 void io_queue_leave(struct io_ticket *ticket);
+/* Do its small operations take as long as a seek? Accepts NULL. */
+bool io_queue_seeks(const struct io_queue *queue);
 /* On a drive that seeks, waits until the large operations that the task's flow has queued have begun. One sync can then
  * serve them all. Accepts NULL. */
 WAITS void io_queue_await_backlog(struct io_queue *queue);

@@ -23,6 +23,7 @@
 #include "proxy/object/replication.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
+#include "storage/blob/blob_resume.h"
 
 static const struct fsm_state states[] = {
     [PUT_RECEIVING] = { "receiving", FSM_TO(PUT_COMPLETE) },
@@ -199,6 +200,7 @@ WAITS static int put_flush(struct object_put *put, struct error *err)
                              put->deadline, &put->writer, err);
         if (rc)
             return rc;
+        blob_writer_expect(put->writer, put->announced == UINT64_MAX ? 0 : put->announced);
     }
     rc = hasher_add(&put->hasher, put->buf, put->filled, true, put->deadline, err);
     if (rc == 0 && put->seal)

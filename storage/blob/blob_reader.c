@@ -35,6 +35,8 @@ COUNTER(blob_segments_corrupt, "Segments whose checksum did not match after all 
 
 enum {
     SEGMENTS_AHEAD = 32,
+    RUN_SEGMENTS = 16,               /* That a device is asked to read ahead, at most, ... */
+    CHUNK_READ_MS = 2,               /* ... and what each adds to a hard disk's read. */
     PATIENCE_S = 120,                /* For one segment, besides blob_extra_time(). */
     LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
@@ -59,6 +61,7 @@ struct segment_read {
     bool              async;                   /* Its policy: fragments soon leave the places that the extent tells. */
     struct rpc_fan    fan;
     uint32_t          generation;
+    uint32_t          ahead;                   /* Segments that the devices may read with it. Only the first calls say so. */
     uint32_t          wanted;                  /* EXACT: bit per fragment. */
     uint32_t          flying, good;
     uint32_t          answered;                /* As 'good', which forgets the number of a copy. */
@@ -93,6 +96,9 @@ struct blob_reader {
     uint32_t             first, flights;
     size_t               window;      /* Bytes in flight. */
     uint64_t             waited;      /* Bytes of the segments that were not there when the caller wanted them. */
+    int64_t              started_at;  /* When it last asked for a segment. */
+    uint32_t             steady;      /* Segments since a pause, or since one that the cache had. It begins with a whole run. */
+    bool                 reads_on;    /* Past the range, to the end of the extent. */
     int                  failed;
 };
 
@@ -215,6 +221,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     head->offset = from;
     head->size = to - from;
     head->checks_segment = s->one_pass;
+    head->ahead = s->ahead;
     message->head = &head->base;
     s->flying |= UINT32_C(1) << fragment;
     s->sent_at[fragment] = env_now(r->client->env);
@@ -360,7 +367,9 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
     s->fan_open = true;
     s->asked_at = env_now(r->client->env);
     ask_first(r, s);
-    s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying);
+    s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying) +
+                  s->ahead * CHUNK_READ_MS * NS_PER_MS;
+    s->ahead = 0;
 }
 
 /* --- Answers. --- */
@@ -429,6 +438,8 @@ static void take(struct blob_reader *r, struct segment_read *s, const struct rpc
     s->answered_at = reply->done_at;
     /* Since this call: had the wait for a silent device before it counted too, the next hedge would come later each time. */
     blob_note_delay(r->client, s->node[f], s->sent_at[f], reply->done_at);
+    if (head->was_ahead)
+        return;
     if (link_extra_time(r, s) == 0)
         pace_took(r->client->paces, s->device[f], PACE_BLOB_READ, reply->done_at - s->sent_at[f], now);
     else   /* Ends the verdicts from before the queue was known. */
@@ -744,6 +755,17 @@ static bool extent_good(const Rs__Extent *e)
            (e->erasure ? e->m > 0 && e->unit % BLOB_ROUND_BYTES == 0 : e->k == 1);
 }
 
+/* Of the segments behind the one that was just begun. The devices would not keep chunks long enough for a slow caller. */
+static uint32_t count_ahead(const struct blob_reader *r, const struct segment_read *s)
+{
+    uint64_t rest = s->extent->size - r->skip, whole = shape_segment(&s->shape);
+
+    if (!s->shape.erasure || !s->one_pass)
+        return 0;
+    uint64_t wanted = r->left < rest && !r->reads_on ? r->left / whole : rest / whole + (rest % whole > ONE_PASS_BYTES);
+    return wanted < r->steady ? (uint32_t)wanted : r->steady;
+}
+
 /* Asks for the next segment of the range. */
 static int segment_start(struct blob_reader *r)
 {
@@ -768,6 +790,10 @@ static int segment_start(struct blob_reader *r)
     s->bytes = s->whole ? s->chunk * s->shape.k : s->to - s->from;
     r->left -= s->to - s->from;
     r->skip += s->to - s->from;
+    if (env_now(r->client->env) - r->started_at > BLOB_STEADY_MS * NS_PER_MS)
+        r->steady = 0;
+    r->started_at = env_now(r->client->env);
+    s->ahead = count_ahead(r, s);
     if (r->skip == e->size) {
         r->skip = 0;
         r->at++;
@@ -776,6 +802,7 @@ static int segment_start(struct blob_reader *r)
     r->ahead[(r->first + r->flights++) % SEGMENTS_AHEAD] = s;
     if (!take_cached(r, s))
         segment_ask(r, s);
+    r->steady = s->cached ? 0 : r->steady + (r->steady < RUN_SEGMENTS);
     return 0;
 }
 
@@ -822,6 +849,8 @@ WAITS int blob_reader_new(struct blob_client *client, Rs__Extent *const *extents
     r->count = count;
     r->deadline = deadline;
     r->patience = PATIENCE_S * NS_PER_S;
+    r->started_at = env_now(client->env);
+    r->steady = RUN_SEGMENTS;
     r->left = size;
     r->skip = offset;
     while (r->at < count && r->skip >= extents[r->at]->size)
@@ -833,6 +862,11 @@ WAITS int blob_reader_new(struct blob_client *client, Rs__Extent *const *extents
 void blob_reader_set_patience(struct blob_reader *r, int64_t ns)
 {
     r->patience = ns;
+}
+
+void blob_reader_read_on(struct blob_reader *r)
+{
+    r->reads_on = true;
 }
 
 void blob_reader_delay_hedges(struct blob_reader *r, int64_t delay_ns)

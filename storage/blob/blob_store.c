@@ -241,8 +241,10 @@ static void open_forget(struct blob_store *store, struct open_blob *o)
     }
     if (o->users)
         return;
-    for (uint32_t i = 0; i < o->count; i++)
+    for (uint32_t i = 0; i < o->count; i++) {
+        held_chunk_free(store, o->chunk[i].held);
         chunk_release(&o->chunk[i]);
+    }
     free(o->chunk);
     free(o);
 }
@@ -336,39 +338,100 @@ void open_blobs_expire(struct blob_store *store)
     }
 }
 
+static int take_failure(struct open_blob *o)
+{
+    int rc = o->failure;
+
+    o->failure = 0;
+    return rc;
+}
+
+WAITS void open_blobs_write_idle(struct blob_store *store, int64_t before)
+{
+    for (struct open_blob *o = store->open_first; o && !store->closing && !task_cancelled();) {
+        if (o->held == 0 || o->users || o->used_at >= before) {
+            o = o->all_next;
+            continue;
+        }
+        struct flow former = task_set_flow(o->flow);
+        o->users++;
+        o->failure = open_blob_write_held(store, o);
+        open_leave(store, o);
+        task_set_flow(former);
+        o = store->open_first;   /* The list may have changed. */
+    }
+}
+
 /* --- Writing. --- */
 
-WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, const struct volume_record *record,
-                             const struct buf_part *parts, uint32_t count, bool durable)
+/* Behind the record's own place, as far as the volume is preallocated. */
+static void reserve_following(struct blob_store *store, struct open_blob *o, const struct volume_record *record, struct volume *v)
+{
+    uint32_t end = store_end_of_reserved_run(store, record), bytes = volume_record_bytes(record);
+    uint64_t position;
+
+    for (uint32_t i = record->segment + 1; i < end && open_grow(o, i) == 0; i++) {
+        if (o->chunk[i].state != CHUNK_ABSENT || o->chunk[i].volume)
+            continue;
+        if (volume_reserve(v, bytes, &position))
+            return;
+        v->pins++;
+        o->chunk[i] = (struct open_chunk) { .volume = volume_ref(v), .position = position, .bytes = bytes, .kind = kind_of(record) };
+    }
+}
+
+WAITS int open_chunk_reserve(struct blob_store *store, struct open_blob *o, const struct volume_record *record)
 {
     struct volume *v;
     uint64_t       position;
-    uint32_t       segment = record->segment;
-    int            rc;
 
-    o->chunk[segment].state = CHUNK_WRITING;
-    o->writing++;
-    rc = store_reserve(store, record, &v, &position);
-    if (rc == 0) {
-        /* 'chunk' may have moved while we waited: it is looked at anew. */
-        v->pins++;
-        o->chunk[segment] = (struct open_chunk) { v, position, volume_record_bytes(record), CHUNK_WRITING, kind_of(record), false };
-        if (v->header.number < o->first_volume) {
-            o->first_volume = v->header.number;
-            o->first_position = position;
-        } else if (v->header.number == o->first_volume && position < o->first_position) {
-            o->first_position = position;
-        }
-        rc = durable ? volume_write_durable(v, position, record, parts, count) : volume_write(v, position, record, parts, count);
-        rc = store_check(store, rc, "write", v, position);
-        o->chunk[segment].durable = durable;
+    if (o->chunk[record->segment].bytes == volume_record_bytes(record))
+        return 0;
+    chunk_release(&o->chunk[record->segment]);   /* The blob is shorter than its writer expected. */
+    o->chunk[record->segment].state = CHUNK_WRITING;
+    int rc = store_reserve(store, record, &v, &position);
+    if (rc)
+        return rc;
+    /* 'chunk' may have moved while we waited: it is looked at anew. */
+    v->pins++;
+    o->chunk[record->segment] = (struct open_chunk) { v, position, volume_record_bytes(record), CHUNK_WRITING, kind_of(record), false, NULL };
+    if (v->header.number < o->first_volume) {
+        o->first_volume = v->header.number;
+        o->first_position = position;
+    } else if (v->header.number == o->first_volume && position < o->first_position) {
+        o->first_position = position;
     }
+    reserve_following(store, o, record, v);
+    return 0;
+}
+
+void open_chunk_settle(struct open_blob *o, uint32_t segment, int rc)
+{
     o->writing--;
     if (rc)
         chunk_release(&o->chunk[segment]);   /* Its space is dead. */
     else
         o->chunk[segment].state = CHUNK_DONE;
     waitq_wake_all(&o->q);
+}
+
+WAITS static int write_chunk(struct blob_store *store, struct open_blob *o, const struct volume_record *record,
+                             const struct buf_part *parts, uint32_t count, bool durable)
+{
+    uint32_t segment = record->segment;
+
+    o->chunk[segment].state = CHUNK_WRITING;
+    o->writing++;
+    int rc = open_chunk_reserve(store, o, record);
+    if (rc == 0) {
+        struct volume *v = o->chunk[segment].volume;
+        uint64_t       position = o->chunk[segment].position;
+
+        rc = durable ? volume_write_durable(v, position, record, parts, count) : volume_write(v, position, record, parts, count);
+        rc = store_check(store, rc, "write", v, position);
+        o->chunk[segment].durable = durable;
+    }
+    open_chunk_settle(o, segment, rc);
     return rc;
 }
 
@@ -418,14 +481,17 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
         rc = open_enter(store, record->blob, record->fragment, &o);
     if (rc)
         return rc;
-    rc = open_grow(o, record->segment);
+    rc = take_failure(o) ?: open_grow(o, record->segment);
     while (rc == 0 && o->chunk[record->segment].state == CHUNK_WRITING)
         rc = waitq_wait(&o->q, TASK_FOREVER);   /* The same chunk came twice. */
     if (rc == 0 && o->chunk[record->segment].state == CHUNK_ABSENT) {
         /* A group commit takes its records in order of arrival. A plain write waits for its turn, and shares a sync. */
         bool shares = io_queue_must_share(store->device->queue);
 
-        rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0 && !shares);
+        if (!sync && open_blob_hold(store, o, record, parts, count))
+            rc = open_blob_write_if_gathered(store, o, record->segment);
+        else if ((rc = write_chunk(store, o, record, parts, count, sync && record->segment == 0 && !shares)) == 0)
+            rc = open_blob_write_held(store, o);
         counter_inc(blob_chunks_written);
     } else if (rc == 0) {
         counter_inc(blob_chunks_repeated);
@@ -549,7 +615,7 @@ static int all_done(const struct open_blob *o, uint32_t chunks)
 WAITS static int sync_open(struct blob_store *store, struct open_blob *o, uint32_t chunks)
 {
     struct volume *last = NULL;
-    int            rc = 0;
+    int            rc = take_failure(o) ?: open_blob_write_held(store, o);
 
     while (rc == 0 && o->writing > 0)
         rc = waitq_wait(&o->q, TASK_FOREVER);
@@ -602,6 +668,8 @@ static void store_free(struct blob_store *store)
     for (uint32_t i = 0; i < store->volumes; i++)
         volume_unref(store->volume[i]);
     free(store->volume);
+    store_drop_runs(store, TASK_FOREVER);
+    assert(store->run_bytes == 0);
     free(store->hints);
     blob_leases_done(&store->pins);
     free(store);

@@ -61,6 +61,9 @@ WAITS int blob_store_read(struct blob_store *store, const struct chunk_id *id, u
 /* Without 'verify_blocks' the caller must verify the segment, and read again with it if that fails: only then is the damage repaired. */
 WAITS int blob_store_read_as(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                              bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record);
+/* The same of a whole chunk, for a caller that will soon want the next 'ahead' chunks too. '*ret_was_ahead': it was in memory. */
+WAITS int blob_store_read_on(struct blob_store *store, const struct chunk_id *id, uint32_t ahead, bool verify_blocks,
+                             struct buf_part *ret_part, struct volume_record *ret_record, bool *ret_was_ahead);
 /* The same bytes without verifying them, or whose they are: for callers who know what they must be. */
 WAITS int blob_store_peek(struct blob_store *store, const struct chunk_id *id, uint32_t offset, uint32_t size,
                           struct buf_part *ret_part);
@@ -117,6 +120,7 @@ struct blob_owner {
     uint8_t          shard[SHARD_ID_BYTES];
     struct slice     name;
     struct blob_kind kind;
+    uint32_t         segment, segment_bytes;   /* Of the chunk that told. That is usually the last, which also gives the blob's size. */
 };
 WAITS int blob_store_owner(struct blob_store *store, const uint8_t blob[16], struct arena *arena,
                            struct blob_owner *ret_owner);

@@ -9,15 +9,16 @@
 
 enum { OPEN_BUCKETS = 1024, INDEX_KEY_BYTES = 22, INDEX_VALUE_BYTES = 16 };
 
-enum chunk_state { CHUNK_ABSENT, CHUNK_WRITING, CHUNK_DONE };
+enum chunk_state { CHUNK_ABSENT, CHUNK_HELD, CHUNK_WRITING, CHUNK_DONE };
 
 struct open_chunk {
-    struct volume   *volume;     /* Pinned and referenced. */
+    struct volume   *volume;     /* Pinned and referenced. A chunk that is still absent may have its place too. */
     uint64_t         position;
     uint32_t         bytes;
     enum chunk_state state;
     struct blob_kind kind;
     bool           durable;    /* Its write was synced. */
+    struct volume_chunk *held; /* While CHUNK_HELD. */
 };
 
 /* A fragment that is being written. */
@@ -29,6 +30,9 @@ struct open_blob {
     bool               forgotten;        /* Deleted meanwhile: freed when the last user leaves. */
     uint32_t           users;            /* Calls that hold it. */
     uint32_t           writing;
+    uint32_t           held;             /* Chunks, ... */
+    struct flow        flow;             /* ... and whose they are. */
+    int                failure;          /* Of held chunks, which the next call reports. */
     uint32_t           count;            /* Slots of 'chunk'. */
     struct open_chunk *chunk;            /* By segment. */
     uint32_t           first_volume;     /* Its lowest place: the checkpoint stays before it. */
@@ -56,6 +60,10 @@ struct blob_store {
     struct open_blob *bucket[OPEN_BUCKETS];
     struct open_blob *open_first;
     uint32_t          open_count;
+    struct ahead_run *runs;              /* blob_ahead.c */
+    uint64_t          run_bytes;         /* In those, and in held chunks. */
+    bool              seeks;             /* Whatever its queue measures. For tests. */
+    bool              expires_runs;      /* That task is running. */
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
     int64_t           deleted_at;        /* The last chunk. */
@@ -118,6 +126,29 @@ WAITS int      store_reserve(struct blob_store *store, const struct volume_recor
 /* Takes the device out of service when 'rc' says that it is broken; returns 'rc'. */
 int            store_check(struct blob_store *store, int rc, const char *what, const struct volume *volume,
                            uint64_t position);
+
+/* blob_runs.c: the memory of runs, which are the chunks of one fragment that are written or read together. */
+enum { RUN_BYTES_MAX = 128 * 1024 * 1024 /* Of a drive. */, RUN_IDLE_MS = 5000 /* Then a run gives its memory back. */ };
+bool store_has_run_bytes(const struct blob_store *store, uint32_t bytes);
+bool store_take_run_bytes(struct blob_store *store, uint32_t bytes);   /* False: memory is short. */
+
+/* blob_gather.c. The caller is a user of the fragment. */
+bool      open_blob_hold(struct blob_store *store, struct open_blob *open, const struct volume_record *record,
+                         const struct buf_part *parts, uint32_t count);   /* False: the caller writes the chunk. */
+WAITS int open_blob_write_if_gathered(struct blob_store *store, struct open_blob *open, uint32_t segment);
+WAITS int open_blob_write_held(struct blob_store *store, struct open_blob *open);
+/* The chunks from the record's up to this segment get their places together. */
+uint32_t  store_end_of_reserved_run(const struct blob_store *store, const struct volume_record *record);
+void      held_chunk_free(struct blob_store *store, struct volume_chunk *held);   /* Accepts NULL. */
+/* For that file. The first gives a chunk that is CHUNK_WRITING its place, and the second ends that state. */
+WAITS int open_chunk_reserve(struct blob_store *store, struct open_blob *open, const struct volume_record *record);
+void      open_chunk_settle(struct open_blob *open, uint32_t segment, int rc);
+WAITS void open_blobs_write_idle(struct blob_store *store, int64_t before);
+
+/* blob_ahead.c. False: the chunk has to be read alone. */
+WAITS bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead, struct volume_chunk *ret_chunk,
+                             bool *ret_was_ahead);
+void       store_drop_runs(struct blob_store *store, int64_t unused_since);
 
 /* blob_quarantine.c: a chunk could not be read at this place, by 'rc'. Returns what the reader is to be told. */
 WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, const struct place *place, int rc);

@@ -60,6 +60,24 @@ WAITS int blob_store_read_as(struct blob_store *store, const struct chunk_id *id
     return rc ? store_rotten(store, id, &place, rc) : 0;
 }
 
+WAITS int blob_store_read_on(struct blob_store *store, const struct chunk_id *id, uint32_t ahead, bool verify_blocks,
+                             struct buf_part *ret_part, struct volume_record *ret_record, bool *ret_was_ahead)
+{
+    struct volume_chunk chunk;
+
+    if (store_in_service(store) == 0 && store_read_in_run(store, id, ahead, &chunk, ret_was_ahead)) {
+        if (!verify_blocks || chunk_verify(&chunk.record, 0, chunk.part.buf->data, chunk.part.size)) {
+            counter_inc(blob_chunks_read);
+            *ret_part = chunk.part;
+            *ret_record = chunk.record;
+            return 0;
+        }
+        buf_unref(chunk.part.buf);
+    }
+    *ret_was_ahead = false;
+    return blob_store_read_as(store, id, 0, 0, verify_blocks, ret_part, ret_record);
+}
+
 WAITS static int find_hinted(struct blob_store *store, const struct chunk_id *id, struct volume **ret_volume,
                              struct place *ret_place)
 {
@@ -392,6 +410,8 @@ WAITS static int read_header(struct volume *v, const struct chunk_id *id, uint64
         rc = -E_CORRUPT;
     if (rc == 0) {
         ret_owner->kind = kind_of(&record);
+        ret_owner->segment = record.segment;
+        ret_owner->segment_bytes = record.segment_bytes;
         memcpy(ret_owner->shard, record.owner_shard, SHARD_ID_BYTES);
         ret_owner->name = arena_dup(arena, record.owner_name);
         if (record.owner_name.size && !ret_owner->name.data)
@@ -401,29 +421,31 @@ WAITS static int read_header(struct volume *v, const struct chunk_id *id, uint64
     return rc;
 }
 
+WAITS static int read_owner(struct blob_store *store, const struct chunk_id *id, struct arena *arena, struct blob_owner *ret_owner)
+{
+    struct volume *v;
+    struct place   place;
+    int            rc = find_place(store, id, &v, &place);
+
+    if (rc)
+        return rc;
+    rc = read_header(volume_ref(v), id, place.position, arena, ret_owner);
+    volume_unref(v);
+    return rc ? store_rotten(store, id, &place, rc) : 0;
+}
+
 WAITS int blob_store_owner(struct blob_store *store, const uint8_t blob[16], struct arena *arena,
                            struct blob_owner *ret_owner)
 {
-    struct found  found = { 0 };
-    struct volume *v = NULL;
-    struct place   place;
-    int            rc = store_in_service(store);
+    struct found found = { 0 };
+    int          rc = store_in_service(store);
 
     if (rc == 0)
         rc = find(store, blob, &found);
     if (rc == 0)
-        rc = found.count ? index_get(store, &found.id[0], &place) : -ENOENT;   /* Compaction may have moved it. */
-    if (rc == 0 && !(v = store_volume(store, place.volume)))
-        rc = -E_CORRUPT;
-    if (rc == 0) {
-        volume_ref(v);
-        rc = read_header(v, &found.id[0], place.position, arena, ret_owner);
-        volume_unref(v);
-        if (rc)
-            rc = store_rotten(store, &found.id[0], &place, rc);
-    } else {
-        store_check(store, rc, "finding a chunk", NULL, 0);
-    }
+        rc = found.count ? read_owner(store, &found.id[found.count - 1], arena, ret_owner) : -ENOENT;
+    if (rc == 0 && ret_owner->name.size == 0 && found.count > 1)   /* Early builds named the owner only in the first chunk. */
+        rc = read_owner(store, &found.id[0], arena, ret_owner);
     free(found.id);
     free(found.place);
     return rc;

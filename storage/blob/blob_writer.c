@@ -56,6 +56,7 @@ struct run {
     uint64_t       epoch;
     uint64_t       bytes;
     uint32_t       segments;        /* Sent. */
+    uint32_t       full_segments;   /* That it is expected to get. */
     uint32_t       unsettled;       /* Of these. */
     uint32_t       deferred;        /* Bit per fragment: it belongs in another region, and gets there later. */
     uint32_t       refused;         /* Bit per fragment: its device was full. */
@@ -87,6 +88,7 @@ struct blob_writer {
     uint8_t            *owner_name;
     size_t              owner_name_size;
     int64_t             deadline;
+    uint64_t            expected;       /* Full segments, of the blobs that have not begun. */
     int                 failed;         /* First failure; final. */
     bool                finished;
     struct error        why;
@@ -213,6 +215,9 @@ WAITS static int start_run(struct blob_writer *w)
     *(w->last ? &w->last->next : &w->first) = run;
     w->last = run;
     run->epoch = ring_epoch(w->ring);
+    uint32_t fit = BLOB_SIZE_MAX / shape_segment(&w->shape);
+    run->full_segments = w->expected < fit ? (uint32_t)w->expected : fit;
+    w->expected -= run->full_segments;
     blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
     return w->mends ? place_mended(w, run) : place_or_wait(w, run);
 }
@@ -452,6 +457,7 @@ static struct rpc_message *chunk_message(struct blob_writer *w, struct run *run,
     head->device = run->at.device[i];
     head->chunk = chunk;
     head->sync = s->sync;
+    head->full_chunks = run->full_segments;
     head->use_reserve = w->use_reserve;
     chunk->blob = (ProtobufCBinaryData) { BLOB_ID_BYTES, id };
     chunk->fragment = run->at.fragment[i];
@@ -611,6 +617,11 @@ WAITS int blob_writer_new(struct blob_client *client, const struct policy *polic
     }
     *ret_writer = w;
     return 0;
+}
+
+void blob_writer_expect(struct blob_writer *w, uint64_t bytes)
+{
+    w->expected = bytes / shape_segment(&w->shape);
 }
 
 void blob_writer_probe(struct blob_writer *w)

@@ -242,6 +242,18 @@ static int layout_record(struct layout *l, uint64_t seed, const struct volume_re
     return 0;
 }
 
+static int note_written(struct volume *v, int rc, uint32_t records, uint64_t bytes, bool durable)
+{
+    if (rc) {
+        v->failed = v->failed || (rc != -E_OVERLOAD && rc != -ECANCELED && rc != -ENOSPC);
+        return rc;
+    }
+    v->written += !durable;
+    counter_add(volume_records, records);
+    counter_add(volume_bytes, bytes);
+    return 0;
+}
+
 WAITS static int write_record(struct volume *v, uint64_t position, const struct volume_record *record,
                               const struct buf_part *parts, uint32_t count, bool durable)
 {
@@ -256,14 +268,31 @@ WAITS static int write_record(struct volume *v, uint64_t position, const struct 
     rc = durable ? volume_commit(v, position, l.iov, l.count) : file_writev(v->file, l.iov, l.count, position);
     buf_unref(l.buf[0]);
     buf_unref(l.buf[1]);
-    if (rc) {
-        v->failed = v->failed || (rc != -E_OVERLOAD && rc != -ECANCELED && rc != -ENOSPC);
-        return rc;
+    return note_written(v, rc, 1, volume_record_bytes(record), durable);
+}
+
+WAITS int volume_write_run(struct volume *v, struct volume_chunk *const *chunks, uint32_t count)
+{
+    struct layout l[VOLUME_RUN_CHUNKS];
+    struct iovec  iov[ENV_IOV_MAX];
+    uint64_t      bytes = 0;
+    uint32_t      laid = 0;
+    int           pieces = 0, rc = v->failed ? -E_DEVICE : 0;
+
+    assert(count > 0 && count <= VOLUME_RUN_CHUNKS);
+    while (rc == 0 && laid < count && (rc = layout_record(&l[laid], v->header.seed, &chunks[laid]->record, &chunks[laid]->part, 1)) == 0) {
+        assert(chunks[laid]->position == chunks[0]->position + bytes && pieces + l[laid].count <= ENV_IOV_MAX);
+        memcpy(iov + pieces, l[laid].iov, (size_t)l[laid].count * sizeof *iov);
+        pieces += l[laid].count;
+        bytes += chunks[laid++]->bytes;
     }
-    v->written += !durable;
-    counter_inc(volume_records);
-    counter_add(volume_bytes, volume_record_bytes(record));
-    return 0;
+    if (rc == 0)
+        rc = note_written(v, file_writev(v->file, iov, pieces, chunks[0]->position), count, bytes, false);
+    for (uint32_t i = 0; i < laid; i++) {
+        buf_unref(l[i].buf[0]);
+        buf_unref(l[i].buf[1]);
+    }
+    return rc;
 }
 
 WAITS int volume_write(struct volume *v, uint64_t position, const struct volume_record *record,
@@ -461,6 +490,59 @@ WAITS int volume_read_as(struct volume *v, uint64_t position, uint32_t bytes, co
     record.owner_name = SLICE_NONE;
     *ret_record = record;
     return 0;
+}
+
+/* 'spare' takes the headers and the gaps. Returns the number of pieces; 0: no memory. */
+static int layout_run(struct volume_chunk *chunks, uint32_t count, uint8_t *spare, struct iovec iov[ENV_IOV_MAX])
+{
+    uint64_t at = chunks[0].position;
+    uint8_t *gap = spare + count * RECORD_HEADER_LARGE;
+    int      pieces = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct volume_chunk *c = &chunks[i];
+
+        assert(c->bytes > RECORD_SMALL_BYTES && c->position - at <= VOLUME_RUN_GAP_BYTES && pieces + 3 <= ENV_IOV_MAX);
+        c->part.buf = buf_new(c->bytes - RECORD_HEADER_LARGE);
+        if (!c->part.buf)
+            return 0;
+        if (c->position > at)
+            iov[pieces++] = (struct iovec) { gap, c->position - at };
+        gap += c->position - at;
+        iov[pieces++] = (struct iovec) { spare + i * RECORD_HEADER_LARGE, RECORD_HEADER_LARGE };
+        iov[pieces++] = (struct iovec) { c->part.buf->data, c->bytes - RECORD_HEADER_LARGE };
+        at = c->position + c->bytes;
+    }
+    return pieces;
+}
+
+static size_t sum_gaps(const struct volume_chunk *chunks, uint32_t count)
+{
+    size_t bytes = 0;
+
+    for (uint32_t i = 1; i < count; i++)
+        bytes += chunks[i].position - chunks[i - 1].position - chunks[i - 1].bytes;
+    return bytes;
+}
+
+WAITS void volume_read_run(struct volume *v, struct volume_chunk *chunks, uint32_t count)
+{
+    struct iovec iov[ENV_IOV_MAX];
+    struct buf  *spare = buf_new(count * RECORD_HEADER_LARGE + sum_gaps(chunks, count));
+    size_t       got = 0;
+    int          pieces = spare ? layout_run(chunks, count, spare->data, iov) : 0;
+    bool         read = pieces && volume_load(v) == 0 && file_readv(v->file, iov, pieces, chunks[0].position, &got) == 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct volume_chunk *c = &chunks[i];
+
+        if (!read || c->position + c->bytes > chunks[0].position + got ||
+            check_identity(slice_of(spare->data + i * RECORD_HEADER_LARGE, RECORD_HEADER_LARGE), v->header.seed, c->bytes, &c->id, &c->record))
+            c->part.buf = buf_unref(c->part.buf);
+        c->part.size = c->record.length;
+        c->record.owner_name = SLICE_NONE;
+    }
+    buf_unref(spare);
 }
 
 WAITS int volume_peek(struct volume *v, uint64_t position, uint32_t bytes, uint32_t offset, uint32_t size,

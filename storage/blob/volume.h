@@ -17,6 +17,8 @@
 enum {
     VOLUME_STEP_BYTES = 64 * 1024 * 1024,   /* Reserved ahead, at most. */
     VOLUME_UNREADABLE_MAX = 256,            /* Blocks of one volume that a walk passes over: 1 MiB. */
+    VOLUME_RUN_CHUNKS = 16,                 /* Records that one read or write takes, ... */
+    VOLUME_RUN_GAP_BYTES = 128 * 1024,      /* ... and what a read passes over between two of them. */
     VOLUME_PARTS_MAX = 32                   /* Of one payload. */
 };
 
@@ -80,6 +82,19 @@ WAITS int volume_read(struct volume *volume, uint64_t position, uint32_t bytes, 
 /* As volume_read(). Without 'verify_blocks', only the header of a large record is verified. */
 WAITS int volume_read_as(struct volume *volume, uint64_t position, uint32_t bytes, const struct chunk_id *id, uint32_t offset,
                          uint32_t size, bool verify_blocks, struct buf_part *ret_part, struct volume_record *ret_record);
+
+/* One record of a run, which is ordered by position. */
+struct volume_chunk {
+    uint64_t             position;
+    uint32_t             bytes;
+    struct chunk_id      id;       /* For a read. */
+    struct volume_record record;
+    struct buf_part      part;     /* The payload. */
+};
+/* As volume_write(), for records without gaps between them. */
+WAITS int volume_write_run(struct volume *volume, struct volume_chunk *const *chunks, uint32_t count);
+/* Reads large records, and verifies only their headers. Each that is intact so far gets 'record' and a reference in 'part'. */
+WAITS void volume_read_run(struct volume *volume, struct volume_chunk *chunks, uint32_t count);
 
 /* Reads those bytes of the payload (size not 0) of the record that is expected at 'position', and looks neither at its header nor at
  * a checksum. The least that can be read: blocks of VOLUME_ALIGN around the range. -EINVAL: it reaches out of the record. */

@@ -45,6 +45,7 @@ struct volume_record {
     struct slice owner_name;          /* Of the row that is to name the blob. (Early versions wrote it only in segment 0.) */
     uint64_t     checksum[CHUNK_BLOCKS_MAX];
     bool         use_reserve;         /* Of a write, and not stored: a full device takes it too. */
+    uint32_t     full_chunks;         /* Likewise: the fragment is to have so many of a whole unit; 0: not known. */
 };
 
 static inline uint32_t chunk_blocks(uint32_t length)

@@ -165,6 +165,7 @@ WAITS static int handle_write(void *ctx, const struct rpc_request *request, stru
     if (rc)
         return rc;
     record.use_reserve = head->use_reserve;
+    record.full_chunks = head->full_chunks;
     return blob_store_write(store, &record, request->message->parts, request->message->parts_count, head->sync);
 }
 
@@ -222,10 +223,15 @@ WAITS static int handle_read(void *ctx, const struct rpc_request *request, struc
             buf_unref(part.buf);
         return rc;
     }
-    rc = blob_store_read_as(store, &id, head->offset, head->size, !head->checks_segment, &part, &record);
+    bool was_ahead = false;
+    if (head->checks_segment && head->offset == 0)
+        rc = blob_store_read_on(store, &id, head->ahead, false, &part, &record, &was_ahead);
+    else
+        rc = blob_store_read(store, &id, head->offset, head->size, &part, &record);
     if (rc)
         return rc;
     rs__blob_read_reply__init(answer);
+    answer->was_ahead = was_ahead;
     answer->chunk_bytes = record.length;
     answer->segment_bytes = record.segment_bytes;
     answer->segment_checksum = record.segment_checksum;

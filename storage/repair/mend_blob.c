@@ -119,7 +119,8 @@ WAITS static int push_segments(struct mend_transfer *t, uint32_t first, uint32_t
         struct rpc_message  *message;
         struct buf_part      part;
 
-        rc = blob_store_read(t->d->device->blobs, &id, 0, 0, &part, &record);
+        uint32_t ahead = look->kind.erasure ? (t->slow ? end : look->end) - id.segment - 1 : 0;
+        rc = blob_store_read_on(t->d->device->blobs, &id, ahead, true, &part, &record, &(bool) { false });
         unreadable = rc != 0;
         if (unreadable)
             break;
@@ -228,6 +229,8 @@ WAITS static int pump(struct mend_transfer *t, uint64_t offset, uint64_t size)
 
     if (rc)
         return rc;
+    if (!t->slow)
+        blob_reader_read_on(reader);
     if (t->stepwise)
         blob_reader_delay_hedges(reader, HEDGE_DELAY_MS * NS_PER_MS);
     while ((rc = blob_read(reader, &part, NULL)) == 0 && part.size > 0) {
@@ -253,6 +256,7 @@ WAITS static int open_writer(struct mend_transfer *t, uint32_t segment)
     int rc = blob_writer_new(t->mend->o.blobs, &job->policy, &shard, t->owner->name, TASK_FOREVER, &job->writer, NULL);
     if (rc)
         return rc;
+    blob_writer_expect(job->writer, job->extent.size);
     blob_writer_mend(job->writer, t->look->blob, t->want, t->look->target);
     return segment ? blob_writer_resume(job->writer, segment) : 0;
 }
@@ -314,9 +318,11 @@ WAITS static int rebuild(struct mend *mend, struct mend_device *d, const struct 
     struct mend_transfer transfer = { .mend = mend, .d = d, .look = look, .owner = owner, .want = want, .sources = look->kind.k,
                                       .step = rebuild_segments, .ctx = &job };
     Rs__Extent          *extent = &job.extent;
-    uint32_t             last = 0;
-    int                  rc = known && look->anywhere ? last_segment(mend, d, look, &last) : -EAGAIN;
+    uint32_t             last = owner->segment_bytes;
+    int                  rc = known && look->anywhere ? 0 : -EAGAIN;
 
+    if (rc == 0 && owner->segment != look->end - 1)
+        rc = last_segment(mend, d, look, &last);
     if (rc)
         return rc;
     job.policy.k = look->kind.k;

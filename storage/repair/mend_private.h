@@ -261,6 +261,8 @@ struct mend_transfer {
     uint32_t                 claimed;   /* Bit per fragment. */
     uint64_t                 partial_work;   /* Its part of mend->partial. */
     int64_t                  renew_at;
+    int64_t step_at;   /* When the last step began. */
+    bool    slow;      /* Its steps are too far apart for reading ahead. */
 };
 /* -EINPROGRESS: another device is sending some of the fragments. -EAGAIN: some are left for another try. */
 WAITS int mend_transfer_run(struct mend_transfer *transfer);

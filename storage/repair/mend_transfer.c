@@ -4,6 +4,7 @@
  * follows the rate at which steps end. That keeps the queue in the connection short, so other calls meet their deadlines. */
 #include <assert.h>
 
+#include "storage/blob/blob_resume.h"
 #include "storage/device/mutant.h"
 #include "storage/repair/mend_private.h"
 
@@ -164,6 +165,8 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
     uint32_t to = t->next + count < t->look->end ? t->next + count : t->look->end;
     int64_t began = env_now(t->mend->env);
 
+    t->slow = t->begun && began - t->step_at > BLOB_STEADY_MS * NS_PER_MS;
+    t->step_at = began;
     t->begun = true;
     struct flow former = task_set_class(choose_class(t));
     int rc = t->step(t, t->next, to);
