@@ -8,6 +8,7 @@
 #include "base/flow_usage.h"
 #include "base/log_event.h"
 #include "base/progress.h"
+#include "proxy/block/api/group.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/message.h"
@@ -274,6 +275,17 @@ WAITS static int undo_restore(struct disk_service *disks, const struct disk_id *
     return rc == -ECANCELED || !cinder_may_pass(rc) ? rc : -EAGAIN;   /* Giving up would leave the contents half restored. */
 }
 
+static bool is_group_being_copied(const struct mirror *mirror, const char *group_id)
+{
+    MIRROR_EACH_BY(r, mirror, GROUP, "source_group_id", group_id)
+        if (GROUP_OF(r)->job == RS__CINDER_GROUP_JOB__GROUP_CLONE)
+            return true;
+    MIRROR_EACH_BY(r, mirror, GROUP_SNAPSHOT, "group_id", group_id)
+        if (GROUP_SNAPSHOT_OF(r)->job == RS__CINDER_GROUP_JOB__GROUP_SNAP)
+            return true;
+    return false;
+}
+
 /* Clones and snapshots that were accepted before the job get the disk as it was: their records have its former size. */
 static bool waits_for_copies(const struct mirror *mirror, const Rs__CinderVolume *v)
 {
@@ -283,7 +295,7 @@ static bool waits_for_copies(const struct mirror *mirror, const Rs__CinderVolume
     for (const struct mirror_record *r = NULL; (r = cinder_snapshot_of(mirror, v->id, r)) != NULL;)
         if (SNAPSHOT_OF(r)->job == RS__CINDER_JOB__CINDER_CREATE)
             return true;
-    return cinder_is_source(mirror, v->id);
+    return cinder_is_source(mirror, v->id) || (v->group_id[0] && is_group_being_copied(mirror, v->group_id));
 }
 
 WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, struct error *err)

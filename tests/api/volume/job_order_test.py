@@ -22,10 +22,27 @@ def copy_then_extend(lab, number):
         check(copy['size'] == 1 and lab.read(copy, len(data)) == data)
 
 
+def copy_group_then_extend(lab, _):
+    def post(path, kind, **fields):
+        return next(iter(lab.api.ok(202, 'POST', path, {kind: fields}, version='3.14').values()))['id']
+    group = post('/groups', 'group', group_type='set', volume_types=['member'])
+    source = post('/volumes', 'volume', size=1, volume_type='member', group_id=group)
+    lab.api.until('/volumes/' + source, 'available')
+    copy = post('/groups/action', 'create-from-src', source_group_id=group)
+    lab.api.action('/volumes/' + source, 'os-extend', {'new_size': 2})
+    lab.api.until('/groups/' + copy, 'available', version='3.14')
+    check(lab.api.until('/volumes/' + source, 'available')['size'] == 2)
+
+
 report = Report()
 with Cloud('--no-compute') as cloud, ThreadPoolExecutor(AT_ONCE) as pool:
     shared = Lab(cloud)
-    shared.api.ok(200, 'PUT', '/os-quota-sets/' + shared.api.project, {'quota_set': {'snapshots': -1}})
+    unlimited = dict.fromkeys(('volumes', 'snapshots', 'groups'), -1)
+    shared.api.ok(200, 'PUT', '/os-quota-sets/' + shared.api.project, {'quota_set': unlimited})
     with report.test('clones and snapshots keep the size from before an extension'):
         list(pool.map(copy_then_extend, [shared] * 2 * AT_ONCE, range(2 * AT_ONCE)))
+    with report.test('so do the clones of a group'):
+        shared.type('member')
+        shared.api.ok(202, 'POST', '/group_types', {'group_type': {'name': 'set'}}, version='3.11')
+        list(pool.map(copy_group_then_extend, [shared] * 2 * AT_ONCE, range(2 * AT_ONCE)))
 report.exit()
