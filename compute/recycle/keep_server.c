@@ -158,7 +158,7 @@ static void hide_kept_disks(Rs__NovaServer *s, const Rs__BinEntry *entry)
 
 /* --- The deletion. --- */
 
-/* The volumes that a failed build made hold nothing of the user's. */
+/* The volumes that a build made hold nothing of the user's until a guest starts. */
 WAITS static int discard_new_volumes(struct work *w)
 {
     struct cinder *cinder = w->nova->options.cinder;
@@ -183,7 +183,7 @@ WAITS static int keep_server(struct work *w, bool *ret_kept)
     bool enabled = false;
 
     if (w->s->launched_at == 0)
-        return discard_new_volumes(w);
+        return w->s->started_on[0] ? 0 : discard_new_volumes(w);
     int rc = bin_read_enabled(bin_mirror(w), &enabled);
     const struct mirror_record *earlier = mirror_get(bin_mirror(w), BIN_ENTRY, w->s->id);
     if (earlier && BIN_ENTRY_OF(earlier)->erasing) /* A recovery of the cloud has left it. */

@@ -22,24 +22,16 @@ bool life_unbuilt_has_volumes(const Rs__NovaServer *s)
     return life_is_unbuilt(s) && first_volume(s);
 }
 
-/* With any other status, somebody may have used the volume since the build made it. */
-static bool is_new_and_unused(const struct work *w, const Rs__NovaDisk *d)
-{
-    struct cinder_volume v;
-
-    return d->source[0] && cinder_volume_get(w->nova->options.cinder, d->volume_id, w->arena, &v) == 0 &&
-           strcmp(v.project, w->s->project_id) == 0 && rest_is_word("attaching error", slice_str(v.status));
-}
-
+/* Also those that the build made: a build can fail after its guest has started and written to them. */
 static int spare_volumes(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     int rc = -EALREADY;
 
-    (void)txn, (void)arg;
+    (void)w, (void)txn, (void)arg;
     for (size_t i = 0; i < s->n_disks; i++) {
         Rs__NovaDisk *d = s->disks[i];
 
-        if (d->volume_id[0] && d->delete_on_termination && !is_new_and_unused(w, d)) {
+        if (d->volume_id[0] && d->delete_on_termination) {
             d->delete_on_termination = false;
             rc = 0;
         }

@@ -190,10 +190,10 @@ def test_overdue_expansion():
 
 
 def test_failed_build():
-    """A failed build deletes only the volumes that it made to go with the server, and gives the others back for good"""
+    """A failed build deletes no volume, and gives all back for good"""
     lab.admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'f', 'id': 'f', 'ram': 128, 'vcpus': 1000, 'disk': 1}})
     lab.admin.ok(200, 'POST', '/flavors/f/os-extra_specs', {'extra_specs': {'resources:VCPU': '1'}})
-    for cause, made in ({'availability_zone': 'nova'}, []), ({'flavorRef': 'f'}, [2]):   # No host; QEMU refuses.
+    for cause, made in ({'availability_zone': 'nova'}, []), ({'flavorRef': 'f'}, [2, 3]):   # No host; QEMU refuses.
         kept, flagged = lab.new_volume(), lab.new_volume()
         before = {one['id'] for one in cinder(200, 'GET', '/volumes')['volumes']}
         failed = lab.create(networks='none', **cause, block_device_mapping_v2=[
@@ -203,7 +203,8 @@ def test_failed_build():
         lab.reach(failed, 'ERROR')
         until('the server lists volumes', lambda: not lab.show(failed)['os-extended-volumes:volumes_attached'], REST_S)
         until_seen('the volumes', lambda: cinder(200, 'GET', '/volumes/detail')['volumes'],
-                   lambda seen: [one['size'] for one in seen if one['id'] not in before] == made, REST_S)
+                   lambda seen: sorted((one['size'], one['status']) for one in seen if one['id'] not in before)
+                   == [(size, 'available') for size in made], REST_S)
         publish(kept)
         lab.delete(failed)
         check(get(flagged)['status'] == 'available')
