@@ -6,7 +6,7 @@
 #include "admin/proxy_call.h"
 #include "base/typed.h"
 
-enum { ASK_MS = 10000, PAGE_DEFAULT = 100, FIND_BYTES_MAX = 512 };
+enum { ASK_MS = 10000, PAGE_DEFAULT = 100 };
 
 /* --- One node. --- */
 
@@ -86,8 +86,8 @@ static int set_words(const json_t *request, json_t *query, struct error *err)
 
     if (json_object_set_new(query, "words", words))
         return -ENOMEM;
-    if (rest.size > FIND_BYTES_MAX)
-        return error_set(err, -E_SYNTAX, "a search has at most %d bytes", FIND_BYTES_MAX);
+    if (rest.size > ACTIVITY_FIND_BYTES_MAX)
+        return error_set(err, -E_SYNTAX, "a search has at most %d bytes", ACTIVITY_FIND_BYTES_MAX);
     while (rest.size) {
         struct slice word = slice_cut(&rest, ' ');
 

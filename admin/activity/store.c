@@ -284,12 +284,30 @@ static void hide_from_tenant(json_t *entry)
     json_object_del(entry, "node");
 }
 
+/* A word such as "failed|refused" has alternatives. A bar at either end, or beside another, is only a character. */
+static bool contains_word(const char *text, const char *word)
+{
+    struct slice rest = slice_str(word);
+    char alternative[ACTIVITY_FIND_BYTES_MAX + 1];
+
+    if (!strchr(word, '|') || word[0] == '|' || word[rest.size - 1] == '|' || strstr(word, "||"))
+        return strcasestr(text, word) != NULL;
+    while (rest.size) {
+        struct slice next = slice_cut(&rest, '|');
+
+        snprintf(alternative, sizeof alternative, "%.*s", SLICE_ARG(next));
+        if (strcasestr(text, alternative))
+            return true;
+    }
+    return false;
+}
+
 static bool has_word(json_t *entry, const char *word)
 {
     for (void *at = json_object_iter(entry); at; at = json_object_iter_next(entry, at)) {
         const char *text = json_string_value(json_object_iter_value(at));
 
-        if (text && strcmp(json_object_iter_key(at), "id") != 0 && strcasestr(text, word))
+        if (text && strcmp(json_object_iter_key(at), "id") != 0 && contains_word(text, word))
             return true;
     }
     return false;
@@ -338,7 +356,7 @@ static bool may_match(const struct activity_query *query, const json_t *page, co
     if (!id || !wants_ids(query, page, id, id))
         return false;
     for (const char *const *word = query->words; *word; word++)
-        if (is_literal(*word) && !strcasestr(line, *word))
+        if (is_literal(*word) && !contains_word(line, *word))
             return false;
     return strstr(line, query->project) != NULL;
 }

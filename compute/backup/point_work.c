@@ -75,6 +75,12 @@ static bool may_be_last_copy(struct attempt *a, const Rs__RecoveryPoint *point)
            text_is(volume.status, "error");
 }
 
+static void log_point_done(const Rs__RecoveryPoint *point, const char *verb)
+{
+    log_event(LOG_EVENT(LOG_INFO, "recovery_point.done", .kind = "point", .id = point->id,
+                        .name = point->name, .verb = verb, .project = point->project_id));
+}
+
 WAITS static int give_up_point(struct attempt *a, Rs__RecoveryPoint *point, int rc)
 {
     point->status = "error";
@@ -86,7 +92,8 @@ WAITS static int give_up_point(struct attempt *a, Rs__RecoveryPoint *point, int 
         return rc;
     counter_inc(recovery_points_failed);
     log_event_with(LOG_EVENT(LOG_WARN, "recovery_point.failed", .kind = "point", .id = point->id,
-                             .project = point->project_id, .failed = true, .why = point->fail_reason),
+                             .name = point->name, .verb = "create", .project = point->project_id,
+                             .failed = true, .why = point->fail_reason),
                    "%s=%s", point->source_type, point->source_id);
     return 0;
 }
@@ -237,9 +244,11 @@ WAITS static int await_parts(struct attempt *a, Rs__RecoveryPoint *point)
     point->stage = STAGE(DONE);
     point->fail_reason = "";
     int rc = attempt_commit(a, txn, &point->base);
-    if (rc == 0)
-        counter_inc(recovery_points_made);
-    return rc;
+    if (rc)
+        return rc;
+    counter_inc(recovery_points_made);
+    log_point_done(point, "create");
+    return 0;
 }
 
 /* A failed point stays as a record without parts. */
@@ -269,7 +278,10 @@ WAITS static int remove_parts(struct attempt *a, Rs__RecoveryPoint *point)
         return -ENOMEM;
     document_drop(txn, point->id);
     point->n_parts = 0;
-    return attempt_commit(a, txn, failed ? &point->base : NULL);
+    rc = attempt_commit(a, txn, failed ? &point->base : NULL);
+    if (rc == 0 && !failed)
+        log_point_done(point, "delete");
+    return rc;
 }
 
 /* A proxy of release 0.4 accepts the deletion of any point. */

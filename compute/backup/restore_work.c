@@ -18,11 +18,14 @@ void restore_count_end(const Rs__RecoveryRestore *restore)
 {
     if (text_is(restore->status, "completed")) {
         counter_inc(restores_completed);
+        log_event(LOG_EVENT(LOG_INFO, "restore.done", .kind = "restore", .id = restore->id,
+                            .name = restore->name, .project = restore->project_id));
         return;
     }
     counter_inc(restores_failed);
     log_event(LOG_EVENT(LOG_WARN, "restore.failed", .kind = "restore", .id = restore->id,
-                        .project = restore->project_id, .failed = true, .why = restore->fail_reason));
+                        .name = restore->name, .project = restore->project_id, .failed = true,
+                        .why = restore->fail_reason));
 }
 
 static bool has_met_damage(const Rs__RecoveryRestore *restore)

@@ -352,6 +352,11 @@ static const char *name_job(Rs__CinderJob job)
     return (size_t)job < sizeof verbs / sizeof *verbs ? verbs[job] : NULL;
 }
 
+static void log_volume_done(const Rs__CinderVolume *v, const char *verb)
+{
+    log_event(LOG_EVENT(LOG_INFO, "volume.done", .kind = "volume", .id = v->id, .name = v->name, .verb = verb, .project = v->project_id));
+}
+
 WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
     static const struct { char *good, *bad; enum message_action action; enum message_detail detail; } words[] = {
@@ -382,6 +387,8 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     else if (lane != LANE_QUICK || v->job == RS__CINDER_JOB__CINDER_REIMAGE)
         task_set_job(FLOW_JOB_VOLUME_COPY, FLOW_BULK);
     int lacking = lazy_check_job(cinder, record, err), rc = lacking ? lacking : do_volume(cinder, v, err);
+    if (rc == CINDER_RECYCLED)
+        log_volume_done(v, "recycle");
     if (rc == CINDER_RECYCLED || rc == WAIT_ENDED)
         return 0;
     if (rc == NEEDS_COPY)   /* Recorded first: the policies may change between attempts. */
@@ -405,7 +412,10 @@ WAITS static int run_job(struct cinder *cinder, enum lane lane, const char *key,
     struct result result = { .status = rc == -EBUSY && lane == LANE_QUICK ? NULL : rc ? words[v->job].bad : words[v->job].good,
                              .gone = rc == 0 && v->job == RS__CINDER_JOB__CINDER_DELETE, .why = rc && why.action != MESSAGE_NONE ? &why : NULL };
     struct agent *agents[] = { [LANE_QUICK] = cinder->volumes, [LANE_COPIES] = cinder->copies, [LANE_IMAGE_COPIES] = cinder->image_copies };
-    return report(cinder, agents[lane], key, v->job, &result, arena);
+    int reported = report(cinder, agents[lane], key, v->job, &result, arena);
+    if (rc == 0 && reported == 0)
+        log_volume_done(v, name_job(v->job));
+    return reported;
 }
 
 WAITS static int make_volume(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
@@ -470,12 +480,18 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
     if (rc && (rc == -ECANCELED || (cinder_may_pass(rc) && tries < CINDER_TRIES_MAX)))
         return rc;
     if (rc)
-        log_warn("snapshot.failed", "snapshot=%s job=%d error=%s why=\"%s\"", s->id, (int)s->job, error_name(rc), err->text);
+        log_event_with(LOG_EVENT(LOG_WARN, "snapshot.failed", .kind = "snapshot", .id = s->id, .name = s->name, .verb = name_job(s->job),
+                                 .project = s->project_id, .failed = true, .why = err->text),
+                       "job=%d error=%s", (int)s->job, error_name(rc));
     struct cinder_message why = { s->project_id, s->request_id, "VOLUME_SNAPSHOT", s->id, creates ? MESSAGE_SNAPSHOT_CREATE : MESSAGE_SNAPSHOT_DELETE,
                                   creates ? DETAIL_SNAPSHOT_CREATE : DETAIL_SNAPSHOT_DELETE };
     struct result result = { .status = rc == 0 ? "available" : creates ? "error" : "error_deleting", .gone = rc == 0 && !creates,
                              .progress = rc == 0 ? "100%" : NULL, .why = rc ? &why : NULL };
-    return report(cinder, cinder->snapshots, key, s->job, &result, arena);
+    int reported = report(cinder, cinder->snapshots, key, s->job, &result, arena);
+    if (rc == 0 && reported == 0)
+        log_event(LOG_EVENT(LOG_INFO, "snapshot.done", .kind = "snapshot", .id = s->id, .name = s->name, .verb = name_job(s->job),
+                            .project = s->project_id));
+    return reported;
 }
 
 static bool snapshot_wants(void *ctx, const struct mirror_record *record)

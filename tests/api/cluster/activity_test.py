@@ -40,20 +40,34 @@ def test_changes(cloud, admin, demo):
     with report.test('activity: a deletion has its user, address, name and result', essential=True):
         volume = demo.volume(name='Früh "stück"\x1b[2J')['id']
         admin.delete('/volumes/' + volume)
-        deleted, created = found(admin, volume)
+        deleted, created = found(admin, 'change ' + volume)
         check((deleted['user'], deleted['project'], deleted['address']) == ('admin', 'demo', '127.0.0.1'), deleted)
         check((deleted['action'], deleted['result']) == ('volume:delete', 'accepted'), deleted)
         check(deleted['name'] == created['name'] == 'Früh "stück"?[2J' and created['user'] == 'demo')
-        check(len(found(admin, '"stück" DELETE')) == 1)
+        check(len(found(admin, '"stück" :DELETE')) == 1)
         check(volume in on(cloud, 'activity', 'volume:delete', '--project', 'demo', '--since', '1h'))
         check('no entries' in on(cloud, 'activity', volume, '--until', '1h'))
     with report.test("activity: a project sees its own, without an outside admin's address"):
         other = admin.volume(name='theirs')['id']
-        deleted, created = found(demo, volume, 'project')
+        deleted, created = found(demo, 'change ' + volume, 'project')
         check('address' not in deleted and 'address' in created and not found(demo, 'delete 127.0.0.1', 'project'))
         check(not found(demo, other, 'project') and not found(demo, other, 'project', project=admin.project))
         check({entry['project_id'] for entry in found(demo, '', 'project')} == {demo.project})
         api(demo, '/cluster/activity', status=403)
+    with report.test("activity: a project sees how each job of a volume or snapshot ended"):
+        source = demo.volume(name='worked')
+        snapshot = demo.ok(202, 'POST', '/snapshots', {'snapshot': {'volume_id': source['id'], 'name': 'worked'}})
+        demo.until('/snapshots/' + snapshot['snapshot']['id'], 'available')
+        demo.delete('/snapshots/' + snapshot['snapshot']['id'])
+        demo.action('/volumes/' + source['id'], 'os-extend', {'new_size': 2})
+        until('not all ends are noted', lambda: sorted(
+            (e['action'], e['step']) for e in found(demo, 'worked .done', 'project')) == [
+            ('snapshot.done', 'create'), ('snapshot.done', 'delete'),
+            ('volume.done', 'create'), ('volume.done', 'extend')])
+        check(len(found(demo, volume + ' volume.done', 'project')) == 2)
+    with report.test('activity: a word can have alternatives'):
+        check([e['action'] for e in found(admin, 'worked :EXTEND|"|:delete')] == ['volume:extend', 'snapshot:delete'])
+        check(not any(found(admin, word) for word in ('|', 'worked|', 'worked||x')))
     with report.test('activity: buckets are in it, and objects are not'):
         swift, s3 = cloud.client(), s3_client.clients(cloud)[0]
         for method, path in ('PUT', '/box'), ('PUT', '/box/thing'), ('DELETE', '/box/thing'), ('DELETE', '/box'):
