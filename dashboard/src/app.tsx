@@ -60,7 +60,7 @@ function Frame() {
         <Navigation current={page} />
         <main key={at.project?.id} ref={main} tabIndex={0}>
             {isAdmin() && <Verdict />}
-            <PageInView.Provider value={{ path: page.path, tabs: all.filter(p => p.tabOf && p.tabOf === page.tabOf) }}>
+            <PageInView.Provider value={{ path: page.path, allProjects: page.allProjects, tabs: all.filter(p => p.tabOf && p.tabOf === page.tabOf) }}>
                 {at.project || page.unscoped ? <Safe key={page.path} page={page.show} path={path.slice(1)} /> : <p class="empty">{t('chooseProjectFirst')}</p>}
             </PageInView.Provider>
         </main>

@@ -2,11 +2,16 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { matches, resultOf, widerSearch } from '../src/activity/find'
+import { sentenceOf } from '../src/activity/sentence'
+import { irregular } from '../src/activity/vocabulary'
+import type { Entry } from '../src/api/activity'
 import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
 import { swiftPath } from '../src/base/path'
 import { shellQuote } from '../src/base/save'
 import { withoutZeros } from '../src/base/sparse'
+import { speak } from '../src/base/words'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
 import { csvCell } from '../src/operator/usage'
 import { place } from '../src/pages/topology'
@@ -47,6 +52,45 @@ test('every name reaches Swift unchanged after the browser has parsed its URL', 
             assert.equal(decodeURIComponent(parsed.pathname), `/api/object-store/v1/a/${container}/${name}`)
         }
     for (const name of ['.', '..', '%2e.', '../servers/1']) assert.throws(() => url('compute', '/os-keypairs/' + name), /cannot be used/)
+})
+
+const entryOf = (fields: Partial<Entry>): Entry => ({ id: '', time: '', kind: 'change', action: '', result: 'ok', user: 'demo', name: 'wiki', ...fields })
+const sentences: [Partial<Entry>, string][] = [
+    [{ action: 'volume:delete', result: 'accepted' }, 'demo deleted the volume wiki'],
+    [{ action: 'delete_floatingip', result: 'refused' }, 'demo could not delete the floating IP wiki'],
+    [{ action: 'os_compute_api:os-remote-consoles' }, 'demo opened the console of the server wiki'],
+    [{ action: 'os_compute_api:os-server-tags:delete' }, 'demo deleted tags of the server wiki'],
+    [{ action: 'os_compute_api:os-keypairs:create' }, 'demo created the key pair wiki'],
+    [{ action: 'DeleteBucketCors', service: 's3', name: undefined, request: 'DELETE /pail' }, 'demo deleted the bucket cors pail'],
+    [{ action: 'container.put', service: 'swift', name: undefined, request: 'PUT /v1/a/%ED%95%9C' }, 'demo created the bucket 한'],
+    [{ action: 'snapshot:update_status' }, 'demo ran “snapshot update status” wiki'],
+    [{ action: 'cluster:targets/add', name: undefined, detail: 'name="far"' }, 'demo added the target far'],
+    [{ kind: 'login', action: 'auth.v1', result: 'refused', user: undefined }, 'Somebody could not log in'],
+    [{ kind: 'cluster', action: 'server.done', step: 'compute_terminate_instance' }, 'The cloud deleted the server wiki'],
+    [{ kind: 'cluster', action: 'backup.failed', step: 'verify', result: 'failed', detail: 'backup=78b6 why="no way"' }, 'The cloud could not verify the backup wiki: no way'],
+    [{ kind: 'cluster', action: 'device.failed', name: undefined, subject: '3', detail: 'device=3 path="/srv/a"' }, 'Drive 3 failed: /srv/a'],
+]
+
+test('entries of the activity log read as sentences', () => {
+    for (const [fields, sentence] of sentences) assert.equal(sentenceOf(entryOf(fields)), sentence)
+})
+
+test('each word that an entry shows finds the entry, in each language', () => {
+    const all = [...sentences.map(([fields]) => fields), ...[...irregular.keys()].map(action => ({ action })), { kind: 'health', action: 'drive_down', result: 'warning' }]
+    for (const language of ['ko', 'en'] as const) {
+        speak(language)
+        const searches = new Map<string, string>()
+        for (const entry of all.map(entryOf)) {
+            const shown = `${sentenceOf(entry)} ${resultOf(entry)}`, stored = Object.values(entry).join(' ').toLowerCase()
+            for (const find of shown.split(' ')) {
+                if (!searches.has(find)) searches.set(find, widerSearch(find))
+                const asked = searches.get(find)!.toLowerCase().split(' ')
+                assert.ok(matches(entry, find) && asked.every(word => word.split('|').some(one => stored.includes(one))), `${find} in ${shown}`)
+            }
+        }
+    }
+    assert.equal(widerSearch('done wiki'), 'wiki done|ok')
+    assert.ok(!matches(entryOf({ action: 'identity:revoke_token', result: 'refused' }), 'done'))
 })
 
 test('sizes and times', () => {

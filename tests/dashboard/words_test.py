@@ -9,6 +9,7 @@ import sys
 from testkit.cloud import TOP
 
 SOURCE = os.path.join(TOP, 'dashboard/src')
+COMPUTED = 'state.', 'did.', 'didNot.', 'the.', 'event.', 'kept.'   # The pages put these names together.
 failed = 0
 
 
@@ -37,7 +38,7 @@ quoted = set(re.findall(r"""['"]([A-Za-z][\w.]*)['"]""", code))
 places = lambda text: sorted(re.findall(r'\{\w+\}', text))
 
 test('each word that is used is there', called - set(en))
-test('each word that is there is used', {w for w in en if w not in quoted and not w.startswith('state.')})
+test('each word that is there is used', {w for w in en if w not in quoted and not w.startswith(COMPUTED)})
 test('Korean has all of English, and nothing else', set(en) ^ set(ko))
 test('no text is empty', {w for t in (en, ko) for w, text in t.items() if not text.strip()})
 test('values have their places in both', {w for w in set(en) & set(ko) if places(en[w]) != places(ko[w])})

@@ -72,6 +72,8 @@ def deleted_bucket(site):
     far.outage = 503, 'ServiceUnavailable'
     browser.open('all-backups')
     do(browser, 'letters', '@saved.restoreInPlace', name='stalled')
+    activity = site.api.get('project', '/activity?find=restore.done+letters')
+    check(activity['entries'] and [job['name'] for job in activity['running'] if job['cancellable']] == ['stalled'])
     browser.act('stalled', '@restores.cancel')
     browser.sees('was cancelled')
     site.log_in('reader')

@@ -16,7 +16,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 AXE = os.path.join(HERE, '../../dashboard/node_modules/axe-core/axe.min.js')
 HEADLESS_SHELL = '/usr/lib/chromium/chromium-headless-shell'   # Chromium without its own window and services, which cost CPU.
 PICTURES = os.environ.get('WEB_PICTURES')
-BACKUP_TABS = 'all-backups', 'schedules', 'restores', 'backups', 'targets'   # Beside the recovery points.
+BACKUP_TABS = 'all-backups', 'schedules', 'restores', 'backups', 'protection', 'targets'   # Beside the recovery points.
 WIDE, NARROW = (1280, 800), (390, 800)
 
 

@@ -42,6 +42,8 @@ export async function labelled<T extends Entities[Kind]>(
 export const labelOf = (thing: { label: string }): string => thing.label
 export const all = async <K extends Kind>(kind: K, signal?: AbortSignal): Promise<Labelled<K>[]> =>
     labelled(await list<Entities[K]>('identity', `/${kind}s`, kind + 's', signal), signal)
+export const projectNames = async (signal?: AbortSignal): Promise<Map<string, string>> =>
+    new Map((await all('project', signal)).map(project => [project.id, project.label]))
 export const useAll = <K extends Kind>(kind: K): Live<Labelled<K>[]> =>
     useLive(`all ${kind}s`, signal => all(kind, signal))
 export const useOne = <K extends Kind>(kind: K, id: string): Live<Labelled<K>> =>

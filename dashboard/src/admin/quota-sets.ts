@@ -50,7 +50,7 @@ const quotas = (service: Service): Pick<QuotaSet, 'service' | 'write' | 'reset'>
     reset: project => call(service, 'DELETE', `/quotas/${project}`),
 })
 
-const accountOf = (project: string): string =>
+export const accountOf = (project: string): string =>
     session.value!.services['object-store']!.replace(session.value!.project!.id, project)
 
 const objects: QuotaSet = {

@@ -15,6 +15,7 @@ const places: Record<string, string> = {
     schedules: 'api/backups.html#schedules',
     'all-backups': 'api/restores.html',
     restores: 'api/restores.html',
+    protection: 'operations/disaster-recovery.html#protect-the-cloud',
     targets: 'operations/targets.html',
     networks: 'api/network.html',
     routers: 'api/network.html',
@@ -40,6 +41,8 @@ const places: Record<string, string> = {
     charts: 'operations/history.html',
     top: 'operations/top.html',
     activity: 'operations/activity.html',
+    jobs: 'dashboard.html#activity-and-jobs',
+    'all-projects': 'dashboard.html#all-projects',
     usage: 'dashboard.html#cluster',
     alerts: 'operations/alerts.html',
 }

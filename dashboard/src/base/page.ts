@@ -12,12 +12,13 @@ export interface Page {
     admin?: boolean // Hidden without the admin role.
     unscoped?: boolean // Also works before a project is chosen.
     tabOf?: Word // Pages with the same word are tabs under one entry of the navigation.
+    allProjects?: string // The tab of #/all-projects to which an admin's list links.
     key?: string // Opens it after 'g'.
     show: ComponentType<{ path: string[] }>
 }
 
 // The page in view, and its tabs.
-export const PageInView = createContext<{ path: string; tabs: Page[] }>({ path: '', tabs: [] })
+export const PageInView = createContext<{ path: string; tabs: Page[]; allProjects?: string }>({ path: '', tabs: [] })
 
 // A group in the navigation.
 export interface Area {

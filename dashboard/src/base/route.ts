@@ -2,7 +2,7 @@
 import { Store } from './store'
 
 // A typed address may have a bare '%'.
-function decode(part: string): string {
+export function decode(part: string): string {
     try { return decodeURIComponent(part) } catch { return part }
 }
 

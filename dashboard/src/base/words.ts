@@ -1,4 +1,6 @@
 // base/words.ts - every text that a person reads, in the languages of words/. tests/dashboard/words_test.py finds what is missing.
+import activityEn from '../words/activity.en.json'
+import activityKo from '../words/activity.ko.json'
 import adminEn from '../words/admin.en.json'
 import adminKo from '../words/admin.ko.json'
 import networksEn from '../words/networks.en.json'
@@ -17,8 +19,8 @@ import commonEn from '../words/en.json'
 import commonKo from '../words/ko.json'
 import { remember, remembered, Store } from './store'
 
-const en = { ...commonEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
-const ko = { ...commonKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
+const en = { ...commonEn, ...activityEn, ...adminEn, ...networksEn, ...objectsEn, ...operatorEn, ...recoveryEn, ...serversEn, ...targetsEn }
+const ko = { ...commonKo, ...activityKo, ...adminKo, ...networksKo, ...objectsKo, ...operatorKo, ...recoveryKo, ...serversKo, ...targetsKo }
 
 export type Word = keyof typeof en
 export type Language = 'en' | 'ko'
@@ -38,6 +40,12 @@ document.documentElement.lang = language.value
 export function t(word: Word, values: Record<string, string | number> = {}): string {
     return tables[language.value][word].replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole))
 }
+
+export const isWord = (name: string): name is Word => name in en
+
+// The names and texts of the words that begin with 'group' and a dot.
+export const wordsOf = (group: string): [string, string][] =>
+    Object.entries(tables[language.value]).filter(([word]) => word.startsWith(group + '.')).map(([word, text]) => [word.slice(group.length + 1), text])
 
 // A state or kind that a service names, such as 'ACTIVE': as we call it, or else as it comes.
 export function known(group: 'state', name: string | null | undefined): string {

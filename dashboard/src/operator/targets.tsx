@@ -26,7 +26,7 @@ interface Target {
     bytes_per_s: number
 }
 
-const listTargets = async (signal: AbortSignal): Promise<Target[]> =>
+export const listTargets = async (signal?: AbortSignal): Promise<Target[]> =>
     (await get<{ targets: Target[] }>('cluster', '/targets', signal)).targets
 
 function fieldsOf(target?: Target): Field[] {

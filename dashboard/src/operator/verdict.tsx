@@ -74,7 +74,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     backups_erased: ['ops.check.backupsErased'],
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],
-    unprotected: ['ops.check.unprotected'],
+    unprotected: ['ops.check.unprotected', ['protection', 'protect.page']],
     alerts_failing: ['ops.check.alertsFailing'],
     policy_file: ['ops.check.policyFile'],
     policy_keys: ['ops.check.policyKeys'],
@@ -92,7 +92,8 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     data_directory_full: ['ops.check.dataDirectoryFull', MACHINES],
     failover_capacity: ['ops.check.failoverCapacity', MACHINES],
 }
-const titleOf = (name: string): string => (checks[name] ? t(checks[name][0]) : name)
+export const checkNames = Object.keys(checks)
+export const titleOf = (name: string): string => (checks[name] ? t(checks[name][0]) : name)
 
 export function Mark({ kind, children }: { kind: string; children: string }) {
     return <span class={`state ${kind}`}>{children}</span>

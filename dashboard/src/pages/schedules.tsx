@@ -10,7 +10,7 @@ import { type Action, Table } from '../ui/table'
 import { methodColumn, outcomeColumn, sourceBody, sourceFields } from './recovery'
 import { asking, changing, Create, type Form, nameField, nameOf } from './resource'
 
-const rules: [Keep, Word][] = [
+export const keepRules: [Keep, Word][] = [
     ['keep_last', 'keepLast'],
     ['keep_hourly', 'keepHourly'],
     ['keep_daily', 'keepDaily'],
@@ -22,13 +22,20 @@ const rules: [Keep, Word][] = [
 const settingFields = (s: Partial<Schedule>): Field[] => [
     { name: 'every', word: 'runEvery', hint: 'runEveryHint', required: true, initial: s.every },
     { name: 'at', word: 'runAt', hint: 'runAtHint', required: true, initial: s.at },
-    ...rules.map(([name, word]): Field => ({ name, word, kind: 'number', min: 0, max: 1000, initial: s[name] ?? 0 })),
+    ...keepRules.map(([name, word]): Field => ({
+        name,
+        word,
+        kind: 'number',
+        min: 0,
+        max: 1000,
+        initial: s[name] ?? 0,
+    })),
 ]
 
 const settingBody = (v: Values): object => ({
     every: v.every,
     at: v.at,
-    ...Object.fromEntries(rules.map(([name]) => [name, v[name] ?? 0])),
+    ...Object.fromEntries(keepRules.map(([name]) => [name, v[name] ?? 0])),
 })
 
 const update = (s: Schedule, schedule: object) => call('compute', 'PUT', '/backup-schedules/' + s.id, { schedule })

@@ -1,9 +1,10 @@
 // One list of all that the project has, to find something by its name, ID or address.
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect } from 'preact/hooks'
 import { get, list } from '../api/client'
 import { LIST_MAX, type Service } from '../base/api'
+import { useGathered } from '../base/gathered'
 import { link } from '../base/route'
-import { has, isAdmin, session } from '../base/session'
+import { isAdmin, session } from '../base/session'
 import { t, type Word } from '../base/words'
 import { accountPath, swift } from '../objects/swift'
 import { Trouble } from '../ui/notices'
@@ -12,10 +13,11 @@ import { Table } from '../ui/table'
 
 const BUCKETS_PAGE = 1000
 
-interface Thing {
+export interface Thing {
     id: string
     name?: string | null
     addresses?: Record<string, { addr: string }[]>
+    bytes?: number
     cidr?: string
     network_id?: string
     floating_ip_address?: string
@@ -31,13 +33,13 @@ interface Kind {
 
 type Row = { key: string; name: string; kind: string; addresses: string; href: string }
 
-async function buckets(signal: AbortSignal): Promise<Thing[]> {
+export async function listBuckets(signal: AbortSignal, account = accountPath()): Promise<Thing[]> {
     const found: Thing[] = []
     for (;;) {
         const query = new URLSearchParams({ format: 'json', limit: `${BUCKETS_PAGE}`, marker: found.at(-1)?.id ?? '' })
-        const answer = await swift('GET', `${accountPath()}?${query}`, { signal })
-        const page = (await answer.json()) as { name: string }[]
-        found.push(...page.map(({ name }) => ({ id: name, name })))
+        const answer = await swift('GET', `${account}?${query}`, { signal })
+        const page = (await answer.json()) as { name: string; bytes: number }[]
+        found.push(...page.map(({ name, bytes }) => ({ id: name, name, bytes })))
         if (page.length < BUCKETS_PAGE || found.length >= LIST_MAX) return found
     }
 }
@@ -67,7 +69,7 @@ function kinds(): Kind[] {
         kind('servers', 'compute', '/servers/detail', 'servers', ownPage('servers')),
         kind('images', 'image', '/images', 'images', listPage('images')),
         { word: 'keyPairs', service: 'compute', load: keyPairs, href: listPage('keys') },
-        { word: 'buckets', service: 'object-store', load: buckets, href: ownPage('objects') },
+        { word: 'buckets', service: 'object-store', load: listBuckets, href: ownPage('objects') },
         kind('volumes', 'volume', '/volumes', 'volumes', ownPage('volumes')),
         kind('snapshots', 'volume', '/snapshots', 'snapshots', listPage('snapshots')),
         kind('volumeBackups', 'volume', '/backups', 'backups', listPage('backups')),
@@ -92,45 +94,35 @@ function kinds(): Kind[] {
     ]
 }
 
+export const addressesOf = (server: Thing): string[] =>
+    Object.values(server.addresses ?? {}).flatMap(all => all.map(one => one.addr))
+
 function rowOf(kind: Kind, thing: Thing): Row {
-    const ofServer = Object.values(thing.addresses ?? {}).flatMap(all => all.map(one => one.addr))
     return {
         key: `${thing.id} ${kind.word}`,
         name: thing.name || thing.floating_ip_address || thing.id,
         kind: t(kind.word),
-        addresses: [...ofServer, thing.cidr, thing.floating_ip_address, thing.vip_address].filter(Boolean).join(' '),
+        addresses: [...addressesOf(thing), thing.cidr, thing.floating_ip_address, thing.vip_address]
+            .filter(Boolean)
+            .join(' '),
         href: kind.href(thing),
     }
 }
 
-// The lists are read once, not followed: together they can be long.
 export function Search() {
-    const [found, setFound] = useState<{ rows: Row[]; errors: Error[] }>()
-    useEffect(() => {
-        const stop = new AbortController(),
-            errors: Error[] = []
-        const rowsOf = async (kind: Kind): Promise<Row[]> => {
-            try {
-                return (await kind.load(stop.signal)).map(thing => rowOf(kind, thing))
-            } catch (error) {
-                errors.push(new Error(`${t(kind.word)}: ${(error as Error).message}`))
-                return []
-            }
-        }
-        const available = kinds().filter(kind => has(kind.service))
-        Promise.all(available.map(rowsOf)).then(lists => setFound({ rows: lists.flat(), errors }))
-        document.querySelector<HTMLElement>('[data-find]')?.focus()
-        return () => stop.abort()
-    }, [])
+    const found = useGathered(kinds(), async (kind, signal) =>
+        (await kind.load(signal)).map(thing => rowOf(kind, thing)),
+    )
+    useEffect(() => document.querySelector<HTMLElement>('[data-find]')?.focus(), [])
     return (
         <>
             <Head title={t('search')} />
-            {found?.errors.map(error => (
+            {found.errors.map(error => (
                 <Trouble key={error.message} error={error} />
             ))}
             <Table
                 name="search"
-                live={{ data: found?.rows, error: undefined, again: () => {} }}
+                live={found}
                 id={row => row.key}
                 title={row => row.name}
                 href={row => row.href}

@@ -4,6 +4,8 @@ import { useContext, useRef, useState } from 'preact/hooks'
 import { number } from '../base/format'
 import { manualOf } from '../base/manual'
 import { type ActionId, PageInView } from '../base/page'
+import { link } from '../base/route'
+import { isAdmin } from '../base/session'
 import { known, t, type Word } from '../base/words'
 
 // Paths in a square of 24.
@@ -61,11 +63,14 @@ export function Button({ action, word, onClick, create, icon = create ? 'launch'
 }
 
 export function Head({ title, back, children }: { title: string, back?: string, children?: ComponentChildren }) {
-    const { path, tabs } = useContext(PageInView)
+    const { path, tabs, allProjects } = useContext(PageInView)
     return <>
         <header class="head">
             {back && <a class="button quiet" href={back} aria-label={t('back')}><Icon name="back" /></a>}
-            <h1>{title}</h1><div class="tools">{children}</div>
+            <h1>{title}</h1><div class="tools">
+                {!back && allProjects !== undefined && isAdmin() && <a class="button quiet" href={link('all-projects', allProjects)}>{t('allProjects')}</a>}
+                {children}
+            </div>
             <a class="button quiet manual" href={manualOf(path)} target="_blank" aria-label={t('manual')} title={t('manual')}><Icon name="help" /></a>
         </header>
         {!back && tabs.length > 1 && <Tabs tabs={tabs.map(page => [page.path, page.word])} at={path} base="#" />}

@@ -1,0 +1,199 @@
+// The servers, volumes, buckets and backups of every project: #/all-projects has all of them, and /TAB one kind.
+import { useMemo } from 'preact/hooks'
+import { list } from '../api/client'
+import type { AnyBackup } from '../api/recovery'
+import type { Stored } from '../api/volume'
+import { lastCutList, LIST_MAX, type Service } from '../base/api'
+import { bytes, when } from '../base/format'
+import { useGathered } from '../base/gathered'
+import { go, link } from '../base/route'
+import { enter, projects, session } from '../base/session'
+import { known, t, type Word } from '../base/words'
+import { kindWords } from '../pages/recovery'
+import { addressesOf, listBuckets, type Thing } from '../pages/search'
+import { perform, Trouble } from '../ui/notices'
+import { Head, State, Tabs } from '../ui/parts'
+import { Table } from '../ui/table'
+import { projectNames } from './identity'
+import { accountOf } from './quota-sets'
+
+const GIB = 2 ** 30,
+    ACCOUNTS_AT_ONCE = 4
+
+interface Resource {
+    id: string
+    name?: string | null
+    kind: string
+    owner: string
+    page: string[] // Where its project sees it.
+    status?: string
+    bytes?: number
+    time?: string | null
+    place?: string | null // Addresses and host, or a target.
+}
+type Row = Resource & { project: string }
+type Names = Map<string, string>
+
+async function servers(signal: AbortSignal): Promise<Resource[]> {
+    type Server = Thing & { tenant_id: string; status: string; created: string; 'OS-EXT-SRV-ATTR:host'?: string | null }
+    const found = await list<Server>('compute', '/servers/detail?all_tenants=1', 'servers', signal)
+    return found.map(s => ({
+        id: s.id,
+        name: s.name,
+        kind: t('server'),
+        owner: s.tenant_id,
+        page: ['servers', s.id],
+        status: s.status,
+        time: s.created,
+        place: [...addressesOf(s), s['OS-EXT-SRV-ATTR:host']].join(' '),
+    }))
+}
+
+const factsOf = ({ id, name, status, size, created_at }: Stored) => ({
+    id,
+    name,
+    status,
+    bytes: size * GIB,
+    time: created_at,
+})
+
+async function volumes(signal: AbortSignal): Promise<Resource[]> {
+    type Volume = Stored & { 'os-vol-tenant-attr:tenant_id': string }
+    const found = await list<Volume>('volume', '/volumes/detail?all_tenants=1', 'volumes', signal)
+    return found.map(v => ({
+        ...factsOf(v),
+        kind: t('volume'),
+        owner: v['os-vol-tenant-attr:tenant_id'],
+        page: ['volumes', v.id],
+    }))
+}
+
+async function volumeBackups(signal: AbortSignal): Promise<Resource[]> {
+    type Backup = Stored & { 'os-backup-project-attr:project_id': string; 'ringstack:target'?: string }
+    const found = await list<Backup>('volume', '/backups/detail?all_tenants=1', 'backups', signal)
+    return found.map(b => ({
+        ...factsOf(b),
+        kind: t('jobs.backup'),
+        owner: b['os-backup-project-attr:project_id'],
+        page: ['backups'],
+        place: b['ringstack:target'],
+    }))
+}
+
+async function backups(signal: AbortSignal): Promise<Resource[]> {
+    const found = await list<AnyBackup & { project_id: string | null }>(
+        'compute',
+        '/backups?all_tenants=1',
+        'backups',
+        signal,
+    )
+    return found
+        .filter(b => b.project_id)
+        .map(b => ({
+            id: b.id,
+            name: [...new Set([b.source_name || b.source_id, b.name])].filter(Boolean).join(' · '),
+            kind: t('everywhere.backupOf', { kind: t(kindWords[b.source_type]) }),
+            owner: b.project_id!,
+            page: ['all-backups', b.source_id],
+            status: b.status,
+            bytes: b.bytes,
+            time: b.taken_at,
+            place: b.target,
+        }))
+}
+
+// Swift lists one account at a time.
+async function buckets(signal: AbortSignal, names: Names, warn: (error: Error) => void): Promise<Resource[]> {
+    const found: Resource[] = [],
+        failures: { name: string; reason: string }[] = [],
+        waiting = names.entries()
+    const work = async () => {
+        for (const [owner, project] of waiting) {
+            if (signal.aborted || found.length >= LIST_MAX) return
+            try {
+                for (const b of await listBuckets(signal, accountOf(owner)))
+                    found.push({ ...b, kind: t('saved.bucket'), owner, page: ['objects', b.id] })
+            } catch (error) {
+                failures.push({ name: project, reason: (error as Error).message })
+            }
+        }
+    }
+    await Promise.all(Array.from({ length: ACCOUNTS_AT_ONCE }, work))
+    if (found.length >= LIST_MAX) lastCutList.set('buckets')
+    if (failures.length) warn(new Error(t('failedFor', { failed: failures.length, all: names.size, ...failures[0] })))
+    return found
+}
+
+const kinds: { tab: string; word: Word; service: Service; load: typeof buckets }[] = [
+    { tab: 'servers', word: 'servers', service: 'compute', load: servers },
+    { tab: 'volumes', word: 'volumes', service: 'volume', load: volumes },
+    { tab: 'buckets', word: 'buckets', service: 'object-store', load: buckets },
+    { tab: 'backups', word: 'backups', service: 'compute', load: backups },
+    { tab: 'volume-backups', word: 'volumeBackups', service: 'volume', load: volumeBackups },
+]
+
+async function openInProject({ owner, project, page }: Row) {
+    if (owner !== session.value?.project?.id) {
+        if (!(await projects()).some(own => own.id === owner)) throw new Error(t('everywhere.noRole', { project }))
+        await enter(owner)
+    }
+    go(...page)
+}
+
+const nameOf = (row: Row): string => row.name || row.id
+
+function Resources({ tab }: { tab: string }) {
+    const loadingNames = useMemo(() => projectNames(), [])
+    const found = useGathered(
+        kinds.filter(kind => !tab || kind.tab === tab),
+        async (kind, signal, warn): Promise<Row[]> => {
+            const names = await loadingNames
+            return (await kind.load(signal, names, warn)).map(one => ({
+                ...one,
+                project: names.get(one.owner) ?? one.owner,
+            }))
+        },
+    )
+    return (
+        <>
+            {found.errors.map(error => (
+                <Trouble key={error.message} error={error} />
+            ))}
+            <Table
+                name="all-projects"
+                live={found}
+                id={row => `${row.id} ${row.owner} ${row.kind}`}
+                title={nameOf}
+                empty="nothingFound"
+                actions={[
+                    { id: '@everywhere.open', word: 'everywhere.open', go: row => perform(() => openInProject(row)) },
+                ]}
+                columns={[
+                    { word: 'name', value: nameOf, wide: true },
+                    { word: 'project', value: row => row.project },
+                    { word: 'kind', value: row => row.kind, minor: true },
+                    {
+                        word: 'state',
+                        value: row => known('state', row.status),
+                        show: row => <State state={row.status} />,
+                        minor: true,
+                    },
+                    { word: 'everywhere.place', value: row => row.place, minor: true },
+                    { word: 'size', value: row => row.bytes, show: row => bytes(row.bytes), right: true, minor: true },
+                    { word: 'created', value: row => row.time, show: row => when(row.time), minor: true },
+                ]}
+            />
+        </>
+    )
+}
+
+export function AllProjects({ path: [tab = ''] }: { path: string[] }) {
+    const tabs = kinds.map((kind): [string, Word] => [kind.tab, kind.word])
+    return (
+        <>
+            <Head title={t('allProjects')} />
+            <Tabs tabs={[['', 'everywhere.everything'], ...tabs]} at={tab} base={link('all-projects')} />
+            <Resources key={tab} tab={tab} />
+        </>
+    )
+}

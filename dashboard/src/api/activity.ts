@@ -1,0 +1,39 @@
+// Responses of admin/activity.
+export interface Entry {
+    id: string
+    time: string
+    kind: string
+    action: string
+    result: string
+    user?: string
+    user_id?: string
+    project?: string
+    project_id?: string
+    address?: string
+    subject?: string
+    name?: string
+    step?: string
+    service?: string
+    request?: string
+    request_id?: string
+    detail?: string
+}
+
+export interface Job {
+    action: string
+    subject: string
+    name?: string
+    project_id?: string
+    state: string
+    progress: string
+    percent?: number
+    bytes?: number
+    cancellable: boolean
+}
+
+export interface ActivityPage {
+    entries: Entry[]
+    next: string | null
+    running: Job[]
+    complete: boolean
+}

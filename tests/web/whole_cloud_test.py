@@ -1,0 +1,141 @@
+#!/usr/bin/env tests/python
+"""The pages about the whole cloud: all projects, protection, jobs, and the activity log's sentences."""
+from harness import Api, awkward, check, main
+from tenant import create, do, follow
+from testkit.fake_s3 import KEYS, FakeS3
+from testkit.keystone import demo_password
+from testkit.targets import add_target
+
+
+def demo_of(site):
+    return Api(site.api.port).log_in('demo', demo_password(site.cloud), 'demo')
+
+
+def new_volume(site, api, name):
+    volume = api.call('POST', 'volume', '/volumes', {'volume': {'name': name, 'size': 1}})['volume']['id']
+    site.until('the volume', lambda: api.get('volume', '/volumes/' + volume)['volume']['status'] == 'available')
+    return volume
+
+
+def new_point(api, volume, **fields):
+    body = {'recovery_point': {'volume_id': volume, 'method': 'backup', **fields}}
+    return api.call('POST', 'compute', '/recovery-points', body)['recovery_point']['id']
+
+
+def new_server(site, api, name):
+    """It finds no host, so no guest boots."""
+    image = '/images/' + api.call('POST', 'image', '/images', {'disk_format': 'raw', 'container_format': 'bare'})['id']
+    api.call('PUT', 'image', image + '/file', bytes(512), {'Content-Type': 'application/octet-stream'})
+    site.until('the image', lambda: api.get('image', image)['status'] == 'active')
+    flavor = api.get('compute', '/flavors')['flavors'][0]['id']
+    server = {'name': name, 'imageRef': image.split('/')[2], 'flavorRef': flavor, 'networks': 'none'}
+    api.call('POST', 'compute', '/servers', {'server': server})
+
+
+def new_target(site, name):
+    far = FakeS3()
+    far.make('vault')
+    add_target(site.cloud.data, name, far.url, KEYS, '--bucket', 'vault', '--all-projects')
+    return far
+
+
+def find(browser, words):
+    browser.write(browser.find('[data-find]'), words)
+
+
+def all_projects(site):
+    browser, demo, name = site.browser, demo_of(site), awkward('wiki')
+    point = '/recovery-points/' + new_point(demo, new_volume(site, demo, name), name='nightly')
+    site.until('the point', lambda: demo.get('compute', point)['recovery_point']['status'] == 'available')
+    site.until('its end in the log', lambda: demo.get('project', '/activity?find=recovery_point.done')['entries'])
+    demo.call('PUT', 'object-store', f'/v1/AUTH_{demo.project}/letters')
+    new_server(site, demo, 'web-1')
+    browser.open('recovery-points')
+    follow(browser, 'All projects')
+    browser.row_says(name + ' · nightly', 'demo')
+    follow(browser, 'Everything')
+    browser.row_says('letters', 'demo')
+    browser.row_says('web-1', 'demo')
+    browser.row_says(name, 'demo\tVolume')
+    browser.sees('demo\tVolume backup')
+    check(not browser.js('return document.querySelector("main .trouble")'), browser.text())
+    browser.audit('all-projects')
+    find(browser, 'demo bucket')
+    browser.gone(name)
+
+    role = site.api.named('identity', '/roles', 'member')['id']
+    site.api.call('PUT', 'identity', f'/projects/{demo.project}/users/{site.api.user}/roles/{role}')
+    browser.act('letters', '@everywhere.open')
+    browser.until('the bucket', lambda: browser.js('return location.hash') == '#/objects/letters')
+    check(browser.find('select.project').get_attribute('value') == demo.project)
+    site.log_in('member')
+    browser.open('recovery-points')
+    browser.sees('No recovery points')
+    check('All projects' not in browser.text() and 'Protection' not in browser.text())
+
+
+def sentences(site):
+    browser, demo = site.browser, demo_of(site)
+    demo.call('DELETE', 'volume', '/volumes/' + new_volume(site, demo, 'draft'))
+    browser.open('activity')
+    browser.sees('demo deleted the volume draft')
+    find(browser, 'demo logged done')
+    browser.gone('draft')
+    browser.sees('demo logged in')
+    find(browser, 'created the volume draft done')
+    browser.row_says('draft', 'The cloud created the volume draft')
+    check('demo created' not in browser.text())
+
+
+def jobs(site):
+    browser, demo, far = site.browser, demo_of(site), new_target(site, 'silent')
+    far.outage = 503, 'ServiceUnavailable'
+    for api, name in (demo, 'theirs'), (site.api, 'ours'):
+        new_point(api, new_volume(site, api, 'disk'), name=name, target='silent')
+    backup = {'volume_id': new_volume(site, demo, 'disk'), 'name': 'stuck', 'availability_zone': 'silent'}
+    demo.call('POST', 'volume', '/backups', {'backup': backup})
+    browser.open('jobs')
+    browser.row_says('stuck', 'demo')
+    browser.row_says('stuck', '0%')
+    browser.audit('jobs')
+    do(browser, 'stuck', '@jobs.cancel')
+    site.log_in('member')
+    browser.open('jobs')
+    find(browser, 'recovery point')
+    browser.row('ours')
+    check('theirs' not in browser.text())
+    do(browser, 'ours', '@jobs.cancel')
+    far.outage = None
+    site.until('the end of both', lambda: not site.api.named('compute', '/recovery-points', 'ours')
+               and not demo.named('volume', '/backups', 'stuck'))
+
+
+def protection(site):
+    browser = site.browser
+
+    def plans():
+        return {plan['project_name']: plan for plan in site.api.get('cluster', '/protection')['plans']}
+
+    new_target(site, 'far')
+    new_volume(site, demo_of(site), 'bare')
+    browser.open('protection')
+    browser.sees('Nothing is protected')
+    create(browser, '@protection.start', all=False, project='admin', target='far', keep_weekly='4')
+    browser.row_says('admin', '4 weekly')
+    browser.row_says('demo', 'Not protected')
+    browser.audit('protection')
+    site.until('the finding', lambda: 'unprotected' in str(site.api.get('cluster', '/health')))
+    browser.open('cluster')
+    browser.click('Protection', '.findings a')
+    do(browser, 'admin', '@protection.edit', every='6h')
+    check((plans()['admin']['every'], plans()['admin']['keep_weekly']) == ('6h', 4), plans())
+    create(browser, '@protection.stop', project='demo')
+    browser.row_says('demo', 'Left out')
+    browser.press('@protection.now')
+    browser.sees('The backups have begun')
+    create(browser, '@protection.stop', all=True)
+    check(not plans())
+
+
+if __name__ == '__main__':
+    main([all_projects, sentences, jobs, protection], '--no-compute')
