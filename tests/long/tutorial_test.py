@@ -14,7 +14,7 @@ from pathlib import Path
 
 from testkit import fake_s3, images, pages
 from testkit.acme import Authority
-from testkit.cloud import TOP, Report, check, until
+from testkit.cloud import TOP, Report, check, until, until_seen
 from testkit.full_hosts import enclose
 from testkit.network_lab import Site
 from testkit.package_hosts import UNIT, PackageHost
@@ -88,6 +88,12 @@ def follow(machines):
         openstack = '. /var/lib/ringstack/openrc; openstack '
         check('192.0.2.199' in run(first, openstack + 'server show first -c addresses'))
         until('it boots', lambda: 'login:' in run(first, openstack + 'console log show first'), SLOW_S, pause=5)
+    with report.test("the server resolves an outside name at the machines' resolver"):
+        authority.addresses['mirror.example.com'] = '198.51.100.7'
+        ssh = ['ssh', '-F', 'none', '-i', first.home + '/key', '-o', 'BatchMode=yes', '-o', 'StrictHostKeyChecking=no',
+               '-o', 'UserKnownHostsFile=/dev/null', 'cirros@192.0.2.199', 'nslookup -type=a mirror.example.com']
+        until_seen('the answer', lambda: subprocess.run(ssh, capture_output=True, text=True, timeout=SLOW_S),
+                   lambda done: '198.51.100.7' in done.stdout, SLOW_S)
     with report.test('everything is backed up'):
         run(first, protect)
         check(sum(len(version.body) for version in vault.current().values()) > 1 << 20)

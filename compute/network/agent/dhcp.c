@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "compute/network/agent/dns.h"
+#include "compute/network/agent/dns_relay.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/want.h"
 
@@ -223,6 +224,8 @@ void want_dhcp(struct want_draft *d, struct want_net *net)
         if (own.version == 4 && subnet->enable_dhcp)
             put_subnet(d, space, net, subnet, subnets++, own);
     }
+    if (dns_uses_host(d, net))   /* bogus-priv keeps reverse lookups from listing the operator's private networks. */
+        want_text(&space->conf, "bogus-priv\n" DNS_RELAY_CONF);
     dns_receive(d, net, space, name, port);
     for (uint32_t i = 0; i < net->port_count; i++) {
         put_port(d, space, net->ports[i], 4);

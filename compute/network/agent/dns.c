@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "compute/network/agent/interest.h"
+#include "compute/network/firewall.h"
 #include "compute/network/name_servers.h"
 
 enum {
@@ -103,6 +104,55 @@ const Rs__NeutronSubnet *dns_servers_of(struct want_draft *d, const Rs__NeutronS
     for (size_t i = 0; gateway && i < gateway->n_fixed_ips; i++)
         interest_add(d, gateway->fixed_ips[i]->subnet_id);
     return name_servers_of(d->options->mirror, subnet);
+}
+
+/* Without physical networks, an external network ends at this machine. nat.h forwards for that one.
+ * An interest in the network would start a round for each of its ports, so the periodic round notices its changes. */
+static bool leads_outside(const struct want_draft *d, const char *network_id)
+{
+    const struct mirror_record *record = mirror_get(d->options->mirror, NETWORK, network_id);
+
+    if (!record || !d->options->physical)
+        return false;
+    const Rs__NeutronNetwork *network = NETWORK_OF(record);
+    return network->external && network->admin_state_up && network->physical_network[0];
+}
+
+/* Relayed queries do not pass the router, so they would evade a firewall. */
+static bool is_open(struct want_draft *d, const Rs__NeutronPort *port)
+{
+    interest_add(d, port->id);
+    const Rs__FirewallGroup *group = firewall_of_port(d->options->mirror, port->id);
+    if (group)
+        interest_add(d, group->id);
+    return port->admin_state_up && !group;
+}
+
+static bool has_way_out(struct want_draft *d, const struct want_net *net, const Rs__NeutronSubnet *subnet)
+{
+    const Rs__NeutronPort *gateway = name_servers_gateway(d->options->mirror, subnet);
+
+    if (!gateway)
+        return subnet->gateway_ip[0] && leads_outside(d, subnet->network_id);
+    for (uint32_t i = 0; i < net->port_count; i++)
+        if (is_interface(net->ports[i]) && strcmp(net->ports[i]->device_id, gateway->device_id) == 0 &&
+            !is_open(d, net->ports[i]))
+            return false;
+    const struct mirror_record *router = mirror_get(d->options->mirror, ROUTER, gateway->device_id);
+    return router && ROUTER_OF(router)->admin_state_up && is_open(d, gateway) &&
+           leads_outside(d, gateway->network_id);
+}
+
+bool dns_uses_host(struct want_draft *d, const struct want_net *net)
+{
+    for (uint32_t i = 0; i < net->subnet_count; i++) {
+        const Rs__NeutronSubnet *subnet = net->subnets[i];
+
+        if (subnet->ip_version == 4 && subnet->enable_dhcp && !dns_servers_of(d, subnet)->n_dns_nameservers &&
+            has_way_out(d, net, subnet))
+            return true;
+    }
+    return false;
 }
 
 static bool has_ipv6_server(const Rs__NeutronSubnet *subnet)

@@ -18,6 +18,8 @@ uint32_t dns_peers(struct want_draft *draft, const struct want_net *net,
                    const Rs__NeutronNetwork *ret_peers[DNS_PEERS_MAX]);
 /* name_servers_of(), and a round when its answer may change. */
 const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const Rs__NeutronSubnet *subnet);
+/* Does dnsmasq pass other names on to the host's name servers? Only for a subnet with a way out and no name servers. */
+bool dns_uses_host(struct want_draft *draft, const struct want_net *net);
 /* For a network without a DHCP port, which only IPv4 needs: a port without a record. NULL: it has nothing to divert. */
 const Rs__NeutronPort *dns_stand_in(const struct want_net *net);
 /* dnsmasq, which has the port 'server' and runs on 'link' in 'space', takes diverted queries. Sets net->diverted_to if there can be any. */

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "compute/network/agent/announce.h"
 #include "compute/network/agent/balancer.h"
+#include "compute/network/agent/dns_relay.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/netlink.h"
 #include "compute/network/agent/reconcile.h"
@@ -102,6 +103,7 @@ struct made *made_free(struct made *made)
     if (made->metadata >= 0)
         close(made->metadata);
     text_done(&made->ruleset.loaded);
+    dns_relay_close(made->relay);
     monitor_close(made->monitor);
     free(made->meters);
     free(made);
@@ -125,6 +127,11 @@ static struct made *made_of(struct maker *maker, const struct want_space *space)
     return *at;
 }
 
+static bool wants_relay(const struct want_space *space)
+{
+    return space->type == WANT_DHCP && space->conf.size && memmem(space->conf.data, space->conf.size, DNS_RELAY_CONF, strlen(DNS_RELAY_CONF));
+}
+
 static int sync_space(struct maker *maker, struct want_space *space, struct error *err)
 {
     struct made *made = made_of(maker, space);
@@ -137,6 +144,10 @@ static int sync_space(struct maker *maker, struct want_space *space, struct erro
         if (rc == -ENODEV && made->auditing)
             monitor_repaired(made->name, "links");
     }
+    if (made && !wants_relay(space))
+        made->relay = dns_relay_close(made->relay);
+    else if (rc == 0 && !made->relay && (rc = dns_relay_open(space->name, &made->relay)) != 0)
+        error_set(err, rc, "cannot relay DNS queries: %s", error_text(rc));
     if (made)
         made->wanted = true;
     if (rc && made)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "compute/network/agent/resolv_conf.h"
 #include "compute/network/agent/ruleset.h"
 #include "compute/network/agent/space.h"
 
@@ -60,22 +61,10 @@ void want_nat(struct want_draft *d, const struct want_net *net)
  * resolv.conf that links into /run. */
 static void add_name_servers(struct text *conf)
 {
-    char line[LINE_BYTES], server[64];
-    FILE *file = fopen("/etc/resolv.conf", "re");
-    size_t before = conf->size;
-    struct ip address;
+    struct resolv_conf resolv = resolv_conf_read();
 
-    while (file && fgets(line, sizeof line, file)) {
-        if (sscanf(line, "nameserver %63s", server) != 1)
-            continue;
-        snprintf(line, sizeof line, "%.*s", (int)strcspn(server, "%"), server); /* fe80::1%eth0 */
-        if (ip_parse(line, &address))
-            want_text(conf, "server=%s\n", server);
-    }
-    if (file)
-        fclose(file);
-    if (conf->size == before) /* As the C library does. */
-        want_text(conf, "server=127.0.0.1\n");
+    for (unsigned i = 0; i < resolv.count; i++)
+        want_text(conf, "server=%s\n", resolv.servers[i]);
 }
 
 /* --- Forwarding. The undo log names the interfaces on which we switched it on, one a line. --- */
