@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/json.h"
 #include "compute/server/architecture.h"
+#include "compute/server/hypervisor/cpu_info.h"
 
 static bool has_interface(const struct compute_setup *c)
 {
@@ -78,8 +80,10 @@ json_t *compute_setup_request(const struct compute_setup *c)
 {
     if (!c->enabled)
         return NULL;
-    return json_pack("{s:s, s:b, s:i}", "name", c->name, "may_rename", c->name == c->machine_name, "mtu",
-                     (int)c->tunnel_mtu);
+    bool emulates = c->virt_type && strcmp(c->virt_type, "qemu") == 0;
+    return json_pack("{s:s, s:b, s:i, s:s*, s:o*}", "name", c->name, "may_rename", c->name == c->machine_name,
+                     "mtu", (int)c->tunnel_mtu, "cpu_model", c->cpu_model, "cpu",
+                     emulates ? NULL : cpu_info_read());
 }
 
 static const char *inherited(const json_t *defaults, const char *key)
@@ -89,12 +93,31 @@ static const char *inherited(const json_t *defaults, const char *key)
     return host_check_word(key, value, NULL) == 0 ? value : NULL;
 }
 
+static void warn_of_unlike_cpu(const json_t *unlike)
+{
+    const char *direction = "between the two";
+
+    if (!unlike)
+        return;
+    if (json_is_true(json_object_get(unlike, "can_leave")))
+        direction = "from that host to this one";
+    else if (json_is_true(json_object_get(unlike, "can_arrive")))
+        direction = "from this host to that one";
+    fprintf(stderr,
+            "warning: host %s has another processor (%s), so servers under KVM cannot migrate live %s. %s\n",
+            json_text_of(unlike, "host"), json_text_of(unlike, "model"), direction,
+            json_is_true(json_object_get(unlike, "same_vendor"))
+                ? "In node.conf of every host, set one cpu-model that all of them support."
+                : "The vendors differ, so use cold migration.");
+}
+
 void compute_setup_inherit(struct compute_setup *c, const json_t *defaults)
 {
     struct error why;
 
     if (!c->enabled)
         return;
+    warn_of_unlike_cpu(json_object_get(defaults, "unlike_cpu"));
     if (c->name == c->machine_name && inherited(defaults, "name"))
         snprintf(c->machine_name, sizeof c->machine_name, "%s", inherited(defaults, "name"));
     if (!c->cpu_model)

@@ -15,6 +15,7 @@
 #include "cluster/cluster_clock.h"
 #include "cluster/members/cluster_etcd.h"
 #include "admin/api/cluster_replace.h"
+#include "admin/api/join_cpu.h"
 #include "admin/api/operator.h"
 #include "admin/services.h"
 #include "cluster/members/access.h"
@@ -149,7 +150,7 @@ static int read_compute(const struct cloud *cloud, const json_t *request, struct
 }
 
 /* What it inherits. Without an external interface the first compute host is the gateway of "public". */
-static json_t *compute_defaults(const struct cloud *cloud, const struct new_member *member)
+static json_t *compute_defaults(struct cloud *cloud, const json_t *request, const struct new_member *member)
 {
     const char *interface = cloud->members->settings->external_interface;
 
@@ -158,8 +159,9 @@ static json_t *compute_defaults(const struct cloud *cloud, const struct new_memb
         if (node && !node->left && node->id < member->node.id && (node->roles & NODE_COMPUTE))
             interface = HOST_NO_INTERFACE;
     }
-    return json_pack("{s:s, s:s, s:s}", "name", member->renamed[0] ? member->renamed : member->node.compute_name, "external_interface", interface,
-                     "cpu_model", cloud->members->settings->cpu_model);
+    return json_pack("{s:s, s:s, s:s, s:o*}", "name", member->renamed[0] ? member->renamed : member->node.compute_name, "external_interface", interface,
+                     "cpu_model", cloud->members->settings->cpu_model,
+                     "unlike_cpu", join_find_unlike_cpu(cloud, json_object_get(request, "compute"), cloud->members->settings->cpu_model));
 }
 
 /* While some node runs release 3adf6de, a new one gets a certificate that it can verify. */
@@ -256,7 +258,7 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
                                 own_files ? plan->etcd.cert_file : NULL, "etcd_key", own_files ? plan->etcd.key_file : NULL, "etcd_own", plan->etcd_own, "ca_key",
                                 key);
         if (member.node.compute_name[0])
-            json_object_set_new(*ret_answer, "compute", compute_defaults(cloud, &member));
+            json_object_set_new(*ret_answer, "compute", compute_defaults(cloud, request, &member));
         json_object_set_new(*ret_answer, "mtu", json_integer((json_int_t)plan->physical_mtu));
         log_event_with(LOG_EVENT(LOG_INFO, "cluster.joined", .kind = "node", .id = LOG_NUMBER(member.node.id)),
                        "address=%s drives=%u", j.address, member.drive_count);

@@ -1,5 +1,6 @@
 /* compute/server/capability.c - whether a host can start a machine or take over a running one; see machine.h. */
 #include "base/text.h"
+#include "compute/server/hypervisor/cpu_info.h"
 #include "compute/server/machine.h"
 #include "compute/server/pci.h"
 
@@ -52,32 +53,11 @@ const char *host_lacks_for_machine(const struct mirror *mirror, const char *host
     return NULL;
 }
 
-static bool same_member(const json_t *a, const json_t *b, const char *name)
-{
-    return json_equal(json_object_get(a, name), json_object_get(b, name));
-}
-
-static bool includes(const json_t *all, const json_t *some)
-{
-    for (size_t i = 0; i < json_array_size(some); i++) {
-        size_t k = 0;
-        while (k < json_array_size(all) && !json_equal(json_array_get(all, k), json_array_get(some, i)))
-            k++;
-        if (k == json_array_size(all))
-            return false;
-    }
-    return true;
-}
-
-/* The same processor counts whatever its flags, which vary with the kernel. libvirt has the last word. */
 static bool cpu_is_compatible(const Rs__NovaHost *origin, const Rs__NovaHost *target, const char *model)
 {
     json_t *from = json_loads(origin->cpu_info, 0, NULL), *to = json_loads(target->cpu_info, 0, NULL);
-    bool compatible = same_member(from, to, "model");
+    bool compatible = cpu_info_can_migrate(from, model, to, target->cpu_model);
 
-    if (!compatible && strcmp(model, "host-passthrough") != 0 && same_member(from, to, "vendor"))
-        compatible = (strcmp(model, "host-model") != 0 && strcmp(model, target->cpu_model) == 0) ||
-                     includes(json_object_get(to, "features"), json_object_get(from, "features"));
     json_decref(from);
     json_decref(to);
     return compatible;

@@ -8,6 +8,7 @@
 
 #include "base/child.h"
 #include "base/log.h"
+#include "compute/server/hypervisor/cpu_info.h"
 #include "compute/server/hypervisor/relay.h"
 #include "compute/server/hypervisor/secure_boot.h"
 
@@ -35,57 +36,11 @@ WAITS static int ask_version(struct env *env, uint32_t *ret, struct error *err)
     return 0;
 }
 
-/* A line's value in /proc/cpuinfo. */
-static struct slice cpu_field(struct slice info, const char *name)
-{
-    const char *line = (const char *)info.data, *end = line + info.size;
-    size_t      size = strlen(name);
-
-    while (line < end) {
-        const char *next = memchr(line, '\n', (size_t)(end - line)), *colon;
-        if (!next)
-            break;
-        if ((size_t)(next - line) > size && memcmp(line, name, size) == 0 && (line[size] == '\t' || line[size] == ' ') &&
-            (colon = memchr(line, ':', (size_t)(next - line))) != NULL)
-            return slice_trim(slice_of(colon + 1, (size_t)(next - colon - 1)));
-        line = next + 1;
-    }
-    return SLICE_NONE;
-}
-
-static void write_cpu(struct text *t, struct slice info, uint32_t vcpus, uint32_t address_bits)
-{
-    struct slice flags = cpu_field(info, "flags");
-    bool         first = true;
-
-    text_lit(t, "{\"arch\": \"x86_64\", \"vendor\": ");
-    text_json(t, cpu_field(info, "vendor_id"));
-    text_lit(t, ", \"model\": ");
-    text_json(t, cpu_field(info, "model name"));
-    text_lit(t, ", \"maxphysaddr\": {\"mode\": \"emulate\", \"bits\": ");
-    text_number(t, address_bits);
-    text_lit(t, "}, \"topology\": {\"cells\": 1, \"sockets\": 1, \"cores\": ");
-    text_number(t, vcpus);
-    text_lit(t, ", \"threads\": 1}, \"features\": [");
-    while (flags.size) {
-        if (!first)
-            text_lit(t, ", ");
-        first = false;
-        text_json(t, slice_cut(&flags, ' '));
-    }
-    text_lit(t, "]}");
-}
-
 static int describe_machine(const struct hypervisor *h, struct hypervisor_info *ret)
 {
-    static char    info[32 * 1024];   /* The first processor takes some 2 KiB. */
     struct sysinfo system;
     struct text    t = { .limit = sizeof ret->cpu - 1 };
-    FILE          *file = fopen("/proc/cpuinfo", "re");
-    size_t         size = file ? fread(info, 1, sizeof info, file) : 0;
 
-    if (file)
-        fclose(file);
     if (sysinfo(&system) != 0)
         return -errno;
     *ret = (struct hypervisor_info) { .vcpus = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN), .type = "QEMU", .version = h->version };
@@ -95,7 +50,7 @@ static int describe_machine(const struct hypervisor *h, struct hypervisor_info *
     ret->tpm = h->tpm;
     ret->kvm = strcmp(h->virt_type, "kvm") == 0;
     snprintf(ret->accelerator, sizeof ret->accelerator, "%s", h->accelerator);
-    write_cpu(&t, slice_of(info, size), ret->vcpus, h->address_width.cpu);
+    cpu_info_write(&t, ret->vcpus, h->address_width.cpu);
     if (t.failed)
         memcpy(ret->cpu, "{}", 3);
     else
