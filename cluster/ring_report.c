@@ -197,6 +197,17 @@ struct ring_tolerance policy_tolerance(const struct cloud *cloud, const struct p
     return all;
 }
 
+uint32_t policy_partitions(const struct cloud *cloud, const struct policy *policy)
+{
+    const struct ring *index[INDEX_RINGS_MAX];
+    unsigned count = index_rings_of(cloud, policy, index);
+    uint32_t sum = ring_partitions(cloud->rings->object[policy->index]);
+
+    for (unsigned i = 0; i < count; i++)
+        sum += ring_partitions(index[i]);
+    return sum;
+}
+
 uint32_t policy_undispersed(const struct cloud *cloud, const struct policy *policy)
 {
     const struct ring *rings[1 + INDEX_RINGS_MAX] = {cloud->rings->object[policy->index]};

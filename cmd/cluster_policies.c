@@ -69,7 +69,8 @@ static void print_warnings(const json_t *policy, bool moving)
     json_int_t raw = number_of(capacity, "raw_bytes"), unusable = number_of(capacity, "unusable_raw_bytes");
 
     if (number_of(policy, "undispersed_partitions"))
-        printf("WARNING: %s: %lld partitions have more replicas in one failure domain than necessary; "
+        printf("WARNING: %s: %lld data and metadata partitions have more replicas in one failure domain than "
+               "necessary; "
                "fix: ringstack ring disperse\n",
                name, number_of(policy, "undispersed_partitions"));
     /* Drives that are being vacated count as unusable. */

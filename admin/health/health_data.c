@@ -42,6 +42,8 @@ static uint32_t repair_grace_s(const struct judging *j)
     return is_rebalancing(j) ? REBALANCE_GRACE_S : REPAIR_GRACE_S;
 }
 
+#define POLICY_PARTITIONS "policy %s: %u of %u data and metadata partitions "
+
 static void check_policy(const struct judging *j, const struct policy *policy)
 {
     const struct ring *objects = j->cloud->rings->object[policy->index];
@@ -52,22 +54,24 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     if (!objects || !index || policy->removed)
         return;
     struct ring_tolerance t = policy_tolerance(j->cloud, policy, &drives);
+    uint32_t partitions = policy_partitions(j->cloud, policy);
     if (t.unavailable)
         found(
             j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, subject_named("policy", "%s", policy->name),
             "bring back the nodes and drives that are down; if they are lost for good, replace them and run "
             "'ringstack repair recover'",
-            "policy %s: %u partitions have too few drives in service to be read", policy->name,
-            t.unavailable);
+            POLICY_PARTITIONS "have too few drives in service to be read", policy->name, t.unavailable,
+            partitions);
     else if (t.endangered)
         found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN, subject_named("policy", "%s", policy->name),
               "bring back or replace what is down, and stop no other node",
-              "policy %s: %u partitions become unreadable if one more drive fails", policy->name,
-              t.endangered);
+              POLICY_PARTITIONS "become unreadable if one more drive fails", policy->name, t.endangered,
+              partitions);
     if (t.degraded)
         found(j, CHECK_DATA_DEGRADED, HEALTH_WARN, subject_named("policy", "%s", policy->name),
               "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
-              "policy %s: %u partitions have a replica on a drive that is down", policy->name, t.degraded);
+              POLICY_PARTITIONS "have a replica on a drive that is down", policy->name, t.degraded,
+              partitions);
     else if (cluster_survey_warns(j->cloud, policy, cause))
         found_as(j,
                  &(struct health_finding){
@@ -81,8 +85,8 @@ static void check_policy(const struct judging *j, const struct policy *policy)
                  &(struct health_finding){
                      CHECK_DISPERSION, HEALTH_WARN, subject_named("policy", "%s", policy->name),
                      "ringstack ring disperse", is_rebalancing(j) ? REBALANCE_GRACE_S : 0},
-                 "policy %s: %u partitions have more replicas on one machine, zone or region than necessary",
-                 policy->name, undispersed);
+                 POLICY_PARTITIONS "have more replicas on one machine, zone or region than necessary",
+                 policy->name, undispersed, partitions);
 }
 
 /* Up to as many as a policy can use. */

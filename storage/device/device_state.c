@@ -26,7 +26,10 @@ void device_fail(struct device *device, int code, const char *why)
     if (device->state == DEVICE_FAILED || device->env->dead || code == -ECANCELED)
         return;
     device->state = DEVICE_FAILED;
-    snprintf(device->failure, sizeof device->failure, "%s: %s", why, error_text(code));
+    if (code == -E_DEVICE) /* Its text would only repeat the state. */
+        snprintf(device->failure, sizeof device->failure, "%s", why);
+    else
+        snprintf(device->failure, sizeof device->failure, "%s: %s", why, error_text(code));
     counter_inc(device_failures);
     if (code == -EIO) {
         device_errors_add(device->id, DEVICE_ERROR_IO, 1);

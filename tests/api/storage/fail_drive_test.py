@@ -1,5 +1,7 @@
 #!/usr/bin/env tests/python
 """Goal: an operator marks a drive as failed and replaces it, and is refused where that would make data unreadable."""
+import re
+
 from testkit.advice import findings
 from testkit.cloud import Report, check, until
 from testkit.lab import Lab, all_in_service, on, rings, settle
@@ -35,6 +37,10 @@ with Lab() as lab:
 
     with report.test('fail_drive__an_empty_drive_takes_its_place'):
         until('health names the drive', lambda: f'ringstack repair replace {of_c}' in str(findings(a)), 30)
+        check('failed: the device is out of service' not in str(findings(a)) + on(a, 'cluster', 'status'))
+        counts = until('health counts partitions',
+                       lambda: re.search(r'(\d+) of (\d+) data and metadata partitions', str(findings(a))), 30)
+        check(0 < int(counts[1]) <= int(counts[2]) == sum(ring['partitions'] for ring in rings(a).values()))
         lab.swap(c.drives[0], 512)
         if 'Reload the node' in on(c, 'repair', 'replace', of_c):
             c.process.stop()
