@@ -43,7 +43,7 @@ static const struct subcommand commands[] = {
     { "target", "register outside S3 endpoints for backups and replication", cmd_target },
     { "protect", "keep backups of a project, or of the whole cloud, at a target", cmd_protect },
     { "replication", "compare a bucket with its replicas, or list the keys that failed", cmd_replication },
-    { "backup", "everything about backups: servers, volumes, schedules, the whole cloud", cmd_backup },
+    { "backup", "back up and restore servers, volumes, images and buckets", cmd_backup },
     { "bin", "restore deleted servers and volumes from the recycle bin", cmd_bin },
     { "schedule", "make backups or snapshots regularly, with retention", cmd_schedule },
     { "import", "make a server from a VMware, VirtualBox, libvirt or Proxmox VE machine", cmd_import },

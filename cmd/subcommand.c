@@ -67,6 +67,8 @@ int run_subcommand(const char *name, const char *summary, const struct subcomman
         return subcommand_unknown(name, table, argv[1]);
     fprintf(out, "usage: %s COMMAND [OPTION]...\n%s\n%s", name, summary, table->run ? "\n" : "");
     for (const struct subcommand *sub = table; sub->name; sub++) {
+        if (sub->run && !sub->summary) /* An alias. */
+            continue;
         if (sub->run)
             fprintf(out, "  %-14s %s\n", sub->name, sub->summary);
         else

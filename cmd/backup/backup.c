@@ -346,18 +346,21 @@ int cmd_backup(int argc, char **argv)
         {"files", "list the file systems or a directory in a recovery point", recovery_list_files},
         {"download", "download a file from one", recovery_download_file},
         {"delete", "delete a recovery point", delete_backup},
-        {"schedule", "make recovery points regularly, with retention", cmd_schedule},
-        {.name = "The whole cloud, for the operator"},
-        {"target", "register the outside S3 endpoints that take backups", cmd_target},
-        {"protect", "keep backups of a project, or of everything, at a target", cmd_protect},
-        {"volumes", "list, import and verify the volume backups at a target", cluster_run_volume_backup},
-        {"control", "list the automatic backups of the control store", cluster_run_backups},
-        {"dump", "back up the control store to a file", cluster_run_backup},
-        {"recovery-key", "create or check the key that decrypts backups", cluster_run_recovery_key},
-        {"recover", "bring a lost cloud back from a target, or rehearse that", cluster_run_recover},
+        /* Aliases, which tools/commands.py lists too. */
+        {"schedule", NULL, cmd_schedule},
+        {"target", NULL, cmd_target},
+        {"protect", NULL, cmd_protect},
+        {"volumes", NULL, cluster_run_volume_backup},
+        {"control", NULL, cluster_run_backups},
+        {"dump", NULL, cluster_run_backup},
+        {"recovery-key", NULL, cluster_run_recovery_key},
+        {"recover", NULL, cluster_run_recover},
         {0},
     };
 
-    return run_subcommand("ringstack backup", "Back up and restore a project's data, or the whole cloud.",
+    return run_subcommand("ringstack backup",
+                          "Back up and restore a project's data.\n"
+                          "See also 'ringstack schedule', 'ringstack target', 'ringstack protect' and "
+                          "'ringstack cluster recover'.",
                           commands, argc, argv);
 }
