@@ -98,7 +98,7 @@ FUZZER_B = $(B)/fuzz
 # Too slow for `make test`: it boots several guests under emulation.
 API_LONG = tests/api/server/server_move_test.py
 API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*/*_test.py)))
-PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/bench/method_test.py)
+PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/release_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/bench/method_test.py)
 LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
 CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/common/routes
@@ -145,7 +145,7 @@ QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: quick quick-tests soak container test-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long test-release list-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: $(if $(CROSS),$(B),bin)/ringstack $(B)/compile_commands.json
@@ -192,6 +192,13 @@ test-long: deps-build deps-test
 	$(Q)$(if $(call PICK,tests/long/machine_import_test.py tests/long/machine_import_boot_test.py),$(MAKE) --no-print-directory build/guest/installed.raw T=)
 	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
 	$(Q)$(if $(ARM64_DRILL),$(MAKE) --no-print-directory ARCH=arm64 B=build/arm64 test-unit T=)
+
+## test-release: every long drill and the conformance suites, with a table of the results; resumes (ARGS=--help)
+test-release:
+	$(Q)tools/test-release $(ARGS)
+
+list-long:
+	@echo $(LONG)
 
 ## test-unit: as test, only the unit tests (NOT=pattern leaves out; TEST_S=seconds limits each)
 test-unit:
