@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/budget_node.h"
 #include "base/budget_reserve.h"
 #include "base/buf.h"
 #include "base/counter.h"
@@ -33,7 +34,7 @@ static const struct {
     [BUDGET_DISK_CHANGES] = {5, 0},   [BUDGET_DISK_WRITES] = {13, 0}, [BUDGET_OBJECT_CACHE] = {3, 0},
 };
 
-static uint64_t total_bytes = 2 * GIB;
+static _Atomic uint64_t total_bytes = 2 * GIB;
 static uint32_t total_cores = 2;
 static bool is_set;
 static _Atomic uint64_t cached_bytes;
@@ -44,7 +45,7 @@ uint64_t budget_default(uint64_t physical_bytes, uint64_t cgroup_bytes, bool hos
     uint64_t limit = cgroup_bytes < physical_bytes ? cgroup_bytes : physical_bytes;
     uint64_t bytes = physical_bytes / 4;
 
-    /* A compute host keeps at most 2 GiB from its guests by default. */
+    /* A compute host leaves the rest to its guests. */
     if (hosts_guests ? bytes > 2 * GIB : bytes < 2 * GIB)
         bytes = 2 * GIB;
     /* The page cache and child processes count against the same limit. */
@@ -66,6 +67,14 @@ void budget_set(uint64_t bytes, uint32_t cores)
     is_set = true;
     gauge_set(memory_budget_bytes, bytes);
     gauge_set(cpu_cores, cores);
+}
+
+void budget_raise(uint64_t bytes)
+{
+    if (bytes <= total_bytes)
+        return;
+    total_bytes = bytes;
+    gauge_set(memory_budget_bytes, bytes);
 }
 
 uint64_t budget_bytes(void)

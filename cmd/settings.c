@@ -153,7 +153,7 @@ static const struct setting settings[] = {
     {"loops", DEV, "number of event loops", NUMBER(P.loops, CLI_U64, "N", 0, 1, LOOPS_MAX), .shown = "one per core, from 2 to 16",
      .more = "These [threads](../decisions/0001-event-loops.md) serve requests. The default is 1 without the `proxy` and `storage` roles, and `$RINGSTACK_LOOPS` overrides it"},
     {"memory", DEV, "memory budget for caches and buffers", NUMBER(P.memory_mib, CLI_MIB, "SIZE", 0, BUDGET_MIB_MIN, BUDGET_MIB_MAX),
-     .shown = "by the machine and its cgroup", .more = "See [Memory](../operations/sizing.md#memory)"},
+     .shown = "by the drives, the RAM and the cgroup", .more = "See [Memory](../operations/sizing.md#memory)"},
     {"drain-notice", KEY, "time to keep serving after SIGTERM while `/readyz` returns 503", NUMBER(P.drain_notice_s, CLI_SECONDS, "TIME", 0, 0, 3600)},
     {"drain-time", KEY, "time for requests to finish at shutdown", NUMBER(P.drain_s, CLI_SECONDS, "TIME", CLOUD_DRAIN_S, 1, 86400)},
     {"shard-rows", DEV, "split a container's shard when it exceeds N objects", NUMBER(P.shard_rows, CLI_U64, "N", 1000000, 100, INT64_MAX),
@@ -219,7 +219,7 @@ static const struct setting settings[] = {
     {"secure-boot-certificates", DEV, "folder with Microsoft's Secure Boot certificates of 2023 (PEM or DER)", TEXT(P.secure_boot_certificates, "DIR", NULL),
      .shown = "those of Debian's packages", .more = "See [Secure Boot](guest-properties.md#secure-boot)"},
     {"reserved-memory", DEV, "host memory that servers may not use", NUMBER(P.reserved_memory_mib, CLI_MIB, "SIZE", CLOUD_RESERVE_AUTO, 0, HOST_RESERVE_MIB_MAX),
-     .shown = "25% of RAM, at most 2048 MiB"},
+     .shown = "by the memory budget and the RAM", .more = "See [Memory](../operations/sizing.md#memory)"},
     {"keep-guests", KEY, "leave guests running while the node is stopped", SWITCH(P.keep_guests, true)},
 };
 /* clang-format on */

@@ -27,6 +27,7 @@
 #include "admin/acme/acme.h"
 #include "cluster/members/certificates.h"
 #include "admin/cloud_actions.h"
+#include "cmd/node/cloud_budget.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_lease.h"
@@ -440,6 +441,7 @@ WAITS static int admit(struct cloud *cloud, struct error *err)
 
 WAITS static int open_caches(struct cloud *cloud, struct error *err)
 {
+    cloud_budget_fit(cloud->plan);
     int rc = cloud_object_cache_start(cloud, err);
 
     return rc ? rc : cloud_events_open(cloud, err);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "base/budget.h"
+#include "base/budget_node.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
@@ -119,6 +120,18 @@ static void budget__defaults(void **state)
     assert_int_equal(budget_default(4 * GIB, UINT64_MAX, false), 2 * GIB);
     assert_int_equal(budget_default(4 * GIB, UINT64_MAX, true), GIB);
     assert_int_equal(budget_default(4 * GIB, 600 * MIB, false), BUDGET_MIB_MIN * MIB);
+
+    struct budget_node node = {128 * GIB, UINT64_MAX, .drives = 12, .hosts_guests = true};
+    assert_int_equal(budget_of_node(&node, UINT64_MAX), 5592 * MIB);
+    assert_int_equal(budget_reserve_for(&node, 5592 * MIB), 9688 * MIB);
+    assert_int_equal(budget_of_node(&node, 7 * GIB), 3 * GIB);
+    assert_int_equal(budget_of_node(&node, 0), 2 * GIB);
+    node.physical_bytes = 16 * GIB;
+    assert_int_equal(budget_of_node(&node, UINT64_MAX), 4 * GIB);
+    node.hosts_guests = false;
+    assert_int_equal(budget_of_node(&node, 0), 5592 * MIB);
+    node.cgroup_bytes = 2 * GIB;
+    assert_int_equal(budget_of_node(&node, 0), GIB);
 }
 
 static void budget__shares_leave_a_reserve(void **state)

@@ -1,0 +1,158 @@
+#!/usr/bin/env tests/python
+"""What compute hosts derive from their machines: name servers for guests, memory, and unlike processors."""
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+from testkit.cloud import TOP, Report, check, until, until_seen
+from testkit.failover_lab import EXTERNAL
+from testkit.guest_net import usable
+from testkit.keystone import request
+from testkit.network_lab import BASE, Machine, Site
+from testkit.packet_lab import Firewall, Lab, Routed
+
+WORLD, DRIVES = '198.51.100.7', 5
+RAM = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20
+SYSTEM, PLAIN, BUDGET = min(RAM // 8, 4096), min(RAM // 4, 2048), min(RAM // 4, 192 + 450 * DRIVES)
+QUESTION = b'\0\7\1\0\0\1' + bytes(6) + b'\3tcp\4test\0\0\1\0\1'
+report = Report()
+
+
+def seeing(mock, path):
+    """A command prefix. Only /run/netns stays shared with the test."""
+    return ['unshare', '--mount', '--propagation=unchanged', 'sh', '-ec',
+            f'mount --make-private "$(findmnt -fno TARGET -T "$(realpath {path})")"; '
+            f'mount --bind "$0" {path}; exec "$@"', str(mock)]
+
+
+def test_join(site, token, one, two):
+    def join(machine, edits, *options):
+        info, mock, inside = Path('/proc/cpuinfo').read_text(), Path(site.dir, 'cpuinfo'), machine.inside
+        for field, value in edits.items():
+            info = re.sub(f'(?m)^{field}\t.*', f'{field}\t: {value}', info)
+        mock.write_text(info)
+        machine.inside = inside + seeing(mock, '/proc/cpuinfo')
+        done = machine.cluster('join', token, '--roles', 'compute', *options)
+        machine.inside = inside
+        check(done.returncode == 0, done.stderr)
+        machine.host = json.loads(done.stdout)['host_name']
+        return done.stderr
+
+    older = {'model name': 'Older', 'flags': 'sse'}
+    with report.test('join warns of processors that prevent live migration', essential=True):
+        check('migrate' not in join(two, {}))
+        check(re.search(f'host {one.host} .* from that host to this one.*cpu-model', join(Machine(site, 3), older)))
+        check('vendors differ' in join(Machine(site, 4), older | {'vendor_id': 'Other'}))
+        check('migrate' not in join(Machine(site, 5), older, '--virt-type', 'qemu'))
+
+
+def test_names(lab, resolv):
+    stub = lab.site.enter_context(subprocess.Popen(lab.one.inside + [
+        '/usr/sbin/dnsmasq', '-k', '--conf-file=/dev/null', '--pid-file', '--no-resolv', '--no-hosts',
+        '--bind-interfaces', '--listen-address=127.0.0.53', '--address=/test/' + WORLD]))
+    lab.site.callback(stub.terminate)
+    net = Routed(lab, external=False)
+    guest = net.a
+
+    def expect(wanted):
+        command = 'timeout', '1', 'busybox', 'nslookup', '-type=a', 'mirror.test', guest.lease['dns']
+        until_seen(wanted, lambda: guest(*command).stdout, lambda said: wanted in said, 30)
+
+    with report.test('a network without a way out resolves no outside name'):
+        expect('REFUSED')
+    with report.test("with a gateway on another host, the same lease reaches the host's stub, by UDP and TCP"):
+        net.set_snat(True)
+        expect(WORLD)
+        with lab.socket(guest) as tcp, tcp.makefile('rb') as answers:
+            tcp.settimeout(10)
+            tcp.connect((guest.lease['dns'], 53))
+            for _ in range(2):
+                tcp.sendall(len(QUESTION).to_bytes(2, 'big') + QUESTION)
+                answer = answers.read(int.from_bytes(answers.read(2), 'big'))
+                check('.'.join(map(str, answer[-4:])) == WORLD, answer)
+    with report.test('changes of resolv.conf apply, and a dead name server is passed over'):
+        resolv.write_text('nameserver 127.0.0.54\n')
+        expect('SERVFAIL')
+        resolv.write_text('nameserver junk\nnameserver 127.0.0.54\nnameserver 127.0.0.53\n')
+        expect(WORLD)
+    with report.test('a firewall, a router that is down and the loss of the gateway each end that'):
+        wall = Firewall(lab, guest)
+        expect('REFUSED')
+        wall.change(ports=[])
+        expect(WORLD)
+        for up, wanted in (False, 'REFUSED'), (True, WORLD):
+            lab.update('routers', 'router', net.router, admin_state_up=up)
+            expect(wanted)
+        lab.update('routers', 'router', net.router, external_gateway_info={})
+        expect('REFUSED')
+    with report.test("a restarted node serves the network's running dnsmasq"):
+        net.set_snat(True)
+        expect(WORLD)
+        check(lab.one.process.stop() == 0)
+        lab.one.process.start()
+        expect(WORLD)
+
+
+def test_memory(lab):
+    host = lab.one
+    note, config = Path(host.data, 'reserved-memory'), Path(host.config).read_text()
+
+    def placement(path, method='GET', body=None):
+        with request(f'http://{host.ip}:{BASE + 6}/{path}', method, body, lab.neutron.token) as answer:
+            return json.loads(answer.read() or 'null')
+
+    def memory():
+        reserved = placement(f'resource_providers/{provider}/inventories/MEMORY_MB')['reserved']
+        return host.metric('ringstack_memory_budget_bytes') >> 20, reserved
+
+    def restart(settings=''):
+        check(host.process.stop() == 0)
+        Path(host.config).write_text(config.replace('[self]', '[self]\n' + settings))
+        host.process.start()
+        return memory()
+
+    provider = until('it has registered', lambda: placement('resource_providers?name=' + host.host)[
+        'resource_providers'])[0]['uuid']
+    with report.test('the budget follows the drives, and the reserve follows the budget'):
+        check(memory() == (BUDGET, BUDGET + SYSTEM))
+        check(restart('memory = 600') == (600, 600 + SYSTEM))
+    with report.test('the budget does not outgrow a reserve that is set'):
+        check(restart(f'reserved-memory = {PLAIN}') == (PLAIN, PLAIN))
+    with report.test('an upgraded host takes no memory from its servers'):
+        taken = {'resource_provider': {'uuid': provider}, 'resources': {'MEMORY_MB': RAM - PLAIN - 10}}
+        placement('allocations/' + provider, 'PUT', {'allocations': [taken]})
+        Path(host.data, 'servers').mkdir(exist_ok=True)
+        note.unlink()
+        check(restart() == (PLAIN, PLAIN + 10))
+        check(note.read_text() == f'{PLAIN + 10}\n')
+    with report.test('the reserve grows into free memory, and the budget into the noted reserve'):
+        placement('allocations/' + provider, 'DELETE')
+        shutil.copy(TOP + '/tests/compat/reserved-memory', note)
+        check(restart() == (min(BUDGET, 6144 - SYSTEM), BUDGET + SYSTEM))
+
+
+def everything(site):
+    resolv = Path(site.dir, 'resolv.conf')
+    resolv.write_text('nameserver 127.0.0.53\n')
+    one, two = Machine(site, 1), Machine(site, 2)
+    token = one.form('init', '--etcd', 'none', '--roles', 'control storage proxy compute', *EXTERNAL,
+                     *(f'--drive={site.dir}/drive{i}' for i in range(DRIVES)))['token']
+    one.start(before=seeing(resolv, '/etc/resolv.conf'))
+    with report.test('a new host has the budget for its drives from its first start'):
+        check(one.metric('ringstack_memory_budget_bytes') >> 20 == BUDGET)
+    test_join(site, token, one, two)
+    two.start(before=seeing(resolv, '/etc/resolv.conf'))
+    lab = Lab(site, (one, two))
+    test_names(lab, resolv)
+    test_memory(lab)
+
+
+if why := usable():
+    report.skip('defaults of hosts', why)
+else:
+    with Site() as made:
+        everything(made)
+report.exit()
