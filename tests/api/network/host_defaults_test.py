@@ -1,22 +1,17 @@
 #!/usr/bin/env tests/python
-"""What compute hosts derive from their machines: name servers for guests, memory, and unlike processors."""
+"""What compute hosts derive from their machines: name servers for guests, and unlike processors."""
 import json
-import os
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
-from testkit.cloud import TOP, Report, check, until, until_seen
+from testkit.cloud import Report, check, until_seen
 from testkit.failover_lab import EXTERNAL
 from testkit.guest_net import usable
-from testkit.keystone import request
-from testkit.network_lab import BASE, Machine, Site
+from testkit.network_lab import Machine, Site
 from testkit.packet_lab import Firewall, Lab, Routed
 
-WORLD, DRIVES = '198.51.100.7', 5
-RAM = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20
-SYSTEM, PLAIN, BUDGET = min(RAM // 8, 4096), min(RAM // 4, 2048), min(RAM // 4, 192 + 450 * DRIVES)
+WORLD = '198.51.100.7'
 QUESTION = b'\0\7\1\0\0\1' + bytes(6) + b'\3tcp\4test\0\0\1\0\1'
 report = Report()
 
@@ -96,58 +91,17 @@ def test_names(lab, resolv):
         expect(WORLD)
 
 
-def test_memory(lab):
-    host = lab.one
-    note, config = Path(host.data, 'reserved-memory'), Path(host.config).read_text()
-
-    def placement(path, method='GET', body=None):
-        with request(f'http://{host.ip}:{BASE + 6}/{path}', method, body, lab.neutron.token) as answer:
-            return json.loads(answer.read() or 'null')
-
-    def memory():
-        reserved = placement(f'resource_providers/{provider}/inventories/MEMORY_MB')['reserved']
-        return host.metric('ringstack_memory_budget_bytes') >> 20, reserved
-
-    def restart(settings=''):
-        check(host.process.stop() == 0)
-        Path(host.config).write_text(config.replace('[self]', '[self]\n' + settings))
-        host.process.start()
-        return memory()
-
-    provider = until('it has registered', lambda: placement('resource_providers?name=' + host.host)[
-        'resource_providers'])[0]['uuid']
-    with report.test('the budget follows the drives, and the reserve follows the budget'):
-        check(memory() == (BUDGET, BUDGET + SYSTEM))
-        check(restart('memory = 600') == (600, 600 + SYSTEM))
-    with report.test('the budget does not outgrow a reserve that is set'):
-        check(restart(f'reserved-memory = {PLAIN}') == (PLAIN, PLAIN))
-    with report.test('an upgraded host takes no memory from its servers'):
-        taken = {'resource_provider': {'uuid': provider}, 'resources': {'MEMORY_MB': RAM - PLAIN - 10}}
-        placement('allocations/' + provider, 'PUT', {'allocations': [taken]})
-        Path(host.data, 'servers').mkdir(exist_ok=True)
-        note.unlink()
-        check(restart() == (PLAIN, PLAIN + 10))
-        check(note.read_text() == f'{PLAIN + 10}\n')
-    with report.test('the reserve grows into free memory, and the budget into the noted reserve'):
-        placement('allocations/' + provider, 'DELETE')
-        shutil.copy(TOP + '/tests/compat/reserved-memory', note)
-        check(restart() == (min(BUDGET, 6144 - SYSTEM), BUDGET + SYSTEM))
-
-
 def everything(site):
     resolv = Path(site.dir, 'resolv.conf')
     resolv.write_text('nameserver 127.0.0.53\n')
     one, two = Machine(site, 1), Machine(site, 2)
     token = one.form('init', '--etcd', 'none', '--roles', 'control storage proxy compute', *EXTERNAL,
-                     *(f'--drive={site.dir}/drive{i}' for i in range(DRIVES)))['token']
+                     *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
     one.start(before=seeing(resolv, '/etc/resolv.conf'))
-    with report.test('a new host has the budget for its drives from its first start'):
-        check(one.metric('ringstack_memory_budget_bytes') >> 20 == BUDGET)
     test_join(site, token, one, two)
     two.start(before=seeing(resolv, '/etc/resolv.conf'))
     lab = Lab(site, (one, two))
     test_names(lab, resolv)
-    test_memory(lab)
 
 
 if why := usable():

@@ -1,0 +1,62 @@
+#!/usr/bin/env tests/python
+"""A host's memory budget and reserve: their defaults, explicit settings, and a host that is full of servers."""
+import json
+import os
+import shutil
+from pathlib import Path
+
+from testkit.cloud import TOP, Report, check, until
+from testkit.keystone import request
+from testkit.network_lab import BASE, Machine, Neutron, Site
+
+DRIVES = 5
+RAM = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20
+SYSTEM, PLAIN, BUDGET = min(RAM // 8, 4096), min(RAM // 4, 2048), min(RAM // 4, 192 + 450 * DRIVES)
+report = Report()
+
+
+def test_memory(host):
+    token = Neutron(host).token
+    note, config = Path(host.data, 'reserved-memory'), Path(host.config).read_text()
+
+    def placement(path, method='GET', body=None):
+        with request(f'http://{host.ip}:{BASE + 6}/{path}', method, body, token) as answer:
+            return json.loads(answer.read() or 'null')
+
+    def memory():
+        reserved = placement(f'resource_providers/{provider}/inventories/MEMORY_MB')['reserved']
+        return host.metric('ringstack_memory_budget_bytes') >> 20, reserved
+
+    def restart(settings=''):
+        check(host.process.stop() == 0)
+        Path(host.config).write_text(config.replace('[self]', '[self]\n' + settings))
+        host.process.start()
+        return memory()
+
+    provider = until('it has registered', lambda: placement('resource_providers?name=' + host.host)[
+        'resource_providers'])[0]['uuid']
+    with report.test('the budget follows the drives, and the reserve follows the budget'):
+        check(memory() == (BUDGET, BUDGET + SYSTEM))
+        check(restart('memory = 600') == (600, 600 + SYSTEM))
+    with report.test('the budget does not outgrow a reserve that is set'):
+        check(restart(f'reserved-memory = {PLAIN}') == (PLAIN, PLAIN))
+    with report.test('an upgraded host takes no memory from its servers'):
+        taken = {'resource_provider': {'uuid': provider}, 'resources': {'MEMORY_MB': RAM - PLAIN - 10}}
+        placement('allocations/' + provider, 'PUT', {'allocations': [taken]})
+        Path(host.data, 'servers').mkdir(exist_ok=True)
+        note.unlink()
+        check(restart() == (PLAIN, PLAIN + 10))
+        check(note.read_text() == f'{PLAIN + 10}\n')
+    with report.test('the reserve grows into free memory, and the budget into the noted reserve'):
+        placement('allocations/' + provider, 'DELETE')
+        shutil.copy(TOP + '/tests/compat/reserved-memory', note)
+        check(restart() == (min(BUDGET, 6144 - SYSTEM), BUDGET + SYSTEM))
+
+
+with Site() as site:
+    machine = Machine(site, 1)
+    machine.form('init', '--etcd', 'none', '--roles', 'control storage proxy compute',
+                 *(f'--drive={site.dir}/drive{i}' for i in range(DRIVES)))
+    machine.start()
+    test_memory(machine)
+report.exit()
