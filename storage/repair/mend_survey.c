@@ -14,7 +14,7 @@
 #include "storage/device/mutant.h"
 #include "storage/repair/mend_private.h"
 
-enum { CONFIRM_AFTER_MS = 1000, DOUBT_TIMES = 4, SIFT_WIDTH = 16 };
+enum { CONFIRM_AFTER_MS = 1000, DOUBT_TIMES = 4, SIFT_WIDTH = 16, SIFT_SAMPLES = 2 };
 
 static const struct ring *ring_of(const struct mend *mend, const struct mend_look *look)
 {
@@ -172,7 +172,8 @@ struct sifting {
     struct mend *mend;
     struct mend_device *d;
     const struct mend_look *looks;
-    bool garbage[MEND_BATCH];
+    bool garbage[MEND_BATCH], asked[MEND_BATCH];
+    bool skips_degraded;
 };
 
 WAITS static void sift(void *arg, uint32_t at)
@@ -184,8 +185,27 @@ WAITS static void sift(void *arg, uint32_t at)
     /* While a drive is away, no blob can be proved to be garbage. */
     if (look->answered != mend_all(look) || mend_walk_outdated(s->mend, s->d))
         return;
-    if (!is_readable(look) || seems_worse(s->mend, s->d, look, &found))
-        s->garbage[at] = mend_forget(s->mend, s->d, look->blob);
+    if (s->asked[at] || (is_readable(look) && !seems_worse(s->mend, s->d, look, &found)))
+        return;
+    if (s->skips_degraded && mend_health_of(look, s->d->device->id) < MEND_ENDANGERED)
+        return;
+    s->asked[at] = true;
+    s->garbage[at] = mend_forget(s->mend, s->d, look->blob);
+}
+
+/* Each question costs a seek. In a rebuild all blobs are needed, and every drive would ask about them at every walk.
+ * Garbage that the samples miss counts as degraded until its repair. */
+WAITS static bool samples_are_needed(struct sifting *s, uint32_t count)
+{
+    uint32_t needed = 0;
+
+    for (uint32_t at = 0; at < count && needed < SIFT_SAMPLES; at++) {
+        sift(s, at);
+        if (s->garbage[at])
+            return false;
+        needed += s->asked[at];
+    }
+    return true;
 }
 
 WAITS uint32_t mend_survey_sift(struct mend *mend, struct mend_device *d, struct mend_look *looks,
@@ -195,6 +215,7 @@ WAITS uint32_t mend_survey_sift(struct mend *mend, struct mend_device *d, struct
     uint32_t kept = 0;
 
     assert(count <= MEND_BATCH);
+    sifting.skips_degraded = samples_are_needed(&sifting, count);
     task_each(mend->env->sched, "mend-sift", count, SIFT_WIDTH, sift, &sifting);
     for (uint32_t i = 0; i < count; i++)
         if (!sifting.garbage[i])

@@ -12,6 +12,7 @@ import time
 from systems import Cluster, Minio, drop_page_cache, read_once
 from testkit.cloud import counter, until
 from testkit.lab import on
+from testkit.members import start, wait
 from testkit.platter import PlatterLab
 
 MIB, OBJECTS, OBJECT_MIB, DATA_FRAGMENTS = 1 << 20, 64, 16, 4
@@ -47,15 +48,15 @@ class Bench:
             return sum(counter(machine, 'mend_fragments_rebuilt') for machine in cluster.machines)
         last = cluster.machines[-1]
         drive, = (str(one['id']) for one in last.status()['devices'] if one['path'] == last.drives[-1])
-        on(last, 'repair', 'pause')
         on(last, 'cluster', 'fail-drive', drive)
         self.lab.mount_new(last.drives[-1])
-        on(last, 'repair', 'replace', drive)
-        cluster.restart()
         drop_page_cache()
-        with self.measure('Rebuild of one disk', OBJECTS * OBJECT_MIB / DATA_FRAGMENTS, 1, per='MiB rebuilt',
+        on(last, 'repair', 'replace', drive)
+        last.process.stop()
+        wait(start(last))
+        left = OBJECTS - rebuilt()
+        with self.measure('Rebuild of one disk', left * OBJECT_MIB / DATA_FRAGMENTS, 1, per='MiB rebuilt',
                           goal=REBUILD_SEEKS):
-            on(last, 'repair', 'resume')
             until('the rebuild ends', lambda: rebuilt() >= OBJECTS, 300, pause=0.2)
         read_once(cluster, (*NAMES, '--verify'), OBJECTS)
 

@@ -242,6 +242,38 @@ static void garbage_task(void *arg)
     teardown(w);
 }
 
+static int count_question(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
+                          bool *ret_named)
+{
+    (void)blob;
+    (void)owner;
+    ++*(uint32_t *)ctx;
+    *ret_named = true;
+    return 0;
+}
+
+/* Each question follows the read of a chunk's header. */
+static void rebuild_questions_task(void *arg)
+{
+    enum { MANY = 100 };
+    struct world *w = arg;
+    uint8_t blobs[MANY][BLOB_ID_BYTES];
+    uint32_t asked = 0, count = 0;
+
+    setup(w);
+    outage_write(w, MANY);
+    assert_int_equal(blob_store_walk(w->device[0]->blobs, (uint8_t[BLOB_ID_BYTES]){0}, MANY, blobs, &count),
+                     0);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(blob_store_delete(w->device[0]->blobs, blobs[i], &(uint32_t){0}), 0);
+    int64_t repaired = outage_repaired();
+    struct mend *mend = outage_mend(w, (struct mend_options){.ctx = &asked, .named = count_question});
+    AWAIT(outage_repaired() - repaired >= MANY);
+    assert_in_range(asked, MANY, 3 * MANY);
+    mend_free(mend);
+    teardown(w);
+}
+
 static int answer_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
                          bool *ret_named)
 {
@@ -379,6 +411,12 @@ static void findings__count_what_a_leaving_drive_holds_for_others(void **state)
     run(leaving_drive_task);
 }
 
+static void rebuild__does_not_ask_about_each_blob_at_each_drive(void **state)
+{
+    (void)state;
+    run(rebuild_questions_task);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -388,6 +426,7 @@ int main(void)
         cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
         cmocka_unit_test(survey__waits_for_a_silent_drive),
         cmocka_unit_test(walk__drops_a_slow_batch_when_drives_return),
+        cmocka_unit_test(rebuild__does_not_ask_about_each_blob_at_each_drive),
         cmocka_unit_test(backlog__loses_garbage_and_keeps_uploads),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
