@@ -53,7 +53,7 @@ static struct buf_part keep_payload(const struct buf_part *parts, uint32_t count
     struct buf_part copy = {.buf = buf_new(length)};
 
     for (uint32_t i = 0; copy.buf && i < count; i++) {
-        slice_put(copy.buf->data + copy.size, buf_part_slice(&parts[i]));
+        memcpy(copy.buf->data + copy.size, parts[i].buf->data + parts[i].offset, parts[i].size);
         copy.size += parts[i].size;
     }
     return copy;

@@ -77,6 +77,10 @@ void blob_make_id(struct blob_client *client, uint8_t id[BLOB_ID_BYTES]);
 enum { BLOB_DEVICES_MAX = 3 * POLICY_FRAGMENTS_MAX };
 uint32_t blob_devices(const struct ring *ring, const Rs__Extent *extent, uint16_t ret_devices[BLOB_DEVICES_MAX]);
 
+/* The n-th place where a fragment may be; RING_NONE: past the last. 'async': of the extent's policy. */
+uint16_t blob_search_place(const struct blob_directory *d, const struct ring *ring, const Rs__Extent *extent, bool async, uint32_t fragment,
+                           uint32_t n);
+
 WAITS int blob_ec(struct blob_client *client, uint32_t k, uint32_t m, const struct ec **ret_ec, struct error *err);
 
 static inline bool blob_far(const struct blob_client *client, const struct ring_device *device)

@@ -41,7 +41,6 @@ enum {
     LOOK_MS = 100,                   /* Between looks at a segment that is queued. */
     SHARED_AHEAD_BYTES = 16 * 1024 * 1024,   /* Of the readers of one loop that wait for devices, ... */
     AHEAD_BYTES_MIN = 2 * 1024 * 1024,       /* ... but so much for each. */
-    HANDOFFS_FIRST = 4,              /* Per fragment, after its usual places. The others come last. */
     PLACES_MAX = 4 + 3 * RING_SET_MAX + RING_HANDOFF_MAX,
     INLINE_BYTES = 256 * 1024,       /* Smaller segments are verified on the loop. */
     ONE_PASS_BYTES = 256 * 1024,     /* Up to this size, the devices' pass costs little. */
@@ -109,62 +108,6 @@ static uint32_t fragments(const struct segment_read *s)
     return shape_fragments(&s->shape);
 }
 
-/* The n-th place where a fragment may be; RING_NONE: past the last. */
-static uint16_t place_of(const struct blob_directory *d, const struct ring *ring, const struct segment_read *s, uint32_t fragment, uint32_t n)
-{
-    struct ring_handoff walk;
-    struct ring_set     set;
-    uint32_t            partition = ring_partition(ring, slice_of(s->extent->blob.data, s->extent->blob.len));
-    uint16_t            hint = RING_NONE, primary, joining, handoff = RING_NONE;
-
-    if (fragment < s->extent->n_devices && s->extent->devices[fragment] < RING_NONE)
-        hint = (uint16_t)s->extent->devices[fragment];
-    ring_lookup(ring, partition, &set);
-    primary = fragment < set.count ? set.device[fragment] : RING_NONE;
-    joining = fragment < set.count ? set.joining[fragment] : RING_NONE;
-    if (s->async && primary != RING_NONE && hint != RING_NONE && primary != hint && n-- == 0)
-        return primary;   /* And once more below: it may go home between two questions. */
-    if (hint != RING_NONE && n-- == 0)
-        return hint;
-    if (primary != RING_NONE && primary != hint && n-- == 0)
-        return primary;
-    if (joining != RING_NONE && joining != hint && n-- == 0)
-        return joining;
-    /* Of fewer fragments than the ring has places, some may be where others would have been. */
-    for (uint32_t spare = fragments(s); spare < set.count; spare++)
-        if (set.device[spare] != RING_NONE && set.device[spare] != hint && n-- == 0)
-            return set.device[spare];
-    ring_handoff_init(&walk, ring, partition);
-    for (uint32_t i = 0; i < HANDOFFS_FIRST && (handoff = ring_handoff_next(&walk)) != RING_NONE; i++)
-        if (n-- == 0)
-            return handoff;
-    /* A degraded write may have left a second copy beside another fragment. */
-    for (uint32_t other = 0; other < fragments(s) && other < set.count; other++)
-        if (other != fragment && set.device[other] != RING_NONE && set.device[other] != hint && n-- == 0)
-            return set.device[other];
-    for (uint32_t other = 0; other < set.count; other++)
-        if (other != fragment && set.joining[other] != RING_NONE && set.joining[other] != hint && n-- == 0)
-            return set.joining[other];
-    for (uint32_t other = 0; other < s->extent->n_devices && other < fragments(s); other++) {
-        uint32_t device = s->extent->devices[other];
-
-        if (device < RING_NONE && device != hint && (other >= set.count || device != set.device[other]) && n-- == 0)
-            return (uint16_t)device;
-    }
-    /* A virtual disk's extents name no devices, and a stand-in in the right failure domain may come late in the walk. */
-    while ((handoff = ring_handoff_next(&walk)) != RING_NONE)
-        if (n-- == 0)
-            return handoff;
-    /* A stand-in leaves the walk with its weight, as when it is drained or of another class, before repair has emptied it. */
-    for (uint32_t id = 0; hint == RING_NONE && id < ring_device_end(ring); id++) {
-        const struct ring_device *device = ring_device(ring, (uint16_t)id);
-
-        if (device && device->weight == 0 && d->device_up(d->ctx, device->id) && n-- == 0)
-            return device->id;
-    }
-    return RING_NONE;
-}
-
 /* What is asked of a fragment: all of its chunk, or the part that is wanted. */
 static void span(const struct segment_read *s, uint32_t fragment, uint32_t *ret_from, uint32_t *ret_to)
 {
@@ -193,7 +136,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     uint32_t                     from, to;
 
     while (ring && !device && s->tries[fragment] < UINT8_MAX) {
-        at = place_of(d, ring, s, fragment, s->tries[fragment]);
+        at = blob_search_place(d, ring, s->extent, s->async, fragment, s->tries[fragment]);
         if (at == RING_NONE)
             return false;
         s->tries[fragment]++;
@@ -243,7 +186,7 @@ static int64_t distance(struct blob_reader *r, const struct segment_read *s, uin
 {
     const struct blob_directory *d = &r->client->directory;
     const struct ring           *ring = d->ring(d->ctx, (uint16_t)s->extent->policy);
-    uint16_t                     at = ring ? place_of(d, ring, s, fragment, 0) : RING_NONE;
+    uint16_t                     at = ring ? blob_search_place(d, ring, s->extent, s->async, fragment, 0) : RING_NONE;
     const struct ring_device    *device = at == RING_NONE ? NULL : ring_device(ring, at);
 
     if (!device || !d->device_up(d->ctx, at))

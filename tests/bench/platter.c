@@ -43,7 +43,7 @@ static void spend_time(bool seeks, int64_t bytes)
     if (owed_us < SLEEP_MIN_US)
         return;
     int64_t began = now_us();
-    usleep((useconds_t)owed_us);
+    nanosleep(&(struct timespec){owed_us / 1000000, owed_us % 1000000 * 1000}, NULL);
     owed_us -= now_us() - began;
     if (owed_us < -CREDIT_MAX_US)
         owed_us = -CREDIT_MAX_US;
