@@ -204,7 +204,7 @@ static int restore_rights(struct reset *r)
 static int clear_login_options(struct reset *r, Rs__IdentityUser *user)
 {
     static const char *const names[] = {"multi_factor_auth_enabled", "multi_factor_auth_rules",
-                                        "lock_password"};
+                                        "multi_factor_auth_self_service", "lock_password"};
     json_t *options = json_loads(user->options, 0, NULL);
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)

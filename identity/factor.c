@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "identity/resource.h"
+#include "identity/totp.h"
 
 /* --- One-time codes. --- */
 
@@ -47,7 +48,7 @@ int totp_code(struct slice key, int64_t unix_s, uint32_t *ret_code)
     return 0;
 }
 
-static bool code_fits(struct slice blob, int64_t now_s, struct slice passcode)
+bool totp_fits(struct slice blob, int64_t now_s, struct slice passcode)
 {
     uint8_t  key[TOTP_KEY_MAX];
     size_t   size;
@@ -79,7 +80,7 @@ bool factor_passcode(struct identity *identity, const char *user_id, struct slic
             continue;
         arena_init(&arena, ARENA_LIMIT_DEFAULT);
         if (credential_open(identity, credential, &arena, &blob) == 0) {
-            fits |= code_fits(blob, env_wall(identity->env) / NS_PER_S, passcode);
+            fits |= totp_fits(blob, env_wall(identity->env) / NS_PER_S, passcode);
             explicit_bzero((void *)(uintptr_t)blob.data, blob.size);
         }
         arena_done(&arena);

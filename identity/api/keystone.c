@@ -1,5 +1,6 @@
 /* identity/api/keystone.c - the Keystone v3 API as a table. Policy: identity/policy.c. */
 #include "identity/api/federation_api.h"
+#include "identity/api/totp_api.h"
 #include "identity/resource.h"
 
 /* Roles of WHO: a user or group. 'end' is at the end of all paths. */
@@ -48,6 +49,8 @@ static const struct http_route routes[] = {
     { "GET", "/v3/OS-TRUST/trusts/{id}/roles", trust_roles, "identity:list_roles_for_trust" },
     { "GET", "/v3/OS-TRUST/trusts/{id}/roles/{role}", trust_role, "identity:get_role_for_trust" },
     { "POST", "/v3/users/{user_id}/password", user_password, "identity:change_password" },
+    { "POST", "/v3/users/{user_id}/totp", totp_set_up, "identity:create_credential" },
+    { "POST", "/v3/users/{user_id}/totp/remove", totp_remove, "identity:delete_credential" },
     { "GET", "/v3/users/{user_id}/projects", user_projects, "identity:list_user_projects" },
     { "GET", "/v3/users/{user_id}/credentials/OS-EC2", ec2_list, "identity:ec2_list_credentials" },
     { "POST", "/v3/users/{user_id}/credentials/OS-EC2", ec2_create, "identity:ec2_create_credential" },

@@ -1,6 +1,7 @@
 /* identity/api/user_api.c - /v3/users. Passwords and their hashes never leave. */
 #include <stdlib.h>
 
+#include "identity/api/totp_api.h"
 #include "identity/external.h"
 #include "identity/names.h"
 #include "identity/resource.h"
@@ -85,6 +86,7 @@ static const struct option options[] = {
     { "lock_password", false },                 /* Only an admin changes it. */
     { "multi_factor_auth_enabled", false },     /* False: the rules wait. */
     { "multi_factor_auth_rules", true },        /* Methods of which one list is enough; factor.c */
+    { OPTION_MFA_SELF_SERVICE, false },
     { "ignore_lockout_failure_attempts", false },   /* rules.c */
     /* There is nothing of this kind here that could be ignored. */
     { "ignore_password_expiry", false }, { "ignore_change_password_upon_first_use", false }, { "ignore_user_inactivity", false },
@@ -114,6 +116,7 @@ WAITS static void change_password(struct identity *identity, struct http_request
     char                  token[TOKEN_TEXT_MAX];
     struct error          err;
 
+    login.passcode = json_text(body, "passcode", &bad);
     if (bad || old.size == 0 || new.size == 0 || new.size > IDENTITY_PASSWORD_MAX) {
         reply_error(identity, rq, 400, "'password' (1 to %d bytes) and 'original_password' are required properties",
                     IDENTITY_PASSWORD_MAX);

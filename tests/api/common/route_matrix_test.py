@@ -21,7 +21,8 @@ OPERATORS = re.compile(r'/(os-hosts|os-services|os-hypervisors|os-aggregates|os-
                        r'qos-specs|capabilities|scheduler-stats|resource_providers|allocation|network-ip-avail|'
                        r'os-quota-class-sets|diagnostics|OS-EP-FILTER|consumers|'
                        r'v3/(policies|services|endpoints|system))')
-SELF_SERVICE = re.compile(r'os-keypairs|application_cred|access_rules|/v3/credentials|trusts|OS-OAUTH1|auth/tokens')
+SELF_SERVICE = re.compile(r'os-keypairs|application_cred|access_rules|/v3/credentials|trusts|OS-OAUTH1|auth/tokens|'
+                          r'/totp')
 OTHER_REFUSALS = {'transfer:accept': 400,   # The key is wrong.
                   'os_compute_api:os-virtual-interfaces': 400}   # Not supported for anybody.
 report = Report()

@@ -1,0 +1,75 @@
+/* A user's own second factor: a refused change changes nothing, and an admin's demand stays. */
+#include "base/log.h"
+#include "tests/lib/keystone.h"
+#include "tests/lib/test.h"
+
+#define TEXT(...) arena_printf(&f->arena, __VA_ARGS__)
+#define SECRET "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ"
+
+WAITS static int post(struct ks *f, const char *token, const char *route, const char *password,
+                      const char *secret)
+{
+    uint32_t code;
+
+    assert_int_equal(totp_code(SLICE("12345678901234567890"), env_wall(f->env) / NS_PER_S, &code), 0);
+    return ks_status(f, token, "POST", TEXT("/v3/users/%s/%s", ks_id(f, "users", "demo"), route),
+                     TEXT("{\"totp\":{\"password\":\"%s\",\"secret\":\"%s\",\"passcode\":\"%06u\"}}",
+                          password, secret, code));
+}
+
+WAITS static void set_options(struct ks *f, const char *options)
+{
+    const char *path = TEXT("/v3/users/%s", ks_id(f, "users", "demo"));
+
+    assert_int_equal(ks_status(f, f->token, "PATCH", path, TEXT("{\"user\":{\"options\":{%s}}}", options)),
+                     200);
+}
+
+static void set_up__is_all_or_nothing(struct ks *f)
+{
+    const char *token = ks_token(f, "demo", f->demo_password, NULL), *id = ks_id(f, "users", "demo");
+    uint32_t before = credential_count(f->identity, id);
+    const char *const secrets[] = {"", "GEZDGNBV", SECRET "!", SECRET "GEZDGNBV"};
+
+    for (size_t i = 0; i < sizeof secrets / sizeof *secrets; i++)
+        assert_int_equal(post(f, token, "totp", f->demo_password, secrets[i]), 400);
+    assert_int_equal(post(f, token, "totp", "wrong", SECRET), 403);
+    set_options(f, "\"lock_password\":true");
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 409);
+    set_options(f, "\"lock_password\":null");
+    assert_int_equal(credential_count(f->identity, id), before);
+    assert_true(factor_enough(model_user(&f->identity->model, id), TOKEN_BY_PASSWORD));
+
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 409);
+    assert_int_equal(credential_count(f->identity, id), before + 1);
+    json_t *sample = json_load_file("tests/compat/user-options.json", 0, NULL);
+    json_t *stored = json_loads(model_user(&f->identity->model, id)->options, 0, NULL);
+    assert_true(json_equal(sample, stored));
+    json_decref(sample);
+    json_decref(stored);
+}
+
+static void remove__not_what_an_admin_requires(struct ks *f)
+{
+    const char *token = ks_token(f, "demo", f->demo_password, NULL);
+
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    set_options(f, "\"multi_factor_auth_enabled\":true");
+    assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
+    set_options(f, "\"multi_factor_auth_enabled\":null,\"multi_factor_auth_self_service\":null");
+    assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
+    set_options(f, "\"multi_factor_auth_self_service\":true");
+    assert_int_equal(post(f, token, "totp/remove", "wrong", ""), 403);
+    assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 204);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        KS_TEST(set_up__is_all_or_nothing),
+        KS_TEST(remove__not_what_an_admin_requires),
+    };
+    log_set_level(LOG_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
