@@ -53,4 +53,6 @@ void cloud_dashboard_announce(const struct cloud *cloud)
         printf("           log in as admin; the password is OS_PASSWORD in %s/openrc\n", cloud->plan->data);
     else
         printf("           log in as admin; the password is OS_PASSWORD in openrc of the first proxy's data directory\n");
+    if (!web_has_manual(&web))
+        printf("           the manual is not included: MkDocs was missing when this program was built\n");
 }

@@ -37,6 +37,11 @@ static const struct web_file *find_file(const struct web *web, struct slice path
     return NULL;
 }
 
+bool web_has_manual(const struct web *web)
+{
+    return find_file(web, SLICE("/manual/")) != NULL;
+}
+
 bool web_has_path(const struct web *web, struct slice path)
 {
     static const char *const folders[] = { "/api/", "/download/", "/assets/", "/manual/" };
@@ -76,6 +81,10 @@ WAITS static void answer_file(const struct web *web, struct http_request *rq)
     rq->reply_lines = PAGE_LINES;
     if (!slice_equal(rq->method, SLICE("GET")) && !rq->head) {
         answer(rq, 405, "only GET and HEAD\n");
+        return;
+    }
+    if (web->file_count && slice_starts(rq->path, SLICE("/manual/")) && !web_has_manual(web)) {
+        answer(rq, 404, "This program was built without the manual. Install MkDocs (tools/install-deps dashboard), run make, and start it again.\n");
         return;
     }
     if (!file) {

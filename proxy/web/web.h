@@ -36,6 +36,8 @@ struct web {
     void                  *ctx;
 };
 
+bool web_has_manual(const struct web *web);
+
 /* Both are http_handlers; 'ctx' is a struct web. The second has only pages, for the port of consoles: first that of a server's screen. */
 WAITS void web_handle(void *ctx, struct http_request *rq);
 WAITS void web_handle_console(void *ctx, struct http_request *rq);
