@@ -373,6 +373,16 @@ def password(site):
         'GET', 'identity', '/auth/tokens', None, {'X-Subject-Token': browser.token()})[0] == 200)
 
 
+def passcode(key):
+    digest = hmac.digest(key, struct.pack('>Q', int(time.time()) // 30), hashlib.sha1)
+    code = struct.unpack_from('>I', digest, digest[-1] & 15)[0] & 0x7fffffff
+    return f'{code % 1000000:06}'
+
+
+def keys_of(site, user):
+    return site.api.get('identity', '/credentials?user_id=' + user['id'])['credentials']
+
+
 def second_factor(site):
     browser, key = site.browser, b'twenty bytes of key.'
     options = {'multi_factor_auth_enabled': True, 'multi_factor_auth_rules': [['password', 'totp']]}
@@ -384,12 +394,54 @@ def second_factor(site):
     browser.find('.trouble')
     browser.click(None, 'summary')
     browser.audit('login')
-    digest = hmac.digest(key, struct.pack('>Q', int(time.time()) // 30), hashlib.sha1)
-    code = struct.unpack_from('>I', digest, digest[-1] & 15)[0] & 0x7fffffff
-    browser.fill(code=f'{code % 1000000:06}\n')
+    browser.fill(code=passcode(key) + '\n')
     browser.sees('Log out careful')
+    browser.open('account')
+    browser.sees('An administrator requires')
+    check('@account.removeFactor' not in browser.offered())
+    site.log_in('admin')
+    browser.open('users')
+    browser.act('careful', '@users.removeFactor')
+    browser.confirm('careful')
+    check(can_log_in(site, 'careful', 'one') and not keys_of(site, user))
+
+
+def own_second_factor(site):
+    browser, user = site.browser, make(site, 'user', awkward('wary'), password='one')
+    name = user['name']
+    site.log_in_as(name, 'one')
+    browser.open('account')
+
+    def begin():
+        browser.press('@account.setUpFactor')
+        browser.until('the QR code', lambda: browser.js('return document.querySelector("dialog img")?.naturalWidth'))
+        return base64.b32decode(browser.find('dialog .copy code').text)
+
+    abandoned = begin()
+    browser.fill(current='wrong', code=passcode(abandoned))
+    browser.refused('The password is wrong')
+    key = begin()
+    browser.fill(current='one', code=passcode(abandoned))
+    browser.send()
+    browser.sees('does not match the key')
+    check(can_log_in(site, name, 'one') and not keys_of(site, user))
+    browser.fill(code=' '.join(passcode(key)))
+    browser.submit()
+    browser.find('[data-action="@account.removeFactor"]')
+    check(not can_log_in(site, name, 'one'))
+
+    browser.press('@account.password')
+    browser.fill(current='one', code=passcode(key), password='two', repeated='two')
+    browser.submit()
+    browser.press('@account.removeFactor')
+    browser.fill(current='two', code=passcode(abandoned))
+    browser.send()
+    browser.sees('one-time code is wrong')
+    browser.fill(code=passcode(key))
+    browser.submit()
+    check(can_log_in(site, name, 'two') and not keys_of(site, user))
 
 
 if __name__ == '__main__':
     main([users, groups, projects, project_removal, roles, quotas, flavors, volume_types, image_properties,
-          client_settings, credentials, password, second_factor], '--no-compute')
+          client_settings, credentials, password, second_factor, own_second_factor], '--no-compute')

@@ -40,6 +40,21 @@ def manual(site):
     browser.driver.get(home)
 
 
+def without_manual(site):
+    browser = site.browser
+    script = browser.driver.execute_cdp_cmd('Page.addScriptToEvaluateOnNewDocument', {'source': """{
+        const { fetch } = window
+        window.fetch = (url, options) => fetch(url === '/manual/' ? '/manual/absent' : url, options) }"""})
+    try:
+        browser.driver.refresh()
+        browser.click(None, '.head button.manual')
+        browser.sees('built without the manual')
+        browser.inspect('without-manual', '#no-manual')
+    finally:
+        browser.driver.execute_cdp_cmd('Page.removeScriptToEvaluateOnNewDocument', script)
+        browser.driver.refresh()
+
+
 def bucket_settings(site):
     browser, box = site.browser, Container(site, 'guarded')
 
@@ -110,4 +125,5 @@ def iam_policies(site):
 
 
 if __name__ == '__main__':
-    main([search, manual, bucket_settings, iam_policies], '--no-compute', '--webhook', 'indexer=http://127.0.0.1:9/')
+    main([search, manual, without_manual, bucket_settings, iam_policies],
+         '--no-compute', '--webhook', 'indexer=http://127.0.0.1:9/')

@@ -2,10 +2,12 @@
 """The object pages, through Swift and, for a container with a bucket policy, through S3."""
 import base64
 import glob
+import io
 import json
 import os
 import urllib.error
 import urllib.request
+import zipfile
 from concurrent.futures import ThreadPoolExecutor
 
 from selenium.webdriver.common.by import By
@@ -139,6 +141,86 @@ def paging(site):
         browser.write(browser.find('[data-find]'), '203')
         browser.row('203')
         browser.gone('000')
+
+
+def begins_with(browser, *names):
+    titles = 'return [...document.querySelectorAll("tr[data-id]")].map(row => row.dataset.title)'
+    browser.until(f'the rows {names}', lambda: tuple(browser.js(titles)[:len(names)]) == names)
+
+
+def sorting(site):
+    browser, box = site.browser, Container(site, 'sorted')
+    for name, size in ('c-Report', 900), ('a-report', 2000), ('d/report', 1), ('b', 30):
+        box.put(name, b'x' * size)
+    box.show()
+    browser.click('Changed', '.sort')
+    begins_with(browser, 'c-Report', 'a-report', 'b', 'd/')
+    browser.click('Size', '.sort')
+    begins_with(browser, 'b', 'c-Report', 'a-report', 'd/')
+    browser.write(browser.find('[data-find]'), 'REPO')
+    begins_with(browser, 'c-Report', 'a-report')
+    browser.write(browser.find('[data-find]'), 'd/port')
+    begins_with(browser, 'd/report')
+
+
+def millions(site):
+    """The page gets a made-up listing of the names 1000000 to 9999999. A later object is larger."""
+    browser, box = site.browser, Container(site, 'millions')
+    browser.js("""const { fetch } = window
+        window.scanned = 0
+        window.fetch = async (url, options) => {
+            if (!url.includes('/millions?format=json')) return fetch(url, options)
+            const { prefix, marker, limit } = Object.fromEntries(new URL(url, location).searchParams)
+            const first = marker ? +marker + 1 : +(prefix || '1').padEnd(7, '0')
+            const page = Array.from({ length: limit }, (_, i) => first + i)
+                .map(n => ({ name: String(n), bytes: n, content_type: '' }))
+            window.scanned += limit > 1000
+            return Response.json(page.filter(o => o.name.startsWith(prefix)))
+        }""")
+    box.show()
+    browser.row('1000000')
+    browser.write(browser.find('[data-find]'), '05432')
+    browser.sees('only the first 10,000 names, up to "1009999"')
+    begins_with(browser, '1005432')
+    check(browser.js('return scanned') == 10)
+    browser.audit('objects-scan')
+    browser.press('@table.readMore')
+    browser.sees('only the first 110,000 names')
+    begins_with(browser, '1005432', '1054320')
+    check(browser.js('return scanned') == 110)
+    browser.click('Match only the start of names', 'label')
+    browser.write(browser.find('[data-find]'), '876')
+    begins_with(browser, '8760000')
+    for _ in range(2):
+        browser.click('Size', '.sort')
+    begins_with(browser, '8769999', '8769998')
+    browser.sees('Covers all 10,000 names')
+    browser.sees('The first 5,000 of 10,000')
+    browser.press('@table.chooseAll')
+    browser.press('@objects.archive')
+    browser.sees('A ZIP file holds at most')
+    browser.driver.refresh()
+
+
+def archive(site):
+    browser, box = site.browser, Container(site, 'packed')
+    paths = {'한 #?': '한 #?', 'A': 'A', 'a': 'a (2)', 'dir': 'dir (2)', 'dir/x': 'dir/x', '../up': '_../up'}
+    for name in *paths, 'gone':
+        box.put('f/' + name)
+    for name in 'f/empty', 'f/hollow/', 'outside':
+        box.put(name, b'')
+    box.show('files', 'f/')
+    browser.row('f/gone')
+    browser.press('@table.chooseAll')
+    browser.press('@objects.archive')
+    browser.sees('Objects: 9.')
+    box.send('DELETE', 'f/gone')
+    browser.refused('stopped at f/gone')
+    browser.gone('f/gone')
+    create(browser, '@objects.archive')
+    with zipfile.ZipFile(io.BytesIO(site.downloaded('packed.zip'))) as saved:
+        found = {path: saved.read(path).decode() for path in saved.namelist()}
+    check(found == {'empty': '', 'hollow/': '', **{path: 'f/' + name for name, path in paths.items()}}, found)
 
 
 def keyboard(site):
@@ -490,7 +572,7 @@ def roles(site):
         ):
             box.show(*path)
             browser.sees(seen)
-            only_looks(browser, '@objects.download', '@versions.download')
+            only_looks(browser, '@objects.download', '@objects.archive', '@versions.download')
 
 
 if __name__ == '__main__':
@@ -498,6 +580,9 @@ if __name__ == '__main__':
         [
             uploads,
             paging,
+            sorting,
+            millions,
+            archive,
             keyboard,
             names,
             names_by_s3,

@@ -58,7 +58,7 @@ def launch(site):
     browser.click('m1.nano', 'label')
     browser.audit('launch-image')
     next_step(browser)
-    browser.fill(name='first', key='A new key pair')
+    browser.fill(name='first')
     browser.click('Create', 'form button')
     browser.sees('Show it in the list', 120)
     browser.audit('launch-done')
@@ -66,6 +66,53 @@ def launch(site):
     server = reaches(site, 'first', 'ACTIVE', key_name='first')
     check(server['flavor']['original_name'] == 'm1.nano' and len(server['addresses']['office']) == 2, server)
     check(cinder(site).named('records')['attachments'][0]['server_id'] == server['id'])
+
+    browser.sees("enter the image's user")
+    check('ssh ' not in browser.text())
+    browser.fill(login='root')
+    [floating] = site.api.get('network', '/floatingips')['floatingips']
+    browser.sees('chmod 600 first.pem && ssh -i first.pem root@' + floating['floating_ip_address'])
+    for path, body, reason in (
+        ('/ports/' + floating['port_id'], {'port': {'security_groups': []}}, 'Add a rule for TCP port 22'),
+        ('/floatingips/' + floating['id'], {'floatingip': {'port_id': None}}, 'has no floating IP'),
+    ):
+        site.api.call('PUT', 'network', path, body)
+        browser.sees(reason)
+        check('ssh ' not in browser.text())
+
+
+def clone(site):
+    """Of a server with its own disk, a volume, tags and notes, and without a key pair."""
+    browser, tags = site.browser, [awkward('tag'), 'web']
+    site.api.call('PUT', 'volume', '/os-quota-sets/' + site.api.project, {'quota_set': {'volumes': -1}})
+    new_image(site, 'sector', guest_vm.small_image())
+    browser.open('images')
+    browser.act('sector', '@images.launch')
+    next_step(browser, size=1)
+    next_step(browser, subnetId='office')
+    browser.click('m1.nano', 'label')
+    next_step(browser)
+    check(browser.find('[name=key]').get_attribute('value') == 'first')
+    browser.fill(name='original', key='None', floating=False)
+    browser.click('Create', 'form button')
+    browser.sees('has no key pair', 120)
+    server = reaches(site, 'original', 'ACTIVE')
+    show(site, server)
+    do(browser, None, '@servers.tags', tags=f'{tags[0]}, web,, web')
+    do(browser, None, '@servers.notes', notes=awkward('two\nlines'))
+    browser.sees(awkward('two\nlines'))
+    do(browser, None, '@servers.clone', name='twin')
+    browser.find('h1', 'twin')
+    twin = reaches(site, 'twin', 'ACTIVE')
+    site.until('no point', lambda: not site.api.get('compute', '/recovery-points')['recovery_points'])
+    site.until('the clone boots', lambda: lines_said(site, twin), BOOT_S)
+    check(sorted(twin['tags']) == tags and len(twin['os-extended-volumes:volumes_attached']) == 2, twin)
+    check(twin['addresses']['office'][0]['addr'] != server['addresses']['office'][0]['addr'])
+    browser.open('servers')
+    do(browser, 'twin', '@servers.tags', tags='')
+    browser.write(browser.find('[data-find]'), 'web')
+    browser.gone('twin')
+    browser.row_says('original', tags[0])
 
 
 def power(site):
@@ -421,7 +468,7 @@ if __name__ == '__main__':
             report,
             site,
             [launch, power, log_and_consoles, changes, administration, install_from_iso, machine_import, raw_import,
-             real_guest],
+             real_guest, clone],
             'member',
         )
     report.exit()

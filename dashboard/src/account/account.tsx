@@ -1,33 +1,26 @@
 // account/account.tsx - what every user has: a password, client settings, and credentials for programs.
 import { checkedPassword, passwordFields } from '../admin/password'
 import { ApiError } from '../base/api'
+import { useLive } from '../base/live'
 import { changePassword, session } from '../base/session'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
-import { notify, perform } from '../ui/notices'
+import { notify, perform, Trouble } from '../ui/notices'
 import { Button, Copy, Facts, Head } from '../ui/parts'
 import { ApplicationCredentials, S3Keys } from './credentials'
 import { saveCloudsYaml, saveOpenrc } from './files'
+import { codeField, currentPasswordField, hasSecondFactor, ownUser, passcodeOf, SecondFactor } from './second-factor'
 
-function askPassword() {
+function askPassword(needsCode: boolean) {
     ask({
         title: t('account.changePassword'),
         text: t('account.changeText'),
         button: 'save',
-        fields: [
-            {
-                name: 'current',
-                word: 'account.currentPassword',
-                kind: 'password',
-                autocomplete: 'current-password',
-                required: true,
-            },
-            ...passwordFields,
-        ],
+        fields: [currentPasswordField, ...(needsCode ? [codeField] : []), ...passwordFields],
         submit: async values => {
-            await changePassword(values.current, checkedPassword(values)).catch(error => {
+            await changePassword(values.current, checkedPassword(values), passcodeOf(values)).catch(error => {
                 throw error instanceof ApiError && error.status === 401
-                    ? new ApiError(401, t('account.wrongCurrent'), error.request)
+                    ? new ApiError(401, t(needsCode ? 'factor.wrongProof' : 'account.wrongCurrent'), error.request)
                     : error
             })
             notify(t('account.passwordChanged'))
@@ -37,10 +30,17 @@ function askPassword() {
 
 export function Account() {
     const { user, project, roles } = session.value!
+    const { data: record, error } = useLive('own user', ownUser)
     return (
         <div class="scroll">
             <Head title={t('account.title')}>
-                <Button action="@account.password" word="account.changePassword" icon="lock" onClick={askPassword} />
+                <Button
+                    action="@account.password"
+                    word="account.changePassword"
+                    icon="lock"
+                    disabled={!record && !error}
+                    onClick={() => askPassword(!!record && hasSecondFactor(record))}
+                />
             </Head>
             <section class="card spaced">
                 <Facts
@@ -53,6 +53,8 @@ export function Account() {
                     ]}
                 />
             </section>
+            <Trouble error={error} />
+            {record && <SecondFactor user={record} />}
             {project && (
                 <>
                     <section class="card spaced">

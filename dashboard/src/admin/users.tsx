@@ -1,4 +1,5 @@
 // admin/users.tsx - users, with their roles and groups.
+import { hasSecondFactor, resetSecondFactor } from '../account/second-factor'
 import { get } from '../api/client'
 import type { Ec2Credential } from '../api/identity'
 import { link } from '../base/route'
@@ -109,6 +110,14 @@ const actions: Action<Labelled<'user'>>[] = [
             fields: passwordFields,
             submit: async values => update('user', user.id, { password: checkedPassword(values) }),
         }),
+    },
+    {
+        id: '@users.removeFactor',
+        word: 'factor.remove',
+        when: user => hasSecondFactor(user) && isOther(user),
+        sure: true,
+        keeps: 'factor.removeText',
+        run: resetSecondFactor,
     },
     {
         id: '@users.disable',

@@ -28,6 +28,7 @@ export interface Server {
     'OS-EXT-STS:task_state': string | null
     flavor: Pick<Flavor, 'vcpus' | 'ram' | 'disk'> & { original_name: string }
     addresses: Record<string, ServerAddress[]> // By the network's name.
+    key_name: string | null
 }
 
 // One entry for each virtual CPU, disk and interface. CPU time is in nanoseconds.

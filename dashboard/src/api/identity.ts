@@ -35,6 +35,11 @@ export interface User extends Ref {
     description?: string
     email?: string
     default_project_id?: string
+    options?: {
+        multi_factor_auth_enabled?: boolean
+        multi_factor_auth_rules?: string[][]
+        multi_factor_auth_self_service?: boolean
+    }
 }
 
 export interface RoleInference {

@@ -37,6 +37,8 @@ export interface Port extends NamedResource {
     device_id: string // Empty if it has none, as is device_owner.
     device_owner: string
     fixed_ips: FixedIp[]
+    port_security_enabled: boolean
+    security_groups: string[]
 }
 
 export interface Router extends NamedResource {
@@ -53,6 +55,12 @@ export interface SecurityGroup extends NamedResource {
 }
 export interface SecurityGroupRule extends Resource {
     security_group_id: string
+    direction: 'ingress' | 'egress'
+    ethertype: 'IPv4' | 'IPv6'
+    protocol: string | null
+    port_range_min: number | null
+    port_range_max: number | null
+    remote_group_id: string | null
 }
 
 export interface Agent {

@@ -9,6 +9,7 @@ const SEEN_MAX = 200
 const SHARE = 10   // A list that takes long is asked for less often: at most a tenth of the time.
 const seen = new Map<string, unknown>()       // The last answers: a page that is opened again shows them at once.
 const changes = new Store(0)                  // When something was last changed here.
+export const lastChange = (): number => changes.value
 export const forgetAnswers = () => seen.clear()
 session.follow(forgetAnswers)
 

@@ -49,9 +49,12 @@ async function issue(identity: object, scope: object | undefined): Promise<Sessi
     }
 }
 
+const byPassword = (who: object, password: string, passcode: string) =>
+    ({ methods: passcode ? ['password', 'totp'] : ['password'], password: { user: { ...who, password } }, ...passcode && { totp: { user: { ...who, passcode } } } })
+
 export async function logIn(user: string, password: string, domain: string, project: string, passcode: string) {
     const who = { name: user, domain: { name: domain } }
-    const identity = { methods: passcode ? ['password', 'totp'] : ['password'], password: { user: { ...who, password } }, ...passcode && { totp: { user: { ...who, passcode } } } }
+    const identity = byPassword(who, password, passcode)
     await begin(await issue(identity, project ? { project: { name: project, domain: { name: domain } } } : undefined))
 }
 
@@ -70,11 +73,11 @@ async function begin(next: Session) {
     }
 }
 
-// A change revokes the user's tokens, so this logs in again. Who needs a second factor has to do that by hand.
-export async function changePassword(old: string, password: string) {
+// A change revokes the user's tokens, so this logs in again.
+export async function changePassword(old: string, password: string, passcode: string) {
     const { user, project } = session.value!
-    await call('identity', 'POST', `/users/${user.id}/password`, { user: { original_password: old, password } }, { anonymous: true })
-    const identity = { methods: ['password'], password: { user: { id: user.id, password } } }
+    await call('identity', 'POST', `/users/${user.id}/password`, { user: { original_password: old, password, ...passcode && { passcode } } }, { anonymous: true })
+    const identity = byPassword({ id: user.id }, password, passcode)
     keep(await issue(identity, project ? { project: { id: project.id } } : undefined).catch(() => null))
 }
 

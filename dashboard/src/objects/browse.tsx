@@ -1,49 +1,26 @@
-// A folder of a container, its versions, and the page of one object. Every listing is paged and searched by the server.
+// A folder of a container, its versions, and the page of one object.
 import { useState } from 'preact/hooks'
 import { ago, bytes, when } from '../base/format'
 import { useLive } from '../base/live'
-import { type Paged, usePaged } from '../base/paged'
 import { mayChange } from '../base/session'
 import { t } from '../base/words'
 import { Create } from '../pages/resource'
 import { List } from '../ui/list'
 import { complain, Trouble } from '../ui/notices'
 import { Facts, Head, Icon } from '../ui/parts'
-import { Actions, type Column, Table } from '../ui/table'
+import { type Action, Actions, type Column, Table } from '../ui/table'
 import { folderLink, folderOf, objectActions, objectLink, versionActions, versionName } from './actions'
+import { askArchive } from './archive'
+import { useListing } from './listing'
 import { Preview } from './preview'
-import { allow, type Cursor, type Entry, fromHeader, metadataOf, type ObjectStore } from './store'
+import { allow, type Entry, fromHeader, metadataOf, type ObjectStore } from './store'
 import { droppedItems, folderMarker, itemsOf, upload, Uploads } from './uploads'
 
-const PAGE = 200,
-    VERSIONS_SHOWN = 100
+const VERSIONS_SHOWN = 100
 
 interface Place {
     store: ObjectStore
     prefix: string
-}
-
-function useListing({ store, prefix }: Place, versions: boolean): Paged<Entry> {
-    return usePaged(
-        JSON.stringify(['objects', store.container, store.api, prefix, versions]),
-        async (marker, find, signal) => {
-            const { entries, next } = await store.list(
-                {
-                    prefix: prefix + find,
-                    limit: PAGE,
-                    folders: true,
-                    versions,
-                    after: marker ? (JSON.parse(marker) as Cursor) : undefined,
-                },
-                signal,
-            )
-            // An empty object named like its folder only marks the folder.
-            return {
-                rows: entries.filter(e => versions || e.name !== prefix || e.bytes),
-                next: next && JSON.stringify(next),
-            }
-        },
-    )
 }
 
 function Crumbs({ container, prefix, tab }: { container: string; prefix: string; tab?: string }) {
@@ -118,7 +95,12 @@ export function FolderTools({ store, prefix }: Place) {
 
 export function Files({ store, prefix }: Place) {
     const [over, setOver] = useState(false)
-    const live = useListing({ store, prefix }, false)
+    const { live, controls } = useListing(store, prefix, false)
+    const archive: Action<Entry> = {
+        id: '@objects.archive',
+        word: 'zip.download',
+        together: chosen => askArchive(store, prefix, chosen),
+    }
     const drag = (event: DragEvent) => {
         event.preventDefault()
         setOver(event.type === 'dragover' && mayChange())
@@ -135,13 +117,15 @@ export function Files({ store, prefix }: Place) {
         >
             <Uploads />
             {prefix && <Crumbs container={store.container} prefix={prefix} />}
+            {controls}
             <Table
+                byWords
                 key={prefix}
                 name="objects"
                 live={live}
                 id={e => e.name + !!e.folder}
                 title={e => e.name}
-                actions={objectActions(store)}
+                actions={[...objectActions(store), archive]}
                 empty={mayChange() ? 'noObjects' : 'emptyFolder'}
                 href={e => (e.folder ? folderLink : objectLink)(store.container, e.name)}
                 columns={[
@@ -155,13 +139,16 @@ export function Files({ store, prefix }: Place) {
 }
 
 export function Versions({ store, prefix }: Place) {
+    const { live, controls } = useListing(store, prefix, true)
     return (
         <>
             {prefix && <Crumbs container={store.container} prefix={prefix} tab="versions" />}
+            {controls}
             <Table
+                byWords
                 key={prefix}
                 name="versions"
-                live={useListing({ store, prefix }, true)}
+                live={live}
                 id={versionKey}
                 title={e => (e.folder ? e.name : versionName(e))}
                 actions={versionActions(store)}

@@ -3,14 +3,12 @@ import { call, type Json, list } from '../base/api'
 import { useLive } from '../base/live'
 import { saveText } from '../base/save'
 import { t } from '../base/words'
-import type { Option } from '../ui/form'
 import { Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { changing, Create, type Form } from './resource'
 
 export const listKeys = async (signal?: AbortSignal): Promise<Json[]> =>
     (await list('compute', '/os-keypairs', 'keypairs', signal, 'name')).map((k: Json) => k.keypair)
-export const keyOptions = async (): Promise<Option[]> => (await listKeys()).map(k => ({ value: k.name, text: k.name }))
 
 export async function createKey(name: string, publicKey?: string): Promise<Json> {
     const { keypair } = await call('compute', 'POST', '/os-keypairs', { keypair: { name, type: 'ssh', ...publicKey && { public_key: publicKey.trim() } } })

@@ -4,33 +4,37 @@ import { call, get, type Json } from '../base/api'
 import { changed, useLive } from '../base/live'
 import { link } from '../base/route'
 import { has, mayChange } from '../base/session'
+import { remember, remembered } from '../base/store'
 import { t, type Word } from '../base/words'
 import { type Field, Fields, initialOf, type Values } from '../ui/form'
 import { Trouble } from '../ui/notices'
-import { Copy, Head, Icon, State } from '../ui/parts'
+import { Head, Icon, State } from '../ui/parts'
 import { activeImages, createVolume, gib, imageChoices, imageGib, inTransition, listVolumes, sized, volumeAction } from './cinder'
 import { cloudImageForm } from './cloud-images'
 import { createFloating } from './floating'
-import { createKey, keyOptions } from './keypairs'
+import { createKey, listKeys } from './keypairs'
 import { createSubnet, networkFields } from './networks'
 import { externalNetworks, labelled, networks, policyGroups, policyTargets, ports, securityGroups, subnets, usableSubnets } from './neutron'
 import { addresses, busy, getServer, task } from './nova'
-import { byId, Create, named, nameOf } from './resource'
+import { byId, Create, literal, named, nameOf } from './resource'
 import { connect, createRouter } from './routers'
 import { createRule } from './security'
 import { flavorText, listFlavors, MADE_WITH_SERVER, memoryOf } from './servers'
+import { SshCommand } from './ssh-command'
 
 const LOOK_MS = 500
+const NEW_KEY = ' ', KEY_STEM_MAX = 64
 const choice = (...pairs: [string, Word][]) => pairs.map(([value, word]) => ({ value, text: t(word) }))
 
 // What can be had: asked once, so that each step opens at once.
 async function supplies() {
-    const [volumes, usable, groups, outside, flavors, images] = await Promise.all([
+    const [volumes, usable, groups, outside, flavors, images, pairs] = await Promise.all([
         has('volume') ? listVolumes() : [], has('network') ? usableSubnets() : [], has('network') ? policyGroups.own() : [],
-        has('network') ? externalNetworks() : [], listFlavors(), activeImages(),
+        has('network') ? externalNetworks() : [], listFlavors(), activeImages(), listKeys(),
     ])
     const ofGroups = groups.flatMap(g => g.subnets)
-    return { volumes: volumes.filter(v => v.status === 'available'), subnets: usable.filter(s => !ofGroups.includes(s.id)), groups, outside, flavors, images }
+    const keys: string[] = pairs.filter(k => k.type === 'ssh').map(k => k.name)
+    return { volumes: volumes.filter(v => v.status === 'available'), subnets: usable.filter(s => !ofGroups.includes(s.id)), groups, outside, flavors, images, keys }
 }
 type Supplies = Awaited<ReturnType<typeof supplies>>
 
@@ -43,7 +47,7 @@ const isRouted = (v: Values): boolean => v.net === 'old' || (v.net === 'new' && 
 const fits = (flavor: Json, image: Json, v: Values): boolean => !image || (flavor.ram >= image.min_ram &&
     (bootsVolume(v) || (isIso(image) ? flavor.disk >= Math.max(1, image.min_disk) : flavor.disk === 0 || flavor.disk >= imageGib(image))))
 
-function stepsOf({ volumes, subnets, groups, outside, images }: Supplies, image?: string): { word: Word, text: Word, fields: Field[] }[] {
+function stepsOf({ volumes, subnets, groups, outside, images, keys }: Supplies, image?: string): { word: Word, text: Word, fields: Field[] }[] {
     const given = (some: unknown[], value: string, word: Word): [string, Word][] => some.length ? [[value, word]] : []
     return [
         { word: 'volume', text: 'stepVolume', fields: [
@@ -68,7 +72,8 @@ function stepsOf({ volumes, subnets, groups, outside, images }: Supplies, image?
         ] },
         { word: 'create', text: 'stepCreate', fields: [
             { name: 'name', word: 'serverName', initial: 'server-1', required: true },
-            { name: 'key', word: 'keyPair', kind: 'select', options: async () => [{ value: ' ', text: t('newKeyPair') }, ...await keyOptions()], hint: 'keyHint' },
+            { name: 'key', word: 'keyPair', kind: 'select', options: [...choice([NEW_KEY, 'newKeyPair']), ...literal(...keys)], hint: 'keyHint',
+                initial: keys.find(name => name === remembered('launch.key')) ?? keys[0] ?? NEW_KEY },
             { name: 'open', word: 'openSsh', kind: 'check', initial: true, when: v => v.net !== 'group' },
             { name: 'floating', word: 'withFloating', kind: 'check', initial: outside.length > 0, when: v => outside.length > 0 && isRouted(v) },
             { name: 'script', word: 'script', kind: 'area', hint: 'scriptHint' },
@@ -116,8 +121,10 @@ function disksOf(v: Values, image: Json, volume: Json): Json {
     return { block_device_mapping_v2: isIso(image) ? [disk, { ...installer, volume_size: imageGib({ ...image, min_disk: 0 }) }] : [disk] }
 }
 
+const keyOf = (v: Values, made: Made): string => v.key === NEW_KEY ? made.key.name : v.key
+
 function serverBody(v: Values, image: Json, made: Made): Json {
-    const key = made.key?.name ?? v.key
+    const key = keyOf(v, made)
     return {
         name: v.name, flavorRef: v.flavor, ...key && { key_name: key }, ...disksOf(v, image, made.volume), networks: [{ port: made.port!.id }],
         ...v.script && { user_data: btoa(Array.from(new TextEncoder().encode(v.script), byte => String.fromCharCode(byte)).join('')) },
@@ -144,6 +151,14 @@ async function newPort(v: Values, made: Made): Promise<Json> {
     })
 }
 
+async function newKey(serverName: string): Promise<Json> {
+    const taken = new Set((await listKeys()).map(k => k.name))
+    const stem = serverName.match(/\w+/g)?.join('-').slice(0, KEY_STEM_MAX) ?? 'key'
+    let name = stem
+    for (let n = 2; taken.has(name); n++) name = `${stem}-${n}`
+    return createKey(name)
+}
+
 function partsOf(v: Values, image: Json, outside: Json[]): Part[] {
     const routed = v.net === 'new' && v.router && outside.length > 0
     const all: Part[] = [
@@ -154,7 +169,7 @@ function partsOf(v: Values, image: Json, outside: Json[]): Part[] {
         { name: 'router', word: 'router', when: routed, make: () => createRouter(`${v.network}-router`, outside[0].id) },
         { name: 'connected', word: 'connection', when: routed, make: made => connect(made.router!.id, made.subnet!.id) },
         { name: 'group', word: 'securityGroup', when: v.open && v.net !== 'group', make: openGroup },
-        { name: 'key', word: 'keyPair', when: v.key === ' ', make: () => createKey(v.name.replace(/[^\w-]+/g, '-')) },
+        { name: 'key', word: 'keyPair', when: v.key === NEW_KEY, make: () => newKey(v.name) },
         { name: 'port', word: 'port', when: true, make: made => newPort(v, made) },
         { name: 'server', word: 'server', when: true, make: async made => (await call('compute', 'POST', '/servers', { server: serverBody(v, image, made) })).server },
         { name: 'floating', word: 'floatingIp', when: v.floating && isRouted(v) && outside.length > 0, make: made => createFloating(outside[0].id, made.port!.id) },
@@ -203,6 +218,7 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
                 setDoing(part)
                 made.current[part.name] ??= await part.make(made.current)
             }
+            if (entered.key) remember('launch.key', keyOf(values, made.current))
             setAt(last + 1)
         } catch (error) {
             setError(error)
@@ -237,20 +253,20 @@ function Wizard({ given, first, reload }: { given: Supplies, first?: string, rel
                 {at > 0 && <button type="button" data-action="@launch.back" onClick={() => setAt(at - 1)} disabled={!!doing}>{t('back')}</button>}
                 <button class="main" disabled={!!doing || (step.word === 'imageAndSize' && !flavor)}>{t(at < last ? 'next' : 'create')}</button>
             </footer>
-        </form> : <Reach id={made.current.server!.id} floating={made.current.floating?.floating_ip_address} made={!!made.current.key} iso={isIso(image)} user={image?.os_admin_user} />}
+        </form> : <Reach id={made.current.server!.id} portId={made.current.port!.id} iso={isIso(image)} user={(image ?? made.current.volume?.volume_image_metadata)?.os_admin_user} />}
     </div>
 }
 
 // The last step: how it does, and the ways to it.
-function Reach({ id, floating, made, iso, user }: { id: string, floating?: string, made: boolean, iso: boolean, user?: string }) {
+function Reach({ id, portId, iso, user }: { id: string, portId: string, iso: boolean, user?: string }) {
     const { data: s, error } = useLive<Json>('server ' + id, signal => getServer(id, signal), s => busy([s]))
     if (!s) return <Trouble error={error} />
-    const address = floating ?? addresses(s)[0], login = /^[a-z_][\w-]*$/.test(user ?? '') ? user : 'USER'
     return <section class="card">
         <h2>{nameOf(s)} <State state={s.status} task={task(s)} /></h2>
         {s.fault && <Trouble error={new Error(s.fault.message)} />}
         {iso && <p>{t('isoNext')}</p>}
-        {address && !iso && <p>{t('bySsh')} <Copy text={`ssh ${made ? `-i ${s.key_name}.pem ` : ''}${login}@${address}`} /></p>}
+        {addresses(s).length > 0 && <p>{t('addresses')}: {addresses(s).join(', ')}</p>}
+        {!iso && <SshCommand server={s} portId={portId} user={user} />}
         <footer>
             <a class="button" href={link('servers')}>{t('showList')}</a>
             <a class="button main" href={link('servers', id, 'screen')}><Icon name="console" />{t('openScreen')}</a>

@@ -1,6 +1,7 @@
 // pages/login.tsx - name and password; domain and project for those who need them.
 import { useState } from 'preact/hooks'
 import { Providers } from '../account/providers'
+import { passcodeOf } from '../account/second-factor'
 import { ApiError } from '../base/api'
 import { farewell, logIn } from '../base/session'
 import { useStore } from '../base/store'
@@ -28,7 +29,7 @@ export function LogIn() {
         event.preventDefault()
         setBusy(true)
         setError(undefined)
-        await logIn(values.user, values.password, values.domain, values.project, values.code.trim()).catch(error => {
+        await logIn(values.user, values.password, values.domain, values.project, passcodeOf(values)).catch(error => {
             // The service only says that one has to log in.
             setError(error instanceof ApiError && error.status === 401 ? new ApiError(401, t('wrongPassword'), error.request) : error)
             setBusy(false)

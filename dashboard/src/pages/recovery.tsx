@@ -82,7 +82,7 @@ export const methodColumn: Column<Saved> = { word: 'savedAs', value: methodText,
 const savePoint = (v: Values) => call('compute', 'POST', '/recovery-points', { recovery_point: sourceBody(v) })
 const pointForm = (): Form => ({ fields: sourceFields, submit: savePoint })
 
-const serverFields: Field[] = [
+export const serverFields: Field[] = [
     {
         name: 'flavor',
         word: 'flavor',
@@ -113,15 +113,16 @@ async function restorePoint(id: string, options: object) {
     go('restores')
 }
 
+export const restoreOptions = (v: Values): object => ({
+    name: v.name,
+    ...(v.flavor && { flavor: v.flavor }),
+    ...(v.network && { networks: { '*': v.network } }),
+})
+
 export const restoreForm = (p: Restorable): Form => ({
     button: 'restoreIt',
     fields: [nameField(p.source_name), ...(p.source_type === 'server' ? serverFields : [])],
-    submit: v =>
-        restorePoint(p.id, {
-            name: v.name,
-            ...(v.flavor && { flavor: v.flavor }),
-            ...(v.network && { networks: { '*': v.network } }),
-        }),
+    submit: v => restorePoint(p.id, restoreOptions(v)),
 })
 
 export const inPlaceForm = (p: Restorable): Form => ({

@@ -16,7 +16,7 @@ import { act, addresses, busy, getServer, task } from './nova'
 import { ServerPoints } from './recovery'
 import { asking, Awaited, byId, Create, nameColumn, nameOf, Section, stateColumn, Tools } from './resource'
 import { ServerCharts } from './server-charts'
-import { alive, bootDiskOf, flavorText, imageForm, rebuild, rebuildable, restarts, serverActions } from './servers'
+import { alive, bootDiskOf, flavorText, imageForm, rebuild, rebuildable, restarts, serverActions, tagsOf } from './servers'
 
 const LOG_LINES = 1000, FOLLOW_PX = 40
 
@@ -60,7 +60,8 @@ function Summary({ server: s }: { server: Json }) {
             ['image', s.image?.id && <Named service="image" path="images" id={s.image.id} />], ['keyPair', s.key_name],
             ['securityGroups', [...new Set(s.security_groups?.map((g: Json) => g.name))].join(', ')],
             ['zone', s['OS-EXT-AZ:availability_zone']], ['host', s['OS-EXT-SRV-ATTR:host']], ['locked', s.locked ? t('yes') : ''],
-            ['autoRestart', restarts(s) ? '' : t('autoRestartExcluded')], ['created', when(s.created)], ['description', s.description],
+            ['autoRestart', restarts(s) ? '' : t('autoRestartExcluded')], ['created', when(s.created)], ['server.tags', tagsOf(s)],
+            ['server.notes', s.description && <span class="server-notes">{s.description}</span>],
         ]} /></section>
         {s.status !== 'BUILD' && <ServerCharts server={s} />}
     </>

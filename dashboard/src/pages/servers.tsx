@@ -5,7 +5,7 @@ import { ago, bytes } from '../base/format'
 import { useLive } from '../base/live'
 import type { ActionId } from '../base/page'
 import { go, link } from '../base/route'
-import { has, isAdmin, mayChange } from '../base/session'
+import { has, isAdmin, mayChange, session } from '../base/session'
 import { t, type Word } from '../base/words'
 import type { Option } from '../ui/form'
 import { Head, Icon, State } from '../ui/parts'
@@ -15,6 +15,7 @@ import { machineImportForm } from './machine-import'
 import { addressesOf, networks, policyTargets, ports, securityGroups } from './neutron'
 import { act, addresses, busy, listServers, task } from './nova'
 import { asking, changing, Create, type Form, kindOf, literal, named, nameField, nameIn, nameOf, pick, renaming } from './resource'
+import { cloneForm } from './server-clone'
 import './servers.css'
 
 export const memoryOf = (flavor: Json): string => bytes(flavor.ram * 1024 * 1024)
@@ -27,6 +28,8 @@ const groupsOf = async (s: Json): Promise<Json[]> => (await get('compute', `/ser
 
 export const is = (...states: string[]) => (s: Json): boolean => !task(s) && states.includes(s.status)
 export const alive = is('ACTIVE', 'PAUSED', 'SHUTOFF', 'SUSPENDED'), rebuildable = is('ACTIVE', 'SHUTOFF', 'ERROR')
+export const tagsOf = (s: Json): string => (s.tags ?? []).join(', ')
+const parseTags = (text: string): string[] => [...new Set(text.split(',').map(tag => tag.trim()).filter(Boolean))]
 const movable = is('ACTIVE', 'SHUTOFF')
 const restartKey = (s: Json): string => Object.keys(s.metadata ?? {}).find(key => key.toLowerCase() === 'ha_enabled') ?? 'HA_Enabled'
 export const restarts = (s: Json): boolean => !/^(false|no|off|0)$/i.test(s.metadata?.[restartKey(s)] ?? '')
@@ -98,6 +101,7 @@ export const serverActions: Action<Json>[] = [
     asking('@servers.removeGroup', 'removeGroup', s => ({
         fields: [pick('group', 'securityGroup', async () => named(await groupsOf(s)))], submit: v => act(s, 'removeSecurityGroup', { name: v.group }),
     }), s => has('network') && alive(s) && s.security_groups?.length),
+    asking('@servers.clone', 'clone.action', cloneForm, s => has('volume') && alive(s) && s.tenant_id === session.value?.project?.id),
     asking('@servers.makeImage', 'makeImage', imageForm, alive),
     asking('@servers.rebuild', 'rebuild', s => ({
         removes: bootDiskOf(s), danger: true, fields: [pick('image', 'image', imageOptions, s.image?.id)], submit: v => rebuild(s, v.image),
@@ -114,6 +118,14 @@ export const serverActions: Action<Json>[] = [
     { id: '@servers.optOut', word: 'autoRestartOptOut', when: s => alive(s) && restarts(s), run: setRestart('False') },
     { id: '@servers.optIn', word: 'autoRestartOptIn', when: s => alive(s) && !restarts(s), run: setRestart('True') },
     renaming('@servers.rename', (s, name) => call('compute', 'PUT', '/servers/' + s.id, { server: { name } })),
+    asking('@servers.tags', 'server.editTags', s => ({
+        button: 'save', fields: [{ name: 'tags', word: 'server.tags', hint: 'server.tagsHint', initial: tagsOf(s) }],
+        submit: v => call('compute', 'PUT', `/servers/${s.id}/tags`, { tags: parseTags(v.tags) }),
+    }), alive),
+    asking('@servers.notes', 'server.editNotes', s => ({
+        button: 'save', fields: [{ name: 'notes', word: 'server.notes', kind: 'area', hint: 'server.notesHint', initial: s.description }],
+        submit: v => call('compute', 'PUT', '/servers/' + s.id, { server: { description: v.notes || null } }),
+    })),
     simple('@servers.liveMigrate', 'liveMigrate', 'os-migrateLive', administrator(is('ACTIVE', 'PAUSED')), { host: null, block_migration: 'auto' }),
     interrupting('restartText', simple('@servers.migrate', 'migrate', 'migrate', administrator(movable))),
     asking('@servers.resetState', 'resetState', s => ({
@@ -136,6 +148,7 @@ export function Servers() {
         { word: 'name', value: nameOf, wide: true },
         { word: 'state', value: s => s.status + ' ' + (task(s) ?? ''), show: s => <State state={s.status} task={task(s)} /> },
         mayChange() && { word: 'powerButtons', value: s => s['OS-EXT-STS:power_state'], show: s => <Power server={s} /> },
+        !!live.data?.some(tagsOf) && { word: 'server.tags', value: tagsOf, minor: true },
         { word: 'addresses', value: s => addresses(s).join(', '), minor: true },
         { word: 'cpus', value: s => s.flavor.vcpus, right: true, minor: true },
         { word: 'memory', value: s => s.flavor.ram, show: s => memoryOf(s.flavor), right: true, minor: true },

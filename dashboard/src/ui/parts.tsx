@@ -3,9 +3,11 @@ import type { ComponentChildren } from 'preact'
 import { useContext, useRef, useState } from 'preact/hooks'
 import { number } from '../base/format'
 import { manualOf } from '../base/manual'
+import { manualMissing } from '../base/manual-missing'
 import { type ActionId, PageInView } from '../base/page'
 import { link } from '../base/route'
 import { isAdmin } from '../base/session'
+import { useStore } from '../base/store'
 import { known, t, type Word } from '../base/words'
 
 // Paths in a square of 24.
@@ -62,6 +64,15 @@ export function Button({ action, word, onClick, create, icon = create ? 'launch'
     </button>
 }
 
+function ManualButton({ path }: { path: string }) {
+    if (!useStore(manualMissing))
+        return <a class="button quiet manual" href={manualOf(path)} target="_blank" aria-label={t('manual')} title={t('manual')}><Icon name="help" /></a>
+    return <>
+        <button class="quiet manual" popovertarget="no-manual" aria-label={t('manual')} title={t('manual')}><Icon name="help" /></button>
+        <p id="no-manual" class="card" popover="auto">{t('manualMissing')}</p>
+    </>
+}
+
 export function Head({ title, back, children }: { title: string, back?: string, children?: ComponentChildren }) {
     const { path, tabs, allProjects } = useContext(PageInView)
     return <>
@@ -71,7 +82,7 @@ export function Head({ title, back, children }: { title: string, back?: string, 
                 {!back && allProjects !== undefined && isAdmin() && <a class="button quiet" href={link('all-projects', allProjects)}>{t('allProjects')}</a>}
                 {children}
             </div>
-            <a class="button quiet manual" href={manualOf(path)} target="_blank" aria-label={t('manual')} title={t('manual')}><Icon name="help" /></a>
+            <ManualButton path={path} />
         </header>
         {!back && tabs.length > 1 && <Tabs tabs={tabs.map(page => [page.path, page.word])} at={path} base="#" />}
     </>

@@ -31,6 +31,7 @@ export interface Action<T> {
     word: Word
     when?: (row: T) => boolean
     run?: (row: T) => Promise<unknown>   // At once; for all rows that are chosen, too.
+    together?: (rows: T[]) => void       // Or once, for all rows that are chosen.
     sure?: boolean                       // Asks first, and names the rows.
     removes?: (row: T) => string[] | Promise<string[]>   // With 'sure': what goes with the row.
     keeps?: Word                         // With 'sure': the row stays, and this text says what happens to it.
@@ -55,7 +56,8 @@ interface Props<T> {
 export function Table<T>({ name, live, id, title, columns, actions = [], href, empty, byWords }: Props<NoInfer<T>> & { live: Live<T[]> }) {
     const { pager } = live
     const [find, setFind] = useState('')
-    const [order, setOrder] = useState<[number, boolean]>(() => JSON.parse(remembered('order.' + name) ?? '[0,true]'))
+    const [ownOrder, setOrder] = useState<[number, boolean]>(() => JSON.parse(remembered('order.' + name) ?? '[0,true]'))
+    const order = pager?.order ?? ownOrder, sortable = !pager || !!pager.order
     const [chosen, setChosen] = useState<Set<string>>(new Set())
     const [at, setAt] = useState(0)
     const box = useRef<HTMLDivElement>(null)
@@ -71,7 +73,7 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
     useEffect(() => {
         box.current?.scrollTo({ top: 0 })
         setAt(0)
-    }, [pager?.page, pager?.find])
+    }, [pager?.page, pager?.find, pager?.order])
 
     const rows = useMemo(() => {
         if (pager) return live.data ?? []
@@ -97,6 +99,7 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
     }
     const sort = (column: number) => {
         const next: [number, boolean] = [column, order[0] === column ? !order[1] : true]
+        if (pager?.setOrder) return pager.setOrder(next)
         remember('order.' + name, JSON.stringify(next))
         setOrder(next)
     }
@@ -117,7 +120,7 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
 
     const first = Math.max(0, Math.floor(view.top / ROW_PX) - SPARE_ROWS)
     const after = Math.min(rows.length, Math.ceil((view.top + view.height) / ROW_PX) + SPARE_ROWS)
-    const many = actions.filter(a => a.run)
+    const many = actions.filter(a => a.run || a.together)
     return <section class="table">
         <div class="bar">
             <input type="search" data-find data-action="@table.find" value={pager?.find ?? find} placeholder={t(pager && !byWords ? 'findPrefix' : 'find')} aria-label={t('find')}
@@ -140,8 +143,8 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
                     {many.length > 0 && <th class="narrow"><input type="checkbox" data-action="@table.chooseAll" aria-label={t('chooseAll')} checked={picked.length > 0 && picked.length === rows.length}
                         onChange={event => setChosen(new Set(event.currentTarget.checked ? rows.map(id) : []))} /></th>}
                     {columns.map((c, i) => <th key={c.word} class={cellClass(c)}
-                        aria-sort={!pager && order[0] === i ? order[1] ? 'ascending' : 'descending' : 'none'}>
-                        {pager ? t(c.word) : <button class="sort" data-action="@table.sort" onClick={() => sort(i)}>{t(c.word)}</button>}</th>)}
+                        aria-sort={sortable && order[0] === i ? order[1] ? 'ascending' : 'descending' : 'none'}>
+                        {!sortable ? t(c.word) : <button class="sort" data-action="@table.sort" onClick={() => sort(i)}>{t(c.word)}</button>}</th>)}
                     {actions.length > 0 && <th class="narrow last"><span class="unseen">{t('actions')}</span></th>}
                 </tr></thead>
                 <tbody>
@@ -183,6 +186,7 @@ export function begin<T>(action: Action<T>, rows: T[], title: (row: T) => string
     const withParts = async () => (await Promise.all(rows.map(async row => [title(row), ...await removes!(row)]))).flat()
     const names = keeps ? { affects: rows.map(title) } : { removes: removes ? withParts : rows.map(title) }
     if (action.go) action.go(rows[0])
+    else if (action.together) action.together(rows)
     else if (action.form) ask(action.form(rows[0]))
     else if (action.sure) ask({ title: heading, ...names, text: t(keeps ?? action.undo ?? 'sure'), button: action.word, danger: true, submit: () => all().then(() => notify(heading)) })
     else perform(all, heading)
