@@ -4,11 +4,7 @@
 
 #include "cluster/cloud.h"
 
-struct cloud;
-
 /* Once the node's drives are known, and before caches take their sizes. */
 void cloud_budget_fit(const struct cloud_plan *plan);
-/* Once the host has registered: notes its reserve for the next start. */
-WAITS void cloud_budget_note(struct cloud *cloud);
 
 #endif

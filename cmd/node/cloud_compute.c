@@ -12,7 +12,6 @@
 #include "admin/cloud_host.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_lease.h"
-#include "cmd/node/cloud_budget.h"
 #include "compute/server/architecture.h"
 #include "compute/server/freeze.h"
 #include "cluster/drives/drives.h"
@@ -132,8 +131,6 @@ WAITS static int start(struct cloud *cloud, struct error *err)
     host.network = cloud->process->network_agent;
     cloud_lease_lend(cloud);
     rc = start_host(cloud, &host, err);
-    if (rc == 0)
-        cloud_budget_note(cloud);
     return rc ? rc : freezer_start(cloud->services->nova, err);
 }
 

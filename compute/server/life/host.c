@@ -3,13 +3,11 @@
  * A guest of which the hypervisor tells something is noted, and the agent looks at it when nothing else is being done to its server: one that
  * switched itself off, or crashed, makes the server "stopped" (crash.c goes on from there); one that is off after a start of this process is started
  * again, if its server is to run and it did not end by itself. */
-#include <math.h>
 #include <sys/param.h>
 
 #include "base/budget_node.h"
 #include "base/log.h"
 #include "compute/network/agent/agent.h"
-#include "compute/placement/claim.h"
 #include "compute/server/life/lease.h"
 #include "compute/server/life/relocate.h"
 
@@ -433,25 +431,16 @@ static void refresh(Rs__PlacementProvider *provider, Rs__PlacementInventory *fre
     provider->inventories[provider->n_inventories++] = fresh;
 }
 
-/* The reserve grows only into free memory: the host's servers must stay within its capacity. */
-static int64_t default_reserve(const Rs__PlacementInventory *memory, int64_t used)
-{
-    int64_t wanted = (int64_t)(budget_host_reserve() >> 20);
-
-    if (wanted == 0)
-        return MIN(memory->total / 4, RESERVED_MEMORY_AUTO_MIB);
-    double taken = used ? ceil((double)used / memory->allocation_ratio) : 0;
-    double room = fmax((double)memory->total - taken, (double)memory->reserved);
-    return (int64_t)fmin((double)wanted, room);
-}
-
 /* The default yields to a reserve that an admin has set in Placement. */
-static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, int64_t setting, int64_t used)
+static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, int64_t setting)
 {
+    int64_t derived = (int64_t)(budget_host_reserve() >> 20);
+    int64_t automatic = derived ? MIN(derived, host->memory_mb) : MIN(host->memory_mb / 4, RESERVED_MEMORY_AUTO_MIB);
+
     if (setting != NOVA_RESERVED_MEMORY_AUTO)
         memory->reserved = host->reserved_memory_mb = setting;
     else if (memory->reserved == host->reserved_memory_mb)
-        memory->reserved = host->reserved_memory_mb = default_reserve(memory, used);
+        memory->reserved = host->reserved_memory_mb = automatic;
 }
 
 /* Other traits are the admin's. */
@@ -494,7 +483,7 @@ static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *
         refresh(p, fresh[i]);
     for (size_t i = 0; i < p->n_inventories; i++)
         if (strcmp(p->inventories[i]->resource_class, "MEMORY_MB") == 0)
-            reserve_memory(p->inventories[i], host, nova->host.reserved_memory_mib, placement_used(p, "MEMORY_MB"));
+            reserve_memory(p->inventories[i], host, nova->host.reserved_memory_mib);
     const struct hypervisor_info *info = &nova->life->info;
     if (set_trait(p, TRAIT_TPM_1_2, info->tpm, arena) || set_trait(p, TRAIT_TPM_2_0, info->tpm, arena) || set_trait(p, TRAIT_UEFI, info->uefi, arena))
         return -ENOMEM;

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""A host's memory budget and reserve: their defaults, explicit settings, and a host that is full of servers."""
+"""A host's memory budget and reserve: their defaults, explicit settings, and an upgraded host."""
 import json
 import os
 import shutil
@@ -37,20 +37,17 @@ def test_memory(host):
         'resource_providers'])[0]['uuid']
     with report.test('the budget follows the drives, and the reserve follows the budget'):
         check(memory() == (BUDGET, BUDGET + SYSTEM))
-        check(restart('memory = 600') == (600, 600 + SYSTEM))
+    with report.test('the reserve stays as the first start has derived it'):
+        check(restart('memory = 600') == (600, BUDGET + SYSTEM))
     with report.test('the budget does not outgrow a reserve that is set'):
         check(restart(f'reserved-memory = {PLAIN}') == (PLAIN, PLAIN))
-    with report.test('an upgraded host takes no memory from its servers'):
-        taken = {'resource_provider': {'uuid': provider}, 'resources': {'MEMORY_MB': RAM - PLAIN - 10}}
-        placement('allocations/' + provider, 'PUT', {'allocations': [taken]})
-        Path(host.data, 'servers').mkdir(exist_ok=True)
+    with report.test('an upgraded host keeps its reserve, even without servers, until the operator sets another'):
         note.unlink()
-        check(restart() == (PLAIN, PLAIN + 10))
-        check(note.read_text() == f'{PLAIN + 10}\n')
-    with report.test('the reserve grows into free memory, and the budget into the noted reserve'):
-        placement('allocations/' + provider, 'DELETE')
+        check(restart() == (PLAIN, PLAIN) and not note.exists())
+        check(restart(f'reserved-memory = {BUDGET + SYSTEM}') == (BUDGET, BUDGET + SYSTEM))
+    with report.test('a stored note gives the reserve'):
         shutil.copy(TOP + '/tests/compat/reserved-memory', note)
-        check(restart() == (min(BUDGET, 6144 - SYSTEM), BUDGET + SYSTEM))
+        check(restart() == (min(BUDGET, 6144 - SYSTEM), min(RAM, 6144)))
 
 
 with Site() as site:
