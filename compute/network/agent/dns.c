@@ -9,7 +9,9 @@
 #include "base/hex.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/firewall.h"
+#include "compute/network/host.h"
 #include "compute/network/name_servers.h"
+#include "compute/network/router.h"
 
 enum {
     NAME_AT = 20, /* After the headers of UDP and DNS. */
@@ -106,13 +108,16 @@ const Rs__NeutronSubnet *dns_servers_of(struct want_draft *d, const Rs__NeutronS
     return name_servers_of(d->options->mirror, subnet);
 }
 
-/* Without physical networks, an external network ends at this machine. nat.h forwards for that one.
+/* On a host without an uplink, an external network ends at the machine. nat.h forwards for that one.
  * An interest in the network would start a round for each of its ports, so the periodic round notices its changes. */
-static bool leads_outside(const struct want_draft *d, const char *network_id)
+static bool leads_outside(const struct want_draft *d, const char *network_id, const char *host_name)
 {
-    const struct mirror_record *record = mirror_get(d->options->mirror, NETWORK, network_id);
+    const struct mirror *mirror = d->options->mirror;
+    const struct mirror_record *record = mirror_get(mirror, NETWORK, network_id);
+    const struct mirror_record *host = mirror_get(mirror, NETWORK_HOST, host_name);
 
-    if (!record || !d->options->physical)
+    if (!record || !host || !host_has_feature(NETWORK_HOST_OF(host), DNS_UPLINK_FEATURE) ||
+        !host_reaches(mirror, NETWORK_HOST_OF(host), network_id))
         return false;
     const Rs__NeutronNetwork *network = NETWORK_OF(record);
     return network->external && network->admin_state_up && network->physical_network[0];
@@ -128,31 +133,53 @@ static bool is_open(struct want_draft *d, const Rs__NeutronPort *port)
     return port->admin_state_up && !group;
 }
 
-static bool has_way_out(struct want_draft *d, const struct want_net *net, const Rs__NeutronSubnet *subnet)
+/* Name servers on the gateway's subnets say that the operator wants those used instead of the host's. */
+static bool router_allows_relay(struct want_draft *d, const char *id)
 {
-    const Rs__NeutronPort *gateway = name_servers_gateway(d->options->mirror, subnet);
+    const struct mirror *mirror = d->options->mirror;
+    const struct mirror_record *router = mirror_get(mirror, ROUTER, id);
+    const struct mirror_record *port =
+        mirror_by_both(mirror, PORT, "device_id", id, "device_owner", ROUTER_GATEWAY, NULL);
 
-    if (!gateway)
-        return subnet->gateway_ip[0] && leads_outside(d, subnet->network_id);
-    for (uint32_t i = 0; i < net->port_count; i++)
-        if (is_interface(net->ports[i]) && strcmp(net->ports[i]->device_id, gateway->device_id) == 0 &&
-            !is_open(d, net->ports[i]))
+    if (!router || !port)
+        return false;
+    const Rs__NeutronPort *gateway = PORT_OF(port);
+    for (size_t i = 0; i < gateway->n_fixed_ips; i++) {
+        const struct mirror_record *subnet = mirror_get(mirror, SUBNET, gateway->fixed_ips[i]->subnet_id);
+
+        interest_add(d, gateway->fixed_ips[i]->subnet_id);
+        if (!subnet || SUBNET_OF(subnet)->n_dns_nameservers)
             return false;
-    const struct mirror_record *router = mirror_get(d->options->mirror, ROUTER, gateway->device_id);
-    return router && ROUTER_OF(router)->admin_state_up && is_open(d, gateway) &&
-           leads_outside(d, gateway->network_id);
+    }
+    return ROUTER_OF(router)->admin_state_up && ROUTER_OF(router)->enable_snat && is_open(d, gateway) &&
+           leads_outside(d, gateway->network_id, ROUTER_OF(router)->host);
 }
 
+static bool has_way_out(struct want_draft *d, const struct want_net *net, const Rs__NeutronSubnet *subnet)
+{
+    for (uint32_t i = 0; i < net->port_count; i++) {
+        const Rs__NeutronPort *port = net->ports[i];
+
+        for (size_t j = 0; is_interface(port) && j < port->n_fixed_ips; j++)
+            if (strcmp(port->fixed_ips[j]->ip, subnet->gateway_ip) == 0)
+                return is_open(d, port) && router_allows_relay(d, port->device_id);
+    }
+    return subnet->gateway_ip[0] && leads_outside(d, subnet->network_id, d->options->host);
+}
+
+/* One dnsmasq serves the whole network, so every subnet must have a way out. */
 bool dns_uses_host(struct want_draft *d, const struct want_net *net)
 {
+    bool needed = false;
+
     for (uint32_t i = 0; i < net->subnet_count; i++) {
         const Rs__NeutronSubnet *subnet = net->subnets[i];
 
-        if (subnet->ip_version == 4 && subnet->enable_dhcp && !dns_servers_of(d, subnet)->n_dns_nameservers &&
-            has_way_out(d, net, subnet))
-            return true;
+        if (!has_way_out(d, net, subnet))
+            return false;
+        needed |= subnet->ip_version == 4 && subnet->enable_dhcp && !subnet->n_dns_nameservers;
     }
-    return false;
+    return needed;
 }
 
 static bool has_ipv6_server(const Rs__NeutronSubnet *subnet)

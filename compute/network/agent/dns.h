@@ -18,7 +18,9 @@ uint32_t dns_peers(struct want_draft *draft, const struct want_net *net,
                    const Rs__NeutronNetwork *ret_peers[DNS_PEERS_MAX]);
 /* name_servers_of(), and a round when its answer may change. */
 const Rs__NeutronSubnet *dns_servers_of(struct want_draft *draft, const Rs__NeutronSubnet *subnet);
-/* Does dnsmasq pass other names on to the host's name servers? Only for a subnet with a way out and no name servers. */
+/* In a host's record: its physical networks are on real interfaces. */
+#define DNS_UPLINK_FEATURE "uplink"
+/* Does dnsmasq pass other names on to the host's name servers? Only if every subnet has a way out. */
 bool dns_uses_host(struct want_draft *draft, const struct want_net *net);
 /* For a network without a DHCP port, which only IPv4 needs: a port without a record. NULL: it has nothing to divert. */
 const Rs__NeutronPort *dns_stand_in(const struct want_net *net);

@@ -14,7 +14,12 @@
 #include "compute/network/agent/resolv_conf.h"
 #include "compute/network/agent/space.h"
 
-enum { NETWORK_QUERIES_MAX = 64, HOST_QUERIES_MAX = 1024, STACK_BYTES = 512 * 1024 };
+enum {
+    NETWORK_QUERIES_ASSURED = 4,
+    NETWORK_QUERIES_MAX = 64,
+    HOST_QUERIES_MAX = 1024,
+    STACK_BYTES = 512 * 1024
+};
 enum { TIMEOUT_S = 3, SHORTAGE_PAUSE_MS = 100 };
 enum { HEADER_BYTES = 12, FLAGS_AT = 2, IS_RESPONSE = 0x80, RCODE_AT = 3, RCODE_MASK = 0x0f };
 enum { RCODE_SERVFAIL = 2, RCODE_REFUSED = 5 };
@@ -213,10 +218,16 @@ static bool receive_query(struct query *q, int listener)
     return size >= HEADER_BYTES;
 }
 
+bool dns_relay_admits(unsigned of_network, unsigned of_host)
+{
+    return of_network < NETWORK_QUERIES_ASSURED ||
+           (of_network < NETWORK_QUERIES_MAX && of_host < HOST_QUERIES_MAX);
+}
+
 /* Beyond the limits, queries wait in the socket's buffer. */
 static bool start_query(struct dns_relay *relay, int listener)
 {
-    if (relay->queries >= NETWORK_QUERIES_MAX || host_queries >= HOST_QUERIES_MAX)
+    if (!dns_relay_admits(relay->queries, host_queries))
         return false;
     struct query *q = malloc(sizeof *q);
     if (!q)

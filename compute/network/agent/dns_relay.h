@@ -5,6 +5,8 @@
 #ifndef COMPUTE_NETWORK_AGENT_DNS_RELAY_H
 #define COMPUTE_NETWORK_AGENT_DNS_RELAY_H
 
+#include <stdbool.h>
+
 #define DNS_RELAY_ADDRESS "127.0.0.1"
 #define DNS_RELAY_PORT "10053"
 /* A namespace gets a relay if its dnsmasq has this line. */
@@ -16,5 +18,7 @@ struct dns_relay;
 int dns_relay_open(const char *space, struct dns_relay **ret);
 /* Does not block. Accepts NULL; returns NULL. */
 struct dns_relay *dns_relay_close(struct dns_relay *relay);
+/* May a query start while so many are in flight? A network's first few always may, so others cannot starve it. */
+bool dns_relay_admits(unsigned of_network, unsigned of_host);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/record.h"
+#include "compute/network/agent/dns.h"
 #include "compute/network/agent/firewall.h"
 #include "compute/network/agent/balancer.h"
 #include "compute/network/agent/gateways.h"
@@ -39,11 +40,13 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
         { VPN_FEATURE, VPN_PROGRAM },
     };
 
-    host->features = arena_array(arena, char *, REST_COUNT(features));
+    host->features = arena_array(arena, char *, REST_COUNT(features) + 1);
     host->n_features = 0;
     for (uint32_t i = 0; host->features && i < REST_COUNT(features); i++)
         if (!network_stand_in && access(features[i].program, X_OK) == 0)
             host->features[host->n_features++] = features[i].name;
+    if (host->features && a->options.physical)
+        host->features[host->n_features++] = DNS_UPLINK_FEATURE;
     host->sealing_key = pb_data(slice_of(a->key.public_key, sizeof a->key.public_key));
     host->features_at = host->seen_at;
 }

@@ -89,6 +89,26 @@ def test_names(lab, resolv):
         check(lab.one.process.stop() == 0)
         lab.one.process.start()
         expect(WORLD)
+    with report.test('an isolated sibling subnet ends the relay'):
+        sibling = lab.neutron.create('subnet', network_id=guest.port['network_id'], ip_version=4, cidr='10.6.0.0/24')
+        expect('REFUSED')
+        lab.neutron(f'routers/{net.router["id"]}/add_router_interface', 'PUT', {'subnet_id': sibling['id']})
+        expect(WORLD)
+    with report.test('so do an IPv6 name server on the external subnet, and a router without SNAT'):
+        external = {'id': lab.neutron.network('public')['subnets'][0]}
+        for servers, wanted in (['2001:db8::53'], 'REFUSED'), ([], WORLD):
+            lab.update('subnets', 'subnet', external, dns_nameservers=servers)
+            expect(wanted)
+        for snat, wanted in (False, 'REFUSED'), (True, WORLD):
+            net.set_snat(snat)
+            expect(wanted)
+    with report.test("an external network that ends at the router's host is no way out"):
+        check(lab.two.process.stop() == 0)
+        config = Path(lab.two.config)
+        config.write_text(re.sub('(?m)^external-interface.*', '', config.read_text()))
+        lab.two.process.start()
+        lab.move(net.router, lab.two)
+        expect('REFUSED')
 
 
 def everything(site):

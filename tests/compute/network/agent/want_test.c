@@ -1,5 +1,6 @@
 /* tests/compute/network/agent/want_test.c - records become what a host should have. */
 #include "compute/network/agent/dns.h"
+#include "compute/network/agent/dns_relay.h"
 #include "tests/compute/network/agent/records.h"
 
 struct fixture {
@@ -289,6 +290,15 @@ static void want__one_project_cannot_fill_the_rules_with_names(void **state)
     assert_true(has(&f->want->spaces->rules, " chain n-a1a1a1a1-00-16 {"));
 }
 
+static void relay__a_full_host_admits_the_first_queries_of_a_network(void **state)
+{
+    (void)state;
+    assert_true(dns_relay_admits(3, 1024));
+    assert_false(dns_relay_admits(4, 1024));
+    assert_true(dns_relay_admits(63, 1023));
+    assert_false(dns_relay_admits(64, 64));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -302,6 +312,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(want__a_router_counts_under_labels, begin, end),
         cmocka_unit_test_setup_teardown(want__limits_of_a_policy, begin, end),
         cmocka_unit_test_setup_teardown(want__does_not_depend_on_the_order_of_records, begin, end),
+        cmocka_unit_test(relay__a_full_host_admits_the_first_queries_of_a_network),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
