@@ -83,20 +83,25 @@ static int set_words(const json_t *request, json_t *query, struct error *err)
 {
     struct slice rest = slice_str(json_text_of(request, "find"));
     json_t *words = json_array();
+    size_t bars = 0;
 
     if (json_object_set_new(query, "words", words))
         return -ENOMEM;
     if (rest.size > ACTIVITY_FIND_BYTES_MAX)
         return error_set(err, -E_SYNTAX, "a search has at most %d bytes", ACTIVITY_FIND_BYTES_MAX);
+    for (size_t i = 0; i < rest.size; i++)
+        bars += rest.data[i] == '|';
     while (rest.size) {
         struct slice word = slice_cut(&rest, ' ');
 
         if (word.size && json_array_append_new(words, json_stringn((const char *)word.data, word.size)))
             return -ENOMEM;
     }
-    return json_array_size(words) > ACTIVITY_WORDS_MAX
-               ? error_set(err, -E_SYNTAX, "a search has at most %d words", ACTIVITY_WORDS_MAX)
-               : 0;
+    if (json_array_size(words) > ACTIVITY_WORDS_MAX)
+        return error_set(err, -E_SYNTAX, "a search has at most %d words", ACTIVITY_WORDS_MAX);
+    if (json_array_size(words) + bars > ACTIVITY_ALTERNATIVES_MAX)
+        return error_set(err, -E_SYNTAX, "a search has at most %d alternatives", ACTIVITY_ALTERNATIVES_MAX);
+    return 0;
 }
 
 static int set_page(const json_t *request, json_t *query, struct error *err)

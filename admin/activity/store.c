@@ -353,12 +353,12 @@ static bool may_match(const struct activity_query *query, const json_t *page, co
 {
     const char *id = id_of_line(slice_of(line, size));
 
-    if (!id || !wants_ids(query, page, id, id))
+    if (!id || !wants_ids(query, page, id, id) || !strstr(line, query->project))
         return false;
     for (const char *const *word = query->words; *word; word++)
         if (is_literal(*word) && !contains_word(line, *word))
             return false;
-    return strstr(line, query->project) != NULL;
+    return true;
 }
 
 static void search_line(const struct activity_query *query, json_t *page, const char *line, size_t size)

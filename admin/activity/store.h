@@ -13,7 +13,8 @@ enum {
     ACTIVITY_BATCH_BYTES = 256 * 1024,    /* Of one append or read. */
     ACTIVITY_ID_CHARS = 24,
     ACTIVITY_PAGE_MAX = 200,
-    ACTIVITY_FIND_BYTES_MAX = 512, /* Of all the words of a search. */
+    ACTIVITY_FIND_BYTES_MAX = 512,  /* Of all the words of a search. */
+    ACTIVITY_ALTERNATIVES_MAX = 32, /* Of all the words too: each is a pass over the log. */
     ACTIVITY_WORDS_MAX = 8
 };
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
-import { matches, resultOf, widerSearch } from '../src/activity/find'
+import { findEntries, matches, resultOf, widerSearch } from '../src/activity/find'
 import { sentenceOf } from '../src/activity/sentence'
 import { irregular } from '../src/activity/vocabulary'
 import type { Entry } from '../src/api/activity'
@@ -91,6 +91,30 @@ test('each word that an entry shows finds the entry, in each language', () => {
     }
     assert.equal(widerSearch('done wiki'), 'wiki done|ok')
     assert.ok(!matches(entryOf({ action: 'identity:revoke_token', result: 'refused' }), 'done'))
+})
+
+test('a search has no more alternatives than the server takes', () => {
+    const word = (count: number) => Array.from({ length: count }, (_, i) => `z${10 + i}`).join('|')
+    assert.equal(widerSearch('wiki ' + word(31)), 'wiki ' + word(31))
+    assert.equal(widerSearch('wiki ' + word(32)), 'wiki')
+})
+
+test('the refresh of a long search takes one request, and shows new entries', async context => {
+    const log = Array.from({ length: 1000 }, (_, i) => entryOf({ id: `${5000 - i}`, name: i % 99 ? 'wiki' : 'rare' }))
+    const { mock } = context.mock.method(globalThis, 'fetch', async (address: string) => {
+        const marker = new URLSearchParams(address.split('?')[1]).get('marker')
+        const entries = log.filter(e => !marker || e.id < marker).slice(0, 200)
+        return Response.json({ entries, next: entries[199]?.id ?? null, running: [], complete: true })
+    })
+    const { signal } = new AbortController()
+    const first = await findEntries('', 'rare', signal)
+    assert.equal(mock.callCount(), 6)
+    log.unshift(entryOf({ id: '5001', name: 'rare' }))
+    const second = await findEntries('', 'rare', signal, first)
+    assert.equal(mock.callCount(), 7)
+    assert.deepEqual(second.entries, log.filter(e => e.name === 'rare'))
+    await findEntries('', 'rare', signal, { ...second, complete: false })
+    assert.equal(mock.callCount(), 13)
 })
 
 test('sizes and times', () => {

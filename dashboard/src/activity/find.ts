@@ -9,9 +9,11 @@ import { sentenceOf } from './sentence'
 import { irregular, nounSynonyms, results, type Verb, verbSynonyms } from './vocabulary'
 
 const WORDS_MAX = 8,
+    ALTERNATIVES_MAX = 32,
     FIND_BYTES_MAX = 512 // As in admin/activity/store.h.
 const PAGE = 200,
     ROWS_WANTED = 50,
+    ROWS_KEPT_MAX = 500,
     REQUESTS_MAX = 20
 
 // An entry of any action can have these.
@@ -71,6 +73,11 @@ function widen(word: string): string {
 
 const alternativesOf = (word: string): string[] => (word.split('|').includes('') ? [word] : word.split('|'))
 
+const serverAccepts = (words: string[]): boolean =>
+    words.length <= WORDS_MAX &&
+    words.join('|').split('|').length <= ALTERNATIVES_MAX &&
+    new TextEncoder().encode(words.join(' ')).length <= FIND_BYTES_MAX
+
 export function widerSearch(find: string): string {
     // The server ignores the case of ASCII letters only, so it gets the others as they were typed.
     const typed = find
@@ -79,9 +86,9 @@ export function widerSearch(find: string): string {
         .filter(Boolean)
     const words = typed
         .map(widen)
-        .filter(Boolean)
+        .filter(word => word && serverAccepts([word]))
         .sort((a, b) => a.length - b.length)
-    while (words.length > WORDS_MAX || new TextEncoder().encode(words.join(' ')).length > FIND_BYTES_MAX) words.pop()
+    while (!serverAccepts(words)) words.pop()
     return words.join(' ')
 }
 
@@ -92,18 +99,32 @@ export function matches(e: Entry, find: string): boolean {
 }
 
 // 'unfinished' says that the page is short although older entries may match.
-export type Found = ActivityPage & { unfinished: boolean }
+// 'newest' is the ID of the first entry that the server gave, whether it matched or not.
+export type Found = ActivityPage & { unfinished: boolean; newest?: string }
 
-export async function findEntries(marker: string, find: string, signal: AbortSignal): Promise<Found> {
-    const found: ActivityPage = { entries: [], next: marker, running: [], complete: true }
+// Does an earlier result have all that follows this page? A node that was silent then may have more.
+function continues(before: Found, page: ActivityPage): boolean {
+    if (!page.next || !before.newest || before.entries.length > ROWS_KEPT_MAX) return false
+    return page.next <= before.newest && page.next > (before.next ?? '') && (before.complete || !page.complete)
+}
+
+// 'before' is the last result of the same search. Entries never change, so a refresh asks only for the newest.
+export async function findEntries(marker: string, find: string, signal: AbortSignal, before?: Found): Promise<Found> {
+    const found: Found = { entries: [], next: marker, running: [], complete: true, unfinished: false }
     const query = { find: widerSearch(find), limit: `${PAGE}` }
     const wantsMore = () => found.next !== null && found.entries.length < ROWS_WANTED
     for (let requests = 0; wantsMore() && requests < REQUESTS_MAX; requests++) {
         const page = await getActivity({ ...query, marker: found.next! }, signal)
         found.entries.push(...page.entries.filter(e => matches(e, find)))
+        found.newest ??= page.entries[0]?.id
         found.next = page.next
         found.running = page.running
         found.complete &&= page.complete
+        if (wantsMore() && before && continues(before, page)) {
+            found.entries.push(...before.entries.filter(e => e.id < page.next!))
+            found.next = before.next
+            break
+        }
     }
     return { ...found, unfinished: wantsMore() }
 }

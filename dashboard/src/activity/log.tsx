@@ -1,9 +1,9 @@
 // The activity log: of the whole cloud for an admin, else of the project.
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import type { Entry } from '../api/activity'
 import { usePaged } from '../base/paged'
 import { link } from '../base/route'
-import { isAdmin } from '../base/session'
+import { isAdmin, session } from '../base/session'
 import { language, t } from '../base/words'
 import { tell } from '../ui/dialog'
 import { Facts, Head } from '../ui/parts'
@@ -57,8 +57,11 @@ const columns = (): Column<Entry>[] => [
 
 export function Activity() {
     const [latest, setLatest] = useState<Found>()
+    const last = useRef<Record<string, Found>>({})
     const live = usePaged<Entry>('activity ' + language.value, async (marker, find, signal) => {
-        const found = await findEntries(marker, find, signal)
+        const search = JSON.stringify([session.value?.project?.id, language.value, marker, find])
+        const found = await findEntries(marker, find, signal, last.current[search])
+        last.current = { [search]: found }
         setLatest(found)
         return { rows: found.entries, next: found.next ?? undefined }
     })

@@ -68,6 +68,8 @@ def test_changes(cloud, admin, demo):
     with report.test('activity: a word can have alternatives'):
         check([e['action'] for e in found(admin, 'worked :EXTEND|"|:delete')] == ['volume:extend', 'snapshot:delete'])
         check(not any(found(admin, word) for word in ('|', 'worked|', 'worked||x')))
+        check(found(admin, 'worked ' + 'zz|' * 30 + 'volume'))
+        api(admin, '/cluster/activity', status=400, find='worked ' + 'zz|' * 31 + 'volume')
     with report.test('activity: buckets are in it, and objects are not'):
         swift, s3 = cloud.client(), s3_client.clients(cloud)[0]
         for method, path in ('PUT', '/box'), ('PUT', '/box/thing'), ('DELETE', '/box/thing'), ('DELETE', '/box'):
