@@ -250,10 +250,10 @@ WAITS static int check_password(struct identity *identity, const struct identity
     }
     if (rc)
         return error_set(err, rc, "the password could not be checked");
-    rules_tell(identity, token->user_id, true);
     user = model_user(&identity->model, token->user_id);
     if (user && !factor_enough(user, token->methods))
         return error_set(err, -E_UNAUTHORIZED, "this user needs more than one method");
+    rules_tell(identity, token->user_id, true);
     return 0;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/attention.h"
 #include "base/log.h"
+#include "identity/api/totp_api.h"
 #include "identity/resource.h"
 
 static const struct field fields[] = {
@@ -14,12 +15,24 @@ static const struct field fields[] = {
     { "project_id", FIELD_NULL | FIELD_FILTER, IDENTITY_ID_MAX - 1 },
 };
 
+/* A token alone must not reach such a key: totp_api.c asks for the password and a code. */
+static bool is_self_service_key(struct identity *identity, const Rs__IdentityCredential *credential)
+{
+    const Rs__IdentityUser *user = model_user(&identity->model, credential->user_id);
+
+    return user && strcmp(credential->type, "totp") == 0 && option_is(&user->base, OPTION_MFA_SELF_SERVICE);
+}
+
 static void show(struct identity *identity, const ProtobufCMessage *record, json_t *object)
 {
     const Rs__IdentityCredential *credential = (const Rs__IdentityCredential *)record;
     struct arena                  arena;
     struct slice                  blob;
 
+    if (is_self_service_key(identity, credential)) {
+        json_object_set_new(object, "blob", json_null());
+        return;
+    }
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = credential_open(identity, credential, &arena, &blob);
     if (rc && rc != -ENOMEM)
@@ -44,9 +57,10 @@ static bool listed(struct identity *identity, const struct http_request *rq, con
 
 static const char *owner(struct identity *identity, const struct identity_context *who, const ProtobufCMessage *record)
 {
-    (void)identity;
+    const Rs__IdentityCredential *credential = (const Rs__IdentityCredential *)record;
+
     (void)who;
-    return record ? ((const Rs__IdentityCredential *)record)->user_id : NULL;
+    return credential && !is_self_service_key(identity, credential) ? credential->user_id : NULL;
 }
 
 /* The blob that the credential will have: the body's, or the one that it has. False: answered. */
@@ -104,8 +118,8 @@ WAITS static bool accept_credential(struct change *c)
     Rs__IdentityCredential *credential = RECORD(c, Rs__IdentityCredential);
     struct slice            blob;
 
-    /* Nobody gives a credential to somebody else. */
-    if (c->old && !api_permitted(c->identity, c->rq, c->who, credential->user_id))
+    /* Nobody gives a credential to somebody else, or turns one into a self-service key. */
+    if (c->old && !api_permitted(c->identity, c->rq, c->who, owner(c->identity, c->who, c->record)))
         return false;
     if (model_user(&c->identity->model, credential->user_id) == NULL) {
         resource_missing(c->identity, c->rq, "user", credential->user_id);

@@ -40,23 +40,42 @@ static const char *refusal_of(const Rs__IdentityUser *user, bool removes)
     return NULL;
 }
 
+/* Takes over the reference to 'options'. */
+static int store_options(struct arena *arena, Rs__IdentityUser *user, json_t *options)
+{
+    char *text = json_dumps(options, JSON_COMPACT);
+
+    user->options = text ? arena_str(arena, slice_str(text)) : NULL;
+    free(text);
+    json_decref(options);
+    return user->options ? 0 : -ENOMEM;
+}
+
+int totp_end_self_service(struct arena *arena, Rs__IdentityUser *user, const json_t *given)
+{
+    if (!json_object_get(given, OPTION_RULES) || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
+        !option_is(&user->base, OPTION_MFA_SELF_SERVICE))
+        return 0;
+    json_t *options = json_loads(user->options, 0, NULL);
+    json_object_del(options, OPTION_MFA_SELF_SERVICE);
+    return store_options(arena, user, options);
+}
+
 static int write_options(struct arena *arena, Rs__IdentityUser *user, bool removes)
 {
     json_t *options = user->options[0] ? json_loads(user->options, 0, NULL) : json_object();
     bool failed = !options;
 
-    json_object_del(options, OPTION_ENABLED);
+    if (!option_is(&user->base, OPTION_ENABLED))
+        json_object_del(options, OPTION_ENABLED);
     json_object_del(options, OPTION_RULES);
     json_object_del(options, OPTION_MFA_SELF_SERVICE);
     if (!removes) {
         failed |= json_object_set_new(options, OPTION_RULES, json_pack("[[ss]]", "password", "totp")) != 0;
         failed |= json_object_set_new(options, OPTION_MFA_SELF_SERVICE, json_true()) != 0;
     }
-    char *text = failed ? NULL : json_dumps(options, JSON_COMPACT);
-    user->options = text ? arena_str(arena, slice_str(text)) : NULL;
-    free(text);
-    json_decref(options);
-    return user->options ? 0 : -ENOMEM;
+    int rc = store_options(arena, user, options);
+    return failed ? -ENOMEM : rc;
 }
 
 static int put_key(const struct totp_change *c, struct txn *txn, const Rs__IdentityUser *user)

@@ -70,6 +70,10 @@ WAITS static bool accept_user(struct change *c)
         reply_code(c->identity, c->rq, -ENOMEM, "user");
         return false;
     }
+    if (totp_end_self_service(&c->rq->arena, user, json_object_get(c->body, "options"))) {
+        reply_code(c->identity, c->rq, -ENOMEM, "user");
+        return false;
+    }
     /* Whoever is disabled, or gets another password, must log in again. */
     if (c->old && (given || (OLD(c, Rs__IdentityUser)->enabled && !user->enabled)))
         user->tokens_after_us = check_revoke_time(c->identity, OLD(c, Rs__IdentityUser));

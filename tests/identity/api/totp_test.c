@@ -54,14 +54,60 @@ static void remove__not_what_an_admin_requires(struct ks *f)
 {
     const char *token = ks_token(f, "demo", f->demo_password, NULL);
 
-    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
     set_options(f, "\"multi_factor_auth_enabled\":true");
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
     assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
-    set_options(f, "\"multi_factor_auth_enabled\":null,\"multi_factor_auth_self_service\":null");
+    set_options(f,
+                "\"multi_factor_auth_enabled\":null,\"multi_factor_auth_rules\":[[\"password\",\"totp\"]]");
     assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
     set_options(f, "\"multi_factor_auth_self_service\":true");
     assert_int_equal(post(f, token, "totp/remove", "wrong", ""), 403);
     assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 204);
+}
+
+static void lockout__a_password_alone_clears_no_failures(struct ks *f)
+{
+    f->password_rules = "failures=2 lock=600";
+    ks_close(f);
+    ks_open(f);
+    const char *token = ks_token(f, "demo", f->demo_password, NULL);
+
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(post(f, token, "totp/remove", "wrong", ""), 403);
+        struct ks_answer a = ks_login(f, "demo", f->demo_password, NULL);
+        json_decref(a.json);
+        assert_int_equal(a.status, 401);
+    }
+    assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 403);
+}
+
+static void key__is_out_of_a_tokens_reach(struct ks *f)
+{
+    const char *token = ks_token(f, "demo", f->demo_password, NULL);
+    const char *totp = TEXT("{\"credential\":{\"user_id\":\"%s\",\"type\":\"totp\",\"blob\":\"AAAA\"}}",
+                            ks_id(f, "users", "demo"));
+    const char *cert = "{\"credential\":{\"type\":\"cert\"}}";
+    struct ks_answer a = ks_as(f, token, "POST", "/v3/credentials", totp);
+    const char *other = TEXT("/v3/credentials/%s", ks_text(a.json, "credential.id"));
+
+    assert_string_equal(ks_text(a.json, "credential.blob"), "AAAA");
+    json_decref(a.json);
+    assert_int_equal(ks_status(f, token, "PATCH", other, cert), 200);
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+
+    a = ks_as(f, token, "GET", "/v3/credentials?type=totp", NULL);
+    const char *key = TEXT("/v3/credentials/%s", ks_text(a.json, "credentials.0.id"));
+    assert_true(json_is_null(ks_at(a.json, "credentials.0.blob")));
+    json_decref(a.json);
+    assert_int_equal(ks_status(f, token, "GET", key, NULL), 403);
+    assert_int_equal(ks_status(f, token, "POST", "/v3/credentials", totp), 403);
+    assert_int_equal(ks_status(f, token, "PATCH", key, totp), 403);
+    assert_int_equal(ks_status(f, token, "PATCH", key, cert), 403);
+    assert_int_equal(ks_status(f, token, "PATCH", other, totp), 403);
+    assert_int_equal(ks_status(f, token, "DELETE", key, NULL), 403);
+    assert_int_equal(ks_status(f, token, "DELETE", other, NULL), 204);
+    assert_int_equal(ks_status(f, f->token, "DELETE", key, NULL), 204);
 }
 
 int main(void)
@@ -69,6 +115,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KS_TEST(set_up__is_all_or_nothing),
         KS_TEST(remove__not_what_an_admin_requires),
+        KS_TEST(lockout__a_password_alone_clears_no_failures),
+        KS_TEST(key__is_out_of_a_tokens_reach),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
