@@ -2,18 +2,22 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
+import { resetSecondFactor } from '../src/account/second-factor'
 import { findEntries, matches, resultOf, widerSearch } from '../src/activity/find'
 import { sentenceOf } from '../src/activity/sentence'
 import { irregular } from '../src/activity/vocabulary'
 import type { Entry } from '../src/api/activity'
+import type { User } from '../src/api/identity'
 import { errorOf, url } from '../src/base/api'
 import { bytes, instant } from '../src/base/format'
 import { swiftPath } from '../src/base/path'
 import { shellQuote } from '../src/base/save'
 import { withoutZeros } from '../src/base/sparse'
 import { speak } from '../src/base/words'
+import { pathsOf } from '../src/objects/archive'
 import { timeLeft, toleranceText } from '../src/operator/cluster'
 import { csvCell } from '../src/operator/usage'
+import { settled } from '../src/pages/server-clone'
 import { place } from '../src/pages/topology'
 
 test('errors say the sentence of each service', () => {
@@ -152,4 +156,31 @@ test('a sparse upload has every byte of the file, and no block of zeros', async 
         assert.ok(body.length < set.length * MIB + 100)
     }
     await assert.rejects(withoutZeros(new Blob(['x']), () => {}, AbortSignal.abort()), { name: 'AbortError' })
+})
+
+test('names in a ZIP file stay apart on any file system', () => {
+    const paths = {
+        a: 'a', 'a.': 'a_', 'a ': 'a_ (2)', 'ab:c': 'ab_c', 'NUL.txt': '_NUL.txt', 'com1/x': '_com1/x', console: 'console',
+        '\u00e9': '\u00e9', 'e\u0301': 'e\u0301 (2)', '../up': '._/up', '/root': '_/root',
+    }
+    const objects = Object.keys(paths).map(name => ({ name })) as Parameters<typeof pathsOf>[0]
+    assert.deepEqual(pathsOf(objects, ''), Object.values(paths))
+})
+
+test('the wait for a clone outlasts a failed poll, and ends at a refusal or Cancel', async context => {
+    const statuses = [503, 200, 404, 200]
+    context.mock.method(globalThis, 'fetch', async () => new Response('{"point": {"status": "ready"}}', { status: statuses.shift() }))
+    assert.deepEqual(await settled('/p', 'point', 'creating'), { status: 'ready' })
+    await assert.rejects(settled('/p', 'point', 'creating'), { status: 404 })
+    await assert.rejects(settled('/p', 'point', 'creating', AbortSignal.abort()), { name: 'AbortError' })
+})
+
+test('the reset of a second factor sends only options that release 0.4 knows', async context => {
+    let sent = ''
+    context.mock.method(globalThis, 'fetch', async (_: unknown, request: RequestInit) => {
+        sent = String(request.body)
+        return new Response('{"credentials": []}')
+    })
+    await resetSecondFactor({ id: 'u', options: { multi_factor_auth_self_service: true } } as User)
+    assert.deepEqual(JSON.parse(sent).user.options, { multi_factor_auth_enabled: null, multi_factor_auth_rules: null })
 })

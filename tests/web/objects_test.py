@@ -204,7 +204,7 @@ def millions(site):
 
 def archive(site):
     browser, box = site.browser, Container(site, 'packed')
-    paths = {'한 #?': '한 #?', 'A': 'A', 'a': 'a (2)', 'dir': 'dir (2)', 'dir/x': 'dir/x', '../up': '_../up'}
+    paths = {'한 #?': '한 #_', 'A': 'A', 'a': 'a (2)', 'dir': 'dir (2)', 'dir/x': 'dir/x', '../up': '._/up'}
     for name in *paths, 'gone':
         box.put('f/' + name)
     for name in 'f/empty', 'f/hollow/', 'outside':

@@ -44,11 +44,7 @@ export async function resetSecondFactor(user: User) {
     const query = new URLSearchParams({ user_id: user.id, type: 'totp' })
     const { credentials } = await get<{ credentials: { id: string }[] }>('identity', `/credentials?${query}`)
     for (const { id } of credentials) await call('identity', 'DELETE', '/credentials/' + id)
-    const options = {
-        multi_factor_auth_enabled: null,
-        multi_factor_auth_rules: null,
-        ...(user.options?.multi_factor_auth_self_service && { multi_factor_auth_self_service: null }),
-    }
+    const options = { multi_factor_auth_enabled: null, multi_factor_auth_rules: null }
     await call('identity', 'PATCH', '/users/' + user.id, { user: { options } })
 }
 

@@ -3,7 +3,7 @@ import { hasSecondFactor, resetSecondFactor } from '../account/second-factor'
 import { get } from '../api/client'
 import type { Ec2Credential } from '../api/identity'
 import { link } from '../base/route'
-import { session } from '../base/session'
+import { isAdmin, session } from '../base/session'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field } from '../ui/form'
@@ -114,7 +114,7 @@ const actions: Action<Labelled<'user'>>[] = [
     {
         id: '@users.removeFactor',
         word: 'factor.remove',
-        when: user => hasSecondFactor(user) && isOther(user),
+        when: user => isAdmin() && hasSecondFactor(user) && isOther(user),
         sure: true,
         keeps: 'factor.removeText',
         run: resetSecondFactor,

@@ -23,16 +23,24 @@ async function objectsIn(store: ObjectStore, chosen: Entry[]): Promise<Entry[]> 
     return objects
 }
 
-// No path leaves the folder that it is unpacked in. No file replaces another or a folder, also where case is ignored.
-function pathsOf(objects: Entry[], folder: string): string[] {
-    const safe = (segment: string) => segment.replace(/[\\\p{Cc}]/gu, '_').replace(/^(?=[. ]*$|[a-z]:)/i, '_')
+// Windows refuses some characters, drops trailing dots and spaces, and takes some names for devices.
+const safe = (segment: string): string =>
+    segment
+        .replace(/[\\:*?"<>|\p{Cc}]|[. ]$|^$/gu, '_')
+        .replace(/^(?=(con|conin\$|conout\$|prn|aux|nul|(com|lpt)[\d¹²³]) *(\.|$))/i, '_')
+
+// File systems may ignore case and Unicode normalization.
+const folded = (path: string): string => path.normalize('NFD').toLowerCase().toUpperCase()
+
+// No path leaves the folder that it is unpacked in. No file replaces another or a folder.
+export function pathsOf(objects: Entry[], folder: string): string[] {
     const paths = objects.map(e => e.name.slice(folder.length).split('/').map(safe))
-    const taken = new Set(paths.flatMap(path => path.map((_, depth) => path.slice(0, depth).join('/').toLowerCase())))
+    const taken = new Set(paths.flatMap(path => path.map((_, depth) => folded(path.slice(0, depth).join('/')))))
     return paths.map((path, i) => {
         if (isMarker(objects[i])) return path.slice(0, -1).join('/') + '/'
         let name = path.join('/')
-        for (let n = 2; taken.has(name.toLowerCase()); n++) name = `${path.join('/')} (${n})`
-        taken.add(name.toLowerCase())
+        for (let n = 2; taken.has(folded(name)); n++) name = `${path.join('/')} (${n})`
+        taken.add(folded(name))
         return name
     })
 }

@@ -2,6 +2,7 @@
 import { call, get } from '../api/client'
 import type { Server } from '../api/compute'
 import type { RecoveryPoint, Restore } from '../api/recovery'
+import { ApiError } from '../base/api'
 import { go } from '../base/route'
 import { t } from '../base/words'
 import type { Values } from '../ui/form'
@@ -12,11 +13,22 @@ import { type Form, nameField, nameOf } from './resource'
 const POLL_MS = 500
 const WAIT_MAX_MS = 60 * 60 * 1000
 
-async function settled<T extends { status: string }>(path: string, key: string, busy: string): Promise<T> {
+const isTransient = (error: unknown): boolean =>
+    !(error instanceof ApiError) || error.status === 0 || error.status === 429 || error.status >= 500
+
+export async function settled<T extends { status: string }>(
+    path: string,
+    key: string,
+    busy: string,
+    signal?: AbortSignal,
+): Promise<T> {
     const deadline = Date.now() + WAIT_MAX_MS
     while (Date.now() < deadline) {
-        const thing = (await get<Record<string, T>>('compute', path))[key]
-        if (thing.status !== busy) return thing
+        const answer = await get<Record<string, T>>('compute', path, signal).catch(error => {
+            if (!isTransient(error)) throw error
+        })
+        signal?.throwIfAborted()
+        if (answer && answer[key].status !== busy) return answer[key]
         await new Promise(resolve => setTimeout(resolve, POLL_MS))
     }
     throw new Error(t('clone.slow'))
@@ -24,8 +36,7 @@ async function settled<T extends { status: string }>(path: string, key: string, 
 
 async function restoreFrom(pointId: string, values: Values, progress: (share: number) => void, signal: AbortSignal) {
     progress(1 / 3)
-    const point = await settled<RecoveryPoint>('/recovery-points/' + pointId, 'recovery_point', 'creating')
-    signal.throwIfAborted()
+    const point = await settled<RecoveryPoint>('/recovery-points/' + pointId, 'recovery_point', 'creating', signal)
     if (point.status !== 'available') throw new Error(point.fail_reason ?? point.status)
     const begun = await call<{ restore: Restore }>('compute', 'POST', '/restores', {
         restore: { recovery_point_id: pointId, ...restoreOptions(values) },
@@ -54,7 +65,7 @@ export const cloneForm = (server: Server): Form => ({
             if (!signal.aborted) go('servers', restore.server_id!)
         } catch (error) {
             if (!signal.aborted) throw error
-            complain(error) // The dialog that would show the error is closed.
+            if (error !== signal.reason) complain(error) // The dialog that would show the error is closed.
         } finally {
             // The service refuses this while a restore still reads the point.
             await call('compute', 'DELETE', '/recovery-points/' + point.id).catch(() =>
