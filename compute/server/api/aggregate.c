@@ -5,6 +5,7 @@
 #include "base/text.h"
 
 #define GATE "aggregates"   /* Whoever makes or names one passes it, so that names and numbers are unique. */
+#define DELETED_GATE "deleted-aggregates"   /* Its revision is above the number of each that is gone. */
 #define ZONE "availability_zone"
 
 static const char *zone_of(const Rs__NovaAggregate *a)
@@ -138,6 +139,10 @@ static int aggregate_create(struct rest_call *call)
     a.name = rest_text(call, "name");
     if (check_name(call, a.name, ""))
         return call->status;
+    /* A deletion that is sent again must not meet a new aggregate. */
+    const struct mirror_record *deleted = mirror_get(call->mirror, REST_GATE, DELETED_GATE);
+    if (deleted)
+        number = deleted->mod_revision;
     for (const struct mirror_record *r = call->mirror->first[AGGREGATE]; r; r = r->after)
         if (slice_u64(slice_str(AGGREGATE_OF(r)->id), &n) && n >= number)
             number = n + 1;
@@ -225,6 +230,7 @@ static int aggregate_delete(struct rest_call *call)
         return call->status;
     if (AGGREGATE_OF(record)->n_hosts)
         return rest_fail(call, 400, "Cannot remove host from aggregate %s. Reason: Host aggregate is not empty.", AGGREGATE_OF(record)->id);
+    rest_pass(call, DELETED_GATE);
     txn_replace(call->txn, record, NULL);
     return 0;
 }

@@ -210,6 +210,11 @@ static void aggregates__give_their_hosts_a_zone(struct ks *ks)
     ask(&b, "2.1", "GET", "/v2.1/os-aggregates/1", NULL, 404);
     ask(&b, "2.1", "GET", "/v2.1/os-aggregates/-1", NULL, 404);
     ask(&b, "2.1", "GET", "/v2.1/os-aggregates/x", NULL, 400);
+    ask(&b, "2.1", "POST", "/v2.1/os-aggregates/2/action", "{\"remove_host\":{\"host\":\"one\"}}", 200);
+    ask(&b, "2.1", "DELETE", "/v2.1/os-aggregates/2", NULL, 200);
+    ask(&b, "2.1", "POST", "/v2.1/os-aggregates", "{\"aggregate\":{\"name\":\"new\"}}", 200);
+    ask(&b, "2.1", "DELETE", "/v2.1/os-aggregates/1", NULL, 404);
+    ask(&b, "2.1", "DELETE", "/v2.1/os-aggregates/2", NULL, 404);
     close_bed(&b);
 }
 
