@@ -10,7 +10,7 @@
 
 #include "ring/ring.h"
 #include "storage/blob/blob.h"
-#include "storage/blob/blob_store.h"
+#include "storage/blob/blob_store_private.h"
 #include "storage/device/pace.h"
 #include "storage/row/row_store.h"
 #include "tests/storage/env_posix.h"
@@ -103,10 +103,20 @@ WAITS static void setup(struct world *w)
     w->tasks = sched_tasks(w->t->env.sched);
 }
 
+/* Each ends when its device is closed. */
+static uint32_t count_run_timers(const struct world *w)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < w->devices; i++)
+        count += w->device[i] && w->device[i]->blobs && w->device[i]->blobs->expires_runs;
+    return count;
+}
+
 WAITS static void teardown(struct world *w)
 {
     blob_client_free(w->client);
-    while (sched_tasks(w->t->env.sched) > w->tasks)   /* Calls that nobody waits for. */
+    while (sched_tasks(w->t->env.sched) > w->tasks + count_run_timers(w))   /* Calls that nobody waits for. */
         task_sleep(NS_PER_MS);
     for (uint32_t i = 0; i < w->devices; i++)
         device_close(w->device[i]);
