@@ -482,6 +482,19 @@ WAITS static void fill_and_discard(struct run *run, struct life *life, struct an
     expect(w, "deleting", disk_delete(life->disks, &id, disks_deadline(life), NULL), 0);
 }
 
+/* After a part of the year, the room is smaller than the segments that a journal keeps. Those alone would fill a
+ * drive, and the discard would have no data to free. */
+static void leave_room_for_journals(struct run *run)
+{
+    enum { JOURNAL_BYTES = 1024 * 1024 };
+    struct year *y = run->workload;
+
+    if (y->day >= run->scenario->steps)
+        return;
+    y->data_capacity += JOURNAL_BYTES;
+    fit_drives(run);
+}
+
 WAITS static void fill_drives(struct run *run, struct life *life)
 {
     struct answer_watch watch = {&run->cluster.sim, run->cluster.sim.now};
@@ -490,6 +503,7 @@ WAITS static void fill_drives(struct run *run, struct life *life)
 
     assert(version);
     shrink_drives(run);
+    leave_room_for_journals(run);
     task_group_init(&watcher, life->env.env.sched);
     int rc = task_spawn(life->env.env.sched, &watcher, "answers", watch_answers, &watch);
     assert(rc == 0);
