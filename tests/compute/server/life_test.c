@@ -627,6 +627,19 @@ static void delete__spares_a_volume_that_is_being_detached(void **state)
     close_world();
 }
 
+/* The volume that the build made outlasts the server, until its owner deletes it. */
+static void delete_failed_server_and_new_volume(void)
+{
+    ask_and_run(JOB(DELETE), NULL);
+    assert_int_equal(fake_count(FAKE_VOLUME), 2);
+    for (uint32_t i = 0; i < fake.count; i++) {
+        if (fake.things[i].kind != FAKE_VOLUME || &fake.things[i] == fake_find(FAKE_VOLUME, VOLUME_ID))
+            continue;
+        assert_string_equal(fake.things[i].status, "available");
+        fake.things[i] = fake.things[--fake.count];
+    }
+}
+
 static void build__that_fails_gives_its_volumes_back(void **state)
 {
     (void)state;
@@ -637,7 +650,7 @@ static void build__that_fails_gives_its_volumes_back(void **state)
     sim_run_until(&world.sim, world.sim.now + 10 * NS_PER_S);
     assert_state(SERVER_ID(1), "error", 0);
     assert_string_equal(fake_find(FAKE_VOLUME, VOLUME_ID)->status, "available");
-    ask_and_run(JOB(DELETE), NULL);
+    delete_failed_server_and_new_volume();
     assert_nothing_left();
     close_world();
 }
@@ -665,8 +678,7 @@ static void build__that_fails_lists_no_volume(void **state)
     fake.hangs_in = NULL;
     ask_and_run(JOB(NOTHING), NULL);
     assert_int_equal(server(SERVER_ID(1))->n_disks, 1);
-    assert_int_equal(fake_count(FAKE_VOLUME), 1);
-    ask_and_run(JOB(DELETE), NULL);
+    delete_failed_server_and_new_volume();
     assert_nothing_left();
     close_world();
 }
