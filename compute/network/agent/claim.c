@@ -99,8 +99,8 @@ static void delete_keys(struct review *review)
     for (size_t i = 0; i < json_array_size(review->keys); i++)
         want_text(&commands, "delete element bridge rs " CLAIM_SET " { %" JSON_INTEGER_FORMAT " }\n",
                   json_integer_value(json_array_get(review->keys, i)));
-    if (!commands.failed && commands.size && ruleset_run(text_slice(&commands), NULL) == 0)
-        atomic_fetch_add(&review->agent->maker.gate_commits, 1);
+    if (!commands.failed && commands.size)
+        (void)ruleset_run_counted(text_slice(&commands), &review->agent->maker.gate_commits, NULL);
     text_done(&commands);
 }
 

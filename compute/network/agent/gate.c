@@ -58,9 +58,8 @@ WAITS static int run_job(struct gate_job *job)
 
 static void commit(struct gate_job *job)
 {
-    job->rc = ruleset_run(slice_str(job->commands), job->err);
-    if (job->rc == 0 && job->agent)
-        atomic_fetch_add(&job->agent->maker.gate_commits, 1);
+    job->rc = ruleset_run_counted(slice_str(job->commands),
+                                  job->agent ? &job->agent->maker.gate_commits : NULL, job->err);
 }
 
 WAITS static int add_ticket(struct gate_job *job, uint32_t ticket, int64_t until)

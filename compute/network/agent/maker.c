@@ -77,7 +77,7 @@ static int settle_inside(struct maker *maker, struct made *made, struct want_spa
     if (space->metered || made->meter_count)
         meter_read(made);              /* Before rules are loaded anew. */
     if (space->type == WANT_MAIN)
-        made->ruleset.generation += atomic_exchange(&maker->gate_commits, 0);
+        made->ruleset.uncounted = &maker->gate_commits;
     if ((monitor_take(made->monitor, MONITOR_RULES) || !made->drawn || !made->auditing) &&
         (rc = ruleset_verify(&made->ruleset, made->name, &repaired, err)) != 0)
         return rc;

@@ -19,6 +19,8 @@ enum { MESSAGE_BYTES = 512, COMMAND_BYTES = 256 };
 
 /* libnftables is not thread-safe, and the gate is set beside the agent's other jobs. */
 static pthread_mutex_t library = PTHREAD_MUTEX_INITIALIZER;
+/* A transaction and its count are one step. Taken before the lock above. */
+static pthread_mutex_t counting = PTHREAD_MUTEX_INITIALIZER;
 
 void ruleset_close(struct nft_ctx *nft)
 {
@@ -55,6 +57,16 @@ int ruleset_run(struct slice commands, struct error *err)
     }
     free(text);
     ruleset_close(nft);
+    return rc;
+}
+
+int ruleset_run_counted(struct slice commands, atomic_uint *uncounted, struct error *err)
+{
+    pthread_mutex_lock(&counting);
+    int rc = ruleset_run(commands, err);
+    if (rc == 0 && uncounted)
+        atomic_fetch_add(uncounted, 1);
+    pthread_mutex_unlock(&counting);
     return rc;
 }
 
@@ -103,6 +115,17 @@ static uint32_t kernel_generation(void)
     return generation;
 }
 
+/* The result includes every transaction that was counted. One that counted again later would hide a foreign change. */
+static uint32_t count_and_read_generation(struct ruleset *ruleset)
+{
+    pthread_mutex_lock(&counting);
+    if (ruleset->uncounted)
+        ruleset->generation += atomic_exchange(ruleset->uncounted, 0);
+    uint32_t generation = kernel_generation();
+    pthread_mutex_unlock(&counting);
+    return generation;
+}
+
 /* The order of rules counts; that of chains and sets, which depends on when they were added, does not. */
 static uint64_t hash_table(const char *line)
 {
@@ -145,7 +168,7 @@ static uint64_t hash_listing(const struct text *rules)
 
 static int load_whole(struct ruleset *ruleset, struct slice rules, struct error *err)
 {
-    uint32_t before = kernel_generation();
+    uint32_t before = count_and_read_generation(ruleset);
     int rc = ruleset_run(rules, err);
 
     ruleset->generation = rc == 0 ? before + 1 : 0;
@@ -182,7 +205,7 @@ int ruleset_verify(struct ruleset *ruleset, const char *space, bool *ret_repaire
     *ret_repaired = false;
     if (ruleset->loaded.size == 0)
         return 0;
-    uint32_t generation = kernel_generation();
+    uint32_t generation = count_and_read_generation(ruleset);
     if (generation && generation == ruleset->generation)
         return 0;
     uint64_t found = hash_listing(&ruleset->loaded);
