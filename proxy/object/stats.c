@@ -125,9 +125,10 @@ WAITS static int stats_flow(struct object_service *s, struct container *c, int64
     stats.bytes = now.bytes;
     stats.newest_time = now.newest.time;
     stats.newest_node = now.newest.node;
-    rc = stats_write(s, c, &stats, ACCOUNT_BYTES, false, deadline);
+    /* The account's listing shows the row in ACCOUNT_BYTES. That row goes last, so that no total lags behind the listing. */
+    rc = stats_write(s, c, &stats, ACCOUNT_OBJECTS, false, deadline);
     if (rc == 0)
-        rc = stats_write(s, c, &stats, ACCOUNT_OBJECTS, false, deadline);
+        rc = stats_write(s, c, &stats, ACCOUNT_BYTES, false, deadline);
     if (rc == 0)
         rc = stats_dead(s, c, deadline, &dead);
     if (rc == 0 && dead)

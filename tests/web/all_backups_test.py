@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """A member deletes a bucket, and gets it back from the operator's backups."""
+import json
 import subprocess
 
 from harness import check, main
@@ -9,6 +10,11 @@ from testkit.fake_s3 import KEYS, FakeS3
 from testkit.targets import add_target
 
 OBJECTS = {'top': b'first', 'a b#/<i>&.txt': b'second'}
+
+
+def listed_objects(swift):
+    """The page takes its counts from the account's listing."""
+    return sum(entry['count'] for entry in json.loads(swift.query('GET', '', 'format=json')[2]))
 
 
 def deleted_bucket(site):
@@ -35,7 +41,7 @@ def deleted_bucket(site):
     for words in ('start', 'far', '--all'), ('stop', '--all'):   # So the lists keep their one backup.
         subprocess.run([PROGRAM, 'protect', *words, '--data', site.cloud.data], check=True, capture_output=True)
 
-    site.until("the account's counts", lambda: swift.call('HEAD')[1]['x-account-object-count'] == '2')
+    site.until("the account's counts", lambda: listed_objects(swift) == 2)
     browser.open('objects')
     browser.act('letters', '@containers.delete')
     browser.fill(typed='letters')

@@ -395,6 +395,38 @@ static void stats__flow_to_the_account(void **state)
     run(flows);
 }
 
+static void totals_before_listing(struct fixture *f)
+{
+    static const char *const names[] = { "a", "b", "c" };
+    struct row_range         range = { .limit = 10 };
+    struct container        *c;
+    bool                     created, more;
+
+    create(f, "box", NULL, &created);
+    c = open_container(f, "box");
+    for (uint32_t i = 0; i < 3; i++) {
+        struct container_item *items;
+        struct account         a;
+        uint32_t               count;
+
+        f->soon = row_cluster_soon(f->cluster);
+        assert_int_equal(put(f, c, names[i], "12345"), 0);
+        do {
+            arena_reset(&f->arena);
+            assert_int_equal(account_list(f->service, account, &range, f->soon, &f->arena, &items, &count, &more, NULL), 0);
+        } while (items[0].count == i);
+        assert_int_equal(account_get(f->service, account, f->soon, &f->arena, &a, NULL), 0);
+        assert_int_equal(a.objects, i + 1);
+    }
+    container_unref(c);
+}
+
+static void stats__count_every_object_that_the_listing_counts(void **state)
+{
+    (void)state;
+    run(totals_before_listing);
+}
+
 /* Each device misses a write and has the last one, and nobody looks at the container. */
 static void flows_after_outages(struct fixture *f)
 {
@@ -463,6 +495,7 @@ int main(void)
         cmocka_unit_test(put__conditions_are_judged_with_the_write),
         cmocka_unit_test(list__shows_what_was_put_and_counts_it),
         cmocka_unit_test(stats__flow_to_the_account),
+        cmocka_unit_test(stats__count_every_object_that_the_listing_counts),
         cmocka_unit_test(stats__have_the_writes_that_replicas_missed),
         cmocka_unit_test(quota__of_the_account_refuses),
     };
