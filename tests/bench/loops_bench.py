@@ -24,6 +24,7 @@ from counters import cpu_ns
 from method import Plan, alternate, run_rows
 from object_load import Stores, fresh_rows
 from systems import Cluster, Lab, OneProcess, check, releases
+from tables import ADDED_MS_GOAL
 from testkit import cinder, neutron
 from verdict import interval, ratios
 
@@ -134,6 +135,8 @@ def control(lab, programs):
         for how, row in by_load.items():
             yield row.line(f'volume writes {how}, loops: {loops}')
     yield {'mode': 'control', 'ms_alone_and_beside': measured}
+    alone, beside = measured['default']['p99.9']
+    check(beside - alone < ADDED_MS_GOAL, f'the control plane adds {beside - alone:.1f} ms to the p99.9 of writes')
 
 
 def compare(mode, ours, other, sizes):
