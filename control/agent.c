@@ -358,8 +358,14 @@ WAITS static int serve(struct agent *a)
     int64_t until;
     int     rc;
 
-    if (a->options.alone && a->options.may_resign)   /* The last holder may have written a moment ago. */
-        (void)mirror_wait(a->options.mirror, a->lock.fence);
+    /* The last holder may have written a moment ago. A node whose mirror does not catch up leaves the work to another. */
+    rc = a->options.alone ? mirror_wait(a->options.mirror, a->lock.fence) : 0;
+    if (rc == -ETIMEDOUT) {
+        log_warn("agent.stops", "agent=%s why=\"its records are out of date\"", a->options.name);
+        return 0;
+    }
+    if (rc)
+        return rc;
     agent_look(a);
     for (;;) {
         if (a->options.alone && !control_lock_keep(&a->lock, AGENT_KEEP_MS))
@@ -466,12 +472,13 @@ struct agent *agent_stop(struct agent *a)
 void agent_fence(const struct agent *a, struct txn *txn)
 {
     if (a->options.alone)
-        txn_require(txn, CONTROL_IF_MOD_REVISION, a->lock.fence ? a->lock.fence : UINT64_MAX, "agent/%s", a->options.name);
+        txn_require(txn, CONTROL_IF_MOD_REVISION, agent_works(a) ? a->lock.fence : UINT64_MAX, "agent/%s", a->options.name);
 }
 
+/* A lock counts only once the mirror has all that its earlier holders wrote. */
 bool agent_works(const struct agent *a)
 {
-    return !a->options.alone || a->lock.fence != 0;
+    return !a->options.alone || (a->lock.fence != 0 && a->options.mirror->revision >= a->lock.fence);
 }
 
 static struct agent *find_resignable(const struct mirror *mirror)

@@ -366,6 +366,34 @@ static void agent__leaves_the_work_to_who_has_the_lock(struct fixture *f)
     agent_stop(w.agent);
 }
 
+static void agent__with_stale_records_does_nothing_and_gives_its_lock_back(struct fixture *f)
+{
+    struct worker         w = { 0 };
+    struct control_watch *watch;
+    struct control_change change;
+
+    create(f, "a", "x", true);
+    task_group_close(&f->tasks);   /* The mirror misses that the last holder has finished with the thing. */
+    task_group_init(&f->tasks, f->env->sched);
+    assert_int_equal(control_delete(f->control, SLICE("test/thing/a"), NULL), 0);
+    assert_int_equal(control_watch(f->control, SLICE("test/agent/things"), f->mirror.revision, &watch), 0);
+    start(f, &w, true);
+    for (int released = 0; released < 2; released++) {
+        assert_int_equal(control_watch_next(watch, env_now(f->env) + 20 * NS_PER_S, &change), 0);
+        assert_int_equal(change.deleted, released);
+        assert_int_equal(task_sleep(20 * NS_PER_MS), 0);
+        assert_false(agent_works(w.agent));
+        assert_int_equal(w.calls, 0);
+    }
+    control_watch_free(watch);
+
+    assert_int_equal(task_spawn(f->env->sched, &f->tasks, "follow", follow, &f->mirror), 0);
+    create(f, "b", "x", true);
+    until_done(f, "b");
+    assert_int_equal(w.calls, 1);
+    agent_stop(w.agent);
+}
+
 static const struct control_ops *real_ops;
 static uint32_t                  lock_watches;
 
@@ -470,6 +498,7 @@ int main(void)
         TEST(agent__one_owner_holds_up_no_other),
         TEST(agent__of_an_earlier_life_is_followed_at_once),
         TEST(agent__leaves_the_work_to_who_has_the_lock),
+        TEST(agent__with_stale_records_does_nothing_and_gives_its_lock_back),
         TEST(agent__waits_for_the_lock_on_one_watch),
         TEST(lock__shared_ones_have_one_lease_and_go_one_by_one),
         TEST(lock__is_refused_to_others_and_taken_over_by_a_later_process),
