@@ -39,6 +39,11 @@ void cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char 
 
 void cinder_status_set_use(Rs__CinderVolume *v, char *use)
 {
+    if (!cinder_status_is_busy(v) && strcmp(v->status, "error_extending") == 0) {
+        if (v->n_attachments) /* Their guests may still have the old size. */
+            return;
+        v->new_size = 0;
+    }
     if (!cinder_status_is_busy(v))
         v->status = use;
     else if (strcmp(v->previous_status, FAILED_RESTORE) != 0)

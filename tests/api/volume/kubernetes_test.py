@@ -181,9 +181,15 @@ def test_overdue_expansion():
     volume = lab.new_volume()
     publish(volume)
     told = times_told()
+    spare = cinder(200, 'POST', '/attachments', {'attachment': {'volume_uuid': volume, 'instance_uuid': node}}, '3.44')
+    spare = '/attachments/' + spare['attachment']['id']
     with frozen_node():
         expand(volume, 2)
         check(lab.volume(volume, 'error_extending')['size'] == 1)
+        for change in (204, 'POST', spare + '/action', {'os-complete': None}), (200, 'DELETE', spare):
+            cinder(*change, version='3.44')
+            seen = get(volume)
+            check((seen['status'], seen['size']) == ('error_extending', 1), seen)
         check([one['resource_uuid'] for one in cinder(200, 'GET', '/messages', version='3.3')['messages']] == [volume])
     check(ready(volume)['size'] == 2 and times_told() == told + 1)
     unpublish(volume)
