@@ -108,6 +108,8 @@ static int edit_user(void *arg, struct txn *txn, ProtobufCMessage *record)
         if (strcmp(MIRROR_MESSAGE(at, Rs__IdentityCredential)->type, "totp") == 0)
             txn_replace(txn, at, NULL);
     }
+    if (!c->removes) /* Earlier sessions have proved only the password. */
+        user->tokens_after_us = check_revoke_time(c->identity, user);
     int rc = c->removes ? 0 : put_key(c, txn, user);
     return rc ? rc : write_options(txn->arena, user, c->removes);
 }

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import { call, get } from '../api/client'
 import type { User } from '../api/identity'
-import { session } from '../base/session'
+import { renewAfter, session } from '../base/session'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field, Values } from '../ui/form'
@@ -83,7 +83,11 @@ function askSetUp(user: User) {
                 <p class="caution">{t('factor.clients')}</p>
             </>
         ),
-        submit: values => call('identity', 'POST', `/users/${user.id}/totp`, { totp: { secret, ...proofOf(values) } }),
+        submit: values => {
+            const totp = { secret, ...proofOf(values) }
+            const setUp = () => call('identity', 'POST', `/users/${user.id}/totp`, { totp })
+            return renewAfter(setUp, totp.password, totp.passcode)
+        },
     })
 }
 

@@ -1,6 +1,6 @@
 // base/api.ts - calls to the cloud's public APIs, by the way beneath /api/ that the dashboard's port has to them.
 import { hasDotSegment } from './path'
-import { session, signOut } from './session'
+import { session, tokenRefused } from './session'
 import { Store } from './store'
 import { t } from './words'
 
@@ -76,7 +76,7 @@ export async function ask(service: Service, method: string, path: string, option
     }).catch((error: Error) => { throw error.name === 'AbortError' ? error : new ApiError(0, t('unreachable'), '') })
     if (answer.ok) return answer
     const used = headers['X-Auth-Token']
-    if (answer.status === 401 && used && used === session.value?.token) signOut(t('sessionEnded'))
+    if (answer.status === 401 && used) tokenRefused(used)
     throw errorOf(answer.status, await answer.text(), answer.headers.get('X-Openstack-Request-Id') ?? '')
 }
 

@@ -1,6 +1,7 @@
 // base/session.ts - who is logged in, on which project. The token is in this tab only (sessionStorage) and in no cookie.
 import { ask, call, type Json, type Service } from './api'
 import { Store } from './store'
+import { t } from './words'
 
 export interface Project { id: string, name: string }
 export interface Session {
@@ -73,12 +74,29 @@ async function begin(next: Session) {
     }
 }
 
-// A change revokes the user's tokens, so this logs in again.
-export async function changePassword(old: string, password: string, passcode: string) {
+let renewing = false
+
+// Makes a change that revokes the user's tokens, and logs in again. 'password' and 'passcode' are those that hold afterwards.
+export async function renewAfter(change: () => Promise<unknown>, password: string, passcode: string) {
     const { user, project } = session.value!
-    await call('identity', 'POST', `/users/${user.id}/password`, { user: { original_password: old, password, ...passcode && { passcode } } }, { anonymous: true })
-    const identity = byPassword({ id: user.id }, password, passcode)
-    keep(await issue(identity, project ? { project: { id: project.id } } : undefined).catch(() => null))
+    renewing = true
+    try {
+        await change()
+        const identity = byPassword({ id: user.id }, password, passcode)
+        await issue(identity, project ? { project: { id: project.id } } : undefined).then(keep, () => signOut(t('sessionEnded')))
+    } finally {
+        renewing = false
+    }
+}
+
+// During a renewal, the page's other requests still carry the revoked token.
+export function tokenRefused(token: string) {
+    if (!renewing && token === session.value?.token) signOut(t('sessionEnded'))
+}
+
+export async function changePassword(old: string, password: string, passcode: string) {
+    const user = { original_password: old, password, ...passcode && { passcode } }
+    await renewAfter(() => call('identity', 'POST', `/users/${session.value!.user.id}/password`, { user }, { anonymous: true }), password, passcode)
 }
 
 export const projects = async (): Promise<Project[]> => (await call('identity', 'GET', '/auth/projects')).projects

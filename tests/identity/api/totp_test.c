@@ -6,15 +6,35 @@
 #define TEXT(...) arena_printf(&f->arena, __VA_ARGS__)
 #define SECRET "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ"
 
-WAITS static int post(struct ks *f, const char *token, const char *route, const char *password,
-                      const char *secret)
+static const char *passcode(struct ks *f)
 {
     uint32_t code;
 
     assert_int_equal(totp_code(SLICE("12345678901234567890"), env_wall(f->env) / NS_PER_S, &code), 0);
+    return TEXT("%06u", code);
+}
+
+WAITS static int post(struct ks *f, const char *token, const char *route, const char *password,
+                      const char *secret)
+{
     return ks_status(f, token, "POST", TEXT("/v3/users/%s/%s", ks_id(f, "users", "demo"), route),
-                     TEXT("{\"totp\":{\"password\":\"%s\",\"secret\":\"%s\",\"passcode\":\"%06u\"}}",
-                          password, secret, code));
+                     TEXT("{\"totp\":{\"password\":\"%s\",\"secret\":\"%s\",\"passcode\":\"%s\"}}", password,
+                          secret, passcode(f)));
+}
+
+/* Returns the token of a login with both factors. */
+WAITS static const char *set_up(struct ks *f, const char *token)
+{
+    struct identity_context who;
+    struct error err;
+    char next[TOKEN_TEXT_MAX];
+
+    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    const struct identity_login login = {.user_id = slice_str(ks_id(f, "users", "demo")),
+                                         .password = slice_str(f->demo_password),
+                                         .passcode = slice_str(passcode(f))};
+    assert_int_equal(identity_login(f->identity, &login, next, &who, &err), 0);
+    return TEXT("%s", next);
 }
 
 WAITS static void set_options(struct ks *f, const char *options)
@@ -40,7 +60,7 @@ static void set_up__is_all_or_nothing(struct ks *f)
     assert_int_equal(credential_count(f->identity, id), before);
     assert_true(factor_enough(model_user(&f->identity->model, id), TOKEN_BY_PASSWORD));
 
-    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    token = set_up(f, token);
     assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 409);
     assert_int_equal(credential_count(f->identity, id), before + 1);
     json_t *sample = json_load_file("tests/compat/user-options.json", 0, NULL);
@@ -50,12 +70,26 @@ static void set_up__is_all_or_nothing(struct ks *f)
     json_decref(stored);
 }
 
+static void set_up__ends_the_earlier_tokens(struct ks *f)
+{
+    const char *own = ks_token(f, "demo", f->demo_password, NULL);
+    const char *other = ks_token(f, "demo", f->demo_password, KS_PROJECT("demo"));
+
+    assert_int_equal(post(f, own, "totp", "wrong", SECRET), 403);
+    assert_int_equal(ks_status(f, other, "GET", "/v3/auth/projects", NULL), 200);
+    const char *next = set_up(f, own);
+    assert_int_equal(ks_status(f, other, "GET", "/v3/auth/projects", NULL), 401);
+    assert_int_equal(ks_status(f, own, "GET", "/v3/auth/projects", NULL), 401);
+    assert_int_equal(post(f, next, "totp/remove", f->demo_password, ""), 204);
+    assert_int_equal(ks_status(f, next, "GET", "/v3/auth/projects", NULL), 200);
+}
+
 static void remove__not_what_an_admin_requires(struct ks *f)
 {
     const char *token = ks_token(f, "demo", f->demo_password, NULL);
 
     set_options(f, "\"multi_factor_auth_enabled\":true");
-    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    token = set_up(f, token);
     assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
     set_options(f,
                 "\"multi_factor_auth_enabled\":null,\"multi_factor_auth_rules\":[[\"password\",\"totp\"]]");
@@ -72,7 +106,7 @@ static void lockout__a_password_alone_clears_no_failures(struct ks *f)
     ks_open(f);
     const char *token = ks_token(f, "demo", f->demo_password, NULL);
 
-    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    token = set_up(f, token);
     for (int i = 0; i < 2; i++) {
         assert_int_equal(post(f, token, "totp/remove", "wrong", ""), 403);
         struct ks_answer a = ks_login(f, "demo", f->demo_password, NULL);
@@ -94,7 +128,7 @@ static void key__is_out_of_a_tokens_reach(struct ks *f)
     assert_string_equal(ks_text(a.json, "credential.blob"), "AAAA");
     json_decref(a.json);
     assert_int_equal(ks_status(f, token, "PATCH", other, cert), 200);
-    assert_int_equal(post(f, token, "totp", f->demo_password, SECRET), 204);
+    token = set_up(f, token);
 
     a = ks_as(f, token, "GET", "/v3/credentials?type=totp", NULL);
     const char *key = TEXT("/v3/credentials/%s", ks_text(a.json, "credentials.0.id"));
@@ -113,9 +147,8 @@ static void key__is_out_of_a_tokens_reach(struct ks *f)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KS_TEST(set_up__is_all_or_nothing),
-        KS_TEST(remove__not_what_an_admin_requires),
-        KS_TEST(lockout__a_password_alone_clears_no_failures),
+        KS_TEST(set_up__is_all_or_nothing),          KS_TEST(set_up__ends_the_earlier_tokens),
+        KS_TEST(remove__not_what_an_admin_requires), KS_TEST(lockout__a_password_alone_clears_no_failures),
         KS_TEST(key__is_out_of_a_tokens_reach),
     };
     log_set_level(LOG_ERROR);
