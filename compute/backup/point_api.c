@@ -241,6 +241,21 @@ static int delete_point(struct rest_call *call)
     return point_delete(call->txn, record);
 }
 
+/* The transaction depends on the record, so a point that is finished meanwhile stays. */
+static int cancel_point(struct rest_call *call)
+{
+    const struct mirror_record *record = rest_find(call, POINT, call->param[0], "Recovery point");
+
+    if (record == NULL)
+        return call->status;
+    if (!text_is(POINT_OF(record)->status, "creating"))
+        return rest_fail(
+            call, 409,
+            "Only a recovery point that is being made can be cancelled. This one has the status %s.",
+            POINT_OF(record)->status);
+    return delete_point(call);
+}
+
 static const struct rest_field create_fields[] = {{.name = "name", REST_TEXT}, SOURCE_FIELDS};
 static const struct rest_object create_body = {REST_TABLE(create_fields)};
 
@@ -250,5 +265,7 @@ static const struct rest_route routes[] = {
      &create_body, 0, 0},
     {"recovery_point:get", "GET", "/recovery-points/{id}", POLICY_READER, show_point, .status = 200},
     {"recovery_point:delete", "DELETE", "/recovery-points/{id}", POLICY_MEMBER, delete_point, .status = 202},
+    {"recovery_point:delete", "POST", "/recovery-points/{id}/cancel", POLICY_MEMBER, cancel_point,
+     .status = 202},
 };
 const struct rest_routes recovery_point_routes = {routes, REST_COUNT(routes)};

@@ -137,5 +137,38 @@ def protection(site):
     check(not plans())
 
 
+# Holds the page's next change back until release() is called.
+HOLD_CHANGE = '''const send = window.fetch
+window.release = undefined
+window.fetch = (url, options) => {
+    if ((options?.method ?? 'GET') === 'GET') return send(url, options)
+    window.fetch = send
+    return new Promise(resolve => window.release = resolve).then(() => send(url, options))
+}'''
+
+
+def late_cancel(site):
+    """The job ends while the request to cancel it is on its way."""
+    browser, api, far = site.browser, site.api, new_target(site, 'late')
+    volume = new_volume(site, api, 'ledger')
+    for service, path, key, target in (('volume', '/backups', 'backup', 'availability_zone'),
+                                       ('compute', '/recovery-points', 'recovery_point', 'target')):
+        far.outage = 503, 'ServiceUnavailable'
+        made = api.call('POST', service, path, {key: {'volume_id': volume, 'name': 'late-' + service, target: 'late'}})
+        path += '/' + made[key]['id']
+        browser.open('jobs')
+        find(browser, key.replace('_', ' '))
+        browser.act('late-' + service, '@jobs.cancel')
+        browser.js(HOLD_CHANGE)
+        browser.send()
+        browser.until('the request', lambda: browser.js('return !!window.release'))
+        far.outage = None
+        site.until('its end', lambda: api.get(service, path)[key]['status'] == 'available')
+        browser.js('release()')
+        browser.sees('can be cancelled')
+        browser.cancel()
+        check(api.get(service, path)[key]['status'] == 'available')
+
+
 if __name__ == '__main__':
-    main([all_projects, sentences, jobs, protection], '--no-compute')
+    main([all_projects, sentences, jobs, protection, late_cancel], '--no-compute')

@@ -2,7 +2,6 @@
 import { projectNames } from '../admin/identity'
 import type { Job } from '../api/activity'
 import { call, get } from '../api/client'
-import type { Service } from '../base/api'
 import { bytes } from '../base/format'
 import { useLive } from '../base/live'
 import { isAdmin, mayChange } from '../base/session'
@@ -21,13 +20,6 @@ async function abortMigration(server: string) {
     await call('compute', 'DELETE', `${path}/${migrations[0].id}`)
 }
 
-// A backup that was finished while the question was open must stay.
-async function deleteUnfinished(service: Service, path: string, key: string) {
-    const answer = await get<Record<string, { status: string }>>(service, path)
-    if (answer[key].status !== 'creating') throw new Error(t('jobs.ended'))
-    await call(service, 'DELETE', path)
-}
-
 interface Kind {
     word: Word
     cancel?: { text: Word; may: () => boolean; run: (subject: string) => Promise<unknown> }
@@ -43,7 +35,7 @@ const kinds: Record<string, Kind> = {
         cancel: {
             text: 'jobs.backupText',
             may: mayChange,
-            run: id => deleteUnfinished('volume', '/backups/' + id, 'backup'),
+            run: id => call('volume', 'POST', `/backups/${id}/action`, { 'ringstack-cancel': {} }),
         },
     },
     'recovery point': {
@@ -51,7 +43,7 @@ const kinds: Record<string, Kind> = {
         cancel: {
             text: 'jobs.backupText',
             may: mayChange,
-            run: id => deleteUnfinished('compute', '/recovery-points/' + id, 'recovery_point'),
+            run: id => call('compute', 'POST', `/recovery-points/${id}/cancel`),
         },
     },
     restore: {

@@ -326,6 +326,21 @@ int backup_begin_deletion(struct rest_call *call, const struct mirror_record *re
 static int delete(struct rest_call *call) { return erase(call, false); }
 static int force_delete(struct rest_call *call) { return erase(call, true); }
 
+/* The transaction depends on the record, so a backup that ends meanwhile stays. */
+static int cancel(struct rest_call *call)
+{
+    const struct mirror_record *record;
+    const Rs__CinderBackup     *backup = copy(call, &record);
+
+    if (backup == NULL)
+        return call->status;
+    if (backup_job_of(backup) != RS__CINDER_BACKUP_JOB__BACKUP_CREATE)
+        return rest_fail(call, 409, "Only a backup that is being made can be cancelled. This one has the status %s.", backup->status);
+    if (backup->protection)
+        return rest_fail(call, 409, "A backup of the operator's protection cannot be cancelled.");
+    return erase(call, false);
+}
+
 int backup_api_verify(struct rest_call *call)
 {
     const struct mirror_record *record;
@@ -530,6 +545,7 @@ static const struct rest_route routes[] = {
     { "backup:export", "GET", "/backups/{id}/export_record", POLICY_ADMIN, backup_export, .status = 200 },
     { "backup:reset_status", "POST", "/backups/{id}/action", POLICY_ADMIN, reset, 202, "os-reset_status", &reset_body, 0, 0 },
     { "backup:force_delete", "POST", "/backups/{id}/action", POLICY_ADMIN, force_delete, 202, "os-force_delete", NULL, 0, 0 },
+    { "backup:delete", "POST", "/backups/{id}/action", POLICY_MEMBER, cancel, 202, "ringstack-cancel", NULL, 0, 0 },
     { "backup:verify", "POST", "/backups/{id}/action", POLICY_MEMBER, backup_api_verify, 202, "ringstack-verify", NULL, 0, 0 },
     { "backup:get_targets", "GET", "/backup-targets", POLICY_READER, backup_target_list, .status = 200 },
 };
