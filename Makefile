@@ -129,12 +129,12 @@ ifneq ($(CROSS),)
 # a program that executes itself (kv_repair), and a recvmmsg that stores its length even if the caller is killed (loan).
 NOT_EMULATED := $(if $(T),,$(filter-out %/kv_repair_test,$(SLOW_UNIT))) \
                 $(foreach t,compute/network/agent/agent compute/network/agent/ruleset compute/server/hypervisor/guest compute/server/hypervisor/life \
-                  compat/halt_mark base/child storage/device/kv_repair proxy/block/nbd/loan,$(B)/tests/$(t)_test)
+                  compute/network/agent/dns_relay compat/halt_mark base/child storage/device/kv_repair proxy/block/nbd/loan,$(B)/tests/$(t)_test)
 TESTS   := $(filter-out $(NOT_EMULATED),$(TESTS))
 PAGES   :=
 TEST_S  ?= 3600
 endif
-NEED_ROOT  = $(NEED_GUEST) $(B)/tests/compute/network/agent/agent_test $(B)/tests/compute/network/agent/ruleset_test $(PROJECT) $(API) $(CLUSTER)
+NEED_ROOT  = $(NEED_GUEST) $(foreach t,agent dns_relay ruleset,$(B)/tests/compute/network/agent/$(t)_test) $(PROJECT) $(API) $(CLUSTER)
 GUEST_FOR  = $(if $(filter $(NEED_GUEST),$(1)),build/guest/guest.qcow2)
 # Runs these programs. It asks for root only if one of them needs it.
 RUN_THESE  = mkdir -p $(B)/logs && B=$(B) $(if $(or $(if $(SUDO),,root),$(filter $(NEED_ROOT),$(1))),$(ISOLATE)) \

@@ -1,6 +1,7 @@
 /* See dns_relay.h. One thread listens, and each query in flight has another. dnsmasq caches and checks answers. */
 #include "compute/network/agent/dns_relay.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
@@ -47,8 +48,12 @@ static atomic_uint host_queries;
 
 static void release(struct dns_relay *relay)
 {
-    if (atomic_fetch_sub(&relay->references, 1) > 1)
+    unsigned references = atomic_fetch_sub(&relay->references, 1);
+
+    assert(references > 0);
+    if (references > 1)
         return;
+    assert(relay->queries == 0); /* Each query holds a reference. */
     if (relay->udp >= 0)
         close(relay->udp);
     if (relay->tcp >= 0)
@@ -113,6 +118,7 @@ static bool send_message(int fd, int type, const struct message *m)
 {
     uint16_t length = htons((uint16_t)m->size);
 
+    assert(m->size >= HEADER_BYTES && m->size <= sizeof m->data);
     if (type == SOCK_STREAM && send(fd, &length, sizeof length, MSG_NOSIGNAL | MSG_MORE) != sizeof length)
         return false;
     return send(fd, m->data, m->size, MSG_NOSIGNAL) == (ssize_t)m->size;
@@ -153,6 +159,7 @@ static void resolve(struct query *q, int type)
     struct resolv_conf conf = resolv_conf_read();
     unsigned first = q->relay->preferred;
 
+    assert(q->question.size >= HEADER_BYTES); /* Shorter ones are dropped on receipt. */
     for (unsigned i = 0; i < conf.count && !q->relay->closed; i++) {
         unsigned server = (first + i) % conf.count;
 
@@ -169,6 +176,7 @@ static void resolve(struct query *q, int type)
 
 static void end_query(struct query *q)
 {
+    assert(q->relay->queries > 0 && host_queries > 0);
     if (q->connection >= 0)
         close(q->connection);
     q->relay->queries--;
@@ -236,6 +244,7 @@ static bool start_query(struct dns_relay *relay, int listener)
     relay->references++;
     relay->queries++;
     host_queries++;
+    assert(relay->queries <= NETWORK_QUERIES_MAX); /* Only the listener adds to them. */
     if (receive_query(q, listener) && start_detached(run_query, q) == 0)
         return true;
     end_query(q);
@@ -299,6 +308,7 @@ struct dns_relay *dns_relay_close(struct dns_relay *relay)
 {
     if (!relay)
         return NULL;
+    assert(!relay->closed);
     relay->closed = true;
     shutdown(relay->tcp, SHUT_RDWR); /* Wakes the listener. */
     release(relay);
