@@ -169,6 +169,22 @@ static const char *zone_of(struct bed *b, const char *host)
     return SERVER_HOST_OF(mirror_get(&b->nova->rest.mirror, SERVER_HOST, host))->zone;
 }
 
+static void aggregates__are_numbered_from_the_stored_gate(struct ks *ks)
+{
+    json_t    *sample = json_load_file("tests/compat/deleted-aggregates.json", 0, NULL);
+    struct bed b;
+    uint64_t   revision;
+
+    assert_non_null(sample);
+    assert_int_equal(control_put(ks->control, slice_str(ks_text(sample, "key")), slice_str(ks_text(sample, "value")), &revision), 0);
+    json_decref(sample);
+    assert_true(revision > 1);
+    open_bed(&b, ks);
+    ask(&b, "2.1", "POST", "/v2.1/os-aggregates", "{\"aggregate\":{\"name\":\"new\"}}", 200);
+    ask(&b, "2.1", "GET", arena_printf(&ks->arena, "/v2.1/os-aggregates/%llu", (unsigned long long)revision), NULL, 200);
+    close_bed(&b);
+}
+
 static void aggregates__give_their_hosts_a_zone(struct ks *ks)
 {
     struct bed b;
@@ -355,7 +371,8 @@ static void migrations__are_told_as_they_go(struct ks *ks)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KS_TEST(hypervisors__as_each_version_has_them), KS_TEST(services__are_switched_by_name_and_by_id), KS_TEST(aggregates__give_their_hosts_a_zone),
+        KS_TEST(hypervisors__as_each_version_has_them), KS_TEST(services__are_switched_by_name_and_by_id), KS_TEST(aggregates__are_numbered_from_the_stored_gate),
+        KS_TEST(aggregates__give_their_hosts_a_zone),
         KS_TEST(hosts__of_old_clients), KS_TEST(shelved__servers_come_back_at_a_host), KS_TEST(usage__is_counted_from_records), KS_TEST(migrations__are_told_as_they_go),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
