@@ -17,6 +17,7 @@ struct ahead_run {
     struct chunk_id first;
     uint8_t flow_class; /* A client must not wait for the read of a background job. */
     uint32_t promised;  /* A bit for each chunk from 'first' on that the run has, or may get. */
+    uint32_t project;   /* Whose share of the memory it takes. */
     bool reading;
     int64_t used_at;
     struct waitq changed;
@@ -48,7 +49,7 @@ static void free_run(struct blob_store *store, struct ahead_run *run)
     *at = run->next;
     for (const struct volume_chunk *c = run->chunk; c < run->chunk + run->count; c++) {
         counter_add(blob_chunks_read_in_vain, c->part.buf != NULL);
-        store->run_bytes -= c->bytes;
+        store_give_run_bytes(store, run->project, c->bytes);
         buf_unref(c->part.buf);
     }
     free(run);
@@ -132,6 +133,7 @@ WAITS static struct ahead_run *read_run(struct blob_store *store, const struct c
     if (run == NULL)
         return NULL;
     run->first = *id;
+    run->project = task_flow().project;
     run->flow_class = task_flow().flow_class;
     run->promised = (1U << (ahead < VOLUME_RUN_CHUNKS ? ahead + 1 : VOLUME_RUN_CHUNKS)) - 1;
     run->reading = true;
@@ -160,7 +162,7 @@ static bool take_chunk(struct blob_store *store, struct ahead_run *run, uint32_t
         if (c->id.segment != segment)
             continue;
         *ret_chunk = *c;
-        store->run_bytes -= c->bytes;
+        store_give_run_bytes(store, run->project, c->bytes);
         c->bytes = 0;
         c->part.buf = NULL;
     }

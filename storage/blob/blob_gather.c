@@ -13,6 +13,12 @@
 
 enum { ROOM_TIMES = 8 }; /* A drive needs room for this multiple of what it holds or reserves. */
 
+struct held_chunk {
+    struct volume_chunk chunk; /* First. */
+    uint32_t project;          /* Whose share of the memory it takes. */
+    uint8_t owner_name[];
+};
+
 static bool has_room_for(const struct device *device, uint64_t bytes)
 {
     return !device_space_short(device) &&
@@ -63,8 +69,7 @@ void held_chunk_free(struct blob_store *store, struct volume_chunk *held)
 {
     if (held == NULL)
         return;
-    assert(store->run_bytes >= held->bytes);
-    store->run_bytes -= held->bytes;
+    store_give_run_bytes(store, ((struct held_chunk *)held)->project, held->bytes);
     buf_unref(held->part.buf);
     free(held);
 }
@@ -75,11 +80,13 @@ bool open_blob_hold(struct blob_store *store, struct open_blob *open, const stru
     assert(open->users > 0 && open->chunk[record->segment].state == CHUNK_ABSENT);
     if (!is_worth_holding(store, open, record))
         return false;
-    struct volume_chunk *held = malloc(sizeof *held + record->owner_name.size);
-    if (held == NULL || !store_take_run_bytes(store, volume_record_bytes(record))) {
-        free(held);
+    struct held_chunk *entry = malloc(sizeof *entry + record->owner_name.size);
+    if (entry == NULL || !store_take_run_bytes(store, volume_record_bytes(record))) {
+        free(entry);
         return false;
     }
+    struct volume_chunk *held = &entry->chunk;
+    entry->project = task_flow().project;
     *held = (struct volume_chunk){.bytes = volume_record_bytes(record),
                                   .record = *record,
                                   .part = keep_payload(parts, count, record->length)};
@@ -88,8 +95,8 @@ bool open_blob_hold(struct blob_store *store, struct open_blob *open, const stru
         return false;
     }
     held->record.full_chunks = 0;
-    slice_put((uint8_t *)(held + 1), record->owner_name);
-    held->record.owner_name = slice_of(held + 1, record->owner_name.size);
+    slice_put(entry->owner_name, record->owner_name);
+    held->record.owner_name = slice_of(entry->owner_name, record->owner_name.size);
     open->chunk[record->segment] = (struct open_chunk){.state = CHUNK_HELD, .held = held};
     open->held++;
     open->flow = task_flow();

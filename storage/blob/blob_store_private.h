@@ -8,6 +8,7 @@
 #include "storage/blob/volume_files.h"
 
 enum { OPEN_BUCKETS = 1024, INDEX_KEY_BYTES = 22, INDEX_VALUE_BYTES = 16 };
+enum { RUN_PROJECT_SLOTS = 251 };   /* Projects whose keys differ by a multiple have one share of the memory for runs. */
 
 enum chunk_state { CHUNK_ABSENT, CHUNK_HELD, CHUNK_WRITING, CHUNK_DONE };
 
@@ -62,6 +63,7 @@ struct blob_store {
     uint32_t          open_count;
     struct ahead_run *runs;              /* blob_ahead.c */
     uint64_t          run_bytes;         /* In those, and in held chunks. */
+    uint32_t          project_run_bytes[RUN_PROJECT_SLOTS];
     bool              seeks;             /* Whatever its queue measures. For tests. */
     bool              expires_runs;      /* That task is running. */
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
@@ -129,8 +131,10 @@ int            store_check(struct blob_store *store, int rc, const char *what, c
 
 /* blob_runs.c: the memory of runs, which are the chunks of one fragment that are written or read together. */
 enum { RUN_BYTES_MAX = 128 * 1024 * 1024 /* Of a drive. */, RUN_IDLE_MS = 5000 /* Then a run gives its memory back. */ };
+/* The first two are for the project of the running task. */
 bool store_has_run_bytes(const struct blob_store *store, uint32_t bytes);
 bool store_take_run_bytes(struct blob_store *store, uint32_t bytes);   /* False: memory is short. */
+void store_give_run_bytes(struct blob_store *store, uint32_t project, uint32_t bytes);
 
 /* blob_gather.c. The caller is a user of the fragment. */
 bool      open_blob_hold(struct blob_store *store, struct open_blob *open, const struct volume_record *record,

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "base/budget.h"
 #include "base/counter.h"
 #include "base/io_queue.h"
 #include "base/task_each.h"
@@ -176,6 +177,62 @@ WAITS static void whole_blobs(struct world *w, struct blob_store *store)
     assert_true(counter_value("blob_chunks_read_ahead") > before);
 }
 
+enum { GREEDY = 1, MODEST = 2 };
+
+static uint32_t take_all_memory(struct blob_store *store, uint32_t project)
+{
+    uint32_t bytes = 0;
+
+    task_set_flow((struct flow){.project = project});
+    while (store_take_run_bytes(store, RECORD_BYTES))
+        bytes += RECORD_BYTES;
+    return bytes;
+}
+
+WAITS static uint32_t count_reads_of(struct blob_store *store, uint32_t project)
+{
+    task_set_flow((struct flow){.project = project});
+    return read_chunks(store, 0, VOLUME_RUN_CHUNKS);
+}
+
+WAITS static void projects_share_a_drive(struct world *w, struct blob_store *store)
+{
+    lone_writer_out_of_order(w, store);
+    uint32_t greedy = take_all_memory(store, GREEDY), modest = 0;
+    assert_int_equal(count_reads_of(store, GREEDY), VOLUME_RUN_CHUNKS);
+    assert_int_equal(count_reads_of(store, MODEST), 1);
+    for (uint32_t i = 0; i < RUN_BYTES_MAX / RECORD_BYTES; i++) {
+        store_give_run_bytes(store, GREEDY, RECORD_BYTES);
+        greedy += take_all_memory(store, GREEDY) - RECORD_BYTES;
+        modest += take_all_memory(store, MODEST);
+    }
+    assert_in_range(modest, greedy - MIB * 2, greedy + MIB * 2);
+    store_give_run_bytes(store, GREEDY, greedy);
+    store_give_run_bytes(store, MODEST, modest);
+}
+
+/* The last case, because the budget stays set. */
+WAITS static void projects_share_the_budget(struct world *w, struct blob_store *store)
+{
+    struct blob_store *other = w->device[1]->blobs;
+    struct buf *buffers[BUDGET_MIB_MIN];
+    uint32_t count = 0;
+
+    lone_writer_out_of_order(w, store);
+    uint32_t greedy = take_all_memory(other, GREEDY);
+    budget_set((uint64_t)BUDGET_MIB_MIN * MIB, 2);
+    while (count < BUDGET_MIB_MIN && budget_window(MIB) > MIB / 8 * 7)
+        buffers[count++] = buf_new(MIB);
+    assert_int_equal(count_reads_of(store, GREEDY), VOLUME_RUN_CHUNKS);
+    assert_int_equal(count_reads_of(store, MODEST), 1);
+    while (count < BUDGET_MIB_MIN && budget_window(MIB) > MIB / 4)
+        buffers[count++] = buf_new(MIB);
+    assert_int_equal(count_reads_of(store, MODEST), VOLUME_RUN_CHUNKS);
+    while (count > 0)
+        buf_unref(buffers[--count]);
+    store_give_run_bytes(other, GREEDY, greedy);
+}
+
 struct runs_case {
     WAITS void (*run)(struct world *w, struct blob_store *store);
     struct world world;
@@ -213,7 +270,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(parallel_writers),         CASE(parallel_writers_on_a_quick_drive),
         CASE(lone_writer_out_of_order), CASE(damage_within_a_run),
-        CASE(silence_and_deletion),     CASE(whole_blobs)};
+        CASE(silence_and_deletion),     CASE(whole_blobs),
+        CASE(projects_share_a_drive),   CASE(projects_share_the_budget)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
