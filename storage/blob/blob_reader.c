@@ -60,7 +60,7 @@ struct segment_read {
     bool              async;                   /* Its policy: fragments soon leave the places that the extent tells. */
     struct rpc_fan    fan;
     uint32_t          generation;
-    uint32_t          ahead;                   /* Segments that the devices may read with it. Only the first calls say so. */
+    uint32_t          ahead;                   /* Segments that the devices may read with it. 0 from the first hedge on. */
     uint32_t          wanted;                  /* EXACT: bit per fragment. */
     uint32_t          flying, good;
     uint32_t          answered;                /* As 'good', which forgets the number of a copy. */
@@ -312,7 +312,6 @@ static void segment_ask(struct blob_reader *r, struct segment_read *s)
     ask_first(r, s);
     s->hedge_at = s->asked_at + r->hedge_delay + pace_patience(r->client->paces, PACE_BLOB_READ, s->device, s->flying) +
                   s->ahead * CHUNK_READ_MS * NS_PER_MS;
-    s->ahead = 0;
 }
 
 /* --- Answers. --- */
@@ -408,6 +407,7 @@ static void hedge(struct blob_reader *r, struct segment_read *s)
         return;
     }
     counter_inc(blob_reads_hedged);
+    s->ahead = 0;   /* A late fragment will serve the next segments, unlike a missing one. */
     while (late > 0 && ask_more(r, s))
         late--;
     s->hedge_at = now + patience;
@@ -652,6 +652,7 @@ static void ask_verified(struct blob_reader *r, struct segment_read *s)
     assert(s->whole && s->one_pass);
     counter_inc(blob_segments_reread);
     s->one_pass = false;
+    s->ahead = 0;
     forget_answers(s);
     rpc_fan_close(&s->fan);
     rpc_fan_open(&s->fan, r->client->rpc, r->deadline);
