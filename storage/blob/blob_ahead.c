@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/counter.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
+#include "storage/blob/volume_headers.h"
 
 COUNTER(blob_chunks_read_ahead, "Chunks that were read together with their neighbours in the data file.");
 COUNTER(blob_chunks_read_in_vain, "Of these, chunks that nobody asked for in time.");
@@ -125,11 +127,13 @@ static void keep_adjacent(struct blob_store *store, struct ahead_run *run)
     }
 }
 
-/* NULL: no memory. */
-WAITS static struct ahead_run *read_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead)
+/* NULL: no memory. With 'ret_headers', the records' names point into that buffer. */
+WAITS static struct ahead_run *read_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead,
+                                        struct buf **ret_headers)
 {
+    if (!store_has_run_bytes(store, 2 * (EC_UNIT_BYTES + RECORD_HEADER_LARGE)))
+        return NULL;
     struct ahead_run *run = calloc(1, sizeof *run);
-
     if (run == NULL)
         return NULL;
     run->first = *id;
@@ -143,7 +147,11 @@ WAITS static struct ahead_run *read_run(struct blob_store *store, const struct c
     keep_adjacent(store, run);
     waitq_wake_all(&run->changed);
     if (volume && run->count) {
-        volume_read_run(volume_ref(volume), run->chunk, run->count);
+        volume_ref(volume);
+        if (ret_headers)
+            *ret_headers = volume_read_run_with_headers(volume, run->chunk, run->count);
+        else
+            volume_read_run(volume, run->chunk, run->count);
         volume_unref(volume);
         counter_add(blob_chunks_read_ahead, run->count);
     }
@@ -182,7 +190,38 @@ bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint
     for (; run && run->reading; run = find_run(store, id))
         if (waitq_wait(&run->changed, TASK_FOREVER))
             return false;
-    if (run == NULL && ahead && store_has_run_bytes(store, 2 * (EC_UNIT_BYTES + RECORD_HEADER_LARGE)))
-        run = read_run(store, id, ahead);
+    if (run == NULL && ahead)
+        run = read_run(store, id, ahead, NULL);
     return run && take_chunk(store, run, id->segment, ret_chunk);
+}
+
+WAITS static bool read_owner_in_run(struct blob_store *store, const struct chunk_id *last,
+                                    struct arena *arena, struct blob_owner *ret_owner)
+{
+    struct chunk_id first = *last;
+    struct buf *headers = NULL;
+    bool found = false;
+
+    first.segment = 0;
+    struct ahead_run *run = find_run(store, &first) ? NULL : read_run(store, &first, last->segment, &headers);
+    if (run == NULL)
+        return false;
+    for (struct volume_chunk *c = run->chunk; c < run->chunk + run->count; c++) {
+        if (c->part.buf && c->id.segment == last->segment && c->record.owner_name.size)
+            found = record_copy_owner(&c->record, arena, ret_owner) == 0;
+        c->record.owner_name = SLICE_NONE;
+    }
+    buf_unref(headers);
+    run->used_at = env_now(store->env);
+    if (run->promised == 0)
+        free_run(store, run);
+    return found;
+}
+
+int blob_store_owner_read_ahead(struct blob_store *store, const struct chunk_id *last, struct arena *arena,
+                                struct blob_owner *ret_owner)
+{
+    if (store_in_service(store) == 0 && read_owner_in_run(store, last, arena, ret_owner))
+        return 0;
+    return blob_store_owner(store, last->blob, arena, ret_owner);
 }

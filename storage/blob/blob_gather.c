@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "base/io_queue.h"
+#include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
 
 enum { ROOM_TIMES = 8 }; /* A drive needs room for this multiple of what it holds or reserves. */
@@ -25,7 +26,7 @@ static bool has_room_for(const struct device *device, uint64_t bytes)
            device_room(device->free_bytes, device->reserve_bytes) / ROOM_TIMES > bytes;
 }
 
-static bool drive_seeks(const struct blob_store *store)
+bool blob_store_seeks(const struct blob_store *store)
 {
     return store->seeks || io_queue_seeks(store->device->queue);
 }
@@ -34,7 +35,7 @@ uint32_t store_end_of_reserved_run(const struct blob_store *store, const struct 
 {
     uint32_t end = (record->segment / VOLUME_RUN_CHUNKS + 1) * VOLUME_RUN_CHUNKS;
 
-    if (!record->erasure || record->length != record->unit || drive_seeks(store) ||
+    if (!record->erasure || record->length != record->unit || blob_store_seeks(store) ||
         !has_room_for(store->device, (uint64_t)store->open_count * VOLUME_RUN_CHUNKS * record->length))
         return 0;
     return end < record->full_chunks ? end : record->full_chunks;
@@ -46,7 +47,7 @@ static bool is_worth_holding(const struct blob_store *store, const struct open_b
 {
     if (!record->erasure || open->chunk[record->segment].volume)
         return false;
-    if (open->held == 0 && (store->open_count == 1 || !drive_seeks(store)))
+    if (open->held == 0 && (store->open_count == 1 || !blob_store_seeks(store)))
         return false;
     return has_room_for(store->device, store->run_bytes + record->length);
 }

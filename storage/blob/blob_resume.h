@@ -4,7 +4,15 @@
 
 #include "storage/blob/blob.h"
 
+struct blob_owner;
 struct blob_store;
+struct chunk_id;
+
+bool blob_store_seeks(const struct blob_store *store);
+/* As blob_store_owner(), for a caller that is about to read the fragment that ends with the chunk 'last'.
+ * If the fragment is one run, a single seek serves both. */
+WAITS int blob_store_owner_read_ahead(struct blob_store *store, const struct chunk_id *last,
+                                      struct arena *arena, struct blob_owner *ret_owner);
 
 /* How many chunks of an unfinished fragment have arrived, from the first on. They are kept for another BLOB_IDLE_MS. */
 uint32_t blob_store_keep_unfinished(struct blob_store *store, const uint8_t blob[BLOB_ID_BYTES],

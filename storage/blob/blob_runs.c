@@ -55,7 +55,8 @@ bool store_has_run_bytes(const struct blob_store *store, uint32_t bytes)
     uint32_t slot = task_flow().project % RUN_PROJECT_SLOTS;
 
     return !store->closing &&
-           fair_share_admits(store->project_run_bytes[slot], (uint32_t)store->run_bytes + bytes, RUN_BYTES_MAX, SHARE_RATIO) &&
+           fair_share_admits(store->project_run_bytes[slot], (uint32_t)store->run_bytes + bytes,
+                             RUN_BYTES_MAX, SHARE_RATIO) &&
            budget_allows(slot, bytes);
 }
 

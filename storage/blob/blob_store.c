@@ -481,6 +481,7 @@ WAITS int blob_store_write(struct blob_store *store, const struct volume_record 
         rc = open_enter(store, record->blob, record->fragment, &o);
     if (rc)
         return rc;
+    open_blob_note_writer(o);
     rc = take_failure(o) ?: open_grow(o, record->segment);
     while (rc == 0 && o->chunk[record->segment].state == CHUNK_WRITING)
         rc = waitq_wait(&o->q, TASK_FOREVER);   /* The same chunk came twice. */
@@ -617,6 +618,8 @@ WAITS static int sync_open(struct blob_store *store, struct open_blob *o, uint32
     struct volume *last = NULL;
     int            rc = take_failure(o) ?: open_blob_write_held(store, o);
 
+    if (rc == 0)
+        rc = open_blob_await_sync_group(store, o, chunks);
     while (rc == 0 && o->writing > 0)
         rc = waitq_wait(&o->q, TASK_FOREVER);
     if (rc == 0)

@@ -29,6 +29,7 @@ struct open_blob {
     uint8_t            blob[16];
     uint8_t            fragment;
     bool               forgotten;        /* Deleted meanwhile: freed when the last user leaves. */
+    bool               repair_arriving;  /* Repair is sending it, and has not asked for its sync. */
     uint32_t           users;            /* Calls that hold it. */
     uint32_t           writing;
     uint32_t           held;             /* Chunks, ... */
@@ -40,6 +41,13 @@ struct open_blob {
     uint64_t           first_position;
     int64_t            used_at;
     struct waitq       q;                /* Writers that end. */
+};
+
+/* Repaired fragments that wait to share a sync: blob_sync_group.c. */
+struct sync_group {
+    uint64_t     number;
+    uint32_t     members;
+    struct waitq q;
 };
 
 struct blob_store {
@@ -66,6 +74,7 @@ struct blob_store {
     uint32_t          project_run_bytes[RUN_PROJECT_SLOTS];
     bool              seeks;             /* Whatever its queue measures. For tests. */
     bool              expires_runs;      /* That task is running. */
+    struct sync_group sync_group;
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
     int64_t           deleted_at;        /* The last chunk. */
@@ -90,6 +99,7 @@ struct place {
 };
 
 struct blob_kind kind_of(const struct volume_record *record);
+int  record_copy_owner(const struct volume_record *record, struct arena *arena, struct blob_owner *ret_owner);   /* -ENOMEM */
 void index_key(const struct chunk_id *id, uint8_t out[INDEX_KEY_BYTES]);
 int  index_key_decode(struct slice key, struct chunk_id *ret_id);
 void place_encode(const struct place *place, uint8_t out[INDEX_VALUE_BYTES]);
@@ -148,6 +158,10 @@ void      held_chunk_free(struct blob_store *store, struct volume_chunk *held); 
 WAITS int open_chunk_reserve(struct blob_store *store, struct open_blob *open, const struct volume_record *record);
 void      open_chunk_settle(struct open_blob *open, uint32_t segment, int rc);
 WAITS void open_blobs_write_idle(struct blob_store *store, int64_t before);
+
+/* blob_sync_group.c. The caller is a user of the fragment. */
+void      open_blob_note_writer(struct open_blob *open);
+WAITS int open_blob_await_sync_group(struct blob_store *store, struct open_blob *open, uint32_t chunks);
 
 /* blob_ahead.c. False: the chunk has to be read alone. */
 WAITS bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead, struct volume_chunk *ret_chunk,

@@ -392,6 +392,16 @@ WAITS int blob_store_walk(struct blob_store *store, const uint8_t from[16], uint
     return rc;
 }
 
+int record_copy_owner(const struct volume_record *record, struct arena *arena, struct blob_owner *ret_owner)
+{
+    ret_owner->kind = kind_of(record);
+    ret_owner->segment = record->segment;
+    ret_owner->segment_bytes = record->segment_bytes;
+    memcpy(ret_owner->shard, record->owner_shard, SHARD_ID_BYTES);
+    ret_owner->name = arena_dup(arena, record->owner_name);
+    return record->owner_name.size && !ret_owner->name.data ? -ENOMEM : 0;
+}
+
 WAITS static int read_header(struct volume *v, const struct chunk_id *id, uint64_t position, struct arena *arena,
                              struct blob_owner *ret_owner)
 {
@@ -408,15 +418,8 @@ WAITS static int read_header(struct volume *v, const struct chunk_id *id, uint64
     if (rc == 0 && (memcmp(record.blob, id->blob, 16) || record.fragment != id->fragment ||
                     record.segment != id->segment))
         rc = -E_CORRUPT;
-    if (rc == 0) {
-        ret_owner->kind = kind_of(&record);
-        ret_owner->segment = record.segment;
-        ret_owner->segment_bytes = record.segment_bytes;
-        memcpy(ret_owner->shard, record.owner_shard, SHARD_ID_BYTES);
-        ret_owner->name = arena_dup(arena, record.owner_name);
-        if (record.owner_name.size && !ret_owner->name.data)
-            rc = -ENOMEM;
-    }
+    if (rc == 0)
+        rc = record_copy_owner(&record, arena, ret_owner);
     buf_unref(block);
     return rc;
 }

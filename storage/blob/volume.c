@@ -9,6 +9,7 @@
 #include "base/counter.h"
 #include "base/io_queue.h"
 #include "storage/blob/volume_files.h"
+#include "storage/blob/volume_headers.h"
 
 COUNTER(volume_records, "Chunks written to volume files.");
 COUNTER(volume_bytes, "Bytes written to volume files.");
@@ -525,7 +526,7 @@ static size_t sum_gaps(const struct volume_chunk *chunks, uint32_t count)
     return bytes;
 }
 
-WAITS void volume_read_run(struct volume *v, struct volume_chunk *chunks, uint32_t count)
+WAITS struct buf *volume_read_run_with_headers(struct volume *v, struct volume_chunk *chunks, uint32_t count)
 {
     struct iovec iov[ENV_IOV_MAX];
     struct buf  *spare = buf_new(count * RECORD_HEADER_LARGE + sum_gaps(chunks, count));
@@ -540,9 +541,15 @@ WAITS void volume_read_run(struct volume *v, struct volume_chunk *chunks, uint32
             check_identity(slice_of(spare->data + i * RECORD_HEADER_LARGE, RECORD_HEADER_LARGE), v->header.seed, c->bytes, &c->id, &c->record))
             c->part.buf = buf_unref(c->part.buf);
         c->part.size = c->record.length;
-        c->record.owner_name = SLICE_NONE;
     }
-    buf_unref(spare);
+    return spare;
+}
+
+WAITS void volume_read_run(struct volume *v, struct volume_chunk *chunks, uint32_t count)
+{
+    buf_unref(volume_read_run_with_headers(v, chunks, count));
+    for (uint32_t i = 0; i < count; i++)
+        chunks[i].record.owner_name = SLICE_NONE;
 }
 
 WAITS int volume_peek(struct volume *v, uint64_t position, uint32_t bytes, uint32_t offset, uint32_t size,

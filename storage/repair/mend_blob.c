@@ -391,19 +391,55 @@ WAITS int mend_look_again(struct mend *mend, struct mend_device *d, const uint8_
     return rc ? rc : mend_ask(mend, d, ret_look, 1);
 }
 
+WAITS static int ask_if_named(struct mend *mend, const uint8_t blob[16], const struct blob_owner *owner, bool *ret_named)
+{
+    *ret_named = true;
+    int rc = mend->o.named ? mend->o.named(mend->o.ctx, blob, owner, ret_named) : 0;
+    if (rc != -EAGAIN)
+        return rc;
+    *ret_named = true;   /* A device that may have the row is away: in doubt the blob is needed. If not, gc_orphan.c finds it. */
+    return 0;
+}
+
 /* Does a row name it? Fills 'ret_owner'. */
 WAITS static int find_owner(struct mend *mend, const struct mend_device *d, const uint8_t blob[16], struct arena *arena,
                             struct blob_owner *ret_owner, bool *ret_named)
 {
     int rc = blob_store_owner(d->device->blobs, blob, arena, ret_owner);
 
-    *ret_named = true;
-    if (rc == 0 && mend->o.named)
-        rc = mend->o.named(mend->o.ctx, blob, ret_owner, ret_named);
-    if (rc != -EAGAIN)
-        return rc;
-    *ret_named = true;   /* A device that may have the row is away: in doubt the blob is needed. If not, gc_orphan.c finds it. */
-    return 0;
+    return rc ? rc : ask_if_named(mend, blob, ret_owner, ret_named);
+}
+
+/* Is the fragment here one run, which will probably be wanted at once? */
+static bool is_worth_reading_ahead(const struct mend *mend, const struct mend_device *d, const struct mend_look *look)
+{
+    if (!look->kind.erasure || look->end <= MEND_SHORT_SEGMENTS || look->end > VOLUME_RUN_CHUNKS)
+        return false;
+    if (!look->here || __builtin_popcount(look->anywhere) < look->kind.k)
+        return false;
+    return blob_store_seeks(d->device->blobs) && !d->met_garbage && !mend_has_rate_limit(mend);
+}
+
+/* As find_owner(), but one seek gets both the owner and the fragment. The wait for the window comes first,
+ * because the drive keeps a run only for seconds. */
+WAITS static int find_owner_to_send(struct mend *mend, struct mend_device *d, struct mend_look *look, struct arena *arena,
+                                    struct blob_owner *ret_owner, bool *ret_named)
+{
+    uint32_t             want = to_write(look, false), copied = want & look->here;
+    struct mend_transfer transfer = { .mend = mend, .d = d, .look = look, .want = copied ? copied : want, .sources = copied ? 1 : look->kind.k };
+
+    if (!want || !is_worth_reading_ahead(mend, d, look) || !mend_transfer_hold_room(&transfer))
+        return find_owner(mend, d, look->blob, arena, ret_owner, ret_named);
+    struct chunk_id last = { .fragment = (uint8_t)__builtin_ctz(copied ? copied : look->here), .segment = look->end - 1 };
+    memcpy(last.blob, look->blob, BLOB_ID_BYTES);
+    struct flow former = task_set_class(mend_transfer_class(&transfer));
+    int rc = blob_store_owner_read_ahead(d->device->blobs, &last, arena, ret_owner);
+    task_set_flow(former);
+    if (rc == 0)
+        rc = ask_if_named(mend, look->blob, ret_owner, ret_named);
+    look->read_ahead = true;
+    mend_transfer_release_room(&transfer);
+    return rc;
 }
 
 WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uint8_t blob[16])
@@ -452,7 +488,7 @@ WAITS enum mend_need mend_current(struct mend *mend, const struct mend_device *d
     return named ? MEND_NEEDED : MEND_UNNEEDED;
 }
 
-WAITS static int give(struct mend *mend, struct mend_device *d, const struct mend_look *look, bool late, struct mend_outcome *outcome)
+WAITS static int give(struct mend *mend, struct mend_device *d, struct mend_look *look, bool late, struct mend_outcome *outcome)
 {
     struct blob_owner owner;
     struct arena      arena;
@@ -460,7 +496,11 @@ WAITS static int give(struct mend *mend, struct mend_device *d, const struct men
     int               rc;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = find_owner(mend, d, look->blob, &arena, &owner, &named);
+    if (late)   /* Another device may be sending it. */
+        rc = find_owner(mend, d, look->blob, &arena, &owner, &named);
+    else
+        rc = find_owner_to_send(mend, d, look, &arena, &owner, &named);
+    d->met_garbage = rc == 0 && !named;
     if (rc == 0 && !named) {
         counter_inc(mend_blobs_unnamed);
         outcome->joins = false;   /* Nobody will miss it. */

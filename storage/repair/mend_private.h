@@ -103,6 +103,7 @@ struct mend_device {
     bool               loaded;                 /* The cursor. */
     uint64_t           chose_ms;               /* The wall clock when a walk was last chosen; 0: none was. */
     bool               scan_wanted;
+    bool               met_garbage;            /* No row named the blob that it last tried to repair. */
     bool               small;                  /* See MEND_SMALL_FRAGMENTS. */
     uint32_t           scans;                  /* Ended so far. */
     uint64_t           scanned, scanned_bytes; /* By the earlier walks of an unfinished scan. */
@@ -191,6 +192,7 @@ struct mend_look {
     uint32_t          heard;                           /* Slots that answered the last mend_ask(). */
     uint32_t          swept;                           /* Of a blob that seems lost: devices below this id were considered. */
     bool              missed;                          /* Ask them to look as well. */
+    bool              read_ahead;                      /* Its fragment waits in memory, so its transfer counts as begun. */
 };
 
 static inline uint32_t mend_all(const struct mend_look *look)
@@ -260,12 +262,17 @@ struct mend_transfer {
     uint32_t                 next;      /* Segment. */
     uint32_t                 claimed;   /* Bit per fragment. */
     uint64_t                 partial_work;   /* Its part of mend->partial. */
+    uint64_t                 held_room;
     int64_t                  renew_at;
     int64_t step_at;   /* When the last step began. */
     bool    slow;      /* Its steps are too far apart for reading ahead. */
 };
 /* -EINPROGRESS: another device is sending some of the fragments. -EAGAIN: some are left for another try. */
 WAITS int mend_transfer_run(struct mend_transfer *transfer);
+/* Waits until the transfer could begin, and holds the room of one step in its window. False: there is no such room. */
+WAITS bool mend_transfer_hold_room(struct mend_transfer *transfer);
+void       mend_transfer_release_room(struct mend_transfer *transfer);
+enum flow_class mend_transfer_class(const struct mend_transfer *transfer);
 /* Takes the fragment out of 'want', because its target failed a call that was made at 'began'. */
 void mend_transfer_drop_target(struct mend_transfer *transfer, uint32_t fragment, int64_t began);
 /* The device has nothing left to send, or begins anew. */

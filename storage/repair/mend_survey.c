@@ -143,14 +143,20 @@ WAITS static void note_out_of_reach(struct mend *mend, struct mend_device *d, co
         mend_survey_lost(d, look);
 }
 
-WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct mend_look *suspect)
+/* '*io_stale': the last suspect was no longer one, as when repair overtakes the batch.
+ * The question for the row costs a seek, so it then comes after the new look. */
+WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct mend_look *suspect,
+                         bool *io_stale)
 {
     struct survey_policy found;
     struct mend_look look;
+    bool looks_first = *io_stale;
 
     if (is_out_of_reach(mend, suspect))
         note_out_of_reach(mend, d, suspect);
-    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found) || !is_named(mend, d, suspect->blob))
+    if (!is_readable(suspect) || !seems_worse(mend, d, suspect, &found))
+        return 0;
+    if (!looks_first && !is_named(mend, d, suspect->blob))
         return 0;
     int rc = task_sleep_until(d->walk.asked_at + CONFIRM_AFTER_MS * NS_PER_MS);
     if (rc == 0)
@@ -161,8 +167,12 @@ WAITS static int confirm(struct mend *mend, struct mend_device *d, const struct 
     rc = mend_ask(mend, d, &look, 1);
     if (rc == 0 && is_out_of_reach(mend, &look))
         note_out_of_reach(mend, d, &look);
-    if (rc || !is_readable(&look) || !seems_worse(mend, d, &look, &found))
+    *io_stale = false;
+    if (rc || !is_readable(&look))
         return rc;
+    *io_stale = !seems_worse(mend, d, &look, &found);
+    if (*io_stale || (looks_first && !is_named(mend, d, look.blob)))
+        return 0;
     note(d, look.policy, &found);
     d->walk.unsettled = d->walk.unsettled || is_recent(mend, &look) || met_silence(mend, &look);
     return 0;
@@ -229,6 +239,7 @@ WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const stru
     struct mend_look *suspects = malloc((count + 1) * sizeof *suspects);
     struct survey_policy found;
     uint32_t n = 0;
+    bool stale = false;
 
     if (!suspects)
         return -ENOMEM;
@@ -240,7 +251,7 @@ WAITS int mend_survey_batch(struct mend *mend, struct mend_device *d, const stru
     }
     int rc = n ? mend_ask(mend, d, suspects, n) : 0;
     for (uint32_t i = 0; i < n && rc == 0; i++)
-        rc = mend_walk_outdated(mend, d) ? -EAGAIN : confirm(mend, d, &suspects[i]);
+        rc = mend_walk_outdated(mend, d) ? -EAGAIN : confirm(mend, d, &suspects[i], &stale);
     free(suspects);
     return rc;
 }

@@ -120,7 +120,7 @@ static bool is_forwarded(const struct mend_transfer *t)
 }
 
 /* The share of a transfer rises as its blob's redundancy falls. Forwarding has to keep up with the writers. */
-static enum flow_class choose_class(const struct mend_transfer *t)
+enum flow_class mend_transfer_class(const struct mend_transfer *t)
 {
     enum mend_health health = mend_health_of(t->look, t->d->device->id);
 
@@ -168,7 +168,7 @@ WAITS static int send_segments(struct mend_transfer *t, uint32_t count)
     t->slow = t->begun && began - t->step_at > BLOB_STEADY_MS * NS_PER_MS;
     t->step_at = began;
     t->begun = true;
-    struct flow former = task_set_class(choose_class(t));
+    struct flow former = task_set_class(mend_transfer_class(t));
     int rc = t->step(t, t->next, to);
     task_set_flow(former);
     while (t->want & t->lost)
@@ -211,7 +211,7 @@ WAITS static int await_turn(struct mend_transfer *t, bool claims, uint32_t segme
 WAITS static int take_step(struct mend_transfer *t)
 {
     struct mend_window *window = window_of(t, (uint32_t)__builtin_ctz(t->want));
-    int rc = await_room(window, t->begun);
+    int rc = await_room(window, t->begun || (t->look->read_ahead && !window->silent));
 
     if (rc)
         return rc;
@@ -237,6 +237,25 @@ WAITS static int take_step(struct mend_transfer *t)
     window->flying -= bytes;
     waitq_wake_all(&window->q);
     return rc;
+}
+
+WAITS bool mend_transfer_hold_room(struct mend_transfer *t)
+{
+    struct mend_window *window = window_of(t, (uint32_t)__builtin_ctz(t->want));
+
+    if (window->silent || await_room(window, false))
+        return false;
+    t->held_room = step_segments(t, window) * chunk_bytes(t) * t->sources;
+    window->flying += t->held_room;
+    return true;
+}
+
+void mend_transfer_release_room(struct mend_transfer *t)
+{
+    struct mend_window *window = window_of(t, (uint32_t)__builtin_ctz(t->want));
+
+    window->flying -= t->held_room;
+    waitq_wake_all(&window->q);
 }
 
 WAITS static int take_steps(struct mend_transfer *t)
