@@ -18,6 +18,7 @@ from testkit.platter import PlatterLab
 MIB, OBJECTS, OBJECT_MIB, DATA_FRAGMENTS = 1 << 20, 64, 16, 4
 GET_SEEKS, REBUILD_SEEKS = 16, 2
 NAMES = f'--size={OBJECT_MIB}m', '--prefix=large-'
+MORE_OBJECTS, MORE_NAMES = 192, (f'--size={OBJECT_MIB}m', '--prefix=more-')
 
 
 class Bench:
@@ -43,10 +44,11 @@ class Bench:
             with self.measure(f'Cold GET of 16 MiB, {words}', OBJECTS, OBJECT_MIB, goal=GET_SEEKS):
                 read_once(system, (*NAMES, f'--concurrency={readers}'), OBJECTS)
 
-    def rebuild(self, cluster):
-        def rebuilt():
-            return sum(counter(machine, 'mend_fragments_rebuilt') for machine in cluster.machines)
-        last = cluster.machines[-1]
+    def rebuild(self, cluster, objects, **labels):
+        def rebuilt(machines=cluster.machines):
+            return sum(counter(machine, 'mend_fragments_rebuilt') for machine in machines)
+        *others, last = cluster.machines
+        end = rebuilt(others) + objects   # The restart resets the counters of the last machine.
         drive, = (str(one['id']) for one in last.status()['devices'] if one['path'] == last.drives[-1])
         on(last, 'cluster', 'fail-drive', drive)
         self.lab.mount_new(last.drives[-1])
@@ -54,10 +56,10 @@ class Bench:
         on(last, 'repair', 'replace', drive)
         last.process.stop()
         wait(start(last))
-        left = OBJECTS - rebuilt()
-        with self.measure('Rebuild of one disk', left * OBJECT_MIB / DATA_FRAGMENTS, 1, per='MiB rebuilt',
-                          goal=REBUILD_SEEKS):
-            until('the rebuild ends', lambda: rebuilt() >= OBJECTS, 300, pause=0.2)
+        left = end - rebuilt()
+        with self.measure(f'Rebuild of one disk, {objects} objects', left * OBJECT_MIB / DATA_FRAGMENTS, 1,
+                          per='MiB rebuilt', **labels):
+            until('the rebuild ends', lambda: rebuilt() >= end, 300, pause=0.2)
         read_once(cluster, (*NAMES, '--verify'), OBJECTS)
 
     def run(self, name):
@@ -69,7 +71,9 @@ class Bench:
             cluster = Cluster(self.lab)
             on(cluster.machines[0], 'scrub', 'pause')
             self.transfer(cluster)
-            self.rebuild(cluster)
+            self.rebuild(cluster, OBJECTS)   # About half of this is the wait for the new rings.
+            cluster.run('--op=put', *MORE_NAMES, f'--count={MORE_OBJECTS}', '--concurrency=16')
+            self.rebuild(cluster, OBJECTS + MORE_OBJECTS, goal=REBUILD_SEEKS)
 
 
 def main():
