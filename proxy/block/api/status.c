@@ -39,7 +39,7 @@ void cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char 
 
 void cinder_status_set_use(Rs__CinderVolume *v, char *use)
 {
-    if (!cinder_status_is_busy(v) && strcmp(v->status, "error_extending") == 0) {
+    if (is_ahead_of_guests(v) && !awaits_guests(v)) {
         if (v->n_attachments) /* Their guests may still have the old size. */
             return;
         v->new_size = 0;

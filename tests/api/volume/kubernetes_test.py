@@ -195,6 +195,18 @@ def test_overdue_expansion():
     unpublish(volume)
 
 
+def test_failed_growth():
+    """If the disk has not grown, no guest has to be told, and a change of attachments ends error_extending"""
+    volume = lab.new_volume()
+    made = cinder(200, 'POST', '/attachments', {'attachment': {'volume_uuid': volume, 'instance_uuid': node}}, '3.44')
+    attachment = '/attachments/' + made['attachment']['id']
+    lab.admin.ok(202, 'POST', f'//v3/{lab.admin.project}/volumes/{volume}/action',
+                 {'os-reset_status': {'status': 'error_extending'}}, service='volume')
+    cinder(204, 'POST', attachment + '/action', {'os-complete': None}, '3.44')
+    check(get(volume)['status'] == 'in-use')
+    cinder(200, 'DELETE', attachment, version='3.44')
+
+
 def test_failed_build():
     """A failed build deletes no volume, and gives all back for good"""
     lab.admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'f', 'id': 'f', 'ram': 128, 'vcpus': 1000, 'disk': 1}})
@@ -239,7 +251,8 @@ with Cloud() as cloud:
         mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
     lab.reach(node, 'ACTIVE')
     for case in (test_zones, test_sources, test_listing, test_group_zones, test_expansion,
-                 test_expansion_behind_detaches, test_overdue_expansion, test_failed_build, test_busy_root):
+                 test_expansion_behind_detaches, test_overdue_expansion, test_failed_growth, test_failed_build,
+                 test_busy_root):
         with report.test(case.__doc__):
             case()
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
