@@ -398,11 +398,12 @@ WAITS static void resign(struct agent *a)
 {
     struct control_lock held = a->lock;
     char                text[CONTROL_KEY_MAX];
+    int64_t             defer_s = a->resigns ? RESIGNED_S : AGENT_LEASE_S;   /* Stale records are current again soon. */
 
     log_info("agent.resigns", "agent=%s", a->options.name);
     end_work(a);
     control_lock_release(&held, lock_key(a, text));
-    a->defers_until = env_now(a->env) + RESIGNED_S * NS_PER_S;
+    a->defers_until = env_now(a->env) + defer_s * NS_PER_S;
 }
 
 WAITS static void run(void *arg)
