@@ -435,11 +435,9 @@ WAITS static int find_owner_to_send(struct mend *mend, struct mend_device *d, st
     struct flow former = task_set_class(mend_transfer_class(&transfer));
     int rc = blob_store_owner_read_ahead(d->device->blobs, &last, arena, ret_owner);
     task_set_flow(former);
-    if (rc == 0)
-        rc = ask_if_named(mend, look->blob, ret_owner, ret_named);
     look->read_ahead = true;
-    mend_transfer_release_room(&transfer);
-    return rc;
+    mend_transfer_release_room(&transfer);   /* A row that answers late must not hold up other transfers. */
+    return rc ? rc : ask_if_named(mend, look->blob, ret_owner, ret_named);
 }
 
 WAITS bool mend_needed(struct mend *mend, const struct mend_device *d, const uint8_t blob[16])
