@@ -188,7 +188,10 @@ WAITS int journal_resize(struct journal *j)
     file_close(s->file);
     *s = (struct segment) { .state = SEGMENT_GONE, .number = s->number };
     /* If the file comes back after a crash, it is one of which nothing is needed. */
-    return rc ? rc : env_unlink(j->env, path);
+    if (rc == 0)
+        rc = env_unlink(j->env, path);
+    /* A file system may keep the file's space until the removal is durable, and writers may be waiting for that space. */
+    return rc ? rc : env_sync_dir(j->env, j->path);
 }
 
 struct journal_place journal_place_of(const struct segment *s, uint64_t position, size_t bytes)

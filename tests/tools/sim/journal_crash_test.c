@@ -115,9 +115,46 @@ static void journal__acknowledged_and_replayed_records_stay(void **state)
     assert_true(opened > SEEDS * 2);
 }
 
+static void grow_and_shrink(void *arg)
+{
+    static const uint8_t   bytes[RECORD_MAX];
+    struct story          *s = arg;
+    struct journal_options options = { .path = "srv/journal", .segment_bytes = 64 * 1024, .segments = 2 };
+    struct slice           record = slice_of(bytes, sizeof bytes);
+    struct journal        *journal;
+    uint64_t               lsn = 0;
+
+    assert_int_equal(journal_open(&s->env->env, &options, replay, s, &journal, NULL), 0);
+    while (journal_segments(journal) < 8)
+        assert_int_equal(journal_append(journal, &record, 1, &lsn), 0);
+    journal_trim(journal, lsn);
+    while (journal_wants_resize(journal, false))
+        assert_int_equal(journal_resize(journal), 0);
+    assert_int_equal(drive_used(s->disk), options.segments * options.segment_bytes);
+    journal_close(journal);
+    s->opened = true;
+}
+
+static void journal__removed_segments_free_their_space_at_once(void **state)
+{
+    struct env_sim env = { 0 };
+    struct story   s = { .env = &env };
+
+    (void)state;
+    sim_init(&s.sim, 1);
+    s.disk = drive_new(rng_fork(&s.sim.rng), 64 * 1024 * 1024);
+    drive_mount(s.disk, "srv");
+    env_sim_init(&env, &s.sim, s.disk, 1);
+    assert_int_equal(env_spawn(&env.env, "resize", grow_and_shrink, &s), 0);
+    assert_true(sim_run_while(&s.sim, &s.opened, s.sim.now + 60 * NS_PER_S));
+    drive_free(s.disk);
+    sim_done(&s.sim);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = { cmocka_unit_test(journal__acknowledged_and_replayed_records_stay) };
+    const struct CMUnitTest tests[] = { cmocka_unit_test(journal__acknowledged_and_replayed_records_stay),
+                                        cmocka_unit_test(journal__removed_segments_free_their_space_at_once) };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
