@@ -205,6 +205,31 @@ static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(
 /* A burst changes two thirds of the allowance, so two bursts together would start the cleaner. */
 enum { BURST_DISK_MIB = 16, BURST_MIB = 4 };
 
+/* After a scan, the cleaner rests for a multiple of the scan's time, which is seconds on a busy machine.
+ * A round that the rest has put off is waited for too. */
+static void await_ready_cleaner(struct disk_cluster *f, struct disk *disk)
+{
+    for (;;) {
+        int64_t now = env_now(f->service->env);
+
+        clean_if_due(disk);
+        if (!disk->cleaning && now >= disk->cleaner.not_before)
+            return;
+        assert_compare(now, <, f->soon);
+        assert_int_equal(task_sleep(10 * NS_PER_MS), 0);
+    }
+}
+
+/* A round must begin by itself within the pause. Its end depends on the machine's speed. */
+static void pause_writes(struct disk_cluster *f, const struct disk *disk)
+{
+    assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+    while (disk && disk->cleaning) {
+        assert_compare(env_now(f->service->env), <, f->soon);
+        assert_int_equal(task_sleep(10 * NS_PER_MS), 0);
+    }
+}
+
 static void fill_for_bursts(struct disk_cluster *f, struct model *m)
 {
     disk_service_free(f->service);
@@ -215,7 +240,8 @@ static void fill_for_bursts(struct disk_cluster *f, struct model *m)
     model_start(m, f, BURST_DISK_MIB * MIB, 0);
     for (uint32_t i = 0; i < BURST_DISK_MIB; i++)
         model_write(m, i * MIB, MIB);
-    assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+    pause_writes(f, m->disk);
+    await_ready_cleaner(f, m->disk);
 }
 
 static void bursts(struct disk_cluster *f, bool closes)
@@ -230,12 +256,13 @@ static void bursts(struct disk_cluster *f, bool closes)
             model_write(&m, i * MIB, MIB);
         assert_compare(counter_value("disk_scans"), ==, scans);
         if (closes)
-            disk_close(m.disk);
-        assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+            m.disk = disk_close(m.disk);
+        pause_writes(f, m.disk);
         assert_compare(counter_value("disk_scans"), ==, scans + 1);
         assert_compare(counter_value("disk_segments_cleared"), >=, cleared + BURST_MIB);
         if (closes)
             model_open(&m);
+        await_ready_cleaner(f, m.disk);
     }
     int64_t scans = counter_value("disk_scans");
     model_write(&m, 0, BLOCK_BYTES);
@@ -269,7 +296,7 @@ static void one_discard(struct disk_cluster *f)
     fill_for_bursts(f, &m);
     int64_t cleared = counter_value("disk_segments_cleared");
     model_zero(&m, 0, BURST_MIB * MIB);
-    assert_int_equal(task_sleep(2 * NS_PER_S), 0);
+    pause_writes(f, m.disk);
     assert_compare(counter_value("disk_segments_cleared"), >=, cleared + BURST_MIB);
     model_check_all(&m);
     model_end(&m);
