@@ -90,7 +90,9 @@ def fresh_rows(stores, size, plan=Plan(), drop=True):
 
 
 def restarted_rows(stores, sizes, plan=Plan(most=30)):
-    """A turn restarts the system, drops the page cache, and reads the objects of each size once."""
+    """A turn restarts the system, drops the page cache, and reads the objects of each size once.
+
+    The largest go first: for some seconds after small requests, drives and links keep their queues short."""
     names = {size: (f'--size={size}', f'--prefix=cold-{size}-') for size in sizes}
     stores.reserve(stores.starts, 1, sum(3 * OBJECTS[size] * size_bytes(size) for size in sizes))
     counts = {(name, size): system.run('--op=put', *names[size], f'--count={3 * OBJECTS[size]}',
@@ -102,7 +104,7 @@ def restarted_rows(stores, sizes, plan=Plan(most=30)):
         system.restart()
         drop_page_cache()
         return {size: meter(system.pids(), lambda: read_once(system, names[size], counts[name, size]))
-                for size in sizes}
+                for size in sorted(sizes, key=size_bytes, reverse=True)}
 
     for size, row in alternate(stores.starts, turn, plan).items():
         yield stores.line(row, 'cold', 'get', size)
