@@ -5,13 +5,11 @@
 #include <glob.h>
 #include <malloc.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/conn_pass.h"
@@ -20,6 +18,7 @@
 #include "base/env_kernel.h"
 #include "base/log.h"
 #include "base/periodic.h"
+#include "base/spawn.h"
 #include "base/watchdog.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/members/access.h"
@@ -135,7 +134,7 @@ struct launch {
     int channel, rc;
 };
 
-/* On a worker. The program is this very one, even if an upgrade has replaced its file. */
+/* On a worker. */
 static void launch(void *arg)
 {
     struct launch *l = arg;
@@ -143,28 +142,10 @@ static void launch(void *arg)
     const char *cert = plan->proxy ? plan->tls_cert : NULL;
     const char *argv[] = {"ringstack", RELAY_COMMAND, relay.address, plan->data,
                           cert,        plan->tls_key, plan->nbd_ca,  NULL};
-    char *const no_variables[] = {NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    pid_t pid = 0;
-    int status;
+    const int files[] = {
+        [CHANNEL_FD] = l->channel, [STDOUT_FILENO] = SPAWN_NULL, [STDERR_FILENO] = STDERR_FILENO};
 
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    if (posix_spawn_file_actions_adddup2(&files, l->channel, CHANNEL_FD) ||
-        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) ||
-        posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1))
-        l->rc = -ENOMEM;
-    else
-        l->rc = -posix_spawn(&pid, "/proc/self/exe", &files, &attributes, (char *const *)argv, no_variables);
-    if (l->rc == 0 && (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || status != 0))
-        l->rc = -E_CLOSED;
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
+    l->rc = spawn_self_and_wait(&(struct spawn){(char *const *)argv, files, sizeof files / sizeof *files});
 }
 
 WAITS static int replace_relay(void)

@@ -3,21 +3,27 @@
  * Nothing is extracted. Names in the descriptor are only compared with those of the archive's members. */
 #include <archive.h>
 #include <archive_entry.h>
-#include <expat.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/element.h"
 #include "base/hex.h"
 #include "compute/image/locate.h"
 
-enum { NAME_BYTES = 512, DESCRIPTOR_MAX = 4 * 1024 * 1024, READ_BYTES = 16 * 1024, HEADER_BYTES = 2048 };
+enum {
+    NAME_BYTES = 512,
+    DESCRIPTOR_MAX = 4 * 1024 * 1024,
+    READ_BYTES = 16 * 1024,
+    PARSED_BYTES_MAX = 8 * DESCRIPTOR_MAX,
+    HEADER_BYTES = 2048
+};
 
 struct ova {
     const struct image_file *file;
     struct error *err;
     int read_rc;
     uint64_t position;
-    uint8_t buffer[READ_BYTES];
+    uint8_t buffer[HEADER_BYTES];
 
     struct member {
         char name[NAME_BYTES];
@@ -27,7 +33,6 @@ struct ova {
     uint32_t member_count;
 
     /* Of the descriptor. */
-    XML_Parser parser;
     struct reference {
         char id[NAME_BYTES], href[NAME_BYTES];
         bool chunked;
@@ -138,50 +143,25 @@ int ova_list(const struct image_file *file,
 
 /* --- The descriptor. --- */
 
-static const char *local_name(const char *name)
+static void read_element(struct ova *ova, const struct element *e)
 {
-    const char *colon = strrchr(name, ':');
-
-    return colon ? colon + 1 : name;
-}
-
-static const char *attribute(const char **attributes, const char *name)
-{
-    for (; attributes[0]; attributes += 2)
-        if (strcmp(local_name(attributes[0]), name) == 0)
-            return attributes[1];
-    return "";
-}
-
-static void on_element(void *ctx, const char *qualified, const char **attributes)
-{
-    struct ova *ova = ctx;
-    const char *name = local_name(qualified);
+    const char *name = e->name;
 
     if (strcmp(name, "File") == 0 && ova->reference_count < OVA_MEMBERS_MAX) {
         struct reference *reference = &ova->references[ova->reference_count++];
 
-        snprintf(reference->id, sizeof reference->id, "%s", attribute(attributes, "id"));
-        snprintf(reference->href, sizeof reference->href, "%s", base_name(attribute(attributes, "href")));
-        reference->chunked = attribute(attributes, "chunkSize")[0] != '\0';
-    } else if (strcmp(name, "Disk") == 0 && attribute(attributes, "fileRef")[0]) {
+        snprintf(reference->id, sizeof reference->id, "%s", element_attribute(e, "id"));
+        snprintf(reference->href, sizeof reference->href, "%s", base_name(element_attribute(e, "href")));
+        reference->chunked = element_attribute(e, "chunkSize")[0] != '\0';
+    } else if (strcmp(name, "Disk") == 0 && element_attribute(e, "fileRef")[0]) {
         ova->disk_count++;
-        snprintf(ova->disk_id, sizeof ova->disk_id, "%s", attribute(attributes, "fileRef"));
-        ova->has_parent |= attribute(attributes, "parentRef")[0] != '\0';
-    } else if (strcmp(name, "Config") == 0 && strcmp(attribute(attributes, "key"), "firmware") == 0) {
-        ova->uefi = strcasecmp(attribute(attributes, "value"), "efi") == 0; /* VMware's. */
+        snprintf(ova->disk_id, sizeof ova->disk_id, "%s", element_attribute(e, "fileRef"));
+        ova->has_parent |= element_attribute(e, "parentRef")[0] != '\0';
+    } else if (strcmp(name, "Config") == 0 && strcmp(element_attribute(e, "key"), "firmware") == 0) {
+        ova->uefi = strcasecmp(element_attribute(e, "value"), "efi") == 0; /* VMware's. */
     } else if (strcmp(name, "Firmware") == 0) {
-        ova->uefi = strncasecmp(attribute(attributes, "type"), "efi", 3) == 0; /* VirtualBox's. */
+        ova->uefi = strncasecmp(element_attribute(e, "type"), "efi", 3) == 0; /* VirtualBox's. */
     }
-}
-
-static void on_doctype(void *ctx, const char *name, const char *system, const char *public, int internal)
-{
-    (void)name;
-    (void)system;
-    (void)public;
-    (void)internal;
-    XML_StopParser(((struct ova *)ctx)->parser, XML_FALSE); /* Its entities could expand without bound. */
 }
 
 static const struct member *find_descriptor(const struct ova *ova)
@@ -196,7 +176,7 @@ static const struct member *find_descriptor(const struct ova *ova)
     return NULL;
 }
 
-WAITS static int read_descriptor(struct ova *ova)
+WAITS static int read_descriptor(struct ova *ova, struct arena *arena)
 {
     const struct member *member = find_descriptor(ova);
     struct image_file file = {0};
@@ -205,19 +185,25 @@ WAITS static int read_descriptor(struct ova *ova)
         return error_set(ova->err, -E_SYNTAX, "the archive has no .ovf descriptor of up to %d MiB",
                          DESCRIPTOR_MAX >> 20);
     int rc = file_of(ova, member, &file);
-    XML_SetUserData(ova->parser, ova);
-    XML_SetStartElementHandler(ova->parser, on_element);
-    XML_SetStartDoctypeDeclHandler(ova->parser, on_doctype);
-    for (uint64_t at = 0; rc == 0 && at < file.size; at += READ_BYTES) {
-        size_t size = file.size - at < READ_BYTES ? (size_t)(file.size - at) : READ_BYTES;
+    if (rc)
+        return rc;
+    uint8_t *text = arena_alloc(arena, file.size);
+    if (!text)
+        return -ENOMEM;
+    for (uint64_t at = 0; rc == 0 && at < file.size; at += READ_BYTES)
+        rc = image_file_read(&file, at, text + at, file.size - at < READ_BYTES ? file.size - at : READ_BYTES,
+                             ova->err);
+    if (rc)
+        return rc;
 
-        rc = image_file_read(&file, at, ova->buffer, size, ova->err);
-        if (rc == 0 && XML_Parse(ova->parser, (const char *)ova->buffer, (int)size, at + size == file.size) !=
-                           XML_STATUS_OK)
-            return error_set(ova->err, -E_SYNTAX,
-                             "the OVA's descriptor is not well-formed XML without a DTD");
-    }
-    return rc;
+    struct element *root = NULL;
+    struct error why = {0};
+    rc = element_parse(arena, slice_of(text, file.size), &root, &why);
+    if (rc)
+        return error_set(ova->err, rc, "the OVA's descriptor %s", why.text);
+    for (const struct element *e = root; e; e = element_following(e))
+        read_element(ova, e);
+    return 0;
 }
 
 bool ova_names_member(const char *href, const char *name)
@@ -262,21 +248,21 @@ int ova_find_disk(const struct image_file *file, struct image_file *ret_disk_fil
 {
     struct ova *ova = calloc(1, sizeof *ova);
     struct archive *archive = archive_read_new();
-    XML_Parser parser = XML_ParserCreate(NULL);
+    struct arena arena;
     int rc = -ENOMEM;
 
-    if (ova && archive && parser) {
+    arena_init(&arena, PARSED_BYTES_MAX);
+    if (ova && archive) {
         ova->file = file;
         ova->err = err;
-        ova->parser = parser;
         rc = list_members(ova, archive);
         if (rc == 0)
-            rc = read_descriptor(ova);
+            rc = read_descriptor(ova, &arena);
         if (rc == 0)
             rc = find_disk(ova, ret_disk_file);
         *ret_uefi = ova->uefi;
     }
-    XML_ParserFree(parser);
+    arena_done(&arena);
     archive_read_free(archive);
     free(ova);
     return rc;

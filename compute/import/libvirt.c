@@ -1,5 +1,6 @@
 /* Reads a libvirt domain, as `virsh dumpxml` prints it. */
-#include "compute/import/element.h"
+#include "base/element.h"
+#include "compute/import/vm.h"
 #include "proxy/rest/rest.h"
 
 static const char *attribute_in(const struct element *parent, const char *child, const char *name)

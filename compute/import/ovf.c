@@ -1,5 +1,6 @@
 /* Reads an OVF descriptor (DMTF DSP0243), with the extensions of VMware and VirtualBox. */
-#include "compute/import/element.h"
+#include "base/element.h"
+#include "compute/import/vm.h"
 #include "proxy/rest/rest.h"
 
 /* CIM's resource types. */

@@ -4,15 +4,14 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "compute/import/element.h"
+#include "base/element.h"
 #include "proxy/rest/rest.h"
 
 enum { TEXT_MAX = 4096, DEFAULT_MEMORY_MIB = 1024 };
 
 /* Texts end up in JSON and on terminals. */
-PRINTF_LIKE(3, 0) static void format_clean(char *out, size_t size, const char *format, va_list args)
+static void clean_text(char *out)
 {
-    vsnprintf(out, size, format, args);
     bool valid = http_valid_utf8(slice_str(out));
 
     for (uint8_t *c = (uint8_t *)out; *c; c++) {
@@ -21,6 +20,12 @@ PRINTF_LIKE(3, 0) static void format_clean(char *out, size_t size, const char *f
         if (*c < ' ' || *c == 0x7f || (*c > 0x7f && !valid))
             *c = '?';
     }
+}
+
+PRINTF_LIKE(3, 0) static void format_clean(char *out, size_t size, const char *format, va_list args)
+{
+    vsnprintf(out, size, format, args);
+    clean_text(out);
 }
 
 int vm_fail(struct vm *vm, const char *format, ...)
@@ -222,12 +227,26 @@ static void complete(struct vm *vm)
                     "recovery key.");
 }
 
+static void clean_elements(struct element *root)
+{
+    for (struct element *e = root; e; e = element_following(e)) {
+        clean_text(e->name);
+        clean_text(e->text);
+        for (char **text = e->attributes; *text; text++)
+            clean_text(*text);
+    }
+}
+
 static void read_xml(struct vm *vm, struct slice description)
 {
-    const struct element *root = element_parse(vm, description);
+    struct element *root = NULL;
+    struct error err = {0};
 
-    if (!root)
+    if (element_parse(vm->arena, description, &root, &err) != 0) {
+        vm_fail(vm, "The description %s.", err.text);
         return;
+    }
+    clean_elements(root);
     if (same_text(root->name, "Envelope"))
         vm_read_ovf(vm, root);
     else if (same_text(root->name, "domain"))

@@ -59,7 +59,7 @@ struct job {
     uint64_t accepted; /* The target's count at its last failure. */
     uint32_t looks, strikes;
     bool running, large;
-    bool idle;    /* Nothing was owed at the last look, but its change may still happen. */
+    bool idle;    /* The last pass found no version to send, but the event's change may still happen. */
     bool over;    /* Its change could no longer happen when the look began. */
     bool settled; /* By event_settle(). */
 };

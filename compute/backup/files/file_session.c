@@ -2,15 +2,13 @@
 #include "compute/backup/files/file_session.h"
 
 #include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/conn_pass.h"
 #include "base/loops.h"
+#include "base/spawn.h"
 #include "compute/backup/files/point_disk.h"
 
 enum {
@@ -113,34 +111,11 @@ struct launch {
 /* On a worker. The process that is waited for only forks, and the reader ends when its sockets close. */
 static void launch_reader(void *arg)
 {
-    enum { SPARE_FD = FILE_READER_BLOCKS_FD + 1 };
     struct launch *l = arg;
-    char *const no_variables[] = {NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    pid_t pid = 0;
-    int status = 0;
+    const int files[] = {SPAWN_NULL, SPAWN_NULL,
+                         SPAWN_NULL, [FILE_READER_CALLS_FD] = l->calls, [FILE_READER_BLOCKS_FD] = l->blocks};
 
-    assert(l->calls >= SPARE_FD && l->blocks >= SPARE_FD); /* A node's own files have the low numbers. */
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    if (posix_spawn_file_actions_adddup2(&files, l->calls, FILE_READER_CALLS_FD) ||
-        posix_spawn_file_actions_adddup2(&files, l->blocks, FILE_READER_BLOCKS_FD) ||
-        posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0) ||
-        posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) ||
-        posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0) ||
-        posix_spawn_file_actions_addclosefrom_np(&files, SPARE_FD))
-        l->rc = -ENOMEM;
-    else
-        l->rc = -posix_spawn(&pid, "/proc/self/exe", &files, &attributes, l->argv, no_variables);
-    if (l->rc == 0 && (TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) != pid || status != 0))
-        l->rc = -E_CLOSED;
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
+    l->rc = spawn_self_and_wait(&(struct spawn){l->argv, files, sizeof files / sizeof *files});
 }
 
 /* '*ret_far' blocks, and is the caller's to close if it is not negative. */

@@ -12,8 +12,8 @@
 
 enum {
     SILENT_S = 600, /* Longer than any gate stays open. A host without a gate is given up then. */
-    TAIL_MS =
-        2000, /* After the old host's heartbeat: it may just have sent a claim, which turns the switches. */
+    /* After the old host's heartbeat. That host may just have sent a claim, so switches may have learnt the old port again. */
+    TAIL_MS = 2000,
     GATE_MS = 1000, /* Between two looks at this host's gate. */
     REVIEW_S = 10,  /* About so long a false claim holds. */
     CATCH_UP_S = 10

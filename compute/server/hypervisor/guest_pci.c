@@ -1,68 +1,58 @@
 /* See guest_pci.h. */
 #include "compute/server/hypervisor/guest_pci.h"
 
-#include <expat.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/element.h"
 #include "compute/server/hypervisor/private.h"
 #include "compute/server/hypervisor/vfio.h"
 
 struct search {
     char *const *addresses;
-    size_t count, found;
-    bool in_source; /* Any other address is a slot of the guest. */
+    size_t count;
     bool *ret;
 };
 
-static unsigned number_of(const XML_Char **attributes, const char *name)
+static unsigned number_of(const struct element *e, const char *attribute)
 {
-    for (; attributes[0]; attributes += 2)
-        if (strcmp(attributes[0], name) == 0)
-            return (unsigned)strtoul(attributes[1], NULL, 16);
-    return 0;
+    return (unsigned)strtoul(element_attribute(e, attribute), NULL, 16);
 }
 
-static void on_start(void *ctx, const XML_Char *name, const XML_Char **a)
+static bool has_host_address(const struct element *root, const char *wanted)
 {
-    struct search *s = ctx;
-    char address[2 * VFIO_WORD_MAX];
+    for (const struct element *e = root; e; e = element_following(e)) {
+        char address[2 * VFIO_WORD_MAX];
 
-    s->in_source |= strcmp(name, "source") == 0;
-    if (!s->in_source || strcmp(name, "address") != 0)
-        return;
-    snprintf(address, sizeof address, "%04x:%02x:%02x.%x", number_of(a, "domain"), number_of(a, "bus"),
-             number_of(a, "slot"), number_of(a, "function"));
-    for (size_t i = 0; i < s->count; i++)
-        s->found += strcmp(s->addresses[i], address) == 0;
-}
-
-static void on_end(void *ctx, const XML_Char *name)
-{
-    struct search *s = ctx;
-
-    s->in_source &= strcmp(name, "source") != 0;
+        /* An address outside <source> is a slot of the guest. */
+        if (strcmp(e->name, "address") != 0 || strcmp(e->parent->name, "source") != 0)
+            continue;
+        snprintf(address, sizeof address, "%04x:%02x:%02x.%x", number_of(e, "domain"), number_of(e, "bus"),
+                 number_of(e, "slot"), number_of(e, "function"));
+        if (strcmp(wanted, address) == 0)
+            return true;
+    }
+    return false;
 }
 
 int guest_xml_has_pci(struct slice xml, char *const *addresses, size_t count, bool *ret)
 {
-    struct search s = {.addresses = addresses, .count = count};
-    XML_Parser parser = XML_ParserCreate("UTF-8");
+    struct element *root = NULL;
+    struct arena arena;
+    size_t found = 0;
 
-    if (!parser)
-        return -ENOMEM;
-    XML_SetUserData(parser, &s);
-    XML_SetElementHandler(parser, on_start, on_end);
-    enum XML_Status status = XML_Parse(parser, (const char *)xml.data, (int)xml.size, 1);
-    XML_ParserFree(parser);
-    if (status != XML_STATUS_OK)
-        return -E_SYNTAX;
-    *ret = s.found == count;
-    return 0;
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = element_parse(&arena, xml, &root, NULL);
+    while (found < count && has_host_address(root, addresses[found]))
+        found++;
+    arena_done(&arena);
+    if (rc == 0)
+        *ret = found == count;
+    return rc;
 }
 
-static int look(struct hypervisor *h, struct virt_link *link, struct virt_domain *domain, void *arg,
-                struct error *err)
+static int search_domain(struct hypervisor *h, struct virt_link *link, struct virt_domain *domain, void *arg,
+                         struct error *err)
 {
     const struct search *s = arg;
     struct virt_reply xml;
@@ -78,6 +68,6 @@ static int look(struct hypervisor *h, struct virt_link *link, struct virt_domain
 int guest_has_pci(struct hypervisor *h, const char *id, char *const *addresses, size_t count, bool *ret,
                   struct error *err)
 {
-    return guest_call(h, id, 0, look, &(struct search){.addresses = addresses, .count = count, .ret = ret},
-                      err);
+    return guest_call(h, id, 0, search_domain,
+                      &(struct search){.addresses = addresses, .count = count, .ret = ret}, err);
 }

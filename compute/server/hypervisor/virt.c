@@ -7,7 +7,6 @@
 #include <libvirt/virterror.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/spawn.h"
 #include "base/stream.h"
 #include "compute/server/hypervisor/virt_helper.h"
 
@@ -89,27 +89,15 @@ static bool helper_runs(struct virt *virt)
     return virt->pid != 0;
 }
 
-/* The program is this very one, even if an upgrade has replaced its file. Ctrl-C is not for it. */
-static bool spawn(int control, int news, pid_t *ret_pid)
+static int spawn_helper(int control, int news, pid_t *ret_pid)
 {
-    char *const argv[] = {"ringstack", VIRT_HELPER_COMMAND, NULL}, *const no_variables[] = {NULL};
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
+    char *const argv[] = {"ringstack", VIRT_HELPER_COMMAND, NULL};
+    const int files[] = {[VIRT_CONTROL_FD] = control,
+                         [STDOUT_FILENO] = SPAWN_NULL,
+                         [STDERR_FILENO] = STDERR_FILENO,
+                         [VIRT_NEWS_FD] = news};
 
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    bool spawned = !posix_spawn_file_actions_adddup2(&files, control, VIRT_CONTROL_FD) &&
-                   !posix_spawn_file_actions_adddup2(&files, news, VIRT_NEWS_FD) &&
-                   !posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0) &&
-                   !posix_spawn_file_actions_addclosefrom_np(&files, VIRT_NEWS_FD + 1) &&
-                   !posix_spawn(ret_pid, "/proc/self/exe", &files, &attributes, argv, no_variables);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    return spawned;
+    return spawn_self(&(struct spawn){argv, files, sizeof files / sizeof *files}, ret_pid);
 }
 
 static bool start_helper(struct virt *virt)
@@ -120,7 +108,7 @@ static bool start_helper(struct virt *virt)
     assert(!virt->pid);
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0)
         return false;
-    bool spawned = spawn(ends[1], virt->news[1], &pid);
+    bool spawned = spawn_helper(ends[1], virt->news[1], &pid) == 0;
     close(ends[1]);
     if (!spawned) {
         close(ends[0]);

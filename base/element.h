@@ -1,17 +1,21 @@
 /* An XML document as a tree with attributes. Names lose their namespace prefixes, and texts the blanks around them. */
-#ifndef COMPUTE_IMPORT_ELEMENT_H
-#define COMPUTE_IMPORT_ELEMENT_H
+#ifndef BASE_ELEMENT_H
+#define BASE_ELEMENT_H
 
-#include "compute/import/vm.h"
+#include "base/arena.h"
+
+enum { ELEMENTS_MAX = 50000, ELEMENT_TEXT_MAX = 4095 /* Longer names, values and texts are cut. */ };
 
 struct element {
-    const char *name, *text;
-    const char **attributes; /* Names and values, ended by NULL. */
+    char *name, *text;
+    char **attributes; /* Names and values, ended by NULL. */
     struct element *parent, *child, *last_child, *next;
 };
 
-/* NULL: the machine has the failure. */
-const struct element *element_parse(struct vm *vm, struct slice document);
+/* -E_SYNTAX or -ENOMEM. The error's text lacks its subject, as in "has a DTD". */
+int element_parse(struct arena *arena, struct slice document, struct element **ret_root, struct error *err);
+/* The element whose start tag comes next in the document, or NULL. */
+struct element *element_following(const struct element *element);
 
 /* These accept NULL. What is missing is NULL or "". */
 const struct element *element_child(const struct element *parent, const char *name); /* A NULL name: any. */
