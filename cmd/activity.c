@@ -5,6 +5,7 @@
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/request.h"
+#include "cmd/text_table.h"
 
 enum { LIMIT_DEFAULT = 50, LIMIT_MAX = 100000 };
 
@@ -15,55 +16,48 @@ static const char *either(const json_t *entry, const char *first, const char *se
     return string_of(entry, second)[0] ? string_of(entry, second) : "-";
 }
 
-static void print_column(const char *text, int width)
+static const char *describe_action(struct text_table *table, const json_t *entry, const char *const *members)
 {
-    int padding = width - (int)strlen(text);
+    const char *text = string_of(entry, "action");
 
-    putchar(' ');
-    print_plain(stdout, text);
-    printf("%*s", padding > 0 ? padding : 0, "");
-}
-
-static void print_members(const json_t *entry, const char *const *members)
-{
     for (; *members; members++)
         if (string_of(entry, *members)[0])
-            print_column(string_of(entry, *members), 0);
-    putchar('\n');
+            text = text_table_format(table, "%s %s", text, string_of(entry, *members));
+    return text;
 }
 
-static void print_entry(const json_t *entry)
+static void add_entry(struct text_table *table, const json_t *entry)
 {
     static const char *const named[] = {"name", "subject", NULL}, *const unnamed[] = {"request", NULL},
                              *const detailed[] = {"detail", NULL};
+    const char *const *members = string_of(entry, "subject")[0] ? named : unnamed;
 
-    printf("%.19sZ", string_of(entry, "time"));
-    print_column(either(entry, "user", "user_id"), 14);
-    print_column(either(entry, "project", "project_id"), 10);
-    print_column(either(entry, "address", "address"), 15);
-    print_column(string_of(entry, "result"), 8);
-    print_column(string_of(entry, "action"), 0);
     if (string_of(entry, "detail")[0])
-        print_members(entry, detailed);
-    else
-        print_members(entry, string_of(entry, "subject")[0] ? named : unnamed);
+        members = detailed;
+    text_table_add(table, text_table_format(table, "%.19sZ", string_of(entry, "time")),
+                   either(entry, "user", "user_id"), either(entry, "project", "project_id"),
+                   either(entry, "address", "address"), string_of(entry, "result"),
+                   describe_action(table, entry, members));
 }
 
 static void print_answer(const json_t *answer)
 {
-    static const char *const members[] = {"action", "name", "subject", "progress", NULL};
+    static const char *const members[] = {"name", "subject", "progress", NULL};
     const json_t *entries = json_object_get(answer, "entries"), *running = json_object_get(answer, "running");
+    struct text_table table = {0};
 
     if (json_array_size(entries))
-        printf("%-20s %-14s %-10s %-15s %-8s %s\n", "TIME", "USER", "PROJECT", "ADDRESS", "RESULT", "ACTION");
+        text_table_add(&table, "TIME", "USER", "PROJECT", "ADDRESS", "RESULT", "ACTION");
     else
         puts("no entries match");
     for (size_t i = json_array_size(entries); i > 0; i--)
-        print_entry(json_array_get(entries, i - 1));
-    for (size_t i = 0; i < json_array_size(running); i++) {
-        printf("in progress:");
-        print_members(json_array_get(running, i), members);
-    }
+        add_entry(&table, json_array_get(entries, i - 1));
+    text_table_print(&table, stdout);
+    for (size_t i = 0; i < json_array_size(running); i++)
+        text_table_add(&table,
+                       text_table_format(&table, "in progress: %s",
+                                         describe_action(&table, json_array_get(running, i), members)));
+    text_table_print(&table, stdout);
 }
 
 /* The last page, with the entries of all pages and each node that was silent for one of them. */

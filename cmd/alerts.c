@@ -330,8 +330,7 @@ static int run_test(int argc, char **argv)
     status = json_object_size(results) == 0;
     if (status)
         fprintf(stderr, "%s: no alerts are set up; see 'ringstack alerts set --help'\n", c.command.name);
-    json_object_foreach(results, name, result)
-    {
+    json_object_foreach(results, name, result) {
         if (flag_of(result, "sent"))
             printf("%s: sent\n", name);
         else

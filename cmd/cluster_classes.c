@@ -1,5 +1,6 @@
 /* cmd/cluster_classes.c - see cluster_classes.h. */
 #include "cmd/cluster_classes.h"
+#include "cmd/text_table.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -84,16 +85,20 @@ void cluster_print_classes(const json_t *report)
     }
     if (!bound && json_array_size(classes) < 2)
         return;
-    printf("\nCLASS            DRIVES  SIZE        USED\n");
+    struct text_table table = {0};
+    text_table_add(&table, "CLASS", "DRIVES", "SIZE", "USED");
     for (size_t i = 0; i < json_array_size(classes); i++) {
         const json_t *one = json_array_get(classes, i);
         const char *name = string_of(one, "name");
 
         has_ssd = has_ssd || strcmp(name, "ssd") == 0;
         has_none = has_none || !*name;
-        printf("%-16s %-7lld %-11s %s\n", *name ? name : "-", number_of(one, "drives"),
-               size_text(size, number_of(one, "size_bytes")), size_text(used, number_of(one, "used_bytes")));
+        text_table_add(
+            &table, *name ? name : "-", text_table_format(&table, "%lld", number_of(one, "drives")),
+            size_text(size, number_of(one, "size_bytes")), size_text(used, number_of(one, "used_bytes")));
     }
+    putchar('\n');
+    text_table_print(&table, stdout);
     for (size_t i = 0; i < json_array_size(rings); i++)
         print_ring(json_array_get(rings, i));
     if (has_none)

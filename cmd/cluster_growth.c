@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/client.h"
+#include "cmd/text_table.h"
 
 static void print_paused(const json_t *answer)
 {
@@ -186,21 +187,22 @@ static void print_migrations(const json_t *answer)
             puts("no bucket is being migrated");
         return;
     }
-    puts("CHECKED     MOVED       BYTES       BUCKET");
+    struct text_table table = {0};
+    text_table_add(&table, "CHECKED", "MOVED", "BYTES", "BUCKET");
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *one = json_array_get(list, i);
+        const char *bucket = text_table_format(&table, "\"%s\"", string_of(one, "bucket"));
 
-        printf("%-11lld %-11lld %-11s ", number_of(one, "checked"), number_of(one, "moved"),
-               size_text(size, number_of(one, "moved_bytes")));
-        putchar('"');
-        print_plain(stdout, string_of(one, "bucket"));
-        putchar('"');
         if (number_of(one, "open_uploads"))
-            printf("; waits for open uploads: %lld", number_of(one, "open_uploads"));
-        fputs(*string_of(one, "error") ? "; will retry: " : "", stdout);
-        print_plain(stdout, string_of(one, "error"));
-        putchar('\n');
+            bucket = text_table_format(&table, "%s; waits for open uploads: %lld", bucket,
+                                       number_of(one, "open_uploads"));
+        if (*string_of(one, "error"))
+            bucket = text_table_format(&table, "%s; will retry: %s", bucket, string_of(one, "error"));
+        text_table_add(&table, text_table_format(&table, "%lld", number_of(one, "checked")),
+                       text_table_format(&table, "%lld", number_of(one, "moved")),
+                       size_text(size, number_of(one, "moved_bytes")), bucket);
     }
+    text_table_print(&table, stdout);
     if (flag_of(answer, "more"))
         puts("more buckets follow");
     print_paused(answer);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cmd/client.h"
+#include "cmd/text_table.h"
 
 enum {
     TOLERANCE_TEXT_MAX = 96,
@@ -27,28 +28,27 @@ static const char *tolerance_text(char out[TOLERANCE_TEXT_MAX], const json_t *to
     return length ? out : "no failure";
 }
 
-static void print_tolerance(const json_t *policy)
+static const char *describe_tolerance(struct text_table *table, const json_t *policy)
 {
     const json_t *whole = json_object_get(policy, "tolerates"),
                  *now = json_object_get(policy, "tolerates_now");
     const json_t *by_ring = json_object_get(policy, "ring_tolerates"); /* Release 0.2 does not send it. */
     bool unreadable = number_of(policy, "unavailable_partitions") || flag_of(policy, "unreadable");
     char text[TOLERANCE_TEXT_MAX];
+    const char *usual = text_table_format(table, "%s", tolerance_text(text, whole));
 
-    if (!unreadable && json_is_false(json_object_get(policy, "verified"))) {
-        printf("unknown; the drives are checking their data");
-        return;
-    }
-    printf("%s", tolerance_text(text, whole));
     if (unreadable)
-        printf("; now: SOME DATA IS UNAVAILABLE");
-    else if (!json_equal(whole, now))
-        printf("; now: %s", tolerance_text(text, now));
-    else if (by_ring && !json_equal(whole, by_ring))
-        printf("; some data has less redundancy than the rings give");
+        return text_table_format(table, "%s; now: SOME DATA IS UNAVAILABLE", usual);
+    if (json_is_false(json_object_get(policy, "verified")))
+        return "unknown; the drives are checking their data";
+    if (!json_equal(whole, now))
+        return text_table_format(table, "%s; now: %s", usual, tolerance_text(text, now));
+    if (by_ring && !json_equal(whole, by_ring))
+        return text_table_format(table, "%s; some data has less redundancy than the rings give", usual);
+    return usual;
 }
 
-static void print_policy(const json_t *policy)
+static void add_policy_row(struct text_table *table, const json_t *policy)
 {
     const json_t *capacity = json_object_get(policy, "capacity");
     char data[16] = "unknown", unusable[16] = "unknown";
@@ -57,9 +57,7 @@ static void print_policy(const json_t *policy)
         size_text(data, number_of(capacity, "data_bytes"));
         size_text(unusable, number_of(capacity, "unusable_raw_bytes"));
     }
-    printf("%-19s %-11s %-13s ", json_string_value(json_object_get(policy, "name")), data, unusable);
-    print_tolerance(policy);
-    putchar('\n');
+    text_table_add(table, string_of(policy, "name"), data, unusable, describe_tolerance(table, policy));
 }
 
 static void print_warnings(const json_t *policy, bool moving)
@@ -88,9 +86,12 @@ void cluster_print_policies(const json_t *policies, const json_t *rings)
         moving = moving || number_of(json_array_get(rings, i), "moving") > 0;
     if (json_array_size(policies) == 0)
         return;
-    printf("\nPOLICY              CAPACITY    UNUSABLE RAW  TOLERATES\n");
+    struct text_table table = {0};
+    text_table_add(&table, "POLICY", "CAPACITY", "UNUSABLE RAW", "TOLERATES");
     for (size_t i = 0; i < json_array_size(policies); i++)
-        print_policy(json_array_get(policies, i));
+        add_policy_row(&table, json_array_get(policies, i));
+    putchar('\n');
+    text_table_print(&table, stdout);
     for (size_t i = 0; i < json_array_size(policies); i++)
         print_warnings(json_array_get(policies, i), moving);
 }

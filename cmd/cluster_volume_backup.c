@@ -8,6 +8,7 @@
 
 #include "cmd/client.h"
 #include "cmd/backup/recovery_key_file.h"
+#include "cmd/text_table.h"
 
 enum { POLL_MS = 200 };
 
@@ -41,38 +42,36 @@ static int by_time(const void *a, const void *b)
     return strcmp(string_of(*(json_t *const *)a, "time"), string_of(*(json_t *const *)b, "time"));
 }
 
-static void print_row(const json_t *b)
+static void add_row(struct text_table *table, const json_t *b)
 {
     const char *status = string_of(b, "status");
+    const char *volume = string_of(b, string_of(b, "volume_name")[0] ? "volume_name" : "volume_id");
     char stored[16];
 
-    printf("%-36s  %-20s  %5lld  %10s  %-12s  ", string_of(b, "id"), string_of(b, "time"),
-           number_of(b, "size_gib"), size_text(stored, number_of(b, "stored_bytes")),
-           status[0] ? status : "not imported");
-    print_plain(stdout, string_of(b, "project_name"));
-    fputs(" / ", stdout);
-    print_plain(stdout, string_of(b, string_of(b, "volume_name")[0] ? "volume_name" : "volume_id"));
-    fputs(" / ", stdout);
-    print_plain(stdout, string_of(b, "name"));
-    putchar('\n');
+    text_table_add(
+        table, string_of(b, "id"), string_of(b, "time"),
+        text_table_format(table, "%lld", number_of(b, "size_gib")),
+        size_text(stored, number_of(b, "stored_bytes")), status[0] ? status : "not imported",
+        text_table_format(table, "%s / %s / %s", string_of(b, "project_name"), volume, string_of(b, "name")));
 }
 
 static void print_table(const json_t *backups)
 {
     size_t count = json_array_size(backups);
     json_t **sorted = calloc(count + 1, sizeof *sorted);
+    struct text_table table = {.right_aligned = 1 << 2 | 1 << 3};
 
     for (size_t i = 0; sorted && i < count; i++)
         sorted[i] = json_array_get(backups, i);
     if (sorted)
         qsort(sorted, count, sizeof *sorted, by_time);
-    printf("%-36s  %-20s  %5s  %10s  %-12s  %s\n", "ID", "TIME", "GIB", "STORED", "STATUS",
-           "PROJECT / VOLUME / BACKUP");
+    text_table_add(&table, "ID", "TIME", "GIB", "STORED", "STATUS", "PROJECT / VOLUME / BACKUP");
     for (size_t i = 0; i < count; i++) {
         const json_t *b = sorted ? sorted[i] : json_array_get(backups, i);
         if (number_of(b, "size_gib"))
-            print_row(b);
+            add_row(&table, b);
     }
+    text_table_print(&table, stdout);
     free(sorted);
 }
 

@@ -4,8 +4,7 @@
 #include <stdio.h>
 
 #include "cmd/client.h"
-
-#define ROW "%-11s %-15s %-20s %-27s %-21s %s\n"
+#include "cmd/text_table.h"
 
 static const char *known_text(const json_t *object, const char *name)
 {
@@ -14,7 +13,7 @@ static const char *known_text(const json_t *object, const char *name)
 
 void disk_table_print(const json_t *drives)
 {
-    bool any = false;
+    struct text_table table = {0};
 
     for (size_t i = 0; i < json_array_size(drives); i++) {
         const json_t *drive = json_array_get(drives, i), *disks = json_object_get(drive, "disks");
@@ -23,14 +22,16 @@ void disk_table_print(const json_t *drives)
             const json_t *disk = json_array_get(disks, k);
             char owner[32], device[96];
 
-            if (!any)
-                printf("\n" ROW, "DISK OF", "MACHINE", "DEVICE", "MODEL", "SERIAL", "SMART");
-            any = true;
+            if (!table.first) {
+                putchar('\n');
+                text_table_add(&table, "DISK OF", "MACHINE", "DEVICE", "MODEL", "SERIAL", "SMART");
+            }
             snprintf(owner, sizeof owner, "drive %lld", (long long)number_of(drive, "id"));
             snprintf(device, sizeof device, "%s%s", flag_of(disk, "attached") ? "" : "was ",
                      string_of(disk, "device"));
-            printf(ROW, owner, known_text(drive, "machine"), device, known_text(disk, "model"),
-                   known_text(disk, "serial"), string_of(disk, "smart"));
+            text_table_add(&table, owner, known_text(drive, "machine"), device, known_text(disk, "model"),
+                           known_text(disk, "serial"), string_of(disk, "smart"));
         }
     }
+    text_table_print(&table, stdout);
 }

@@ -4,9 +4,8 @@
 #include "base/json.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"
+#include "cmd/text_table.h"
 #include "compute/server/hypervisor/vfio.h"
-
-#define ROW "%-12s  %-9s  %-11s  %-5s  %-14s  %s\n"
 
 static const char *cell(const json_t *object, const char *name)
 {
@@ -44,14 +43,17 @@ static const char *offered_as(const json_t *offers, const char *address)
 static void print_list(const json_t *answer)
 {
     const json_t *devices = json_object_get(answer, "devices"), *offers = json_object_get(answer, "offers");
+    struct text_table table = {0};
 
-    printf(ROW, "ADDRESS", "PRODUCT", "KIND", "GROUP", "DRIVER", "OFFERED AS");
+    text_table_add(&table, "ADDRESS", "PRODUCT", "KIND", "GROUP", "DRIVER", "OFFERED AS");
     for (size_t i = 0; i < json_array_size(devices); i++) {
         const json_t *d = json_array_get(devices, i);
 
-        printf(ROW, cell(d, "address"), cell(d, "product"), cell(d, "kind"), cell(d, "iommu_group"),
-               cell(d, "driver"), offered_as(offers, string_of(d, "address")));
+        text_table_add(&table, cell(d, "address"), cell(d, "product"), cell(d, "kind"),
+                       cell(d, "iommu_group"), cell(d, "driver"),
+                       offered_as(offers, string_of(d, "address")));
     }
+    text_table_print(&table, stdout);
     if (!json_is_array(offers))
         return;
     putchar('\n');

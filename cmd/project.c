@@ -17,12 +17,10 @@ static void print_owned(const json_t *answer)
     if (flag_of(answer, "exists"))
         printf(" (%s)", string_of(answer, "id"));
     printf(" owns%s\n", json_array_size(owned) ? ":" : " nothing.");
-    json_array_foreach(owned, i, kind)
-    {
+    json_array_foreach(owned, i, kind) {
         const json_t *names = json_object_get(kind, "names");
         printf("%8lld  %-24s", (long long)number_of(kind, "count"), string_of(kind, "kind"));
-        json_array_foreach(names, j, name)
-        {
+        json_array_foreach(names, j, name) {
             printf(j ? ", " : " ");
             print_plain(stdout, json_string_value(name));
         }
@@ -42,8 +40,7 @@ static int print_outcome(const json_t *answer)
     fprintf(
         stderr,
         "The project is not removed yet, and stays disabled. Run the command again once this is resolved:\n");
-    json_array_foreach(json_object_get(answer, "obstacles"), i, obstacle)
-    {
+    json_array_foreach(json_object_get(answer, "obstacles"), i, obstacle) {
         fprintf(stderr, "  ");
         print_plain(stderr, json_string_value(obstacle));
         fputc('\n', stderr);

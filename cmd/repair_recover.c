@@ -32,8 +32,7 @@ static void add_new(json_t *entries, json_t *seen, const json_t *page)
     size_t i;
     json_t *entry;
 
-    json_array_foreach(json_object_get(page, "entries"), i, entry)
-    {
+    json_array_foreach(json_object_get(page, "entries"), i, entry) {
         char *key = json_dumps(entry, JSON_COMPACT);
 
         if (!key || !json_object_get(seen, key))

@@ -5,6 +5,7 @@
 #include "cmd/commands.h"
 #include "cmd/request.h"
 #include "cmd/backup/cluster_restore.h"
+#include "cmd/text_table.h"
 
 /* As client_parse(). With -1, '*ret_request' is the caller's. */
 static int parse_bucket(struct client *c, int argc, char **argv, json_t **ret_request)
@@ -47,16 +48,16 @@ static int run_resync(int argc, char **argv)
 
 static void print_failures(const json_t *failures)
 {
+    struct text_table table = {0};
+
     for (size_t i = 0; i < json_array_size(failures); i++) {
         const json_t *f = json_array_get(failures, i);
 
-        printf("%-32s  %-8s  %s/", string_of(f, "version_id"),
-               flag_of(f, "retried") ? "retrying" : "given up", string_of(f, "target"));
-        print_plain(stdout, string_of(f, "bucket"));
-        fputs("  ", stdout);
-        print_plain(stdout, string_of(f, "key"));
-        putchar('\n');
+        text_table_add(&table, string_of(f, "version_id"), flag_of(f, "retried") ? "retrying" : "given up",
+                       text_table_format(&table, "%s/%s", string_of(f, "target"), string_of(f, "bucket")),
+                       string_of(f, "key"));
     }
+    text_table_print(&table, stdout);
 }
 
 static int run_failed(int argc, char **argv)

@@ -5,6 +5,7 @@
 
 #include "cmd/client.h"
 #include "cmd/commands.h"
+#include "cmd/text_table.h"
 
 static const struct {
     const char *title, *member;
@@ -24,125 +25,131 @@ static const struct {
 };
 enum { COLUMNS = sizeof columns / sizeof columns[0] };
 
-static void print_row(const json_int_t values[COLUMNS])
+/* Names come last, after so many columns of numbers. */
+static struct text_table make_table(unsigned numbers)
 {
-    for (size_t i = 0; i < COLUMNS; i++) {
-        int width = (int)strlen(columns[i].title) + 2;
-        if (columns[i].unit_bytes)
-            printf("%*.2f ", width, (double)values[i] * (double)columns[i].unit_bytes / (1 << 30));
-        else
-            printf("%*lld ", width, (long long)values[i]);
-    }
-    putchar(' ');
+    return (struct text_table){.right_aligned = (1U << numbers) - 1};
 }
 
-static void print_size(const json_t *object, const char *member, int width)
+static void add_row(struct text_table *table, const json_int_t values[COLUMNS], const char *name)
+{
+    const char *cells[COLUMNS + 2] = {[COLUMNS] = name};
+
+    for (size_t i = 0; i < COLUMNS; i++) {
+        if (columns[i].unit_bytes)
+            cells[i] = text_table_format(table, "%.2f",
+                                         (double)values[i] * (double)columns[i].unit_bytes / (1 << 30));
+        else
+            cells[i] = text_table_format(table, "%lld", (long long)values[i]);
+    }
+    text_table_add_cells(table, cells);
+}
+
+static const char *format_size(struct text_table *table, const json_t *object, const char *member)
 {
     json_int_t bytes = number_of(object, member);
-    char size[16], text[24];
+    char size[16];
 
-    snprintf(text, sizeof text, "%s%s", bytes < 0 ? "-" : "", size_text(size, llabs(bytes)));
-    printf("%*s ", width, json_is_integer(json_object_get(object, member)) ? text : "-");
+    if (!json_is_integer(json_object_get(object, member)))
+        return "-";
+    return text_table_format(table, "%s%s", bytes < 0 ? "-" : "", size_text(size, llabs(bytes)));
 }
 
-static void print_ratio(const json_t *value, double unit, const char *suffix, int width)
+static const char *format_ratio(struct text_table *table, const json_t *value, double unit,
+                                const char *suffix)
 {
-    char text[32];
-
-    snprintf(text, sizeof text, "%.2f%s", json_number_value(value) / unit, suffix);
-    printf("%*s ", width, json_is_number(value) ? text : "-");
+    return json_is_number(value) ? text_table_format(table, "%.2f%s", json_number_value(value) / unit, suffix)
+                                 : "-";
 }
 
 /* Nodes before 0.4 report no space. */
 static void print_space(const json_t *space)
 {
+    struct text_table table = make_table(6);
     const json_t *policy;
     size_t n;
 
     if (!space)
         return;
-    printf("%12s %12s %12s %12s %12s %14s  POLICY\n", "CAPACITY", "FREE", "PROVISIONED", "OVERCOMMIT",
-           "GROWTH/DAY", "FULL IN");
+    text_table_add(&table, "CAPACITY", "FREE", "PROVISIONED", "OVERCOMMIT", "GROWTH/DAY", "FULL IN",
+                   "POLICY");
     json_array_foreach(json_object_get(space, "policies"), n, policy)
-    {
-        print_size(policy, "capacity_bytes", 12);
-        print_size(policy, "free_bytes", 12);
-        print_size(policy, "provisioned_bytes", 12);
-        print_ratio(json_object_get(policy, "overcommit"), 1, "x", 12);
-        print_size(policy, "growth_bytes_per_day", 12);
-        print_ratio(json_object_get(policy, "full_in_seconds"), 86400, " days", 14);
-        putchar(' ');
-        print_plain(stdout, string_of(policy, "name"));
-        putchar('\n');
-    }
+        text_table_add(&table, format_size(&table, policy, "capacity_bytes"),
+                       format_size(&table, policy, "free_bytes"),
+                       format_size(&table, policy, "provisioned_bytes"),
+                       format_ratio(&table, json_object_get(policy, "overcommit"), 1, "x"),
+                       format_size(&table, policy, "growth_bytes_per_day"),
+                       format_ratio(&table, json_object_get(policy, "full_in_seconds"), 86400, " days"),
+                       string_of(policy, "name"));
+    text_table_print(&table, stdout);
+
     const json_t *disks = json_object_get(space, "disks");
-    printf("%12s %12s %12s\n", "NEEDED", "SNAPSHOTS", "RECLAIMABLE");
-    print_size(disks, "needed_bytes", 12);
-    print_size(disks, "snapshot_bytes", 12);
-    print_size(disks, "reclaimable_bytes", 12);
-    printf(" all virtual disks\n");
+    table = make_table(3);
+    text_table_add(&table, "NEEDED", "SNAPSHOTS", "RECLAIMABLE");
+    text_table_add(&table, format_size(&table, disks, "needed_bytes"),
+                   format_size(&table, disks, "snapshot_bytes"),
+                   format_size(&table, disks, "reclaimable_bytes"), "all virtual disks");
+    text_table_print(&table, stdout);
 }
 
 static void print_table(const json_t *answer)
 {
+    const char *headings[COLUMNS + 2] = {[COLUMNS] = "DOMAIN/PROJECT"};
     json_int_t values[COLUMNS], totals[COLUMNS] = {0};
+    struct text_table table = make_table(COLUMNS);
     const json_t *project;
     size_t n;
 
     for (size_t i = 0; i < COLUMNS; i++)
-        printf("  %s ", columns[i].title);
-    printf(" DOMAIN/PROJECT\n");
-    json_array_foreach(json_object_get(answer, "projects"), n, project)
-    {
+        headings[i] = columns[i].title;
+    text_table_add_cells(&table, headings);
+    json_array_foreach(json_object_get(answer, "projects"), n, project) {
         for (size_t i = 0; i < COLUMNS; i++) {
             values[i] = number_of(project, columns[i].member);
             totals[i] += values[i];
         }
-        print_row(values);
-        print_plain(stdout, string_of(project, "domain"));
-        putchar('/');
-        print_plain(stdout, string_of(project, "name"));
-        putchar('\n');
+        add_row(&table, values,
+                text_table_format(&table, "%s/%s", string_of(project, "domain"), string_of(project, "name")));
     }
-    print_row(totals);
-    printf("total\n");
+    add_row(&table, totals, "total");
+    text_table_print(&table, stdout);
     print_space(json_object_get(answer, "space"));
 }
 
-static void print_quota(const json_t *bucket, const char *member, double unit, int decimals)
+static const char *format_amount(struct text_table *table, const json_t *bucket, const char *member,
+                                 double unit, int decimals)
 {
-    if (json_object_get(bucket, member))
-        printf("%14.*f ", decimals, (double)number_of(bucket, member) / unit);
-    else
-        printf("%14s ", "-");
+    return text_table_format(table, "%.*f", decimals, (double)number_of(bucket, member) / unit);
+}
+
+static const char *format_quota(struct text_table *table, const json_t *bucket, const char *member,
+                                double unit, int decimals)
+{
+    return json_object_get(bucket, member) ? format_amount(table, bucket, member, unit, decimals) : "-";
 }
 
 static void print_buckets(const json_t *answer)
 {
     const json_t *buckets = json_object_get(answer, "buckets"), *bucket;
+    struct text_table table = make_table(6);
     size_t n;
 
     if (!buckets) {
         printf("This node runs an older release, which does not report buckets.\n");
         return;
     }
-    printf("%10s %14s %12s %14s %8s %12s  DOMAIN/PROJECT/BUCKET\n", "GiB", "QUOTA GiB", "OBJECTS",
-           "QUOTA OBJECTS", "UPLOADS", "OLDEST DAYS");
+    text_table_add(&table, "GiB", "QUOTA GiB", "OBJECTS", "QUOTA OBJECTS", "UPLOADS", "OLDEST DAYS",
+                   "DOMAIN/PROJECT/BUCKET");
     json_array_foreach(buckets, n, bucket)
-    {
-        printf("%10.2f ", (double)number_of(bucket, "bytes") / (1 << 30));
-        print_quota(bucket, "quota_bytes", 1 << 30, 2);
-        printf("%12lld ", (long long)number_of(bucket, "objects"));
-        print_quota(bucket, "quota_objects", 1, 0);
-        printf("%8lld %12.1f  ", (long long)number_of(bucket, "uploads"),
-               (double)number_of(bucket, "oldest_upload_s") / 86400);
-        print_plain(stdout, string_of(bucket, "domain"));
-        putchar('/');
-        print_plain(stdout, string_of(bucket, "project"));
-        putchar('/');
-        print_plain(stdout, string_of(bucket, "name"));
-        putchar('\n');
-    }
+        text_table_add(&table, format_amount(&table, bucket, "bytes", 1 << 30, 2),
+                       format_quota(&table, bucket, "quota_bytes", 1 << 30, 2),
+                       format_amount(&table, bucket, "objects", 1, 0),
+                       format_quota(&table, bucket, "quota_objects", 1, 0),
+                       format_amount(&table, bucket, "uploads", 1, 0),
+                       format_amount(&table, bucket, "oldest_upload_s", 86400, 1),
+                       text_table_format(&table, "%s/%s/%s", string_of(bucket, "domain"),
+                                         string_of(bucket, "project"), string_of(bucket, "name")));
+    text_table_print(&table, stdout);
     if (number_of(answer, "omitted"))
         printf("and %lld smaller buckets\n", (long long)number_of(answer, "omitted"));
 }

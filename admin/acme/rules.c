@@ -140,8 +140,7 @@ int acme_check_settings(const json_t *settings, struct error *err)
     const char *ca = json_text_of(settings, "ca"), *member;
     json_t *value;
 
-    json_object_foreach((json_t *)settings, member, value)
-    {
+    json_object_foreach((json_t *)settings, member, value) {
         if (json_string_length(value) > ACME_TEXT_MAX)
             return error_set(err, -EINVAL, "'%s' is longer than %d bytes", member, ACME_TEXT_MAX);
     }

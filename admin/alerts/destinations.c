@@ -190,8 +190,7 @@ void alert_settings_apply(json_t *settings, const json_t *request)
 
     if (json_is_true(json_object_get(request, "off")))
         json_object_clear(settings);
-    json_object_foreach((json_t *)request, name, value)
-    {
+    json_object_foreach((json_t *)request, name, value) {
         bool empty = json_is_false(value) || (json_is_string(value) && !json_string_length(value)) ||
                      (json_is_array(value) && !json_array_size(value));
 

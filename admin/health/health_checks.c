@@ -116,8 +116,7 @@ static void check_alerts(const struct judging *j)
     const char *channel;
     json_t *error;
 
-    json_object_foreach(j->cloud->services->alert_errors, channel, error)
-    {
+    json_object_foreach(j->cloud->services->alert_errors, channel, error) {
         struct slice name = slice_str(channel);
         uint64_t number;
         bool basic = slice_is_one_of(name, (const char *const[]){"mail", "webhook", "heartbeat", NULL});
@@ -217,8 +216,7 @@ static void check_orphans(const struct judging *j)
     const char *project;
     json_t *owned;
 
-    json_object_foreach(j->facts->orphans, project, owned)
-    {
+    json_object_foreach(j->facts->orphans, project, owned) {
         char kinds[CAUSE_MAX / 2] = "", id[IDENTITY_ID_MAX];
         size_t size = 0;
 

@@ -259,8 +259,7 @@ static void check_repair(const struct judging *j)
     int64_t degraded = 0, endangered = 0, unreadable = 0;
     size_t i;
 
-    json_array_foreach(json_object_get(status, "nodes"), i, node)
-    {
+    json_array_foreach(json_object_get(status, "nodes"), i, node) {
         degraded += json_number_of(node, "blobs_degraded");
         endangered += json_number_of(node, "blobs_endangered");
         unreadable += json_number_of(node, "blobs_lost");
@@ -295,8 +294,7 @@ static void check_rebuild(const struct judging *j)
     const json_t *ring;
     size_t i;
 
-    json_array_foreach(json_object_get(j->facts->rebuild, "rings"), i, ring)
-    {
+    json_array_foreach(json_object_get(j->facts->rebuild, "rings"), i, ring) {
         if (json_array_size(json_object_get(ring, "held_back")))
             found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN,
                   subject_named("ring", "%s", json_text_of(ring, "name")),
@@ -318,8 +316,7 @@ static void check_classes(const struct judging *j)
     const json_t *ring;
     size_t i;
 
-    json_array_foreach(json_object_get(j->facts->classes, "rings"), i, ring)
-    {
+    json_array_foreach(json_object_get(j->facts->classes, "rings"), i, ring) {
         long long replicas = json_number_of(ring, "replicas"),
                   lacking = json_number_of(ring, "replicas_lacking");
 
@@ -344,10 +341,8 @@ void health_check_scrub(const struct judging *j)
     char name[DRIVE_NAME_MAX];
     size_t i, k;
 
-    json_array_foreach(json_object_get(status, "nodes"), i, node)
-    {
-        json_array_foreach(json_object_get(node, "scrub"), k, drive)
-        {
+    json_array_foreach(json_object_get(status, "nodes"), i, node) {
+        json_array_foreach(json_object_get(node, "scrub"), k, drive) {
             int64_t began_s = json_number_of(drive, "round_began"), days = (j->now_s - began_s) / DAY_S;
             if (began_s && days >= SCRUB_OVERDUE_DAYS)
                 found(j, CHECK_SCRUB_OVERDUE, HEALTH_WARN,
@@ -369,8 +364,7 @@ static void check_failures(const struct judging *j)
     const json_t *failure;
     size_t i;
 
-    json_array_foreach(j->facts->failures, i, failure)
-    {
+    json_array_foreach(j->facts->failures, i, failure) {
         const char *subject = json_string_value(json_object_get(failure, "subject"));
         const char *cause = json_string_value(json_object_get(failure, "cause"));
         long long node = json_number_of(failure, "node"), seconds = json_number_of(failure, "seconds");

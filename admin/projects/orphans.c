@@ -77,8 +77,7 @@ WAITS static int search(struct cloud *cloud)
 
     project_records_orphaned(cloud, owners);
     int rc = retire_noted(cloud->services->identity, owners);
-    json_object_foreach(owners, project, noted)
-    {
+    json_object_foreach(owners, project, noted) {
         int one = cloud->stopping ? -ECANCELED : look_at(cloud, project, json_is_true(noted), found);
         rc = rc != 0 ? rc : one;
     }

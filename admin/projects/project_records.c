@@ -162,8 +162,7 @@ WAITS static int delete_router(struct step *step)
             json_array_append_new(interfaces,
                                   json_sprintf("{\"port_id\": \"%s\"}", record_text(port->message, "id")));
     }
-    json_array_foreach(interfaces, i, body)
-    {
+    json_array_foreach(interfaces, i, body) {
         if (status == 0)
             status = ask(step, "PUT", "/remove_router_interface", json_string_value(body));
     }

@@ -2,6 +2,7 @@
 #include "cmd/backup/client.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -9,6 +10,7 @@
 #include "base/json.h"
 #include "base/uuid.h"
 #include "cmd/client.h"
+#include "cmd/text_table.h"
 
 enum { POLL_MS = 500, POLL_FAILURES_MAX = 60, FILTERS_MAX = 8, PAGES_MAX = 1000 };
 
@@ -28,58 +30,53 @@ const struct recovery_kind recovery_restores = {
     "restores",
     {"id", "status", "created_at", "server_id", "name", "source_type", "fail_reason"}};
 
-/* --- Output. Names are users' text, and must not steer the terminal. --- */
+/* --- Output. --- */
 
-static void print_value(const json_t *value, int width)
+static const char *format_value(struct text_table *table, const json_t *value)
 {
-    char *dumped = json_is_string(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY);
-    const char *text = dumped ? dumped : json_string_value(value);
+    if (json_is_string(value))
+        return json_string_value(value);
+    char *dumped = json_is_null(value) ? NULL : json_dumps(value, JSON_ENCODE_ANY);
+    const char *text = text_table_format(table, "%s", dumped ? dumped : "-");
 
-    if (text == NULL || json_is_null(value))
-        text = "-";
-    print_plain(stdout, text);
-    for (; *text; text++)
-        width -= ((unsigned char)*text & 0xc0) != 0x80; /* A column for each character. */
-    printf("%*s", width > 0 ? width : 0, "");
     free(dumped);
+    return text;
 }
 
 static void print_members(json_t *thing)
 {
+    struct text_table table = {0};
+
     for (void *at = json_object_iter(thing); at; at = json_object_iter_next(thing, at)) {
         const json_t *value = json_object_iter_value(at);
         size_t count = json_is_array(value) ? json_array_size(value) : !json_is_null(value);
 
-        for (size_t i = 0; i < count; i++) {
-            printf("%-19s", i ? "" : json_object_iter_key(at));
-            print_value(json_is_array(value) ? json_array_get(value, i) : value, 0);
-            putchar('\n');
-        }
+        for (size_t i = 0; i < count; i++)
+            text_table_add(&table, i ? "" : json_object_iter_key(at),
+                           format_value(&table, json_is_array(value) ? json_array_get(value, i) : value));
     }
+    text_table_print(&table, stdout);
 }
 
 static void print_table(const struct recovery_kind *kind, const json_t *rows)
 {
-    int width[RECOVERY_COLUMNS_MAX] = {0};
+    const char *cells[RECOVERY_COLUMNS_MAX] = {0};
+    struct text_table table = {0};
 
-    for (int k = 0; kind->columns[k + 1]; k++) {
-        size_t most = strlen(kind->columns[k]);
-        for (size_t i = 0; i < json_array_size(rows); i++) {
-            const json_t *value = json_object_get(json_array_get(rows, i), kind->columns[k]);
-            size_t size = json_is_string(value) ? json_string_length(value)
-                                                : json_dumpb(value, NULL, 0, JSON_ENCODE_ANY);
-            most = size > most ? size : most;
-        }
-        width[k] = (int)most + 2;
+    for (int k = 0; kind->columns[k]; k++) {
+        char *heading = text_table_format(&table, "%s", kind->columns[k]);
+
+        for (char *c = heading; *c; c++)
+            *c = (char)toupper(*c);
+        cells[k] = heading;
     }
-    for (int k = 0; kind->columns[k]; k++)
-        printf("%-*s", width[k], kind->columns[k]);
-    putchar('\n');
+    text_table_add_cells(&table, cells);
     for (size_t i = 0; i < json_array_size(rows); i++) {
         for (int k = 0; kind->columns[k]; k++)
-            print_value(json_object_get(json_array_get(rows, i), kind->columns[k]), width[k]);
-        putchar('\n');
+            cells[k] = format_value(&table, json_object_get(json_array_get(rows, i), kind->columns[k]));
+        text_table_add_cells(&table, cells);
     }
+    text_table_print(&table, stdout);
 }
 
 /* --- Calls. --- */

@@ -9,6 +9,7 @@
 #include "cmd/backup/cluster_restore.h"
 #include "cmd/request.h"
 #include "cmd/schedule_options.h"
+#include "cmd/text_table.h"
 
 enum {
     POLL_MS = 500,
@@ -43,9 +44,9 @@ static void print_plan(const json_t *plan)
     }
     printf(": at target %s, servers and volumes every %s at %s UTC, keeping", string_of(plan, "target"),
            string_of(plan, "every"), string_of(plan, "at"));
-    json_object_foreach((json_t *)plan, key,
-                        value) if (strncmp(key, "keep_", 5) == 0 && json_integer_value(value))
-        printf(" %lld %s", json_integer_value(value), key + 5);
+    json_object_foreach((json_t *)plan, key, value)
+        if (strncmp(key, "keep_", 5) == 0 && json_integer_value(value))
+            printf(" %lld %s", json_integer_value(value), key + 5);
     putchar('\n');
 }
 
@@ -109,8 +110,7 @@ static void print_status(const json_t *status)
         printf("no backups are made: this cloud is being recovered, or is a rehearsal\n");
     for (size_t i = 0; i < json_array_size(gaps); i++)
         print_gap(json_array_get(gaps, i));
-    json_object_foreach(json_object_get(status, "projects_without_plan"), id, name)
-    {
+    json_object_foreach(json_object_get(status, "projects_without_plan"), id, name) {
         printf("project ");
         print_plain(stdout, json_string_value(name));
         printf(" (%s) is not protected\n", id);
@@ -309,19 +309,20 @@ static int run_stop(int argc, char **argv)
 
 static void print_erasable(const json_t *backups)
 {
-    printf("%-36s  %-6s  %-20s  %-20s  NAME\n", "ID", "KIND", "TAKEN", "KEPT UNTIL");
+    struct text_table table = {0};
+
+    text_table_add(&table, "ID", "KIND", "TAKEN", "KEPT UNTIL", "NAME");
     for (size_t i = 0; i < json_array_size(backups); i++) {
         const json_t *backup = json_array_get(backups, i);
         uint64_t taken_us = (uint64_t)number_of(backup, "taken_at") * 1000000;
         uint64_t until_us = (uint64_t)number_of(backup, "keep_until") * 1000000;
         char taken[32], until[32];
 
-        printf("%-36s  %-6s  %-20s  %-20s  ", string_of(backup, "id"), string_of(backup, "kind"),
-               taken_us ? backup_time_text(taken_us, taken) : "-",
-               until_us ? backup_time_text(until_us, until) : "-");
-        print_plain(stdout, string_of(backup, "name"));
-        putchar('\n');
+        text_table_add(&table, string_of(backup, "id"), string_of(backup, "kind"),
+                       taken_us ? backup_time_text(taken_us, taken) : "-",
+                       until_us ? backup_time_text(until_us, until) : "-", string_of(backup, "name"));
     }
+    text_table_print(&table, stdout);
     fflush(stdout);
 }
 

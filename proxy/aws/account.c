@@ -99,7 +99,8 @@ static void rewrite(struct rewriting *r, const char *key, json_t *value, int dep
 
     if (depth > POLICY_NESTING_MAX)
         return;
-    json_object_foreach(value, name, member) rewrite(r, name, member, depth + 1);
+    json_object_foreach(value, name, member)
+        rewrite(r, name, member, depth + 1);
     for (size_t i = 0; i < json_array_size(value); i++)
         rewrite(r, key, json_array_get(value, i), depth + 1);
     if (!json_is_string(value))

@@ -43,8 +43,7 @@ static int check(const char *element, json_t *value, int depth, struct error *er
         return refuse(element, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(value); i++)
         rc = check(element, json_array_get(value, i), depth + 1, err);
-    json_object_foreach(value, name, member)
-    {
+    json_object_foreach(value, name, member) {
         if (rc == 0)
             rc = typed_has_pasted_end(name) ? refuse(element, err) : check(name, member, depth + 1, err);
     }

@@ -16,8 +16,7 @@ WAITS static void put_samples(struct control *control)
     const char *key;
 
     assert_non_null(samples);
-    json_object_foreach(samples, key, record)
-    {
+    json_object_foreach(samples, key, record) {
         char *text = json_dumps(record, JSON_COMPACT);
 
         assert_int_equal(control_put(control, slice_str(key), slice_str(text), NULL), 0);

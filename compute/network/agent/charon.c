@@ -126,10 +126,10 @@ static void terminate_others(struct session *s)
         if (!tunnel_named(s, name) && !answering)
             terminate(s, "ike-id", sa);
         /* Tunnels to one peer may share an IKE_SA. */
-        json_object_foreach(json_object_get(sa, "child-sas"), key,
-                            child) if (!tunnel_named(s, json_text_of(child, "name")) &&
-                                       strcmp(json_text_of(child, "state"), "INSTALLED") == 0)
-            terminate(s, "child-id", child);
+        json_object_foreach(json_object_get(sa, "child-sas"), key, child)
+            if (!tunnel_named(s, json_text_of(child, "name")) &&
+                strcmp(json_text_of(child, "state"), "INSTALLED") == 0)
+                terminate(s, "child-id", child);
     }
 }
 
@@ -164,10 +164,10 @@ static bool is_installed(const struct session *s, const char *child_name)
     for (size_t i = 0; i < json_array_size(s->sas); i++) {
         const char *name, *key;
         json_t *child;
-        json_object_foreach(json_object_get(sa_at(s, i, &name), "child-sas"), key,
-                            child) if (strcmp(json_text_of(child, "name"), child_name) == 0 &&
-                                       rest_is_word("INSTALLED REKEYING REKEYED UPDATING",
-                                                    slice_str(json_text_of(child, "state")))) return true;
+        json_object_foreach(json_object_get(sa_at(s, i, &name), "child-sas"), key, child)
+            if (strcmp(json_text_of(child, "name"), child_name) == 0 &&
+                rest_is_word("INSTALLED REKEYING REKEYED UPDATING", slice_str(json_text_of(child, "state"))))
+                return true;
     }
     return false;
 }
@@ -181,8 +181,7 @@ static void tend(struct session *s, struct tunnel *t)
     json_t *child;
 
     state->up = true;
-    json_object_foreach(json_object_get(t->config, "children"), name, child)
-    {
+    json_object_foreach(json_object_get(t->config, "children"), name, child) {
         if (is_installed(s, name))
             continue;
         state->up = false;

@@ -47,8 +47,7 @@ void vici_encode(const json_t *message, struct text *out) // NOLINT(misc-no-recu
     const char *name;
     json_t *value;
 
-    json_object_foreach((json_t *)message, name, value)
-    {
+    json_object_foreach((json_t *)message, name, value) {
         if (json_is_object(value)) {
             put_named(out, SECTION_START, name);
             vici_encode(value, out);

@@ -117,8 +117,7 @@ int lb_draft_fill(struct lb_draft *draft, int kind, void *node, const void *old,
 
     call->body = body;
     rest_fill(call, table, node);
-    json_object_foreach((json_t *)body, name, value)
-    {
+    json_object_foreach((json_t *)body, name, value) {
         if (rest_is_word(resource->unsupported, slice_str(name)) && !says_nothing(value))
             lb_unsupported(call, name);
         if (json_is_null(value))
