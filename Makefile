@@ -99,7 +99,7 @@ FUZZER_B = $(B)/fuzz
 API_LONG = tests/api/server/server_move_test.py
 API     := $(filter-out $(API_LONG),$(sort $(wildcard tests/api/*/*_test.py)))
 PROJECT := $(sort $(wildcard tests/compat/*_test.py tests/docs/*_test.py) tests/tools/conformance_test.py tests/tools/monitoring_test.py tests/tools/runner_test.py tests/tools/release_test.py tests/tools/explain_test.py tests/tools/affected_test.py tests/tools/advice_test.py tests/bench/method_test.py)
-LONG    := $(API_LONG) $(sort $(wildcard tests/long/*_test.py))
+LONG    := $(API_LONG) $(sort $(wildcard tests/long/*/*_test.py))
 CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py tests/cluster/placement_test.py tests/cluster/one_cloud_test.py tests/soak/checker_test.py tests/cluster/garbage_test.py tests/cluster/load_test.py tests/cluster/clock_test.py tests/cluster/health_truth_test.py tests/cluster/cluster_test.py
 ROUTES   = $(B)/tests/api/common/routes
 FAULTS   = $(B)/tests/cluster/faults.so
@@ -183,14 +183,14 @@ test-repeat: deps-build deps-test
 	$(Q)for round in $$(seq $(or $(ROUNDS),5)); do echo "round $$round"; $(call RUN_THESE,--busy $(J) $(THESE)) || exit 1; done
 
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
-ARM64_DRILL = $(call PICK,tests/long/arm64_test.py)
+ARM64_DRILL = $(call PICK,tests/long/program/arm64_test.py)
 test-long: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 $(if $(filter-out $(ARM64_DRILL),$(call PICK,$(LONG))),test-images) all $(FAULTS) $(ROUTES) \
-	  $(B)/tests/proxy/block/nbd/loan_test $(B)/tests/long/arm64_vectors T=
-	$(Q)$(if $(ARM64_DRILL),tools/install-deps arm64 && $(MAKE) --no-print-directory -j$(J) ARCH=arm64 B=build/arm64 deb build/arm64/tests/long/arm64_vectors)
-	$(Q)$(if $(call PICK,tests/long/stock_host_test.py tests/long/pci_passthrough_test.py),$(MAKE) --no-print-directory stock-hosts T=)
-	$(Q)$(if $(call PICK,tests/long/machine_import_test.py tests/long/machine_import_boot_test.py),$(MAKE) --no-print-directory build/guest/installed.raw T=)
-	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
+	  $(B)/tests/proxy/block/nbd/loan_test $(B)/tests/long/program/arm64_vectors T=
+	$(Q)$(if $(ARM64_DRILL),tools/install-deps arm64 && $(MAKE) --no-print-directory -j$(J) ARCH=arm64 B=build/arm64 deb build/arm64/tests/long/program/arm64_vectors)
+	$(Q)$(if $(call PICK,tests/long/server/stock_host_test.py tests/long/server/pci_passthrough_test.py),$(MAKE) --no-print-directory stock-hosts T=)
+	$(Q)$(if $(call PICK,tests/long/server/machine_import_test.py tests/long/server/machine_import_boot_test.py),$(MAKE) --no-print-directory build/guest/installed.raw T=)
+	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/server/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
 	$(Q)$(if $(ARM64_DRILL),$(MAKE) --no-print-directory ARCH=arm64 B=build/arm64 test-unit T=)
 
 ## test-release: every long drill and the conformance suites, with a table of the results; resumes (ARGS=--help)
@@ -311,7 +311,7 @@ sim-mutants:
 ## backup-mutants: the model test of backups and replication must find each deliberately broken variant
 backup-mutants:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack $(FAULTS)
-	$(Q)RINGSTACK=$(CURDIR)/$(B)/mutants/ringstack tools/isolate tests/long/backup_model_test.py --mutants
+	$(Q)RINGSTACK=$(CURDIR)/$(B)/mutants/ringstack tools/isolate tests/long/backup/backup_model_test.py --mutants
 
 ## model: check the row protocol's Promela models with SPIN
 model:

@@ -21,7 +21,7 @@ from testkit.cinder_lab import MIB
 from testkit.cloud import Cloud, check, until_seen
 from testkit.distant import DistantLink
 from testkit.minio import KEYS, Minio
-from testkit.target_backups import BLOCK, Record, Site
+from testkit.target_backups import BLOCK, Record, TargetLab
 from testkit.targets import target
 
 BUDGET_MIB = 1024
@@ -37,7 +37,7 @@ def process_use(pid: int) -> tuple[float, int]:
 class Bench:
     def __init__(self, options: argparse.Namespace, cloud: Cloud, minio: Minio, link: DistantLink) -> None:
         self.options, self.cloud, self.minio, self.link = options, cloud, minio, link
-        self.site = Site(cloud, link.url, KEYS)
+        self.site = TargetLab(cloud, link.url, KEYS)
         self.site.api.ok(200, 'PUT', '/os-quota-sets/' + self.site.api.project, {'quota_set': {'backup_gigabytes': -1}})
         self.pids = {'cloud': cloud.process.process.pid, 'minio': minio.process.pid, 'link': link.process.pid}
         self.image = os.path.join(cloud.dir, 'image')

@@ -18,8 +18,8 @@ from testkit.balancer_lab import Client, Octavia, listener
 from testkit.cloud import until
 from testkit.failover_lab import form
 from testkit.guest_net import run
-from testkit.network_lab import Site, sh
-from testkit.packet_lab import Lab
+from testkit.network_lab import Switch, sh
+from testkit.packet_lab import PacketLab
 
 ROUNDS, BALANCERS = int(os.environ.get('ROUNDS', 20)), 10
 CLIENT, MEMBER, BY_HAND = '10.5.0.201', '10.5.0.202', '10.5.0.203'
@@ -88,9 +88,9 @@ def compare(peer, vip, *options):
 
 
 def main():
-    with Site() as site:
+    with Switch() as site:
         host, = form(site, 'none', 'control storage proxy compute')
-        lab = Lab(site, (host, None))
+        lab = PacketLab(site, (host, None))
         network, router = lab.neutron.create('network'), lab.neutron.create('router')
         subnet = lab.neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.5.0.0/24',
                                     allocation_pools=[{'start': '10.5.0.2', 'end': '10.5.0.200'}])['id']

@@ -13,8 +13,8 @@ from testkit.cloud import until
 from testkit.failover_lab import set_links
 from testkit.full_hosts import FullHost, enclose, form, settle
 from testkit.guest_vm import small_image
-from testkit.network_lab import Site
-from testkit.server_lab import Lab
+from testkit.network_lab import Switch
+from testkit.server_lab import ServerLab
 
 HOST = 'OS-EXT-SRV-ATTR:host'
 
@@ -49,10 +49,10 @@ def await_whole(hosts: list[FullHost]) -> None:
 
 def main() -> None:
     enclose()
-    with Site() as site:
+    with Switch() as site:
         hosts = form(site)
         Path(site.dir, 'guest').write_bytes(small_image())
-        lab = Lab(hosts[0], site.dir + '/guest')
+        lab = ServerLab(hosts[0], site.dir + '/guest')
         lab.image = lab.new_image('hasty', site.dir + '/guest', os_shutdown_timeout='0')
         for name, fault, victim in (('power-off', powered_off, hosts[1]), ('freeze', frozen, hosts[2]),
                                     ('isolation', isolated, hosts[1])):

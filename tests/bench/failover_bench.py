@@ -10,14 +10,14 @@ import sys
 
 from testkit.cloud import until
 from testkit.failover_lab import Routed, form, set_links
-from testkit.network_lab import Site
+from testkit.network_lab import Switch
 
 LIMIT_S = 5
 
 
 def main():
     seconds = []
-    with Site() as site:
+    with Switch() as site:
         machines = form(site, 'own', 'control storage proxy compute', 'control proxy compute', 'control proxy compute')
         for victim, survivor in zip(machines, machines[1:] + machines[:1]):
             routed = Routed(site, survivor, machines[0])

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from testkit.cloud import PROGRAM, check
 from testkit.full_hosts import enclose, form
-from testkit.network_lab import Site
+from testkit.network_lab import Switch
 from testkit.receivers import webhook_server
 
 SETTLE_S, DAY_S = 60, 86400
@@ -39,7 +39,7 @@ def costs(hosts):
 
 def main():
     seconds = int(sys.argv[1]) if sys.argv[1:] else 300
-    with Site() as site:
+    with Switch() as site:
         hosts = form(site)
         url = f'http://{hosts[0].ip}:{webhook_server(hosts[0].ip).server_address[1]}/'
         subprocess.run([PROGRAM, 'alerts', 'set', '--webhook', url, '--heartbeat', url, '--data', hosts[0].data],

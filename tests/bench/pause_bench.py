@@ -18,7 +18,7 @@ from testkit.cloud import check, until
 from testkit.hosts import BASE, address, enclose, run
 from testkit.nbd_client import Disk
 from testkit.one_cloud import CINDER, NEUTRON, OBJECTS, PUBLIC, await_holder, call, is_ready, isolated
-from testkit.rack import Machine, Rack
+from testkit.rack import RackMachine, Rack
 
 NBD = 9
 WARM_S, FAULT_S, GIVE_UP_S, GAP_S = 1, 8, 60, 0.05
@@ -26,7 +26,7 @@ PROBE_S = 0.2   # A lost request adds so much to the pause of the public address
 
 
 @contextlib.contextmanager
-def powered_off(rack: Rack, machine: Machine) -> Iterator[None]:
+def powered_off(rack: Rack, machine: RackMachine) -> Iterator[None]:
     run('ip', 'link', 'set', machine.link, 'down')   # First, or its kernel would reset the connections.
     machine.kill()
     yield
@@ -35,7 +35,7 @@ def powered_off(rack: Rack, machine: Machine) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def frozen(rack: Rack, machine: Machine) -> Iterator[None]:
+def frozen(rack: Rack, machine: RackMachine) -> Iterator[None]:
     machine.freeze()
     yield
     machine.thaw()
@@ -55,7 +55,7 @@ def longest_pause(request: Callable[[], bool]) -> float:
     return round(longest, 1)
 
 
-def leads_etcd(machine: Machine) -> bool:
+def leads_etcd(machine: RackMachine) -> bool:
     tls, members = machine.data + '/tls/', machine.status()['control']['where'].split()
     own, = [url for url in members if '/%s:' % machine.address in url]
     status = run('etcdctl', '--endpoints', own, '--cacert', tls + 'ca.pem', '--cert', tls + 'node.pem',
@@ -63,7 +63,7 @@ def leads_etcd(machine: Machine) -> bool:
     return status.split(', ')[4] == 'true'
 
 
-def measure(rack: Rack, fault: str, victim: Machine, volume: str) -> dict[str, object]:
+def measure(rack: Rack, fault: str, victim: RackMachine, volume: str) -> dict[str, object]:
     survivor = rack.others(victim)[-1]
     host, client = survivor.address, survivor.client()
     made = call(host, NEUTRON, 'POST', '/v2.0/networks', client.token, {'network': {}})[1]

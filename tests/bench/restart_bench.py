@@ -9,7 +9,7 @@ from testkit.cinder import Api
 from testkit.compute_hosts import attached, configure, open_lab
 from testkit.full_hosts import enclose, export_name, form, reload, settle
 from testkit.nbd_client import Disk
-from testkit.network_lab import BASE, Site
+from testkit.network_lab import BASE, Switch
 from testkit.server_shell import Shell
 
 WRITER = ('(while dd if=/dev/zero of=/dev/vdb bs=4k count=1 conv=fsync 2>/dev/null; '
@@ -23,7 +23,7 @@ def timed_write(disk: Disk) -> float:
 
 
 enclose()
-with Site() as site, concurrent.futures.ThreadPoolExecutor() as pool:
+with Switch() as site, concurrent.futures.ThreadPoolExecutor() as pool:
     hosts = form(site)
     api = Api(hosts[0])
     name = export_name(api, api.volume()['id'])

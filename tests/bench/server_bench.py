@@ -11,7 +11,7 @@ import time
 
 from testkit import guest_vm
 from testkit.cloud import Cloud, check, until
-from testkit.server_lab import Lab, missing
+from testkit.server_lab import ServerLab, missing
 
 
 def say(**figures):
@@ -84,7 +84,7 @@ def main():
         path = os.environ.get('GUEST_IMAGE') or os.path.join(folder, 'guest.raw')
         if not os.path.exists(path):
             guest_vm.build_image(path)
-        lab = Lab(cloud, path)
+        lab = ServerLab(cloud, path)
         quota = {'quota_set': {'instances': 100, 'cores': 100, 'ram': 100000}}
         lab.api.ok(200, 'PUT', '/os-quota-sets/' + lab.api.project, quota)
         by_cloud(lab)   # The image is warm afterwards.

@@ -1,18 +1,18 @@
 #!/usr/bin/env tests/python
 """Goal: three machines are one cloud, whichever proxy answers.
 
-tests/long/public_address_test.py and revocation_test.py have more faults."""
+tests/long/cluster/public_address_test.py and revocation_test.py have more faults."""
 from pathlib import Path
 
 from testkit.cloud import Report, check, until
 from testkit.hosts import enclose
 from testkit.one_cloud import KEYSTONE, NEUTRON, OBJECTS, PUBLIC, await_holder, call, is_ready, isolated
-from testkit.rack import Machine, Rack
+from testkit.rack import RackMachine, Rack
 
 report = Report()
 
 
-def revoke(machine: Machine, token: str) -> None:
+def revoke(machine: RackMachine, token: str) -> None:
     answer = call(machine.address, KEYSTONE, 'DELETE', '/v3/auth/tokens', token, headers={'X-Subject-Token': token})
     check(answer[0] == 204, answer)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """Goal: a policy in use is refused or emptied, through a crash, and all data looks the same to clients afterwards.
-tests/long/grow_test.py does it on three machines."""
+tests/long/cluster/grow_test.py does it on three machines."""
 import contextlib
 import json
 

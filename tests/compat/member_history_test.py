@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """Goal: a node opens more records of members than the limits allow at a time, replaces a drive and admits a node.
-Method: the sample records are put into the etcd of one machine. tests/long/long_history_test.py has three.
+Method: the sample records are put into the etcd of one machine. tests/long/cluster/long_history_test.py has three.
 
 PAST=N sets the first unused id (default 2700, more than the plan has places)."""
 import os

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from testkit.cloud import Report, check, payload
 from testkit.fake_s3 import KEYS, FakeS3
-from testkit.protection import Site
+from testkit.protection import ProtectedCloud
 
 report, far = Report(), FakeS3()
 
@@ -26,14 +26,14 @@ def recover(new, safe, archive):
     return new.client()
 
 
-with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, Site() as new:
+with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, ProtectedCloud() as new:
     client = recover(new, safe, 'protected-cloud.tar.gz')
     check(client.call('HEAD')[1]['x-account-meta-of'] == 'the account')
     check(client.call('HEAD', '/sample')[1]['x-container-meta-of'] == 'the container')
     check(client.call('GET', '/sample/in-page')[2] == b'newer')
     check(client.call('GET', '/sample/in-parts')[2] == payload('in-parts', 3000))
     check(client.query('GET', '/sample', 'versions&format=json')[2].count(b'"in-page"') == 2)
-with report.test('a bucket with an index and packs comes back'), tempfile.TemporaryDirectory() as safe, Site() as new:
+with report.test('a bucket with an index and packs comes back'), tempfile.TemporaryDirectory() as safe, ProtectedCloud() as new:
     client = recover(new, safe, 'bucket-index.tar.gz')
     names = client.listing('sample')
     check(len(names) == 4 and all(client.call('GET', '/sample/' + name)[2] == payload(name, 2100) for name in names))

@@ -25,11 +25,11 @@ PLANTED = [
 ]
 # A file, its contents, and what tools/tidy must say of it.
 UNTIDY = [
-    ('tests/long/a.py', 'import sys\nsys.path.insert(0, "..")\n', 'uses sys.path'),
-    ('tests/long/b.py', 'from sys import path\n', 'uses sys.path'),
-    ('tests/long/c.py', 'import other_test\n', 'imports a test'),
-    ('tests/long/d', '#!/usr/bin/env tests/python\nfrom other_test import Api\n', 'imports a test'),
-    ('tests/long/e_test.py', '#!/usr/bin/python3\n', 'the first line'),
+    ('tests/long/s3/a.py', 'import sys\nsys.path.insert(0, "..")\n', 'uses sys.path'),
+    ('tests/long/s3/b.py', 'from sys import path\n', 'uses sys.path'),
+    ('tests/long/s3/c.py', 'import other_test\n', 'imports a test'),
+    ('tests/long/s3/d', '#!/usr/bin/env tests/python\nfrom other_test import Api\n', 'imports a test'),
+    ('tests/long/s3/e_test.py', '#!/usr/bin/python3\n', 'the first line'),
     ('tests/api/f_test.py', '#!/usr/bin/env tests/python\n', "its service's folder"),
 ]
 

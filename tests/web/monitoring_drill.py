@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """A drive stops on three machines. The mail and the webhook tell of it, and the activity log and the charts still
-have it after a restart of all nodes. `make test-long T=long/monitoring` runs this."""
+have it after a restart of all nodes. `make test-long T=long/health/monitoring` runs this."""
 from harness import Report, check, run_tests, site_of
 from testkit.lab import Lab, all_in_service
 from testkit.members import start, wait

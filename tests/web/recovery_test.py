@@ -3,7 +3,7 @@
 from harness import awkward, check, main
 from tenant import Things, create, do, follow, only_looks, remove
 
-# Reading a point takes libguestfs, which tests/long/point_files_test.py has. Here a stand-in lists one file.
+# Reading a point takes libguestfs, which tests/long/backup/point_files_test.py has. Here a stand-in lists one file.
 ONE_FILE = '''
     const {fetch} = window, {submit} = HTMLFormElement.prototype
     const file = {name: 'a b#.txt', quoted_name: 'a%20b%23.txt', type: 'file', size: 1, modified_at: null}

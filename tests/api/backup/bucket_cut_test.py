@@ -8,7 +8,7 @@ from testkit import nova, s3_client, small_drives
 from testkit.bucket_cuts import differing, during_backup, picture
 from testkit.cloud import PASSWORD, Report, check, counter, payload, until
 from testkit.fake_s3 import FakeS3
-from testkit.protection import Site
+from testkit.protection import ProtectedCloud
 
 BOX, MAILS = {'Bucket': 'box'}, 140   # More than one listing of the backup.
 
@@ -90,7 +90,7 @@ def main():
     small_drives.private_mounts()
     report, far = Report(), FakeS3()
     far.make('vault')
-    with tempfile.TemporaryDirectory() as safe, Site() as site:
+    with tempfile.TemporaryDirectory() as safe, ProtectedCloud() as site:
         s3, recover, swift = s3_client.clients(site)[0], site.add_target(far, safe), site.client()
         start = site.command('protect', 'start', 'far', '--project', 'admin')
         with report.test('objects move from inbox/ to done/ and change in every way, and the backup has none of it'):
@@ -98,7 +98,7 @@ def main():
             before = picture(s3, 'box')
             with during_backup(far, start):
                 change(s3, swift, versions)
-            with Site() as stage:
+            with ProtectedCloud() as stage:
                 stage.run(*recover, '--rehearsal')
                 there = s3_client.client(stage, s3.keys['access'], s3.keys['secret'])
                 check(differing(picture(there, 'box'), before) == [])
@@ -113,7 +113,7 @@ def main():
                 check(counter(site, 'row_kept') == kept + 1)
                 site.run('protect', 'stop', '--all')
                 until('nothing is held', lambda: held(site) == 0)
-    site = Site()
+    site = ProtectedCloud()
     drives = small_drives.dev_drives(site, 3)
     with report.test('a bucket whose cuts all break gets a backup that is not marked consistent, and a warning'):
         with tempfile.TemporaryDirectory() as safe, small_drives.on_small_drives(site, drives, 128):

@@ -1,6 +1,6 @@
 #!/usr/bin/env tests/python
 """Goal: automatic backups open only with the recovery key, a restore keeps what the drives know better, and a new
-cloud takes over from a lost one. tests/long/control_restore_test.py does it on three machines."""
+cloud takes over from a lost one. tests/long/backup/control_restore_test.py does it on three machines."""
 import base64
 import calendar
 import json

@@ -6,7 +6,7 @@ import types
 from testkit.advice import carry_out, following
 from testkit.cloud import Nodes, Report, check, payload
 from testkit.fake_s3 import KEYS, FakeS3
-from testkit.target_backups import Site
+from testkit.target_backups import TargetLab
 
 os.environ['RINGSTACK_STALLED_S'] = '2'
 report, s3 = Report(), FakeS3()
@@ -14,7 +14,7 @@ s3.make('vault')
 with Nodes() as cloud, report.test('a storage node names the backup and its error until the target is back'):
     cloud.data = os.path.join(cloud.dir, 'node1')
     carry_out(cloud, 'ringstack cluster recovery-key create')
-    site = Site(cloud, s3.url, KEYS)
+    site = TargetLab(cloud, s3.url, KEYS)
     volume = site.filled(payload(1, 65536))
     s3.outage = 404, None
     backup = site.begin(volume)

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""A restored server runs before its data is back. tests/long/lazy_*_test.py have damage, disasters and a real guest."""
+"""A restored server runs before its data is back. tests/long/backup/lazy_*_test.py have damage, disasters and a real guest."""
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit.advice import following
@@ -7,7 +7,7 @@ from testkit.cinder import Api
 from testkit.cloud import Report, check, until
 from testkit.fake_s3 import FakeS3
 from testkit.lazy_restores import FAR, HELD, LINE, NEAR, Contents, hold_part, start_server
-from testkit.protection import Site
+from testkit.protection import ProtectedCloud
 from testkit.recovery import answer, reaches
 from testkit.server_lab import missing
 
@@ -22,7 +22,7 @@ if missing():
     report.skip('lazy_restore', missing())
     report.exit()
 far.make('vault')
-with Site(compute=True) as cloud:
+with ProtectedCloud(compute=True) as cloud:
     cloud.add_target(far, cloud.dir)
     lab, original, _ = start_server(cloud)
     point = answer(lab.api, 'backup', 'create', '--server', original, '--target', 'far')

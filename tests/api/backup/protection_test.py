@@ -7,13 +7,13 @@ from testkit import s3_client
 from testkit.cloud import TOP, Report, check
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password
-from testkit.protection import Shop, Site
+from testkit.protection import Shop, ProtectedCloud
 from testkit.whole_cloud import count_fields, differences
 
 report, far, writes = Report(), FakeS3(), []
 vault = far.make('vault')
 with tempfile.TemporaryDirectory() as safe:
-    with Site() as old, report.test('one command protects buckets, volumes and images', essential=True):
+    with ProtectedCloud() as old, report.test('one command protects buckets, volumes and images', essential=True):
         shop = Shop(old, demo_password(old), s3_client.clients(old)[1].keys)
         shop.add_objects()
         shop.add_volume('from image', imageRef=shop.add_image('image'))
@@ -29,7 +29,7 @@ with tempfile.TemporaryDirectory() as safe:
         everything = b''.join(key.encode() + version.body for key, version in vault.current().items())
         check([word for word in (b'secret', b'photos', b'the right one') if word in everything] == [])
         check(vault.bodies('site/lock-probe') == [Path(TOP, 'tests/compat/lock-probe').read_bytes()])
-    with Site() as stage:
+    with ProtectedCloud() as stage:
         with report.test('one command brings back every field that the APIs show'):
             del vault.keys['site/owner']   # As release 0.3 left the prefix.
             far.refuse = lambda method, key, query: method not in ('GET', 'HEAD') and writes.append((method, key))

@@ -10,7 +10,7 @@ from testkit import s3_client
 from testkit.cloud import Report, check, payload, until
 from testkit.fake_s3 import FakeS3, iso
 from testkit.keystone import demo_password
-from testkit.protection import Shop, Site, findings, moment, returned
+from testkit.protection import Shop, ProtectedCloud, findings, moment, returned
 from testkit.recovery import points
 from testkit.whole_cloud import differences
 
@@ -99,11 +99,11 @@ def recover_past(new, recover, then):
 
 def main():
     with tempfile.TemporaryDirectory() as safe:
-        with Site() as old:
+        with ProtectedCloud() as old:
             shop, recover = protect(old, safe)
             had = shop.picture()
         genuine, then = bodies(), moment()
-        with Site() as new:
+        with ProtectedCloud() as new:
             refuse(new, recover, then)
             recover_past(new, recover, then)
             with report.test('the cloud is as it was, and so is every backup at the target'):

@@ -12,7 +12,7 @@ from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password, keystone, request
 from testkit.nbd_client import Disk
-from testkit.protection import DATA_AT, Shop, Site
+from testkit.protection import DATA_AT, Shop, ProtectedCloud
 from testkit.recovery import answer, command, reaches, stored
 from testkit.restores import contents, delete_bucket, fill, history, names, newest, read, refusal, restore
 from testkit.whole_cloud import CUSTOMER, WEBHOOK
@@ -24,7 +24,7 @@ report, far = Report(), FakeS3()
 vault = far.make('vault')
 
 
-class SiteWithGuests(Site):
+class SiteWithGuests(ProtectedCloud):
     def __init__(self):
         Cloud.__init__(self, '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/')
 

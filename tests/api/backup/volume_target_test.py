@@ -11,7 +11,7 @@ from testkit.cinder_lab import MIB
 from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until_seen
 from testkit.keystone import demo_password
 from testkit.personas import Keystone
-from testkit.target_backups import ZONES, Site, Wire
+from testkit.target_backups import ZONES, TargetLab, Wire
 from testkit.targets import target
 
 SAMPLE = os.path.join(os.path.dirname(__file__), '../../compat/sealed-backups.tar')
@@ -256,7 +256,7 @@ def main():
         s3.create_bucket(Bucket='vault')
         wire, old_key = Wire(far.base + 1), os.path.join(far.dir, 'old-key')
         with Cloud() as cloud:
-            home = Site(cloud, wire.url, s3.keys)
+            home = TargetLab(cloud, wire.url, s3.keys)
             shutil.copy(home.key, old_key)
             with report.test('only projects that the target allows, and only what it can do'):
                 test_refusals(home)
@@ -276,7 +276,7 @@ def main():
             with report.test('a replaced recovery key opens no later backup'):
                 test_new_key(home)
         with Cloud() as cloud:
-            new = Site(cloud, wire.url, s3.keys)
+            new = TargetLab(cloud, wire.url, s3.keys)
             with report.test("a project of the same name in another domain does not get a project's backups"):
                 test_namesake(new, old_key, namesake)
             with report.test('a new cloud restores with the target and the key alone'):

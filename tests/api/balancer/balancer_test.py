@@ -12,7 +12,7 @@ from testkit.balancer_lab import QUICK, Octavia, serve
 from testkit.cloud import Report, check, until
 from testkit.failover_lab import EXTERNAL, set_links
 from testkit.guest_net import run, usable
-from testkit.network_lab import Machine, Neutron, Site, namespaces
+from testkit.network_lab import NetworkHost, Neutron, Switch, namespaces
 
 NASTY = '''a" 'b' } { # $X \\ %[src]'''
 report = Report()
@@ -25,7 +25,7 @@ def haproxies(directory):
 
 class Lab(Octavia):
     def __init__(self, site):
-        self.site, self.machines = site, [Machine(site, 1), Machine(site, 2)]
+        self.site, self.machines = site, [NetworkHost(site, 1), NetworkHost(site, 2)]
         first, second = self.machines
         token = first.form('init', '--roles', 'control,proxy,storage,compute', *EXTERNAL,
                            *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
@@ -178,7 +178,7 @@ def main():
     if usable():
         report.skip('load balancers', usable())
         report.exit()
-    with Site() as site:
+    with Switch() as site:
         lab = Lab(site)
         for test in (test for name, test in vars(Lab).items() if name.startswith('test_')):
             with report.test(test.__doc__):

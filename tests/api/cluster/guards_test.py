@@ -9,7 +9,7 @@ from testkit.compute_hosts import open_lab
 from testkit.full_hosts import FullHost, enclose
 from testkit.guest_net import enter
 from testkit.lab import on
-from testkit.network_lab import Site
+from testkit.network_lab import Switch
 from testkit.server_lab import missing
 
 
@@ -33,7 +33,7 @@ if why := missing():
     report.skip('guards', why)
     report.exit()
 enclose()
-with Site() as site:
+with Switch() as site:
     Path(site.dir, 'password').write_text(PASSWORD)
     control, proxy, host = (FullHost(site, number, PROGRAM) for number in (1, 2, 3))
     token = control.enrol('init', roles='control storage', drives=3)['token']

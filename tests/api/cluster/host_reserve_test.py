@@ -7,7 +7,7 @@ from pathlib import Path
 
 from testkit.cloud import TOP, Report, check, until
 from testkit.keystone import request
-from testkit.network_lab import BASE, Machine, Neutron, Site
+from testkit.network_lab import BASE, NetworkHost, Neutron, Switch
 
 DRIVES = 5
 RAM = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') >> 20
@@ -50,8 +50,8 @@ def test_memory(host):
         check(restart() == (min(BUDGET, 6144 - SYSTEM), min(RAM, 6144)))
 
 
-with Site() as site:
-    machine = Machine(site, 1)
+with Switch() as site:
+    machine = NetworkHost(site, 1)
     machine.form('init', '--etcd', 'none', '--roles', 'control storage proxy compute',
                  *(f'--drive={site.dir}/drive{i}' for i in range(DRIVES)))
     machine.start()

@@ -49,7 +49,7 @@ class Matrix:
     def state(self, tenant):
         """All that the tenant's member can read of it."""
         reads = [(r, *path_of(r, tenant)) for r in self.routes if r['method'] == 'GET' and not r['operators']]
-        # The files in a recovery point take libguestfs: a member reads them in tests/long/point_files_test.py.
+        # The files in a recovery point take libguestfs: a member reads them in tests/long/backup/point_files_test.py.
         return {r['label']: self.send(tenant.member, r, path) for r, path, owned in reads
                 if owned and not re.search('tenant-usage|auto-allocated|recovery-points/.*/(files|download)', path)}
 

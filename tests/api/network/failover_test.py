@@ -8,7 +8,7 @@ import time
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.failover_lab import Routed, form, reachable, set_links
 from testkit.guest_net import usable
-from testkit.network_lab import Site, sh
+from testkit.network_lab import Switch, sh
 
 LONGER_THAN_ANY_VERDICT_S = 3.5
 report = Report()
@@ -92,7 +92,7 @@ def main():
     if why:
         report.skip('failover', why)
     else:
-        with Site() as site:
+        with Switch() as site:
             everything(site)
     report.exit()
 

@@ -8,8 +8,8 @@ from pathlib import Path
 from testkit.cloud import Report, check, until_seen
 from testkit.failover_lab import EXTERNAL
 from testkit.guest_net import usable
-from testkit.network_lab import Machine, Site
-from testkit.packet_lab import Firewall, Lab, Routed
+from testkit.network_lab import NetworkHost, Switch
+from testkit.packet_lab import Firewall, PacketLab, Routed
 
 WORLD = '198.51.100.7'
 QUESTION = b'\0\7\1\0\0\1' + bytes(6) + b'\3tcp\4test\0\0\1\0\1'
@@ -39,9 +39,9 @@ def test_join(site, token, one, two):
     older = {'model name': 'Older', 'flags': 'sse'}
     with report.test('join warns of processors that prevent live migration', essential=True):
         check('migrate' not in join(two, {}))
-        check(re.search(f'host {one.host} .* from that host to this one.*cpu-model', join(Machine(site, 3), older)))
-        check('vendors differ' in join(Machine(site, 4), older | {'vendor_id': 'Other'}))
-        check('migrate' not in join(Machine(site, 5), older, '--virt-type', 'qemu'))
+        check(re.search(f'host {one.host} .* from that host to this one.*cpu-model', join(NetworkHost(site, 3), older)))
+        check('vendors differ' in join(NetworkHost(site, 4), older | {'vendor_id': 'Other'}))
+        check('migrate' not in join(NetworkHost(site, 5), older, '--virt-type', 'qemu'))
 
 
 def test_names(lab, resolv):
@@ -114,19 +114,19 @@ def test_names(lab, resolv):
 def everything(site):
     resolv = Path(site.dir, 'resolv.conf')
     resolv.write_text('nameserver 127.0.0.53\n')
-    one, two = Machine(site, 1), Machine(site, 2)
+    one, two = NetworkHost(site, 1), NetworkHost(site, 2)
     token = one.form('init', '--etcd', 'none', '--roles', 'control storage proxy compute', *EXTERNAL,
                      *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
     one.start(before=seeing(resolv, '/etc/resolv.conf'))
     test_join(site, token, one, two)
     two.start(before=seeing(resolv, '/etc/resolv.conf'))
-    lab = Lab(site, (one, two))
+    lab = PacketLab(site, (one, two))
     test_names(lab, resolv)
 
 
 if why := usable():
     report.skip('defaults of hosts', why)
 else:
-    with Site() as made:
+    with Switch() as made:
         everything(made)
 report.exit()

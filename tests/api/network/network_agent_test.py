@@ -5,7 +5,7 @@ import shutil
 import socket
 import subprocess
 
-from testkit.agent_lab import Lab, spaces
+from testkit.agent_lab import GuestLab, spaces
 from testkit.cloud import Cloud, Report, check, until
 from testkit.glance import Api
 from testkit.guest_net import run, usable
@@ -66,7 +66,7 @@ def main():
         report.exit()
     dead = died()
     with Cloud() as cloud:
-        lab = Lab(cloud)
+        lab = GuestLab(cloud)
         servers = []
         try:
             everything(lab, dead, servers)
@@ -85,7 +85,7 @@ def main():
 def died():
     """A cloud that is killed and whose directory goes: the name of its namespaces."""
     cloud = Cloud().start()
-    lab = Lab(cloud)
+    lab = GuestLab(cloud)
     lab.active(lab.port(lab.network('x', '10.9.0.0/24')[0]))
     left = lab.space()
     cloud.process.kill()

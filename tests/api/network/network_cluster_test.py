@@ -7,7 +7,7 @@ import subprocess
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import Guest, run, usable
-from testkit.network_lab import Machine, Neutron, Site, namespaces, sh
+from testkit.network_lab import NetworkHost, Neutron, Switch, namespaces, sh
 
 report = Report()
 INIT = ['init', '--etcd', 'none', '--roles', 'control storage proxy compute']
@@ -22,7 +22,7 @@ def refused(machine, args, why):
 
 def form(site):
     """The first has a spare interface, the second a bridge, the third the configuration of release 0.1.0."""
-    one, two, old = Machine(site, 1, 9000), Machine(site, 2), Machine(site, 3, 9000)
+    one, two, old = NetworkHost(site, 1, 9000), NetworkHost(site, 2), NetworkHost(site, 3, 9000)
     sh(two.space, 'ip link set eth1 name wire; ip link add eth1 up type bridge; ip link set wire master eth1 up; '
                   'ip addr add 192.0.2.2/24 dev eth1')
     with report.test('bad_options_are_refused'):
@@ -190,7 +190,7 @@ def main():
     if why:
         report.skip('network cluster', why)
     else:
-        with Site() as site:
+        with Switch() as site:
             everything(site)
     report.exit()
 

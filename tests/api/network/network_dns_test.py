@@ -7,8 +7,8 @@ import subprocess
 
 from testkit.cloud import Report, check, until, until_seen
 from testkit.guest_net import usable
-from testkit.network_lab import Site
-from testkit.packet_lab import OUTSIDE, Lab, Routed
+from testkit.network_lab import Switch
+from testkit.packet_lab import OUTSIDE, PacketLab, Routed
 
 WORLD, LONG = '198.51.100.7', 'database-with-a-name-of-many-letters-1'
 A, TXT, AAAA = 1, 16, 28
@@ -36,7 +36,7 @@ def resolve(lab, guest, name, kind=A, server=None):
 
 
 def everything(site):
-    lab = Lab(site)
+    lab = PacketLab(site)
     net = Routed(lab)
     a, b = net.a, net.b
 
@@ -135,6 +135,6 @@ if __name__ == '__main__':
     if why := usable():
         report.skip('DNS for guests', why)
     else:
-        with Site() as made:
+        with Switch() as made:
             everything(made)
     report.exit()

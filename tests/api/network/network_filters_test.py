@@ -5,8 +5,8 @@ import select
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
-from testkit.network_lab import Site
-from testkit.packet_lab import OUTSIDE, Firewall, Lab, Probe, Routed, Tiers
+from testkit.network_lab import Switch
+from testkit.packet_lab import OUTSIDE, Firewall, PacketLab, Probe, Routed, Tiers
 from testkit.trace_checks import test_trace_command, test_trace_random, test_trace_routes, trace
 
 report = Report()
@@ -141,8 +141,8 @@ def main():
     if why := usable():
         report.skip('filters', why)
         report.exit()
-    with Site() as site:
-        lab = Lab(site)
+    with Switch() as site:
+        lab = PacketLab(site)
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         wall = Firewall(lab, net.a)

@@ -10,8 +10,8 @@ import struct
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
-from testkit.network_lab import Site, sh
-from testkit.packet_lab import OUTSIDE, Lab, Probe, Routed, checksum
+from testkit.network_lab import Switch, sh
+from testkit.packet_lab import OUTSIDE, PacketLab, Probe, Routed, checksum
 from testkit.trace_checks import trace
 
 SILENCE_S = 0.3
@@ -278,8 +278,8 @@ def main():
     if why := usable():
         report.skip('flows', why)
         report.exit()
-    with Site() as site:
-        lab = Lab(site)
+    with Switch() as site:
+        lab = PacketLab(site)
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         for test in (test_rule_removed, test_echo, test_floating_again, test_floating_moved, test_forwarding,

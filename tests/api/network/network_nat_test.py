@@ -5,7 +5,7 @@ import subprocess
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
-from testkit.network_lab import BASE, Machine, Neutron, Site, sh
+from testkit.network_lab import BASE, NetworkHost, Neutron, Switch, sh
 
 report = Report()
 UPSTREAM = '10.9.0.254'
@@ -26,7 +26,7 @@ def resolves(guest):
 
 
 def everything(site):
-    machine = Machine(site, 1)
+    machine = NetworkHost(site, 1)
     resolver = site.enter_context(subprocess.Popen(machine.inside + [
         '/usr/sbin/dnsmasq', '-k', '--conf-file=/dev/null', '--pid-file', '--no-resolv', '--bind-interfaces',
         '--listen-address=127.0.0.53', '--address=/mirror.test/' + UPSTREAM]))
@@ -81,7 +81,7 @@ def main():
     if why:
         report.skip('network nat', why)
     else:
-        with Site() as site:
+        with Switch() as site:
             everything(site)
     report.exit()
 

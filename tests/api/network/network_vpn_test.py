@@ -5,8 +5,8 @@ import signal
 
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
-from testkit.network_lab import Site, sh
-from testkit.packet_lab import Firewall, Lab, Probe, Routed
+from testkit.network_lab import Switch, sh
+from testkit.packet_lab import Firewall, PacketLab, Probe, Routed
 from testkit.vpn_lab import CHARON, OFFICE, OFFICE6, PSK, Vpn
 
 report = Report()
@@ -95,8 +95,8 @@ def main():
     if why := usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'):
         report.skip('vpn', why)
         report.exit()
-    with Site() as site:
-        lab = Lab(site)
+    with Switch() as site:
+        lab = PacketLab(site)
         net = Routed(lab)
         vpn = Vpn(lab, net)
         for test in test_traffic, test_secret, test_firewall, test_wrong_key, test_restart, test_ikev1:

@@ -4,7 +4,7 @@ import os
 import re
 import urllib.request
 
-from testkit.agent_lab import Lab
+from testkit.agent_lab import GuestLab
 from testkit.cloud import Cloud, Report, check, until
 from testkit.guest_net import usable
 from testkit.keystone import demo_password
@@ -47,7 +47,7 @@ def metered(cloud, owner, direction):
 
 
 def test_counts(admin, demo, cloud):
-    lab = Lab(cloud)
+    lab = GuestLab(cloud)
     everything, other = label(admin, name='all', shared=True), label(admin, name='other', shared=True)
     for way in ('ingress', 'egress'):
         rule(admin, everything, '0.0.0.0/0', way)

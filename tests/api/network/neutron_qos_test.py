@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from testkit.agent_lab import Lab
+from testkit.agent_lab import GuestLab
 from testkit.cloud import Cloud, Report, check, until
 from testkit.guest_net import usable
 from testkit.keystone import demo_password
@@ -90,7 +90,7 @@ def kbps(sender, receiver):
 
 
 def test_limits(admin, demo, cloud):
-    lab = Lab(cloud)
+    lab = GuestLab(cloud)
     try:
         network, _ = lab.network('n', '10.1.0.0/24')
         one, two = [lab.guest(lab.port(network, port_security_enabled=False)) for _ in range(2)]

@@ -8,7 +8,7 @@ import subprocess
 from testkit.agent_lab import space_of
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.guest_net import usable
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 report = Report()
 USER = '54321'
@@ -49,7 +49,7 @@ def everything(cloud):
     with report.test('under_sudo_the_user_reads_the_credentials_and_servers_run'):
         check('servers    emulated' in start(cloud, sudo=True))
         subprocess.run(AS_USER + ['grep', '-q', 'OS_PASSWORD', cloud.data + '/openrc'], check=True)
-        lab = Lab(cloud, image.name)
+        lab = ServerLab(cloud, image.name)
         server = lab.create(networks='auto', config_drive=True)
         check(list(lab.reach(server, 'ACTIVE')['addresses']) == ['n'], "the user's only network comes before private")
     with report.test('ctrl_c_waits_and_a_second_one_forces'):

@@ -11,7 +11,7 @@ from testkit import private_mounts
 from testkit.cloud import PASSWORD, TOP, Report, check, until
 from testkit.guest_net import usable
 from testkit.members import Machine, run
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 report = Report()
 
@@ -32,7 +32,7 @@ def guests():
 def everything(top, machine):
     (top / 'image').write_bytes(b'\xfa\xf4'.ljust(510, b'\0') + b'\x55\xaa')   # It ignores the power button.
     machine.process.start()
-    lab = Lab(machine, top / 'image')
+    lab = ServerLab(machine, top / 'image')
     server = lab.create(imageRef=lab.new_image('brief', top / 'image', os_shutdown_timeout='3'))
     lab.reach(server, 'ACTIVE')
     first = guests()

@@ -14,7 +14,7 @@ from testkit import guest_vm
 from testkit.cloud import Cloud, Report, check, payload
 from testkit.exports import MAC, Importer, libvirt, ovmf_variables, proxmox, virtualbox, vmdk_descriptor, vmware, vmx
 from testkit.nbd_client import Disk
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 KIB, MIB, GIB = 1 << 10, 1 << 20, 1 << 30
 BOOT, NETWORK, PAIR = guest_vm.small_image().ljust(MIB, b'\0'), '--network=n', ('a.vmdk', 'b.vmdk')
@@ -363,7 +363,7 @@ take_own_loopback()
 report = Report()
 with Cloud() as cloud:
     cli = Importer(cloud, cloud.dir)
-    lab = Lab(cloud, cli.folder / cli.write('web-flat.vmdk', BOOT))
+    lab = ServerLab(cloud, cli.folder / cli.write('web-flat.vmdk', BOOT))
     lab.api.RANKS['placement'] = 6
     for name in PAIR:
         qemu_img('convert', '-f', 'raw', '-O', 'vmdk', 'web-flat.vmdk', name)

@@ -12,7 +12,7 @@ from testkit.exports import MAC, Importer, converted, item, libvirt, ova, proxmo
 from testkit.nbd_client import Disk
 from testkit.nova import demo_of
 from testkit.personas import Keystone
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 MIB = 1 << 20
 DISKS = guest_vm.small_image(), payload(1, MIB) + bytes(6 * MIB) + payload(2, MIB)
@@ -316,7 +316,7 @@ with Cloud() as cloud:
     password = re.search(r"OS_PASSWORD='?([^'\n]+)", Path(cloud.data, 'openrc-demo').read_text())[1]
     member = Importer(cloud, cloud.dir, 'demo', password)
     raws = [cli.folder / cli.write(name, data) for name, data in zip(('boot', 'second'), DISKS)]
-    lab = Lab(cloud, raws[0])
+    lab = ServerLab(cloud, raws[0])
     streams = {name: converted(raw) for name, raw in zip(VMDKS, raws)}
     for pair in *streams.items(), ('data.qcow2', converted(raws[1], 'qcow2', 'compat=1.1')):
         cli.write(*pair)

@@ -10,7 +10,7 @@ from testkit.nbd_client import Disk
 from testkit.nova import Api, demo_of
 from testkit.recovery import answer, command
 from testkit.recycle_bin import ENTRIES, entries, erase, restore
-from testkit.server_lab import Lab, missing
+from testkit.server_lab import ServerLab, missing
 from testkit.server_points import port_of
 
 LINE = 'a line of the console'  # What the guest of one sector says.
@@ -202,7 +202,7 @@ def test_servers(lab, admin, volumes):
 
 
 def member_lab(cloud, member):
-    lab, image = Lab(cloud, None), Path(cloud.dir, 'small.raw')
+    lab, image = ServerLab(cloud, None), Path(cloud.dir, 'small.raw')
     lab.new_flavor('s')
     lab.api = member
     image.write_bytes(guest_vm.small_image())

@@ -16,7 +16,7 @@ from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.guest_faults import await_new_guest, crashes, daemon_of
 from testkit.hypervisors import client_of
 from testkit.keystone import request
-from testkit.server_lab import SLOW_S, Lab, missing
+from testkit.server_lab import SLOW_S, ServerLab, missing
 from testkit.server_shell import Shell
 
 
@@ -122,7 +122,7 @@ def main():
         report.skip('faults of servers', why)
         report.exit()
     with Cloud() as cloud:
-        lab = Lab(cloud, images.path('guest.raw'))
+        lab = ServerLab(cloud, images.path('guest.raw'))
         server = lab.create()
         lab.reach(server, 'ACTIVE')
         lab.says(server, 'login:')

@@ -6,7 +6,7 @@ import select
 
 from testkit import guest_vm, images
 from testkit.cloud import Cloud, Report, check, until
-from testkit.server_lab import SLOW_S, Lab, missing
+from testkit.server_lab import SLOW_S, ServerLab, missing
 
 report = Report()
 
@@ -122,7 +122,7 @@ def main():
         report.exit()
     only = os.environ.get('ONLY', 'life volume kills').split()
     with Cloud() as cloud:
-        lab = Lab(cloud, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
+        lab = ServerLab(cloud, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
         if 'life' in only:
             test_life(lab)
         if 'volume' in only:

@@ -12,7 +12,7 @@ from testkit.cloud import Report, check, until
 from testkit.guest_work import CHECK, LOAD
 from testkit.hypervisors import PHASE_TRIES_MAX, PHASES, freeze_in_phase, libvirt_states
 from testkit.machines import Machines
-from testkit.server_lab import SLOW_S, Lab, missing
+from testkit.server_lab import SLOW_S, ServerLab, missing
 
 report = Report()
 STOP_PORT = 7000
@@ -206,7 +206,7 @@ if __name__ == '__main__':
         report.exit()
     only = os.environ.get('ONLY', 'moves load kills').split()
     with Machines() as hosts:
-        lab = Lab(hosts, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
+        lab = ServerLab(hosts, os.environ.get('GUEST_IMAGE') or images.path('guest.raw'))
         if 'load' in only:
             test_under_load(hosts, lab)
         if 'kills' in only:

@@ -9,7 +9,7 @@ from testkit import guest_vm
 from testkit.cloud import Cloud, Report, check, until
 from testkit.glance import Api
 from testkit.metadata import Guest
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 report = Report()
 
@@ -145,7 +145,7 @@ def main():
         path = cloud.dir + '/small'
         with open(path, 'wb') as f:
             f.write(guest_vm.small_image())
-        lab = Lab(cloud, path)
+        lab = ServerLab(cloud, path)
         server = lab.create(networks='none', config_drive=True)
         lab.reach(server, 'ACTIVE')
         test_host(lab)

@@ -9,7 +9,7 @@ import subprocess
 import threading
 
 from testkit.cinder import Api as Cinder, fault
-from testkit.cinder_lab import LUKS, MIB, Lab
+from testkit.cinder_lab import LUKS, MIB, VolumeLab
 from testkit.cloud import Cloud, Report, check, counter, payload, until
 from testkit.keystone import demo_password
 from testkit.nova import Api as Nova
@@ -269,7 +269,7 @@ def test_upload_qcow2(lab):
 def main():
     tests = {name[5:]: test for name, test in globals().items() if name.startswith('test_')}
     with Cloud() as cloud:
-        lab = Lab(cloud)
+        lab = VolumeLab(cloud)
         for name in os.environ.get('ONLY', '').split() or tests:
             with report.test(name):
                 tests[name](lab)

@@ -2,7 +2,7 @@
 """A clone or snapshot gets the volume as it was at the request, whatever is asked of the volume right afterwards."""
 from concurrent.futures import ThreadPoolExecutor
 
-from testkit.cinder_lab import Lab
+from testkit.cinder_lab import VolumeLab
 from testkit.cloud import Cloud, Report, check, payload
 
 AT_ONCE = 12
@@ -36,7 +36,7 @@ def copy_group_then_extend(lab, _):
 
 report = Report()
 with Cloud('--no-compute') as cloud, ThreadPoolExecutor(AT_ONCE) as pool:
-    shared = Lab(cloud)
+    shared = VolumeLab(cloud)
     unlimited = dict.fromkeys(('volumes', 'snapshots', 'groups'), -1)
     shared.api.ok(200, 'PUT', '/os-quota-sets/' + shared.api.project, {'quota_set': unlimited})
     with report.test('clones and snapshots keep the size from before an extension'):

@@ -13,7 +13,7 @@ import re
 
 from testkit.cloud import check, until, until_seen
 from testkit.nova import demo_of
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 REST_S = 80   # Less than a detach waits for a guest.
 VERSIONS = {'compute': '2.79', 'volume': '3.51'}
@@ -94,7 +94,7 @@ def halting_lab(cloud):
     path = os.path.join(cloud.dir, 'halting.raw')
     with open(path, 'wb') as file:
         file.write(HALTING_DISK)
-    lab = Lab(cloud, path)
+    lab = ServerLab(cloud, path)
     lab.image = lab.new_image('halting', path, visibility='public', os_shutdown_timeout='0', hw_disk_bus='scsi',
                               hw_scsi_model='virtio-scsi')
     lab.new_flavor('other')

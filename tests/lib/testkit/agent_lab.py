@@ -22,7 +22,7 @@ def space_of(cloud):
     return None
 
 
-class Lab:
+class GuestLab:
     """Networks, ports and guests of one cloud."""
 
     def __init__(self, cloud):

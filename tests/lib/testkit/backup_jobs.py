@@ -7,7 +7,7 @@ from pathlib import Path
 
 from testkit.cloud import PROGRAM, check, until
 from testkit.fake_s3 import KEYS, FakeS3
-from testkit.target_backups import Site
+from testkit.target_backups import TargetLab
 
 
 class HoldingS3(FakeS3):
@@ -37,7 +37,7 @@ class HoldingS3(FakeS3):
         until('%d jobs hang' % count, lambda: len(self.hung) >= count, 60)
 
 
-class TwoSite(Site):
+class TwoSite(TargetLab):
     def __init__(self, cloud):
         cloud.data, self.s3 = os.path.join(cloud.dir, 'node1'), HoldingS3()
         super().__init__(cloud, self.s3.url, KEYS)

@@ -11,7 +11,7 @@ MIB = 1 << 20
 LUKS = {'provider': 'luks', 'control_location': 'front-end', 'cipher': 'aes-xts-plain64', 'key_size': 256}
 
 
-class Lab:
+class VolumeLab:
     def __init__(self, cloud):
         self.cloud = cloud
         self.login()

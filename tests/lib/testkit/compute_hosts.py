@@ -7,8 +7,8 @@ import os
 from testkit import images
 from testkit.cloud import PASSWORD, check
 from testkit.guest_net import enter
-from testkit.network_lab import BASE, Machine
-from testkit.server_lab import Lab
+from testkit.network_lab import BASE, NetworkHost
+from testkit.server_lab import ServerLab
 
 SHARED_USER = 64055
 
@@ -22,7 +22,7 @@ def configure(machine, *lines):
 
 def form_first(site, *options):
     """The test is on it from then on."""
-    first = Machine(site, 1)
+    first = NetworkHost(site, 1)
     first.base = BASE
     token = first.form('init', '--listen', '127.0.0.1', *options,
                        *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
@@ -34,7 +34,7 @@ def form_first(site, *options):
 
 
 def open_lab(first):
-    lab = Lab(first, images.path('guest.raw'))
+    lab = ServerLab(first, images.path('guest.raw'))
     lab.image = lab.new_image('hasty', images.path('guest.raw'), os_shutdown_timeout='0')
     return lab
 

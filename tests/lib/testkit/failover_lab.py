@@ -3,7 +3,7 @@ import time
 
 from testkit.cloud import check, until
 from testkit.guest_net import run
-from testkit.network_lab import Machine, Neutron, namespaces, sh
+from testkit.network_lab import NetworkHost, Neutron, namespaces, sh
 from testkit.undo import on_failure
 
 EXTERNAL = ['--external-interface', 'eth1', '--external-cidr', '192.0.2.0/24', '--external-gateway', '192.0.2.254',
@@ -16,7 +16,7 @@ def reachable(address):
 
 def form(site, etcd, *roles):
     """One machine for each of `roles`, the first with the drives."""
-    machines = [Machine(site, number + 1) for number in range(len(roles))]
+    machines = [NetworkHost(site, number + 1) for number in range(len(roles))]
     token = machines[0].form('init', '--etcd', etcd, '--roles', roles[0], *EXTERNAL,
                              *(f'--drive={site.dir}/drive{i}' for i in range(3)))['token']
     machines[0].start()

@@ -15,7 +15,7 @@ from testkit.cloud import PROGRAM, Cloud, Report, check, payload, until, until_s
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.hosts import FAULTS
 from testkit.recovery import answer, command, points
-from testkit.target_backups import Site
+from testkit.target_backups import TargetLab
 
 SIZE = 64 * 1024  # Of the data in a volume.
 
@@ -36,7 +36,7 @@ class Clock:
         os.pwrite(self.file.fileno(), struct.pack('q', int(self.offset * 10**9)), 0)
 
 
-class FaultySite(Site):
+class FaultySite(TargetLab):
     def __init__(self, cloud, clock, s3):
         self.clock, self.s3 = clock, s3
         super().__init__(cloud, s3.url, KEYS)

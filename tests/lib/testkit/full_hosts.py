@@ -13,7 +13,7 @@ from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, Process, check, until
 from testkit.compute_hosts import configure
 from testkit.guest_net import enter
-from testkit.network_lab import BASE, Machine, Site
+from testkit.network_lab import BASE, NetworkHost, Switch
 
 
 def enclose() -> None:
@@ -37,10 +37,10 @@ def export_name(api: Api, volume: str) -> str:
     return str(info['connection_info']['data']['name'])
 
 
-class FullHost(Machine):
+class FullHost(NetworkHost):
     base = BASE
 
-    def __init__(self, site: Site, number: int, program: str) -> None:
+    def __init__(self, site: Switch, number: int, program: str) -> None:
         super().__init__(site, number)
         self.number, self.name = number, f'host{number}'
         self.process = Process(['node', '--config', self.config], self.log, before=self.inside)
@@ -72,7 +72,7 @@ def settle(hosts: list[FullHost]) -> None:
         until('all drives are in service', host.sees_all_drives)
 
 
-def form(site: Site, program: str = PROGRAM) -> list[FullHost]:
+def form(site: Switch, program: str = PROGRAM) -> list[FullHost]:
     hosts = [FullHost(site, number, program) for number in (1, 2, 3)]
     Path(site.dir, 'password').write_text(PASSWORD)
     pool, starts = concurrent.futures.ThreadPoolExecutor(), []

@@ -1,4 +1,4 @@
-"""What the tests of crashed guests and of a failing libvirtd share. `lab` is a server_lab.Lab with one guest."""
+"""What the tests of crashed guests and of a failing libvirtd share. `lab` is a server_lab.ServerLab with one guest."""
 import glob
 import os
 

@@ -2,10 +2,10 @@
 from pathlib import Path
 
 from testkit import guest_vm
-from testkit.cinder_lab import MIB, Lab as VolumeLab
+from testkit.cinder_lab import MIB, VolumeLab
 from testkit.cloud import check, payload
 from testkit.nbd_client import Disk
-from testkit.server_lab import Lab
+from testkit.server_lab import ServerLab
 
 LINE = 'a line of the console'   # What the guest of one sector says.
 SIZE = MIB
@@ -47,7 +47,7 @@ def start_server(cloud):
     """Returns the lab, the server and its volume."""
     image = Path(cloud.dir, 'small.raw')
     image.write_bytes(guest_vm.small_image())
-    lab = Lab(cloud, image)
+    lab = ServerLab(cloud, image)
     lab.image = lab.new_image('hasty', image, os_shutdown_timeout='0')
     VolumeLab(cloud).type('secret', encrypted=True)
     contents = Contents(cloud, lab.new_volume(volume_type='secret'))

@@ -32,7 +32,7 @@ def remove_cloud(prefix):
         run('ip', 'netns', 'del', name)
 
 
-class Site(contextlib.ExitStack):
+class Switch(contextlib.ExitStack):
     """The test itself runs on the switch: 10.9.0.254 between machines, 192.0.2.254 on the external network."""
 
     def __enter__(self):
@@ -70,7 +70,7 @@ class Site(contextlib.ExitStack):
         return guest
 
 
-class Machine:
+class NetworkHost:
     def __init__(self, site, number, mtu=1500):
         self.site, self.space, self.ip = site, site.namespace(number), f'10.9.0.{number}'
         self.data, self.config, self.log = (f'{site.dir}/{name}{number}' for name in ('data', 'conf', 'log'))

@@ -9,7 +9,7 @@ from typing import Any, Iterator, Optional
 
 from testkit.cloud import check, until
 from testkit.hosts import BASE, run
-from testkit.rack import Machine, Rack
+from testkit.rack import RackMachine, Rack
 
 KEYSTONE, OBJECTS, CINDER, NEUTRON, METRICS = 0, 1, 3, 4, 12
 PUBLIC = '10.77.0.100'
@@ -29,19 +29,19 @@ def call(host: str, rank: int, method: str, path: str, token: str = '', body: An
     return answer.status, json.loads(data) if data.startswith(b'{') else data
 
 
-def is_ready(machine: Machine) -> bool:
+def is_ready(machine: RackMachine) -> bool:
     return call(machine.address, METRICS, 'GET', '/readyz')[0] == 200
 
 
-def holders(rack: Rack, address: str = PUBLIC) -> list[Machine]:
+def holders(rack: Rack, address: str = PUBLIC) -> list[RackMachine]:
     """By their kernels. The second look tells two holders from a move during the first."""
-    def has(machine: Machine) -> bool:
+    def has(machine: RackMachine) -> bool:
         return ' %s/32 ' % address in run('ip', '-n', machine.link, '-4', '-o', 'addr')
     return [m for m in list(filter(has, rack.machines)) if has(m)]
 
 
-def await_holder(rack: Rack, but: Optional[Machine] = None) -> Machine:
-    def look() -> list[Machine]:
+def await_holder(rack: Rack, but: Optional[RackMachine] = None) -> RackMachine:
+    def look() -> list[RackMachine]:
         found = holders(rack)
         check(len(found) < 2, 'the public address is on machines %s' % [m.node for m in found])
         return [m for m in found if m is not but]
@@ -49,7 +49,7 @@ def await_holder(rack: Rack, but: Optional[Machine] = None) -> Machine:
 
 
 @contextlib.contextmanager
-def isolated(rack: Rack, machine: Machine) -> Iterator[None]:
+def isolated(rack: Rack, machine: RackMachine) -> Iterator[None]:
     """From the other machines, not from clients."""
     rack.cut([machine], rack.others(machine))
     rack.cut(rack.others(machine), [machine])
@@ -58,7 +58,7 @@ def isolated(rack: Rack, machine: Machine) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def without_store(machine: Machine) -> Iterator[None]:
+def without_store(machine: RackMachine) -> Iterator[None]:
     """Its node reaches no etcd member, and all else."""
     nft = 'ip', 'netns', 'exec', machine.link, 'nft'
     run(*nft, 'add table ip t; add chain ip t c { type filter hook output priority 0; }; '

@@ -9,7 +9,7 @@ from pathlib import Path
 from testkit.cloud import check, until
 from testkit.failover_lab import set_links
 from testkit.guest_net import run
-from testkit.network_lab import BASE, Machine, sh
+from testkit.network_lab import BASE, NetworkHost, sh
 
 BOOT = '''hostname {host}
 for d in etc usr var; do
@@ -27,7 +27,7 @@ echo $!'''
 ETCD_PORTS = '6202-6203'
 
 
-class PackageHost(Machine):
+class PackageHost(NetworkHost):
     def __init__(self, site, number, package):
         super().__init__(site, number)
         self.number, self.host, self.home = number, f'host{number}', f'{site.dir}/host{number}'

@@ -38,7 +38,7 @@ def parse(packet):
     return None
 
 
-class Lab:
+class PacketLab:
     """By default the second host has only the compute role. The guest None is on the external network."""
 
     def __init__(self, site, machines=None):

@@ -17,7 +17,7 @@ from testkit.whole_cloud import WEBHOOK, Tenant
 DATA_AT = 300 << 20
 
 
-class Site(Cloud):
+class ProtectedCloud(Cloud):
     def __init__(self, compute=False):
         options = () if compute else ('--no-compute',)
         super().__init__(*options, '--drives', '3', '--webhook', WEBHOOK + '=http://127.0.0.1:9/')

@@ -31,7 +31,7 @@ COMMAND_S = 120
 READY_S = 150
 
 
-class Machine(Host):
+class RackMachine(Host):
     """Control node with its etcd member, storage node and proxy. Faults hit all its processes."""
 
     base = BASE
@@ -198,7 +198,7 @@ class Rack:
         self.classes, self.roles = classes, roles
         self.logs = os.path.join(TOP, os.environ.get('B', 'build'), 'logs', logs)
         layouts = zip(each(drives, machines), each(program, machines))
-        self.machines = [Machine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
+        self.machines = [RackMachine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
         with open(ROOM + '/password', 'w') as f:
             f.write(PASSWORD + '\n')
 

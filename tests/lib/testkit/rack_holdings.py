@@ -7,14 +7,14 @@ from typing import Any
 
 from testkit.cloud import Client, check, md5, payload, until_seen
 from testkit.hosts import BASE, ROOM
-from testkit.rack import Machine
+from testkit.rack import RackMachine
 from testkit.rack_data import MIB, cinder, fill_volume, read_back, read_volume
 
 IMAGE = payload('image', 2 * MIB)
 GLANCE, CINDER = 2, 3
 
 
-def call(machine: Machine, rank: int, method: str, path: str, body: Any = None,
+def call(machine: RackMachine, rank: int, method: str, path: str, body: Any = None,
          kind: str = 'application/json') -> bytes:
     with contextlib.closing(machine.client()) as swift, contextlib.closing(Client(BASE)) as client:
         client.host, client.port = machine.address, BASE + rank
@@ -24,31 +24,31 @@ def call(machine: Machine, rank: int, method: str, path: str, body: Any = None,
     return bytes(answer)
 
 
-def await_available(machine: Machine, kind: str, name: str) -> str:
+def await_available(machine: RackMachine, kind: str, name: str) -> str:
     until_seen(f'the {kind} is ready', lambda: cinder(machine, 'GET', f'/{kind}s/{name}')[kind]['status'],
                lambda seen: seen == 'available')
     return name
 
 
-def create(machine: Machine, kind: str, **fields: Any) -> str:
+def create(machine: RackMachine, kind: str, **fields: Any) -> str:
     return await_available(machine, kind, cinder(machine, 'POST', f'/{kind}s', {kind: fields})[kind]['id'])
 
 
-def upload(machine: Machine, disk_format: str, body: bytes) -> str:
+def upload(machine: RackMachine, disk_format: str, body: bytes) -> str:
     fields = {'disk_format': disk_format, 'container_format': 'bare'}
     image = json.loads(call(machine, GLANCE, 'POST', '/v2/images', fields))['id']
     call(machine, GLANCE, 'PUT', f'/v2/images/{image}/file', body, 'application/octet-stream')
     return str(image)
 
 
-def removals(machine: Machine) -> Any:
+def removals(machine: RackMachine) -> Any:
     return json.loads(machine.command('cluster', 'migrations', '--json').stdout)['removals']
 
 
 class Holdings:
     """'disk' is the volume 'attached', and stays open."""
 
-    def __init__(self, machine: Machine) -> None:
+    def __init__(self, machine: RackMachine) -> None:
         self.sums = {'/old/large': md5(IMAGE), '/old/copy': md5(IMAGE)}
         self.versions = {}
         with contextlib.closing(machine.client()) as client:
@@ -79,20 +79,20 @@ class Holdings:
         self.disk.write(at, body)
         self.volumes[self.attached][at] = body
 
-    def shown_policies(self, machine: Machine) -> set[str]:
+    def shown_policies(self, machine: RackMachine) -> set[str]:
         hosts = [cinder(machine, 'GET', '/volumes/' + name)['volume']['os-vol-host-attr:host'] for name in self.volumes]
         with contextlib.closing(machine.client()) as client:
             return {client.call('HEAD', '/old')[1]['x-storage-policy'], *(host.split('#')[1] for host in hosts),
                     json.loads(call(machine, GLANCE, 'GET', '/v2/images/' + self.image))['stores']}
 
-    def add_offspring(self, machine: Machine) -> None:
+    def add_offspring(self, machine: RackMachine) -> None:
         """Volumes through which verify() reads the snapshot and the disk in the image, and a restored backup."""
         self.volumes[create(machine, 'volume', size=1, snapshot_id=self.snapshot)] = self.at_snapshot
         self.volumes[create(machine, 'volume', size=1, imageRef=self.image)] = {0: IMAGE}
         restored = cinder(machine, 'POST', f'/backups/{self.backup}/restore', {'restore': {}})['restore']['volume_id']
         self.volumes[await_available(machine, 'volume', restored)] = {0: IMAGE}
 
-    def verify(self, machine: Machine) -> None:
+    def verify(self, machine: RackMachine) -> None:
         read_back(machine, self.sums)
         with contextlib.closing(machine.client()) as client:
             for version, body in self.versions.items():

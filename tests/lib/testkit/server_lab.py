@@ -22,7 +22,7 @@ def missing():
     return None if os.environ.get('GUEST_IMAGE') else guest_vm.missing()
 
 
-class Lab:
+class ServerLab:
     """One cloud with an image, a flavor and a network; without a path, with none of them."""
 
     def __init__(self, cloud, path):

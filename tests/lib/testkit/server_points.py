@@ -1,4 +1,4 @@
-"""Recovery points of servers that really run, on a server_lab.Lab."""
+"""Recovery points of servers that really run, on a server_lab.ServerLab."""
 from testkit.cloud import check, until
 from testkit.nova import demo_of
 from testkit.recovery import answer, command

@@ -1,13 +1,13 @@
 """An ordinary Debian server under QEMU: systemd, AppArmor, cgroup v2, and a KVM of its own.
 
-tests/guest/build-server makes its disk. It is plugged into the two networks of a network_lab.Site."""
+tests/guest/build-server makes its disk. It is plugged into the two networks of a network_lab.Switch."""
 import socket
 import subprocess
 import tempfile
 from pathlib import Path
 
 from testkit.cloud import TOP, check, until
-from testkit.network_lab import Site, sh
+from testkit.network_lab import Switch, sh
 
 ADDRESS, EXTERNAL_INTERFACE, EXTERNAL_TAP = '192.168.77.2', 'ens4', 'tap-outer'
 DRIVES = 3
@@ -23,7 +23,7 @@ SLOW_CLOCK = ['env', 'LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1', 'FAKETI
 
 
 class StockHost:
-    def __init__(self, site: Site, codename: str, logs: Path) -> None:
+    def __init__(self, site: Switch, codename: str, logs: Path) -> None:
         self.built, self.logs = Path(TOP, 'build/stock', codename), logs
         check((self.built / 'recipe').exists(), f'{self.built} is missing: run `make stock-hosts`')
         self.dir = Path(tempfile.mkdtemp(dir=site.dir))
@@ -40,7 +40,7 @@ class StockHost:
         site.callback(self.cut_power)
         site.callback(self.save_journal)
 
-    def add_second_switch(self, site: Site) -> None:
+    def add_second_switch(self, site: Switch) -> None:
         """From the next boot on, ens5 and ens6 lead to the same networks as ens3 and ens4, by another switch."""
         sh(site.switch, '''for net in inner outer; do
             ip link add ${net}2 up type bridge

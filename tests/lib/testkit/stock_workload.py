@@ -16,7 +16,7 @@ from testkit.balancer_lab import listener
 from testkit.cloud import check, payload, until, until_seen
 from testkit.guest_net import run
 from testkit.keystone import password_auth, request
-from testkit.network_lab import Site
+from testkit.network_lab import Switch
 from testkit.stock_host import ADDRESS, EXTERNAL_TAP, PATIENCE_S
 from testkit.vpn_lab import OFFICE, Vpn
 
@@ -41,7 +41,7 @@ echo 'echo up >>/www/history; sync; /usr/sbin/httpd -h /www' | tee -a /etc/init.
 
 
 class Workload:
-    def __init__(self, site: Site, password: str) -> None:
+    def __init__(self, site: Switch, password: str) -> None:
         self.site, self.objects = site, 0
         with request(f'http://{ADDRESS}:{KEYSTONE}/v3/auth/tokens', 'POST', password_auth('admin', password, 'admin'),
                      timeout=PATIENCE_S) as answer:

@@ -8,7 +8,7 @@ import subprocess
 import threading
 from typing import Any
 
-from testkit.cinder_lab import MIB, Lab
+from testkit.cinder_lab import MIB, VolumeLab
 from testkit.cloud import PROGRAM, Cloud, check, payload, until_seen
 from testkit.targets import add_target
 
@@ -57,7 +57,7 @@ class Wire:
                 end.shutdown(socket.SHUT_RDWR)
 
 
-class Site(Lab):
+class TargetLab(VolumeLab):
     """A cloud that has the target 'far' with the bucket 'vault'."""
 
     def __init__(self, cloud: Cloud, endpoint: str, keys: dict[str, str]) -> None:

@@ -1,4 +1,4 @@
-"""Who answers for an address, as the switch of a network_lab.Site sees it."""
+"""Who answers for an address, as the switch of a network_lab.Switch sees it."""
 import collections
 import concurrent.futures
 import contextlib
