@@ -114,9 +114,9 @@ with Cloud('--image-source', source) as cloud:
         chosen = images.image(data, disk_format='vmdk', container_format='ova', hw_firmware_type='bios')
         check(chosen['hw_firmware_type'] == 'bios')
 
-    with report.test('OVAs of other writers: a long name, the descriptor last, another format inside'):
+    with report.test('OVAs of other writers: a long name, a large descriptor last, another format inside'):
         name = 'my ' + 'long ' * 30 + 'disk'
-        descriptor = (OVF % (name.replace(' ', '%20'), '', '', '')).encode('utf-16')
+        descriptor = (OVF % (name.replace(' ', '%20'), '', '', '<Item/>' * 40000)).encode('utf-16')
         for form, disk, declared in ((tarfile.PAX_FORMAT, qcow2, 'raw'), (tarfile.GNU_FORMAT, vhdx, 'vmdk')):
             image = images.image(tar({'./' + name: disk, './VM.OVF': descriptor}, form), disk_format=declared,
                                  container_format='ova')
@@ -131,6 +131,8 @@ with Cloud('--image-source', source) as cloud:
                           ('truncated', ova(stream)[:MIB]),
                           ('descriptor', tar({'disk.vmdk': stream})),
                           ('DTD', ova(stream, ovf=OVF.replace('<Envelope', '<!DOCTYPE a [<!ENTITY b "c">]><Envelope'))),
+                          ('XML elements', ova(stream, system='<Item/>' * 50000)),
+                          ('not valid XML', ova(stream, system='<Item>')),
                           ('lacks the disk', tar({'vm.ovf': (OVF % ('missing.vmdk', '', '', '')).encode()})),
                           ('all its data in itself', ova(b'# Disk DescriptorFile\nRW 8 FLAT "other" 0\n'))):
             refused(why, data, 'vmdk', 'ova')
