@@ -1,6 +1,5 @@
 /* cmd/cluster_classes.c - see cluster_classes.h. */
 #include "cmd/cluster_classes.h"
-#include "cmd/text_table.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include "base/config.h"
 #include "cluster/drive_classes.h"
 #include "cluster/file_system.h"
+#include "cmd/text_table.h"
 
 /* --- Options. --- */
 

@@ -6,7 +6,7 @@
 
 #include "base/printable.h"
 
-enum { GAP = 2 };
+enum { GAP = 2, WIDTH_MAX = 64 /* A longer cell shifts the rest of its own row only. */ };
 #define TABLE_BYTES_MAX ((size_t)16 << 30)
 
 struct text_row {
@@ -52,7 +52,7 @@ void text_table_add_cells(struct text_table *table, const char *const *cells)
 
         row->cells[i] = printable_copy(allocate(table, text.size + 1), text.size + 1, text);
         size_t width = count_characters(row->cells[i]);
-        if (width > table->widths[i])
+        if (width > table->widths[i] && width <= WIDTH_MAX)
             table->widths[i] = width;
     }
     if (table->last)
@@ -86,8 +86,10 @@ static void print_row(const struct text_table *table, const struct text_row *row
 
         if (width == 0) /* No line ends in blanks. */
             continue;
-        if (table->right_aligned >> i & 1)
+        if (table->right_aligned >> i & 1 && width < table->widths[i])
             start += table->widths[i] - width;
+        if (printed && start < printed + GAP)
+            start = printed + GAP;
         fprintf(out, "%*s%s", (int)(start - printed), "", row->cells[i]);
         printed = start + width;
     }

@@ -102,4 +102,8 @@ with Cloud('--no-compute') as cloud:
         check('policy replicated-3 are full in' in findings(cloud)['drives_filling'])
         check('ringstack_policy_full_in_seconds{policy="replicated-3"} ' in metrics(cloud))
         check(re.search(r'7.0 GiB .*x .* days  replicated-3$', usage(cloud), re.M), usage(cloud))
+    with report.test('each figure ends under the end of its heading'):
+        head, row = (re.search(f'^.*(?=  {last}$)', usage(cloud), re.M)[0] for last in ('POLICY', 'replicated-3'))
+        ends = [[cell.end() for cell in re.finditer(r'\S+( \S+)*', line)] for line in (head, row)]
+        check(len(ends[0]) == 6 and ends[0] == ends[1], (head, row))
 report.exit()
