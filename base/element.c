@@ -117,11 +117,13 @@ static int read_document(struct reader *r, struct slice document, struct error *
 
 int element_parse(struct arena *arena, struct slice document, struct element **ret_root, struct error *err)
 {
+    static char *no_attributes[] = {NULL};
     struct element *top = arena_new(arena, struct element);
     struct reader r = {.arena = arena, .open = top, .text.limit = UTF8_GROWTH_MAX * document.size};
 
     if (!top || document.size > INT_MAX || !(r.parser = XML_ParserCreate(NULL)))
         return error_set(err, -ENOMEM, "needs too much memory");
+    top->attributes = no_attributes;
     top->name = top->text = copy_text(&r, SLICE(""));
     int rc = read_document(&r, document, err);
     XML_ParserFree(r.parser);

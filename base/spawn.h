@@ -11,8 +11,8 @@ enum { SPAWN_NULL = -1 /* In place of a file: /dev/null. */ };
 
 struct spawn {
     char *const *argv;
-    const int
-        *files; /* The child has files[i] as its descriptor i, and no others. None may be below its i. */
+    /* The child has files[i] as its descriptor i, and no others. None may be below its i. */
+    const int *files;
     int file_count;
 };
 

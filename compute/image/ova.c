@@ -14,7 +14,7 @@ enum {
     NAME_BYTES = 512,
     DESCRIPTOR_MAX = 4 * 1024 * 1024,
     READ_BYTES = 16 * 1024,
-    PARSED_BYTES_MAX = 8 * DESCRIPTOR_MAX,
+    PARSED_BYTES_MAX = 16 * DESCRIPTOR_MAX, /* More than any descriptor of that size needs. */
     HEADER_BYTES = 2048
 };
 
