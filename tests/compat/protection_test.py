@@ -33,7 +33,8 @@ with report.test('a bucket comes back'), tempfile.TemporaryDirectory() as safe, 
     check(client.call('GET', '/sample/in-page')[2] == b'newer')
     check(client.call('GET', '/sample/in-parts')[2] == payload('in-parts', 3000))
     check(client.query('GET', '/sample', 'versions&format=json')[2].count(b'"in-page"') == 2)
-with report.test('a bucket with an index and packs comes back'), tempfile.TemporaryDirectory() as safe, ProtectedCloud() as new:
+with report.test('a bucket with an index and packs comes back'), tempfile.TemporaryDirectory() as safe, \
+        ProtectedCloud() as new:
     client = recover(new, safe, 'bucket-index.tar.gz')
     names = client.listing('sample')
     check(len(names) == 4 and all(client.call('GET', '/sample/' + name)[2] == payload(name, 2100) for name in names))

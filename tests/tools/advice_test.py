@@ -24,6 +24,7 @@ with report.test('the advice of every health check is followed by a test'):
     checks.add('no_answer')   # Of the command, not of a node.
     sources = [path.read_text() for path in Path(TOP, 'tests').rglob('*_test.py')]
     tested = set().union(*(followed(source) for source in sources if 'following(' in source))
-    check(not checks - tested, 'no `with following(node, CHECK=...)` has these; see tests/long/health/advice_node_test.py')
+    check(not checks - tested,
+          'no `with following(node, CHECK=...)` has these; see tests/long/health/advice_node_test.py')
     check(not tested - checks, 'these are no health checks')
 report.exit()

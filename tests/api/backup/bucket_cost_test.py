@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
-"""What a bucket's backup and its check cost, in rows, requests and bytes. tests/long/backup/bucket_model_test.py has more."""
+"""What a bucket's backup and its check cost, in rows, requests and bytes.
+tests/long/backup/bucket_model_test.py has more."""
 import random
 
 from testkit.bucket_model import BucketModel

@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """Volumes that are restored in place: they get all of the saved contents, or keep all of their own.
-tests/long/backup/server_backup_test.py has servers. An argument picks the cases that have it in their function's name."""
+tests/long/backup/server_backup_test.py has servers.
+An argument picks the cases that have it in their function's name."""
 import threading
 
 from testkit.cinder_lab import MIB

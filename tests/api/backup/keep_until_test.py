@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
-"""Only time and root's erase command remove a protected backup. tests/long/backup/mistakes_model_test.py draws mistakes."""
+"""Only time and root's erase command remove a protected backup.
+tests/long/backup/mistakes_model_test.py draws mistakes."""
 import json
 
 from testkit import nova, s3_client

@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
-"""A restored server runs before its data is back. tests/long/backup/lazy_*_test.py have damage, disasters and a real guest."""
+"""A restored server runs before its data is back.
+tests/long/backup/lazy_*_test.py have damage, disasters and a real guest."""
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit.advice import following

@@ -83,7 +83,7 @@ class Octavia:
 
 
 class Client:
-    """Calls an address from a guest of a packet_lab.PacketLab, or from its external network. Failures are answers too."""
+    """Calls an address from a guest of a PacketLab, or from its external network. Failures are answers too."""
 
     def __init__(self, lab, address, guest=None):
         self.lab, self.address, self.guest = lab, address, guest

@@ -155,7 +155,8 @@ with tempfile.TemporaryDirectory() as safe:
         newest = Contents(old, volume)
         newest.write(HELD, 0, CHUNK)
         old.run('protect', 'now')
-    with ProtectedCloud(compute=True) as new, report.test('after a disaster, the server runs before its data and the buckets'):
+    with ProtectedCloud(compute=True) as new, \
+            report.test('after a disaster, the server runs before its data and the buckets'):
         far.refuse = hold_buckets_and_part
         with subprocess.Popen(new.command(*recover, '--rehearsal', '--no-space-check')) as recovery:
             try:
@@ -179,13 +180,15 @@ with tempfile.TemporaryDirectory() as safe:
         contents.verify()
     far.outage = far.refuse = None
     flip(*(part for key, part in vault.current(HELD_PART).items() if key not in older_parts))
-    with ProtectedCloud(compute=True) as new, report.test('without the early start, an older backup replaces a damaged one'):
+    with ProtectedCloud(compute=True) as new, \
+            report.test('without the early start, an older backup replaces a damaged one'):
         done = subprocess.run(new.command(*recover, '--rehearsal', '--no-early-start', '--json'),
                               stdout=subprocess.PIPE, timeout=300)
         check(done.returncode == 3 and {found[0] for found in findings(done.stdout)} - {'changed'} == {'older'}, done)
         ServerLab(new, None).reach(original, 'ACTIVE')
         Contents(new, volume).verify()
-    with ProtectedCloud(compute=True) as new, report.test('a damaged disk keeps its writes, and the older point restores'):
+    with ProtectedCloud(compute=True) as new, \
+            report.test('a damaged disk keeps its writes, and the older point restores'):
         done = subprocess.run(new.command(*recover, '--json'), stdout=subprocess.PIPE, timeout=300)
         check(done.returncode == 3 and findings(done.stdout) == [('incomplete', 'disk-of-server', 'guest')], done)
         lab, damaged = ServerLab(new, None), Contents(new, volume)

@@ -22,7 +22,8 @@ def unprotected_servers(site):
 
 
 with tempfile.TemporaryDirectory() as safe:
-    with ProtectedCloud(compute=True) as old, report.test('a new server is backed up again when it is filled', essential=True):
+    with ProtectedCloud(compute=True) as old, \
+            report.test('a new server is backed up again when it is filled', essential=True):
         Path(safe, 'small.raw').write_bytes(guest_vm.small_image())
         lab = ServerLab(old, safe + '/small.raw')
         recover = old.add_target(far, safe)

@@ -68,7 +68,8 @@ def drill(name, server, s3, keys, safe):
         check('keeps no versions' in stage.run(*elsewhere, '--as-of', then, status=1))
         stage.run(*recover, '--rehearsal', '--as-of', then)
         check(differences(had, shop.at(stage).picture()) == [] and versions(s3) == before)
-    with ProtectedCloud() as new, report.test(name + ': after a recovery, the older backups are whole and new ones are made'):
+    with ProtectedCloud() as new, \
+            report.test(name + ': after a recovery, the older backups are whole and new ones are made'):
         new.run(*recover, '--as-of', then)
         there = shop.at(new)
         check(differences(had, there.picture()) == [])
