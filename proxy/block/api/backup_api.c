@@ -320,6 +320,9 @@ int backup_begin_deletion(struct rest_call *call, const struct mirror_record *re
     if (lazy)
         return rest_fail(call, 409, "Backup %s is being restored to disk %s. If that disk is in the recycle bin, erase it there first.",
                          backup->id, LAZY_OF(lazy)->id);
+    /* The job only reads a snapshot, so the volume need not wait until the job has stopped. */
+    if (backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE && !backup->detached && backup_let_go(call->txn, backup, false, SLICE_NONE))
+        return rest_no_memory(call);
     rest_gate(call, backup->project_id);   /* An incremental one may just be begun. */
     backup->status = "deleting";
     backup->fail_reason = "";

@@ -109,6 +109,7 @@ static inline int64_t backup_job_soon(const struct backup_job *j) { return env_n
 /* Commits what 'change' does to a copy of the record. -E_GONE: the job is not wanted any more. */
 WAITS int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
                             const void *arg);
+bool      backup_job_is_wanted(void *job);
 WAITS int backup_job_moved(void *job, const struct backup_progress *progress);   /* For a backup_watch. */
 WAITS int backup_job_run(struct backup_job *j, uint32_t tries, struct error *err);   /* As an agent's make(). */
 

@@ -106,6 +106,13 @@ static int note_progress(struct backup_job *j, struct txn *txn, Rs__CinderBackup
     return 0;
 }
 
+bool backup_job_is_wanted(void *job)
+{
+    struct backup_job *j = job;
+
+    return is_same_job(j, mirror_find(&j->cinder->rest.mirror, BACKUP, j->key));
+}
+
 /* -E_GONE: nobody wants it any more. */
 int backup_job_moved(void *job, const struct backup_progress *progress)
 {
@@ -165,7 +172,8 @@ WAITS static int save(struct backup_job *j, struct error *err)
     struct disk_id              disk = disk_id_of(b->volume_id), own = disk_id_of(b->id), since;
     struct backup_place         before;
     struct backup_request       r = { .place = place_of(b), .disk = disk, .snapshot = b->snapshot_id[0] ? disk_id_of(b->snapshot_id) : own,
-                                      .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { backup_job_moved, j, 0 } };
+                                      .compress = true, .time_us = (uint64_t)b->data_timestamp, .watch = { backup_job_moved, j, 0 },
+                                      .is_wanted = backup_job_is_wanted };
 
     if (volume == NULL || (b->parent_id[0] && p == NULL))
         return error_set(err, -ENOENT, volume ? "the backup that this one was to be based on is gone" : "the volume is gone");

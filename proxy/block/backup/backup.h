@@ -68,6 +68,9 @@ struct backup_request {
     struct slice               wrapped_key; /* Sealed ones: for backup_wrapped_key(). */
     struct slice               document;    /* Sealed ones: for backup_document_read(). */
     struct backup_watch        watch;
+    /* Optional. Asked each second with the watch's 'ctx'. False cancels the parts under way, and gives -E_GONE.
+     * Not for a target, which may carry out a cancelled request after the backup's deletion. */
+    bool                     (*is_wanted)(void *ctx);
 };
 /* -EDQUOT: the account or container is full. -E_LIMIT: the chain is too long, or BACKUP_GAVE_WAY. */
 WAITS int backup_make(const struct backups *b, const struct backup_request *request, struct backup_progress *ret_made, struct error *err);

@@ -785,6 +785,7 @@ WAITS int backup_make(const struct backups *b, const struct backup_request *r, s
     if (!k)
         return error_set(err, -ENOMEM, "no memory for a backup");
     k->team = (struct team) { .b = b, .watch = &r->watch, .work = make_part, .mind_new = work_new, .mind_free = free, .rest = free_minds };
+    k->team.is_wanted = r->is_wanted;
     k->r = r;
     assert(!r->parent || !r->parent->key == !r->place.key);
     arena_init(&arena, 4 * (size_t)BACKUP_MANIFEST_MAX);

@@ -123,6 +123,7 @@ struct team {
     uint32_t                   members, at[TEAM_MAX];         /* The part that each task has not finished yet. */
     bool                       passed[TEAM_MAX];              /* That part's turn is over. */
     struct waitq               turns;
+    bool                     (*is_wanted)(void *ctx);         /* As in struct backup_request. */
     /* One part; 'mind' is the task's own memory. Fills in what it found and stored. */
     WAITS int (*work)(struct team *team, void *mind, uint32_t part, struct error *err);
     WAITS void *(*mind_new)(struct team *team);     /* NULL: no memory. */

@@ -2,6 +2,8 @@
 #include "proxy/block/backup/private.h"
 #include "proxy/target/turn.h"
 
+enum { ASK_MS = 1000 };
+
 static void fail(struct team *team, int rc, const struct error *err)
 {
     if (team->rc == 0) {
@@ -87,6 +89,21 @@ WAITS static void member(void *arg)
         fail(team, rc, &err);
 }
 
+/* On a slow link, one part takes minutes. The watch is not called meanwhile, because health takes that for progress. */
+WAITS static int await_members(struct team *team)
+{
+    if (!team->is_wanted)
+        return task_group_wait(&team->tasks, TASK_FOREVER);
+    for (;;) {
+        int rc = task_group_wait(&team->tasks, soon(team->b, ASK_MS));
+
+        if (rc != -ETIMEDOUT)
+            return rc;
+        if (!team->is_wanted(team->watch->ctx))
+            return -E_GONE;
+    }
+}
+
 WAITS static int run_until_pause(struct team *team, struct error *err)
 {
     uint32_t size = team->b->target ? TEAM_MAX : BACKUP_AT_ONCE;
@@ -101,7 +118,7 @@ WAITS static int run_until_pause(struct team *team, struct error *err)
     if (rc)
         error_set(err, rc, "a backup's tasks can't start: %s", error_text(rc));
     else
-        rc = task_group_wait(&team->tasks, TASK_FOREVER);
+        rc = await_members(team);
     task_group_close(&team->tasks);
     if (team->rest)
         team->rest(team);

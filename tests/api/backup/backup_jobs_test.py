@@ -64,4 +64,12 @@ with Two() as cloud:
     with report.test('one proxy does all jobs of a target with a limit'):
         check(target(cloud.data, 'set', 'far', '--limit', '500M').returncode == 0)
         check(len(site.finish(site.begin_held(volumes[:3], running=3))) == 1)
+    with report.test('a forced deletion frees the volume at once'):
+        doomed, = site.begin_held([little], running=1)
+        site.api.action('/backups/' + doomed, 'os-force_delete')
+        status = site.api.ok(200, 'GET', '/volumes/' + little['id'])['volume']['status']
+        site.s3.hold(lambda method, backup: False)
+        site.api.until('/backups/' + doomed, None, looks=5000)
+        check(status == 'available')
+        check(not site.s3.vault.current(doomed) and not site.s3.vault.uploads)
 report.exit()

@@ -361,6 +361,53 @@ static void backup__goes_on_where_it_was_ended(void **state)
     disk_cluster_run(resumed);
 }
 
+static struct env *real_env;
+
+static int64_t real_now(struct env *env)
+{
+    (void)env;
+    return env_now(real_env);
+}
+
+WAITS static int work_slowly(struct env *env, enum work_kind kind, work_fn fn, void *arg)
+{
+    int rc = task_sleep(10 * NS_PER_S);
+
+    (void)env;
+    return rc ? rc : env_work(real_env, kind, fn, arg);
+}
+
+static bool refuse(void *ctx)
+{
+    (void)ctx;
+    return false;
+}
+
+static void unwanted(struct disk_cluster *f)
+{
+    struct fixture x;
+
+    start(&x, f, MIB);
+    fill(&x, 0, MIB, false);
+    snapshot(&x, 1);
+    struct backup_request r = { .place = place_of(&x, 1), .disk = x.disk, .snapshot = id_of(101), .watch = { moved, &x, 0 }, .is_wanted = refuse };
+    int64_t               before = counter_value("backup_stored_bytes");
+    struct env            slow = { .ops = &(struct env_ops) { .now = real_now, .work = work_slowly }, .sched = x.b.env->sched };
+
+    real_env = x.b.env;
+    x.b.env = &slow;
+    assert_int_equal(backup_make(&x.b, &r, &x.made, NULL), -E_GONE);
+    assert_int_equal(counter_value("backup_stored_bytes"), before);
+    assert_int_equal(x.moves, 0);
+    end(&x);
+}
+
+static void backup__stops_within_a_slow_part(void **state)
+{
+    (void)state;
+    disk_cluster_run(unwanted);
+}
+
 static uint32_t pauses_seen;
 
 /* Keeps its turn until the job under test has paused. */
@@ -642,6 +689,7 @@ int main(void)
         cmocka_unit_test(backup__reads_a_scattered_disk_by_segments),
         cmocka_unit_test(backup__incremental_ones_have_what_changed),
         cmocka_unit_test(backup__goes_on_where_it_was_ended),
+        cmocka_unit_test(backup__stops_within_a_slow_part),
         cmocka_unit_test(backup__pauses_for_other_jobs),
         cmocka_unit_test(backup__damage_is_found),
         cmocka_unit_test(sealed__any_backup_can_be_deleted),
