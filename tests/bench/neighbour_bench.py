@@ -34,6 +34,7 @@ LINK_BITS_PER_S = {'loopback': None, 'limited': 250_000_000}
 REBUILD_MIB_PER_S = {'loopback': 200, 'limited': 40}   # The size of one rebuild, for each of those seconds.
 WRITE_BYTES, BEGUN_BYTES = 4 * MIB, 2 * MIB
 DOWNLOADED_OBJECTS = 16
+REMOTE_COPIES = 2
 RECEIVED_COLUMN, SENT_COLUMN = 9, 1   # Of /proc/net/dev, for the far end of a machine's link.
 LOOK_S, REBUILD_S = 0.1, 120
 FORGET_S = 3   # For so long, drives and links still make way for the small requests of the last round.
@@ -175,6 +176,7 @@ def backup(site):
     yield ended
     site.api.action(path, 'os-force_delete')
     site.api.until('/volumes/' + site.source['id'], 'available', looks=3000)
+    site.api.until(path, None)
 
 
 def copy(site):
@@ -204,6 +206,8 @@ def measure(site, work, kinds):
     def progress():
         if work is downloads:
             return link_bytes(site.first, SENT_COLUMN)
+        if work is backup:   # Any machine may make it, and that machine receives no copy.
+            return sum(link_bytes(machine, RECEIVED_COLUMN) for machine in site.rack.machines) // REMOTE_COPIES
         return site.total('scrub_bytes') if work is scrub else site.received_bytes()
     if work is rebuild:
         site.miss_writes()
