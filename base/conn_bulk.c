@@ -41,7 +41,6 @@ struct conn_pace {
     struct conn_path *path; /* Of a download. */
     struct pacing own;      /* Without a path. */
     size_t step_bytes;      /* That may be written now. 0: the step is not paced. */
-    int64_t peer_shared_until;
 
     struct conn_buffers buffers;
     struct conn_upload upload;
@@ -52,6 +51,8 @@ struct conn_pace {
 
 /* A process does not know its machine's cabling, so all connections count as users of one link. */
 static struct link_users users;
+/* For all connections to nodes: an unpaced one would fill this node's queue, and the paced ones would yield to it. */
+static _Atomic int64_t peer_shared_until;
 static struct link_clients clients;
 static pthread_mutex_t clients_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
 
@@ -135,7 +136,7 @@ size_t conn_bulk_step_bytes(const struct conn *conn)
 void conn_note_peer_link_shared(struct conn *conn)
 {
     if (get_pace(conn))
-        conn->pace->peer_shared_until = now_of(conn) + LINK_SHARED_MS * NS_PER_MS;
+        peer_shared_until = now_of(conn) + LINK_SHARED_MS * NS_PER_MS;
 }
 
 /* --- Sending --- */
@@ -159,8 +160,8 @@ static bool is_crowded(const struct conn_pace *pace)
 
 static bool needs_pacing(struct conn_pace *pace, int64_t now)
 {
-    return now >= pacing_of(pace)->retry_at &&
-           (now < pace->peer_shared_until || link_users_is_shared(&users, now) || is_crowded(pace));
+    return now >= pacing_of(pace)->retry_at && ((pace->to_node && now < peer_shared_until) ||
+                                                link_users_is_shared(&users, now) || is_crowded(pace));
 }
 
 static bool has_lasting_queue(const struct link_pacer *pacer, int64_t now)
