@@ -3,7 +3,7 @@
 
 #include "admin/services.h"
 #include "base/flow_usage.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/server.pb-c.h"
 #include "proxy/rest/rest.h"

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "base/budget_node.h"
-#include "base/budget_reserve.h"
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/machine.h"

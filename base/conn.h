@@ -72,4 +72,8 @@ void      conn_end(struct conn *conn);           /* Ends our side after what was
 void      conn_shutdown(struct conn *conn);      /* Makes waits on it fail; from any task. */
 struct conn *conn_free(struct conn *conn);       /* Closes. Accepts NULL. No task may be waiting on it. */
 
+/* A second certificate of a TLS server, for the clients that ask for its name (SNI).
+ * 'pem_file' has the key and the chain. It may appear, change and vanish later. Call this once, before the first connection. */
+int tls_add_named(struct tls *tls, const char *pem_file);
+
 #endif

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/budget_reserve.h"
+#include "base/budget.h"
 #include "base/conn_buffers.h"
 #include "base/conn_paced.h"
 #include "base/conn_path.h"

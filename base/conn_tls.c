@@ -18,7 +18,7 @@
 #include "base/attention.h"
 #include "base/conn_private.h"
 #include "base/log.h"
-#include "base/tls_named.h"
+#include "base/conn.h"
 
 enum { RECORD_BYTES = 16384 };   /* The most that one record carries. */
 enum { MEMBER_READ_BYTES = 4 * (RECORD_BYTES + 256) };
@@ -30,7 +30,7 @@ struct tls {
     bool     server;
     struct tls_options options;          /* Its texts are owned. */
     uint64_t stamp;                      /* Of the files, when they were last tried. */
-    char    *named_file;                 /* tls_named.h */
+    char    *named_file;                 /* tls_add_named() */
     SSL_CTX *named;                      /* NULL while there is no such file. */
     uint64_t named_stamp;
 };

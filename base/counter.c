@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "base/counter_totals.h"
 
 /* Weak: a program may have none of a kind. */
 extern struct counter *const   __stop_counters[] __attribute__((weak));

@@ -63,4 +63,12 @@ void     histogram_record(struct histogram *histogram, uint64_t us);
 /* All of them as Prometheus text exposition 0.0.4; malloc()ed, NUL-terminated. */
 char *counters_text(size_t *ret_size);
 
+/* The sums of histograms, for averages over a time. Any thread. */
+struct histogram_totals {
+    uint64_t count, sum_us;
+};
+
+/* Of all histograms that have this name, and whose labels begin with 'labels'. */
+struct histogram_totals histogram_totals(const char *name, const char *labels);
+
 #endif

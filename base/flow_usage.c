@@ -8,7 +8,6 @@
 #include <stdlib.h>
 
 #include "base/flow_report.h"
-#include "base/flow_share.h"
 #include "base/hash.h"
 
 enum {

@@ -41,4 +41,12 @@ void task_charge_volume(struct env *env, const char *owner_id,
                         const char *disk_id); /* Its owner always pays. */
 void task_charge_like(struct flow flow);      /* Takes the project and the subject of 'flow'. */
 
+/* Counts a group commit for each of its requests.
+ *
+ * The drive's queue counts the whole write for the committing task's flow. That is the most urgent request's, so a
+ * database would otherwise be shown with the bytes of its noisy neighbour.
+ * Call it for each request, right after the write that was counted for 'payer'. The request's project, subject and
+ * job then have one write of 'bytes'. The counts of classes stay those of the drive. */
+void flow_share_write(struct env *env, struct flow payer, struct flow request, uint64_t bytes, bool is_first);
+
 #endif

@@ -4,7 +4,6 @@
 #include <assert.h>
 
 #include "base/flow.h"
-#include "base/periodic_grid.h"
 
 static bool uses_grid;
 

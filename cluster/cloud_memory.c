@@ -6,7 +6,7 @@
 #include "base/budget.h"
 #include "cluster/cloud_private.h"
 #include "storage/device/kv_rocks.h"
-#include "storage/row/row_memory.h"
+#include "storage/row/row_cache.h"
 
 enum { LENDERS = 2, STEPS = 32, STEPS_KEPT = 4 /* Of a share. Sizes change in steps, and so seldom. */ };
 

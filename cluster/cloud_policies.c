@@ -4,7 +4,7 @@
 
 #include "base/config.h"
 #include "cluster/cloud.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 static struct policy *policy_named(struct cloud_plan *plan, const char *name)
 {

@@ -16,7 +16,7 @@
 #include "cmd/cluster_classes.h"
 #include "cmd/cluster_form.h"
 #include "cmd/node/assembly.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 enum { DRIVES_DEFAULT = 6, REPLICATED_3_DRIVES = 3, EC_4_2_DRIVES = 6, EXIT_USAGE = 2 };
 

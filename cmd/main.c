@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/periodic_grid.h"
+#include "base/periodic.h"
 #include "cmd/commands.h"
 #include "compute/backup/files/file_reader_process.h"
 #include "cmd/node/cloud_relay.h"

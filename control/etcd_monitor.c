@@ -10,8 +10,8 @@
 
 #include "base/flow.h"
 #include "base/counter.h"
-#include "base/periodic_grid.h"
-#include "control/etcd_home.h"
+#include "base/periodic.h"
+#include "control/store.h"
 
 COUNTER(control_members_left, "Times that a silent etcd member was left for one that answers.");
 

@@ -6,7 +6,7 @@
 
 #include "base/counter.h"
 #include "control/etcd.h"
-#include "control/poll.h"
+#include "control/store.h"
 
 COUNTER(control_polls_saved, "Periodic reads of the control store that were answered from memory.");
 

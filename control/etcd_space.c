@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "control/etcd.h"
-#include "control/etcd_compact.h"
+#include "control/store.h"
 
 enum { DEFRAGMENT_MS = 5 * 60 * 1000 /* It rewrites a database of up to 8 GiB. */ };
 

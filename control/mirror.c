@@ -1,7 +1,6 @@
 /* control/mirror.c - see mirror.h. A hash table by key, and a list of each kind. */
 #include "base/attention.h"
 #include "control/mirror.h"
-#include "control/mirror_kind.h"
 
 #include <assert.h>
 #include <stdio.h>

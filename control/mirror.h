@@ -96,4 +96,8 @@ uint32_t mirror_count(const struct mirror *mirror, int kind, const char *project
 /* Formats a key into 'out' of MIRROR_KEY_MAX; -E_LIMIT. */
 int mirror_key(char *out, const char *format, ...) PRINTF_LIKE(2, 3);
 
+/* For those who read another service's mirror, and know its records by their keys.
+ * The kind with this prefix, such as "volume/". The mirror must have it. */
+int mirror_kind_of(const struct mirror *mirror, const char *prefix);
+
 #endif

@@ -15,7 +15,7 @@
 #include "control/internal.h"
 #include "control/large_value.h"
 #include "control/lock.h"
-#include "control/poll.h"
+#include "control/store.h"
 #include "proto/control.pb-c.h"
 #include "ring/builder.h"
 #include "ring/class.h"

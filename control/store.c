@@ -5,7 +5,6 @@
 
 #include "base/log.h"
 #include "control/internal.h"
-#include "control/poll.h"
 
 enum { PREFIX_TRIES = 16 };   /* Restarts of a paged read that changes kept overtaking. */
 enum { PATIENT_REST_MS = 1000 };

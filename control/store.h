@@ -161,4 +161,22 @@ WAITS int control_etcd_disarm(struct control *control, const char *url, uint64_t
  * transport was stopped: no call may arrive any more. Accepts NULL; returns NULL. */
 WAITS struct control *control_close(struct control *control);
 
+/* Drops etcd's history before '*revision', unless that is 0, and sets it to the member's present revision for the next
+ * call. Watches that lag by more than the time between two calls read everything anew. */
+WAITS int control_etcd_compact(struct control *control, const char *url, uint64_t *revision);
+
+/* For a node that has a member of etcd on its own machine. */
+
+/* Calls and watches go to the member at 'url' whenever it answers well. A URL that is not asked is ignored. */
+void control_etcd_prefer(struct control *control, const char *url);
+/* When the member at 'url' last answered a call that any member could serve, by env_now(). 0: never. */
+int64_t control_etcd_heard(struct control *control, const char *url);
+
+/* Cheap reads for periodic jobs that mostly find nothing new. */
+enum { CONTROL_POLL_LAG_MS = 2000 };
+
+/* Runs the job, and returns its result. The job's reads may be answered from memory. They then show the store as it was
+ * at most CONTROL_POLL_LAG_MS ago, with all that this process has read or written. */
+WAITS int control_poll(struct control *control, int (*job)(void *ctx), void *ctx);
+
 #endif

@@ -9,8 +9,7 @@
 
 #include "base/hex.h"
 #include "base/text.h"
-#include "identity/catalog_host.h"
-#include "identity/public_name.h"
+#include "identity/identity.h"
 #include "base/ports.h"
 #include "identity/resource.h"
 

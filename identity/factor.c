@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "identity/resource.h"
-#include "identity/totp.h"
+#include "identity/private.h"
 
 /* --- One-time codes. --- */
 

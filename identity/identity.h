@@ -10,6 +10,8 @@
 #ifndef IDENTITY_IDENTITY_H
 #define IDENTITY_IDENTITY_H
 
+#include <jansson.h>
+
 #include "control/store.h"
 #include "base/http/http.h"
 
@@ -161,5 +163,16 @@ int64_t identity_limit(const struct identity *identity, const char *service, con
 WAITS void keystone_handle(void *ctx /* struct identity */, struct http_request *rq);
 const struct http_route *keystone_route_at(uint32_t i);   /* NULL behind the last. */
 WAITS void identity_auth_v1(struct identity *identity, struct http_request *rq);   /* X-Auth-User "project:user" or "user". */
+
+/* The DNS names of the cloud beside its address.
+ *
+ * The names and the address have certificates of different authorities, and a client may trust only one. So the catalog
+ * has a name for clients that came by that name, and the address for the others.
+ * 'names' is an array of strings, which is copied. A wildcard stands for one label. */
+void identity_set_public_names(struct identity *identity, const json_t *names);
+
+/* The catalog of a proxy that listens on all addresses.
+ * While 'echo', a catalog names the host that its request named: only the client knows which address it can reach. */
+void identity_echo_request_host(struct identity *identity, bool echo);
 
 #endif

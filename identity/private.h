@@ -242,7 +242,7 @@ int  iam_resolve_user(struct identity *identity, const char *id, const char *acc
 
 /* --- catalog.c --- */
 /* The catalog as in a token's body, without endpoints that need a project when there is none. New reference. */
-/* As identity_url(), for the client of 'rq' (public_name.h). */
+/* As identity_url(), for the client of 'rq' (identity_set_public_names()). */
 void    catalog_url(struct identity *identity, const struct http_request *rq, const char *name, char *out, size_t capacity);
 json_t *catalog_json(struct identity *identity, const struct http_request *rq, const struct identity_context *who);
 /* The program's own, as the API shows them. New references. */
@@ -464,5 +464,9 @@ void api_put_name(struct txn *txn, const char *id, const char *kind, const char 
 void iam_drop(struct txn *txn, const struct mirror_record *record);   /* An IAM entity as it is, with its name (iam.c). */
 /* A name or id as a client may choose it: 1 to IDENTITY_NAME_MAX bytes of UTF-8 without control bytes. */
 bool api_valid_name(struct slice name);
+
+/* One-time codes of a key that is not stored yet (factor.c).
+ * Whether a login would accept the passcode now. 'blob' is the key in base32. */
+bool totp_fits(struct slice blob, int64_t now_s, struct slice passcode);
 
 #endif

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "ring/memo.h"
 #include "ring/wire.h"
 
 static const char RING_MAGIC[WIRE_MAGIC_BYTES] = { 'R', 'S', 'T', 'K', 'R', 'I', 'N', 'G' };

@@ -6,6 +6,7 @@
 #ifndef RING_RING_H
 #define RING_RING_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -131,5 +132,13 @@ struct ring_handoff {
 
 void     ring_handoff_init(struct ring_handoff *walk, const struct ring *ring, uint32_t partition);
 uint16_t ring_handoff_next(struct ring_handoff *walk);   /* RING_NONE: that was all. */
+
+/* Results that take a walk over all partitions, and stay true since a ring never changes. */
+struct ring_memo {
+    atomic_uint undispersed; /* One more than ring_undispersed() gives; 0: not counted yet. */
+};
+
+/* On any thread. It lives as long as the ring. */
+struct ring_memo *ring_memo(const struct ring *ring);
 
 #endif

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "ring/builder.h"
-#include "ring/memo.h"
+#include "ring/ring.h"
 #include "ring/tier.h"
 
 static uint32_t lower(uint32_t a, uint32_t b)

@@ -21,8 +21,8 @@
 #include "cluster/public_holder.h"
 #include "cluster/ring_file.h"
 #include "cluster/upgraded.h"
-#include "control/poll.h"
-#include "identity/public_name.h"
+#include "control/store.h"
+#include "identity/identity.h"
 
 #define STATE_KEY "acme/state"
 #define KEPT_FILE "acme.json"

@@ -2,7 +2,7 @@
 #include "admin/activity/private.h"
 #include "compute/backup/recovery.h"
 #include "compute/server/hosts_admin.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/recovery.pb-c.h"
 

@@ -23,7 +23,7 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "base/task_each.h"
-#include "control/poll.h"
+#include "control/store.h"
 
 #define SENT_KEY "alerts/sent"
 

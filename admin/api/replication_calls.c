@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
-#include "proxy/replication/compare.h"
+#include "proxy/replication/replicator.h"
 #include "proxy/s3/s3.h"
 
 enum { PAGE = 1000, STEP_MS = 20000, PAGE_ARENA = 64 * 1024 * 1024 };

@@ -28,9 +28,9 @@
 #include "admin/services.h"
 #include "admin/health/space.h"
 #include "cluster/drives/rebuild.h"
-#include "control/poll.h"
+#include "control/store.h"
 #include "proto/cluster.pb-c.h"
-#include "proxy/replication/compare.h"
+#include "proxy/replication/replicator.h"
 #include "storage/device/mutant.h"
 
 #define BACKUP_KEY SLICE(BACKUP_TIME_KEY)

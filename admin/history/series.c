@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/counter.h"
-#include "base/counter_totals.h"
 #include "cluster/cloud_private.h"
 #include "storage/device/device.h"
 

@@ -4,7 +4,7 @@
 #include "admin/settings.h"
 #include "cluster/drives/drive_parts.h"
 #include "cluster/drives/ring_direct.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 enum { LOOK_MS = 20, FOLLOW_MS = 10000 };
 

@@ -10,7 +10,7 @@
 #include "admin/proxy_call.h"
 #include "cluster/drives/drive_parts.h"
 #include "proxy/object/migration.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 #include "storage/row/row_move.h"
 
 /* Written before each migration. A cluster without it never looks for any. */

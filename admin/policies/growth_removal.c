@@ -19,7 +19,7 @@
 #include "base/progress.h"
 #include "cluster/members/cluster_members.h"
 #include "proxy/block/disk/relocate.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 #define PROGRESS_KEY "policy-removal/%s"
 

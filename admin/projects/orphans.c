@@ -9,7 +9,7 @@
 #include "admin/projects/project_records.h"
 #include "admin/services.h"
 #include "identity/retire.h"
-#include "proxy/target/claim.h"
+#include "proxy/target/target.h"
 
 enum {
     TICK_MS = 2000,   /* Between looks at the list of projects. A change of it starts a search, */

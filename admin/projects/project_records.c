@@ -10,7 +10,7 @@
 #include "compute/network/balancer/octavia.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/network.pb-c.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proxy/secret/barbican.h"
 
 enum service { NOVA, CINDER, GLANCE, NEUTRON, OCTAVIA, BARBICAN, RECOVERY };

@@ -9,7 +9,7 @@
 #include "compute/backup/protection.h"
 #include "control/agent.h"
 #include "control/job_lock.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/image.pb-c.h"
 #include "proxy/target/keep_until.h"

@@ -3,7 +3,7 @@
 
 #include "admin/recover/disaster.h"
 #include "admin/recover/kinds.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proxy/block/api/backups.h"
 
 static void add_parts(struct cloud *cloud, const Rs__RecoveryPoint *point, struct backup_entry *entry,

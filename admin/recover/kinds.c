@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proxy/target/keep_until.h"
 
 static const struct backup_kind *const kinds[] = {&backup_kind_bucket, &backup_kind_image,

@@ -4,7 +4,7 @@
 #include "admin/disk_owners.h"
 #include "admin/services.h"
 #include "base/json.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proxy/rest/rest.h"
 
 static json_t *describe_rate(uint64_t count)

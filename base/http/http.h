@@ -119,6 +119,9 @@ WAITS int http_reply_empty(struct http_request *rq);   /* Content-Length: 0, or 
 /* Streams: 'size' known in advance (UINT64_MAX: chunked, or close for HTTP/1.0). */
 WAITS int http_reply_stream(struct http_request *rq, uint64_t size);
 WAITS int http_reply_write(struct http_request *rq, struct slice bytes);          /* Gathers small writes. */
+enum { HTTP_REPLY_PARTS_MAX = 16 };
+/* As http_reply_write() for each part. */
+WAITS int http_reply_write_parts(struct http_request *rq, const struct slice *parts, uint32_t count);
 WAITS int http_reply_flush(struct http_request *rq);   /* Sends what was gathered so far. */
 WAITS int http_reply_end(struct http_request *rq);
 /* After a failure in mid-stream: the connection is closed so that the client sees a short body. */
@@ -177,6 +180,9 @@ WAITS void http_serve_on_control(struct http_request *rq, http_handler handler, 
 uint16_t http_server_port(const struct http_server *server);
 /* Lets the handler of 'server' answer a request that came to another server of this process, which is stopped before it. */
 WAITS void http_server_serve(struct http_server *server, struct http_request *rq);
+/* As http_server_serve(), and the request also takes its turn at 'server', and counts in that server's rate limits,
+ * metrics and access log. 'server' belongs to the request's present loop, and is stopped after the request's own. */
+WAITS void http_server_pass(struct http_server *server, struct http_request *rq);
 /* No new connections, and clients are told to close theirs. Whatever comes on one of them within 'quiet_ms' of its last answer is
  * answered still: its client could not know. Waits for no client; http_server_stop() does. */
 WAITS void http_server_drain(struct http_server *server, uint32_t quiet_ms);
@@ -234,5 +240,10 @@ bool         http_valid_utf8(struct slice text);
 bool http_host_valid(struct slice host);
 bool http_is_token(struct slice text);
 bool http_is_value(struct slice text);   /* No control bytes but tabs. */
+
+/* A request that turns out to be large, such as a download or a server-side copy.
+ * Before the first of 'bytes' is read. A large read may queue for minutes, and must not keep the seat of a small
+ * request meanwhile (turn.h). */
+WAITS void http_begin_transfer(struct http_request *rq, uint64_t bytes);
 
 #endif

@@ -72,7 +72,7 @@ struct http_reply {
 struct http_connection {
     struct http_request rq;      /* The request being handled. */
     struct http_server *server;
-    struct http_server *service;           /* Whose turns the request takes: 'server', unless it was passed on (pass.h). */
+    struct http_server *service;           /* Whose turns the request takes: 'server', unless it was passed on (http_server_pass()). */
     const struct http_server *logged_as;   /* Likewise, of its name in logs and metrics. It may be another loop's. */
     struct http_connection *previous, *next;   /* Of server->connections. */
     struct conn *conn;
@@ -85,7 +85,7 @@ struct http_connection {
     bool     handling;           /* In server->request_count. */
     uint32_t project;            /* flow_project_key() of its last request; 0: anonymous. */
     uint32_t transfer_project;
-    bool     transferring;       /* The request counts in base/budget_reserve.h, for that project. */
+    bool     transferring;       /* The request counts in base/budget.h, for that project. */
     struct http_head head;
     struct buf *in;              /* Bytes received; NULL while idle. */
     uint32_t in_start, in_end;   /* Unread part of 'in'. */

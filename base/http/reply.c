@@ -12,7 +12,7 @@
 #include "base/conn_paced.h"
 #include "base/flow.h"
 #include "base/http/private.h"
-#include "base/http/reply_parts.h"
+#include "base/http/http.h"
 
 enum { TEXT_FIRST_BYTES = 1024, TURN_SEND_BYTES = 64 * 1024, GATHER_BELOW_BYTES = 4096, IOV_MAX_HERE = 4 + HTTP_REPLY_PARTS_MAX };
 

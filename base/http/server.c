@@ -10,15 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/budget_reserve.h"
+#include "base/budget.h"
 #include "base/failures.h"
 #include "base/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"
-#include "base/http/transfer.h"
 #include "base/log.h"
-#include "base/http/pass.h"
+#include "base/http/http.h"
 #include "base/http/private.h"
 
 enum {

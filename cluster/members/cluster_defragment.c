@@ -9,7 +9,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_etcd_watch.h"
-#include "control/etcd_compact.h"
+#include "control/store.h"
 #include "control/lock.h"
 #include "proto/cluster.pb-c.h"
 

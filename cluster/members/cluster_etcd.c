@@ -26,7 +26,7 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
-#include "control/etcd_home.h"
+#include "control/store.h"
 
 #define PROGRAM "/usr/bin/etcd"
 #define KEPT_NAME "etcd-members"

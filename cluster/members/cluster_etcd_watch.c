@@ -13,7 +13,7 @@
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/cluster_etcd.h"
-#include "control/etcd_home.h"
+#include "control/store.h"
 #include "proto/cluster.pb-c.h"
 
 enum {

@@ -23,7 +23,7 @@
 #include "base/log_event.h"
 #include "base/machine.h"
 #include "base/rpc_tcp.h"
-#include "base/tls_named.h"
+#include "base/conn.h"
 #include "admin/acme/acme.h"
 #include "cluster/members/certificates.h"
 #include "admin/cloud_actions.h"

@@ -4,7 +4,7 @@
 
 #include "cluster/upgraded.h"
 #include "cmd/node/assembly.h"
-#include "compute/image/upgrade.h"
+#include "compute/image/glance.h"
 
 /* Lists of checksums came in the same release as bundles. */
 static bool all_verify_checksums(void *cloud)

@@ -7,7 +7,7 @@
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_web_ports.h"
 #include "cmd/node/own_address.h"
-#include "identity/catalog_host.h"
+#include "identity/identity.h"
 
 enum { LULL_LOOK_MS = 5 };
 

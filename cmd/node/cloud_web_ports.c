@@ -5,7 +5,7 @@
 #include <strings.h>
 
 #include "admin/acme/acme.h"
-#include "base/http/pass.h"
+#include "base/http/http.h"
 #include "base/text.h"
 #include "cmd/node/assembly.h"
 #include "proxy/aws/auth.h"

@@ -4,7 +4,7 @@
  * is "outgrown": it does not count as protection, and another run follows when the writes have paused. */
 #include "compute/backup/private.h"
 #include "compute/backup/protection.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/disk/usage.h"

@@ -5,7 +5,7 @@
 #include "compute/backup/private.h"
 #include "compute/backup/protection.h"
 #include "compute/backup/retention.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/target/keep_until.h"

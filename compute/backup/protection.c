@@ -5,7 +5,7 @@
 
 #include "compute/backup/private.h"
 #include "compute/backup/retention.h"
-#include "control/mirror_kind.h"
+#include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
 #include "proxy/target/state.h"
 

@@ -3,7 +3,7 @@
 
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
-#include "compute/image/upgrade.h"
+#include "compute/image/glance.h"
 #include "base/http/fetch.h"
 
 /* --- What is wanted. --- */

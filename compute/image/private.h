@@ -42,7 +42,7 @@ struct glance {
     struct credit         checks;
     struct upload_slot   *uploads;       /* Those that run or wait. */
     struct waitq          upload_ended;
-    bool                (*all_verify)(void *ctx);   /* upgrade.h */
+    bool                (*all_verify)(void *ctx);   /* glance_gate_checksums() */
     void                 *all_verify_ctx;
     char                  life[40];      /* "NODE/RANDOM": this process, this time. */
 };

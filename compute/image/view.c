@@ -19,7 +19,7 @@
 #include "compute/image/private.h"
 #include "compute/image/slices.h"
 #include "proxy/block/disk/reclaim.h"
-#include "proxy/block/nbd/activity.h"
+#include "proxy/block/nbd/nbd.h"
 
 COUNTER(image_views, "Images that were unpacked for volumes.");
 

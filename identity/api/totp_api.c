@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "identity/resource.h"
-#include "identity/totp.h"
+#include "identity/private.h"
 
 #define OPTION_ENABLED "multi_factor_auth_enabled"
 #define OPTION_RULES "multi_factor_auth_rules"

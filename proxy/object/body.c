@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
-#include "base/budget_reserve.h"
 #include "base/flow.h"
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"

@@ -1,7 +1,7 @@
 /* proxy/object/gather.c - see gather.h. */
 #include "proxy/object/gather.h"
 
-#include "storage/blob/blob_ready.h"
+#include "storage/blob/blob.h"
 
 static void add(struct object_gather *gather, struct slice bytes, struct buf *held)
 {

@@ -10,7 +10,6 @@
  * Dropped before COMPLETE the blob writer asks the devices to forget; after it,
  * bytes that no row names are for garbage collection. */
 #include "base/budget.h"
-#include "base/budget_reserve.h"
 #include "base/flow.h"
 #include "proxy/object/put_private.h"
 

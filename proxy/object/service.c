@@ -5,7 +5,7 @@
 
 #include <xxhash.h>
 
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,
                        struct error *err)

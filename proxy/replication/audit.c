@@ -1,4 +1,4 @@
-/* Begins comparisons of replicas with their sources, on demand and regularly; see look.h and compare.h. */
+/* Begins comparisons of replicas with their sources, on demand and regularly; see look.h and replicator.h. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
@@ -6,9 +6,9 @@
 #include "base/json.h"
 #include "base/log.h"
 #include "identity/identity.h"
-#include "proxy/replication/compare.h"
+#include "proxy/replication/replicator.h"
 #include "proxy/replication/look.h"
-#include "proxy/target/claim.h"
+#include "proxy/target/target.h"
 #include "proxy/target/state.h"
 
 enum {

@@ -5,6 +5,7 @@
 #ifndef PROXY_REPLICATION_REPLICATOR_H
 #define PROXY_REPLICATION_REPLICATOR_H
 
+#include "base/json.h"
 #include "proxy/object/replication.h"
 #include "proxy/target/client.h"
 
@@ -47,5 +48,16 @@ struct sync_signed {
 enum { SYNC_SIGNATURE_SIZE = 41 };
 int sync_signature(const char *realm_key, const struct sync_signed *request,
                    char ret_hex[SYNC_SIGNATURE_SIZE]);
+
+/* Comparisons of replicas with their sources, and the claims that outlive their projects. */
+
+/* Queues a comparison with each of the bucket's destinations. -ENOENT: it has none. On the control loop. */
+WAITS int replication_resync(const struct replicator *replicator, const struct container *container,
+                             struct error *err);
+/* For health: {"subject_kind", "subject_id", "cause"} for each target whose replicas were not all compared in time.
+ * Accepts NULL. On the control loop. */
+json_t *replication_overdue(const struct replicator *replicator);
+/* Frees the destination buckets of projects that were deleted. Any loop. */
+WAITS int replication_release_claims(const struct replicator *replicator);
 
 #endif

@@ -1,9 +1,9 @@
 /* PutBucketReplication, GetBucketReplication and DeleteBucketReplication. */
 #include "proxy/aws/xml.h"
-#include "proxy/replication/compare.h"
+#include "proxy/replication/replicator.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/replication.h"
-#include "proxy/target/claim.h"
+#include "proxy/target/target.h"
 
 #define SHOWN_DOCUMENT SLICE("replication-xml")
 

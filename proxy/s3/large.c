@@ -1,5 +1,5 @@
 /* proxy/s3/large.c - see large.h. */
-#include "base/http/transfer.h"
+#include "base/http/http.h"
 #include "proxy/aws/account.h"
 #include "proxy/s3/large.h"
 

@@ -4,8 +4,7 @@
 #include <strings.h>
 
 #include "base/http/failure.h"
-#include "base/http/reply_parts.h"
-#include "base/http/transfer.h"
+#include "base/http/http.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/event.h"
 #include "proxy/object/gather.h"

@@ -1,7 +1,7 @@
 /* proxy/swift/large.c - see large.h. */
 #include "proxy/swift/large.h"
 
-#include "base/http/transfer.h"
+#include "base/http/http.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/guard.h"
 #include "proxy/swift/symlink.h"

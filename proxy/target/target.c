@@ -8,7 +8,7 @@
 #include "base/loops.h"
 #include "base/text.h"
 #include "proxy/object/sealed_secret.h"
-#include "proxy/target/claim.h"
+#include "proxy/target/target.h"
 #include "proxy/target/state.h"
 
 static const struct mirror_kind kinds[KINDS] = {

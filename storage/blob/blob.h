@@ -105,6 +105,8 @@ WAITS int blob_reader_new(struct blob_client *client, Rs__Extent *const *extents
 /* The next bytes, in order, verified; the caller unrefs the part's buffer. size 0: the end.
  * Reads ahead within the window. -E_UNAVAILABLE: too few fragments. */
 WAITS int blob_read(struct blob_reader *reader, struct buf_part *ret_part, struct error *err);
+/* As blob_read(), for the rest of the segment that blob_read() has begun to give. False: no rest is left. */
+bool blob_read_ready(struct blob_reader *reader, struct buf_part *ret_part);
 WAITS struct blob_reader *blob_reader_free(struct blob_reader *reader);
 
 /* --- Fetching: bytes as one device has them, by one call, for a caller who knows what they must be. NOTHING OF IT IS VERIFIED: he

@@ -9,7 +9,7 @@
 #include "base/counter.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
-#include "storage/blob/volume_headers.h"
+#include "storage/blob/volume.h"
 
 COUNTER(blob_chunks_read_ahead, "Chunks that were read together with their neighbours in the data file.");
 COUNTER(blob_chunks_read_in_vain, "Of these, chunks that nobody asked for in time.");

@@ -22,7 +22,7 @@
 #include "base/progress.h"
 #include "storage/blob/blob_cache.h"
 #include "storage/blob/blob_private.h"
-#include "storage/blob/blob_ready.h"
+#include "storage/blob/blob.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/device/device.h"
 #include "base/hash.h"

@@ -8,7 +8,6 @@ struct blob_owner;
 struct blob_store;
 struct chunk_id;
 
-bool blob_store_seeks(const struct blob_store *store);
 /* As blob_store_owner(), for a caller that is about to read the fragment that ends with the chunk 'last'.
  * If the fragment is one run, a single seek serves both. */
 WAITS int blob_store_owner_read_ahead(struct blob_store *store, const struct chunk_id *last,

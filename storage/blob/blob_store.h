@@ -139,4 +139,6 @@ WAITS int blob_store_reclaim(struct blob_store *store);
 /* Before the store is opened, with the index open read-only: frees what it can without writing anything. */
 WAITS void blob_store_make_room(struct device *device);
 
+bool blob_store_seeks(const struct blob_store *store); /* As a hard disk does. */
+
 #endif

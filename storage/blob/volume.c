@@ -9,7 +9,6 @@
 #include "base/counter.h"
 #include "base/io_queue.h"
 #include "storage/blob/volume_files.h"
-#include "storage/blob/volume_headers.h"
 
 COUNTER(volume_records, "Chunks written to volume files.");
 COUNTER(volume_bytes, "Bytes written to volume files.");

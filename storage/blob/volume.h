@@ -95,6 +95,9 @@ struct volume_chunk {
 WAITS int volume_write_run(struct volume *volume, struct volume_chunk *const *chunks, uint32_t count);
 /* Reads large records, and verifies only their headers. Each that is intact so far gets 'record' and a reference in 'part'. */
 WAITS void volume_read_run(struct volume *volume, struct volume_chunk *chunks, uint32_t count);
+/* As volume_read_run(), but the records keep their owners' names. Returns the buffer of those names, or NULL. */
+WAITS struct buf *volume_read_run_with_headers(struct volume *volume, struct volume_chunk *chunks,
+                                               uint32_t count);
 
 /* Reads those bytes of the payload (size not 0) of the record that is expected at 'position', and looks neither at its header nor at
  * a checksum. The least that can be read: blocks of VOLUME_ALIGN around the range. -EINVAL: it reaches out of the record. */

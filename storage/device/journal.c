@@ -19,7 +19,6 @@
 #include "base/counter.h"
 #include "base/flow.h"
 #include "storage/device/journal_private.h"
-#include "storage/device/journal_room.h"
 
 COUNTER(journal_appends, "Synced appends to journals.");
 COUNTER(journal_records, "Records appended to journals.");

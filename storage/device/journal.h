@@ -102,4 +102,7 @@ uint64_t journal_bytes_untrimmed(const struct journal *journal);   /* When to fl
 uint64_t journal_bytes_total(const struct journal *journal);
 uint64_t journal_segment_bytes(const struct journal *journal);
 
+/* What a journal takes on a drive that has no space for another segment. */
+uint64_t journal_bytes_left(const struct journal *journal);
+
 #endif

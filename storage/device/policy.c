@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "storage/device/policy_use.h"
-
 /* A decimal number without sign or leading zeros, 1..max, that ends at '*end'. */
 static bool number(const char **at, unsigned max, unsigned *ret)
 {

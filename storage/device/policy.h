@@ -50,4 +50,8 @@ static inline uint32_t policy_unit(const struct policy *p)
 /* "replicated-R" or "ec-K-M", any K + M up to POLICY_FRAGMENTS_MAX; "-async" may follow. -EINVAL. */
 int policy_parse(const char *name, uint16_t index, struct policy *ret_policy, struct error *err);
 
+/* Tells the policies for the maps of volumes from those for users' data. */
+bool policy_is_for_maps(const struct policy *policy);
+int policy_check_takes_data(const struct policy *policy, struct error *err); /* -EINVAL: it is for maps. */
+
 #endif

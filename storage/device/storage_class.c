@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 bool storage_class_is_standard(struct slice name)
 {

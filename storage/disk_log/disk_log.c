@@ -2,14 +2,14 @@
  *
  * One committer task takes what is queued, judges it in order, makes what it decided durable by one append to the journal,
  * and only then changes what is known of the disks and answers: also a refusal, since it may rest on a change of the same batch. */
-#include "storage/device/journal_room.h"
+#include "storage/device/journal.h"
 #include "storage/disk_log/disk_log.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow_share.h"
+#include "base/flow_usage.h"
 #include "base/io_queue.h"
 #include "storage/disk_log/disk_log_private.h"
 #include "storage/disk_log/disk_log_share.h"

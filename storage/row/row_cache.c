@@ -1,6 +1,5 @@
 /* storage/row/row_cache.c - the hot rows of the devices, in memory. */
 #include "storage/row/row_cache.h"
-#include "storage/row/row_memory.h"
 
 #include <stdlib.h>
 #include <xxhash.h>

@@ -60,4 +60,8 @@ void row_cache_update(struct row_cache *cache, struct slice key, const struct ro
 void row_cache_drop(struct row_cache *cache, struct slice key);
 void row_cache_clear(struct row_cache *cache);
 
+/* For the owner of the memory that row caches share. On their loop.
+ * Evicts rows until the rest fits the limit. */
+void row_memory_trim(struct row_memory *memory);
+
 #endif

@@ -15,7 +15,7 @@
 #include "base/attention.h"
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow_share.h"
+#include "base/flow_usage.h"
 #include "base/io_queue.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"

@@ -16,7 +16,6 @@
 #include "base/conn.h"
 #include "base/counter.h"
 #include "base/env_kernel.h"
-#include "base/tls_named.h"
 
 /* --- Certificates, made once. --- */
 

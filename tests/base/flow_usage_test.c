@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/flow_report.h"
-#include "base/flow_share.h"
+#include "base/flow_usage.h"
 #include "tests/lib/test.h"
 
 static int64_t now;

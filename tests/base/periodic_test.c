@@ -1,7 +1,6 @@
 /* Periodic jobs, on virtual time. */
 #include "base/flow.h"
 #include "base/periodic.h"
-#include "base/periodic_grid.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 #include "tools/sim/env_sim.h"

@@ -11,8 +11,7 @@
 #include "base/log.h"
 #include "base/rng.h"
 #include "control/etcd.h"
-#include "control/etcd_home.h"
-#include "control/poll.h"
+#include "control/store.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
 

@@ -6,7 +6,7 @@
 #include "base/http/failure.h"
 #include "control/large_txn.h"
 #include "proxy/block/api/private.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 #define UPDATED "2026-01-01T00:00:00Z"
 

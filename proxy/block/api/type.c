@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "proxy/block/api/private.h"
-#include "storage/device/policy_use.h"
+#include "storage/device/policy.h"
 
 #define SPEC_POLICY "ringstack:storage_policy"
 #define SPEC_COMPRESS "ringstack:compression"

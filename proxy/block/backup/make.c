@@ -14,7 +14,7 @@
 #include "proxy/block/backup/batch.h"
 #include "proxy/block/backup/chunk_hash.h"
 #include "proxy/block/backup/private.h"
-#include "proxy/block/disk/changes_since.h"
+#include "proxy/block/disk/disk.h"
 #include "proxy/block/disk/usage.h"
 
 COUNTER(backup_read_bytes, "Bytes of disks that backups have read.");

@@ -174,5 +174,10 @@ WAITS void disk_gather_end(struct disk *disk, struct disk_gather **io_gather);
 enum disk_extent_flags { DISK_HOLE = 1, DISK_ZERO = 2, DISK_DIRTY = 4 };
 struct disk_extent { uint64_t size; uint32_t flags; };
 WAITS int disk_extents(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size, struct disk_extent *ret_extents, uint32_t max, uint32_t *ret_count, struct error *err);
+enum { DISK_SAME_SUM = 128 }; /* Beside DISK_DIRTY: the checksum is as it was, as after a defragmentation. */
+/* As disk_extents(), with that flag. */
+WAITS int disk_changes_since(struct disk *disk, const struct disk_id *since, uint64_t offset, uint64_t size,
+                             struct disk_extent *ret_extents, uint32_t max, uint32_t *ret_count,
+                             struct error *err);
 
 #endif

@@ -1,7 +1,7 @@
 /* proxy/block/disk/extents.c - what is allocated, and who wants to hear of changes. */
 #include <stdlib.h>
 
-#include "proxy/block/disk/changes_since.h"
+#include "proxy/block/disk/disk.h"
 #include "proxy/block/disk/lazy_writer.h"
 #include "proxy/block/disk/shared_io.h"
 

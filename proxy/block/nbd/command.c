@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "base/failures.h"
-#include "proxy/block/nbd/activity.h"
+#include "proxy/block/nbd/nbd.h"
 #include "proxy/block/nbd/private.h"
 
 COUNTER(nbd_requests, "NBD requests answered.");

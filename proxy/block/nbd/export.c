@@ -1,7 +1,7 @@
 /* proxy/block/nbd/export.c - from the names of exports to open disks. */
 #include "base/bytes.h"
 #include "base/log.h"
-#include "proxy/block/nbd/activity.h"
+#include "proxy/block/nbd/nbd.h"
 #include "proxy/block/disk/shared.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"

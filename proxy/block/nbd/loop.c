@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/resume.h"
-#include "proxy/block/nbd/activity.h"
+#include "proxy/block/nbd/nbd.h"
 #include "proxy/block/nbd/private.h"
 
 static bool same_disk(const struct disk_id *a, const struct disk_id *b)

@@ -82,4 +82,13 @@ WAITS struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline); 
 /* The id of a disk or snapshot as text: 32 hexadecimal digits, or a UUID. */
 bool nbd_disk_id(struct slice text, struct disk_id *ret_id);
 
+/* Whether the clients of a disk still make requests. On the server's loop. */
+
+/* The requests of the disk's open connections. The count falls when a connection closes. */
+uint64_t nbd_count_requests(const struct nbd_server *server, const struct disk_id *id);
+
+/* Requests and opens that failed because storage was away or the disk was taken over. Clients only learn of an I/O error. */
+uint64_t nbd_count_interruptions(const struct nbd_server *server);
+void nbd_note_failure(struct nbd_server *server, int rc); /* On any loop. */
+
 #endif

@@ -63,7 +63,7 @@ struct nbd_server {
     uint32_t              connection_count;
     _Atomic uint32_t      busy;    /* Those with requests in flight. */
     _Atomic uint32_t      parked;  /* The sum over its connections. */
-    _Atomic uint64_t      interruptions;   /* See activity.h. */
+    _Atomic uint64_t      interruptions;   /* See nbd_count_interruptions(). */
     struct nbd_loop      *loops;
     struct fair_credit    large;   /* Bytes of requests that are more than their connection's share. */
     struct fair_credit    journals;    /* Bytes of lent connections' requests above NBD_RELAYED_BYTES, until their reply was sent. */

@@ -8,7 +8,7 @@
 #include "base/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/failure.h"
-#include "base/http/reply_parts.h"
+#include "base/http/http.h"
 #include "base/log.h"
 
 /* What a test shares with its handler. */
