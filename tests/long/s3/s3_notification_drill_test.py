@@ -169,7 +169,7 @@ def backlog(machine):
 
 
 def everything(lab, hook):
-    older = build('3adf6dea3270')
+    older = build('3adf6de')
     machines = form_old_cluster(lab, older)
     env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
     keys = env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY']

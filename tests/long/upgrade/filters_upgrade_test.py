@@ -81,7 +81,7 @@ if __name__ == '__main__':
     if why := usable():
         report.skip('filters_upgrade', why)
         report.exit()
-    release = build('3adf6dea3270')
+    release = build('3adf6de')
     with Switch() as here:
         test_upgrade(here, release)
     report.exit()

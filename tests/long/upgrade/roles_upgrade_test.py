@@ -95,7 +95,7 @@ if __name__ == '__main__':
     if missing():
         report.skip('roles_upgrade', missing())
         report.exit()
-    release = build('3adf6dea3270')
+    release = build('3adf6de')
     with Switch() as here:
         test_upgrade(here, release)
     report.exit()
