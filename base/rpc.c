@@ -13,7 +13,7 @@
 COUNTER(rpc_serving_refused, "Calls that came in while too many handlers ran, or while the node was stopping.");
 COUNTER(rpc_calls_lost, "Calls whose connection broke before the answer.");
 COUNTER(rpc_replies_late, "Answers that nobody waited for any more (late or duplicate).");
-COUNTER(rpc_replies_unsent, "Answers that could not be sent; the caller's deadline passes.");
+COUNTER(rpc_replies_unsent, "Answers that could not be sent, because the connection was gone or its queue was full.");
 COUNTER(rpc_frames_bad, "Frames refused: damaged, foreign or too new.");
 
 /* --- Records --- */
@@ -59,6 +59,20 @@ static void answer_local(struct rpc *rpc, uint64_t call_id, int code, bool sent,
     rpc_peer_pump(rpc, relayed_to);
 }
 
+static int send_reply(struct rpc *rpc, struct rpc_header *header, uint32_t lane, const struct rpc_message *reply, const char *text)
+{
+    struct rpc_frame frame;
+    uint8_t         *memory;
+    int              rc = rpc_frame_pack(header, slice_str(text), reply, &frame, &memory);
+
+    if (rc)
+        return rc;
+    frame.lane = lane;
+    rc = rpc->transport.send ? rpc->transport.send(rpc->transport.ctx, header->to, &frame) : -E_UNAVAILABLE;
+    free(memory);
+    return rc;
+}
+
 static void answer_remote(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, int code,
                           const struct rpc_message *reply, const char *text)
 {
@@ -67,23 +81,21 @@ static void answer_remote(struct rpc *rpc, const struct rpc_request *request, ui
         .to = request->from, .cluster_id = rpc->cluster_id, .epoch = request->epoch,
         .call_id = call_id, .left_ms = RPC_LEFT_FOREVER, .flow = request->flow,
     };
-    struct rpc_frame frame;
-    uint8_t         *memory;
-    int              rc;
+    uint32_t lane = request->credential.lane;
+    int      rc = send_reply(rpc, &header, lane, reply, code ? text : "");
 
-    rc = rpc_frame_pack(&header, slice_str(code ? text : ""), reply, &frame, &memory);
     if (rc == -E_LIMIT) {
         header.code = -E_LIMIT;
-        rc = rpc_frame_pack(&header, SLICE("the reply is too large"), NULL, &frame, &memory);
-    }
-    if (rc == 0) {
-        frame.lane = request->credential.lane;
-        rc = rpc->transport.send ? rpc->transport.send(rpc->transport.ctx, request->from, &frame)
-                                 : -E_UNAVAILABLE;
-        free(memory);
+        rc = send_reply(rpc, &header, lane, NULL, "the reply is too large");
     }
     if (rc < 0)
         counter_inc(rpc_replies_unsent);
+    if (rc != -E_OVERLOAD)
+        return;
+    /* Without a notice, the caller would wait until its deadline. The handler may have run, so the code leaves the outcome open. */
+    header.code = -E_CLOSED;
+    header.flow.flow_class = FLOW_INTERACTIVE;
+    (void)send_reply(rpc, &header, lane, NULL, "the node's queue had no room for the reply");
 }
 
 void rpc_answer(struct rpc *rpc, const struct rpc_request *request, uint64_t call_id, bool local, int code, bool sent,
@@ -349,7 +361,7 @@ struct rpc *rpc_free(struct rpc *rpc)
 
         if (!peer)
             continue;
-        assert(peer->small.waiting.count == 0 && peer->large.waiting.count == 0);
+        assert(peer->small.waiting.count == 0 && peer->large.waiting.count == 0 && peer->fetches.waiting.count == 0);
         while (peer->flying.first) {
             assert(!peer->flying.first->fan);
             rpc_call_land(rpc, peer->flying.first, -ECANCELED, true, "", NULL);

@@ -14,7 +14,7 @@
  * simulator) more times, and a call without an answer has an unknown outcome.
  *
  * Flow control is by credit: RPC_INFLIGHT_MAX calls and RPC_INFLIGHT_BYTES of
- * payload to a peer may be unanswered in each class; more wait their project's turn, or fail
+ * payload to a peer, and as much from it, may be unanswered in each class; more wait their project's turn, or fail
  * with -E_OVERLOAD when RPC_WAITING_MAX already wait. Calls to the own node need
  * no credit (a handler may call its own node, and would wait for itself); for
  * them RPC_SERVING_MAX is the bound. A call whose fan was closed keeps its credit
@@ -180,6 +180,7 @@ struct rpc_fan {
     int64_t          deadline;
     uint32_t         open, count;    /* Not yet answered; sent in all. */
     bool             in_order;       /* The caller may set it: small calls stay behind sent ones of their class and project. */
+    uint32_t         reply_bytes;    /* The caller may set it: the payload that each next call asks for. */
     struct rpc_call *first;          /* Intrusive, owned by rpc.c. */
     struct rpc_call *done_first, *done_last;
     struct waitq     q;

@@ -158,6 +158,8 @@ static struct rpc_peer *peer_get(struct rpc *rpc, uint32_t node)
 
 static struct rpc_window *window_of(const struct rpc_call *call)
 {
+    if (call->fetches)
+        return &call->peer->fetches;
     return call->bytes <= RPC_SHORT_BYTES ? &call->peer->small : &call->peer->large;
 }
 
@@ -313,12 +315,13 @@ static void launch_waiting(struct rpc *rpc, struct rpc_window *window)
 /* Credit may have come back: sends what waits, the projects in turn. */
 void rpc_peer_pump(struct rpc *rpc, struct rpc_peer *peer)
 {
-    if (!peer || peer->pumping || peer->small.waiting.count + peer->large.waiting.count == 0)
+    if (!peer || peer->pumping || peer->small.waiting.count + peer->large.waiting.count + peer->fetches.waiting.count == 0)
         return;
     peer_sweep(rpc, peer);
     peer->pumping = true;   /* A transport may fail at once and come back here. */
     launch_waiting(rpc, &peer->small);
     launch_waiting(rpc, &peer->large);
+    launch_waiting(rpc, &peer->fetches);
     peer->pumping = false;
 }
 
@@ -382,6 +385,9 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
     call->sent_at = 0;
     call->bytes = message ? message->payload_bytes : 0;
     call->flow = fan->in_order ? flow_of_request(task_flow(), RPC_PAYLOAD_MAX) : flow_of_transfer(task_flow(), call->bytes);
+    call->fetches = call->bytes == 0 && fan->reply_bytes > RPC_SHORT_BYTES;
+    if (call->fetches)
+        call->bytes = fan->reply_bytes;
     call->method = method;
     call->state = CALL_WAITING;
     if (fan->first)

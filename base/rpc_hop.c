@@ -22,7 +22,8 @@ struct rpc_hop {
     struct rpc_message *message; /* The request's, then the reply. */
     uint64_t call_id;
     uint32_t node; /* That a relay calls. */
-    bool local;    /* The origin's own call, rather than another node's. */
+    uint32_t reply_bytes;
+    bool local; /* The origin's own call, rather than another node's. */
     bool sent, in_order;
     int code;
     char trace[TASK_TRACE_MAX];
@@ -140,6 +141,7 @@ WAITS static void relay_task(void *arg)
     task_set_flow(hop->request.flow);
     rpc_fan_open(&fan, rpc, hop->request.deadline);
     fan.in_order = hop->in_order;
+    fan.reply_bytes = hop->reply_bytes;
     rpc_fan_send(&fan, 0, hop->node, hop->request.method, hop->request.epoch, hop->message);
     rpc_message_unref(hop->message);
     int rc = rpc_fan_next(&fan, fan.deadline, &reply);
@@ -177,6 +179,7 @@ int rpc_relay(struct rpc *rpc, const struct rpc_call *call)
                            .message = call->message,
                            .call_id = call->id,
                            .node = call->peer->node,
+                           .reply_bytes = call->fetches ? (uint32_t)call->bytes : 0,
                            .in_order = call->fan->in_order,
                            .local = true};
 

@@ -66,6 +66,7 @@ struct rpc_call {
     struct flow         flow;
     int64_t             deadline, sent_at;
     size_t              bytes;         /* Of payload: its credit. */
+    bool                fetches;       /* That payload is the reply's. */
     uint16_t            method;
     enum call_state     state;
 };
@@ -90,6 +91,7 @@ struct rpc_peer {
     int64_t          sweep_at;     /* No orphan expires before. */
     bool             pumping;
     struct rpc_window small, large; /* By the payload: a commit must not wait behind the data of its class. */
+    struct rpc_window fetches;      /* Calls with large replies, which must fit into the peer's queue. */
 };
 
 struct rpc_hop;

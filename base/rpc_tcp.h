@@ -21,7 +21,7 @@ enum {
     RPC_TCP_LANES_MAX = 64,                     /* Of one data loop; its calls to further nodes are relayed. */
     RPC_TCP_GREETING_MAX = 256,                 /* Accepted, no hello yet; more are closed. */
     RPC_TCP_QUEUE_FRAMES = 16384,               /* Waiting to be written to a peer, in each class; more: -E_OVERLOAD. */
-    RPC_TCP_QUEUE_BYTES = 128 * 1024 * 1024,
+    RPC_TCP_QUEUE_BYTES = 4 * RPC_INFLIGHT_BYTES,   /* The bulk queue holds requests and replies of two classes. */
     RPC_TCP_BACKOFF_MIN_MS = 100,
     RPC_TCP_BACKOFF_MAX_MS = 5000,
     RPC_TCP_CONNECT_MS = 5000,                  /* Connect, TLS and hello together. */

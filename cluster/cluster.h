@@ -52,7 +52,7 @@ enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_G
                     NODE_KEEPS_REVISION = 1 << 18 /* credential_lease.h */, NODE_SHARES_DISKS = 1 << 19 /* proxy/block/disk/shared.h */,
                     NODE_REPLICATES = 1 << 22 /* proxy/object/replication.h */, NODE_RECYCLES = 1 << 15 /* compute/recycle */,
                     NODE_TELLS_HEALTH = 1 << 27 /* proto/health.proto */, NODE_KNOWS_CLASSES = 1 << 24 /* drive_classes.h */,
-                    NODE_RAISES_EVENTS = 131072 /* proxy/object/event.h */, NODE_CHANGES_POLICIES = 1 << 25 /* admin/growth.h */,
+                    NODE_RAISES_EVENTS = 131072 /* proxy/object/event.h */, NODE_CHANGES_POLICIES = 1 << 25 /* admin/policies/growth.h */,
                     NODE_SHARES_BLOBS = 1 << 20 /* storage/blob/blob_share.h */, NODE_SPREADS_HIDDEN = 1 << 21 /* Rows, over pieces. */,
                     NODE_READS_BUNDLES = 1 << 28 /* proxy/block/disk/bundle.h */ };
 enum { NODE_FEATURES = NODE_KEEPS_CUTS | NODE_VOTES_ADDRESS | NODE_EXPIRES_USERS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS |

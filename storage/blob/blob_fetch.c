@@ -152,6 +152,7 @@ static int ask(struct blob_client *client, struct rpc_fan *fan, uint32_t tag, co
     *ret_queue = queue_of(client, device->id);
     if (*ret_queue)
         atomic_fetch_add(*ret_queue, 1);
+    fan->reply_bytes = f->size;
     rpc_fan_send(fan, tag, device->node, METHOD_BLOB_READ, ring_epoch(ring), message);
     rpc_message_unref(message);
     return 0;

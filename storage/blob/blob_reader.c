@@ -171,6 +171,7 @@ static bool ask(struct blob_reader *r, struct segment_read *s, uint32_t fragment
     s->device[fragment] = at;
     s->node[fragment] = device->node;
     s->fan.deadline = blob_call_deadline(r->client, r->deadline);
+    s->fan.reply_bytes = to - from;
     rpc_fan_send(&s->fan, s->generation << GENERATION_SHIFT | (uint32_t)at << DEVICE_SHIFT | fragment, device->node, METHOD_BLOB_READ,
                  ring_epoch(ring), message);
     rpc_message_unref(message);

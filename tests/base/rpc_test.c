@@ -37,6 +37,7 @@ struct world {
     struct packet wire[WIRE_MAX];
     uint32_t      wire_count;
     int           send_rc;
+    bool          bulk_queue_full;
 };
 
 static struct world *world;
@@ -53,6 +54,8 @@ static int wire_send(void *ctx, uint32_t to, const struct rpc_frame *frame)
 
     if (world->send_rc < 0)
         return world->send_rc;
+    if (world->bulk_queue_full && frame->flow.flow_class == FLOW_BULK)
+        return -E_OVERLOAD;
     assert_true(world->wire_count < WIRE_MAX);
     world->wire_count++;
     *p = (struct packet) { .from = from->env.node_id, .to = to, .head_size = frame->head.size, .tail = frame->tail };
@@ -602,6 +605,23 @@ static void answer_what_was_sent(void)
     wire_deliver(1);
 }
 
+static void call__answer_without_room_fails_at_once_and_unsure(void **state)
+{
+    struct rpc_fan          fan;
+    const struct rpc_reply *reply;
+
+    (void)state;
+    rpc_fan_open(&fan, world->node[0].rpc, world->now + NS_PER_S);
+    send_as(&fan, FLOW_BULK, 1, 2, 1, FLOW_SMALL_BYTES);
+    world->bulk_queue_full = true;
+    answer_what_was_sent();
+    assert_int_equal(fan.open, 0);
+    assert_int_equal(rpc_fan_next(&fan, world->now, &reply), 0);
+    assert_int_equal(reply->code, -E_CLOSED);
+    assert_true(reply->sent);
+    rpc_fan_close(&fan);
+}
+
 static void credit__bulk_data_leaves_room_for_all_others(void **state)
 {
     enum { BYTES = FLOW_SMALL_BYTES, FLYING = RPC_INFLIGHT_BYTES / BYTES, ALL = FLYING + RPC_WAITING_MAX };
@@ -805,6 +825,7 @@ int main(void)
         T(fan__closed_calls_keep_their_credit_until_the_deadline),
         T(fan__earlier_deadline_lets_a_caller_hedge),
         T(serving__too_many_handlers_are_refused),
+        T(call__answer_without_room_fails_at_once_and_unsure),
         T(credit__bulk_data_leaves_room_for_all_others),
         T(serving__background_handlers_leave_room_for_all_others),
         T(latency__is_that_of_interactive_calls),

@@ -71,11 +71,12 @@ def case(name, transfer, addresses, pause=0, expected=(0.4, 0.6)):
     if sys.argv[1:] and not any(word in name for word in sys.argv[1:]):
         return
     with report.test(name):
-        began = time.monotonic()
+        began, unsent = time.monotonic(), sum(node.counter('rpc_replies_unsent') for node in rack.machines)
         share = share_of_few(transfer, [Stream(modest, address, pause) for address in addresses[:FEW]],
                              [Stream(greedy, address) for address in addresses[FEW:]])
         print(f'# {FEW} connections of {len(addresses)} moved {share:.0%}, in {time.monotonic() - began:.0f} s;',
               machine.counter('link_pacing_suspended'), 'suspensions of pacing so far')
+        check(sum(node.counter('rpc_replies_unsent') for node in rack.machines) == unsent)
         check(expected[0] <= share <= expected[1])
 
 

@@ -16,6 +16,7 @@ struct fixture {
     struct arena arena;
     Rs__Extent **extents[TRANSFERS];
     uint32_t begun, running, blamed;
+    uint64_t sent_at_first_answer;
     int failure;
     bool done;
 };
@@ -163,6 +164,41 @@ static void delay__erasure_coded_transfers_share_a_link(void **state)
 {
     (void)state;
     share_a_link("ec-4-2");
+}
+
+WAITS static void read_first_part(void *arg)
+{
+    struct fixture *f = arg;
+    struct blob_reader *reader = NULL;
+    struct buf_part part = {0};
+
+    task_set_class(FLOW_BULK);
+    assert_int_equal(blob_reader_new(f->life->blobs, f->extents[0], 1, 0, MIB, TASK_FOREVER, &reader, NULL),
+                     0);
+    int rc = blob_read(reader, &part, NULL);
+    if (f->sent_at_first_answer == 0)
+        f->sent_at_first_answer = f->cluster.net.port[2].payload_in;
+    f->cluster.net.port[2].bytes_per_s = 100 * MIB;
+    buf_unref(part.buf);
+    blob_reader_free(reader);
+    end_transfer(f, rc);
+}
+
+/* A node's queue for a connection is bounded, so it could not send more answers than these. */
+static void delay__a_crowd_of_readers_asks_a_node_only_for_its_credit(void **state)
+{
+    struct fixture *f = start("replicated-1");
+
+    (void)state;
+    run_transfers(f, upload, 1);
+    f->life = f->cluster.node[2].life; /* The blob is on the first node. */
+    f->life->blobs->directory.device_up = is_always_up;
+    f->cluster.net.port[2].bytes_per_s = MIB / 8;
+    f->cluster.net.port[2].payload_in = 0;
+    run_transfers(f, read_first_part, 2 * RPC_INFLIGHT_BYTES / MIB);
+    assert_int_equal(f->failure, 0);
+    assert_in_range(f->sent_at_first_answer, RPC_INFLIGHT_BYTES / 2, RPC_INFLIGHT_BYTES + MIB);
+    stop(f);
 }
 
 static void delay__silence_still_ends_a_transfer(void **state)
@@ -314,6 +350,7 @@ int main(void)
         cmocka_unit_test(delay__a_bulk_queue_turns_no_small_request_away),
         cmocka_unit_test(delay__small_reads_without_two_drives_fetch_no_segment),
         cmocka_unit_test(delay__busy_drives_of_unknown_kind_share_the_reads),
+        cmocka_unit_test(delay__a_crowd_of_readers_asks_a_node_only_for_its_credit),
         cmocka_unit_test(delay__silence_still_ends_a_transfer),
     };
 
