@@ -137,6 +137,43 @@ def protection(site):
     check(not plans())
 
 
+# Answers the page's requests by the last part of their path, until unstub() is called.
+STUB_ANSWERS = '''const send = window.fetch, answers = arguments[0]
+window.unstub = () => { window.fetch = send }
+window.fetch = async (url, options) => {
+    const answer = answers[String(url).split('/').pop()]
+    return answer ? Response.json(answer) : send(url, options)
+}'''
+
+
+def slow_protection(site):
+    """The answers are made up, since a target falls behind only after a whole interval."""
+    browser = site.browser
+    gaps = [{'kind': 'volume', 'id': name, 'working': name != 'failed', 'error': error}
+            for name, error in (('running', None), ('retried', '503'), ('failed', '503'))]
+    targets = [{'name': name, 'recovery_bytes': 0, 'behind': behind, 'slowest_seconds': behind * 3600}
+               for name, behind in (('slow', 7), ('fast', 0))]
+    status = site.api.get('cluster', '/protection') | {
+        'plans': [{'target': 'slow'}], 'protected': 5, 'waiting': 2, 'failed': 2, 'unprotected': gaps,
+        'targets': targets}
+    health = {'status': 'WARN', 'checks': [{'name': 'backups_behind', 'status': 'WARN', 'cause': 'slow', 'fix': ''}]}
+    browser.js(STUB_ANSWERS, {'protection': status, 'verdict': health})
+    try:
+        browser.open('protection')
+        browser.row_says('retried', '503')
+        browser.sees('Backups do not keep up')
+        browser.press('@verdict.open')
+        browser.find('.findings')
+        shown = browser.js('return [...document.querySelectorAll(arguments[0])].map(x => x.textContent)',
+                           '.findings a, .caution, .facts dd')
+        warning = ('Target “slow” does not keep up with the changes. Disks and buckets affected: 7. '
+                   'The slowest backup takes 7 hours.')
+        check(shown == ['Protection', warning, '5', '1', '2'], shown)
+        browser.press('@verdict.open')
+    finally:
+        browser.js('unstub()')
+
+
 # Holds the page's next change back until release() is called.
 HOLD_CHANGE = '''const send = window.fetch
 window.release = undefined
@@ -171,4 +208,4 @@ def late_cancel(site):
 
 
 if __name__ == '__main__':
-    main([all_projects, sentences, jobs, protection, late_cancel], '--no-compute')
+    main([all_projects, sentences, jobs, protection, slow_protection, late_cancel], '--no-compute')

@@ -173,16 +173,19 @@ export function toleranceText(tolerance: Tolerance): string {
         : t('ops.noFailure')
 }
 
-export function timeLeft(seconds: number | undefined): string {
-    if (seconds === undefined || seconds < 0) return t('ops.timeUnknown')
+export function durationText(seconds: number): string {
     const units: [string, number][] = [
         ['day', 86400],
         ['hour', 3600],
         ['minute', 60],
     ]
     const [unit, size] = units.find(([, size]) => seconds >= 2 * size) ?? ['second', 1]
-    const time = new Intl.NumberFormat(language.value, { style: 'unit', unit, unitDisplay: 'long' }).format(
+    return new Intl.NumberFormat(language.value, { style: 'unit', unit, unitDisplay: 'long' }).format(
         Math.max(1, Math.round(seconds / size)),
     )
-    return t('ops.timeLeft', { time })
+}
+
+export function timeLeft(seconds: number | undefined): string {
+    if (seconds === undefined || seconds < 0) return t('ops.timeUnknown')
+    return t('ops.timeLeft', { time: durationText(seconds) })
 }

@@ -13,7 +13,7 @@ import { List } from '../ui/list'
 import { perform, Trouble } from '../ui/notices'
 import { Button, Facts, Head } from '../ui/parts'
 import type { Action } from '../ui/table'
-import { change } from './cluster'
+import { change, durationText } from './cluster'
 import { listTargets } from './targets'
 
 const GAPS_SHOWN = 1000 // As in admin/protect/protection_calls.c.
@@ -37,6 +37,14 @@ interface Gap {
     error: string | null
 }
 
+interface Pace {
+    name: string
+    recovery_bytes: number
+    recovery_seconds: number | null
+    behind: number // Disks and buckets whose backups take longer than their interval.
+    slowest_seconds: number
+}
+
 interface Status {
     plans: Plan[]
     paused: boolean
@@ -46,8 +54,11 @@ interface Status {
     failed: number
     unprotected: Gap[]
     projects_without_plan: Record<string, string>
-    targets: { name: string; recovery_bytes: number; recovery_seconds: number | null }[]
+    targets: Pace[]
 }
+
+// The status counts these both as waiting and as failed.
+const countRetried = (status: Status): number => status.unprotected.filter(gap => gap.working && gap.error).length
 
 const nameOf = (plan: Plan): string => plan.project_name ?? t('allProjects')
 const scopeOf = (project: string | null): object => (project ? { project } : { all: true })
@@ -214,6 +225,11 @@ function Estimates({ status }: { status: Status }) {
     )
 }
 
+function PaceWarning({ pace: { name, behind, slowest_seconds } }: { pace: Pace }) {
+    if (!behind) return null
+    return <p class="caution">{t('protect.behind', { name, count: behind, time: durationText(slowest_seconds) })}</p>
+}
+
 export function Protection() {
     const { data: status, error } = useLive(
         'protection',
@@ -231,11 +247,14 @@ export function Protection() {
             </Head>
             <Trouble error={error} />
             {status?.paused && <p class="caution">{t('protect.paused')}</p>}
+            {status?.targets.map(pace => (
+                <PaceWarning key={pace.name} pace={pace} />
+            ))}
             {inUse && (
                 <Facts
                     facts={[
                         ['protect.protected', number(status.protected)],
-                        ['protect.waiting', number(status.waiting)],
+                        ['protect.waiting', number(status.waiting - countRetried(status))],
                         ['protect.failed', number(status.failed)],
                     ]}
                 />

@@ -15,7 +15,8 @@ const levels: Record<Level, [Word, string]> = {
 
 const DRIVES = ['drives', 'ops.drives'] as const,
     MACHINES = ['machines', 'ops.machines'] as const,
-    REPAIR = ['repair', 'ops.repairPage'] as const
+    REPAIR = ['repair', 'ops.repairPage'] as const,
+    PROTECTION = ['protection', 'protect.page'] as const
 
 // The server words causes and fixes in English. This adds a title in the user's language, and the page that has the remedy.
 const checks: Record<string, [Word, (readonly [string, Word])?]> = {
@@ -69,12 +70,12 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     backup_unlocked: ['ops.check.backupUnlocked'],
     target_not_owned: ['ops.check.targetNotOwned'],
     backups_unknown: ['ops.check.backupsUnknown'],
-    backups_behind: ['ops.check.backupsBehind'],
+    backups_behind: ['ops.check.backupsBehind', PROTECTION],
     restore_blocked: ['ops.check.restoreBlocked'],
     backups_erased: ['ops.check.backupsErased'],
     schedule_failed: ['ops.check.scheduleFailed'],
     schedule_late: ['ops.check.scheduleLate'],
-    unprotected: ['ops.check.unprotected', ['protection', 'protect.page']],
+    unprotected: ['ops.check.unprotected', PROTECTION],
     alerts_failing: ['ops.check.alertsFailing'],
     policy_file: ['ops.check.policyFile'],
     policy_keys: ['ops.check.policyKeys'],
