@@ -11,12 +11,16 @@
 #include "base/budget_node.h"
 #include "base/bytes.h"
 #include "base/daemon.h"
+#include "base/log.h"
 #include "base/machine.h"
 #include "cmd/node/assembly.h"
 #include "storage/device/kv_rocks.h"
 
 #define NOTE_FILE "reserved-memory"
 enum { NOTE_BYTES = 24, MIB_SHIFT = 20 };
+enum {
+    MARGIN_DRIFT_BYTES = 64 << MIB_SHIFT
+}; /* The margin follows the RAM, which differs between kernels. */
 
 static bool is_new_host(const struct cloud_plan *plan)
 {
@@ -50,6 +54,17 @@ static uint64_t read_note(const struct cloud_plan *plan)
     return valid && mib <= HOST_RESERVE_MIB_MAX ? mib << MIB_SHIFT : 0;
 }
 
+/* Only a noted reserve is known to include the system's margin. */
+static bool outgrows_reserve(const struct cloud_plan *plan, const struct budget_node *node, uint64_t budget,
+                             uint64_t reserved)
+{
+    if (plan->reserved_memory_mib != CLOUD_RESERVE_AUTO)
+        return budget > reserved;
+    if (reserved == 0) /* An upgraded host reserves as much as its default budget. */
+        return budget > budget_default(node->physical_bytes, UINT64_MAX, true);
+    return budget_reserve_for(node, budget) > reserved + MARGIN_DRIFT_BYTES;
+}
+
 void cloud_budget_fit(const struct cloud_plan *plan)
 {
     uint64_t given = plan->memory_mib << MIB_SHIFT;
@@ -67,6 +82,12 @@ void cloud_budget_fit(const struct cloud_plan *plan)
     uint64_t reserved = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO
                             ? read_note(plan)
                             : plan->reserved_memory_mib << MIB_SHIFT;
+    if (given && plan->compute && outgrows_reserve(plan, &node, given, reserved))
+        log_warn("cloud.reserve_too_small",
+                 "memory_mib=%llu hint=\"servers may take memory that this node needs; "
+                 "set 'reserved-memory = %lluM' in [self], or lower 'memory'\"",
+                 (unsigned long long)plan->memory_mib,
+                 (unsigned long long)(budget_reserve_for(&node, given) >> MIB_SHIFT));
     if (!given)
         budget_raise(budget_of_node(&node, reserved));
     kv_rocks_resize_cache(

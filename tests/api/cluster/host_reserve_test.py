@@ -2,6 +2,7 @@
 """A host's memory budget and reserve: their defaults, explicit settings, and an upgraded host."""
 import json
 import os
+import re
 import shutil
 from pathlib import Path
 
@@ -33,6 +34,9 @@ def test_memory(host):
         host.process.start()
         return memory()
 
+    def advice():
+        return re.findall(r"cloud.reserve_too_small .* set '(.*?)'", Path(host.process.log).read_text())
+
     provider = until('it has registered', lambda: placement('resource_providers?name=' + host.host)[
         'resource_providers'])[0]['uuid']
     with report.test('the budget follows the drives, and the reserve follows the budget'):
@@ -48,6 +52,18 @@ def test_memory(host):
     with report.test('a stored note gives the reserve'):
         shutil.copy(TOP + '/tests/compat/reserved-memory', note)
         check(restart() == (min(BUDGET, 6144 - SYSTEM), min(RAM, 6144)))
+    with report.test('a budget that outgrows the reserve gets a warning, whose advice ends it'):
+        check(advice() == [])
+        note.write_text(f'{BUDGET + SYSTEM}\n')
+        raised = BUDGET + 256
+        wanted = f'reserved-memory = {raised + SYSTEM}M'
+        check(restart(f'memory = {raised}') == (raised, BUDGET + SYSTEM) and advice() == [wanted], advice())
+        check(restart(f'memory = {raised}\n{wanted}') == (raised, raised + SYSTEM) and advice() == [wanted], advice())
+    with report.test('a reserve that is set and that of an upgraded host get the warning too'):
+        restart(f'memory = {raised}\nreserved-memory = {BUDGET}')
+        note.unlink()
+        restart(f'memory = {raised}')
+        check(advice() == [wanted] * 3, advice())
 
 
 with Switch() as site:
