@@ -1,5 +1,6 @@
 /* proxy/block/api/backup_api.c - /backups: requests change records, backup_work.c does the work. */
 #include "proxy/block/api/backup_private.h"
+#include "proxy/block/api/backup_progress.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/lazy_wait.h"
 
@@ -288,13 +289,6 @@ static int update(struct rest_call *call)
     return rest_answer_one(call, "backup", backup_json(call, backup, true));
 }
 
-/* The owner of such a backup may give up. */
-static bool is_stuck(struct rest_call *call, const struct mirror_record *record, const Rs__CinderBackup *backup)
-{
-    return (backup->failing_since || lazy_job_waits(cinder_of(call), record)) &&
-           backup_job_of(backup) == RS__CINDER_BACKUP_JOB__BACKUP_CREATE;
-}
-
 static int erase(struct rest_call *call, bool force)
 {
     const struct mirror_record *record;
@@ -306,7 +300,7 @@ static int erase(struct rest_call *call, bool force)
         backup->hidden = true;
         return rest_put(call, record, &backup->base);
     }
-    if (!force && !is_stuck(call, record, backup) && !rest_is_word("available error", slice_str(backup->status)))
+    if (!force && !cinder_backup_is_stuck(cinder_of(call), record) && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))
         return rest_fail(call, 400, "Invalid backup: Incremental backups exist for this backup.");
@@ -342,8 +336,8 @@ static int cancel(struct rest_call *call)
 
     if (backup == NULL)
         return call->status;
-    if (!is_stuck(call, record, backup))
-        return rest_fail(call, 409, "Only a backup that waits for its target can be cancelled. This one does not wait, and has the status %s.", backup->status);
+    if (!cinder_backup_is_stuck(cinder_of(call), record))
+        return rest_fail(call, 409, "Only a backup that waits for its target or for the restore of its volume can be cancelled. This one does not wait, and has the status %s.", backup->status);
     if (backup->protection)
         return rest_fail(call, 409, "A backup of the operator's protection cannot be cancelled.");
     return erase(call, false);
