@@ -160,7 +160,7 @@ WAITS static bool read_child(struct walk *w, const Rs__BucketChild *child, struc
 
     if (rc == 0 && child->height == 0)
         rc = tree_describe_page(record, arena, &page);
-    bool damaged = w->visitor->judge(w->visitor->ctx, rc, &err);
+    bool damaged = w->visitor->classify_read(w->visitor->ctx, rc, &err);
     if (rc)
         return damaged;
     return child->height ? walk_node(w, record) : visit_data(w, &page);
@@ -199,7 +199,7 @@ WAITS static bool walk_snapshot(struct walk *w, ProtobufCBinaryData id)
 
     arena_init(&arena, SERIES_ARENA);
     int rc = tree_read_snapshot(w->series, id, &arena, &snapshot, &err);
-    bool damaged = w->visitor->judge(w->visitor->ctx, rc, &err);
+    bool damaged = w->visitor->classify_read(w->visitor->ctx, rc, &err);
     if (rc == 0) {
         visit(w, id.data, 0, true);
         damaged = walk_node(w, snapshot->root);

@@ -32,7 +32,7 @@ void needs_done(struct needs *needs);
 struct needs_visitor {
     /* For each object, usually once. 'checked': the walk has read it. 'newest': the newest snapshot needs it. */
     bool (*visit)(void *ctx, const struct need *need, bool newest);
-    bool (*judge)(void *ctx, int rc, const struct error *err); /* After each read. */
+    bool (*classify_read)(void *ctx, int rc, const struct error *err); /* After each read. */
     void *ctx;
     bool spares_pages; /* Those of older flat snapshots are not read, so their chunks are not visited. */
     bool *damaged;     /* NULL, or set for each of the record's snapshots that needs a damaged object. */

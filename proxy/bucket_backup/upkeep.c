@@ -91,7 +91,7 @@ WAITS static int fill_filter(struct sweep *w, struct error *err)
     if (id_filter_init(&w->needed, series_count_objects(s->of->record).sum, ID_FILTER_ROUGH,
                        env_random64(s->env)))
         return error_set(err, -ENOMEM, "out of memory");
-    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .judge = end_on_error, .ctx = w});
+    needs_walk(s, &(struct needs_visitor){.visit = keep_object, .classify_read = end_on_error, .ctx = w});
     return series_result(s, err);
 }
 

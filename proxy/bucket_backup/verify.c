@@ -44,7 +44,7 @@ struct verifying {
 /* --- Reading. --- */
 
 /* Returns whether the read has found damage. */
-static bool judge(void *ctx, int rc, const struct error *err)
+static bool classify_read(void *ctx, int rc, const struct error *err)
 {
     struct verifying *v = ctx;
 
@@ -69,10 +69,10 @@ static uint64_t allowance_of(const struct verifying *v)
 /* --- The walks. --- */
 
 /* The indexes may have grown since they were measured. */
-static bool judge_within_budget(void *ctx, int rc, const struct error *err)
+static bool classify_read_within_budget(void *ctx, int rc, const struct error *err)
 {
     struct verifying *v = ctx;
-    bool damaged = judge(v, rc, err);
+    bool damaged = classify_read(v, rc, err);
 
     if (v->capped && v->series.rc == 0 && allowance_of(v) == 0) {
         v->walk_cut = true;
@@ -203,7 +203,7 @@ WAITS static void check_object(void *arg, uint32_t at)
     int rc = v->check.presence ? ask_for_object(&c, &err)
                                : series_step(&v->series, need->size, read_back, &c, &err);
     arena_done(&c.arena);
-    need->damaged = judge(v, rc, &err);
+    need->damaged = classify_read(v, rc, &err);
     v->found_damage |= need->damaged;
 }
 
@@ -265,7 +265,7 @@ WAITS static void trace_damage(struct verifying *v)
 
     v->series.rc = 0;
     v->in_a_row = 0;
-    walk(v, (struct needs_visitor){.visit = trace_need, .judge = judge});
+    walk(v, (struct needs_visitor){.visit = trace_need, .classify_read = classify_read});
     if (v->series.rc || v->undecided != undecided)
         v->decided.state = BUCKET_STAYED;
     series_note(&v->series, ended, &v->why);
@@ -280,7 +280,7 @@ WAITS static int verify(struct verifying *v, struct error *err)
     if (rc)
         return rc;
     int64_t began = env_now(s->env);
-    walk(v, (struct needs_visitor){.visit = collect_need, .judge = judge_within_budget});
+    walk(v, (struct needs_visitor){.visit = collect_need, .classify_read = classify_read_within_budget});
     measure_step(v);
     if (v->walk_cut)
         return 0;
