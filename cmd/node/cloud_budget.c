@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "admin/cloud_host.h"
+#include "base/attention.h"
 #include "base/budget.h"
 #include "base/budget_node.h"
 #include "base/bytes.h"
@@ -65,6 +66,16 @@ static bool outgrows_reserve(const struct cloud_plan *plan, const struct budget_
     return budget_reserve_for(node, budget) > reserved + MARGIN_DRIFT_BYTES;
 }
 
+static void warn_of_reserve(uint64_t needed_bytes)
+{
+    char hint[ERROR_TEXT_MAX];
+
+    snprintf(hint, sizeof hint, "'memory' has outgrown the reserve; set 'reserved-memory = %lluM' in [self]",
+             (unsigned long long)(needed_bytes >> MIB_SHIFT));
+    log_warn("cloud.reserve_too_small", "hint=\"%s\"", hint);
+    attention_raise(ATTENTION_RESERVE, "", hint);
+}
+
 void cloud_budget_fit(const struct cloud_plan *plan)
 {
     uint64_t given = plan->memory_mib << MIB_SHIFT;
@@ -83,11 +94,7 @@ void cloud_budget_fit(const struct cloud_plan *plan)
                             ? read_note(plan)
                             : plan->reserved_memory_mib << MIB_SHIFT;
     if (given && plan->compute && outgrows_reserve(plan, &node, given, reserved))
-        log_warn("cloud.reserve_too_small",
-                 "memory_mib=%llu hint=\"servers may take memory that this node needs; "
-                 "set 'reserved-memory = %lluM' in [self], or lower 'memory'\"",
-                 (unsigned long long)plan->memory_mib,
-                 (unsigned long long)(budget_reserve_for(&node, given) >> MIB_SHIFT));
+        warn_of_reserve(budget_reserve_for(&node, given));
     if (!given)
         budget_raise(budget_of_node(&node, reserved));
     kv_rocks_resize_cache(

@@ -6,6 +6,7 @@ import re
 import shutil
 from pathlib import Path
 
+from testkit.advice import findings
 from testkit.cloud import TOP, Report, check, until
 from testkit.keystone import request
 from testkit.network_lab import BASE, NetworkHost, Neutron, Switch
@@ -58,6 +59,7 @@ def test_memory(host):
         raised = BUDGET + 256
         wanted = f'reserved-memory = {raised + SYSTEM}M'
         check(restart(f'memory = {raised}') == (raised, BUDGET + SYSTEM) and advice() == [wanted], advice())
+        until('health gives the advice', lambda: wanted in str(findings(host)))
         check(restart(f'memory = {raised}\n{wanted}') == (raised, raised + SYSTEM) and advice() == [wanted], advice())
     with report.test('a reserve that is set and that of an upgraded host get the warning too'):
         restart(f'memory = {raised}\nreserved-memory = {BUDGET}')
