@@ -3,7 +3,7 @@
 
 Method: a machine misses some writes, and returns behind a link that is limited or that loses large packets.
 The kernel counts the bytes on that link. Arguments pick cases: slow_link takes 4 minutes, small_objects 1,
-and wrong_mtu 8."""
+and lost_packets 8."""
 import json
 import time
 
@@ -71,23 +71,25 @@ def small_objects(rack):
     repair_over_slow_link(rack, 'small', 1000, 64)
 
 
-def wrong_mtu(rack):
+def lost_packets(rack):
     """health names a repair whose packets are lost, until the link is mended"""
     a, _, c = rack.machines
-    miss_writes(rack, 'mtu', 2, 8 * 1024)
-    for port in 'sport', 'dport':
-        run('nft', f'add rule bridge faults loss ip daddr {c.address} tcp {port} 6200 meta length > 1400 drop')
+    miss_writes(rack, 'lossy', 2, 8 * 1024)
+    nft = 'ip', 'netns', 'exec', c.link, 'nft'
+    run(*nft, 'add table ip lossy; add chain ip lossy input { type filter hook input priority 0; }')
+    for port in 'sport', 'dport':   # Handshakes pass. Otherwise the machine is down, and repair sends it nothing.
+        run(*nft, f'add rule ip lossy input tcp {port} 6200 ct bytes > 65536 meta length > 1400 drop')
     a.command('repair', 'resume')
     until('health names no stalled repair', lambda: 'repair_stalled' in names(a), 600, pause=5)
     with following(a, repair_stalled='check the links'):
         check('STALLED' in a.command('repair', 'status', status=None).stdout)
-        rack.heal()
+        run(*nft, 'delete table ip lossy')
 
 
 enclose()
 report = Report()
 with Rack(drives=1, policies='replicated-3', drive_mib=1000, logs='slow_repair') as machines:
-    for case in picked(slow_link, small_objects, wrong_mtu):
+    for case in picked(slow_link, small_objects, lost_packets):
         with report.test(case.__doc__):
             case(machines)
 report.exit()
