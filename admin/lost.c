@@ -25,6 +25,7 @@ enum {
     ENTRIES_MAX = 512, /* Of a page, about: one batch of rows may be added. */
     PAGE_MS = 2000,    /* A page ends after the batch that passes this time. */
     CALL_MS = 50000,
+    REPLY_MS = 10000, /* Of that time, kept back so that a slow volume is listed as unchecked. */
     ARENA_BYTES = 256 * 1024 * 1024
 };
 
@@ -132,7 +133,7 @@ WAITS static int keep_needed(struct page *page, struct batch *batch, bool fresh,
         question.copies = segment != NULL;
         memcpy(blobs[i], segment ? segment : batch->extent[i]->blob.data, BLOB_ID_BYTES);
     }
-    int rc = segments_needed(page->loop, &question, page->deadline);
+    int rc = segments_needed(page->loop, &question, page->deadline - REPLY_MS * NS_PER_MS);
     if (rc)
         return rc;
     if (question.unreadable)

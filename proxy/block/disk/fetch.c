@@ -68,6 +68,8 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
 {
     struct disk_service *s = disk->service;
     int64_t     deadline = env_now(s->env) + (disk->impatient ? IMPATIENT_MS : READ_MS) * NS_PER_MS;
+    /* An inspection tells what can be read now. It waits for a slow device, but not for lost bytes. */
+    int64_t     retry_until = disk->inspected ? env_now(s->env) + IMPATIENT_MS * NS_PER_MS : deadline;
     struct buf *buf = buf_new(size);
     int         rc;
 
@@ -80,7 +82,7 @@ WAITS int bytes_read(struct disk *disk, const struct blob_ref *blob, uint32_t of
             break;
         int why = tries % EXPLAIN_TRIES == 0 || rc == -E_GONE ? follow_explain_failure(disk, err) : 0;
         rc = why ? why : rc;
-        if (why || rc == -E_GONE || (s->cut_off && disk->failed) || env_now(s->env) >= deadline || task_sleep(AGAIN_MS * NS_PER_MS))
+        if (why || rc == -E_GONE || (s->cut_off && disk->failed) || env_now(s->env) >= retry_until || task_sleep(AGAIN_MS * NS_PER_MS))
             break;
     }
     if (rc) {

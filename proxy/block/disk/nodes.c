@@ -192,7 +192,7 @@ WAITS static int get(struct disk_service *s, const struct wanted *w, struct node
     if (loads) {
         n->state = 1;
         rc = load(n, w, err);
-        n->state = rc == -E_FENCED || rc == -E_GONE || (rc && (task_cancelled() || w->disk->impatient)) ? -ECANCELED : rc;
+        n->state = rc == -E_FENCED || rc == -E_GONE || (rc && (task_cancelled() || w->disk->inspected)) ? -ECANCELED : rc;
         waitq_wake_all(&n->q);
     }
     if (rc) {
