@@ -150,9 +150,7 @@ WAITS static int maintain(struct disk_service *s, const struct disk_id *id, uint
     for (int i = 0; rc == 0 && clean_due(disk); i++)
         rc = clean_interrupted(disk) || (i > 0 && env_now(s->env) >= until) ? -ECANCELED
                                                                             : clean_once(disk, err);
-    if (disk->failed == -E_FENCED)
-        rc = error_set(err, -EBUSY, "the disk is in use");
-    else if (rc == -ECANCELED && !task_cancelled())
+    if (disk->failed == -E_FENCED || (rc == -ECANCELED && !task_cancelled()))
         rc = error_set(err, -EAGAIN, "the disk is partly cleaned");
     disk_close(disk);
     return rc;

@@ -85,6 +85,40 @@ static void clean__takes_a_disk_only_from_a_writer_that_is_gone(void **state)
     disk_cluster_run(in_use);
 }
 
+WAITS static void open_during_maintenance(void *model)
+{
+    int64_t before = counter_value("disk_maintenances");
+
+    while (counter_value("disk_maintenances") == before)
+        assert_int_equal(task_sleep(100 * NS_PER_US), 0);
+    model_open(model);
+}
+
+static void taken_over(struct disk_cluster *f)
+{
+    struct disk_usage usage;
+    struct model m;
+
+    start_scattered(&m, f, 0);
+    m.disk->usage.budget = 4 * BLOCKS;
+    disk_close(m.disk);
+    m.disk = NULL;
+    assert_int_equal(env_spawn(f->service->env, "user", open_during_maintenance, &m), 0);
+    assert_int_equal(disk_usage(f->service, &m.id, f->soon, &usage, NULL), 0);
+    int rc = disk_maintain(f->service, &m.id, usage.epoch, f->soon, NULL);
+    while (!m.disk)
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    model_end(&m);
+    assert_int_equal(rc, -EAGAIN);
+}
+
+/* After -EBUSY, the caller takes the time for that of a look, and rests fifty times as long. */
+static void clean__a_turn_that_a_user_ends_counts_as_work(void **state)
+{
+    (void)state;
+    disk_cluster_run(taken_over);
+}
+
 static void expect_watched_cleaner(void *env)
 {
     struct stalled_job job;
@@ -313,6 +347,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(clean__a_reader_outlives_the_defragmentation_of_its_disk),
         cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
+        cmocka_unit_test(clean__a_turn_that_a_user_ends_counts_as_work),
         cmocka_unit_test(clean__a_scan_does_not_use_up_the_turn),
         cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
         cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
