@@ -14,6 +14,7 @@
 #include "proxy/block/backup/format.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/usage.h"
+#include "proxy/block/backup/restore_room.h"
 
 #define ENCRYPTED "encrypted:" /* Before the policy in a volume's record. */
 #define GIB (UINT64_C(1) << 30)
@@ -163,7 +164,8 @@ WAITS static int fill_from(struct disk_return *d, const Rs__CinderBackup *backup
     const struct cinder_fill fill = {d->note->backup_id, d->id, d->shape, d->note->settled_parts,
                                      note_progress,      d,     lazy};
     r->err = (struct error){0};
-    return cinder_backup_to_disk(r->cloud->services->cinder, &fill, &r->err);
+    int rc = cinder_backup_to_disk(r->cloud->services->cinder, &fill, &r->err);
+    return rc == -E_LIMIT && strstr(r->err.text, RESTORE_NO_ROOM) ? -ENOSPC : rc;
 }
 
 WAITS static int read_note(struct returning *r, const char *disk_id, Rs__RecoveredDisk **ret)

@@ -41,8 +41,7 @@ WAITS int restore_room_take(struct restore_room *room, uint64_t bytes, struct er
     for (int waited_s = 0; lacks_room(room); waited_s++) {
         disk_expect_room(room->disks);
         if (waited_s == GARBAGE_WAIT_S)
-            return error_set(err, -E_LIMIT,
-                             "the drives have too little room for the restore; delete data or add drives");
+            return error_set(err, -E_LIMIT, RESTORE_NO_ROOM);
         if (task_sleep(NS_PER_S) != 0)
             return -ECANCELED;
     }

@@ -4,6 +4,8 @@
 
 #include "proxy/block/disk/disk.h"
 
+#define RESTORE_NO_ROOM "the drives have too little room for the restore; delete data or add drives"
+
 struct restore_room {
     struct disk_service *disks;
     uint16_t policy;
