@@ -385,7 +385,8 @@ void rpc_fan_send(struct rpc_fan *fan, uint32_t tag, uint32_t node, uint16_t met
     call->sent_at = 0;
     call->bytes = message ? message->payload_bytes : 0;
     call->flow = fan->in_order ? flow_of_request(task_flow(), RPC_PAYLOAD_MAX) : flow_of_transfer(task_flow(), call->bytes);
-    call->fetches = call->bytes == 0 && fan->reply_bytes > RPC_SHORT_BYTES;
+    call->fetches = call->bytes == 0 && fan->reply_bytes > RPC_SHORT_BYTES &&
+                    flow_of_transfer(call->flow, fan->reply_bytes).flow_class != FLOW_INTERACTIVE;
     if (call->fetches)
         call->bytes = fan->reply_bytes;
     call->method = method;
@@ -467,6 +468,20 @@ void rpc_fan_forget(struct rpc_fan *fan, const struct rpc_reply *reply)
     call_drop(fan->rpc, call);
 }
 
+/* A fetch gives back its bytes, or the reads that a stalled drive keeps would lock out its node's other drives. */
+static void leave_orphan(struct rpc *rpc, struct rpc_call *call)
+{
+    struct rpc_peer *peer = call->peer;
+
+    if (call->deadline < peer->sweep_at)
+        peer->sweep_at = call->deadline;
+    if (!call->fetches)
+        return;
+    peer->fetches.flying_bytes[call->flow.flow_class] -= call->bytes;
+    call->bytes = 0;
+    rpc_peer_pump(rpc, peer);
+}
+
 void rpc_fan_close(struct rpc_fan *fan)
 {
     struct rpc *rpc = fan->rpc;
@@ -486,8 +501,8 @@ void rpc_fan_close(struct rpc_fan *fan)
         } else if (!peer) {
             slot_give(rpc, call);   /* The handler goes on, its answer finds nobody. */
             call_drop(rpc, call);
-        } else if (call->deadline < peer->sweep_at) {
-            peer->sweep_at = call->deadline;
+        } else {
+            leave_orphan(rpc, call);
         }
     }
     fan->done_first = fan->done_last = NULL;

@@ -509,6 +509,27 @@ static void fan__payload_bytes_are_credit_too(void **state)
     buf_unref(buf);
 }
 
+static void fan__large_replies_are_credit_until_they_are_given_up(void **state)
+{
+    enum { FLYING = RPC_INFLIGHT_BYTES / RPC_PAYLOAD_MAX };
+    struct rpc_fan stalled, next;
+
+    (void)state;
+    rpc_fan_open(&stalled, world->node[0].rpc, world->now + NS_PER_S);
+    rpc_fan_open(&next, world->node[0].rpc, world->now + NS_PER_S);
+    stalled.reply_bytes = next.reply_bytes = RPC_PAYLOAD_MAX;
+    for (uint32_t i = 0; i < FLYING; i++)
+        rpc_fan_send(&stalled, i, 2, METHOD_HANG, 0, NULL);
+    rpc_fan_send(&next, 0, 2, METHOD_HANG, 0, NULL);
+    assert_int_equal(world->wire_count, FLYING);
+    next.reply_bytes = FLOW_SMALL_BYTES;
+    rpc_fan_send(&next, 1, 2, METHOD_HANG, 0, NULL);
+    assert_int_equal(world->wire_count, FLYING + 1);
+    rpc_fan_close(&stalled);
+    assert_int_equal(world->wire_count, FLYING + 2);
+    rpc_fan_close(&next);
+}
+
 static void fan__closed_calls_keep_their_credit_until_the_deadline(void **state)
 {
     struct rpc_fan fan;
@@ -822,6 +843,7 @@ int main(void)
         T(fan__more_than_the_credit_waits_its_turn),
         T(fan__past_the_waiting_limit_is_overload_and_unsent),
         T(fan__payload_bytes_are_credit_too),
+        T(fan__large_replies_are_credit_until_they_are_given_up),
         T(fan__closed_calls_keep_their_credit_until_the_deadline),
         T(fan__earlier_deadline_lets_a_caller_hedge),
         T(serving__too_many_handlers_are_refused),
