@@ -5,6 +5,8 @@
  * again, if its server is to run and it did not end by itself. */
 #include <sys/param.h>
 
+#include "base/attention.h"
+#include "base/budget.h"
 #include "base/budget_node.h"
 #include "base/log.h"
 #include "compute/network/agent/agent.h"
@@ -441,6 +443,8 @@ static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, i
         memory->reserved = host->reserved_memory_mb = setting;
     else if (memory->reserved == host->reserved_memory_mb)
         memory->reserved = host->reserved_memory_mb = automatic;
+    else if (memory->reserved >= (int64_t)(budget_bytes() >> 20))
+        attention_clear(ATTENTION_RESERVE, "");
 }
 
 /* Other traits are the admin's. */

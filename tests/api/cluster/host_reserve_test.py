@@ -66,6 +66,11 @@ def test_memory(host):
         note.unlink()
         restart(f'memory = {raised}')
         check(advice() == [wanted] * 3, advice())
+    with report.test("health accepts an admin's reserve in Placement"):
+        path = f'resource_providers/{provider}/inventories/MEMORY_MB'
+        placement(path, 'PUT', {**placement(path), 'reserved': raised})
+        check(restart(f'memory = {raised}') == (raised, raised))
+        until('the warning ends', lambda: wanted not in str(findings(host)))
 
 
 with Switch() as site:
