@@ -41,9 +41,8 @@ def after_a_restart_of_all(site):
 
     browser.open('activity')
     browser.write(browser.find('[data-find]'), 'fail')
-    browser.row_says('cluster:drives/fail', 'admin')
-    browser.row_says('cluster:drives/fail', '127.0.0.1')
-    browser.row_says('device.failed', drive)
+    for text in 'admin marked the drive as failed', '127.0.0.1', 'failed: ' + drive:
+        browser.sees(text)
     browser.write(browser.find('[data-find]'), 'health ' + drive)
     browser.sees('is out of service')
     browser.audit('activity')

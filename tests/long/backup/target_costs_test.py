@@ -216,6 +216,7 @@ def test_behind(site, s3, vault):
     with following(site.cloud, backups_behind=['ringstack target set NAME --limit RATE', 'ringstack protect now']):
         site.run('target', 'set', 'far', '--limit', 'none')
         site.run('protect', 'now')
+    site.run('protect', 'stop', '--all')
 
 
 def test_counts(site, s3, vault):

@@ -127,10 +127,10 @@ def restore_that_does_not_fit() -> None:
 def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
     nodes = Nodes()
     with on_small_drives(nodes, node_drives(nodes), DRIVE_MIB):
-        storage_node = types.SimpleNamespace(data=os.path.join(nodes.dir, 'node2'))
+        proxy = types.SimpleNamespace(data=os.path.join(nodes.dir, 'node1'))
         _, volume = filled_volume(Api(nodes), nodes.base + 9, policy, fill)
         if warns:
-            until('health warns', lambda: 'outage_capacity' in names(storage_node), 90)
+            until('health warns', lambda: 'outage_capacity' in names(proxy), 90)
         with volume:
             nodes.processes[4].kill()
             volume.overwrite(overwritten, 64)
@@ -139,7 +139,7 @@ def outage(policy: str, fill: float, overwritten: float, warns: bool) -> None:
         print('# longest write %.1f s' % volume.longest)
         volume.verify()
         if warns:
-            with following(storage_node, outage_capacity='delete data'), volume:
+            with following(proxy, outage_capacity='delete data'), volume:
                 volume.trim(0, len(volume.versions) * 2 // 3)
 
 
