@@ -73,6 +73,9 @@ WAITS static void ask(struct env *env, void *arg)
     if (a->rc == 0 && reply.status != 200) {
         int code = (int)json_integer_value(json_object_get(json, "code"));
         const char *text = json_string_value(json_object_get(json, "error"));
+        /* The node cannot know that a later release has the call. */
+        if (reply.status == 404 && code == -ENOSYS)
+            text = "the running node's release does not support this command; upgrade and restart it";
         a->rc =
             error_set(a->err, code < 0 ? code : -EPROTO, "%s", text ? text : http_status_text(reply.status));
         json_decref(json);

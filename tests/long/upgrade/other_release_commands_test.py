@@ -9,13 +9,15 @@ import runpy
 import shutil
 import subprocess
 import urllib.request
+from pathlib import Path
 
 from testkit import older
-from testkit.cloud import until_seen
+from testkit.cloud import Cloud, until_seen
 from testkit.hosts import BASE, DRIVE_MIB, PROGRAM, ROOM, TOP, Report, check, enclose, until
 from testkit.rack import RackMachine, Rack, mount_drive
 
 MIB = 1 << 20
+NO_LIMIT = 1 << 50
 MOVE_S = 300
 METRICS_RANK = 12
 ASK_NO_NODE = {('dev',), ('doctor',), ('cluster', 'init')}
@@ -31,7 +33,7 @@ class Operator:
         self.used = set()
 
     def run(self, *words, at=None, **options):
-        self.used |= {words[:1], words[:2]}
+        self.used |= {words[:1], words[:2], words[:3]}
         return (at or self.first).command(*words, program=self.program, **options)
 
     def json(self, *words, **options):
@@ -115,7 +117,9 @@ def rebalance_settings(op):
     if op.nodes_are_old:
         op.run('ring', 'limit', 'none')
         until('the limit is gone', lambda: op.first.status('ring')['bytes_s'] >= 1 << 40)
-    op.sets('ring limit ' + ('default' if op.nodes_are_old else '0'), 'ring status', 'bytes_s', 64 * MIB)
+        op.sets('ring limit default', 'ring status', 'bytes_s', 64 * MIB)
+    else:
+        op.sets('ring limit 0', 'ring status', 'bytes_s', NO_LIMIT)
 
 
 def maintenance(op):
@@ -171,7 +175,9 @@ def backup(op):
     file, restored = ROOM + '/backup', ROOM + '/restored'
     op.run('cluster', 'backup', file)
     op.run('cluster', 'backup', '--verify', file)
-    check('cluster first' in (refusal := op.run('cluster', 'restore', file, '--replace', status=1).stderr), refusal)
+    config = ('--config', op.first.dir + '/conf') if op.nodes_are_old else ()
+    refusal = op.run('cluster', 'restore', file, '--replace', *config, status=1).stderr
+    check('cluster first' in refusal, refusal)
     subprocess.run([op.first.process.program, 'cluster', 'restore', '--data', restored, file], check=True,
                    stdout=subprocess.DEVNULL)
     shutil.rmtree(restored)
@@ -232,6 +238,38 @@ def recovery(op):
         check('upgrade' in (refusal := op.run('cluster', *words.split(), status=1).stderr), refusal)
 
 
+def later_commands(op):
+    if not op.nodes_are_old:
+        return
+    check(op.first.address in op.run('status').stdout)
+    secret = Path(ROOM, 'secret')
+    secret.write_text('secret')
+    target = f'--endpoint http://127.0.0.1:1 --bucket vault --access-key key --secret-key-file {secret}'
+    with Cloud('--no-compute') as other:
+        key = '--recovery-key ' + shutil.copy(other.data + '/recovery-key', ROOM)
+    commands = {
+        'acme': ['set --name cloud.test --email a@cloud.test --agree-tos --server https://127.0.0.1:1',
+                 'show', 'renew', 'off'],
+        'activity': [''],
+        'alerts': ['set --webhook http://127.0.0.1:1', 'add x --webhook http://127.0.0.1:1', 'remove x', 'show', 'test',
+                   'off'],
+        'cluster': ['drain', 'spread', 'shutdown --yes', 'auto-restart', 'reset-admin', 'clear-errors 0',
+                    'set-address 10.77.0.99', f'volume-backup list x {key}', f'volume-backup import x {key}',
+                    'volume-backup verify --target x', f'recover {key} {target}'],
+        'login': ['ldap x --url ldaps://127.0.0.1:1 --base-dn dc=x', 'list', 'test x', 'confirm x', 'remove x',
+                  'oidc x --issuer https://127.0.0.1:1 --client-id x'],
+        'pci': ['list', 'offer x 0000:ff:1f.7', 'withdraw 0000:ff:1f.7'],
+        'project': ['list', 'show x', 'remove x'],
+        'protect': ['start x --all', 'status', 'now', 'stop --all', 'erase --project x'],
+        'replication': ['resync bucket --project x', 'failed bucket --project x'],
+        'target': ['add x ' + target, 'list', 'set x --limit 1M', 'check x', 'remove x'],
+        'top': ['--once'],
+    }
+    done = [op.run(first, *rest.split(), status=None) for first, rests in commands.items() for rest in rests]
+    unclear = [one.stdout + one.stderr for one in done if 'upgrade' not in one.stderr]
+    check(not unclear, '\n'.join(unclear))
+
+
 def no_command_is_left_out(op):
     walk = runpy.run_path(TOP + '/tools/commands.py')['walk']
     commands = {command.words for command in walk(op.program) if any(o.flag == '--data' for o in command.options)}
@@ -240,7 +278,7 @@ def no_command_is_left_out(op):
 
 def run_all(report, name, op):
     for step in (reports, repair_settings, rebalance_settings, maintenance, staged_changes, membership, new_drive,
-                 backup, new_policy, drive_classes, growth, recovery, no_command_is_left_out):
+                 backup, new_policy, drive_classes, growth, recovery, later_commands, no_command_is_left_out):
         with report.test(f'{name}__{step.__name__}'):
             step(op)
 
