@@ -14,9 +14,9 @@ def listens(port):
         return probe.connect_ex(('127.0.0.1', port)) == 0
 
 
-def three_proxies(lab, settings):
-    """`settings`: lines for the [self] section of each node."""
-    machines = [lab.machine(name, 0, 0) for name in 'abc']
+def three_proxies(lab, settings, **options):
+    """`settings`: lines for the [self] section of each node. The options are those of Lab.machine()."""
+    machines = [lab.machine(name, 0, 0, **options) for name in 'abc']
     lab.form(machines, '--etcd', 'none', roles='storage proxy')
     for machine in machines:
         config = Path(machine.config)

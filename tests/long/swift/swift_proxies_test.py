@@ -6,7 +6,6 @@ import itertools
 import json
 import os
 import time
-from unittest import mock
 
 from testkit.cloud import PROGRAM, Client, check, until
 from testkit.front import three_proxies
@@ -39,11 +38,6 @@ def restart(machine, program):
 
 def accepts_links(client):
     return client.call('PUT', '/c/probe', b'', {'X-Symlink-Target': 'c/o'})[0] == 201
-
-
-def form_with(lab, program):
-    with mock.patch('testkit.cloud.PROGRAM', program), mock.patch('testkit.members.PROGRAM', program):
-        return three_proxies(lab, '')
 
 
 def test_upgrade(lab, machines):
@@ -122,7 +116,7 @@ def test_heartbeat(s):
 def main():
     older = os.environ.get('OLD_RINGSTACK') or build('3adf6de')
     with Lab() as lab:
-        machines = form_with(lab, older)
+        machines = three_proxies(lab, '', program=older)
         with report.test('nothing is stored that an older proxy would misread'):
             test_upgrade(lab, machines)
         with report.test('after the upgrade, a node that is down does not hold the new features back'):
