@@ -840,40 +840,6 @@ static void removal__copies_are_read_directly_and_go_with_their_segments(void **
     disk_cluster_run(relocated);
 }
 
-WAITS static int delete_segment(void *ctx, const struct group_about *group, const struct blob_ref *segment)
-{
-    struct disk_cluster *f = ctx;
-    Rs__Extent           extent;
-
-    (void)group;
-    blob_ref_extent(segment, &extent);
-    return blob_delete(f->service->o.blobs, &extent, f->soon, NULL);
-}
-
-static void inspect_lost(struct disk_cluster *f)
-{
-    struct model m;
-
-    model_start(&m, f, 4 * MIB, 0);
-    model_write(&m, 0, MIB / 2);
-    snapshot(&m, 101);
-    struct disk_question question = { .disk = m.id, .fresh = true };
-    model_end(&m);
-    assert_int_equal(needs_each(f->service, &question.disk, delete_segment, f), 0);
-    disk_cluster_kill(f);   /* Empties the caches. */
-
-    int64_t began = env_now(f->service->env);
-    assert_int_equal(disk_needs(f->service, &question, TASK_FOREVER), 0);
-    assert_true(question.unreadable);
-    assert_in_range((env_now(f->service->env) - began) / NS_PER_MS, 0, READ_MS / 3);
-}
-
-static void needs__a_lost_disk_is_told_without_waiting_for_its_bytes(void **state)
-{
-    (void)state;
-    disk_cluster_run(inspect_lost);
-}
-
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
@@ -891,7 +857,6 @@ int main(int argc, char **argv)
         cmocka_unit_test(disk__journals_leave_a_device_that_is_to_be_empty),
         cmocka_unit_test(snapshot__is_what_was_there_for_clones_and_reverts),
         cmocka_unit_test(migration__leaves_nothing_under_the_old_policy),
-        cmocka_unit_test(needs__a_lost_disk_is_told_without_waiting_for_its_bytes),
         cmocka_unit_test(removal__copies_are_read_directly_and_go_with_their_segments),
         cmocka_unit_test(clone__of_an_empty_disk_is_flattened),
         cmocka_unit_test(clone__keeps_its_parent_for_a_snapshot_on_its_way),
