@@ -30,7 +30,8 @@ jobs:
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends git ca-certificates make python3-pip buildah crun
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          git clone --depth 1 https://github.com/ceph/s3-tests "$S3TESTS"
+          git clone https://github.com/ceph/s3-tests "$S3TESTS"
+          git -C "$S3TESTS" checkout 8f0ae7b404a3a2fcf7038bf1e6bf29544fe9b6a3
           pip install --target "$BOTO_PATH" boto3==1.43.107
       - uses: actions/checkout@v4
         with:
