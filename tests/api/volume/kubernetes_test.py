@@ -207,6 +207,20 @@ def test_failed_growth():
     cinder(200, 'DELETE', attachment, version='3.44')
 
 
+def test_mapped_disks():
+    """A server lists the volumes of its block_device_mapping, with their devices"""
+    root, data = lab.new_volume(imageRef=lab.image), lab.new_volume()
+    server = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
+        mapping(0, 'volume', root, delete_on_termination=True), mapping(None, 'volume', data)])
+    lab.reach(server, 'ACTIVE')
+    shown = lab.api.ok(200, 'GET', '/servers/' + server, version='2.3')['server']
+    check(shown['os-extended-volumes:volumes_attached'] == [{'id': root, 'delete_on_termination': True},
+                                                            {'id': data, 'delete_on_termination': False}])
+    attachments = lab.api.ok(200, 'GET', f'/servers/{server}/os-volume_attachments')['volumeAttachments']
+    check([one['device'] for one in attachments] == ['/dev/sda', '/dev/sdb'])   # The image asks for SCSI.
+    lab.delete(server)
+
+
 def test_failed_build():
     """A failed build deletes no volume, and gives all back for good"""
     lab.admin.ok(200, 'POST', '/flavors', {'flavor': {'name': 'f', 'id': 'f', 'ram': 128, 'vcpus': 1000, 'disk': 1}})
@@ -252,7 +266,7 @@ with Cloud() as cloud:
     lab.reach(node, 'ACTIVE')
     for case in (test_zones, test_sources, test_listing, test_group_zones, test_expansion,
                  test_expansion_behind_detaches, test_overdue_expansion, test_failed_growth, test_failed_build,
-                 test_busy_root):
+                 test_mapped_disks, test_busy_root):
         with report.test(case.__doc__):
             case()
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
