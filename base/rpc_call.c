@@ -5,7 +5,8 @@
  *
  * A call belongs to its fan until rpc_fan_close(). One that still flies then
  * stays as an orphan: it holds its credit until its answer, the loss of the
- * peer, or its deadline. Answers find their call by id in a table of slots; ids
+ * peer, or its deadline. Only a fetch gives back its bytes at once.
+ * Answers find their call by id in a table of slots; ids
  * start at random, so that answers to an earlier life of this node find nothing. */
 #include "base/rpc.h"
 
