@@ -17,6 +17,7 @@ void http_server_add_front(struct http_server *server, struct http_server *front
     assert(!server->listening && server->front_count < LOOPS_MAX);
     server->fronts[server->front_count++] = front;
     front->home = server;
+    front->turns.requests_of_all_loops = &server->request_count;
     free(front->turns.ledger);
     front->turns.ledger = server->turns.ledger;
     for (uint32_t i = 0; i < server->front_count; i++)

@@ -279,8 +279,9 @@ WAITS static void run_handler(struct http_connection *c)
 {
     struct http_server  *server = c->server;
     struct http_request *rq = &c->rq;
+    uint32_t             most = server->limits.requests_max;
 
-    if (server->home->request_count++ >= server->limits.requests_max) {
+    if (server->home->request_count++ >= most + most / TURN_EXTRA_PART) {
         server->home->request_count--;
         http_stats_refused(503);
         c->reply.cause = -E_OVERLOAD;
@@ -582,6 +583,7 @@ struct http_server *http_server_new(struct env *env, const struct http_server_op
     server->turns.seats = or_default(l->turns, HTTP_TURNS);
     server->turns.assured = TURN_ASSURED;
     server->turns.requests_max = l->requests_max;
+    server->turns.requests_of_all_loops = &server->request_count;
     server->turns.rate = options->rate;
     server->turns.ctx = ctx;
     if (options->rate && !(server->turns.ledger = turn_ledger_new())) {

@@ -14,7 +14,7 @@ COUNTER(http_turn_refused, "Requests refused since their tenant had more than it
 COUNTER(http_rate_waits, "Requests, and pieces of long ones, that waited for their tenant's rate.");
 COUNTER(http_rate_refused, "Requests refused since their tenant was far above its rate.");
 
-enum { RATE_CREDIT_MS = 1000, BYTES_WAIT_MS = 10000, MIB = 1024 * 1024, KEPT_PART = 16 };
+enum { RATE_CREDIT_MS = 1000, BYTES_WAIT_MS = 10000, MIB = 1024 * 1024 };
 
 enum { LEDGER_SLOTS = 4096, LEDGER_PROBES = 32, SEATS_MIN = 16 /* Of one loop among several. */ };
 
@@ -311,9 +311,10 @@ WAITS static int sit(struct turns *turns, struct turn *turn, int64_t deadline)
 static bool has_too_much(const struct turns *turns, const struct tenant *tenant)
 {
     uint32_t most = turns->requests_max / (turns->loops ? turns->loops : 1);
+    uint32_t all = turns->requests_of_all_loops ? *turns->requests_of_all_loops : turns->requests;
 
-    /* A full server refuses a request before it knows the tenant. So the last places are kept for those who have few. */
-    if (turns->requests > most - most / KEPT_PART && tenant->requests > turns->assured)
+    /* A full server refuses a request before it knows the tenant. So it has extra places for those who have few. */
+    if (all > turns->requests_max && tenant->requests > turns->assured)
         return true;
     return turns->requests > most / 4 * 3 && tenant->requests > turns->requests / turns->tenants;
 }

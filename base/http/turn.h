@@ -19,6 +19,7 @@
 enum {
     TURN_TENANT_MAX = 64,     /* Bytes of a tenant's name that count; a project's id has 32. */
     TURN_ASSURED = 2,         /* The usual 'assured'. */
+    TURN_EXTRA_PART = 16,     /* Beyond 'requests_max', a server has this part of it for tenants within 'assured'. */
     TURN_BUCKETS = 256,       /* A power of two. */
     TURN_IDLE_MAX = 4096,     /* Tenants that are remembered without a request. */
     TURN_RATE_WAIT_MS = 2000, /* Who would wait longer for his rate is refused. */
@@ -43,6 +44,7 @@ struct turns {
     uint32_t       assured;                  /* A tenant with fewer seats in a lane gets a spare one, of as many again. */
     uint32_t       spares[TURN_LANES];       /* Those that are taken. */
     uint32_t       requests_max;             /* From three quarters of it on, who has more than his share is refused. */
+    const _Atomic uint32_t *requests_of_all_loops;   /* Borrowed; NULL: 'requests'. */
     uint32_t       loops;                    /* That share those; 0: one. */
     struct turn_ledger *ledger;              /* Borrowed; may be NULL. */
     uint32_t       requests, tenants;        /* That began and did not end; and whose they are. */

@@ -440,11 +440,38 @@ static void limit__a_project_leaves_requests_to_others(void **state)
     run(&(struct fixture) { .limits.requests_max = CROWD }, test_request_shares);
 }
 
+static void test_whole_limit(struct fixture *f)
+{
+    struct client crowd[CROWD + 1], *last = &crowd[CROWD];
+
+    for (uint32_t i = 0; i <= CROWD; i++) {
+        open_client(f, &crowd[i]);
+        client_send(&crowd[i], GET_AS("greedy", "/hang"));
+        while (f->handled <= i)
+            task_sleep(NS_PER_MS);
+    }
+    assert_int_equal(client_answer(last, false, NULL, NULL), 503);
+    client_send(last, GET_AS("modest", "/a"));
+    assert_int_equal(client_answer(last, false, NULL, NULL), 200);
+    event_set(&f->release);
+    for (int i = 0; i < CROWD; i++)
+        assert_int_equal(client_answer(&crowd[i], false, NULL, NULL), 200);
+    for (int i = 0; i <= CROWD; i++)
+        client_close(&crowd[i]);
+}
+
+static void limit__a_tenant_gets_the_whole_limit_and_another_is_still_served(void **state)
+{
+    (void)state;
+    run(&(struct fixture) { .limits.requests_max = CROWD }, test_whole_limit);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limit__the_project_with_the_most_connections_gives_way),
         cmocka_unit_test(limit__a_project_leaves_requests_to_others),
+        cmocka_unit_test(limit__a_tenant_gets_the_whole_limit_and_another_is_still_served),
         cmocka_unit_test(server__slow_head_is_408),
         cmocka_unit_test(server__idle_connections_are_closed),
         cmocka_unit_test(server__slow_body_times_out),

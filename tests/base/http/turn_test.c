@@ -142,15 +142,16 @@ static void turns__of_transfers_leave_the_seats_of_small_requests(struct fixture
 
 static void turns__of_one_tenant_leave_room_for_another(struct fixture *f)
 {
-    struct turn turn[REQUESTS_MAX], other = { 0 };
+    struct turn turn[REQUESTS_MAX + 1], other = { 0 };
     int64_t     long_ago = env_now(f->env) - (TURN_WAIT_MS + 1) * NS_PER_MS;
     uint32_t    n = 0;
 
-    f->turns.seats = f->turns.requests_max = REQUESTS_MAX;
+    f->turns.requests_max = REQUESTS_MAX;
+    f->turns.seats = 2 * REQUESTS_MAX;
     f->turns.assured = 1;
-    while (n < REQUESTS_MAX && turn_begin(&f->turns, &turn[n], SLICE("greedy"), long_ago) == 0)
+    while (n <= REQUESTS_MAX && turn_begin(&f->turns, &turn[n], SLICE("greedy"), long_ago) == 0)
         n++;
-    assert_in_range(n, REQUESTS_MAX / 4 * 3, REQUESTS_MAX - 1);
+    assert_int_equal(n, REQUESTS_MAX);
     f->turns.seats = n;
     assert_int_equal(turn_begin(&f->turns, &other, SLICE("modest"), long_ago), 0);
     assert_int_equal(f->turns.spares[TURN_SMALL], 1);
@@ -158,6 +159,22 @@ static void turns__of_one_tenant_leave_room_for_another(struct fixture *f)
     while (n > 0)
         turn_end(&f->turns, &turn[--n]);
     assert_int_equal(f->turns.taken[TURN_SMALL] | f->turns.spares[TURN_SMALL], 0);
+}
+
+static void turns__of_one_loop_may_exceed_its_part_of_the_limit(struct fixture *f)
+{
+    struct turn      turn[REQUESTS_MAX], more = { 0 };
+    _Atomic uint32_t all = 0;
+
+    f->turns.loops = 4;
+    f->turns.seats = f->turns.loops * REQUESTS_MAX;
+    f->turns.requests_of_all_loops = &all;
+    while (all < REQUESTS_MAX / 2)
+        assert_int_equal(turn_begin(&f->turns, &turn[all++], SLICE("alone"), env_now(f->env)), 0);
+    all = REQUESTS_MAX + 1;
+    assert_int_equal(turn_begin(&f->turns, &more, SLICE("alone"), env_now(f->env)), -E_OVERLOAD);
+    for (uint32_t i = 0; i < REQUESTS_MAX / 2; i++)
+        turn_end(&f->turns, &turn[i]);
 }
 
 /* 'q': four requests and one MiB a second; nobody else has a limit. */
@@ -251,6 +268,7 @@ int main(void)
         IN_LOOP(turns__are_for_work_only),
         IN_LOOP(turns__of_transfers_leave_the_seats_of_small_requests),
         IN_LOOP(turns__of_one_tenant_leave_room_for_another),
+        IN_LOOP(turns__of_one_loop_may_exceed_its_part_of_the_limit),
         IN_LOOP(turns__nobody_waits_for_ever),
         IN_LOOP(turns__who_has_more_than_his_share_is_refused),
         IN_LOOP(rates__are_kept),
