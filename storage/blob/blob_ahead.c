@@ -181,6 +181,12 @@ static bool take_chunk(struct blob_store *store, struct ahead_run *run, uint32_t
     return ret_chunk->part.buf != NULL;
 }
 
+/* A download keeps a drive busy with its own window. A job may read one chunk at a time. */
+static bool is_worth_a_run(struct blob_store *store, uint32_t ahead)
+{
+    return ahead > 0 && (task_flow().job != FLOW_JOB_NONE || !store_is_seekless(store));
+}
+
 bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead,
                        struct volume_chunk *ret_chunk, bool *ret_was_ahead)
 {
@@ -190,7 +196,7 @@ bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint
     for (; run && run->reading; run = find_run(store, id))
         if (waitq_wait(&run->changed, TASK_FOREVER))
             return false;
-    if (run == NULL && ahead)
+    if (run == NULL && is_worth_a_run(store, ahead))
         run = read_run(store, id, ahead, NULL);
     return run && take_chunk(store, run, id->segment, ret_chunk);
 }

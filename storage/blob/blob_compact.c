@@ -509,11 +509,13 @@ WAITS void blob_store_maintain(void *arg)
     struct maintenance m = { 0 };
 
     task_set_flow((struct flow) { .job = FLOW_JOB_COMPACTION, .flow_class = FLOW_BACKGROUND });
+    store_probe_seeks_if_due(store);
     while (!store->closing && !task_cancelled()) {
         await_tick(store, &m);
         if (store->closing || task_cancelled() || store->device->state != DEVICE_IN_SERVICE)
             continue;
         open_blobs_expire(store);
+        store_probe_seeks_if_due(store);
         trim_if_idle(store, &m);
         reclaim_if_due(store, &m, false);
         compact_if_due(store, &m);

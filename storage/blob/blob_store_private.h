@@ -50,6 +50,15 @@ struct sync_group {
     struct waitq q;
 };
 
+/* The result of the last probe: blob_seek_probe.c. */
+struct seek_probe {
+    bool     seekless;
+    bool     unused;       /* No download has asked since, so an idle drive is left alone. */
+    uint64_t live_bytes;
+    int64_t  pause_ns;     /* After the last of a row of slow results. */
+    int64_t  due_at;
+};
+
 struct blob_store {
     struct device    *device;
     struct env       *env;
@@ -74,6 +83,7 @@ struct blob_store {
     uint32_t          project_run_bytes[RUN_PROJECT_SLOTS];
     bool              seeks;             /* Whatever its queue measures. For tests. */
     bool              expires_runs;      /* That task is running. */
+    struct seek_probe seek_probe;
     struct sync_group sync_group;
     struct place_hint *hints;            /* PLACE_HINTS of them; NULL before the first peek. */
     uint64_t          unflushed;         /* Bytes indexed since the last flush. */
@@ -167,6 +177,10 @@ WAITS int open_blob_await_sync_group(struct blob_store *store, struct open_blob 
 WAITS bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead, struct volume_chunk *ret_chunk,
                              bool *ret_was_ahead);
 void       store_drop_runs(struct blob_store *store, int64_t unused_since);
+
+/* blob_seek_probe.c */
+WAITS void store_probe_seeks_if_due(struct blob_store *store);
+bool       store_is_seekless(struct blob_store *store);   /* Each call keeps the probes going. */
 
 /* blob_quarantine.c: a chunk could not be read at this place, by 'rc'. Returns what the reader is to be told. */
 WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, const struct place *place, int rc);

@@ -15,6 +15,7 @@ from verdict import complaint, judge
 
 RELEASES = ('ringstack', 'previous')
 SUSPECT_RATIO = 0.9
+FORGET_S = 3   # For so long, drives and links still make way for the last small requests.
 TURNS = int(os.environ.get('TURNS') or 0)   # A fixed number of rounds, whatever the plan.
 if TURNS < 0 or TURNS % 2:
     sys.exit('TURNS must be positive and even, so that each release goes first equally often')

@@ -21,6 +21,7 @@ import time
 from pathlib import Path
 
 import small_requests as small
+from method import FORGET_S
 from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, check, until
 from testkit.hosts import BASE, enclose, run
@@ -37,7 +38,6 @@ DOWNLOADED_OBJECTS = 16
 REMOTE_COPIES = 2
 RECEIVED_COLUMN, SENT_COLUMN = 9, 1   # Of /proc/net/dev, for the far end of a machine's link.
 LOOK_S, REBUILD_S = 0.1, 120
-FORGET_S = 3   # For so long, drives and links still make way for the small requests of the last round.
 
 
 def fill(uri, offset, size):

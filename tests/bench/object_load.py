@@ -4,8 +4,9 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 
-from method import Plan, alternate
+from method import FORGET_S, Plan, alternate
 from systems import Cluster, Lab, drop_page_cache, read_once
 from tables import POLICIES, size_bytes
 
@@ -92,7 +93,8 @@ def fresh_rows(stores, size, plan=Plan(), drop=True):
 def restarted_rows(stores, sizes, plan=Plan(most=30)):
     """A turn restarts the system, drops the page cache, and reads the objects of each size once.
 
-    The largest go first: for some seconds after small requests, drives and links keep their queues short."""
+    For FORGET_S after small requests, drives and links make way for more of them. So the largest objects go first,
+    and not before that time has passed since the small PUTs that end a restart."""
     names = {size: (f'--size={size}', f'--prefix=cold-{size}-') for size in sizes}
     stores.reserve(stores.starts, 1, sum(3 * OBJECTS[size] * size_bytes(size) for size in sizes))
     counts = {(name, size): system.run('--op=put', *names[size], f'--count={3 * OBJECTS[size]}',
@@ -102,7 +104,9 @@ def restarted_rows(stores, sizes, plan=Plan(most=30)):
     def turn(name, _, meter):
         system = stores.systems[name]
         system.restart()
+        quiet_at = time.monotonic() + FORGET_S
         drop_page_cache()
+        time.sleep(max(0, quiet_at - time.monotonic()))
         return {size: meter(system.pids(), lambda: read_once(system, names[size], counts[name, size]))
                 for size in sorted(sizes, key=size_bytes, reverse=True)}
 
