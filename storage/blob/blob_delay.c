@@ -19,6 +19,8 @@ void blob_note_delay(struct blob_client *client, uint32_t node, int64_t sent_at,
         *delay = (struct blob_delay){.longest = took, .until = until};
     if (until > all->any.until)
         all->any = *delay;
+    if (!pace_task_yields() && took >= QUEUED_MS * NS_PER_MS && blob_link_extra_time(client))
+        pace_note_full_link(client->paces, done_at + RECENT_S * NS_PER_S);
 }
 
 static int64_t extra_time_for(int64_t took)

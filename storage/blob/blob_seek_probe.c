@@ -84,7 +84,7 @@ WAITS static bool are_scattered_reads_quick(struct blob_store *store, uint64_t l
 /* A busy moment makes flash look slow, so a slow result is checked again soon, and then more and more rarely. */
 static void note_result(struct seek_probe *probe, bool quick, uint64_t live_bytes, int64_t now)
 {
-    int64_t pause = probe->pause_ns ? 2 * probe->pause_ns : BLOB_TICK_MS * NS_PER_MS / 2;
+    int64_t pause = probe->pause_ns ? 2 * probe->pause_ns : BLOB_TICK_MS * NS_PER_MS;
 
     if (quick || pause > INTERVAL_S * NS_PER_S)
         pause = INTERVAL_S * NS_PER_S;

@@ -45,6 +45,8 @@ struct paces {
     struct env  *env;
     uint32_t     refs;
     int64_t      judge_at;
+    int64_t      link_full_until;
+    int64_t      link_allowance;     /* PACE_FULL_LINK_MS in ns if the link was full at the last judging, else 0. */
     int64_t      usual[2][SERIES];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
     bool       (*hard_disk)(void *ctx, uint16_t device);
     void        *ctx;
@@ -132,7 +134,7 @@ static int64_t limit_of(const struct paces *paces, bool hard_disk, int kind)
 static bool is_slow(const struct paces *paces, const struct pace *p, int series_count)
 {
     for (int kind = 0; kind < series_count; kind++)
-        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind))
+        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind) + paces->link_allowance)
             return true;
     return false;
 }
@@ -152,6 +154,17 @@ static void forget(const struct paces *paces, struct pace *p, int64_t now)
     for (int kind = 0; kind < SERIES; kind++)
         if (p->tail[kind] > limit_of(paces, p->hard_disk, kind) / 2 && now - p->late_at[kind] >= p->try_ms * NS_PER_MS)
             p->tail[kind] = limit_of(paces, p->hard_disk, kind) / 2;
+}
+
+/* The estimates fall slowly, and would blame the device for the link's queue once that is gone. */
+static void forget_link_delay(const struct paces *paces, struct pace *p)
+{
+    for (int kind = 0; kind < SERIES; kind++) {
+        int64_t limit = limit_of(paces, p->hard_disk, kind);
+
+        if (p->tail[kind] > limit / 2 && p->tail[kind] <= limit + PACE_FULL_LINK_MS * NS_PER_MS)
+            p->tail[kind] = limit / 2;
+    }
 }
 
 static int64_t longer_tail(const struct pace *p, int kind)
@@ -199,15 +212,22 @@ static void judge(const struct paces *paces, struct pace *p, uint16_t device, in
 
 static void judge_all(struct paces *paces, int64_t now)
 {
+    bool link_cleared = paces->link_allowance && now >= paces->link_full_until;
+
     paces->judge_at = now + PACE_JUDGE_MS * NS_PER_MS;
+    paces->link_allowance = now < paces->link_full_until ? PACE_FULL_LINK_MS * NS_PER_MS : 0;
     for (int kind = 0; kind < SERIES; kind++) {
         paces->usual[false][kind] = usual_of(paces, false, kind);
         paces->usual[true][kind] = usual_of(paces, true, kind);
     }
     for (uint32_t i = 0; i < PAGES; i++)
-        for (uint32_t j = 0; paces->page[i] && j < PAGE; j++)
-            if (is_known(&paces->page[i][j]))
-                judge(paces, &paces->page[i][j], (uint16_t)(i * PAGE + j), now);
+        for (uint32_t j = 0; paces->page[i] && j < PAGE; j++) {
+            if (!is_known(&paces->page[i][j]))
+                continue;
+            if (link_cleared)
+                forget_link_delay(paces, &paces->page[i][j]);
+            judge(paces, &paces->page[i][j], (uint16_t)(i * PAGE + j), now);
+        }
 }
 
 /* --- Samples. --- */
@@ -259,6 +279,12 @@ void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_
 {
     /* How long it would have taken nobody waited to see: it counts as slow. */
     pace_took(paces, device, kind, 2 * limit_of(paces, pace_hard_disk(paces, device), series_of(kind)), now);
+}
+
+void pace_note_full_link(struct paces *paces, int64_t until)
+{
+    if (until > paces->link_full_until)
+        paces->link_full_until = until;
 }
 
 bool pace_slow(const struct paces *paces, uint16_t device)

@@ -17,6 +17,7 @@ enum pace_kind { PACE_ROW_READ, PACE_BLOB_READ, PACE_BLOB_WRITE, PACE_KINDS };
 enum {
     PACE_SLOW_TIMES = 4,          /* Slow is who takes so many times as long as the median of its peers, ... */
     PACE_SLOW_MIN_MS = 10,        /* ...and at least this. */
+    PACE_FULL_LINK_MS = 100,      /* What the queues of network cards and switches may add to that while the link is full. */
     PACE_SEEK_MS = 15,            /* A hard disk, with a seek queued, counts as this much farther away. */
     PACE_SAMPLES_MIN = 8,         /* Of a device, before it is judged. */
     PACE_JUDGE_MS = 250,          /* How often all are compared. */
@@ -46,6 +47,8 @@ bool pace_task_yields(void);
 /* A device answered after 'ns', or was given up when patience was over. 'now': env_now(), which callers have at hand. */
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now);
 void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now);
+/* This node's link counts as full until then. It delays the answers of all drives but the node's own. */
+void pace_note_full_link(struct paces *paces, int64_t until);
 bool pace_slow(const struct paces *paces, uint16_t device);
 
 /* For each request that may be hedged: how long to wait before. 'asked' has a bit for each of 'devices' that it waits for. */

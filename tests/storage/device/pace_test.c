@@ -194,9 +194,33 @@ static void pace__hard_disks_are_compared_with_hard_disks(void **state)
     paces_unref(paces);
 }
 
+static void pace__a_full_link_excuses_only_what_its_queue_explains(void **state)
+{
+    struct paces *paces = begin();
+
+    (void)state;
+    traffic(paces, 1000, 14000);   /* Before the queue is known. */
+    assert_true(pace_slow(paces, 0));
+    pace_note_full_link(paces, clock_ns + 30 * NS_PER_S);
+    for (int second = 0; second < 29; second++) {
+        traffic(paces, 1000, 14000);
+        assert_false(pace_slow(paces, 0));
+    }
+    clock_ns += 2 * NS_PER_S;
+    assert_true(pace_look(paces, 0, &(struct pace_view) { 0 }));
+    assert_false(pace_slow(paces, 0));
+    traffic(paces, 1000, 14000);
+    assert_true(pace_slow(paces, 0));
+    pace_note_full_link(paces, clock_ns + 30 * NS_PER_S);
+    traffic(paces, 2000, 2000 * PACE_FULL_LINK_MS);
+    assert_true(pace_slow(paces, 0));
+    paces_unref(paces);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pace__a_full_link_excuses_only_what_its_queue_explains),
         cmocka_unit_test(pace__slow_device_is_found_and_tried_later_each_time),
         cmocka_unit_test(pace__recovered_device_is_good_again),
         cmocka_unit_test(pace__a_verdict_ends_soon_with_few_requests_or_none),
