@@ -1,4 +1,5 @@
 """Builds an earlier commit, for tests of upgrades."""
+import fcntl
 import os
 import re
 import shutil
@@ -12,7 +13,14 @@ OWN_VERSION = re.search(r'RINGSTACK_VERSION "(.*)"', Path(TOP, 'base/version.h')
 
 
 def build(commit):
-    """The path of that version's program; built once."""
+    """The path of that version's program; built once, also if several tests ask at the same time."""
+    Path(TOP, 'build/older').mkdir(parents=True, exist_ok=True)
+    with Path(TOP, 'build/older', commit + '.lock').open('a') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return build_if_missing(commit)
+
+
+def build_if_missing(commit):
     into = os.path.join(TOP, 'build/older', commit)
     program = into + '/bin/ringstack'
     if not os.path.exists(program):
