@@ -184,7 +184,7 @@ static bool take_chunk(struct blob_store *store, struct ahead_run *run, uint32_t
 /* A download keeps a drive busy with its own window. A job may read one chunk at a time. */
 static bool is_worth_a_run(struct blob_store *store, uint32_t ahead)
 {
-    return ahead > 0 && (task_flow().job != FLOW_JOB_NONE || !store_is_seekless(store));
+    return ahead > 0 && (task_flow().job != FLOW_JOB_NONE || !store_use_seek_probe(store));
 }
 
 bool store_read_in_run(struct blob_store *store, const struct chunk_id *id, uint32_t ahead,

@@ -1,8 +1,8 @@
 /* storage/blob/blob_seek_probe.c - finds out whether a drive reads scattered data without seeking.
  *
- * Such a drive gains nothing from runs, and their memory slows downloads. Other latencies prove
- * nothing: a hard disk answers journal writes and sequential reads from its cache, and a virtual flash drive calls
- * itself rotational. So the probe reads blocks from all over the data files. In doubt, the drive reads runs. */
+ * Such a drive gains nothing from runs, and their memory slows downloads. A short access time proves
+ * nothing, since a hard disk answers journal writes and sequential reads from its cache. Nor does the kernel's flag,
+ * since a virtual flash drive calls itself rotational. So the probe reads blocks from all over the data files. */
 #include <assert.h>
 #include <string.h>
 
@@ -119,7 +119,7 @@ WAITS void store_probe_seeks_if_due(struct blob_store *store)
     buf_unref(block);
 }
 
-bool store_is_seekless(struct blob_store *store)
+bool store_use_seek_probe(struct blob_store *store)
 {
     store->seek_probe.unused = false;
     return store->seek_probe.seekless;

@@ -55,7 +55,7 @@ struct seek_probe {
     bool     seekless;
     bool     unused;       /* No download has asked since, so an idle drive is left alone. */
     uint64_t live_bytes;
-    int64_t  pause_ns;     /* After the last of a row of slow results. */
+    int64_t  pause_ns;     /* Before the next probe; doubles while probes fail. 0: the last one passed. */
     int64_t  due_at;
 };
 
@@ -180,7 +180,7 @@ void       store_drop_runs(struct blob_store *store, int64_t unused_since);
 
 /* blob_seek_probe.c */
 WAITS void store_probe_seeks_if_due(struct blob_store *store);
-bool       store_is_seekless(struct blob_store *store);   /* Each call keeps the probes going. */
+bool       store_use_seek_probe(struct blob_store *store);   /* True: the drive has passed. Each call keeps the probes going. */
 
 /* blob_quarantine.c: a chunk could not be read at this place, by 'rc'. Returns what the reader is to be told. */
 WAITS int store_rotten(struct blob_store *store, const struct chunk_id *id, const struct place *place, int rc);
