@@ -19,7 +19,7 @@
 enum {
     TURN_TENANT_MAX = 64,     /* Bytes of a tenant's name that count; a project's id has 32. */
     TURN_ASSURED = 2,         /* The usual 'assured'. */
-    TURN_EXTRA_PART = 16,     /* Beyond 'requests_max', a server has this part of it for tenants within 'assured'. */
+    TURN_EXTRA_PART = 16,     /* A server has 'requests_max' / 16 extra places, for tenants with few requests. */
     TURN_BUCKETS = 256,       /* A power of two. */
     TURN_IDLE_MAX = 4096,     /* Tenants that are remembered without a request. */
     TURN_RATE_WAIT_MS = 2000, /* Who would wait longer for his rate is refused. */
