@@ -105,6 +105,7 @@ static int start_clients_of(struct cloud_loop *loop, void *arg)
         return -ENOMEM;
     blob_client_join(loop->blobs, cloud->loop[0].blobs);
     paces_classify(row_client_paces(loop->rows), cloud->directory.hard_disk, cloud);
+    paces_join(row_client_paces(loop->rows), row_client_paces(cloud->loop[0].rows));
     blob_client_follow(loop->blobs, row_client_paces(loop->rows));
     blob_client_region(loop->blobs, own_region(cloud->plan));
     row_client_follow(loop->rows, loop->rings);

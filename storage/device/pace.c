@@ -10,6 +10,7 @@
  * where one of ten is longer. It needs no memory of samples and forgets by itself. */
 #include "storage/device/pace.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/counter.h"
@@ -43,9 +44,10 @@ struct pace {
 
 struct paces {
     struct env  *env;
-    uint32_t     refs;
+    _Atomic uint32_t refs;
+    struct paces *first;             /* Of the node's loops; NULL: this one. */
     int64_t      judge_at;
-    int64_t      link_full_until;
+    _Atomic int64_t link_full_until; /* In 'first'. */
     int64_t      link_allowance;     /* PACE_FULL_LINK_MS in ns if the link was full at the last judging, else 0. */
     int64_t      usual[2][SERIES];   /* Median of the devices' tails, [1] of the hard disks'; 0: not known. */
     bool       (*hard_disk)(void *ctx, uint16_t device);
@@ -75,8 +77,21 @@ struct paces *paces_unref(struct paces *paces)
         return NULL;
     for (uint32_t i = 0; i < PAGES; i++)
         free(paces->page[i]);
+    paces_unref(paces->first);
     free(paces);
     return NULL;
+}
+
+void paces_join(struct paces *paces, struct paces *first)
+{
+    assert(!paces->first && !first->first);
+    if (paces != first)
+        paces->first = paces_ref(first);
+}
+
+static _Atomic int64_t *link_full_until(struct paces *paces)
+{
+    return paces->first ? &paces->first->link_full_until : &paces->link_full_until;
 }
 
 void paces_classify(struct paces *paces, bool (*hard_disk)(void *ctx, uint16_t device), void *ctx)
@@ -133,8 +148,10 @@ static int64_t limit_of(const struct paces *paces, bool hard_disk, int kind)
 
 static bool is_slow(const struct paces *paces, const struct pace *p, int series_count)
 {
+    int64_t allowance = p->reported ? 0 : paces->link_allowance;   /* A reported verdict is older than the link's queue. */
+
     for (int kind = 0; kind < series_count; kind++)
-        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind) + paces->link_allowance)
+        if (p->samples[kind] >= PACE_SAMPLES_MIN && p->tail[kind] > limit_of(paces, p->hard_disk, kind) + allowance)
             return true;
     return false;
 }
@@ -212,10 +229,10 @@ static void judge(const struct paces *paces, struct pace *p, uint16_t device, in
 
 static void judge_all(struct paces *paces, int64_t now)
 {
-    bool link_cleared = paces->link_allowance && now >= paces->link_full_until;
+    bool link_full = now < *link_full_until(paces), link_cleared = paces->link_allowance && !link_full;
 
     paces->judge_at = now + PACE_JUDGE_MS * NS_PER_MS;
-    paces->link_allowance = now < paces->link_full_until ? PACE_FULL_LINK_MS * NS_PER_MS : 0;
+    paces->link_allowance = link_full ? PACE_FULL_LINK_MS * NS_PER_MS : 0;
     for (int kind = 0; kind < SERIES; kind++) {
         paces->usual[false][kind] = usual_of(paces, false, kind);
         paces->usual[true][kind] = usual_of(paces, true, kind);
@@ -224,7 +241,7 @@ static void judge_all(struct paces *paces, int64_t now)
         for (uint32_t j = 0; paces->page[i] && j < PAGE; j++) {
             if (!is_known(&paces->page[i][j]))
                 continue;
-            if (link_cleared)
+            if (link_cleared && !paces->page[i][j].reported)
                 forget_link_delay(paces, &paces->page[i][j]);
             judge(paces, &paces->page[i][j], (uint16_t)(i * PAGE + j), now);
         }
@@ -283,8 +300,8 @@ void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_
 
 void pace_note_full_link(struct paces *paces, int64_t until)
 {
-    if (until > paces->link_full_until)
-        paces->link_full_until = until;
+    if (until > *link_full_until(paces))
+        *link_full_until(paces) = until;
 }
 
 bool pace_slow(const struct paces *paces, uint16_t device)

@@ -38,6 +38,8 @@ struct paces;
 struct paces *paces_new(struct env *env);            /* NULL: no memory. */
 struct paces *paces_ref(struct paces *paces);
 struct paces *paces_unref(struct paces *paces);      /* Accepts NULL; returns NULL. */
+/* The loops of a node have one link, so they share what pace_note_full_link() learns. Keeps a reference to 'first'. */
+void paces_join(struct paces *paces, struct paces *first);
 /* Until this is called, or with NULL, no device is a hard disk. */
 void paces_classify(struct paces *paces, bool (*hard_disk)(void *ctx, uint16_t device), void *ctx);
 bool pace_hard_disk(const struct paces *paces, uint16_t device);
@@ -47,7 +49,7 @@ bool pace_task_yields(void);
 /* A device answered after 'ns', or was given up when patience was over. 'now': env_now(), which callers have at hand. */
 void pace_took(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t ns, int64_t now);
 void pace_late(struct paces *paces, uint16_t device, enum pace_kind kind, int64_t now);
-/* This node's link counts as full until then. It delays the answers of all drives but the node's own. */
+/* This node's link counts as full until then. Meanwhile, a hedged call is no reason to call a device slow. */
 void pace_note_full_link(struct paces *paces, int64_t until);
 bool pace_slow(const struct paces *paces, uint16_t device);
 

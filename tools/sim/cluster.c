@@ -306,6 +306,7 @@ static void loops_begin(struct life *life)
         loop->rows = row_client_new(loop->rpc, &life->hlc);
         assert(loop->rows);
         paces_classify(row_client_paces(loop->rows), cluster_is_hard_disk, life);
+        paces_join(row_client_paces(loop->rows), row_client_paces(life->loop[0].rows));
         if (cluster->no_turns)
             row_turns_ignore(loop->rows);
     }

@@ -166,6 +166,34 @@ static void delay__erasure_coded_transfers_share_a_link(void **state)
     share_a_link("ec-4-2");
 }
 
+/* Small calls to one drive take 14 ms, as behind a switch's queue. */
+WAITS static void upload_and_time_small_calls(void *arg)
+{
+    struct fixture *f = arg;
+    struct env *env = &f->life->env.env;
+
+    upload(f);
+    task_set_class(FLOW_INTERACTIVE);
+    for (int64_t call = 0; call < 100; call++)
+        for (int device = 1; device <= NODES; device++)
+            pace_took(f->life->blobs->paces, (uint16_t)device, PACE_ROW_READ,
+                      (device == 2 ? 14 : 1) * NS_PER_MS, env_now(env) + call * 5 * NS_PER_MS);
+    f->blamed += pace_slow(f->life->blobs->paces, 2);
+}
+
+static void delay__small_calls_on_a_full_link_blame_no_drive(void **state)
+{
+    struct fixture *f = start("ec-4-2");
+
+    (void)state;
+    f->life->blobs->directory.device_up = is_always_up;
+    f->cluster.net.port[1].bytes_per_s = LINK_BYTES_PER_S;
+    run_transfers(f, upload_and_time_small_calls, 1);
+    assert_int_equal(f->failure, 0);
+    assert_int_equal(f->blamed, 0);
+    stop(f);
+}
+
 WAITS static void read_first_part(void *arg)
 {
     struct fixture *f = arg;
@@ -346,6 +374,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(delay__replicated_transfers_share_a_link),
         cmocka_unit_test(delay__erasure_coded_transfers_share_a_link),
+        cmocka_unit_test(delay__small_calls_on_a_full_link_blame_no_drive),
         cmocka_unit_test(delay__a_queue_at_a_hard_disk_makes_no_fetch_late),
         cmocka_unit_test(delay__a_bulk_queue_turns_no_small_request_away),
         cmocka_unit_test(delay__small_reads_without_two_drives_fetch_no_segment),

@@ -217,10 +217,30 @@ static void pace__a_full_link_excuses_only_what_its_queue_explains(void **state)
     paces_unref(paces);
 }
 
+static void pace__a_full_link_counts_on_all_loops_and_ends_no_old_verdict(void **state)
+{
+    struct paces *first = begin(), *uploader = paces_new(&env), *reader = paces_new(&env);
+
+    (void)state;
+    paces_join(uploader, first);
+    paces_join(reader, first);
+    traffic(first, PACE_REPORT_MS + 5000, 50000);
+    assert_true(pace_slow(first, 0));
+    pace_note_full_link(uploader, clock_ns + 30 * NS_PER_S);
+    traffic(first, 1000, 50000);
+    assert_true(pace_slow(first, 0));
+    paces_unref(first);
+    traffic(reader, 1000, 14000);
+    assert_false(pace_slow(reader, 0));
+    paces_unref(uploader);
+    paces_unref(reader);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pace__a_full_link_excuses_only_what_its_queue_explains),
+        cmocka_unit_test(pace__a_full_link_counts_on_all_loops_and_ends_no_old_verdict),
         cmocka_unit_test(pace__slow_device_is_found_and_tried_later_each_time),
         cmocka_unit_test(pace__recovered_device_is_good_again),
         cmocka_unit_test(pace__a_verdict_ends_soon_with_few_requests_or_none),
