@@ -92,11 +92,23 @@ def keys_of(minio, kind, prefix):
 
 
 def back_up_records(cloud, minio):
-    for _ in range(8):
+    """Extra runs push out no backup before its keep-until date. Of three old ones, the first and the last stay."""
+    def back_up():
         time.sleep(1)   # Names count seconds.
         listed = json.loads(ringstack(cloud, 'cluster', 'backups', '--now', '--json'))['destinations'][1]
-    check(listed['error'] is None and 5 <= len(listed['backups']) <= 7, listed)
-    check(keys_of(minio, 'DeleteMarkers', 'control-store/'))
+        check(listed['error'] is None, listed)
+        return [backup['name'] for backup in listed['backups']]
+    made = [back_up()[0] for _ in range(8)]
+    check(len(set(made)) == 8 and not keys_of(minio, 'DeleteMarkers', 'control-store/'), made)
+    cluster, _, key = made[0].split('-')
+    day = time.strftime('%Y%m%d', time.gmtime(time.time() - 3 * 86400))
+    first, middle, last = (f'{cluster}-{day}T12000{second}Z-{key}' for second in range(3))
+    for name in first, middle, last:
+        minio.s3.copy_object(Bucket='vault', Key='site/control-store/' + name,
+                             CopySource='vault/site/control-store/' + made[0])
+    check({first, last, *made} <= set(back_up()))
+    deleted = [marker['Key'] for marker in keys_of(minio, 'DeleteMarkers', 'control-store/')]
+    check(deleted == ['site/control-store/' + middle], deleted)
 
 
 def take_over(cloud, minio, key):
