@@ -22,6 +22,7 @@ struct public_holder {
     char address[IP_TEXT_MAX]; /* As the catalog has it. */
     bool listening;
     int64_t asked, won; /* Stamps of the last claim, and of the last that put the address here; 0: none. */
+    int64_t first_won;  /* The stamp with which the address came here, while it is here. */
     uint32_t renewals;
     int rc, logged; /* Of the last work; the last fault in the log. */
     struct error err;
@@ -64,7 +65,7 @@ WAITS static void resign(struct public_holder *c)
         public_vote_resign(c->cloud, c->asked);
     if (c->won)
         log_info("cloud.public_address", "address=%s held=no", c->address);
-    c->asked = c->won = 0;
+    c->asked = c->won = c->first_won = 0;
     c->renewals = 0;
 }
 
@@ -118,8 +119,10 @@ WAITS static int claim(struct public_holder *c)
     rc = work(c, hold_work);
     if (rc)
         return rc;
-    if (!c->won)
+    if (!c->won) {
         log_info("cloud.public_address", "address=%s held=yes", c->address);
+        c->first_won = c->asked;
+    }
     c->won = c->asked;
     c->renewals++;
     return 0;
@@ -178,6 +181,11 @@ int public_holder_start(struct cloud *cloud, const struct public_link *link)
 bool public_holder_holds(const struct cloud *cloud)
 {
     return cloud->address->holder && cloud->address->holder->won;
+}
+
+bool public_holder_has_held_since(const struct cloud *cloud, int64_t time)
+{
+    return public_holder_holds(cloud) && cloud->address->holder->first_won <= time;
 }
 
 void public_holder_stop(struct cloud *cloud)

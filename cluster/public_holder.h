@@ -17,6 +17,7 @@ struct public_link {
 
 WAITS int public_holder_start(struct cloud *cloud, const struct public_link *link); /* Borrows 'link'. */
 bool public_holder_holds(const struct cloud *cloud);
+bool public_holder_has_held_since(const struct cloud *cloud, int64_t time); /* Without a break. */
 WAITS void public_holder_stop(struct cloud *cloud); /* Gives the address back. Accepts a missing start. */
 
 #endif

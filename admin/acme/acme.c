@@ -41,7 +41,7 @@ struct acme {
 
     /* The order in progress. Its outcome is kept until the store has it, since authorities limit orders. */
     json_int_t order; /* 0: none. */
-    int64_t deadline;
+    int64_t began;
     struct lego lego;
 };
 
@@ -180,11 +180,11 @@ WAITS static void begin_order(struct acme *a, const struct control_compare *same
     struct cloud *cloud = a->cloud;
 
     assert(!a->order);
+    a->began = env_now(cloud->env);
     acme_note_begin(a->state, cloud_wall_s(cloud));
     if (save(cloud, a->state, same) != 0)
         return;
     a->order = json_number_of(a->state, "order");
-    a->deadline = env_now(cloud->env) + ACME_ORDER_S_MAX * NS_PER_S;
     a->lego.settings = json_deep_copy(acme_order_settings(a->state));
     snprintf(a->lego.directory, sizeof a->lego.directory, "%s/acme", cloud->plan->data);
     snprintf(a->lego.address, sizeof a->lego.address, "%s", cloud->address->ip);
@@ -197,11 +197,15 @@ WAITS static void watch_order(struct acme *a)
 {
     struct env *env = a->cloud->env;
 
-    if (env_work(env, WORK_IO, lego_look, &a->lego) != 0 || !a->lego.pid)
+    if (env_work(env, WORK_IO, lego_look, &a->lego) != 0 || a->lego.certificate)
         return;
-    if (!public_holder_holds(a->cloud))
-        end_order(a); /* The next holder begins anew. */
-    else if (env_now(env) > a->deadline && env_work(env, WORK_IO, lego_stop, &a->lego) == 0)
+    /* A failure without the address says nothing about the settings. The next holder begins anew. */
+    if (!public_holder_has_held_since(a->cloud, a->began)) {
+        end_order(a);
+        return;
+    }
+    if (a->lego.pid && env_now(env) > a->began + ACME_ORDER_S_MAX * NS_PER_S &&
+        env_work(env, WORK_IO, lego_stop, &a->lego) == 0)
         snprintf(a->lego.why, sizeof a->lego.why, "lego did not finish in %d minutes", ACME_ORDER_S_MAX / 60);
 }
 

@@ -2,10 +2,12 @@
 """Goal: the public address gets a certificate by ACME, which all proxies serve and whichever holds the address renews.
 
 Needs `tools/install-deps acme`."""
+import concurrent.futures
 import http.client
 import json
 import os
 import shutil
+import signal
 import socket
 import ssl
 from pathlib import Path
@@ -15,7 +17,7 @@ from testkit.advice import following
 from testkit.cloud import PASSWORD, Report, check, until
 from testkit.hosts import BASE, ROOM, enclose, run
 from testkit.keystone import password_auth
-from testkit.one_cloud import PUBLIC, await_holder
+from testkit.one_cloud import PUBLIC, await_holder, isolated
 from testkit.rack import Rack
 
 HERE, NAME, OTHER = '10.77.0.254', 'cloud.example.com', 'inner.example.com'
@@ -116,7 +118,32 @@ def mistakes(a):
             until(f'{lines} lines name the CA', lambda lines=lines: trusting() == lines, 30)
 
 
+def lose_the_address():
+    def failures():
+        return sum(machine.log().count('event=acme.failed') for machine in rack.machines)
+
+    def has_lego(machine):
+        children = Path(f'/proc/{machine.process.process.pid}/task').glob('*/children')
+        states = (Path(f'/proc/{pid}/stat').read_text() for path in children for pid in path.read_text().split())
+        return any('(lego) ' in state and '(lego) Z' not in state for state in states)
+    holder, old, before = await_holder(rack), serial(PUBLIC), failures()
+    others = rack.others(holder)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        authority.process.send_signal(signal.SIGSTOP)
+        renewal = pool.submit(others[0].command, 'acme', 'renew')
+        until('the order begins', lambda: has_lego(holder), 30)
+        with isolated(rack, holder):
+            await_holder(rack, but=holder)
+            authority.process.send_signal(signal.SIGCONT)
+            renewal.result()
+            until('the order of the old holder fails', lambda: not has_lego(holder), 60)
+    until('all serve a new one', lambda: shared(rack.machines) not in (old, None, False), 60)
+    check(failures() == before and not any(map(complaint, rack.machines)))
+
+
 def renewals():
+    with report.test('an order that has lost the address is no failure'):
+        lose_the_address()
     with report.test('a failed renewal warns, and the certificate stays, also over a reload'):
         holder, old = await_holder(rack), serial(PUBLIC)
         authority.stop()
@@ -144,9 +171,11 @@ def restore(a, name):
         machine.kill()
         shutil.rmtree(machine.data + '/etcd')
     before = sum(machine.log().count('acme.put_back') for machine in rack.machines)
+    votes = [(machine, machine.log().count('and a vote')) for machine in rack.others(a)]
     a.command('cluster', 'restore', '--config', a.dir + '/conf', f'{ROOM}/{name}')
     for machine, start in [(machine, machine.launch()) for machine in rack.machines]:
         machine.await_ready(start)
+    until('all vote again', lambda: all(machine.log().count('and a vote') > count for machine, count in votes), 60)
     until('the record is put back', lambda: sum(m.log().count('acme.put_back') for m in rack.machines) > before, 30)
 
 
