@@ -160,8 +160,10 @@ def test_deleted(site, s3, vault):
     site.nova.ok(204, 'DELETE', '//v2/images/' + picture, service='image')
     until('the volume is gone', lambda: not stored(site.nova, 'volumes'))
     site.run('protect', 'now')
+    made = len(points(site.nova))   # Two, if the new volume's own first run came before 'protect now'.
+    check(made in (1, 2), made)
     next_day(site, 29)
-    check(key in chunks(vault) and len(points(site.nova)) == 1 and len(stored(site.nova, 'backups')) == 2)
+    check(key in chunks(vault) and len(points(site.nova)) == made and len(stored(site.nova, 'backups')) == made + 1)
     next_day(site, 2)
     until_seen('what is left', lambda: (key in chunks(vault), points(site.nova), stored(site.nova, 'backups'),
                                         site.nova.ok(200, 'GET', '/backup-schedules')['schedules']),
