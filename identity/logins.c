@@ -497,12 +497,22 @@ WAITS static int remove_directory(struct identity *identity, const char *name, c
     return rc ? rc : remove_plain(identity, MODEL_DIRECTORY, domain);
 }
 
-int logins_remove(struct identity *identity, const char *name, struct error *err)
+WAITS static int remove_login(struct identity *identity, const char *name)
 {
     const char *domain = model_id_of_name(&identity->model, "domain", "", name);
-    int rc = domain && model_directory(identity, domain) ? remove_directory(identity, name, domain)
-                                                         : remove_provider(identity, name);
 
+    if (domain && model_directory(identity, domain))
+        return remove_directory(identity, name, domain);
+    return remove_provider(identity, name);
+}
+
+int logins_remove(struct identity *identity, const char *name, struct error *err)
+{
+    int rc = -E_CONDITION;
+
+    /* Each reading of a directory rewrites the directory's record, at its start and at its end. */
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
+        rc = remove_login(identity, name);
     if (rc == -ENOENT)
         return error_set(err, rc, "there is no login '%.64s'; see 'ringstack login list'", name);
     return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;
