@@ -9,6 +9,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+from method import turns
 from systems import SECONDS, System
 from testkit.cloud import PROGRAM, TOP, check, until
 from testkit.hosts import BASE, enclose
@@ -37,17 +38,16 @@ def main() -> None:
         cases = [(api, op) for api in apis for op in ('put', 'get')]
         for options in apis.values():
             measure(*options, '--op=put', '--secs=60', '--count=200')
-        rounds: dict[tuple[str, str], list[dict[str, Any]]] = {case: [{} for _ in range(ROUNDS)] for case in cases}
-        for number in range(ROUNDS):
-            for name, program in PROGRAMS.items():
-                machine.install(program)
-                machine.renew()
-                rack.in_service()
-                until('all are ready', lambda: all(map(is_ready, rack.machines)))
-                for api, op in cases:
-                    rounds[api, op][number][name] = measure(*apis[api], '--op=' + op)
+
+        def turn(name: str) -> dict[tuple[str, str], float]:
+            machine.install(PROGRAMS[name])
+            machine.renew()
+            rack.in_service()
+            until('all are ready', lambda: all(map(is_ready, rack.machines)))
+            return {(api, op): measure(*apis[api], '--op=' + op)['ops_per_s'] for api, op in cases}
+        rounds = [turns(PROGRAMS, number, turn) for number in range(ROUNDS)]
         for api, op in cases:
-            ratios = [round(r['barrier']['ops_per_s'] / r['none']['ops_per_s'], 3) for r in rounds[api, op]]
+            ratios = [round(r['barrier'][api, op] / r['none'][api, op], 3) for r in rounds]
             print(json.dumps({'api': api, 'op': op, 'ratios': ratios}), flush=True)
 
 

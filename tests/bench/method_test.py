@@ -22,13 +22,15 @@ def judge(*rates):
     return verdict.judge([{'ringstack': rate, 'previous': 100} for rate in rates])
 
 
-def simulate(speeds, seed=0, noise=0, **labels):
+def simulate(speeds, seed=0, noise=0, turn_s=0, plan=method.Plan(), **labels):
     """The JSON line of systems with these speeds, whose turns vary by 'noise'."""
-    rng = random.Random(seed)
+    rng, clock = random.Random(seed), mock.Mock(**{'monotonic.return_value': 0})
 
     def turn(name, *_):
+        clock.monotonic.return_value += turn_s
         return {'key': {'rate': speeds[name] * rng.lognormvariate(0, noise), **COSTS}}
-    return method.alternate(speeds, turn)['key'].line('a row', **labels)
+    with mock.patch.object(method, 'time', clock):
+        return method.alternate(speeds, turn, plan)['key'].line('a row', **labels)
 
 
 def test_limit():
@@ -52,12 +54,13 @@ def test_drift():
 
 
 def test_error_rates():
-    """with turns that vary by 20%, equal releases do not fail, and most rows that are 15% slower do"""
-    def failures(speed):
-        lines = [simulate({'ringstack': speed, 'previous': 100}, seed, 0.2) for seed in range(100)]
+    """with turns that vary by 20%, equal releases do not fail, and a loss of 15% fails as often as the README says"""
+    def failures(speed, **how):
+        lines = [simulate({'ringstack': speed, 'previous': 100}, seed, 0.2, **how) for seed in range(100)]
         return sum(line['verdict'] == 'slower' for line in lines)
-    check(failures(100) == 0)
+    check(failures(100) == 0 and failures(100, turn_s=10) == 0)
     check(failures(85) >= 80)
+    check(failures(85, turn_s=10, plan=method.Plan(most=20)) >= 35)
 
 
 def test_turns():
@@ -138,6 +141,45 @@ def test_failed_parts():
     check(missing == set(places) - {'block'}, missing)
     check(page.count(tables.NOT_MEASURED) == len(missing) == page.count('<!-- bench:') - 1)
     check('| 4 KiB reads, QD 1 | 300 | 100 | 600 | 900 | 3.0 (3.0 to 3.0) | 2.0 (2.0 to 2.0) | 2.0 / ' in page)
+
+
+def test_passed_parts():
+    """the parts behind the tables must all have passed, and with one commit"""
+    with tempfile.TemporaryDirectory() as directory:
+        results = tables.Results(directory)
+        for part in 'block', 'tls':
+            results.lines(part)
+        Path(directory, 'block.passed').write_text('one\n')
+        check(results.complaints() == ['tls: the part has not passed'])
+        Path(directory, 'tls.passed').write_text('two\n')
+        check(results.complaints() == ['the parts measured different commits:', '  block: one', '  tls: two'])
+        Path(directory, 'tls.passed').write_text('one\n')
+        check(results.complaints() == [])
+
+
+def test_large_get_goals():
+    """large GETs need 1.5 times MinIO's rate, and a stream may have 90% of the disk's instead"""
+    def results(disk):
+        lines = {'limits': [{'disk_read_mb_s': disk}],
+                 'stream': [simulate(speeds, op=op, size='5g') for op in ('put', 'get')],
+                 **dict.fromkeys(tables.PEERS, [simulate(speeds, mode='cold', op='get', size=size)
+                                                for size in tables.SIZES])}
+        made = tables.Results('')
+        made.lines = lines.get
+        return made
+    speeds = {'ringstack': 130, 'minio': 100, 'seaweedfs': 100}
+    missed = [row for row in tables.cold_table(results(0), 'cold').splitlines() if 'missed' in row]
+    check(len(missed) == 1 and missed[0].startswith('| MinIO | GET 16 MiB'), missed)
+    check(['missed' in tables.stream_table(results(disk)) for disk in (140, 150)] == [False, True])
+
+
+def test_added_latency():
+    """slow writes in one turn leave the added p99.9 undecided, and slow writes in all turns do not"""
+    def turn(slow_ms):
+        return {'1000000': 970, str(slow_ms * 1000000): 30}
+    alone = [turn(2)] * 10
+    check(verdict.added_interval(alone, [turn(2)] * 9 + [turn(50)], 0.999) == (0, 48))
+    check(verdict.added_interval(alone, [turn(9)] * 10, 0.999) == (7, 7))
 
 
 def test_object_tables():

@@ -7,7 +7,8 @@ With the name of a part, it writes only that part's tables.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
 The tables that have goals are also printed, with whether each goal is met. A table that lacks results says so on
 the page, and fails the command once the others are written.
-A row that is slower than in the previous release fails the command too, and so does a part without that comparison."""
+A row that is slower than in the previous release fails the command too, and so does a part without that comparison.
+So do a part that has not passed, and parts that measured different commits."""
 import sys
 from pathlib import Path
 
@@ -47,7 +48,7 @@ def main():
     if not partial:
         print(verdict_table(line for part in COMPARED for line in results.lines(part)))
         missing += complaints({part: results.lines(part) for part in COMPARED})
-    sys.exit('\n'.join(missing) or None)
+    sys.exit('\n'.join(missing + results.complaints()) or None)
 
 
 main()

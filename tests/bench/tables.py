@@ -18,6 +18,7 @@ DETAILS = [*(title for title, _ in COSTS.values()), 'Against the previous releas
 GOALS = {'minio': {'put': (25, 9, None, None), 'get': (40, 8, 3, 1.1)},
          'seaweedfs': {'put': (8, 4, None, None), 'get': (13, 5, 1.5, 1.5)}}
 DISK_SHARE_GOAL, RESTART_RATIO_GOAL, COLD_GOAL = 0.9, 1.3, 1.2
+LARGE_GET_GOAL = 1.5   # Of MinIO's rate, for a cold GET of 16 MiB and for a stream.
 ADDED_MS_GOAL = 5   # By the control plane, to the p99.9 of writes.
 NBD_TIME_GOALS = {('randwrite', '4k', 1): 1.7, ('randread', '4k', 1): 1.2}   # Multiples of qemu-nbd's.
 FAULTS = ('power-off', 'freeze', 'isolation')
@@ -102,9 +103,20 @@ class Missing(Exception):
 
 class Results:
     def __init__(self, directory):
-        self.directory = directory
+        self.directory, self.parts_read = directory, set()
+
+    def complaints(self):
+        """The lines of a part that has failed can look complete, and a repeated part can be of another commit."""
+        marks = {part: Path(self.directory, part + '.passed') for part in sorted(self.parts_read)}
+        versions = {part: mark.read_text().strip() for part, mark in marks.items() if mark.exists()}
+        found = [f'{part}: the part has not passed' for part in marks if part not in versions]
+        if len(set(versions.values())) > 1:
+            found.append('the parts measured different commits:')
+            found += [f'  {part}: {version}' for part, version in versions.items()]
+        return found
 
     def lines(self, part):
+        self.parts_read.add(part)
         path = Path(self.directory, part + '.jsonl')
         return [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
 
@@ -164,15 +176,27 @@ def disk_share_table(results):
 
 
 def cold_table(results, mode):
-    lines = [(peer, results.one(peer, mode=mode, size=size)) for peer in PEERS for size in SIZES]
+    def row(peer, size):
+        line = results.one(peer, mode=mode, size=size)
+        goal = LARGE_GET_GOAL if (peer, size) == ('minio', '16m') else COLD_GOAL
+        return [PEERS[peer][0], *object_cells(peer, line), judged(goal, multiple(line, peer) >= goal)]
     return table(['Peer', 'Request', 'Ringstack', 'The peer', 'Multiple (interval)', *DETAILS, 'Goal'],
-                 [[PEERS[peer][0], *object_cells(peer, line), judged(COLD_GOAL, multiple(line, peer) >= COLD_GOAL)]
-                  for peer, line in lines])
+                 [row(peer, size) for peer in PEERS for size in SIZES])
 
 
-def minio_table(results, part, sizes):
+def tls_table(results):
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS],
-                 [object_cells('minio', line) for op in ('put', 'get') for line in results.all(part, sizes, op=op)])
+                 [object_cells('minio', results.one('tls', op=op, size=size))
+                  for op in ('put', 'get') for size in SIZES])
+
+
+def stream_table(results):
+    put, get = (results.one('stream', op=op) for op in ('put', 'get'))
+    met = (multiple(get, 'minio') >= LARGE_GET_GOAL
+           or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * results.one('limits')['disk_read_mb_s'])
+    goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk', met)
+    return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
+                 [[*object_cells('minio', put), ''], [*object_cells('minio', get), goal]])
 
 
 def hard_disk_table(results):
@@ -323,8 +347,8 @@ NEIGHBOUR_TABLES = {'neighbour-loopback': [neighbour_table, 'neighbour-loopback'
                     'neighbour-postgres': [postgres_neighbour_table]}
 FAILOVER_TABLES = {'failover': [failover_table], 'reload': [reload_table], 'barrier': [barrier_table]}
 TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweedfs': [object_table, 'seaweedfs'],
-          'disk-share': [disk_share_table], 'tls': [minio_table, 'tls', len(SIZES)],
-          'stream': [minio_table, 'stream', 1], 'hard-disks': [hard_disk_table],
+          'disk-share': [disk_share_table], 'tls': [tls_table],
+          'stream': [stream_table], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
           'restart': [restart_table], 'listing': [listing_table], **NEIGHBOUR_TABLES, **FAILOVER_TABLES}

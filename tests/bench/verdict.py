@@ -1,11 +1,14 @@
 """The statistics of the benchmarks: a ratio's interval, and a row's verdict against the previous release."""
+import collections
 import math
+import random
 import statistics
 
 from testkit.cloud import check
 
 RATIO_MIN = 0.95   # Of the previous release's rate.
 STUDENT_T = {1: 12.706, 2: 4.303, 3: 3.182, 4: 2.776}   # Two-sided 95%, by degrees of freedom.
+RESAMPLES = 200
 
 
 def student_t(freedom):
@@ -19,6 +22,29 @@ def interval(values):
     logs = [math.log(value) for value in values]
     mean, error = statistics.fmean(logs), student_t(len(logs) - 1) * statistics.stdev(logs) / math.sqrt(len(logs))
     return math.exp(mean), math.exp(mean - error), math.exp(mean + error)
+
+
+def quantile_ms(turns, share):
+    """Over all turns, since one has too few requests for a p99.9. A turn counts its requests by their time in ns."""
+    counts = collections.Counter()
+    for turn in turns:
+        counts.update({int(ns): count for ns, count in turn.items()})
+    left = share * counts.total()
+    for ns in sorted(counts):
+        left -= counts[ns]
+        if left <= 0:
+            return ns / 1e6
+    raise AssertionError('no turn completed a request')
+
+
+def added_interval(alone, beside, share):
+    """The 95% bootstrap interval of the ms that a quantile rises by. Slow requests cluster, so it draws rounds."""
+    def draw():
+        numbers = rng.choices(range(len(alone)), k=len(alone))
+        return quantile_ms((beside[n] for n in numbers), share) - quantile_ms((alone[n] for n in numbers), share)
+    rng = random.Random(0)
+    ends = statistics.quantiles([draw() for _ in range(RESAMPLES)], n=40)
+    return ends[0], ends[-1]
 
 
 def ratios(rounds, over):
