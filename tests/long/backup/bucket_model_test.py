@@ -19,6 +19,7 @@ from testkit.restores import newest
 
 SEED, STEPS = int(os.environ.get('SEED', random.randrange(1 << 32))), int(os.environ.get('STEPS', 30))
 LOCK_DAYS = 40
+PAGE_START = 'small-115'   # The hash of this name begins a page in every release.
 
 
 def fresh(rng, count, prefix=''):
@@ -232,7 +233,8 @@ def test_upgrade(site, rng):
     """a backup of 0.4 restores and is built on, and 0.4 deletes nothing of a newer one"""
     model = BucketModel(site, rng)
     model.put(fresh(rng, 2000))
-    model.put(fresh(rng, 2000, 'small/'), 2000)
+    # A page with larger versions may be divided and sent again, so the small objects' bytes get pages of their own.
+    model.put([PAGE_START, *fresh(rng, 2000, 'small/')], 2000)
     protect(site)
     before, previous = model.vault.current('bucket-backups/'), site.cloud.process.program
     run_release(site, PROGRAM)
