@@ -122,9 +122,16 @@ def lose_the_address():
     def failures():
         return sum(machine.log().count('event=acme.failed') for machine in rack.machines)
 
+    def read_unless_ended(path):
+        try:
+            return Path(path).read_text()
+        except (FileNotFoundError, ProcessLookupError):
+            return ''
+
     def has_lego(machine):
         children = Path(f'/proc/{machine.process.process.pid}/task').glob('*/children')
-        states = (Path(f'/proc/{pid}/stat').read_text() for path in children for pid in path.read_text().split())
+        pids = (pid for path in children for pid in read_unless_ended(path).split())
+        states = (read_unless_ended(f'/proc/{pid}/stat') for pid in pids)
         return any('(lego) ' in state and '(lego) Z' not in state for state in states)
     holder, old, before = await_holder(rack), serial(PUBLIC), failures()
     others = rack.others(holder)
