@@ -17,7 +17,7 @@ from testkit.one_cloud import OBJECTS, is_ready
 from testkit.rack import Rack
 
 PROGRAMS = {'barrier': PROGRAM, 'none': TOP + '/build/tests/bench/ringstack-ungated'}
-ROUNDS = int(os.environ.get('ROUNDS', '5'))
+ROUNDS = int(os.environ.get('ROUNDS', '6'))   # Even, so that each program goes first equally often.
 
 
 def measure(*options: str) -> dict[str, Any]:

@@ -1,12 +1,12 @@
 #!/usr/bin/env tests/python
 """Small objects beyond the caches: bytes written by a fill, GETs after a restart, listings after a mass delete.
 
-    tools/isolate tests/bench/cold_bench.py [previous] [ten-million]
+    tools/isolate tests/bench/cold_bench.py [previous|ten-million]
 
   previous      the previous release takes a turn in the rounds
-  ten-million   adds a cloud with ten times OBJECTS, of this release only
+  ten-million   only fills and GETs, of a smaller size, in clouds ten times as large
   OBJECTS       in the environment: how many the large cloud has (1000000); the small one has a tenth
-  OBJECT_BYTES  in the environment: their size (4096)
+  OBJECT_BYTES  in the environment: their size (4096, or 1024 with ten-million)
 
 Prints one JSON line per measurement. See docs/performance.md."""
 import contextlib
@@ -26,7 +26,11 @@ from systems import releases, run_load
 from testkit.cloud import PROGRAM, Cloud, check
 
 OBJECTS = int(os.environ.get('OBJECTS', '1000000'))
-OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '4096'))
+TEN_MILLION = sys.argv[1:] == ['ten-million']
+# The index keeps values from 1 KiB apart from its tables, so both sizes take the same path.
+OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '1024' if TEN_MILLION else '4096'))
+PAGE_CACHES = ('dropped',) if TEN_MILLION else ('kept', 'dropped')   # Ten million objects exceed the page cache.
+WRITERS = 64 if TEN_MILLION else 16
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
 FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
@@ -63,7 +67,8 @@ def fill(clouds, objects):
     def turn(name, number, meter):
         cloud = clouds[name]
         start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
-        sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}')
+        sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}',
+                       f'--concurrency={WRITERS}')
         wait_until_quiet(cloud, 2 if end == objects else 0.5)
         return {'put': sample}
 
@@ -166,19 +171,19 @@ def rows(programs_by_size):
             yield fill(by_size[objects], objects)
             for cloud in by_size[objects].values():
                 cloud.process.stop()
-        for page_cache in 'kept', 'dropped':
+        for page_cache in PAGE_CACHES:
             yield from compare_gets(by_size, page_cache)
             yield read_limit(by_size[small]['ringstack'], page_cache)
-        yield from list_after_delete(by_size[small], small)
+        if not TEN_MILLION:
+            yield from list_after_delete(by_size[small], small)
 
 
 def main():
     words = sys.argv[1:]
-    if set(words) - {'previous', 'ten-million'}:
+    if words not in ([], ['previous'], ['ten-million']):
         sys.exit(__doc__)
-    programs_by_size = dict.fromkeys((OBJECTS // 10, OBJECTS), releases(words))
-    if 'ten-million' in words:
-        programs_by_size[10 * OBJECTS] = releases([])
+    sizes = (OBJECTS, 10 * OBJECTS) if TEN_MILLION else (OBJECTS // 10, OBJECTS)
+    programs_by_size = dict.fromkeys(sizes, releases(words))
     needed = DISK_BYTES * sum(objects * len(programs) for objects, programs in programs_by_size.items())
     if needed > shutil.disk_usage(tempfile.gettempdir()).free:
         sys.exit(f'{tempfile.gettempdir()} needs {needed / 1e9:.0f} GB free; lower OBJECTS or OBJECT_BYTES')

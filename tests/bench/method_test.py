@@ -5,6 +5,7 @@ import io
 import json
 import os
 import random
+import re
 import tempfile
 from pathlib import Path
 from unittest import mock
@@ -59,7 +60,7 @@ def test_error_rates():
         lines = [simulate({'ringstack': speed, 'previous': 100}, seed, 0.2, **how) for seed in range(100)]
         return sum(line['verdict'] == 'slower' for line in lines)
     check(failures(100) == 0 and failures(100, turn_s=10) == 0)
-    check(failures(85) >= 80)
+    check(failures(85) >= 85)
     check(failures(85, turn_s=10, plan=method.Plan(most=20)) >= 35)
 
 
@@ -124,11 +125,13 @@ def test_not_counted():
     check(sample == {'ops': 1, 'ios': None, 'seeks': None, 'syscalls': None} and 'no tracefs' in shown.getvalue())
 
 
-def page_from(places, **parts):
+def page_from(places, versions={}, **parts):
     """The real page with these results, and the names of the tables that lack theirs."""
     with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()):
         for part, lines in parts.items():
             Path(directory, part + '.jsonl').write_text(''.join(json.dumps(line) + '\n' for line in lines))
+            if version := versions.get(part, 'ringstack 9.9.9 (commit 0123abcd)'):
+                Path(directory, part + '.passed').write_text(version + '\n')
         page, missing = tables.rewrite(tables.PAGE.read_text(), places, tables.Results(directory))
     return page, {line.partition(':')[0] for line in missing}
 
@@ -139,38 +142,50 @@ def test_failed_parts():
     speeds = {'ringstack': 300, 'ceph': 100, 'nbd': 600, 'disk': 900}
     page, missing = page_from(places, block=[simulate(speeds, case=case) for case in tables.BLOCK_CASES])
     check(missing == set(places) - {'block'}, missing)
-    check(page.count(tables.NOT_MEASURED) == len(missing) == page.count('<!-- bench:') - 1)
+    check(page.count(tables.NOT_MEASURED) == len(missing))
+    check(page.count('<!-- bench:') == len(places) + len(tables.TEN_MILLION_TABLES))
     check('| 4 KiB reads, QD 1 | 300 | 100 | 600 | 900 | 3.0 (3.0 to 3.0) | 2.0 (2.0 to 2.0) | 2.0 / ' in page)
 
 
 def test_passed_parts():
-    """the parts behind the tables must all have passed, and with one commit"""
-    with tempfile.TemporaryDirectory() as directory:
-        results = tables.Results(directory)
-        for part in 'block', 'tls':
-            results.lines(part)
-        Path(directory, 'block.passed').write_text('one\n')
-        check(results.complaints() == ['tls: the part has not passed'])
-        Path(directory, 'tls.passed').write_text('two\n')
-        check(results.complaints() == ['the parts measured different commits:', '  block: one', '  tls: two'])
-        Path(directory, 'tls.passed').write_text('one\n')
-        check(results.complaints() == [])
+    """only a part that has passed reaches the page, and only with parts of the same commit"""
+    parts = {'hard-disks': [{'work': 'GET', 'per': 'request', 'ringstack': {'seeks': 77, 'mb_per_s': 400}}],
+             'ten-million': cold_lines()}
+    places = {'hard-disks': tables.TABLES['hard-disks'], **tables.TEN_MILLION_TABLES}
+    page, missing = page_from(places, {'hard-disks': None}, **parts)
+    check(missing == {'hard-disks'} and '| GET | request | 77 ' not in page, missing)
+    try:
+        page_from(places, {'hard-disks': 'ringstack 9.9.9 (commit 99999999)'}, **parts)
+        check(False, 'two commits have reached the page')
+    except tables.MixedCommits as error:
+        check('hard-disks: ringstack 9.9.9 (commit 99999999)' in str(error), error)
+
+
+def test_other_commit():
+    """a table that is written alone names its commit, unless that is the page's"""
+    def note(commit):
+        page, _ = page_from(tables.TEN_MILLION_TABLES, {'ten-million': f'ringstack 9.9.9 (commit {commit})'},
+                            **{'ten-million': cold_lines()})
+        return f'from another run, of commit {commit}.' in page
+    check(note('0123abcd') and not note(re.search(r'\(commit (\w+)\)', tables.PAGE.read_text())[1]))
 
 
 def test_large_get_goals():
     """large GETs need 1.5 times MinIO's rate, and a stream may have 90% of the disk's instead"""
-    def results(disk):
+    def results(disk, later=1):
         lines = {'limits': [{'disk_read_mb_s': disk}],
+                 'block': [simulate({'ringstack': 1, 'disk': later}, case=['read', '1m', 8])],
                  'stream': [simulate(speeds, op=op, size='5g') for op in ('put', 'get')],
                  **dict.fromkeys(tables.PEERS, [simulate(speeds, mode='cold', op='get', size=size)
                                                 for size in tables.SIZES])}
         made = tables.Results('')
-        made.lines = lines.get
+        made.lines, made.require_passed = lines.get, mock.Mock()
         return made
     speeds = {'ringstack': 130, 'minio': 100, 'seaweedfs': 100}
     missed = [row for row in tables.cold_table(results(0), 'cold').splitlines() if 'missed' in row]
     check(len(missed) == 1 and missed[0].startswith('| MinIO | GET 16 MiB'), missed)
     check(['missed' in tables.stream_table(results(disk)) for disk in (140, 150)] == [False, True])
+    check('missed' in tables.stream_table(results(140, later=150)))
 
 
 def test_added_latency():
@@ -180,6 +195,11 @@ def test_added_latency():
     alone = [turn(2)] * 10
     check(verdict.added_interval(alone, [turn(2)] * 9 + [turn(50)], 0.999) == (0, 48))
     check(verdict.added_interval(alone, [turn(9)] * 10, 0.999) == (7, 7))
+    for added, word in ((1, 4), 'met'), ((0, 48), 'undecided'), ((7, 7), '**missed**'):
+        results = mock.Mock()
+        results.one.return_value = {'ms_alone_and_beside': dict.fromkeys(('default', 'single'), {'p99.9': [1, 2]}),
+                                    'added_ms_interval': {'default': added}}
+        check(f'), {word} |' in tables.control_table(results), added)
 
 
 def test_object_tables():
@@ -203,14 +223,16 @@ def test_hard_disks():
           in page_from(tables.TABLES, **{'hard-disks': lines})[0])
 
 
-def test_third_size():
-    """each size of the cold part is compared with the one before"""
-    cpu = {10: 100, 100: 120, 1000: 180}
-    lines = [{'case': 'fill', 'objects': objects, 'write_amplification': 7} for objects in cpu]
-    lines += [{'case': 'get', 'page_cache': how, 'cpu_us': [us, us]}
-              for how in ('kept', 'dropped') for us in cpu.values()]
-    check('kept | 0.10 | 0.12 | 0.18 | 1.20 (1.20 to 1.20); 1.50 (1.50 to 1.50) |\n'
-          in page_from(tables.TABLES, cold=lines)[0])
+def cold_lines():
+    cpu = {10: 100, 100: 120}
+    return ([{'case': 'fill', 'objects': objects, 'write_amplification': 7} for objects in cpu]
+            + [{'case': 'get', 'page_cache': how, 'cpu_us': [us, us]}
+               for how in ('kept', 'dropped') for us in cpu.values()])
+
+
+def test_sizes():
+    """the CPU time of a GET in the larger cloud is compared with that in the smaller"""
+    check('kept | 0.10 | 0.12 | 1.20 (1.20 to 1.20) |\n' in page_from(tables.TABLES, cold=cold_lines())[0])
 
 
 def test_longest_pause():

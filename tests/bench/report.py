@@ -1,24 +1,24 @@
 #!/usr/bin/env tests/python
 """Writes the tables of docs/performance.md and the README's chart from the results of one `make bench`.
 
-    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks]
+    tests/bench/report.py RESULTS_DIRECTORY [failover|neighbour|hard-disks|ten-million]
 
 With the name of a part, it writes only that part's tables.
 Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->. The page gets the figures.
-The tables that have goals are also printed, with whether each goal is met. A table that lacks results says so on
-the page, and fails the command once the others are written.
+The tables that have goals are also printed, with whether each goal is met. A table whose part has not passed
+says so on the page, and fails the command once the others are written.
 A row that is slower than in the previous release fails the command too, and so does a part without that comparison.
-So do a part that has not passed, and parts that measured different commits."""
+If the parts measured different commits, the command fails and writes nothing."""
 import sys
 from pathlib import Path
 
 from chart import draw
-from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, Missing, Results, multiple,
-                    number, rewrite, verdict_table)
+from tables import (BLOCK_CASES, FAILOVER_TABLES, NEIGHBOUR_TABLES, PAGE, SIZES, TABLES, TEN_MILLION_TABLES, Missing,
+                    MixedCommits, Results, multiple, number, rewrite, verdict_table)
 from verdict import complaints
 
 CHART = PAGE.parent / 'pictures/performance.svg'
-GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES,
+GROUPS = {'failover': FAILOVER_TABLES, 'neighbour': NEIGHBOUR_TABLES, 'ten-million': TEN_MILLION_TABLES,
           'hard-disks': {'hard-disks': TABLES['hard-disks']}}
 COMPARED = ('minio', 'seaweedfs', 'block', 'tls', 'stream', 'loops', 'cold')   # With the previous release.
 
@@ -38,7 +38,10 @@ def main():
     if len(sys.argv) not in (2, 3) or set(sys.argv[2:]) - set(GROUPS) or not Path(sys.argv[1]).is_dir():
         sys.exit(__doc__)
     results, partial = Results(sys.argv[1]), bool(sys.argv[2:])
-    page, missing = rewrite(PAGE.read_text(), GROUPS[sys.argv[2]] if partial else TABLES, results)
+    try:
+        page, missing = rewrite(PAGE.read_text(), GROUPS[sys.argv[2]] if partial else TABLES, results)
+    except MixedCommits as error:
+        sys.exit(str(error))
     PAGE.write_text(page)
     try:
         if not partial:
@@ -48,7 +51,7 @@ def main():
     if not partial:
         print(verdict_table(line for part in COMPARED for line in results.lines(part)))
         missing += complaints({part: results.lines(part) for part in COMPARED})
-    sys.exit('\n'.join(missing + results.complaints()) or None)
+    sys.exit('\n'.join(missing) or None)
 
 
 main()

@@ -103,20 +103,16 @@ class Missing(Exception):
 
 class Results:
     def __init__(self, directory):
-        self.directory, self.parts_read = directory, set()
+        self.directory, self.versions = directory, {}   # By part, of those that tables have used.
 
-    def complaints(self):
-        """The lines of a part that has failed can look complete, and a repeated part can be of another commit."""
-        marks = {part: Path(self.directory, part + '.passed') for part in sorted(self.parts_read)}
-        versions = {part: mark.read_text().strip() for part, mark in marks.items() if mark.exists()}
-        found = [f'{part}: the part has not passed' for part in marks if part not in versions]
-        if len(set(versions.values())) > 1:
-            found.append('the parts measured different commits:')
-            found += [f'  {part}: {version}' for part, version in versions.items()]
-        return found
+    def require_passed(self, part):
+        """The lines of a part that has failed can look complete."""
+        mark = Path(self.directory, part + '.passed')
+        if not mark.exists():
+            raise Missing(f'the part {part} has not passed')
+        self.versions[part] = mark.read_text().strip()
 
     def lines(self, part):
-        self.parts_read.add(part)
         path = Path(self.directory, part + '.jsonl')
         return [json.loads(line) for line in path.read_text().splitlines() if line[:1] == '{'] if path.exists() else []
 
@@ -130,6 +126,7 @@ class Results:
         return self.all(part, 1, **labels)[0]
 
     def some(self, part, **labels):
+        self.require_passed(part)
         found = [line for line in self.lines(part) if labels.items() <= line.items()]
         if not found:
             raise Missing(f'{self.directory}/{part}.jsonl has no line with {labels}')
@@ -192,8 +189,10 @@ def tls_table(results):
 
 def stream_table(results):
     put, get = (results.one('stream', op=op) for op in ('put', 'get'))
-    met = (multiple(get, 'minio') >= LARGE_GET_GOAL
-           or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * results.one('limits')['disk_read_mb_s'])
+    # The disk's rate varies, and a slow moment must not lower the goal.
+    disk = max(results.one('limits')['disk_read_mb_s'],
+               rate(results.one('block', case=['read', '1m', 8]), 'disk', 'disk') * SIZES['1m'][1] / 1e6)
+    met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * disk
     goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk', met)
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
                  [[*object_cells('minio', put), ''], [*object_cells('minio', get), goal]])
@@ -284,23 +283,24 @@ def spread_table(results):
 
 
 def control_table(results):
-    measured = results.one('loops', mode='control')['ms_alone_and_beside']
-    alone, beside = measured['default']['p99.9']
-    goal = judged(f'{ADDED_MS_GOAL} ms more', beside - alone < ADDED_MS_GOAL)
+    line = results.one('loops', mode='control')
+    measured, (least, most) = line['ms_alone_and_beside'], line['added_ms_interval']['default']
+    goal = f'{ADDED_MS_GOAL} ms more (is {least:.1f} to {most:.1f})'
+    goal = f'{goal}, undecided' if least < ADDED_MS_GOAL <= most else judged(goal, most < ADDED_MS_GOAL)
     return table(['Write latency in ms, alone and beside', 'Mean', 'p99', 'p99.9', 'Goal'],
                  [[name, *(', '.join(map(number, pair)) for pair in measured[key].values()), met]
                   for key, name, met in (('default', 'Default loops', goal), ('single', 'One loop', ''))])
 
 
-def restart_table(results):
-    fills = results.some('cold', case='fill')
+def restart_table(results, part, *page_caches):
+    fills = results.all(part, 2, case='fill')
     rows = [['Bytes written to disk per byte stored', *(number(fill['write_amplification']) for fill in fills), '', '']]
-    for page_cache in 'kept', 'dropped':
-        cpu = [line['cpu_us'] for line in results.all('cold', len(fills), case='get', page_cache=page_cache)]
-        steps = [interval([large / small for small, large in zip(*pair)]) for pair in zip(cpu, cpu[1:])]
+    for page_cache in page_caches:
+        cpu = [line['cpu_us'] for line in results.all(part, 2, case='get', page_cache=page_cache)]
+        step = interval([large / small for small, large in zip(*cpu)])
         rows.append([f'CPU ms per GET, page cache {page_cache}', *(number(statistics.median(us) / 1000) for us in cpu),
-                     '; '.join('{:.2f} ({:.2f} to {:.2f})'.format(*step) for step in steps),
-                     judged(RESTART_RATIO_GOAL, all(step[0] <= RESTART_RATIO_GOAL for step in steps))])
+                     '{:.2f} ({:.2f} to {:.2f})'.format(*step),
+                     judged(RESTART_RATIO_GOAL, step[0] <= RESTART_RATIO_GOAL)])
     return table(['Measurement', *(f'{fill["objects"]:,} objects' for fill in fills),
                   'Ratio for ten times the objects (interval)', 'Goal'], rows)
 
@@ -351,7 +351,21 @@ TABLES = {'machine': [machine_table], 'minio': [object_table, 'minio'], 'seaweed
           'stream': [stream_table], 'hard-disks': [hard_disk_table],
           'dropped': [cold_table, 'dropped'], 'cold': [cold_table, 'cold'], 'block': [block_table],
           'postgres': [postgres_table], 'spread': [spread_table], 'control': [control_table],
-          'restart': [restart_table], 'listing': [listing_table], **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
+          'restart': [restart_table, 'cold', 'kept', 'dropped'], 'listing': [listing_table],
+          **NEIGHBOUR_TABLES, **FAILOVER_TABLES}
+TEN_MILLION_TABLES = {'ten-million': [restart_table, 'ten-million', 'dropped']}
+
+
+class MixedCommits(Exception):
+    pass
+
+
+def commit_note(page, results):
+    """For tables that are written without the page's table of versions."""
+    commits = re.findall(r'commit (\w+)', ' '.join(results.versions.values()))
+    if not commits or f'(commit {commits[0]})' in page:
+        return ''
+    return f'\nThis table is from another run, of commit {commits[0]}.\n'
 
 
 def rewrite(page, tables, results):
@@ -360,13 +374,17 @@ def rewrite(page, tables, results):
     for name, (function, *arguments) in tables.items():
         try:
             text = function(results, *arguments)
+            if '| Goal |' in text:
+                print(f'{name}\n{text}')
+                text = without_goals(text)
+            text += '' if 'machine' in tables else commit_note(page, results)
         except Missing as error:
             missing.append(f'{name}: {error}')
             text = NOT_MEASURED
-        if '| Goal |' in text:
-            print(f'{name}\n{text}')
-            text = without_goals(text)
         page, places = re.subn(rf'(<!-- bench:{name} -->\n).*?(<!-- /bench -->)', lambda m: f'{m[1]}\n{text}\n{m[2]}',
                                page, flags=re.S)
         check(places == 1, f'{PAGE} has {places} places for {name}')
+    if len(set(results.versions.values())) > 1:
+        raise MixedCommits('the parts measured different commits, so the page is unchanged:'
+                           + ''.join(f'\n  {part}: {version}' for part, version in sorted(results.versions.items())))
     return page, missing
