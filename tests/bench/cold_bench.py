@@ -31,6 +31,8 @@ TEN_MILLION = sys.argv[1:] == ['ten-million']
 OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '1024' if TEN_MILLION else '4096'))
 PAGE_CACHES = ('dropped',) if TEN_MILLION else ('kept', 'dropped')   # Ten million objects exceed the page cache.
 WRITERS = 64 if TEN_MILLION else 16
+BATCH = 50000   # PUTs of one command. A shard splits at most once in so many.
+SPLIT_REFUSALS_MAX = 4 * WRITERS
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
 FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
@@ -40,13 +42,36 @@ def pids(cloud):
     return [cloud.process.process.pid]
 
 
-def bench(meter, cloud, *options):
+def bench_command(cloud, *options):
     """Logs in before the meter starts, because checking a password costs as much as a thousand requests."""
     client = cloud.client()
     command = [PROGRAM, 'bench', '--json', f'--url=http://127.0.0.1:{cloud.base + 1}{client.path}/bench',
                f'--token={client.token}', f'--size={OBJECT_BYTES}', *options]
     client.close()
+    return command
+
+
+def bench(meter, cloud, *options):
+    command = bench_command(cloud, *options)
     return meter(pids(cloud), lambda: run_load(command))
+
+
+def put_batch(command, start, count):
+    """A write whose name moves in a shard's split may get 503, which stock clients retry."""
+    command = [*command, f'--start={start}', f'--count={count}']
+    done = subprocess.run(command, capture_output=True, text=True)
+    check(done.stdout, done)
+    result = json.loads(done.stdout)
+    if done.returncode == 0:
+        return result
+    check(TEN_MILLION and result['errors'] == result['status'].get('503') <= SPLIT_REFUSALS_MAX, done)
+    print(f'{result["errors"]} PUTs got 503; repeating {count} from object {start} on', file=sys.stderr)
+    return run_load(command)
+
+
+def put_range(command, start, end):
+    results = [put_batch(command, at, min(BATCH, end - at)) for at in range(start, end, BATCH)]
+    return {'ops': end - start, 'rate': (end - start) / sum(result['ops'] / result['ops_per_s'] for result in results)}
 
 
 def bytes_written(cloud):
@@ -67,8 +92,8 @@ def fill(clouds, objects):
     def turn(name, number, meter):
         cloud = clouds[name]
         start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
-        sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}',
-                       f'--concurrency={WRITERS}')
+        command = bench_command(cloud, '--op=put', f'--concurrency={WRITERS}')
+        sample = meter(pids(cloud), lambda: put_range(command, start, end))
         wait_until_quiet(cloud, 2 if end == objects else 0.5)
         return {'put': sample}
 
