@@ -187,6 +187,24 @@ void clean_note_freed(struct disk *disk, uint64_t blocks)
     waitq_wake_all(&c->progress_q);
 }
 
+/* A scan resets the count of changes, but cannot see the garbage that they have made in drafts. Drives with room can
+ * keep that garbage until the next scan. Full drives take no write that would start one. */
+static void mark_unscanned_drafts(struct disk *disk)
+{
+    if (!space_is_tight(disk))
+        return;
+    for (struct draft *draft = disk->draft_first; draft; draft = draft->next)
+        draft->unscanned = true;
+}
+
+void clean_note_stored(struct disk *disk, const struct draft *draft)
+{
+    if (!draft->unscanned)
+        return;
+    disk->usage.changed += draft->blocks;
+    waitq_wake_all(&disk->commit_q); /* Its task starts the next round. */
+}
+
 WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
 {
     struct cleaner *c = &disk->cleaner;
@@ -198,6 +216,7 @@ WAITS static int scan_and_reclaim(struct disk *disk, struct error *err)
     c->sum =
         (struct head_usage){.measured = true, .rested = c->round_rests && !space_room(disk).outage_fragments};
     c->changed_before = disk->usage.changed;
+    mark_unscanned_drafts(disk);
     do {
         struct scan scan = {.disk = disk, .first_group = from, .retained = &retained};
 

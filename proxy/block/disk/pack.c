@@ -162,6 +162,7 @@ static struct draft *next_draft(struct disk *disk)
     for (struct draft *draft = disk->draft_first; draft; draft = next) {
         next = draft->next;
         if (draft->sealed && draft->uncommitted == 0 && (draft->stored || (draft->blocks == 0 && disk->marks == 0))) {
+            clean_note_stored(disk, draft);
             draft_free(disk, draft);
             waitq_wake_all(&disk->packed_q);
         } else if (!draft->stored) {

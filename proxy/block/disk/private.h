@@ -130,6 +130,7 @@ struct draft {
     uint32_t      marks;                          /* Batches that its index covers. */
     bool          sealed;                         /* Nothing is added any more. */
     bool          written, stored;                /* The blob is durable; and the head knows. */
+    bool          unscanned;                      /* A scan on nearly full drives had to pass over it. */
     struct passage index;                         /* When it has one. */
     uint32_t      bytes;                          /* That count into disk->draft_bytes. */
     struct buf   *chunk[DRAFT_CHUNKS];
@@ -701,6 +702,7 @@ bool       clean_has_freed_enough(const struct disk *disk);
 void       clean_note_scanned(struct disk *disk, bool all);
 void       clean_note_freed(struct disk *disk, uint64_t blocks);
 void       clean_note_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
+void       clean_note_stored(struct disk *disk, const struct draft *draft);
 void       clean_note_replayed(struct disk *disk, struct slice records);
 WAITS int  clean_throttle(struct disk *disk, uint32_t blocks);
 

@@ -364,6 +364,35 @@ static void long_freeing(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+static void await_cleaner(struct disk *disk)
+{
+    do {
+        (void)clean_tick(disk);
+        assert_int_equal(task_sleep(NS_PER_MS), 0);
+    } while (disk->cleaning || clean_due(disk));
+}
+
+static void discarded_draft(struct disk_cluster *f)
+{
+    struct model m;
+
+    start_written(&m, f);
+    assert_int_equal(disk_pack(m.disk, true), 0);
+    for (uint32_t at = 0; at < MIB; at += WRITE_BYTES / 2)
+        model_write(&m, at, WRITE_BYTES / 2);
+    report_full(&m, true);
+    model_zero(&m, 0, SIZE);
+    await_cleaner(m.disk);
+    assert_compare(m.disk->draft_first->blocks, ==, MIB / BLOCK_BYTES);
+
+    int64_t cleared = counter_value("disk_segments_cleared");
+    assert_int_equal(disk_pack(m.disk, true), 0);
+    await_cleaner(m.disk);
+    assert_compare(counter_value("disk_segments_cleared"), >, cleared);
+    report_full(&m, false);
+    end_after_a_kill(&m);
+}
+
 /* Gives data only to a drive that the cluster's rings lack. */
 static struct ring *ring_apart(const struct disk_cluster *f)
 {
@@ -428,6 +457,7 @@ int main(void)
         {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
         {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
         {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
+        {"full__blocks_discarded_before_their_segment_is_stored_are_freed", run, NULL, NULL, discarded_draft},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
