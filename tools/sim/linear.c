@@ -185,6 +185,18 @@ static void make_list(struct search *s)
     free(calls);
 }
 
+/* An operation without a return need never take effect. So an order that gains nothing from one has a shorter twin,
+ * and the search would otherwise try every subset of such operations. */
+static bool is_detour(const struct search *s, const struct entry *call, uint64_t state, uint64_t next_state)
+{
+    const struct frame *last = s->depth ? &s->stack[s->depth - 1] : NULL;
+    uint64_t            without_last;
+
+    if (!call->other && next_state == state)
+        return true;
+    return last && !last->call->other && step(s->ops[call->op], last->state, &without_last) && without_last == next_state;
+}
+
 static enum linear_verdict search(struct search *s, uint64_t steps_max, uint64_t *ret_steps, uint32_t *ret_stuck)
 {
     struct entry *e = s->head.next;
@@ -199,7 +211,7 @@ static enum linear_verdict search(struct search *s, uint64_t steps_max, uint64_t
         *ret_steps = steps;
         if (e && e->is_call) {
             s->done[e->op / 64] |= UINT64_C(1) << (e->op % 64);
-            if (step(s->ops[e->op], state, &next_state) && remember(s, next_state)) {
+            if (step(s->ops[e->op], state, &next_state) && !is_detour(s, e, state, next_state) && remember(s, next_state)) {
                 s->stack[s->depth++] = (struct frame) { e, state };
                 state = next_state;
                 s->left -= e->other != NULL;

@@ -1,6 +1,7 @@
 /* tests/tools/sim/linear_test.c - known good and bad histories. */
 #include "tools/sim/linear.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -109,6 +110,20 @@ static void check__swaps(void **state)
     GOOD("w1:1-2 s3/2:3-? w2:4-5 r3:6-7");   /* An unknown swap waits for its condition. */
 }
 
+static void check__many_unknown_writes_get_a_verdict(void **state)
+{
+    char text[1024];
+    int  size = 0;
+
+    (void)state;
+    for (int i = 1; i <= 40; i++)
+        size += snprintf(text + size, sizeof text - (size_t)size, "w%d:%d-? ", i, i);
+    strcpy(text + size, "w50:50-51 x51/50:52-53 r50:54-55");
+    BAD(text);
+    strcpy(text + size, "w50:50-51 x51/50:52-53 s52/7:54-? s53/52:55-? r53:56-57");
+    GOOD(text);
+}
+
 /* Histories made by running a register are good; with one read's value altered almost all are bad. */
 static void check__random_histories(void **state)
 {
@@ -174,6 +189,7 @@ int main(void)
         cmocka_unit_test(check__refused_write_is_never_seen),
         cmocka_unit_test(check__nothing_comes_back_from_the_dead),
         cmocka_unit_test(check__swaps),
+        cmocka_unit_test(check__many_unknown_writes_get_a_verdict),
         cmocka_unit_test(check__random_histories),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
