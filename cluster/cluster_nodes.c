@@ -321,7 +321,7 @@ WAITS static int watch_node(void *arg)
         const struct cloud_device *d = &cloud->plan->devices[i];
         if (d->node != node || d->left)
             continue;
-        bool up = alive && cloud_device_ask(cloud, d);
+        bool up = alive && cloud_device_ask(cloud, d) && !d->left;   /* It may have left meanwhile. */
         if (up != cloud->detector->up[d->id])
             log_warn("cloud.device", "device=%u node=%u in_service=%s", d->id, d->node, up ? "yes" : "no");
         cloud->detector->up[d->id] = up;

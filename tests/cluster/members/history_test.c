@@ -230,6 +230,18 @@ static void running__a_drive_inherits_nothing_with_a_place(struct cloud_model *m
     assert_null(cloud_find_device(cloud, DRIVES));
 }
 
+static void running__a_replaced_drive_is_out_of_service(struct cloud_model *m)
+{
+    struct cloud *cloud = &m->cloud;
+
+    cloud->growing = &m->plan;
+    note_drive(cloud, 5, 0);
+    assert_true(cloud->directory.device_up(cloud, 5));
+    note_drive(cloud, DRIVES, 6);
+    assert_false(cloud->directory.device_up(cloud, 5));
+    assert_true(cloud->directory.device_up(cloud, 4));
+}
+
 static void running__a_node_inherits_nothing_with_a_place(struct cloud_model *m)
 {
     struct cloud *cloud = &m->cloud;
@@ -291,6 +303,7 @@ int main(void)
         CLOUD_MODEL_TEST(earlier_release__gets_no_more_records_than_it_can_load, LAYOUT),
         CLOUD_MODEL_TEST(start__places_the_present_drive_and_the_one_in_the_rings, LAYOUT),
         CLOUD_MODEL_TEST(running__a_drive_inherits_nothing_with_a_place, LAYOUT),
+        CLOUD_MODEL_TEST(running__a_replaced_drive_is_out_of_service, LAYOUT),
         CLOUD_MODEL_TEST(running__a_node_inherits_nothing_with_a_place, LAYOUT),
     };
 
