@@ -6,6 +6,7 @@
 #include "admin/services.h"
 #include "base/json.h"
 #include "cluster/file_system.h"
+#include "storage/node/watchdog.h"
 
 enum { NEARLY_FULL_PERCENT = 85, RECOVERED_PERCENT = 82 };
 
@@ -22,6 +23,7 @@ static bool any_ring_bound(const struct judging *j)
 static void check_space(const struct judging *j, uint32_t place)
 {
     const struct cloud_device *d = &j->plan->devices[place];
+    const struct blob_directory *directory = &j->cloud->directory;
     const struct device *here = j->cloud->drives->device[place];
     uint64_t size = here ? here->total_bytes : j->cloud->detector->room[place].total_bytes;
     uint64_t left = here ? here->free_bytes : j->cloud->detector->room[place].free_bytes;
@@ -34,7 +36,8 @@ static void check_space(const struct judging *j, uint32_t place)
         fix = "delete data, add a drive of its class with 'ringstack cluster add-drive PATH', or move data "
               "to another class with 'ringstack cluster bind'";
     unsigned percent = (unsigned)(100.0 * (double)(size - left) / (double)size);
-    if (left < device_default_reserve(size))
+    /* A full drive takes writes again only somewhat above its reserve. */
+    if (left < device_default_reserve(size) || directory->device_full(directory->ctx, d->id))
         found(j, CHECK_DRIVE_FULL, HEALTH_ERROR, subject_drive(d->id, d->node), fix,
               "%s is full and takes no writes", drive_name(j->cloud, d, NULL, name));
     else if (percent >= NEARLY_FULL_PERCENT)
@@ -46,10 +49,20 @@ static void check_space(const struct judging *j, uint32_t place)
         health_note_near(j->verdict, CHECK_DRIVE_FULL, subject_drive(d->id, d->node));
 }
 
+/* A replacement cannot be undone, so a drive that may return gets its chance first. */
+static const char *advise_before_replacing(struct slice failure)
+{
+    if (slice_starts(failure, SLICE(DRIVE_NOT_MOUNTED)))
+        return "mount it, and it returns by itself; only if it is lost for good, ";
+    if (slice_starts(failure, SLICE(DRIVE_HANGS)))
+        return "find the cause with 'dmesg'; the drive returns by itself when it answers; if it never does, ";
+    return "";
+}
+
 void health_check_drives(const struct judging *j, uint32_t node)
 {
     const struct blob_directory *directory = &j->cloud->directory;
-    char fix[192], name[DRIVE_NAME_MAX];
+    char fix[256], name[DRIVE_NAME_MAX];
 
     for (uint32_t i = 0; i < j->plan->device_count; i++) {
         const struct cloud_device *d = &j->plan->devices[i];
@@ -60,11 +73,9 @@ void health_check_drives(const struct judging *j, uint32_t node)
             continue;
         }
         const char *why = cloud_device_failure(j->cloud, i);
-        bool unmounted = slice_starts(slice_str(why), SLICE(DRIVE_NOT_MOUNTED));
         snprintf(fix, sizeof fix,
                  "%smount an empty drive at its path, then run 'ringstack repair replace %u' on node %u",
-                 unmounted ? "mount it, and it returns by itself; only if it is lost for good, " : "", d->id,
-                 node);
+                 advise_before_replacing(slice_str(why)), d->id, node);
         found(j, CHECK_DRIVE_DOWN, HEALTH_WARN, subject_drive(d->id, d->node),
               *why ? fix
                    : "wait for its node to open it; if 'repair replace' asked for a reload, run 'systemctl "

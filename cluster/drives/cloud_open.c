@@ -11,6 +11,7 @@
 #include "base/uuid.h"
 #include "cluster/drives/drives.h"
 #include "cluster/file_system.h"
+#include "storage/node/watchdog.h"
 
 enum {
     START_WAIT_MS = 30000, /* For drives that are slow but answer. */
@@ -366,7 +367,7 @@ WAITS int cloud_open_drives(struct cloud *cloud, struct error *err)
     for (uint32_t i = 0; i < count; i++) {
         cloud->drives->opening[i].late = true;
         if (rc == 0 && cloud->drives->opening[i].opening)
-            keep_out(cloud, i, "it hangs or is slow to open; it will serve when it is open");
+            keep_out(cloud, i, DRIVE_HANGS " or is slow to open; it will serve when it is open");
     }
     return rc ? error_set(err, rc, "the drives can't be opened: %s", error_text(rc)) : 0;
 }

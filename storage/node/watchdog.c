@@ -30,7 +30,7 @@ static bool is_for_device(const void *arg, const struct rpc_request *request)
 static void take_out(struct watchdog *watchdog, struct device *device)
 {
     device->state = DEVICE_HUNG;
-    snprintf(device->failure, sizeof device->failure, "it hangs: no answer for %d seconds",
+    snprintf(device->failure, sizeof device->failure, DRIVE_HANGS ": no answer for %d seconds",
              DEVICE_HANG_MS / 1000);
     watchdog->good_ticks = 0;
     watchdog->hangs++;

@@ -4,6 +4,8 @@
 
 #include "storage/device/device.h"
 
+#define DRIVE_HANGS "it hangs" /* Begins the failure of a drive that may still answer. */
+
 /* Zeros to begin with. It counts ticks, not time, so that a paused process does not blame its drives. */
 struct watchdog {
     int64_t oldest;         /* Start of the oldest system call at the last tick. */

@@ -27,6 +27,11 @@ static bool drive_up(void *ctx, uint16_t id)
     return ((struct cloud *)ctx)->detector->up[id];
 }
 
+static bool drive_full(void *ctx, uint16_t id)
+{
+    return ((struct cloud *)ctx)->detector->full[id];
+}
+
 static struct ring *make_ring(const struct cloud_plan *plan, double overload)
 {
     static uint64_t epoch; /* Tolerances are remembered by a ring's address and epoch. */
@@ -142,7 +147,8 @@ static void form(struct cloud_model *m, const char *layout)
     cloud->env = cloud->loop[0].env = &m->node[1].env.env;
     cloud->loop_count = 1;
     cloud->rpc = m->node[1].rpc;
-    cloud->directory = (struct blob_directory){.ctx = cloud, .device_up = drive_up};
+    cloud->directory =
+        (struct blob_directory){.ctx = cloud, .device_up = drive_up, .device_full = drive_full};
     cloud->operable = cloud->ready = true;
     cloud->operable_since = env_now(cloud->env);
     model_make_rings(m, BUILDER_OVERLOAD_AUTO);

@@ -577,6 +577,10 @@ static void drive_down(struct cloud_model *m)
     snprintf(m->cloud.detector->out[3], sizeof m->cloud.detector->out[3],
              "it is not mounted, although /etc/fstab lists it");
     expect(m, wanted, "mount it, and it returns by itself");
+    snprintf(m->cloud.detector->out[3], sizeof m->cloud.detector->out[3],
+             "it hangs: no answer for 10 seconds");
+    expect(m, wanted, "returns by itself when it answers");
+    expect(m, wanted, "'ringstack repair replace 3' on node 2");
     m->plan.devices[3].path = "/srv/\xff";
     expect(m, wanted, "drive 3 (/srv/? on node 2, machine b)");
 }
@@ -606,6 +610,9 @@ static void drive_nearly_full_and_full(struct cloud_model *m)
     expect(m, "drive_nearly_full WARN", "drive 3 (/srv/drive on node 2, machine b) is 85% full");
     m->cloud.detector->room[3].free_bytes = reserve;
     expect(m, "drive_nearly_full WARN", "99% full");
+    m->cloud.detector->full[3] = true;
+    expect(m, "drive_full ERROR", "takes no writes");
+    m->cloud.detector->full[3] = false;
     m->cloud.detector->room[3].free_bytes = reserve - 1;
     expect(m, "drive_full ERROR", "takes no writes");
     m->cloud.detector->room[3].total_bytes = m->cloud.detector->room[3].free_bytes =
