@@ -206,9 +206,13 @@ def measure(site, work, kinds):
     def progress():
         if work is downloads:
             return link_bytes(site.first, SENT_COLUMN)
-        if work is backup:   # Any machine may make it, and that machine receives no copy.
-            return sum(link_bytes(machine, RECEIVED_COLUMN) for machine in site.rack.machines) // REMOTE_COPIES
-        return site.total('scrub_bytes') if work is scrub else site.received_bytes()
+        if work is scrub:
+            return site.total('scrub_bytes')
+        if work is rebuild:
+            return site.received_bytes()
+        # Any machine may make the backup. One copy can run ahead of the other for seconds, so both count.
+        receivers = site.rack.machines if work is backup else site.rack.machines[1:]
+        return sum(link_bytes(machine, RECEIVED_COLUMN) for machine in receivers) // REMOTE_COPIES
     if work is rebuild:
         site.miss_writes()
     else:
