@@ -4,6 +4,7 @@ import itertools
 import json
 import math
 import os
+import re
 import statistics
 import sys
 import time
@@ -16,9 +17,9 @@ from verdict import complaint, judge
 RELEASES = ('ringstack', 'previous')
 SUSPECT_RATIO = 0.9
 FORGET_S = 3   # For so long, drives and links still make way for the last small requests.
+if not re.fullmatch(r'(\d*[02468])?', os.environ.get('TURNS', '')):
+    sys.exit('TURNS must be a positive, even number, so that each release goes first equally often')
 TURNS = int(os.environ.get('TURNS') or 0)   # A fixed number of rounds, whatever the plan.
-if TURNS < 0 or TURNS % 2:
-    sys.exit('TURNS must be positive and even, so that each release goes first equally often')
 
 
 class Plan(NamedTuple):

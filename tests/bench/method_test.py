@@ -6,6 +6,7 @@ import json
 import os
 import random
 import re
+import subprocess
 import tempfile
 from pathlib import Path
 from unittest import mock
@@ -159,6 +160,22 @@ def test_passed_parts():
         check(False, 'two commits have reached the page')
     except tables.MixedCommits as error:
         check('hard-disks: ringstack 9.9.9 (commit 99999999)' in str(error), error)
+
+
+def test_bad_input():
+    """bad input gets one line that names it, and the page stays as it is"""
+    def refusal(*command, **environment):
+        done = subprocess.run(command, env={**os.environ, **environment}, capture_output=True, text=True)
+        check(done.returncode == 1 and len(done.stderr.splitlines()) == 1, done)
+        return done.stderr
+    here, page = Path(__file__).parent, tables.PAGE.read_text()
+    with tempfile.TemporaryDirectory() as empty:
+        check('the page is unchanged' in refusal(here / 'report.py', empty))
+        check('is no directory' in refusal(here / 'report.py', empty + '/x'))
+        for program in empty, empty + '/x', '/bin/true':
+            check('PREVIOUS must' in refusal(here / 'cold_bench.py', 'previous', PREVIOUS=program))
+    check('TURNS must' in refusal(here / 'cold_bench.py', TURNS='abc'))
+    check(tables.PAGE.read_text() == page)
 
 
 def test_other_commit():

@@ -8,7 +8,7 @@ Each table replaces what stands between <!-- bench:NAME --> and <!-- /bench -->.
 The tables that have goals are also printed, with whether each goal is met. A table whose part has not passed
 says so on the page, and fails the command once the others are written.
 A row that is slower than in the previous release fails the command too, and so does a part without that comparison.
-If the parts measured different commits, the command fails and writes nothing."""
+If no part has passed, or the parts measured different commits, the command fails and writes nothing."""
 import sys
 from pathlib import Path
 
@@ -35,13 +35,17 @@ def chart(results):
 
 
 def main():
-    if len(sys.argv) not in (2, 3) or set(sys.argv[2:]) - set(GROUPS) or not Path(sys.argv[1]).is_dir():
+    if len(sys.argv) not in (2, 3) or set(sys.argv[2:]) - set(GROUPS):
         sys.exit(__doc__)
+    if not Path(sys.argv[1]).is_dir():
+        sys.exit(f'{sys.argv[1]} is no directory')
     results, partial = Results(sys.argv[1]), bool(sys.argv[2:])
     try:
         page, missing = rewrite(PAGE.read_text(), GROUPS[sys.argv[2]] if partial else TABLES, results)
     except MixedCommits as error:
         sys.exit(str(error))
+    if not results.versions:
+        sys.exit(f'no part of these tables has passed in {sys.argv[1]}, so the page is unchanged')
     PAGE.write_text(page)
     try:
         if not partial:

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from testkit import older
@@ -20,7 +21,11 @@ os.environ.setdefault('RINGSTACK_OBJECT_CACHE', 'yes')   # As shipped. The tests
 
 
 def previous_program():
-    return os.path.abspath(os.environ.get('PREVIOUS') or older.build(older.PREVIOUS_RELEASE))
+    program = os.path.abspath(os.environ.get('PREVIOUS') or older.build(older.PREVIOUS_RELEASE))
+    if not shutil.which(program) or not subprocess.run([program, '--version'],
+                                                       capture_output=True).stdout.startswith(b'ringstack '):
+        sys.exit(f'PREVIOUS must name a ringstack program, and {program} is none')
+    return program
 
 
 def releases(words):
