@@ -55,7 +55,8 @@ static const char *advise_before_replacing(struct slice failure)
     if (slice_starts(failure, SLICE(DRIVE_NOT_MOUNTED)))
         return "mount it, and it returns by itself; only if it is lost for good, ";
     if (slice_starts(failure, SLICE(DRIVE_HANGS)))
-        return "find the cause with 'dmesg'; the drive returns by itself when it answers; if it never does, ";
+        return "find the cause with 'dmesg'; the drive returns by itself when it answers; if it never does, "
+               "pull it, ";
     return "";
 }
 

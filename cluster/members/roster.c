@@ -130,7 +130,7 @@ static void update_left(struct cloud *cloud, struct cloud_device *drive)
     drive->left = left;
     /* Nobody asks such a drive again. Repair would wait for it to send its fragments. */
     if (left)
-        cloud->detector->up[drive->id] = false;
+        cloud->detector->up[drive->id] = cloud->detector->full[drive->id] = false;
 }
 
 int roster_note_drive(struct cloud *cloud, struct slice value, uint16_t *ret_id, struct error *err)

@@ -237,8 +237,10 @@ static void running__a_replaced_drive_is_out_of_service(struct cloud_model *m)
     cloud->growing = &m->plan;
     note_drive(cloud, 5, 0);
     assert_true(cloud->directory.device_up(cloud, 5));
+    cloud->detector->full[5] = true;
     note_drive(cloud, DRIVES, 6);
     assert_false(cloud->directory.device_up(cloud, 5));
+    assert_false(cloud->directory.device_full(cloud, 5));
     assert_true(cloud->directory.device_up(cloud, 4));
 }
 
