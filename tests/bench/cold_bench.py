@@ -32,7 +32,7 @@ OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '1024' if TEN_MILLION else '40
 PAGE_CACHES = ('dropped',) if TEN_MILLION else ('kept', 'dropped')   # Ten million objects exceed the page cache.
 WRITERS = 64 if TEN_MILLION else 16
 BATCH = 50000   # PUTs of one command. A shard splits at most once in so many.
-SPLIT_REFUSALS_MAX = 4 * WRITERS
+SPLIT_REFUSALS_MAX, BATCH_ATTEMPTS_MAX = 4 * WRITERS, 3
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
 FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
@@ -57,21 +57,24 @@ def bench(meter, cloud, *options):
 
 
 def put_batch(command, start, count):
-    """A write whose name moves in a shard's split may get 503, which stock clients retry."""
+    """A write whose name moves in a shard's split may get 503, which stock clients retry. Yields each attempt."""
     command = [*command, f'--start={start}', f'--count={count}']
-    done = subprocess.run(command, capture_output=True, text=True)
-    check(done.stdout, done)
-    result = json.loads(done.stdout)
-    if done.returncode == 0:
-        return result
-    check(TEN_MILLION and result['errors'] == result['status'].get('503') <= SPLIT_REFUSALS_MAX, done)
-    print(f'{result["errors"]} PUTs got 503; repeating {count} from object {start} on', file=sys.stderr)
-    return run_load(command)
+    for attempt in range(1, BATCH_ATTEMPTS_MAX + 1):
+        done = subprocess.run(command, capture_output=True, text=True)
+        check(done.stdout, done)
+        result = json.loads(done.stdout)
+        yield result
+        if done.returncode == 0:
+            return
+        check(TEN_MILLION and attempt < BATCH_ATTEMPTS_MAX, done)
+        check(result['errors'] == result['status'].get('503') <= SPLIT_REFUSALS_MAX, done)
+        print(f'{result["errors"]} PUTs got 503; repeating {count} from object {start} on', file=sys.stderr)
 
 
 def put_range(command, start, end):
-    results = [put_batch(command, at, min(BATCH, end - at)) for at in range(start, end, BATCH)]
-    return {'ops': end - start, 'rate': (end - start) / sum(result['ops'] / result['ops_per_s'] for result in results)}
+    results = [result for at in range(start, end, BATCH) for result in put_batch(command, at, min(BATCH, end - at))]
+    puts = sum(result['ops'] for result in results)
+    return {'ops': puts, 'rate': puts / sum(result['ops'] / result['ops_per_s'] for result in results)}
 
 
 def bytes_written(cloud):
@@ -94,14 +97,15 @@ def fill(clouds, objects):
         start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
         command = bench_command(cloud, '--op=put', f'--concurrency={WRITERS}')
         sample = meter(pids(cloud), lambda: put_range(command, start, end))
+        puts[name] += sample['ops']
         wait_until_quiet(cloud, 2 if end == objects else 0.5)
         return {'put': sample}
 
-    before = bytes_written(clouds['ringstack'])
+    before, puts = bytes_written(clouds['ringstack']), dict.fromkeys(clouds, 0)
     row = alternate(clouds, turn, Plan(least=FILL_ROUNDS, most=FILL_ROUNDS))['put']
     written = bytes_written(clouds['ringstack']) - before
     return row.line(f'PUT {objects} objects', case='fill', objects=objects,
-                    write_amplification=round(written / objects / OBJECT_BYTES, 2))
+                    write_amplification=round(written / puts['ringstack'] / OBJECT_BYTES, 2))
 
 
 def prepare_page_cache(cloud, page_cache):

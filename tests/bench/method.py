@@ -18,7 +18,7 @@ RELEASES = ('ringstack', 'previous')
 SUSPECT_RATIO = 0.9
 FORGET_S = 3   # For so long, drives and links still make way for the last small requests.
 if not re.fullmatch(r'(\d*[02468])?', os.environ.get('TURNS', '')):
-    sys.exit('TURNS must be a positive, even number, so that each release goes first equally often')
+    sys.exit('TURNS must be an even number, so that each release goes first equally often')
 TURNS = int(os.environ.get('TURNS') or 0)   # A fixed number of rounds, whatever the plan.
 
 

@@ -170,21 +170,26 @@ def test_bad_input():
         return done.stderr
     here, page = Path(__file__).parent, tables.PAGE.read_text()
     with tempfile.TemporaryDirectory() as empty:
-        check('the page is unchanged' in refusal(here / 'report.py', empty))
+        try:
+            check('the page is unchanged' in refusal(here / 'report.py', empty) and tables.PAGE.read_text() == page)
+        finally:
+            if tables.PAGE.read_text() != page:
+                tables.PAGE.write_text(page)
         check('is no directory' in refusal(here / 'report.py', empty + '/x'))
         for program in empty, empty + '/x', '/bin/true':
             check('PREVIOUS must' in refusal(here / 'cold_bench.py', 'previous', PREVIOUS=program))
     check('TURNS must' in refusal(here / 'cold_bench.py', TURNS='abc'))
-    check(tables.PAGE.read_text() == page)
 
 
 def test_other_commit():
-    """a table that is written alone names its commit, unless that is the page's"""
-    def note(commit):
-        page, _ = page_from(tables.TEN_MILLION_TABLES, {'ten-million': f'ringstack 9.9.9 (commit {commit})'},
-                            **{'ten-million': cold_lines()})
-        return f'from another run, of commit {commit}.' in page
-    check(note('0123abcd') and not note(re.search(r'\(commit (\w+)\)', tables.PAGE.read_text())[1]))
+    """a table that is written alone names its commit, unless that is the page's and a whole run rewrites both"""
+    def note(name, part, commit):
+        places = {name: {**tables.TABLES, **tables.TEN_MILLION_TABLES}[name]}
+        page, _ = page_from(places, {part: f'ringstack 9.9.9 (commit {commit})'}, **{part: cold_lines()})
+        return f'of commit {commit}.' in page.partition(f'bench:{name} ')[2].partition('/bench')[0]
+    own = re.search(r'\(commit (\w+)\)', tables.PAGE.read_text())[1]
+    check(note('restart', 'cold', '0123abcd') and not note('restart', 'cold', own))
+    check(note('ten-million', 'ten-million', own))
 
 
 def test_large_get_goals():

@@ -1,4 +1,5 @@
 """The tables of docs/performance.md and their goals, from the JSON lines of the benchmarks."""
+import contextlib
 import json
 import re
 import statistics
@@ -190,8 +191,9 @@ def tls_table(results):
 def stream_table(results):
     put, get = (results.one('stream', op=op) for op in ('put', 'get'))
     # The disk's rate varies, and a slow moment must not lower the goal.
-    disk = max(results.one('limits')['disk_read_mb_s'],
-               rate(results.one('block', case=['read', '1m', 8]), 'disk', 'disk') * SIZES['1m'][1] / 1e6)
+    disk = results.one('limits')['disk_read_mb_s']
+    with contextlib.suppress(Missing):
+        disk = max(disk, rate(results.one('block', case=['read', '1m', 8]), 'disk', 'disk') * SIZES['1m'][1] / 1e6)
     met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * disk
     goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk', met)
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
@@ -360,10 +362,10 @@ class MixedCommits(Exception):
     pass
 
 
-def commit_note(page, results):
-    """For tables that are written without the page's table of versions."""
+def commit_note(page, name, results):
+    """For tables that are written without the page's table of versions. Some outlast a whole run."""
     commits = re.findall(r'commit (\w+)', ' '.join(results.versions.values()))
-    if not commits or f'(commit {commits[0]})' in page:
+    if not commits or (name in TABLES and f'(commit {commits[0]})' in page):
         return ''
     return f'\nThis table is from another run, of commit {commits[0]}.\n'
 
@@ -377,7 +379,7 @@ def rewrite(page, tables, results):
             if '| Goal |' in text:
                 print(f'{name}\n{text}')
                 text = without_goals(text)
-            text += '' if 'machine' in tables else commit_note(page, results)
+            text += '' if 'machine' in tables else commit_note(page, name, results)
         except Missing as error:
             missing.append(f'{name}: {error}')
             text = NOT_MEASURED
