@@ -31,8 +31,8 @@ TEN_MILLION = sys.argv[1:] == ['ten-million']
 OBJECT_BYTES = int(os.environ.get('OBJECT_BYTES', '1024' if TEN_MILLION else '4096'))
 PAGE_CACHES = ('dropped',) if TEN_MILLION else ('kept', 'dropped')   # Ten million objects exceed the page cache.
 WRITERS = 64 if TEN_MILLION else 16
-BATCH = 50000   # PUTs of one command. A shard splits at most once in so many.
-SPLIT_REFUSALS_MAX, BATCH_ATTEMPTS_MAX = 4 * WRITERS, 3
+# The bucket stays in one shard, because the moves of a split would count as the CPU time of GETs.
+CLOUD_OPTIONS = ['--no-compute', '--no-access-log', f'--shard-rows={10 * OBJECTS + 1000000}']
 DISK_BYTES = 3 * OBJECT_BYTES + 2048   # For each object.
 GETS, PAGE = min(50000, OBJECTS // 20), min(1000, OBJECTS // 100)
 FILL_ROUNDS, LIST_TURN_S = TURNS or 20, 0.1
@@ -42,39 +42,13 @@ def pids(cloud):
     return [cloud.process.process.pid]
 
 
-def bench_command(cloud, *options):
+def bench(meter, cloud, *options):
     """Logs in before the meter starts, because checking a password costs as much as a thousand requests."""
     client = cloud.client()
     command = [PROGRAM, 'bench', '--json', f'--url=http://127.0.0.1:{cloud.base + 1}{client.path}/bench',
                f'--token={client.token}', f'--size={OBJECT_BYTES}', *options]
     client.close()
-    return command
-
-
-def bench(meter, cloud, *options):
-    command = bench_command(cloud, *options)
     return meter(pids(cloud), lambda: run_load(command))
-
-
-def put_batch(command, start, count):
-    """A write whose name moves in a shard's split may get 503, which stock clients retry. Yields each attempt."""
-    command = [*command, f'--start={start}', f'--count={count}']
-    for attempt in range(1, BATCH_ATTEMPTS_MAX + 1):
-        done = subprocess.run(command, capture_output=True, text=True)
-        check(done.stdout, done)
-        result = json.loads(done.stdout)
-        yield result
-        if done.returncode == 0:
-            return
-        check(TEN_MILLION and attempt < BATCH_ATTEMPTS_MAX, done)
-        check(result['errors'] == result['status'].get('503') <= SPLIT_REFUSALS_MAX, done)
-        print(f'{result["errors"]} PUTs got 503; repeating {count} from object {start} on', file=sys.stderr)
-
-
-def put_range(command, start, end):
-    results = [result for at in range(start, end, BATCH) for result in put_batch(command, at, min(BATCH, end - at))]
-    puts = sum(result['ops'] for result in results)
-    return {'ops': puts, 'rate': puts / sum(result['ops'] / result['ops_per_s'] for result in results)}
 
 
 def bytes_written(cloud):
@@ -95,17 +69,16 @@ def fill(clouds, objects):
     def turn(name, number, meter):
         cloud = clouds[name]
         start, end = (objects * share // (FILL_ROUNDS + 1) for share in (number, number + 1))
-        command = bench_command(cloud, '--op=put', f'--concurrency={WRITERS}')
-        sample = meter(pids(cloud), lambda: put_range(command, start, end))
-        puts[name] += sample['ops']
+        sample = bench(meter, cloud, '--op=put', f'--start={start}', f'--count={end - start}',
+                       f'--concurrency={WRITERS}')
         wait_until_quiet(cloud, 2 if end == objects else 0.5)
         return {'put': sample}
 
-    before, puts = bytes_written(clouds['ringstack']), dict.fromkeys(clouds, 0)
+    before = bytes_written(clouds['ringstack'])
     row = alternate(clouds, turn, Plan(least=FILL_ROUNDS, most=FILL_ROUNDS))['put']
     written = bytes_written(clouds['ringstack']) - before
     return row.line(f'PUT {objects} objects', case='fill', objects=objects,
-                    write_amplification=round(written / puts['ringstack'] / OBJECT_BYTES, 2))
+                    write_amplification=round(written / objects / OBJECT_BYTES, 2))
 
 
 def prepare_page_cache(cloud, page_cache):
@@ -195,7 +168,7 @@ def rows(programs_by_size):
     small, by_size = min(programs_by_size), {}
     with contextlib.ExitStack() as stack:
         for objects, programs in programs_by_size.items():
-            by_size[objects] = {name: stack.enter_context(Cloud('--no-compute', '--no-access-log', program=program))
+            by_size[objects] = {name: stack.enter_context(Cloud(*CLOUD_OPTIONS, program=program))
                                 for name, program in programs.items()}
             yield fill(by_size[objects], objects)
             for cloud in by_size[objects].values():
