@@ -239,7 +239,7 @@ WAITS static bool run_job(struct gc *gc)
     task_set_job(FLOW_JOB_SHARDING, FLOW_BULK);
     if (d->device->state == DEVICE_IN_SERVICE)
         gc_pieces(gc, d);
-    return false;
+    return false;   /* The rest after a move lets listings end their page before the next range closes. */
 }
 
 WAITS void gc_run(struct gc *gc)

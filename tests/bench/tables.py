@@ -195,7 +195,7 @@ def stream_table(results):
     with contextlib.suppress(Missing):
         disk = max(disk, rate(results.one('block', case=['read', '1m', 8]), 'disk', 'disk') * SIZES['1m'][1] / 1e6)
     met = multiple(get, 'minio') >= LARGE_GET_GOAL or rate(get, 'ringstack', 'minio') >= DISK_SHARE_GOAL * disk
-    goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk', met)
+    goal = judged(f'{LARGE_GET_GOAL}, or {DISK_SHARE_GOAL:.0%} of the disk at {disk:.0f} MB/s', met)
     return table(['Request', 'Ringstack', 'MinIO', 'Multiple (interval)', *DETAILS, 'Goal'],
                  [[*object_cells('minio', put), ''], [*object_cells('minio', get), goal]])
 
