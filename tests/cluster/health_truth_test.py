@@ -5,7 +5,6 @@ write, and at last a volume really loses a segment."""
 import ctypes
 import glob
 import json
-import mmap
 import os
 import struct
 import time
@@ -15,7 +14,7 @@ from pathlib import Path
 from testkit.cloud import payload, until
 from testkit.hosts import BASE, Report, check, enclose
 from testkit.nbd_client import Disk
-from testkit.rack import Rack
+from testkit.rack import Rack, flip_in_file
 
 MIB = 1 << 20
 IN_FLIGHT_S = 6   # Repair takes a younger blob for one that is still being written.
@@ -67,14 +66,7 @@ def fill(rack):
 
 def flip(pattern, needle):
     """Damages the needle wherever these files have it, and returns how often."""
-    found = 0
-    for path in glob.glob(pattern):
-        with open(path, 'r+b') as f, mmap.mmap(f.fileno(), 0) as data:
-            at = data.find(needle)
-            if at >= 0:
-                data[at] ^= 0xff
-                found += 1
-    return found
+    return sum(flip_in_file(path, needle) for path in glob.glob(pattern))
 
 
 def holding(pattern, needle):

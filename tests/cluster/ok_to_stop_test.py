@@ -7,12 +7,11 @@ import contextlib
 import glob
 import http.client
 import json
-import mmap
 import signal
 
 from testkit.cloud import until
 from testkit.hosts import BASE, Report, check, enclose, missing
-from testkit.rack import Rack
+from testkit.rack import Rack, flip_in_file
 from testkit.stops import allowed, ask, body_of, coded_policy, make_container, refused, unreadable, write
 
 
@@ -20,11 +19,8 @@ def rot(rack, name):
     """Spoils the object's first fragment. Returns the machine that has it."""
     for machine in rack.machines:
         for path in (path for drive in machine.drives for path in glob.glob(drive + '/volumes/*')):
-            with open(path, 'r+b') as f, mmap.mmap(f.fileno(), 0) as data:
-                at = data.find(body_of(name)[:64], 0, 8 << 20)
-                if at >= 0:
-                    data[at] ^= 0xff
-                    return machine
+            if flip_in_file(path, body_of(name)[:64]):
+                return machine
     raise AssertionError('no drive has ' + name)
 
 

@@ -31,6 +31,17 @@ COMMAND_S = 120
 READY_S = 150
 
 
+def flip_in_file(path, needle):
+    """Damages the needle's first byte, and says whether the file has the needle.
+
+    A running node trims its data files, so a mapping of the file could end the test with SIGBUS."""
+    with open(path, 'r+b') as file:
+        at = file.read().find(needle)
+        if at >= 0:
+            os.pwrite(file.fileno(), bytes([needle[0] ^ 0xff]), at)
+    return at >= 0
+
+
 class RackMachine(Host):
     """Control node with its etcd member, storage node and proxy. Faults hit all its processes."""
 
