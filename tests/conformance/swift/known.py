@@ -105,6 +105,11 @@ def is_versioned(case, place):
     return 'x-versions-enabled' in case.world.settings(place)
 
 
+def lists_static_link(case, row):
+    hops = case.chain((case.request.account, case.request.container, row.get('name')))
+    return bool(hops) and 'x-symlink-target-etag' in hops[0][1]
+
+
 # Values that are made up by each server.
 
 @rule('version-ids')
@@ -185,6 +190,7 @@ def versions_are_not_links(case):
     if request.kind in ('read container', 'list versions', 'web page') and case.world.had_versions and is_versioned(
             case, (request.account, request.container)):
         applied |= case.drop_fields('content_type', where=lambda a, b: ';' in a.get('content_type', ''))
+        applied |= case.drop_fields('hash', 'bytes', where=lambda a, b: a != b and lists_static_link(case, a))
     touched = [place for place, _ in hops] + case.targets()
     if request.name or request.kind == 'web page':
         touched.append((request.account, request.container))
@@ -219,12 +225,26 @@ def versions_are_not_links(case):
     return applied
 
 
+def is_latest_marker(row):
+    return row.get('is_latest') and row.get('bytes') == 0 and row.get('hash') == hashlib.md5().hexdigest() and (
+        'x-deleted' in row.get('content_type', 'x-deleted'))
+
+
+def listed_versions(case):
+    if not all(isinstance(answer.body, list) for answer in case.both()):
+        return False
+    if case.swift.body[:1] == [{'subdir': case.request.query.get('marker')}] != case.ours.body[:1]:
+        return case.excuse()   # With a limit, the folder also takes the place of the last entry.
+    # In reverse, the marker that Swift calls latest precedes the current version, which then is not called so.
+    marked = {row['name'] for row in case.swift.body if 'reverse' in case.request.query and is_latest_marker(row)}
+    return case.drop_fields('is_latest', where=lambda a, b: is_latest_marker(b) or b.get('name') in marked)
+
+
 @rule('shared-versions')
 def shared_versions(case):
     request = case.request
     if request.kind == 'list versions':
-        return case.drop_fields('is_latest', where=lambda a, b: b.get('is_latest') and b.get('bytes') == 0 and (
-            b['hash'] == hashlib.md5().hexdigest() and 'x-deleted' in b.get('content_type', 'x-deleted')))
+        return listed_versions(case)
     if case.version == 'null' and request.name and is_versioned(case, request.source):
         if case.ours.status in DENIED and case.swift.status not in DENIED and request.persona != 'invalid':
             return case.excuse()   # Swift lets a container's ACLs reach it.
@@ -255,10 +275,27 @@ def one_kind_of_versioning(case):
         case.ours.status == 204 and case.diverge())
 
 
+def loses_hidden_container(case):
+    """Swift deletes the hidden container of versions if it is empty, though the request fails. Writes then get 500."""
+    request = case.request
+    lines = request.body.decode().split() if request.kind == 'bulk delete' else []
+    places = [(request.account, urllib.parse.unquote(line)) for line in lines if '/' not in line]
+    if request.kind == 'delete container' or request.headers.get('X-Versions-Enabled') == 'true':
+        places.append((request.account, request.container))
+    listings = (case.world.look(place, OURS, 'GET', format='json', versions='').body
+                for place in places if is_versioned(case, place))
+    return any(all(row['version_id'] == 'null' for row in rows) for rows in listings)
+
+
 @rule('failed-writes')
 def failed_writes(case):
     """Swift archives the current object, or stores a version or marker, before it knows that the write succeeds."""
-    if not case.writes or case.swift.outcome < 300 or case.swift.outcome in DENIED:
+    if not case.writes or case.swift.outcome < 300:
+        return False
+    if loses_hidden_container(case):
+        case.diverged = True
+        return True
+    if case.swift.outcome in DENIED and 'x-object-version-id' not in case.swift.headers:
         return False
     for place in {place[:2] for place in case.targets()}:
         settings = case.world.settings(place)
@@ -267,7 +304,9 @@ def failed_writes(case):
             continue
         where, query = ((place[0], ARCHIVE), {}) if archived else (place, {'versions': ''})
         ours, swift = (case.world.look(where, side, 'GET', format='json', **query).body for side in (OURS, SWIFT))
-        case.diverged |= isinstance(swift, list) and len(swift) > len(ours)
+        if isinstance(swift, list) and len(swift) > len(ours):
+            case.swift.headers.pop('x-object-version-id', None)   # The ID of the version that Swift has left.
+            case.diverged = True
     return case.diverged
 
 
@@ -564,7 +603,14 @@ def server_errors(case):
     unreadable = request.kind == 'delete slo' and 'async' in request.query and case.ours.status in DENIED
     error_page = not case.writes and case.ours.status >= 400 and 'etag' in case.ours.headers and (
         case.world.settings((request.account, request.container)).get('x-container-meta-web-error'))
-    return bool(malformed or broken or raw_head or unreadable or error_page) and case.excuse()
+    no_bytes = request.headers.get('Range') == 'bytes=-0' and case.source_has('x-object-manifest')
+    null_version = request.method == 'DELETE' and case.version == 'null' and case.ours.status == 404
+    chain = request.kind == 'symlink' and 'X-Symlink-Target-Etag' in request.headers and case.source_has(
+        'x-symlink-target')
+    closed_folder = not case.writes and case.ours.status in DENIED and request.path().endswith('/') and (
+        case.world.settings((request.account, request.container)).get('x-container-meta-web-listings'))
+    known = malformed, broken, raw_head, unreadable, error_page, no_bytes, null_version, chain, closed_folder
+    return any(known) and case.excuse()
 
 
 def is_refused_anyway(case):
