@@ -110,6 +110,9 @@ bool factor_enough(const Rs__IdentityUser *user, uint8_t methods)
     }
     json_decref(on);
     json_decref(rules);
+    /* The user chose this key as a second factor, so it does not become the only one when an admin lifts the rules. */
+    if (methods == TOKEN_BY_TOTP && option_is(&user->base, OPTION_MFA_SELF_SERVICE))
+        return false;
     return enough;
 }
 

@@ -181,6 +181,8 @@ int totp_code(struct slice key, int64_t unix_s, uint32_t *ret_code);
 int totp_key(struct slice text, uint8_t ret_key[TOTP_KEY_MAX], size_t *ret_size);
 /* Against the user's credentials of type totp; now or one step ago. */
 bool factor_passcode(struct identity *identity, const char *user_id, struct slice passcode);
+/* A user option: the TOTP key and the MFA rules are the user's own choice, and not an admin's demand. */
+#define OPTION_MFA_SELF_SERVICE "multi_factor_auth_self_service"
 /* Whether the methods that were used are enough for the user: his option multi_factor_auth_rules. */
 bool factor_enough(const Rs__IdentityUser *user, uint8_t methods);
 /* The secret of an application credential; as long for wrong ones as for those that do not exist. Sets user and 'via'. */

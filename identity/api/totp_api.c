@@ -1,7 +1,7 @@
 /* /v3/users/ID/totp. Keystone lets only admins write MFA rules, so users need these routes.
  *
  * The key and the rule change in one transaction. A rule without a key would lock the user out, and a key
- * without a rule would let a passcode alone log in. */
+ * without a rule protects nothing. */
 #include "identity/api/totp_api.h"
 
 #include <stdlib.h>
@@ -51,10 +51,38 @@ static int store_options(struct arena *arena, Rs__IdentityUser *user, json_t *op
     return user->options ? 0 : -ENOMEM;
 }
 
-int totp_end_self_service(struct arena *arena, Rs__IdentityUser *user, const json_t *given)
+static bool has_key(struct identity *identity, const char *user_id)
 {
-    if (!json_object_get(given, OPTION_RULES) || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
+    MIRROR_EACH_BY(at, &identity->model, MODEL_CREDENTIAL, "user_id", user_id) {
+        if (strcmp(MIRROR_MESSAGE(at, Rs__IdentityCredential)->type, "totp") == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool rules_name_totp(const json_t *rules)
+{
+    const json_t *rule, *method;
+    size_t i, k;
+
+    json_array_foreach(rules, i, rule) {
+        json_array_foreach(rule, k, method) {
+            if (json_is_string(method) && strcmp(json_string_value(method), "totp") == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+int totp_end_self_service(struct identity *identity, struct arena *arena, Rs__IdentityUser *user,
+                          const json_t *given)
+{
+    const json_t *rules = json_object_get(given, OPTION_RULES);
+
+    if (!rules || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
         !option_is(&user->base, OPTION_MFA_SELF_SERVICE))
+        return 0;
+    if (!rules_name_totp(rules) && has_key(identity, user->id))
         return 0;
     json_t *options = json_loads(user->options, 0, NULL);
     json_object_del(options, OPTION_MFA_SELF_SERVICE);

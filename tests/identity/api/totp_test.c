@@ -144,12 +144,56 @@ static void key__is_out_of_a_tokens_reach(struct ks *f)
     assert_int_equal(ks_status(f, f->token, "DELETE", key, NULL), 204);
 }
 
+WAITS static int log_in_by_passcode(struct ks *f)
+{
+    const struct identity_login login = {.user_id = slice_str(ks_id(f, "users", "demo")),
+                                         .passcode = slice_str(passcode(f))};
+    struct identity_context who;
+    struct error err;
+    char token[TOKEN_TEXT_MAX];
+
+    return identity_login(f->identity, &login, token, &who, &err);
+}
+
+static void key__does_not_log_in_alone_once_the_factor_is_off(struct ks *f)
+{
+    const char *const ways[] = {"\"multi_factor_auth_enabled\":false", "\"multi_factor_auth_rules\":null",
+                                "\"multi_factor_auth_rules\":[]",
+                                "\"multi_factor_auth_rules\":[[\"password\"]]"};
+
+    for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
+        set_up(f, ks_token(f, "demo", f->demo_password, NULL));
+        set_options(f, ways[i]);
+        assert_int_equal(log_in_by_passcode(f), -E_UNAUTHORIZED);
+        set_options(f, "\"multi_factor_auth_rules\":null");
+        assert_int_equal(log_in_by_passcode(f), -E_UNAUTHORIZED);
+    }
+    set_options(f, "\"multi_factor_auth_rules\":[[\"totp\"]]");
+    assert_int_equal(log_in_by_passcode(f), 0);
+}
+
+static void reset__ends_self_service(struct ks *f)
+{
+    const char *token = set_up(f, ks_token(f, "demo", f->demo_password, NULL));
+    struct ks_answer a = ks_as(f, token, "GET", "/v3/credentials?type=totp", NULL);
+    const char *key = TEXT("/v3/credentials/%s", ks_text(a.json, "credentials.0.id"));
+
+    json_decref(a.json);
+    assert_int_equal(ks_status(f, f->token, "DELETE", key, NULL), 204);
+    set_options(f, "\"multi_factor_auth_rules\":null");
+    assert_null(strstr(model_user(&f->identity->model, ks_id(f, "users", "demo"))->options, "self_service"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        KS_TEST(set_up__is_all_or_nothing),          KS_TEST(set_up__ends_the_earlier_tokens),
-        KS_TEST(remove__not_what_an_admin_requires), KS_TEST(lockout__a_password_alone_clears_no_failures),
+        KS_TEST(set_up__is_all_or_nothing),
+        KS_TEST(set_up__ends_the_earlier_tokens),
+        KS_TEST(remove__not_what_an_admin_requires),
+        KS_TEST(lockout__a_password_alone_clears_no_failures),
         KS_TEST(key__is_out_of_a_tokens_reach),
+        KS_TEST(key__does_not_log_in_alone_once_the_factor_is_off),
+        KS_TEST(reset__ends_self_service),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
