@@ -93,10 +93,11 @@ void cloud_budget_fit(const struct cloud_plan *plan)
     uint64_t reserved = plan->reserved_memory_mib == CLOUD_RESERVE_AUTO
                             ? read_note(plan)
                             : plan->reserved_memory_mib << MIB_SHIFT;
-    if (given && plan->compute && outgrows_reserve(plan, &node, given, reserved))
-        warn_of_reserve(budget_reserve_for(&node, given));
+    uint64_t budget = given ? given : budget_of_node(&node, reserved);
+    if (plan->compute && outgrows_reserve(plan, &node, budget, reserved))
+        warn_of_reserve(budget_reserve_for(&node, budget));
     if (!given)
-        budget_raise(budget_of_node(&node, reserved));
+        budget_raise(budget);
     kv_rocks_resize_cache(
         budget_share(BUDGET_INDEX_CACHE)); /* An embedded control store has made it already. */
     budget_set_host_reserve(reserved);

@@ -66,6 +66,15 @@ def test_memory(host):
         note.unlink()
         restart(f'memory = {raised}')
         check(advice() == [wanted] * 3, advice())
+    with report.test('a default budget above the reserve gets the warning too, whose advice ends it'):
+        for_default = f'reserved-memory = {PLAIN + SYSTEM}M'
+        check(restart('reserved-memory = 512') == (PLAIN, 512) and advice()[3:] == [for_default], advice())
+        until('health gives the advice', lambda: for_default in str(findings(host)))
+        check(restart(for_default) == (PLAIN, PLAIN + SYSTEM) and advice()[3:] == [for_default], advice())
+        note.write_text('1024\n')   # From before RAM was added.
+        check(restart() == (PLAIN, 1024) and advice()[3:] == [for_default] * 2, advice())
+        note.unlink()
+        restart(f'memory = {raised}')
     with report.test("health accepts an admin's reserve in Placement"):
         path = f'resource_providers/{provider}/inventories/MEMORY_MB'
         placement(path, 'PUT', {**placement(path), 'reserved': raised})
