@@ -93,12 +93,14 @@ def test_paused(lab, server):
 
 
 def test_crashes(lab, server):
-    """A guest that panics or is killed restarts three times; then health names it, and its advice works"""
+    """A guest that panics or is killed, even paused, restarts three times; health then names it, with good advice"""
     guest, = lab.guests()
     with Shell(lab, server) as shell:
         shell.ask('echo c >/proc/sysrq-trigger', 'sysrq')
         await_new_guest(lab, server, guest)
-    for _ in range(2):
+    for paused in False, True:
+        if paused:
+            lab.act(server, 'pause', 'PAUSED')
         guest, = lab.guests()
         os.kill(int(guest), signal.SIGKILL)
         await_new_guest(lab, server, guest)
