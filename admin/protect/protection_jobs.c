@@ -94,7 +94,7 @@ WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *
 }
 
 /* No record changes when a proxy dies or the leader moves. Deletions and failed jobs keep the agent's pause. */
-WAITS static int look_again(void *arg)
+WAITS static int recheck_jobs(void *arg)
 {
     struct protection *pr = arg;
     bool leads =
@@ -128,5 +128,5 @@ int protection_jobs_start(struct protection *pr)
     pr->job_locks.mirror = &pr->mirror;
     int rc = agent_start(&options, &pr->series_agent);
     return rc ? rc
-              : cloud_job(pr->cloud, &pr->job[JOB_SERIES], "protection.series", look_again, pr, TICK_MS, 0);
+              : cloud_job(pr->cloud, &pr->job[JOB_SERIES], "protection.series", recheck_jobs, pr, TICK_MS, 0);
 }

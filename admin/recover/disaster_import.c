@@ -197,7 +197,7 @@ static void forget_hold(struct cloud *cloud)
     cloud->services->hold->wanted = false;
 }
 
-static void take_hold(struct cloud *cloud, const struct control_entry *entry, bool deleted)
+static void apply_hold(struct cloud *cloud, const struct control_entry *entry, bool deleted)
 {
     (void)entry;
     cloud->services->hold->wanted = !deleted;
@@ -245,7 +245,7 @@ int disaster_hold(struct cloud *cloud, struct error *err)
     cloud->services->hold->obstacle = (struct error){0};
     file_path(cloud, path);
     (void)unlink(path); /* It has the keys in the clear. */
-    return cloud_follow((struct following){cloud, HOLD_KEY, forget_hold, take_hold})
+    return cloud_follow((struct following){cloud, HOLD_KEY, forget_hold, apply_hold})
                ? error_set(err, -ENOMEM, "no memory")
                : 0;
 }
@@ -338,6 +338,6 @@ int disaster_call_import(struct cloud *cloud, const json_t *request, json_t **re
     rc = control_txn(cloud->control, &missing, 1, &put, 1, NULL, NULL);
     if (rc && rc != -E_CONDITION)
         return error_set(err, rc, "the control store: %s", error_text(rc));
-    take_hold(cloud, NULL, false);
+    apply_hold(cloud, NULL, false);
     return 0;
 }

@@ -107,7 +107,7 @@ WAITS static int keep_newest_layout(struct restore *r)
     return 0;
 }
 
-WAITS static int take_own_layout(struct restore *r)
+WAITS static int keep_own_layout(struct restore *r)
 {
     struct keyset layout = {0};
     uint64_t own = r->cluster, other = 0;
@@ -457,7 +457,7 @@ int restore_prepare(struct restore *r)
     r->restored = r->records.summary;
     if (r->recover) /* The running cluster keeps its own layout. */
         delete_all(&r->records, KEY_OF_MACHINES);
-    else if ((rc = r->import ? take_own_layout(r) : keep_newest_layout(r)) != 0)
+    else if ((rc = r->import ? keep_own_layout(r) : keep_newest_layout(r)) != 0)
         return rc;
     if (r->recover)
         restore_inherit_losses(r, &e.findings);

@@ -44,7 +44,7 @@ static int without_config(struct restore *r)
 }
 
 /* Options override the file, but for the root: the nodes would not look under another. */
-static int take_external(struct restore *r, struct config_section *etcd)
+static int read_external(struct restore *r, struct config_section *etcd)
 {
     struct config_section *tls = config_find(r->config, "tls", "");
     const char **const files[] = {&r->etcd.ca_file, &r->etcd.cert_file, &r->etcd.key_file};
@@ -85,7 +85,7 @@ static int with_config(struct restore *r)
     r->cluster = strtoull(id, NULL, 16);
     if (etcd && !own) {
         r->store = STORE_EXTERNAL;
-        return take_external(r, etcd);
+        return read_external(r, etcd);
     }
     r->store = own ? STORE_MANAGED : STORE_EMBEDDED;
     if (r->list)

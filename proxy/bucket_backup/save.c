@@ -137,7 +137,7 @@ bool bucket_backup_has_draft(const Rs__ProtectedBucket *record)
     return has_base(record) && record->basis->draft_end.len;
 }
 
-static void judge_base(struct saving *s, const Rs__ProtectedBucket *record)
+static void plan_probes(struct saving *s, const Rs__ProtectedBucket *record)
 {
     const Rs__BucketSnapshotRef *newest = record->n_snapshots ? record->snapshots[0] : NULL;
     bool tiny = newest && newest->versions <= TINY_VERSIONS && newest->bytes <= TINY_BYTES &&
@@ -154,7 +154,7 @@ WAITS static int try_save(struct saving *s, const struct bucket_series *series, 
 {
     struct bucket_saved *saved = s->saved;
 
-    judge_base(s, series->record);
+    plan_probes(s, series->record);
     s->container.shard.config = (struct ballot){0, 0};
     credit_init(&s->memory, SAVING_MEMORY_BYTES, TASKS_MAX);
     credit_init(&s->versions, SAVING_VERSIONS_AT_ONCE, TASKS_MAX);

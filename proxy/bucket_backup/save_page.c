@@ -86,7 +86,7 @@ static const Rs__BucketVersion *find_old(const struct paging *p, const struct pa
     return NULL;
 }
 
-static int take_unchanged(struct paging *p)
+static int reuse_versions(struct paging *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
         const Rs__BucketVersion *old = find_old(p, &p->row[i], SLICE_NONE);
@@ -281,7 +281,7 @@ WAITS static int probe_pack(void *arg, struct error *err)
 }
 
 /* Reads the versions of the old packs that are lost, mostly dead or too many. */
-WAITS static int judge_packs(struct paging *p, struct error *err)
+WAITS static int reread_packs(struct paging *p, struct error *err)
 {
     uint64_t live = 0;
     int rc = 0;
@@ -489,11 +489,11 @@ int saving_put_page(struct saving *s, struct page_plan *plan, struct arena *aren
     transfer_init(&transfer, s->series.env, s->series.pool);
     int rc = plan->old_count ? series_step(&s->series, plan->page_bytes, read_olds, &p, err) : 0;
     if (rc == 0)
-        rc = take_unchanged(&p);
+        rc = reuse_versions(&p);
     if (rc == 0)
         rc = save_unread(&p, err);
     if (rc == 0)
-        rc = judge_packs(&p, err);
+        rc = reread_packs(&p, err);
     if (rc == 0)
         rc = start_packs(&p, &transfer, err);
     if (rc == 0)

@@ -141,7 +141,7 @@ static struct queued *enqueue(struct walk *w)
     return q;
 }
 
-WAITS static int take_over(struct walk *w, const Rs__BucketChild *child, struct error *err)
+WAITS static int reuse_child(struct walk *w, const Rs__BucketChild *child, struct error *err)
 {
     struct queued *q = enqueue(w);
 
@@ -198,7 +198,7 @@ WAITS static int end_page(struct walk *w, struct error *err)
     if (w->plan.rows.size == 0)
         return 0;
     bool stays = old && old->digest == w->plan.digest && !is_doubted(w->saving, old);
-    int rc = stays ? take_over(w, old, err) : start_page(w, err);
+    int rc = stays ? reuse_child(w, old, err) : start_page(w, err);
     reset_plan(&w->plan);
     return rc;
 }
@@ -317,14 +317,14 @@ WAITS static int open_old(struct walk *w, struct error *err)
     return w->saving->probes_all ? 0 : -ERESTART;
 }
 
-WAITS static int take_unchanged(struct walk *w, struct error *err)
+WAITS static int reuse_unchanged(struct walk *w, struct error *err)
 {
     int rc = 0;
 
     for (const Rs__BucketChild *child; rc == 0 && w->saving->changes.known && (child = tree_peek(&w->old));) {
         if (is_unchanged(w, child)) {
             copy_name(&w->last, pb_slice(child->last));
-            rc = take_over(w, child, err);
+            rc = reuse_child(w, child, err);
             tree_skip(&w->old);
         } else if (child->height) {
             rc = open_old(w, err);
@@ -453,7 +453,7 @@ WAITS static int add_version(struct walk *w, const struct version_item *item, bo
 }
 
 /* From behind the last name, up to an unchanged page or to the end. */
-WAITS static int take_listed(struct walk *w, struct error *err)
+WAITS static int save_listed(struct walk *w, struct error *err)
 {
     struct saving *s = w->saving;
     struct version_range range = {.after = w->last.name, .limit = s->changes.known ? BATCH_CHANGED : BATCH};
@@ -526,8 +526,8 @@ WAITS static int walk_once(struct saving *s, struct error *err)
     transfer_init(&w.nodes, s->series.env, s->series.pool);
     int rc = open_base(&w, err);
     while (rc == 0 && !w.ended)
-        if ((rc = take_unchanged(&w, err)) == 0)
-            rc = take_listed(&w, err);
+        if ((rc = reuse_unchanged(&w, err)) == 0)
+            rc = save_listed(&w, err);
     if (rc == 0)
         rc = store_snapshot(&w, NULL, s->saved->id, err);
     if (rc == -ERESTART) /* A page that is cancelled would fail the next walk too. */

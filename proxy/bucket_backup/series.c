@@ -433,7 +433,7 @@ struct series_objects series_count_objects(const Rs__ProtectedBucket *record)
     return count;
 }
 
-static void take_prefix(struct id_range *range, uint64_t objects, char ret[ID_PREFIX_MAX])
+static void next_prefix(struct id_range *range, uint64_t objects, char ret[ID_PREFIX_MAX])
 {
     uint32_t width = ID_RANGE_END;
     int digits = 0;
@@ -452,7 +452,7 @@ void id_range_take_prefixes(struct id_range *range, uint64_t objects, struct id_
 {
     assert(range->from < range->to);
     for (ret->count = 0; ret->count < LISTINGS_AT_ONCE && range->from < range->to; ret->count++)
-        take_prefix(range, objects, ret->prefix[ret->count]);
+        next_prefix(range, objects, ret->prefix[ret->count]);
 }
 
 struct listing {

@@ -304,7 +304,7 @@ static int fill_room(struct attempt *a, struct slice bytes, struct error *err)
     return 0;
 }
 
-WAITS static int take(void *ctx, struct slice bytes, struct error *err)
+WAITS static int receive_body(void *ctx, struct slice bytes, struct error *err)
 {
     struct attempt *a = ctx;
     const struct target_call *call = a->call;
@@ -384,7 +384,7 @@ WAITS static int transfer(struct attempt *a, const struct target_payload *payloa
                                          .sends_at_once = a->client->took_large_body,
                                          .size = call->source ? call->size : call->body.size,
                                          .source = give,
-                                         .sink = take,
+                                         .sink = receive_body,
                                          .ctx = a,
                                          .once = call->attempts == 1,
                                          .stall = TARGET_STALL_S * NS_PER_S,

@@ -81,9 +81,8 @@ uint64_t target_retention_slack(struct target_pool *pool, struct retention neede
 }
 
 /* HEAD hides the lock from a key that may not read it, but only a bucket with versions can have one. */
-WAITS static int look_for_lock(struct target_pool *pool, struct slice name, struct arena *arena,
-                               bool *ret_versioned, bool *ret_locked, int64_t *ret_written_s,
-                               struct error *err)
+WAITS static int probe_lock(struct target_pool *pool, struct slice name, struct arena *arena,
+                            bool *ret_versioned, bool *ret_locked, int64_t *ret_written_s, struct error *err)
 {
     struct target_client *client = NULL;
     struct target_answer answer;
@@ -106,7 +105,7 @@ int target_retention_read(struct target_pool *pool, struct slice name, struct ar
 {
     bool versioned = false, locked = false;
     int64_t written_s = 0;
-    int rc = look_for_lock(pool, name, arena, &versioned, &locked, &written_s, err);
+    int rc = probe_lock(pool, name, arena, &versioned, &locked, &written_s, err);
 
     *ret = (struct retention){0};
     if (rc == 0 && (versioned || locked))

@@ -192,7 +192,7 @@ WAITS static int await_grant(struct targets *targets, struct transfer_claim *c)
     return rc;
 }
 
-WAITS static int take_room(struct transfer_claim *c)
+WAITS static int claim_room(struct transfer_claim *c)
 {
     const struct target_pool *pool = c->pool;
     struct task_visit visit;
@@ -278,7 +278,7 @@ int transfer_start(struct transfer *transfer, size_t bytes, transfer_step *step,
                                  .rank = target_rank_of(task_flow()),
                                  .project = task_flow().project,
                                  .bytes = bytes > TRANSFER_REQUEST_BYTES ? bytes : TRANSFER_REQUEST_BYTES};
-    int rc = take_room(c);
+    int rc = claim_room(c);
     if (rc == 0) {
         rc = task_spawn(transfer->env->sched, &transfer->steps, "transfer", run_step, c);
         if (rc == 0)
