@@ -233,11 +233,15 @@ def is_latest_marker(row):
 def listed_versions(case):
     if not all(isinstance(answer.body, list) for answer in case.both()):
         return False
-    if case.swift.body[:1] == [{'subdir': case.request.query.get('marker')}] != case.ours.body[:1]:
-        return case.excuse()   # With a limit, the folder also takes the place of the last entry.
+    repeats_folder = case.swift.body[:1] == [{'subdir': case.request.query.get('marker')}] != case.ours.body[:1]
+    if repeats_folder:
+        if str(len(case.swift.body)) == str(case.request.query.get('limit')):
+            del case.ours.body[len(case.swift.body) - 1:]   # The folder has taken the place of the last entry.
+        del case.swift.body[0]
     # In reverse, the marker that Swift calls latest precedes the current version, which then is not called so.
     marked = {row['name'] for row in case.swift.body if 'reverse' in case.request.query and is_latest_marker(row)}
-    return case.drop_fields('is_latest', where=lambda a, b: is_latest_marker(b) or b.get('name') in marked)
+    dropped = case.drop_fields('is_latest', where=lambda a, b: is_latest_marker(b) or b.get('name') in marked)
+    return dropped or repeats_folder
 
 
 @rule('shared-versions')
