@@ -84,4 +84,11 @@ with tempfile.TemporaryDirectory() as top:
         check('edited' in release('edits'))
         os.unlink('edited')
         check(set(rows(release('--table')).values()) == {'not run'})
+    with report.test('a row that was interrupted waits for the others'):
+        script('tests/long/a_hang_test.py', '[ -e build/hung ] || { touch build/hung; kill -INT $(cat build/pid); }')
+        script('tools/install-deps', 'echo $PPID >build/pid')
+        commit()
+        check(rows(release('a_hang', 'good')) == {'a_hang': 'not run', 'good': 'not run'})
+        release('a_hang', 'good')
+        check(ran() == ['good', 'a_hang'])
 report.exit()
