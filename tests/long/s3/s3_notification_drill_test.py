@@ -13,7 +13,6 @@ from pathlib import Path
 
 import botocore.exceptions
 
-from testkit import members
 from testkit.cloud import PROGRAM, TOP, Report, check, counter, until
 from testkit.lab import Lab
 from testkit.older import build
@@ -36,15 +35,12 @@ def restart(machine, more=''):
 
 def form_old_cluster(lab, older):
     """Three machines with drives, and two proxies that can be killed without a loss of redundancy."""
-    members.PROGRAM = older
-    machines = [lab.machine(name, 0) for name in 'abc'] + [lab.machine(name) for name in 'de']
-    for machine in machines:
-        machine.process.program = older
+    machines = [lab.machine(name, 0, program=older) for name in 'abc']
+    machines += [lab.machine(name, program=older) for name in 'de']
     lab.form(machines[:3], '--etcd', 'none', '--policies', 'replicated-3')
     for machine in machines[3:]:
         machine.join(lab.token, '--roles', 'proxy')
         machine.process.start()
-    members.PROGRAM = PROGRAM
     return machines
 
 
