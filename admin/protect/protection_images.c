@@ -13,6 +13,7 @@
 #define GIB (INT64_C(1) << 30)
 #define RETRY_US (600 * PROTECTION_SECOND_US) /* After a backup that failed. */
 #define KEEP_US (PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US)
+#define POINT_IMAGE_WAIT_US (3600 * PROTECTION_SECOND_US)
 #define IMAGE_GROUP "image "
 #define BACKUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderBackup)
 
@@ -99,6 +100,29 @@ static const Rs__GlanceImage *find_image(struct protection *pr, const char *id)
     const struct mirror_record *record = mirror_get(mirror, mirror_kind_of(mirror, "image/"), id);
 
     return record ? MIRROR_MESSAGE(record, Rs__GlanceImage) : NULL;
+}
+
+static bool is_part_of_point(struct protection *pr, const Rs__GlanceImage *image)
+{
+    const struct mirror *mirror = &recovery_rest(pr->cloud->services->recovery)->mirror;
+
+    MIRROR_EACH_BY(r, mirror, mirror_kind_of(mirror, "point/"), "project_id", image->owner) {
+        const Rs__RecoveryPoint *point = MIRROR_MESSAGE(r, Rs__RecoveryPoint);
+
+        for (size_t i = 0; i < point->n_parts; i++)
+            if (strcmp(point->parts[i]->id, image->id) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* A snapshot point may last only minutes, as that of a clone does. A backup of its image would send a whole disk,
+ * and keep it for weeks. So such an image waits, unless a backup has been asked for since. */
+static bool is_deferred(struct protection *pr, const Rs__GlanceImage *image, const Rs__ProtectionPlan *plan)
+{
+    return image->created_at > plan->requested_at &&
+           llabs(protection_now_us(pr) - image->created_at) < POINT_IMAGE_WAIT_US &&
+           is_part_of_point(pr, image);
 }
 
 static bool owes_backup(struct protection *pr, const struct image_backups *b, const Rs__ProtectionPlan *plan)
@@ -260,7 +284,7 @@ WAITS static int follow_image(struct protection *pr, const char *id, struct roun
     struct arena *arena = &round->arena;
     struct error err = {0};
 
-    if (plan == NULL)
+    if (plan == NULL || is_deferred(pr, image, plan))
         return 0;
     struct image_backups b = backups_of(pr, id, plan->target);
     round->making += b.making != NULL;
@@ -399,6 +423,8 @@ static void visit_image(struct protection *pr, const Rs__GlanceImage *image, pro
     struct protected_item item = {"image", image->id, image->name, image->owner, 0, false, ""};
     struct image_backups b = plan ? backups_of(pr, image->id, plan->target) : (struct image_backups){0};
 
+    if (plan && is_deferred(pr, image, plan))
+        return;
     if (b.whole) {
         item.saved_at = record->checked_at > b.whole->created_at ? record->checked_at : b.whole->created_at;
         item.working = owes_check(pr, record, plan);
