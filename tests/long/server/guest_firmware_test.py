@@ -78,10 +78,10 @@ def test_state(hosts, lab, disk):
         lab.act(server, 'unshelve', 'ACTIVE')
         guest.booted()
         guest.check_and_change_tpm()
-    with report.test('firmware: no host keeps a file of a deleted server'):
+    with report.test('firmware: no host keeps a file of a deleted server, but for the history of its load'):
         lab.delete(server)
         left = glob.glob('%s/**/*%s*' % (hosts.dir, server), recursive=True)
-        check(left == [], left)
+        check([path for path in left if not path.endswith('/history/server-' + server)] == [], left)
 
 
 def test_secure_boot(lab, disk):
