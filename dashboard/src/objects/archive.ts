@@ -8,6 +8,8 @@ import { type Entry, MIB, type ObjectStore, walk } from './store'
 
 const OBJECTS_MAX = 10000
 const BYTES_MAX = 1024 * MIB
+const NAME_BYTES_MAX = 240 // File systems take 255, and a name may still get a "_" and a number.
+const EXTENSION = /\.\w{1,16}$/
 
 const tooLarge = () => new Error(t('zip.tooLarge', { count: number(OBJECTS_MAX), size: bytes(BYTES_MAX) }))
 const sizeOf = (objects: Entry[]): number => objects.reduce((sum, e) => sum + (e.bytes ?? 0), 0)
@@ -23,9 +25,17 @@ async function objectsIn(store: ObjectStore, chosen: Entry[]): Promise<Entry[]> 
     return objects
 }
 
+function shortened(segment: string): string {
+    const encoder = new TextEncoder()
+    if (encoder.encode(segment).length <= NAME_BYTES_MAX) return segment
+    const extension = EXTENSION.exec(segment)?.[0] ?? ''
+    const { read } = encoder.encodeInto(segment, new Uint8Array(NAME_BYTES_MAX - extension.length - 1))
+    return segment.slice(0, read) + '_' + extension
+}
+
 // Windows refuses some characters, drops trailing dots and spaces, and takes some names for devices.
 const safe = (segment: string): string =>
-    segment
+    shortened(segment)
         .replace(/[\\:*?"<>|\p{Cc}]|[. ]$|^$/gu, '_')
         .replace(/^(?=(con|conin\$|conout\$|prn|aux|nul|(com|lpt)[\d¹²³]) *(\.|$))/i, '_')
 
