@@ -1,6 +1,6 @@
 // The servers, volumes, buckets and backups of every project: #/all-projects has all of them, and /TAB one kind.
 import { useMemo } from 'preact/hooks'
-import { list } from '../api/client'
+import { get, list } from '../api/client'
 import type { AnyBackup } from '../api/recovery'
 import type { Stored } from '../api/volume'
 import { lastCutList, LIST_MAX, type Service } from '../base/api'
@@ -9,6 +9,7 @@ import { useGathered } from '../base/gathered'
 import { go, link } from '../base/route'
 import { enter, projects, session } from '../base/session'
 import { known, t, type Word } from '../base/words'
+import type { Health } from '../operator/cluster'
 import { kindWords } from '../pages/recovery'
 import { addressesOf, listBuckets, type Thing } from '../pages/search'
 import { perform, Trouble } from '../ui/notices'
@@ -102,8 +103,18 @@ async function backups(signal: AbortSignal): Promise<Resource[]> {
         }))
 }
 
+// Only health knows the projects that were deleted and still own something.
+async function deletedProjects(signal: AbortSignal, warn: (error: Error) => void): Promise<[string, string][]> {
+    const health = await get<Health>('cluster', '/health', signal).catch(warn)
+    const count = health?.unlisted?.orphaned_resources
+    if (count) warn(new Error(t('everywhere.moreDeleted', { count })))
+    const findings = health?.checks.filter(check => check.name === 'orphaned_resources') ?? []
+    return findings.flatMap(({ subject_id: id }) => (id ? [[id, id]] : []))
+}
+
 // Swift lists one account at a time.
-async function buckets(signal: AbortSignal, names: Names, warn: (error: Error) => void): Promise<Resource[]> {
+async function buckets(signal: AbortSignal, existing: Names, warn: (error: Error) => void): Promise<Resource[]> {
+    const names = new Map([...(await deletedProjects(signal, warn)), ...existing])
     const found: Resource[] = [],
         failures: { name: string; reason: string }[] = [],
         waiting = names.entries()

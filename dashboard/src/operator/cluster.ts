@@ -6,7 +6,7 @@ import { language, t, type Word } from '../base/words'
 export type Level = 'OK' | 'WARN' | 'ERROR'
 export interface Health {
     status: Level
-    checks: { name: string; status: Level; cause: string; fix: string; node?: number }[]
+    checks: { name: string; status: Level; cause: string; fix: string; subject_id?: string; node?: number }[]
     unlisted?: Record<string, number>
 }
 export interface Tolerance {
