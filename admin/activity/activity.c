@@ -160,6 +160,12 @@ static void add_names(struct identity *identity, json_t *entry)
         activity_set(entry, "user", slice_str(identity_user_name(identity, user)));
     if (identity && project_id[0] && identity_project(identity, slice_str(project_id), &project) == 0)
         activity_set(entry, "project", slice_str(project.name));
+    /* A refused request could name any project, and its sender would learn the name. */
+    bool changed_quota =
+        strstr(json_text_of(entry, "action"), "quota") && strcmp(json_text_of(entry, "result"), "ok") == 0;
+    if (identity && changed_quota && !json_object_get(entry, "name") &&
+        identity_project(identity, slice_str(json_text_of(entry, "subject")), &project) == 0)
+        activity_set(entry, "name", slice_str(project.name));
 }
 
 struct batch {

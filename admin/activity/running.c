@@ -44,6 +44,12 @@ static json_t *with_progress(json_t *job, json_t *progress)
     return job;
 }
 
+static json_t *with_reason(json_t *job, const char *reason)
+{
+    activity_set(job, "reason", slice_str(reason));
+    return job;
+}
+
 /* Gives NULL for a record that is at rest. */
 typedef json_t *(*job_fn)(const struct services *s, const struct mirror_record *record);
 
@@ -92,9 +98,9 @@ static json_t *backup_job(const struct services *s, const struct mirror_record *
     bool cancellable = cinder_backup_is_stuck(s->cinder, record) && !b->protection && !b->group_id[0];
 
     if (!verifying && !rest_is_word("creating restoring", slice_str(b->status)))
-        return status_job(s, record);
-    return with_percent(new_job(verifying ? "verifying" : b->status, cancellable), (double)b->done_bytes,
-                        (double)b->size * (1 << GIB_SHIFT));
+        return with_reason(status_job(s, record), b->fail_reason);
+    json_t *job = with_reason(new_job(verifying ? "verifying" : b->status, cancellable), b->fail_reason);
+    return with_percent(job, (double)b->done_bytes, (double)b->size * (1 << GIB_SHIFT));
 }
 
 static uint64_t count_restored_bytes(const struct services *s, const Rs__RecoveryRestore *restore,
@@ -134,8 +140,9 @@ static json_t *point_job(const struct services *s, const struct mirror_record *r
     const Rs__RecoveryPoint *point = MIRROR_MESSAGE(record, Rs__RecoveryPoint);
 
     if (strcmp(point->status, "creating") != 0)
-        return status_job(s, record);
-    return with_point_percent(new_job(point->status, !point->protection), s, point, NULL);
+        return with_reason(status_job(s, record), point->fail_reason);
+    json_t *job = with_reason(new_job(point->status, !point->protection), point->fail_reason);
+    return with_point_percent(job, s, point, NULL);
 }
 
 static json_t *point_restore_job(const struct services *s, const Rs__RecoveryRestore *restore)

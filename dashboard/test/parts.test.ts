@@ -69,6 +69,8 @@ const sentences: [Partial<Entry>, string][] = [
     [{ action: 'container.put', service: 'swift', name: undefined, request: 'PUT /v1/a/%ED%95%9C' }, 'demo created the bucket 한'],
     [{ action: 'snapshot:update_status' }, 'demo ran “snapshot update status” wiki'],
     [{ action: 'cluster:targets/add', name: undefined, detail: 'name="far"' }, 'demo added the target far'],
+    [{ action: 'identity:create_credential', name: undefined, request: 'POST /v3/users/u/totp' }, 'demo created the second factor'],
+    [{ action: 'identity:delete_credential', name: undefined, request: 'POST /v3/users/u/totp/remove' }, 'demo deleted the second factor'],
     [{ kind: 'login', action: 'auth.v1', result: 'refused', user: undefined }, 'Somebody could not log in'],
     [{ kind: 'cluster', action: 'server.done', step: 'compute_terminate_instance' }, 'The cloud deleted the server wiki'],
     [{ kind: 'cluster', action: 'backup.failed', step: 'verify', result: 'failed', detail: 'backup=78b6 why="no way"' }, 'The cloud could not verify the backup wiki: no way'],
@@ -162,6 +164,8 @@ test('names in a ZIP file stay apart on any file system', () => {
     const paths = {
         a: 'a', 'a.': 'a_', 'a ': 'a_ (2)', 'ab:c': 'ab_c', 'NUL.txt': '_NUL.txt', 'com1/x': '_com1/x', console: 'console',
         '\u00e9': '\u00e9', 'e\u0301': 'e\u0301 (2)', '../up': '._/up', '/root': '_/root',
+        ['x'.repeat(300) + '.txt']: 'x'.repeat(235) + '_.txt', ['x'.repeat(301) + '.txt']: 'x'.repeat(235) + '_.txt (2)',
+        ['한'.repeat(100) + '/in']: '한'.repeat(79) + '_/in',
     }
     const objects = Object.keys(paths).map(name => ({ name })) as Parameters<typeof pathsOf>[0]
     assert.deepEqual(pathsOf(objects, ''), Object.values(paths))

@@ -1,5 +1,6 @@
 /* identity/api/grant_api.c - grants of roles to users and groups, on projects, domains, all projects beneath one, or the
  * system. */
+#include "base/http/subject.h"
 #include "base/text.h"
 #include "identity/resource.h"
 
@@ -103,6 +104,29 @@ WAITS static int change_grant(struct identity *identity, struct http_request *rq
     return txn_commit(w);
 }
 
+/* The path has only IDs, which tell a reader of the activity log nothing. read_grant() has found all three. */
+static void name_grant(struct identity *identity, struct http_request *rq, const struct grant *g)
+{
+    const struct mirror       *model = &identity->model;
+    const Rs__IdentityUser    *user = model_user(model, g->who);
+    const Rs__IdentityGroup   *group = model_group(model, g->who);
+    const Rs__IdentityProject *project = model_project(model, g->target);
+    const Rs__IdentityDomain  *domain = model_domain(model, g->target);
+    const char                *scope = "the system";
+
+    if (g->kind == GRANT_PROJECT)
+        scope = project->name;
+    else if (g->kind == GRANT_DOMAIN)
+        scope = arena_printf(&rq->arena, "the domain %s", domain->name);
+    else if (g->kind != GRANT_SYSTEM)
+        scope = arena_printf(&rq->arena, "the projects in %s", g->kind == GRANT_BELOW_PROJECT ? project->name : domain->name);
+    if (scope == NULL)
+        return;
+    const char *name = arena_printf(&rq->arena, "%s%s as %s of %s", user ? "" : "the group ", user ? user->name : group->name,
+                                    model_role(model, g->role)->name, scope);
+    http_subject_set(rq, (struct http_subject) { .name = name });
+}
+
 WAITS static void answer_grant(void *ctx, struct http_request *rq, const struct http_params *params, bool add)
 {
     struct identity        *identity = ctx;
@@ -112,6 +136,7 @@ WAITS static void answer_grant(void *ctx, struct http_request *rq, const struct 
 
     if (!api_allowed(identity, rq, NULL, &who) || !read_grant(identity, rq, params, &g))
         return;
+    name_grant(identity, rq, &g);
     for (int i = 0; i < GRANT_TRIES && rc == -E_CONDITION; i++)
         rc = change_grant(identity, rq, &g, add);
     if (rc == -ENOENT) {

@@ -85,6 +85,23 @@ def sentences(site):
     find(browser, 'created the volume draft done')
     browser.row_says('draft', 'The cloud created the volume draft')
     check('demo created' not in browser.text())
+    role = site.api.named('identity', '/roles', 'reader')['id']
+    site.api.call('PUT', 'identity', f'/projects/{demo.project}/users/{demo.user}/roles/{role}')
+    find(browser, 'reader role')
+    browser.sees('admin created the role assignment demo as reader of demo')
+    site.api.call('PUT', 'compute', '/os-quota-sets/' + demo.project, {'quota_set': {'cores': 77}})
+    find(browser, 'quota')
+    browser.sees('admin changed the quota demo')
+
+
+def deleted_project(site):
+    project = site.api.call('POST', 'identity', '/projects', {'project': {'name': 'leaving'}})['project']['id']
+    site.api.call('PUT', 'object-store', f'/v1/AUTH_{project}/left-behind')
+    site.api.call('DELETE', 'identity', '/projects/' + project)
+    site.until('the finding', lambda: project in str(site.api.get('cluster', '/health')['checks']))
+    site.log_in('admin')
+    site.browser.open('all-projects')
+    site.browser.row_says('left-behind', project)
 
 
 def jobs(site):
@@ -97,6 +114,7 @@ def jobs(site):
     browser.open('jobs')
     browser.row_says('stuck', 'demo')
     browser.row_says('stuck', '0%')
+    browser.row_says('stuck', 'Retrying')
     browser.audit('jobs')
     do(browser, 'stuck', '@jobs.cancel')
     site.log_in('member')
@@ -208,4 +226,4 @@ def late_cancel(site):
 
 
 if __name__ == '__main__':
-    main([all_projects, sentences, jobs, protection, slow_protection, late_cancel], '--no-compute')
+    main([all_projects, sentences, jobs, protection, slow_protection, late_cancel, deleted_project], '--no-compute')

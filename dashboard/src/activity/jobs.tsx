@@ -124,6 +124,7 @@ export function Jobs() {
                         show: job => <State state={job.state} task={job.state} />,
                     },
                     { word: 'progress', value: job => job.percent, show: progressOf },
+                    { word: 'jobs.reason', value: job => job.reason, wide: true },
                 ]}
             />
         </>

@@ -23,7 +23,11 @@ function parse(action: string): [Verb, string] | undefined {
     return first && [first, parts.slice(1).join('_')]
 }
 
-function actionOf({ action, step }: Entry): string {
+// The routes of a user's own second factor have the actions of any credential.
+const TOTP_ROUTE = /^POST \/v3\/users\/[^/]+\/totp(\/remove)?$/
+
+function actionOf({ action, step, request }: Entry): string {
+    if (TOTP_ROUTE.test(request ?? '')) return action.replace(PREFIXES, '').replace('credential', 'totp')
     if (!step) return action.replace(PREFIXES, '')
     return PREFIXES.test(step) ? step.replace(PREFIXES, '') : `${action.split('.')[0]}:${step}`
 }

@@ -27,6 +27,7 @@ export interface Job {
     state: string
     progress: string
     percent?: number
+    reason?: string
     bytes?: number
     cancellable: boolean
 }
