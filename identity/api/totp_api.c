@@ -82,7 +82,10 @@ int totp_end_self_service(struct identity *identity, struct arena *arena, Rs__Id
     if (!rules || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
         !option_is(&user->base, OPTION_MFA_SELF_SERVICE))
         return 0;
-    if (!rules_name_totp(rules) && has_key(identity, user->id))
+    json_t *enabled = option_get(&user->base, OPTION_ENABLED);
+    bool asks_for_code = rules_name_totp(rules) && !json_is_false(enabled);
+    json_decref(enabled);
+    if (!asks_for_code && has_key(identity, user->id))
         return 0;
     json_t *options = json_loads(user->options, 0, NULL);
     json_object_del(options, OPTION_MFA_SELF_SERVICE);

@@ -157,9 +157,10 @@ WAITS static int log_in_by_passcode(struct ks *f)
 
 static void key__does_not_log_in_alone_once_the_factor_is_off(struct ks *f)
 {
-    const char *const ways[] = {"\"multi_factor_auth_enabled\":false", "\"multi_factor_auth_rules\":null",
-                                "\"multi_factor_auth_rules\":[]",
-                                "\"multi_factor_auth_rules\":[[\"password\"]]"};
+    const char *const ways[] = {
+        "\"multi_factor_auth_enabled\":false,\"multi_factor_auth_rules\":[[\"password\",\"totp\"]]",
+        "\"multi_factor_auth_enabled\":false", "\"multi_factor_auth_rules\":null",
+        "\"multi_factor_auth_rules\":[]", "\"multi_factor_auth_rules\":[[\"password\"]]"};
 
     for (size_t i = 0; i < sizeof ways / sizeof *ways; i++) {
         set_up(f, ks_token(f, "demo", f->demo_password, NULL));
