@@ -161,8 +161,8 @@ static void add_names(struct identity *identity, json_t *entry)
     if (identity && project_id[0] && identity_project(identity, slice_str(project_id), &project) == 0)
         activity_set(entry, "project", slice_str(project.name));
     /* A refused request could name any project, and its sender would learn the name. */
-    bool changed_quota =
-        strstr(json_text_of(entry, "action"), "quota") && strcmp(json_text_of(entry, "result"), "ok") == 0;
+    bool changed_quota = strstr(json_text_of(entry, "action"), "quota") &&
+                         (has(entry, "result", "ok") || has(entry, "result", "accepted"));
     if (identity && changed_quota && !json_object_get(entry, "name") &&
         identity_project(identity, slice_str(json_text_of(entry, "subject")), &project) == 0)
         activity_set(entry, "name", slice_str(project.name));

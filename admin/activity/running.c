@@ -99,7 +99,10 @@ static json_t *backup_job(const struct services *s, const struct mirror_record *
 
     if (!verifying && !rest_is_word("creating restoring", slice_str(b->status)))
         return with_reason(status_job(s, record), b->fail_reason);
-    json_t *job = with_reason(new_job(verifying ? "verifying" : b->status, cancellable), b->fail_reason);
+    json_t *job = new_job(verifying ? "verifying" : b->status, cancellable);
+    /* A verification keeps the reason of an earlier failure, which does not hold it up. */
+    if (!verifying || b->failing_since)
+        with_reason(job, b->fail_reason);
     return with_percent(job, (double)b->done_bytes, (double)b->size * (1 << GIB_SHIFT));
 }
 

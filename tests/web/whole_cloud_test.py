@@ -92,6 +92,9 @@ def sentences(site):
     site.api.call('PUT', 'compute', '/os-quota-sets/' + demo.project, {'quota_set': {'cores': 77}})
     find(browser, 'quota')
     browser.sees('admin changed the quota demo')
+    site.api.call('DELETE', 'compute', '/os-quota-sets/' + demo.project)
+    find(browser, 'quota deleted')
+    browser.sees('admin deleted the quota demo')
 
 
 def deleted_project(site):
