@@ -632,13 +632,13 @@ static bool has_news(const struct nova *nova)
 }
 
 /* When the clocks jump, the last sign of life looks old, so the next is due at once. */
-WAITS static int await_sign(struct nova *nova)
+WAITS static int await_sign(struct nova *nova, int seconds)
 {
     struct env *env = nova->options.env;
     int64_t     began = env_now(env);
     int         rc = 0;
 
-    for (int s = 0; s < SERVER_ALIVE_S && rc == 0; s++) {
+    for (int s = 0; s < seconds && rc == 0; s++) {
         rc = task_sleep(NS_PER_S);
         if (env_wall_stepped(env, began - NS_PER_S) || has_news(nova))
             break;
@@ -646,12 +646,14 @@ WAITS static int await_sign(struct nova *nova)
     return rc;
 }
 
+/* A sign that has failed is repeated soon. Otherwise a host could count as down after it has returned from an outage. */
 WAITS static void live(void *arg)
 {
+    enum { RETRY_S = 2 };
     struct nova *nova = arg;
 
-    while (await_sign(nova) == 0)
-        sign(nova, find_host(nova) == NULL);   /* An admin may have deleted it. */
+    for (int rc = 0; await_sign(nova, rc ? RETRY_S : SERVER_ALIVE_S) == 0;)
+        rc = sign(nova, find_host(nova) == NULL);   /* An admin may have deleted it. */
 }
 
 /* Apart from the signs of life, which must go on while libvirt hangs. */

@@ -789,6 +789,33 @@ static void shutdown__a_host_that_stays_off_is_replaced_within_a_minute(void **s
     close_cloud(state);
 }
 
+static bool is_host_up(const char *name)
+{
+    const struct mirror *mirror = &nova()->rest.mirror;
+
+    return schedule_alive(mirror, SERVER_HOST_OF(mirror_get(mirror, SERVER_HOST, name)),
+                          env_wall(mirror->env) / NS_PER_US);
+}
+
+static void return__the_host_is_up_soon_and_stays_up(void **state)
+{
+    for (int phase_s = 0; phase_s < SERVER_ALIVE_S; phase_s += 5) {
+        for (int cut_s = 25; cut_s <= 65; cut_s += 10) {
+            open_cloud(3, 0);
+            pass(SERVER_ALIVE_S + phase_s);
+            isolate(1);
+            pass(cut_s);
+            net_sim_heal(&net);
+            pass(15); /* A write that began during the cut has to time out first. */
+            for (int s = 0; s < SERVER_DEAD_S; s++) {
+                assert_true(is_host_up("host1"));
+                pass(1);
+            }
+            close_cloud(state);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -829,6 +856,7 @@ int main(void)
         cmocka_unit_test(crash__only_restarts_count_towards_the_limit),
         cmocka_unit_test(reach__names_a_halted_host_at_once),
         cmocka_unit_test(crash__a_paused_server_boots_when_its_guest_is_lost),
+        cmocka_unit_test(return__the_host_is_up_soon_and_stays_up),
     };
 
     log_set_level(LOG_ERROR);
