@@ -56,6 +56,19 @@ enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
     }
 }
 
+int guest_destroy(struct virt_domain *domain, struct error *err)
+{
+    struct virt_reply reply;
+    struct error      failure = { 0 };
+
+    if (virt_do(domain, VIRT_DESTROY) == 0)
+        return 0;
+    int rc = link_error(&failure, "cannot switch the server off");   /* The next call replaces libvirt's error. */
+    if (virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) == 0 && reply.value[0] == VIR_DOMAIN_SHUTOFF)
+        return 0;
+    return error_set(err, rc, "%s", failure.text);
+}
+
 /* False: the daemon or the helper went away meanwhile, so that nothing is known of what was done and seen. */
 static bool try(struct job *job)
 {

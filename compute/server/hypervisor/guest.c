@@ -67,7 +67,7 @@ static int end_panicked(struct virt_domain *domain, struct error *err)
 
     if (!domain || virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) != 0 || (int)reply.value[0] != VIR_DOMAIN_CRASHED)
         return 0;
-    return virt_do(domain, VIRT_DESTROY) == 0 ? 0 : link_error(err, "cannot switch the crashed server off");
+    return guest_destroy(domain, err);
 }
 
 /* This file exists from guest_halt() to the guest's next start. libvirt cannot tell who asked for a shutdown. */
@@ -176,11 +176,8 @@ static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *
         return how->keeps_saved ? 0 : drop_saved(domain, err);
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
         return end_panicked(domain, err);
-    if (how->hard || state == GUEST_PAUSED) {
-        if (virt_do(domain, VIRT_DESTROY) == 0 || guest_state_of(domain, NULL) == GUEST_OFF)
-            return 0;
-        return link_error(err, "cannot switch the server off");
-    }
+    if (how->hard || state == GUEST_PAUSED)
+        return guest_destroy(domain, err);
     virt_do(domain, VIRT_SHUT_DOWN);   /* That it is off is what counts. */
     return -EAGAIN;
 }
@@ -380,9 +377,7 @@ static int forget(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     enum guest_state state = guest_state_of(domain, NULL);
 
     (void)c;
-    if ((state == GUEST_RUNNING || state == GUEST_PAUSED) && virt_do(domain, VIRT_DESTROY) != 0 && guest_state_of(domain, NULL) != GUEST_OFF)
-        return link_error(err, "cannot switch the server off");
-    int rc = end_panicked(domain, err);
+    int rc = state == GUEST_RUNNING || state == GUEST_PAUSED ? guest_destroy(domain, err) : end_panicked(domain, err);
     if (rc == 0 && domain)
         rc = undefine(h, domain, err);
     if (rc == 0)

@@ -192,6 +192,8 @@ enum call_flags { CALL_LONG = 1, CALL_START = 2 /* Starts the daemon for it. */ 
 /* Without CALL_START and without any guest 'fn' is called with neither connection nor domain. */
 WAITS int guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg, struct error *err);
 enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason);   /* NULL: GUEST_NONE. On workers. */
+/* Ends the guest's QEMU. A QEMU that has ended by itself meanwhile, in whatever way, is no error. On workers. */
+int guest_destroy(struct virt_domain *domain, struct error *err);
 bool guest_still_moves(struct virt_domain *domain);   /* Also if that is not known. On workers. */
 
 /* --- domain.c, write.c: XML. Everything is escaped. --- */

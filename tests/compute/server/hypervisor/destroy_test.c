@@ -1,0 +1,78 @@
+/* Switching off a guest whose QEMU ends at that moment, which libvirt answers with an error. */
+#include <libvirt/virterror.h>
+
+#include "compute/server/hypervisor/private.h"
+#include "tests/lib/test.h"
+
+enum { NO_ANSWER = -1 };
+
+static int state_afterwards, reason_afterwards;
+static enum virt_op last_op;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
+int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
+                     struct virt_reply *ret_reply);
+int __wrap_virt_last_error(const char **ret_message);
+
+int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
+                     struct virt_reply *ret_reply)
+{
+    (void)link;
+    (void)args;
+    last_op = op;
+    if (op == VIRT_DESTROY || state_afterwards == NO_ANSWER)
+        return -1;
+    if (ret_reply)
+        *ret_reply = (struct virt_reply){.value = {state_afterwards, reason_afterwards}};
+    return 0;
+}
+
+int __wrap_virt_last_error(const char **ret_message)
+{
+    *ret_message = last_op == VIRT_DESTROY ? "it timed out" : "";
+    return last_op == VIRT_DESTROY ? VIR_ERR_OPERATION_TIMEOUT : VIR_ERR_OK;
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+static int destroy(int state, int reason, struct error *err)
+{
+    state_afterwards = state;
+    reason_afterwards = reason;
+    *err = (struct error){0};
+    return guest_destroy(&(struct virt_domain){0}, err);
+}
+
+static void destroy__succeeds_however_the_guest_has_ended(void **state)
+{
+    const int reasons[] = {VIR_DOMAIN_SHUTOFF_SHUTDOWN, VIR_DOMAIN_SHUTOFF_DESTROYED,
+                           VIR_DOMAIN_SHUTOFF_CRASHED, VIR_DOMAIN_SHUTOFF_FAILED};
+    struct error err;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
+        assert_int_equal(destroy(VIR_DOMAIN_SHUTOFF, reasons[i], &err), 0);
+        assert_string_equal(err.text, "");
+    }
+}
+
+static void destroy__fails_with_its_cause_unless_the_guest_is_known_to_be_off(void **state)
+{
+    const int states[] = {VIR_DOMAIN_RUNNING, VIR_DOMAIN_PAUSED, VIR_DOMAIN_CRASHED, NO_ANSWER};
+    struct error err;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        assert_int_equal(destroy(states[i], 0, &err), -ETIMEDOUT);
+        assert_string_equal(err.text, "cannot switch the server off: it timed out");
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(destroy__succeeds_however_the_guest_has_ended),
+        cmocka_unit_test(destroy__fails_with_its_cause_unless_the_guest_is_known_to_be_off),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
