@@ -56,7 +56,7 @@ def cleanup(lab):
     image = lab.new_image('uefi', uefi_disk(lab.cloud.dir), hw_firmware_type='uefi')
     server = lab.create(imageRef=image, flavorRef='tpm', block_device_mapping_v2=VOLUME)
     lab.reach(server, 'ACTIVE')
-    lab.says(server, 'login:')
+    lab.says(server, 'guest ready')
     mac = port_of(lab.api, server)['mac_address']
     with Shell(lab, server) as shell:
         tpm(shell, NV_DEFINE)
@@ -70,7 +70,7 @@ def cleanup(lab):
     lab.api.ok(404, 'GET', '//v2.0/networks/' + lab.network, service='network')
     restore(lab.api, server)
     lab.reach(server, 'ACTIVE')
-    lab.says(server, 'login:')
+    lab.says(server, 'guest ready')
     check(port_of(lab.api, server)['mac_address'] == mac)
     with Shell(lab, server) as shell:
         check('boots=xx' in shell('cat /proc/cmdline'))

@@ -17,7 +17,7 @@ report = Report()
 def there_and_back(home, away, cache_mode):
     server = lab.create(host=home.name, version='2.74')
     lab.reach(server, 'ACTIVE')
-    lab.says(server, 'login:')
+    lab.says(server, 'guest ready')
     words = []
     for host in home, away, home:
         if words:
