@@ -6,7 +6,7 @@ import { isAdmin } from '../base/session'
 import { t, type Word, wordsOf } from '../base/words'
 import { checkNames, titleOf } from '../operator/verdict'
 import { sentenceOf } from './sentence'
-import { irregular, nounSynonyms, results, type Verb, verbSynonyms } from './vocabulary'
+import { irregular, nounSynonyms, results, switches, type Verb, verbSynonyms } from './vocabulary'
 
 const WORDS_MAX = 8,
     ALTERNATIVES_MAX = 32,
@@ -47,6 +47,7 @@ function translations(): string[][] {
         ...[...verbSynonyms].map(([stored, verb]) => [stored, verbText(verb)]),
         ...[...nounSynonyms].map(([stored, noun]) => [longestPart(stored), t(`the.${noun}`)]),
         ...[...irregular].map(([stored, [verb, noun]]) => [stored, `${verbText(verb)} ${t(`the.${noun}`)}`]),
+        ...[...switches].map(([stored, verbs]) => [stored, verbs.map(verbText).join(' ')]),
         ...Object.keys(results).map(result => [result, resultOf({ result })]),
         ...checkNames.map(name => [name, titleOf(name)]),
     ]

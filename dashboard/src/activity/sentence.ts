@@ -4,7 +4,7 @@ import { short } from '../base/format'
 import { decode } from '../base/route'
 import { isWord, t } from '../base/words'
 import { titleOf } from '../operator/verdict'
-import { irregular, nounSynonyms, PREFIXES, type Verb, verbSynonyms } from './vocabulary'
+import { irregular, namingOptions, nounSynonyms, PREFIXES, switches, type Verb, verbSynonyms } from './vocabulary'
 
 const partsOf = (action: string): string[] =>
     action
@@ -32,10 +32,20 @@ function actionOf({ action, step, request }: Entry): string {
     return PREFIXES.test(step) ? step.replace(PREFIXES, '') : `${action.split('.')[0]}:${step}`
 }
 
+const PAIRS = /(\w+)=(?:"((?:[^"\\]|\\.)*)"?|(\S*))/g
+
 function detailOf(e: Entry, key: string): string | undefined {
-    const pairs = [...(e.detail ?? '').matchAll(/(\w+)=(?:"((?:[^"\\]|\\.)*)"?|(\S*))/g)]
-    const pair = pairs.find(match => match[1] === key)
+    const pair = [...(e.detail ?? '').matchAll(PAIRS)].find(match => match[1] === key)
     return pair && (pair[2] ?? pair[3])
+}
+
+function namingOptionOf(e: Entry): string {
+    const noun = parse(actionOf(e))?.[1] ?? ''
+    return namingOptions.get(nounSynonyms.get(noun) ?? noun) ?? 'name'
+}
+
+function switchVerbOf(e: Entry): Verb | undefined {
+    return switches.get(actionOf(e))?.[['true', 'false'].indexOf(detailOf(e, 'on') ?? '')]
 }
 
 function nameOf(e: Entry): string {
@@ -45,7 +55,7 @@ function nameOf(e: Entry): string {
     if (e.service === 'swift') return decode(path[3] ?? '')
     if (e.subject && /^[0-9a-f-]{32,36}$/.test(e.subject)) return short(e.subject)
     if (e.kind === 'cluster') return e.subject ?? detailOf(e, 'container') ?? detailOf(e, 'node') ?? ''
-    return e.subject ?? detailOf(e, 'name') ?? ''
+    return e.subject ?? detailOf(e, namingOptionOf(e)) ?? ''
 }
 
 function deedOf(e: Entry): string {
@@ -58,7 +68,7 @@ function deedOf(e: Entry): string {
     const [verb, noun] = parsed
     const word = 'the.' + (nounSynonyms.get(noun) ?? noun)
     const what = isWord(word) ? t(word, { name }) : t('activity.otherThing', { kind: noun.replaceAll('_', ' '), name })
-    return t(`${form}.${verb}`, { what })
+    return t(`${form}.${switchVerbOf(e) ?? verb}`, { what })
 }
 
 function mainClause(e: Entry): string {
@@ -76,7 +86,13 @@ function mainClause(e: Entry): string {
 // Only admins get details: the cause of a failure or a finding, and the options of a command.
 function remarksOf(e: Entry): (string | undefined)[] {
     if (e.kind === 'cluster') return [detailOf(e, 'path'), detailOf(e, 'why')]
-    return [e.detail?.replace(/^name="[^"]*" ?/, '')]
+    const said = [namingOptionOf(e), ...(switchVerbOf(e) ? ['on'] : [])]
+    return [
+        e.detail
+            ?.replace(PAIRS, (pair, key: string) => (said.includes(key) ? '' : pair))
+            .replace(/ +/g, ' ')
+            .trim(),
+    ]
 }
 
 export const sentenceOf = (e: Entry): string =>

@@ -100,12 +100,25 @@ export const irregular = new Map<string, [Verb, Noun]>(
         'rings/pace': ['update', 'pace'],
         'hosts/drain': ['update', 'drain'],
         maintenance: ['update', 'maintenance'],
+        'rebuild/maintenance': ['update', 'maintenance'],
         rebuild: ['update', 'rebuild'],
         repair: ['update', 'repair'],
         'public-address': ['update', 'public_address'],
         'recovery-key': ['create', 'recovery_key'],
         'join-token': ['create', 'token'],
     } satisfies Record<string, [Verb, Noun]>),
+)
+
+// The verbs of the commands that take "on", for true and for false.
+export const switches = new Map<string, [Verb, Verb]>([
+    ['hosts/drain', ['start', 'stop']],
+    ['maintenance', ['enable', 'disable']],
+    ['rebuild/maintenance', ['enable', 'disable']],
+])
+
+// The option of a command that names what the command acts on.
+export const namingOptions = new Map<string, string>(
+    Object.entries({ drain: 'host', drive: 'device', node: 'node' } satisfies Partial<Record<Noun, string>>),
 )
 
 // With the style of each.
