@@ -64,9 +64,24 @@ int guest_destroy(struct virt_domain *domain, struct error *err)
     if (virt_do(domain, VIRT_DESTROY) == 0)
         return 0;
     int rc = link_error(&failure, "cannot switch the server off");   /* The next call replaces libvirt's error. */
+    if (rc == -ENOENT)   /* An arriving guest has no definition yet, so libvirt forgets it when its QEMU ends. */
+        return 0;
     if (virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) == 0 && reply.value[0] == VIR_DOMAIN_SHUTOFF)
         return 0;
-    return error_set(err, rc, "%s", failure.text);
+    /* libvirt says "not running" while it cleans up after a QEMU. Callers would take a conflict as final. */
+    return error_set(err, rc == -E_CONFLICT ? -EIO : rc, "%s", failure.text);
+}
+
+int guest_undefine(const struct hypervisor *h, struct virt_domain *domain, struct error *err)
+{
+    const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
+                           (h->options.uri ? 0 : VIR_DOMAIN_UNDEFINE_NVRAM);   /* libvirt's pretended guests have no firmware. */
+    struct error   failure = { 0 };
+
+    if (virt_with(domain, VIRT_UNDEFINE, NULL, flags) == 0)
+        return 0;
+    int rc = link_error(&failure, "cannot undefine the server");
+    return rc == -ENOENT ? 0 : error_set(err, rc, "%s", failure.text);
 }
 
 /* False: the daemon or the helper went away meanwhile, so that nothing is known of what was done and seen. */

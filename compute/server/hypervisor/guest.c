@@ -29,15 +29,6 @@ WAITS static int change(struct hypervisor *h, const char *id, int flags, guest_f
 
 /* --- On and off. --- */
 
-/* With everything that libvirt keeps of it. */
-static int undefine(const struct hypervisor *h, struct virt_domain *domain, struct error *err)
-{
-    const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
-                           (h->options.uri ? 0 : VIR_DOMAIN_UNDEFINE_NVRAM);   /* libvirt's pretended guests have no firmware. */
-
-    return virt_with(domain, VIRT_UNDEFINE, NULL, flags) == 0 ? 0 : link_error(err, "cannot undefine the server");
-}
-
 static int drop_saved(struct virt_domain *domain, struct error *err)
 {
     return virt_do(domain, VIRT_DROP_SAVED) == 0 ? 0 : link_error(err, "cannot drop the server's saved memory");
@@ -145,7 +136,7 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
         if (!defined || virt_do(&made, VIRT_CREATE) != 0) {
             rc = link_error(err, "the server does not start");
             if (defined && !domain)
-                undefine(h, &made, NULL);   /* An older one keeps what its firmware wrote. */
+                guest_undefine(h, &made, NULL);   /* An older one keeps what its firmware wrote. */
         } else {
             drop_halt_mark(h, guest->id);
         }
@@ -379,7 +370,7 @@ static int forget(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     (void)c;
     int rc = state == GUEST_RUNNING || state == GUEST_PAUSED ? guest_destroy(domain, err) : end_panicked(domain, err);
     if (rc == 0 && domain)
-        rc = undefine(h, domain, err);
+        rc = guest_undefine(h, domain, err);
     if (rc == 0)
         rc = drop_saved_file(h, id, err);
     drop_halt_mark(h, id);

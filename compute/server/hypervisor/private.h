@@ -194,6 +194,8 @@ WAITS int guest_call(struct hypervisor *h, const char *id, int flags, guest_fn f
 enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason);   /* NULL: GUEST_NONE. On workers. */
 /* Ends the guest's QEMU. A QEMU that has ended by itself meanwhile, in whatever way, is no error. On workers. */
 int guest_destroy(struct virt_domain *domain, struct error *err);
+/* Removes all that libvirt keeps of the guest. A guest that libvirt no longer knows is no error. On workers. */
+int guest_undefine(const struct hypervisor *h, struct virt_domain *domain, struct error *err);
 bool guest_still_moves(struct virt_domain *domain);   /* Also if that is not known. On workers. */
 
 /* --- domain.c, write.c: XML. Everything is escaped. --- */

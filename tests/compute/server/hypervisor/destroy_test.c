@@ -6,7 +6,7 @@
 
 enum { NO_ANSWER = -1 };
 
-static int state_afterwards, reason_afterwards;
+static int state_afterwards, reason_afterwards, libvirt_error;
 static enum virt_op last_op;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
@@ -20,7 +20,7 @@ int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args a
     (void)link;
     (void)args;
     last_op = op;
-    if (op == VIRT_DESTROY || state_afterwards == NO_ANSWER)
+    if (op != VIRT_STATE || state_afterwards == NO_ANSWER)
         return -1;
     if (ret_reply)
         *ret_reply = (struct virt_reply){.value = {state_afterwards, reason_afterwards}};
@@ -29,8 +29,8 @@ int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args a
 
 int __wrap_virt_last_error(const char **ret_message)
 {
-    *ret_message = last_op == VIRT_DESTROY ? "it timed out" : "";
-    return last_op == VIRT_DESTROY ? VIR_ERR_OPERATION_TIMEOUT : VIR_ERR_OK;
+    *ret_message = last_op != VIRT_STATE ? "the cause" : "";
+    return last_op != VIRT_STATE ? libvirt_error : VIR_ERR_OK;
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 
@@ -49,6 +49,7 @@ static void destroy__succeeds_however_the_guest_has_ended(void **state)
     struct error err;
 
     (void)state;
+    libvirt_error = VIR_ERR_OPERATION_TIMEOUT;
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
         assert_int_equal(destroy(VIR_DOMAIN_SHUTOFF, reasons[i], &err), 0);
         assert_string_equal(err.text, "");
@@ -61,10 +62,36 @@ static void destroy__fails_with_its_cause_unless_the_guest_is_known_to_be_off(vo
     struct error err;
 
     (void)state;
+    libvirt_error = VIR_ERR_OPERATION_TIMEOUT;
     for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
         assert_int_equal(destroy(states[i], 0, &err), -ETIMEDOUT);
-        assert_string_equal(err.text, "cannot switch the server off: it timed out");
+        assert_string_equal(err.text, "cannot switch the server off: the cause");
     }
+}
+
+static void destroy__may_be_repeated_while_libvirt_cleans_up(void **state)
+{
+    struct error err;
+
+    (void)state;
+    libvirt_error = VIR_ERR_OPERATION_INVALID;
+    assert_int_equal(destroy(VIR_DOMAIN_RUNNING, 0, &err), -EIO);
+}
+
+static void destroy__and_undefine_accept_only_a_guest_that_has_vanished(void **state)
+{
+    static const struct hypervisor hypervisor;
+    struct virt_domain domain = {0};
+    struct error err;
+
+    (void)state;
+    libvirt_error = VIR_ERR_NO_DOMAIN;
+    assert_int_equal(destroy(NO_ANSWER, 0, &err), 0);
+    assert_int_equal(guest_undefine(&hypervisor, &domain, &err), 0);
+    assert_string_equal(err.text, "");
+    libvirt_error = VIR_ERR_RPC;
+    assert_int_equal(destroy(NO_ANSWER, 0, &err), -E_UNAVAILABLE);
+    assert_int_equal(guest_undefine(&hypervisor, &domain, &err), -E_UNAVAILABLE);
 }
 
 int main(void)
@@ -72,6 +99,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(destroy__succeeds_however_the_guest_has_ended),
         cmocka_unit_test(destroy__fails_with_its_cause_unless_the_guest_is_known_to_be_off),
+        cmocka_unit_test(destroy__may_be_repeated_while_libvirt_cleans_up),
+        cmocka_unit_test(destroy__and_undefine_accept_only_a_guest_that_has_vanished),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
