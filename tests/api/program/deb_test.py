@@ -33,6 +33,12 @@ def main():
             check(run('dpkg-deb', '--field', package, 'Recommends').startswith('ca-certificates, '), 'what hosts of servers need')
             for name in ('postinst', 'prerm', 'postrm'):
                 run('sh', '-n', top + '/control/' + name)
+        with report.test('deb__builds_on_debian_13_and_recommends_its_firmware_tool'):
+            with open(top + '/os-release', 'w') as f:
+                f.write('VERSION_CODENAME=trixie\n')
+            newer = run('unshare', '--map-root-user', '--mount', 'sh', '-ec',
+                        'mount --bind "$0/os-release" /etc/os-release; exec tools/deb/build "$0/trixie"', top)
+            check('python3-virt-firmware' in run('dpkg-deb', '--field', newer, 'Recommends').split(', '))
         with report.test('deb__program_is_hardened'):
             elf = run('readelf', '--wide', '--dynamic', '--program-headers', '--dyn-syms', root + '/usr/bin/ringstack')
             for mark in ('BIND_NOW', r'Flags:.* PIE', 'GNU_RELRO', r'GNU_STACK.* RW ', '__stack_chk_fail', '__snprintf_chk'):
