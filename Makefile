@@ -126,10 +126,12 @@ NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image p
              tests/api/storage/object_cache_test.py tests/api/volume/nbd_relay_test.py
 ifneq ($(CROSS),)
 # The slowest run only if T picks them. The others need libvirt, the network of a compute host, or what QEMU lacks: seccomp (child),
-# a program that executes itself (kv_repair), and a recvmmsg that stores its length even if the caller is killed (loan).
+# a program that executes itself (kv_repair), a recvmmsg that stores its length even if the caller is killed (loan),
+# a whole TCP_INFO (conn_bulk), and SO_BUF_LOCK (conn_path).
 NOT_EMULATED := $(if $(T),,$(filter-out %/kv_repair_test,$(SLOW_UNIT))) \
                 $(foreach t,compute/network/agent/agent compute/network/agent/ruleset compute/server/hypervisor/guest compute/server/hypervisor/life \
-                  compute/network/agent/dns_relay compat/halt_mark base/child storage/device/kv_repair proxy/block/nbd/loan,$(B)/tests/$(t)_test)
+                  compute/network/agent/dns_relay compat/halt_mark base/child base/conn_bulk base/conn_path \
+                  storage/device/kv_repair proxy/block/nbd/loan,$(B)/tests/$(t)_test)
 TESTS   := $(filter-out $(NOT_EMULATED),$(TESTS))
 PAGES   :=
 TEST_S  ?= 3600
