@@ -4,6 +4,7 @@ A rule returns true if it applied. Most make the answers equal in just the one r
 ends the round, since the servers may hold different data from then on."""
 import dataclasses
 import hashlib
+import itertools
 import re
 import urllib.parse
 
@@ -108,6 +109,19 @@ def is_versioned(case, place):
 def lists_static_link(case, row):
     hops = case.chain((case.request.account, case.request.container, row.get('name')))
     return bool(hops) and 'x-symlink-target-etag' in hops[0][1]
+
+
+# The order of rows comes first, because other rules compare listings row by row.
+
+@rule('shared-versions')
+def null_version_in_reverse(case):
+    if 'reverse' not in case.request.query or case.request.kind != 'list versions' or not isinstance(
+            case.swift.body, list):
+        return False
+    before, case.swift.body = case.swift.body, []
+    for _, rows in itertools.groupby(before, lambda row: row.get('name')):
+        case.swift.body += sorted(rows, key=lambda row: row.get('version_id') == 'null')
+    return case.swift.body != before
 
 
 # Values that are made up by each server.
