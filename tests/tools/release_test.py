@@ -32,8 +32,9 @@ def commit():
 
 def release(*args, status=1):
     Path('build/ran').write_text('')
-    done = subprocess.run(['tools/test-release', *args], capture_output=True, text=True,
-                          env={'PATH': os.environ['PATH'], 'CI': '1', 'CASES': 'one'})
+    # A shell's background job inherits an ignored SIGINT, unlike a command in a terminal.
+    done = subprocess.run(['env', '--default-signal=INT', 'tools/test-release', *args], capture_output=True,
+                          text=True, env={'PATH': os.environ['PATH'], 'CI': '1', 'CASES': 'one'})
     check(done.returncode == status, done)
     return done.stdout + done.stderr
 
