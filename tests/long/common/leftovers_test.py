@@ -42,11 +42,11 @@ def is_busy(key, value):
     """Whether work in the background will change the record."""
     if key.startswith('recovery/schedule/'):
         return RUNNING in dict(fields(value))
-    if not re.match('(cinder/(volume|snapshot|backup)|glance/image|recovery/point)/', key):
+    if not re.match('(cinder/(volume|snapshot|backup)|glance/image|recovery/(point|restore))/', key):
         return False
     record = dict(fields(value))
     unsummed = key.startswith('glance/') and COPIES in record and CHECKSUM not in record
-    return unsummed or bool({b'creating', b'deleting', b'saving', b'importing'} & set(record.values()))
+    return unsummed or bool({b'creating', b'deleting', b'saving', b'importing', b'restoring'} & set(record.values()))
 
 
 class Store:
