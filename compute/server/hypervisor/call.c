@@ -1,4 +1,6 @@
 /* compute/server/hypervisor/call.c - calls of libvirt, as jobs of workers. */
+#include <libvirt/virterror.h>
+
 #include "compute/server/hypervisor/private.h"
 
 struct job {
@@ -56,20 +58,31 @@ enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
     }
 }
 
+/* Whether the last call failed because libvirt no longer knows the guest, as when an arriving guest's QEMU has ended. */
+static bool has_vanished(void)
+{
+    const char *message;
+
+    return virt_last_error(&message) == VIR_ERR_NO_DOMAIN;
+}
+
+/* libvirt refuses calls while it cleans up after a QEMU. Callers would take a conflict as final. */
+static int repeatable(int rc)
+{
+    return rc == -E_CONFLICT ? -EIO : rc;
+}
+
 int guest_destroy(struct virt_domain *domain, struct error *err)
 {
     struct virt_reply reply;
     struct error      failure = { 0 };
 
-    if (virt_do(domain, VIRT_DESTROY) == 0)
+    if (virt_do(domain, VIRT_DESTROY) == 0 || has_vanished())
         return 0;
     int rc = link_error(&failure, "cannot switch the server off");   /* The next call replaces libvirt's error. */
-    if (rc == -ENOENT)   /* An arriving guest has no definition yet, so libvirt forgets it when its QEMU ends. */
-        return 0;
     if (virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) == 0 && reply.value[0] == VIR_DOMAIN_SHUTOFF)
         return 0;
-    /* libvirt says "not running" while it cleans up after a QEMU. Callers would take a conflict as final. */
-    return error_set(err, rc == -E_CONFLICT ? -EIO : rc, "%s", failure.text);
+    return error_set(err, repeatable(rc), "%s", failure.text);
 }
 
 int guest_undefine(const struct hypervisor *h, struct virt_domain *domain, struct error *err)
@@ -78,10 +91,10 @@ int guest_undefine(const struct hypervisor *h, struct virt_domain *domain, struc
                            (h->options.uri ? 0 : VIR_DOMAIN_UNDEFINE_NVRAM);   /* libvirt's pretended guests have no firmware. */
     struct error   failure = { 0 };
 
-    if (virt_with(domain, VIRT_UNDEFINE, NULL, flags) == 0)
+    if (virt_with(domain, VIRT_UNDEFINE, NULL, flags) == 0 || has_vanished())
         return 0;
     int rc = link_error(&failure, "cannot undefine the server");
-    return rc == -ENOENT ? 0 : error_set(err, rc, "%s", failure.text);
+    return error_set(err, repeatable(rc), "%s", failure.text);
 }
 
 /* False: the daemon or the helper went away meanwhile, so that nothing is known of what was done and seen. */

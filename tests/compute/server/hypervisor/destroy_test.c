@@ -6,6 +6,8 @@
 
 enum { NO_ANSWER = -1 };
 
+static const struct hypervisor hypervisor;
+static struct virt_domain domain;
 static int state_afterwards, reason_afterwards, libvirt_error;
 static enum virt_op last_op;
 
@@ -39,7 +41,7 @@ static int destroy(int state, int reason, struct error *err)
     state_afterwards = state;
     reason_afterwards = reason;
     *err = (struct error){0};
-    return guest_destroy(&(struct virt_domain){0}, err);
+    return guest_destroy(&domain, err);
 }
 
 static void destroy__succeeds_however_the_guest_has_ended(void **state)
@@ -76,12 +78,11 @@ static void destroy__may_be_repeated_while_libvirt_cleans_up(void **state)
     (void)state;
     libvirt_error = VIR_ERR_OPERATION_INVALID;
     assert_int_equal(destroy(VIR_DOMAIN_RUNNING, 0, &err), -EIO);
+    assert_int_equal(guest_undefine(&hypervisor, &domain, &err), -EIO);
 }
 
 static void destroy__and_undefine_accept_only_a_guest_that_has_vanished(void **state)
 {
-    static const struct hypervisor hypervisor;
-    struct virt_domain domain = {0};
     struct error err;
 
     (void)state;
@@ -89,6 +90,8 @@ static void destroy__and_undefine_accept_only_a_guest_that_has_vanished(void **s
     assert_int_equal(destroy(NO_ANSWER, 0, &err), 0);
     assert_int_equal(guest_undefine(&hypervisor, &domain, &err), 0);
     assert_string_equal(err.text, "");
+    libvirt_error = VIR_ERR_DEVICE_MISSING;
+    assert_int_equal(destroy(NO_ANSWER, 0, &err), -ENOENT);
     libvirt_error = VIR_ERR_RPC;
     assert_int_equal(destroy(NO_ANSWER, 0, &err), -E_UNAVAILABLE);
     assert_int_equal(guest_undefine(&hypervisor, &domain, &err), -E_UNAVAILABLE);
