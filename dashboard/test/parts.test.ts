@@ -74,6 +74,7 @@ const sentences: [Partial<Entry>, string][] = [
     [{ action: 'cluster:maintenance', name: undefined, detail: 'node=2 on=true force=true' }, 'demo enabled the maintenance mode: node=2 force=true'],
     [{ action: 'cluster:maintenance', name: undefined, detail: 'on=7', result: 'refused' }, 'demo could not change the maintenance mode: on=7'],
     [{ action: 'cluster:drives/fail', name: undefined, detail: 'device=4' }, 'demo marked the drive 4 as failed'],
+    [{ action: 'cluster:drives/add', detail: 'device=4 path="/a  b"' }, 'demo added the drive wiki: device=4 path="/a  b"'],
     [{ action: 'identity:create_credential', name: undefined, request: 'POST /v3/users/u/totp' }, 'demo created the second factor'],
     [{ action: 'identity:delete_credential', name: undefined, request: 'POST /v3/users/u/totp/remove' }, 'demo deleted the second factor'],
     [{ kind: 'login', action: 'auth.v1', result: 'refused', user: undefined }, 'Somebody could not log in'],

@@ -86,13 +86,10 @@ function mainClause(e: Entry): string {
 // Only admins get details: the cause of a failure or a finding, and the options of a command.
 function remarksOf(e: Entry): (string | undefined)[] {
     if (e.kind === 'cluster') return [detailOf(e, 'path'), detailOf(e, 'why')]
-    const said = [namingOptionOf(e), ...(switchVerbOf(e) ? ['on'] : [])]
-    return [
-        e.detail
-            ?.replace(PAIRS, (pair, key: string) => (said.includes(key) ? '' : pair))
-            .replace(/ +/g, ' ')
-            .trim(),
-    ]
+    const isSaid = (key: string) =>
+        key === 'on' ? switchVerbOf(e) : key === namingOptionOf(e) && detailOf(e, key) === nameOf(e)
+    const withSpace = new RegExp(PAIRS.source + ' ?', 'g')
+    return [e.detail?.replace(withSpace, (pair, key: string) => (isSaid(key) ? '' : pair)).trim()]
 }
 
 export const sentenceOf = (e: Entry): string =>
