@@ -36,7 +36,7 @@ def main():
         with report.test('deb__builds_on_debian_13_and_recommends_its_firmware_tool'):
             with open(top + '/os-release', 'w') as f:
                 f.write('VERSION_CODENAME=trixie\n')
-            newer = run('unshare', '--map-root-user', '--mount', 'sh', '-ec',
+            newer = run('unshare', '--mount', 'sh', '-ec',
                         'mount --bind "$0/os-release" /etc/os-release; exec tools/deb/build "$0/trixie"', top)
             check('python3-virt-firmware' in run('dpkg-deb', '--field', newer, 'Recommends').split(', '))
         with report.test('deb__program_is_hardened'):
