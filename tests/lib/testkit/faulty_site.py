@@ -48,12 +48,15 @@ class FaultySite(TargetLab):
         super().login()
         self.nova = nova.Api(self.cloud)
 
-    def pass_time(self, seconds):
+    def await_time(self):
         def arrived():
             self.nova.call('GET', '//')
             return abs(email.utils.parsedate_to_datetime(self.nova.headers['Date']).timestamp() - self.clock.now()) < 60
-        self.clock.advance(seconds)
         until('the cloud has the new time', arrived)
+
+    def pass_time(self, seconds):
+        self.clock.advance(seconds)
+        self.await_time()
         self.login()
 
     def run(self, *words, status=0):

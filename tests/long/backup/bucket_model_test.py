@@ -9,6 +9,7 @@ import json
 import os
 import random
 import sys
+import threading
 
 from testkit import older
 from testkit.bucket_model import BucketModel
@@ -112,7 +113,12 @@ def test_resume(site, rng):
             series.append(key.split('/')[2])
             if counter(site.cloud, 'bucket_backup_drafts') >= 4:
                 return 403, 'AccessDenied'
-            site.clock.advance(20)
+            with clock_lock:
+                site.clock.advance(20)
+                # The cloud follows a stepped clock with a delay, in which a fast machine ends a whole backup.
+                if next(puts) % 10 == 0:
+                    site.await_time()
+    clock_lock, puts = threading.Lock(), itertools.count(1)
     models, series = [BucketModel(site, rng, name) for name in ('one', 'two', 'three')], []
     for model in models:
         model.put(fresh(rng, 500), 400000)
