@@ -66,10 +66,21 @@ static bool has_vanished(void)
     return virt_last_error(&message) == VIR_ERR_NO_DOMAIN;
 }
 
-/* libvirt refuses calls while it cleans up after a QEMU. Callers would take a conflict as final. */
+/* libvirt refuses calls while it cleans up after a QEMU. Callers would take a conflict as final, and -ENOENT for a guest that is gone. */
 static int repeatable(int rc)
 {
-    return rc == -E_CONFLICT ? -EIO : rc;
+    return rc == -E_CONFLICT || rc == -ENOENT ? -EIO : rc;
+}
+
+int guest_read_state(struct virt_domain *domain, enum guest_state *ret, struct error *err)
+{
+    struct error failure = { 0 };
+
+    *ret = guest_state_of(domain, NULL);
+    if (!domain || *ret != GUEST_NONE || has_vanished())
+        return 0;
+    int rc = link_error(&failure, "cannot read the server's state");
+    return error_set(err, repeatable(rc), "%s", failure.text);
 }
 
 int guest_destroy(struct virt_domain *domain, struct error *err)

@@ -52,11 +52,13 @@ static int drop_saved_file(const struct hypervisor *h, const char *id, struct er
 }
 
 /* QEMU outlives a panic of which no libvirtd heard. */
-static int end_panicked(struct virt_domain *domain, struct error *err)
+static int end_panicked(struct virt_domain *domain, enum guest_state state, struct error *err)
 {
     struct virt_reply reply;
 
-    if (!domain || virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) != 0 || (int)reply.value[0] != VIR_DOMAIN_CRASHED)
+    if (state != GUEST_CRASHED)
+        return 0;
+    if (virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) == 0 && (int)reply.value[0] != VIR_DOMAIN_CRASHED)
         return 0;
     return guest_destroy(domain, err);
 }
@@ -113,13 +115,16 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
 {
     const struct guest *guest = arg;
     struct text         xml = { .limit = HYPERVISOR_XML_MAX };
-    enum guest_state    state = guest_state_of(domain, NULL);
+    enum guest_state    state;
+    int                 rc = guest_read_state(domain, &state, err);
 
+    if (rc)
+        return rc;
     if (state == GUEST_RUNNING || state == GUEST_PAUSED) {
         drop_halt_mark(h, guest->id);
         return finish_start(h, domain, state, err);
     }
-    int rc = state == GUEST_SAVED ? drop_saved(domain, err) : end_panicked(domain, err);
+    rc = state == GUEST_SAVED ? drop_saved(domain, err) : end_panicked(domain, state, err);
     if (rc == 0)
         rc = drop_saved_file(h, guest->id, err);
     if (rc == 0)
@@ -159,14 +164,17 @@ struct press {
 
 static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
-    enum guest_state    state = guest_state_of(domain, NULL);
     const struct press *how = arg;
+    enum guest_state    state;
+    int                 rc = guest_read_state(domain, &state, err);
 
     (void)h, (void)c;
+    if (rc)
+        return rc;
     if (state == GUEST_SAVED)
         return how->keeps_saved ? 0 : drop_saved(domain, err);
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
-        return end_panicked(domain, err);
+        return end_panicked(domain, state, err);
     if (how->hard || state == GUEST_PAUSED)
         return guest_destroy(domain, err);
     virt_do(domain, VIRT_SHUT_DOWN);   /* That it is off is what counts. */
@@ -365,30 +373,33 @@ static int forget(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     static const struct { bool run; const char *suffix; } files[] = { { true, "vnc" }, { true, "tty" }, { false, "log" } };
     const char      *id = arg;
     char             path[ENV_PATH_MAX + 64];
-    enum guest_state state = guest_state_of(domain, NULL);
+    enum guest_state state;
+    int              rc = guest_read_state(domain, &state, err);
 
     (void)c;
-    int rc = state == GUEST_RUNNING || state == GUEST_PAUSED ? guest_destroy(domain, err) : end_panicked(domain, err);
+    if (rc == 0)
+        rc = state == GUEST_RUNNING || state == GUEST_PAUSED ? guest_destroy(domain, err) : end_panicked(domain, state, err);
     if (rc == 0 && domain)
         rc = guest_undefine(h, domain, err);
     if (rc == 0)
         rc = drop_saved_file(h, id, err);
+    if (rc)
+        return rc;
     drop_halt_mark(h, id);
-    for (size_t i = 0; rc == 0 && i < sizeof files / sizeof files[0]; i++) {
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         snprintf(path, sizeof path, "%s%s/guests/%s.%s", files[i].run ? h->run : h->directory, files[i].run ? "" : "/log", id, files[i].suffix);
         unlink(path);
     }
-    if (rc == 0)
-        guest_firmware_remove(h, id);
+    guest_firmware_remove(h, id);
     snprintf(path, sizeof path, "%s/%s.iso", h->directory, id);   /* Its config drive, also when its record is gone or elsewhere. */
     unlink(path);
     snprintf(path, sizeof path, "%s/log/qemu/%s.log", h->directory, id);
     unlink(path);
-    for (uint32_t i = 0; rc == 0 && i < GUEST_DISKS_MAX; i++) {
+    for (uint32_t i = 0; i < GUEST_DISKS_MAX; i++) {
         snprintf(path, sizeof path, "%s/lib/drives/%s.%u", h->directory, id, i);
         unlink(path);
     }
-    return rc;
+    return 0;
 }
 
 int guest_forget(struct hypervisor *h, const char *id, struct error *err)
@@ -402,9 +413,8 @@ int guest_forget(struct hypervisor *h, const char *id, struct error *err)
 
 static int get_state(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
-    (void)h, (void)c, (void)err;
-    *(enum guest_state *)arg = guest_state_of(domain, NULL);
-    return 0;
+    (void)h, (void)c;
+    return guest_read_state(domain, arg, err);
 }
 
 int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret, struct error *err)

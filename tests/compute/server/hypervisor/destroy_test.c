@@ -91,7 +91,8 @@ static void destroy__and_undefine_accept_only_a_guest_that_has_vanished(void **s
     assert_int_equal(guest_undefine(&hypervisor, &domain, &err), 0);
     assert_string_equal(err.text, "");
     libvirt_error = VIR_ERR_DEVICE_MISSING;
-    assert_int_equal(destroy(NO_ANSWER, 0, &err), -ENOENT);
+    assert_int_equal(destroy(NO_ANSWER, 0, &err), -EIO);
+    assert_int_equal(guest_undefine(&hypervisor, &domain, &err), -EIO);
     libvirt_error = VIR_ERR_RPC;
     assert_int_equal(destroy(NO_ANSWER, 0, &err), -E_UNAVAILABLE);
     assert_int_equal(guest_undefine(&hypervisor, &domain, &err), -E_UNAVAILABLE);

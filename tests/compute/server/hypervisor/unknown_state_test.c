@@ -1,0 +1,144 @@
+/* A guest does not count as off, and loses no file, when libvirt answers a call about it with an error. */
+#include <fcntl.h>
+#include <libvirt/virterror.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "compute/server/hypervisor/private.h"
+#include "tests/lib/test.h"
+
+#define ID "0e3c1a52-7b1d-4c5e-9a60-2f8d4b7c9e11"
+
+static struct hypervisor hypervisor;
+static char config_drive[ENV_PATH_MAX + 64];
+
+static struct libvirt {
+    int state, error;
+    enum virt_op failing; /* With 'error'. All other calls succeed. */
+    bool undefined;
+} libvirt;
+
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
+int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
+                     struct virt_reply *ret_reply);
+int __wrap_virt_last_error(const char **ret_message);
+int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg,
+                      struct error *err);
+
+int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
+                     struct virt_reply *ret_reply)
+{
+    (void)link;
+    (void)args;
+    if (op == libvirt.failing)
+        return -1;
+    libvirt.undefined |= op == VIRT_UNDEFINE;
+    if (ret_reply)
+        *ret_reply = (struct virt_reply){.value = {libvirt.state}};
+    return 0;
+}
+
+int __wrap_virt_last_error(const char **ret_message)
+{
+    *ret_message = "the cause";
+    return libvirt.error;
+}
+
+int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg,
+                      struct error *err)
+{
+    struct virt_domain domain = {.id = id};
+
+    (void)flags;
+    return fn(h, NULL, &domain, arg, err);
+}
+/* NOLINTEND(bugprone-reserved-identifier) */
+
+static int64_t fixed_time(struct env *env)
+{
+    (void)env;
+    return 1;
+}
+
+static int set_up(void **state)
+{
+    static const struct env_ops ops = {.now = fixed_time};
+    static struct env env = {.ops = &ops};
+
+    (void)state;
+    hypervisor = (struct hypervisor){.options.env = &env, .directory = "/tmp/ringstack-state-XXXXXX"};
+    assert_non_null(mkdtemp(hypervisor.directory));
+    snprintf(config_drive, sizeof config_drive, "%s/" ID ".iso", hypervisor.directory);
+    return close(open(config_drive, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    unlink(config_drive);
+    return rmdir(hypervisor.directory);
+}
+
+static void assert_kept(void)
+{
+    assert_false(libvirt.undefined);
+    assert_int_equal(access(config_drive, F_OK), 0);
+}
+
+static void failed_query__is_an_error_for_every_caller(void **state)
+{
+    const struct libvirt faults[] = {
+        {.state = VIR_DOMAIN_RUNNING, .failing = VIRT_STATE, .error = VIR_ERR_INTERNAL_ERROR},
+        {.state = VIR_DOMAIN_RUNNING, .failing = VIRT_STATE, .error = VIR_ERR_DEVICE_MISSING},
+        {.state = VIR_DOMAIN_SHUTOFF, .failing = VIRT_HAS_SAVED, .error = VIR_ERR_INTERNAL_ERROR}};
+    enum guest_state found;
+    struct error err;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        libvirt = faults[i];
+        assert_int_equal(guest_get_state(&hypervisor, ID, &found, &err), -EIO);
+        assert_int_equal(guest_stop(&hypervisor, ID, 0, &err), -EIO);
+        assert_int_equal(guest_start(&hypervisor, &(struct guest){.id = ID}, &err), -EIO);
+        assert_int_equal(guest_forget(&hypervisor, ID, &err), -EIO);
+        assert_string_equal(err.text, "cannot read the server's state: the cause");
+        assert_kept();
+    }
+}
+
+static void failed_destroy__leaves_the_guest_its_files(void **state)
+{
+    struct error err;
+
+    (void)state;
+    libvirt = (struct libvirt){
+        .state = VIR_DOMAIN_RUNNING, .failing = VIRT_DESTROY, .error = VIR_ERR_OPERATION_TIMEOUT};
+    assert_int_equal(guest_forget(&hypervisor, ID, &err), -ETIMEDOUT);
+    assert_kept();
+}
+
+static void vanished_guest__is_off_and_can_be_forgotten(void **state)
+{
+    enum guest_state found;
+    struct error err;
+
+    (void)state;
+    libvirt = (struct libvirt){.failing = VIRT_STATE, .error = VIR_ERR_NO_DOMAIN};
+    assert_int_equal(guest_get_state(&hypervisor, ID, &found, &err), 0);
+    assert_int_equal(found, GUEST_NONE);
+    assert_int_equal(guest_stop(&hypervisor, ID, 0, &err), 0);
+    assert_int_equal(guest_forget(&hypervisor, ID, &err), 0);
+    assert_int_equal(access(config_drive, F_OK), -1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(failed_query__is_an_error_for_every_caller, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(failed_destroy__leaves_the_guest_its_files, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(vanished_guest__is_off_and_can_be_forgotten, set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
