@@ -60,6 +60,11 @@ static bool has_key(struct identity *identity, const char *user_id)
     return false;
 }
 
+static bool is_totp(const json_t *method)
+{
+    return json_is_string(method) && strcmp(json_string_value(method), "totp") == 0;
+}
+
 static bool rules_name_totp(const json_t *rules)
 {
     const json_t *rule, *method;
@@ -67,9 +72,21 @@ static bool rules_name_totp(const json_t *rules)
 
     json_array_foreach(rules, i, rule) {
         json_array_foreach(rule, k, method) {
-            if (json_is_string(method) && strcmp(json_string_value(method), "totp") == 0)
+            if (is_totp(method))
                 return true;
         }
+    }
+    return false;
+}
+
+static bool rules_allow_totp_alone(const json_t *rules)
+{
+    const json_t *rule;
+    size_t i;
+
+    json_array_foreach(rules, i, rule) {
+        if (json_array_size(rule) == 1 && is_totp(json_array_get(rule, 0)))
+            return true;
     }
     return false;
 }
@@ -85,7 +102,9 @@ int totp_end_self_service(struct identity *identity, struct arena *arena, Rs__Id
     json_t *enabled = option_get(&user->base, OPTION_ENABLED);
     bool asks_for_code = rules_name_totp(rules) && !json_is_false(enabled);
     json_decref(enabled);
-    if (!asks_for_code && has_key(identity, user->id))
+    /* With OPTION_ENABLED the user cannot remove the factor anyway, so the key can keep its protection. */
+    bool mandatory = option_is(&user->base, OPTION_ENABLED) && !rules_allow_totp_alone(rules);
+    if ((!asks_for_code || mandatory) && has_key(identity, user->id))
         return 0;
     json_t *options = json_loads(user->options, 0, NULL);
     json_object_del(options, OPTION_MFA_SELF_SERVICE);

@@ -173,6 +173,22 @@ static void key__does_not_log_in_alone_once_the_factor_is_off(struct ks *f)
     assert_int_equal(log_in_by_passcode(f), 0);
 }
 
+static void key__stays_protected_when_an_admin_makes_the_factor_mandatory(struct ks *f)
+{
+    const char *token = set_up(f, ks_token(f, "demo", f->demo_password, NULL));
+
+    set_options(f,
+                "\"multi_factor_auth_enabled\":true,\"multi_factor_auth_rules\":[[\"password\",\"totp\"]]");
+    assert_int_equal(post(f, token, "totp/remove", f->demo_password, ""), 409);
+    struct ks_answer a = ks_as(f, token, "GET", "/v3/credentials?type=totp", NULL);
+    assert_true(json_is_null(ks_at(a.json, "credentials.0.blob")));
+    json_decref(a.json);
+    set_options(f, "\"multi_factor_auth_enabled\":false");
+    assert_int_equal(log_in_by_passcode(f), -E_UNAUTHORIZED);
+    set_options(f, "\"multi_factor_auth_enabled\":true,\"multi_factor_auth_rules\":[[\"totp\"]]");
+    assert_int_equal(log_in_by_passcode(f), 0);
+}
+
 static void reset__ends_self_service(struct ks *f)
 {
     const char *token = set_up(f, ks_token(f, "demo", f->demo_password, NULL));
@@ -194,6 +210,7 @@ int main(void)
         KS_TEST(lockout__a_password_alone_clears_no_failures),
         KS_TEST(key__is_out_of_a_tokens_reach),
         KS_TEST(key__does_not_log_in_alone_once_the_factor_is_off),
+        KS_TEST(key__stays_protected_when_an_admin_makes_the_factor_mandatory),
         KS_TEST(reset__ends_self_service),
     };
     log_set_level(LOG_ERROR);
