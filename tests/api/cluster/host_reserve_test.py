@@ -71,6 +71,7 @@ def test_memory(host):
         check(restart('reserved-memory = 512') == (PLAIN, 512) and advice()[3:] == [for_default], advice())
         until('health gives the advice', lambda: for_default in str(findings(host)))
         check(restart(for_default) == (PLAIN, PLAIN + SYSTEM) and advice()[3:] == [for_default], advice())
+        until('health drops the advice', lambda: for_default not in str(findings(host)))
         note.write_text('1024\n')   # From before RAM was added.
         check(restart() == (PLAIN, 1024) and advice()[3:] == [for_default] * 2, advice())
         note.unlink()
