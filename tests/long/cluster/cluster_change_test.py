@@ -101,8 +101,9 @@ def main():
         with report.test('etcd__every_member_gives_space_back'):
             for i in range(48):
                 etcdctl(a, 'put', 'filler/%d' % i, stdin='x' * MIB)
+            for machine in machines:   # etcd writes its database in batches, after it has answered.
+                until('it grows', lambda: etcdctl(machine, 'endpoint', 'status')[0]['Status']['dbSize'] > 48 * MIB)
             revision = etcdctl(a, 'del', '--prefix', 'filler/')['header']['revision']
-            check(etcdctl(a, 'endpoint', 'status')[0]['Status']['dbSize'] > 48 * MIB)
             etcdctl(a, 'compact', '--physical', str(revision))
             for machine in machines:
                 until('its turn', lambda: run('token', '--data', a.data) and 'etcd_defragmented' in machine.log(), 90)
