@@ -9,13 +9,15 @@ import threading
 from pathlib import Path
 
 from testkit import pages
-from testkit.cloud import TOP, Report, check, md5, payload, until, until_seen
+from testkit.cloud import TOP, Report, check, md5, payload, until_seen
 from testkit.hosts import DRIVE_MIB, address, enclose
 from testkit.rack import Rack, mount_drive
 from testkit.rack_data import MIB, cinder
 from testkit.rack_holdings import Holdings, create, removals
 
 MOVE_S = 240
+# The cluster adds the policy for maps, because the volumes' new policy also uses the hard disks.
+POLICIES_AT_END = {'ec-4-2', 'ec-1-2-maps'}
 
 
 def follow(machine, step):
@@ -46,7 +48,7 @@ def fixes(machine):
 
 
 def hosts_tolerated(machine):
-    return machine.status()['policies'][-1]['tolerates']['hosts']
+    return {policy['name']: policy['tolerates']['hosts'] for policy in machine.status()['policies']}
 
 
 def settle(machine):
@@ -66,7 +68,7 @@ def grow(report, rack, later, held):
             rack.join(machine)
         follow(a, 1)
         check('raise-metadata ec-4-2' in fixes(a), a.health())
-        check(hosts_tolerated(a) == 0)
+        check(hosts_tolerated(a)['ec-4-2'] == 0)
         check('raise-metadata' in a.command('cluster', 'migrate', 'ec-4-2', '--from', 'replicated-1', status=1).stderr)
     with report.test('raise_metadata__gives_five_replicas', essential=True):
         follow(later[0], 2)
@@ -82,8 +84,8 @@ def grow(report, rack, later, held):
     with report.test('everything__follows', essential=True):
         follow(later[0], 4)
         for machine in rack.machines:
-            until_seen('the policy is removed', lambda: (removals(machine), len(machine.status()['policies'])),
-                       lambda seen: seen == ([], 1), MOVE_S, pause=2)
+            until_seen('the policy is removed', lambda: (removals(machine), set(hosts_tolerated(machine))),
+                       lambda seen: seen == ([], POLICIES_AT_END), MOVE_S, pause=2)
         check(not fixes(a))
         check(held.shown_policies(later[1]) == {'ec-4-2'})
 
@@ -101,7 +103,7 @@ def run(report, rack, later):
             load.result()
     with report.test('a_machine__may_stop', essential=True):
         held.add_offspring(a)
-        until('a host may fail', lambda: hosts_tolerated(a) == 1)
+        until_seen('a host may fail', lambda: hosts_tolerated(a), lambda seen: min(seen.values()) == 1)
         until_seen('it may stop', lambda: a.command('cluster', 'ok-to-stop', status=None),
                    lambda seen: seen.returncode == 0)
     with report.test('removal__waits_for_a_machine_that_is_off', essential=True):
