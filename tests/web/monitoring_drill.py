@@ -41,7 +41,8 @@ def after_a_restart_of_all(site):
 
     browser.open('activity')
     browser.write(browser.find('[data-find]'), 'fail')
-    for text in 'admin marked the drive as failed', '127.0.0.1', 'failed: ' + drive:
+    number = next(each['id'] for each in site.machines[0].status()['devices'] if each['path'] == drive)
+    for text in f'admin marked the drive {number} as failed', '127.0.0.1', f'Drive {number} failed: {drive}':
         browser.sees(text)
     browser.write(browser.find('[data-find]'), 'health ' + drive)
     browser.sees('is out of service')
