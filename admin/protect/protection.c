@@ -75,6 +75,25 @@ struct change {
     const void *arg;
 };
 
+static void require_same_plan(struct protection *pr, const char *id, struct txn *txn)
+{
+    const struct mirror_record *record = mirror_get(&pr->mirror, PLAN, id);
+
+    if (record)
+        txn_require_same(txn, record);
+    else
+        txn_require(txn, CONTROL_IF_MISSING, 0, "%s%s", kinds[PLAN].prefix, id);
+}
+
+/* A scan leaves a bucket that is being backed up as it is. The job alone then notes a new request, so its
+ * commit must not rest on an older plan. */
+static void fence_job(const struct series_job *job, const Rs__ProtectedBucket *b, struct txn *txn)
+{
+    series_job_fence(job, txn);
+    require_same_plan(job->pr, b->project_id, txn);
+    require_same_plan(job->pr, CLOUD_PLAN, txn);
+}
+
 WAITS static int try_change(struct protection *pr, const struct change *c, struct arena *arena)
 {
     const struct mirror_record *old = mirror_get(&pr->mirror, c->kind, c->id);
@@ -90,7 +109,7 @@ WAITS static int try_change(struct protection *pr, const struct change *c, struc
         return 0;
     txn_begin(&txn, &pr->mirror, arena);
     if (c->job)
-        series_job_fence(c->job, &txn);
+        fence_job(c->job, (const Rs__ProtectedBucket *)record, &txn);
     else
         agent_fence(pr->agent, &txn);
     txn_set(&txn, c->kind, c->id, stays ? record : NULL);
