@@ -39,6 +39,16 @@ def delete_and_await_space(cloud, drives, stored, overhead):
     return sorted(set(stored) - set(gone))
 
 
+def refill(cloud, count):
+    """Each drive compacts at its own time, and a writer may fill one that has not finished."""
+    stored = []
+
+    def fill_more():
+        stored.extend(fill_with_objects(cloud, 'again%d-' % len(stored)))
+        return len(stored) > count
+    until('the space can be used again', fill_more, 120, pause=2)
+
+
 def full_drives(policy, overhead, kind, to_the_last_byte):
     cloud = Cloud()
     drives = dev_drives(cloud)
@@ -55,7 +65,7 @@ def full_drives(policy, overhead, kind, to_the_last_byte):
         cloud.process.kill()
         cloud.start()
         verify(cloud, kept, SIZE)
-        check(len(fill_with_objects(cloud, 'second')) > len(stored) // 5, 'the space can be used again')
+        refill(cloud, len(stored) // 3)
 
 
 def full_drives_replicated():
@@ -74,7 +84,7 @@ def full_drives_on_btrfs():
         deleted = (len(stored) - len(kept)) * SIZE * 3
         until('Btrfs has half of the deleted bytes', lambda: sum(map(free_bytes, drives)) - before > deleted / 2, 120)
         verify(cloud, kept, SIZE)
-        check(len(fill_with_objects(cloud, 'second')) > len(stored) // 5, 'the space can be used again')
+        refill(cloud, len(stored) // 5)
 
 
 def no_byte_free_erasure_coded():
