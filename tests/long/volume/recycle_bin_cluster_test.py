@@ -8,7 +8,7 @@ from testkit.hosts import BASE, enclose
 from testkit.nbd_client import Disk
 from testkit.nova import Api
 from testkit.rack import Rack
-from testkit.recycle_bin import entries, erase, restore
+from testkit.recycle_bin import ENTRIES, entries, restore
 from testkit.small_drives import MIB, free_bytes
 
 DRIVE_MIB = 768
@@ -49,7 +49,12 @@ def check_restore(machine, volume, mib):
 def empty(rack):
     api = api_of(rack.machines[0])
     for entry in entries(api):
-        erase(api, entry)
+        status = api.call('DELETE', f'{ENTRIES}/{entry}')[0]
+        check(status in (202, 404), status)
+        if status == 404:   # Drives that are short of space may be faster.
+            until('the entry was evicted', lambda: any(
+                'event=bin.evicted' in line and entry in line for m in rack.machines for line in m.log().splitlines()))
+    until('the entries are erased', lambda: not entries(api))
     until('the space returns',
           lambda: all(free_bytes(m.drives[0]) > 0.75 * DRIVE_MIB * MIB for m in rack.machines), 60)
 
