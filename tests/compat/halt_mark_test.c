@@ -22,7 +22,7 @@ static int run_and_end(struct hypervisor *h, struct virt_link *link, struct virt
     static const char xml[] =
         "<domain type='test'><name>" GUEST_ID "</name><uuid>" GUEST_ID "</uuid><memory>1024</memory>"
         "<os><type>hvm</type></os><on_reboot>destroy</on_reboot></domain>";
-    const struct virt_domain domain = {link, GUEST_ID};
+    const struct virt_domain domain = {.link = link, .id = GUEST_ID};
 
     (void)h, (void)none, (void)arg, (void)err;
     return virt_with(&domain, VIRT_DEFINE, xml, 0) || virt_do(&domain, VIRT_CREATE) ||

@@ -22,13 +22,27 @@ bool guest_still_moves(struct virt_domain *domain)
     return virt_call(domain->link, VIRT_JOB, (struct virt_args) { 0 }, &job) != 0 || job.value[0] != VIR_DOMAIN_JOB_NONE;
 }
 
+/* Whether the last call failed because libvirt no longer knows the guest, as when an arriving guest's QEMU has ended. */
+static bool has_vanished(void)
+{
+    const char *message;
+
+    return virt_last_error(&message) == VIR_ERR_NO_DOMAIN;
+}
+
+static enum guest_state state_after_error(struct virt_domain *domain)
+{
+    domain->state_unknown |= !has_vanished();
+    return GUEST_NONE;
+}
+
 /* A guest that counts as off may be started, which drops its saved memory. An error must not lead there. */
 static enum guest_state state_when_off(struct virt_domain *domain, int reason)
 {
     int saved = virt_do(domain, VIRT_HAS_SAVED);
 
     if (saved < 0 && reason != VIR_DOMAIN_SHUTOFF_CRASHED)
-        return GUEST_NONE;
+        return state_after_error(domain);
     if (saved == 1)
         return GUEST_SAVED;
     return reason == VIR_DOMAIN_SHUTOFF_CRASHED || reason == VIR_DOMAIN_SHUTOFF_FAILED ? GUEST_CRASHED : GUEST_OFF;
@@ -40,8 +54,10 @@ enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
 
     if (ret_reason)
         *ret_reason = 0;
-    if (!domain || virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) != 0)
+    if (!domain)
         return GUEST_NONE;
+    if (virt_call(domain->link, VIRT_STATE, (struct virt_args) { 0 }, &reply) != 0)
+        return state_after_error(domain);
     int state = (int)reply.value[0], reason = (int)reply.value[1];
     if (ret_reason && state != VIR_DOMAIN_RUNNING)   /* "Unpaused" has the number of the pause for an I/O error. */
         *ret_reason = reason;
@@ -58,29 +74,21 @@ enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason)
     }
 }
 
-/* Whether the last call failed because libvirt no longer knows the guest, as when an arriving guest's QEMU has ended. */
-static bool has_vanished(void)
-{
-    const char *message;
-
-    return virt_last_error(&message) == VIR_ERR_NO_DOMAIN;
-}
-
 /* libvirt refuses calls while it cleans up after a QEMU. Callers would take a conflict as final, and -ENOENT for a guest that is gone. */
 static int repeatable(int rc)
 {
     return rc == -E_CONFLICT || rc == -ENOENT ? -EIO : rc;
 }
 
+static int require_known_state(const struct virt_domain *domain, struct error *err)
+{
+    return domain && domain->state_unknown ? error_set(err, -EIO, "libvirt does not tell the server's state") : 0;
+}
+
 int guest_read_state(struct virt_domain *domain, enum guest_state *ret, struct error *err)
 {
-    struct error failure = { 0 };
-
     *ret = guest_state_of(domain, NULL);
-    if (!domain || *ret != GUEST_NONE || has_vanished())
-        return 0;
-    int rc = link_error(&failure, "cannot read the server's state");
-    return error_set(err, repeatable(rc), "%s", failure.text);
+    return require_known_state(domain, err);
 }
 
 int guest_destroy(struct virt_domain *domain, struct error *err)
@@ -120,12 +128,14 @@ static bool try(struct job *job)
         return job->rc != -E_CLOSED;
     struct virt_link *c = link.connection;
     if (c && job->id) {
-        found = (struct virt_domain) { c, job->id };
+        found = (struct virt_domain) { .link = c, .id = job->id };
         domain = virt_with(&found, VIRT_LOOK_UP, job->id, 0) == 0 ? &found : NULL;
         job->rc = domain ? 0 : link_error(job->err, "cannot look for the server");
     }
     if (job->rc == 0 || job->rc == -ENOENT)
         job->rc = job->fn(job->h, c, domain, job->arg, job->err);
+    if (require_known_state(domain, job->err) != 0)   /* The function took the guest for one that is off or gone. */
+        job->rc = -EIO;
     return !c || link_release(job->h, link);
 }
 

@@ -136,7 +136,7 @@ static int start(struct hypervisor *h, struct virt_link *c, struct virt_domain *
     if (rc == 0)
         rc = guest_write_end(&xml, err);
     if (rc == 0) {
-        struct virt_domain made = { c, guest->id };
+        struct virt_domain made = { .link = c, .id = guest->id };
         bool               defined = virt_with(&made, VIRT_DEFINE, xml.data, 0) == 0;
         if (!defined || virt_do(&made, VIRT_CREATE) != 0) {
             rc = link_error(err, "the server does not start");
@@ -164,13 +164,10 @@ struct press {
 
 static int press(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
+    enum guest_state    state = guest_state_of(domain, NULL);
     const struct press *how = arg;
-    enum guest_state    state;
-    int                 rc = guest_read_state(domain, &state, err);
 
     (void)h, (void)c;
-    if (rc)
-        return rc;
     if (state == GUEST_SAVED)
         return how->keeps_saved ? 0 : drop_saved(domain, err);
     if (state != GUEST_RUNNING && state != GUEST_PAUSED)
@@ -347,7 +344,7 @@ static int wake(struct hypervisor *h, struct virt_link *c, struct virt_domain *d
     waking->memory_lost = rc == -ENOENT;
     if (rc)
         return rc;
-    struct virt_domain saved = { c, waking->id };
+    struct virt_domain saved = { .link = c, .id = waking->id };
     rc = guest_enrol(h, waking->id, err);
     if (rc == 0 && !domain)
         rc = define_as_saved(&saved, err);
@@ -413,8 +410,9 @@ int guest_forget(struct hypervisor *h, const char *id, struct error *err)
 
 static int get_state(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)
 {
-    (void)h, (void)c;
-    return guest_read_state(domain, arg, err);
+    (void)h, (void)c, (void)err;
+    *(enum guest_state *)arg = guest_state_of(domain, NULL);
+    return 0;
 }
 
 int guest_get_state(struct hypervisor *h, const char *id, enum guest_state *ret, struct error *err)

@@ -192,7 +192,7 @@ enum call_flags { CALL_LONG = 1, CALL_START = 2 /* Starts the daemon for it. */ 
 /* Without CALL_START and without any guest 'fn' is called with neither connection nor domain. */
 WAITS int guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg, struct error *err);
 enum guest_state guest_state_of(struct virt_domain *domain, int *ret_reason);   /* NULL: GUEST_NONE. On workers. */
-/* As guest_state_of(), but a failed query is an error. For callers that would take GUEST_NONE for a guest that is off. */
+/* guest_call() fails after any failed query. This fails at once: for functions that go on to change a guest that is off. */
 int guest_read_state(struct virt_domain *domain, enum guest_state *ret, struct error *err);
 /* Ends the guest's QEMU. A QEMU that has ended by itself meanwhile, in whatever way, is no error. On workers. */
 int guest_destroy(struct virt_domain *domain, struct error *err);

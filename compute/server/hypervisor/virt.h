@@ -98,6 +98,7 @@ struct virt_link {
 struct virt_domain {
     struct virt_link *link;
     const char *id;
+    bool state_unknown; /* A query of the state has failed, although the guest may exist. */
 };
 
 int virt_init(struct virt *virt);

@@ -23,8 +23,10 @@ static struct libvirt {
 int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
                      struct virt_reply *ret_reply);
 int __wrap_virt_last_error(const char **ret_message);
-int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg,
-                      struct error *err);
+int __wrap_link_open(struct hypervisor *h, enum link_how how, struct link *ret_link, struct error *err);
+bool __wrap_link_release(struct hypervisor *h, struct link link);
+void __wrap_link_listen(struct hypervisor *h);
+void __wrap_supervision_note_call(struct hypervisor *h, bool reached);
 
 int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args args,
                      struct virt_reply *ret_reply)
@@ -45,13 +47,29 @@ int __wrap_virt_last_error(const char **ret_message)
     return libvirt.error;
 }
 
-int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg,
-                      struct error *err)
+int __wrap_link_open(struct hypervisor *h, enum link_how how, struct link *ret_link, struct error *err)
 {
-    struct virt_domain domain = {.id = id};
+    static struct virt_link connection;
 
-    (void)flags;
-    return fn(h, NULL, &domain, arg, err);
+    (void)h, (void)how, (void)err;
+    *ret_link = (struct link){.connection = &connection};
+    return 0;
+}
+
+bool __wrap_link_release(struct hypervisor *h, struct link link)
+{
+    (void)h, (void)link;
+    return true;
+}
+
+void __wrap_link_listen(struct hypervisor *h)
+{
+    (void)h;
+}
+
+void __wrap_supervision_note_call(struct hypervisor *h, bool reached)
+{
+    (void)h, (void)reached;
 }
 /* NOLINTEND(bugprone-reserved-identifier) */
 
@@ -61,13 +79,22 @@ static int64_t fixed_time(struct env *env)
     return 1;
 }
 
+static int work_at_once(struct env *env, enum work_kind kind, work_fn fn, void *arg)
+{
+    (void)env, (void)kind;
+    fn(arg);
+    return 0;
+}
+
 static int set_up(void **state)
 {
-    static const struct env_ops ops = {.now = fixed_time};
+    static const struct env_ops ops = {.now = fixed_time, .work = work_at_once};
     static struct env env = {.ops = &ops};
 
     (void)state;
     hypervisor = (struct hypervisor){.options.env = &env, .directory = "/tmp/ringstack-state-XXXXXX"};
+    credit_init(&hypervisor.calls, 1, 0);
+    credit_init(&hypervisor.long_calls, 1, 0);
     assert_non_null(mkdtemp(hypervisor.directory));
     snprintf(config_drive, sizeof config_drive, "%s/" ID ".iso", hypervisor.directory);
     return close(open(config_drive, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
@@ -101,8 +128,11 @@ static void failed_query__is_an_error_for_every_caller(void **state)
         assert_int_equal(guest_get_state(&hypervisor, ID, &found, &err), -EIO);
         assert_int_equal(guest_stop(&hypervisor, ID, 0, &err), -EIO);
         assert_int_equal(guest_start(&hypervisor, &(struct guest){.id = ID}, &err), -EIO);
+        assert_int_equal(guest_has_left(&hypervisor, ID, &(bool){false}, &err), -EIO);
+        assert_int_equal(guest_detach_disk(&hypervisor, ID, "disk", &err), -EIO);
+        assert_int_equal(guest_attach_nic(&hypervisor, ID, &(struct guest_nic){0}, &err), -EIO);
         assert_int_equal(guest_forget(&hypervisor, ID, &err), -EIO);
-        assert_string_equal(err.text, "cannot read the server's state: the cause");
+        assert_string_equal(err.text, "libvirt does not tell the server's state");
         assert_kept();
     }
 }
