@@ -84,7 +84,7 @@ def full_drives_on_btrfs():
         deleted = (len(stored) - len(kept)) * SIZE * 3
         until('Btrfs has half of the deleted bytes', lambda: sum(map(free_bytes, drives)) - before > deleted / 2, 120)
         verify(cloud, kept, SIZE)
-        refill(cloud, len(stored) // 5)
+        check(len(fill_with_objects(cloud, 'second')) > len(stored) // 5, 'the space can be used again')
 
 
 def no_byte_free_erasure_coded():
