@@ -144,22 +144,53 @@ static int detach(struct hypervisor *h, struct virt_link *c, struct virt_domain 
     return there ? -EAGAIN : 0;
 }
 
+/* Borrowed until the next wait. A device without a request gets the oldest slot, and may be asked for at once. */
+static struct unplug_request *find_request(struct hypervisor *h, const char *id, const char *alias)
+{
+    struct unplug_request *oldest = h->unplugs;
+
+    for (struct unplug_request *r = h->unplugs; r < h->unplugs + UNPLUG_REQUESTS_MAX; r++) {
+        if (strcmp(r->id, id) == 0 && strcmp(r->alias, alias) == 0)
+            return r;
+        if (r->again_at < oldest->again_at)
+            oldest = r;
+    }
+    *oldest = (struct unplug_request) { 0 };
+    snprintf(oldest->id, sizeof oldest->id, "%s", id);
+    snprintf(oldest->alias, sizeof oldest->alias, "%s", alias);
+    return oldest;
+}
+
+/* QEMU hides a device a moment before it frees the device's disk. libvirt takes a second request in that moment for the
+ * end, and leaves the disk in QEMU. Once that disk's connection is cut, the guest can neither be suspended nor migrate.
+ * So the pause between two requests also holds for a detach that is interrupted and begins again. */
+static bool take_turn_to_ask(struct hypervisor *h, const char *id, const char *alias)
+{
+    struct unplug_request *request = find_request(h, id, alias);
+    int64_t                now = env_now(h->options.env);
+
+    if (now < request->again_at)
+        return false;
+    request->again_at = now + ASK_AGAIN_MS * NS_PER_MS;
+    return true;
+}
+
 WAITS static int take_away(struct hypervisor *h, const char *id, const char *key, struct error *err)
 {
-    int64_t       now = env_now(h->options.env), deadline = now + DETACH_MS * NS_PER_MS, again = now;
-    struct detach d = { .ask = true };
+    int64_t       deadline = env_now(h->options.env) + DETACH_MS * NS_PER_MS;
+    struct detach d = { 0 };
     int           rc;
 
     guest_alias(key, d.alias);
     do {
         uint64_t seen = h->event_count;
-        d.ask = env_now(h->options.env) >= again;
-        if (d.ask)
-            again = env_now(h->options.env) + ASK_AGAIN_MS * NS_PER_MS;
+        d.ask = take_turn_to_ask(h, id, d.alias);
         rc = guest_call(h, id, 0, detach, &d, err);
         if (rc == -EAGAIN && (rc = link_wait(h, seen, deadline)) == 0)
             rc = -EAGAIN;
     } while (rc == -EAGAIN);
+    if (rc == 0)
+        find_request(h, id, d.alias)->again_at = 0;
     return rc == -ETIMEDOUT ? error_set(err, rc, "the server does not let the device go") : rc;
 }
 

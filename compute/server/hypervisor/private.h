@@ -69,7 +69,13 @@ struct supervision {
     int64_t         failed_at;         /* Of the last call, if it reached no daemon; else 0. */
 };
 
-enum { RELAY_KEY_BYTES = 32 };
+/* The last request to unplug a device. */
+struct unplug_request {
+    char    id[UUID_TEXT_MAX], alias[HYPERVISOR_NAME_MAX];
+    int64_t again_at;                  /* By env_now(). 0: the slot is free. */
+};
+
+enum { RELAY_KEY_BYTES = 32, UNPLUG_REQUESTS_MAX = 256 /* Beyond it, the oldest is forgotten. */ };
 
 struct hypervisor {
     struct hypervisor_options options; /* Its texts are owned. */
@@ -93,6 +99,7 @@ struct hypervisor {
     uint64_t            event_count;
     struct guest_busy  *busy;
     struct guest_watch *watches;
+    struct unplug_request unplugs[UNPLUG_REQUESTS_MAX];
     bool                listening, trimming;
     struct supervision  supervision;
 
