@@ -141,6 +141,7 @@ static int detach(struct hypervisor *h, struct virt_link *c, struct virt_domain 
         there |= strcmp(view.nic[i].alias, d->alias) == 0;
     if (there && d->ask)
         virt_with(domain, VIRT_DETACH, d->alias, 0);   /* It may be on its way already; that it is gone is what counts. */
+    d->ask = false;   /* A call is repeated after a lost connection. */
     return there ? -EAGAIN : 0;
 }
 
@@ -184,8 +185,11 @@ WAITS static int take_away(struct hypervisor *h, const char *id, const char *key
     guest_alias(key, d.alias);
     do {
         uint64_t seen = h->event_count;
-        d.ask = take_turn_to_ask(h, id, d.alias);
+        bool     asks = take_turn_to_ask(h, id, d.alias);
+        d.ask = asks;
         rc = guest_call(h, id, 0, detach, &d, err);
+        if (asks)   /* The call may have waited long for a worker. */
+            find_request(h, id, d.alias)->again_at = env_now(h->options.env) + ASK_AGAIN_MS * NS_PER_MS;
         if (rc == -EAGAIN && (rc = link_wait(h, seen, deadline)) == 0)
             rc = -EAGAIN;
     } while (rc == -EAGAIN);

@@ -232,7 +232,8 @@ int guest_halt(struct hypervisor *h, const char *id, uint32_t grace_ms, struct e
 {
     int rc = hypervisor_stand_in ? 0 : guest_call(h, id, 0, mark_halt, (void *)id, err);
 
-    return rc ? rc : stop(h, id, grace_ms, true, err);
+    /* After a failed query of the state, only the mark is missing. */
+    return rc && rc != -EIO ? rc : stop(h, id, grace_ms, true, err);
 }
 
 static int reboot(struct hypervisor *h, struct virt_link *c, struct virt_domain *domain, void *arg, struct error *err)

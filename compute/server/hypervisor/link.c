@@ -236,7 +236,10 @@ WAITS static void watch(void *arg)
             continue;
         }
         w->again = false;
-        if (guest_call(h, w->id, 0, look, &l, NULL) != 0)
+        int rc = guest_call(h, w->id, 0, look, &l, NULL);
+        if (rc == -EIO)
+            continue;   /* The connection stands, so an event that came meanwhile still needs its look. */
+        if (rc != 0)
             break;   /* A new connection looks at all guests. */
         if (is_busy(h, w->id)) {
             w->again = true;

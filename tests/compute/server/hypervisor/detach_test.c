@@ -5,7 +5,7 @@
 #define DISK "disk"
 
 static struct hypervisor hypervisor;
-static int64_t now;
+static int64_t now, call_ns;
 static int requests;
 static bool is_plugged;
 
@@ -21,6 +21,7 @@ int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn 
                       struct error *err)
 {
     (void)flags;
+    now += call_ns;
     return fn(h, NULL, &(struct virt_domain){.id = id}, arg, err);
 }
 
@@ -84,6 +85,10 @@ static void detach__keeps_its_pause_when_it_begins_again(void **state)
     assert_int_equal(count_requests("first", 0), 0);
     is_plugged = true;
     assert_int_equal(count_requests("first", 0), 1); /* The volume was attached again. */
+
+    call_ns = 20 * NS_PER_S; /* The call waits for a worker. */
+    assert_int_equal(count_requests("third", 0), 1);
+    assert_int_equal(count_requests("third", 0), 0);
 }
 
 int main(void)

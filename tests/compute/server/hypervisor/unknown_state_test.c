@@ -16,7 +16,8 @@ static char config_drive[ENV_PATH_MAX + 64];
 static struct libvirt {
     int state, error;
     enum virt_op failing; /* With 'error'. All other calls succeed. */
-    bool undefined;
+    bool recovers;        /* After one failure. */
+    bool failed, undefined;
 } libvirt;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
@@ -33,8 +34,10 @@ int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args a
 {
     (void)link;
     (void)args;
-    if (op == libvirt.failing)
+    if (op == libvirt.failing && !(libvirt.recovers && libvirt.failed)) {
+        libvirt.failed = true;
         return -1;
+    }
     libvirt.undefined |= op == VIRT_UNDEFINE;
     if (ret_reply)
         *ret_reply = (struct virt_reply){.value = {libvirt.state}};
@@ -137,6 +140,18 @@ static void failed_query__is_an_error_for_every_caller(void **state)
     }
 }
 
+static void halt__goes_on_after_a_failed_query(void **state)
+{
+    struct error err;
+
+    (void)state;
+    libvirt = (struct libvirt){.state = VIR_DOMAIN_RUNNING,
+                               .failing = VIRT_STATE,
+                               .error = VIR_ERR_INTERNAL_ERROR,
+                               .recovers = true};
+    assert_int_equal(guest_halt(&hypervisor, ID, 0, &err), 0);
+}
+
 static void failed_destroy__leaves_the_guest_its_files(void **state)
 {
     struct error err;
@@ -166,6 +181,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(failed_query__is_an_error_for_every_caller, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(halt__goes_on_after_a_failed_query, set_up, tear_down),
         cmocka_unit_test_setup_teardown(failed_destroy__leaves_the_guest_its_files, set_up, tear_down),
         cmocka_unit_test_setup_teardown(vanished_guest__is_off_and_can_be_forgotten, set_up, tear_down),
     };
