@@ -14,9 +14,10 @@ PATTERNS = ('4k', 8), ('64k', 4), ('1m', 2)
 
 
 def sanitize(machine, top):
-    """RocksDB is not instrumented, so its own synchronization cannot be seen."""
+    """RocksDB is not instrumented, so its own synchronization cannot be seen.
+    That synchronization also guards the cached blocks, which LZ4 writes and a compaction reads."""
     rules = Path(top, 'suppressions')
-    rules.write_text('called_from_lib:librocksdb.so\nrace:librocksdb.so\n')
+    rules.write_text('called_from_lib:librocksdb.so\ncalled_from_lib:liblz4.so\nrace:librocksdb.so\n')
     machine.process.program = str(SANITIZED)
     machine.process.env = {'RINGSTACK_LOOPS': '4', 'RINGSTACK_OBJECT_CACHE': 'yes',
                            'TSAN_OPTIONS': f'suppressions={rules} log_path={top}/tsan report_mutex_bugs=0'}
