@@ -11,13 +11,20 @@ from testkit.lab import Lab, all_in_service
 SANITIZED = Path(TOP, os.environ.get('B', 'build'), 'san-thread/ringstack')
 SECONDS = os.environ.get('SECONDS_EACH', '30')
 PATTERNS = ('4k', 8), ('64k', 4), ('1m', 2)
+SUPPRESSIONS = '''
+# RocksDB is not instrumented, so its own synchronization cannot be seen.
+called_from_lib:librocksdb.so
+race:librocksdb.so
+# That synchronization also guards the cached blocks, which LZ4 writes and a compaction reads.
+called_from_lib:liblz4.so
+# OpenSSL parses a CA's key identifier in the first handshake, and publishes it with an atomic that cannot be seen.
+race:ASN1_STRING_cmp
+'''
 
 
 def sanitize(machine, top):
-    """RocksDB is not instrumented, so its own synchronization cannot be seen.
-    That synchronization also guards the cached blocks, which LZ4 writes and a compaction reads."""
     rules = Path(top, 'suppressions')
-    rules.write_text('called_from_lib:librocksdb.so\ncalled_from_lib:liblz4.so\nrace:librocksdb.so\n')
+    rules.write_text(SUPPRESSIONS)
     machine.process.program = str(SANITIZED)
     machine.process.env = {'RINGSTACK_LOOPS': '4', 'RINGSTACK_OBJECT_CACHE': 'yes',
                            'TSAN_OPTIONS': f'suppressions={rules} log_path={top}/tsan report_mutex_bugs=0'}
