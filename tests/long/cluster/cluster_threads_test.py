@@ -16,6 +16,7 @@ SUPPRESSIONS = '''
 called_from_lib:librocksdb.so
 race:librocksdb.so
 # That synchronization also guards the cached blocks, which LZ4 writes and a compaction reads.
+# The rule also hides LZ4's copies of volume frames.
 called_from_lib:liblz4.so
 # OpenSSL parses a CA's key identifier in the first handshake, and publishes it with an atomic that cannot be seen.
 race:ASN1_STRING_cmp

@@ -7,7 +7,7 @@
 static struct hypervisor hypervisor;
 static int64_t now, call_ns;
 static int requests;
-static bool is_plugged;
+static bool is_plugged, loses_connection;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
 int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn fn, void *arg,
@@ -22,6 +22,8 @@ int __wrap_guest_call(struct hypervisor *h, const char *id, int flags, guest_fn 
 {
     (void)flags;
     now += call_ns;
+    if (loses_connection)
+        fn(h, NULL, &(struct virt_domain){.id = id}, arg, err);
     return fn(h, NULL, &(struct virt_domain){.id = id}, arg, err);
 }
 
@@ -89,6 +91,9 @@ static void detach__keeps_its_pause_when_it_begins_again(void **state)
     call_ns = 20 * NS_PER_S; /* The call waits for a worker. */
     assert_int_equal(count_requests("third", 0), 1);
     assert_int_equal(count_requests("third", 0), 0);
+
+    loses_connection = true; /* guest_call() repeats the function. */
+    assert_int_equal(count_requests("fourth", 0), 1);
 }
 
 int main(void)

@@ -17,7 +17,7 @@ static struct libvirt {
     int state, error;
     enum virt_op failing; /* With 'error'. All other calls succeed. */
     bool recovers;        /* After one failure. */
-    bool failed, undefined;
+    bool failed, undefined, destroyed;
 } libvirt;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier): the linker gives these names. */
@@ -39,6 +39,7 @@ int __wrap_virt_call(struct virt_link *link, enum virt_op op, struct virt_args a
         return -1;
     }
     libvirt.undefined |= op == VIRT_UNDEFINE;
+    libvirt.destroyed |= op == VIRT_DESTROY;
     if (ret_reply)
         *ret_reply = (struct virt_reply){.value = {libvirt.state}};
     return 0;
@@ -150,6 +151,8 @@ static void halt__goes_on_after_a_failed_query(void **state)
                                .error = VIR_ERR_INTERNAL_ERROR,
                                .recovers = true};
     assert_int_equal(guest_halt(&hypervisor, ID, 0, &err), 0);
+    assert_true(libvirt.failed);
+    assert_true(libvirt.destroyed);
 }
 
 static void failed_destroy__leaves_the_guest_its_files(void **state)
