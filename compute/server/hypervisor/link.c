@@ -16,6 +16,7 @@
 #include "base/log.h"
 
 enum { RESUME_FIRST_MS = 300, RESUME_LAST_MS = 5000, RECONNECT_MS = 1000, TRIM_S = 10 };
+enum { RETRY_FIRST_MS = 300, RETRY_LAST_MS = 5000 };
 
 int link_error(struct error *err, const char *what)
 {
@@ -219,6 +220,16 @@ static int look(struct hypervisor *h, struct virt_link *c, struct virt_domain *d
     return 0;
 }
 
+/* Pauses after a failed call, and says whether to repeat the call: libvirt does not repeat the event that led to it. */
+WAITS static bool wait_to_retry(struct hypervisor *h, uint32_t *failures)
+{
+    if (h->listening && !atomic_load(&h->connected))
+        return false;   /* The listener connects again, and looks at all guests. */
+    if (++*failures > LINK_RETRIES_MAX)
+        return false;
+    return task_sleep(backoff_after(*failures - 1, RETRY_FIRST_MS, RETRY_LAST_MS) * NS_PER_MS) == 0;
+}
+
 /* QEMU connects to a disk's server anew in the background, and until then each attempt to go on ends at once. */
 WAITS static void watch(void *arg)
 {
@@ -228,7 +239,8 @@ WAITS static void watch(void *arg)
     struct look         l = { 0 };
 
     do {
-        uint64_t seen = h->event_count;
+        uint64_t     seen = h->event_count;
+        struct error err = { 0 };
         if (is_busy(h, w->id)) {
             w->again = true;
             if (link_wait(h, seen, TASK_FOREVER) != 0)
@@ -236,11 +248,14 @@ WAITS static void watch(void *arg)
             continue;
         }
         w->again = false;
-        int rc = guest_call(h, w->id, 0, look, &l, NULL);
-        if (rc == -EIO)
-            continue;   /* The connection stands, so an event that came meanwhile still needs its look. */
-        if (rc != 0)
-            break;   /* A new connection looks at all guests. */
+        int rc = guest_call(h, w->id, 0, look, &l, &err);
+        if (rc != 0) {
+            w->again = wait_to_retry(h, &w->failures);
+            if (w->failures > LINK_RETRIES_MAX)
+                log_warn("hypervisor.unknown", "server=%s why=\"%s\"", w->id, err.text);
+            continue;
+        }
+        w->failures = 0;
         if (is_busy(h, w->id)) {
             w->again = true;
         } else if (l.stuck) {
@@ -265,6 +280,7 @@ static void watch_guest(struct hypervisor *h, const char *id)
     for (struct guest_watch *w = h->watches; w; w = w->next) {
         if (strcmp(w->id, id) == 0) {
             w->again = true;
+            w->failures = 0;   /* Each event has its own retries. */
             return;
         }
     }
@@ -281,7 +297,7 @@ static void watch_guest(struct hypervisor *h, const char *id)
     h->watches = w;
 }
 
-WAITS static void watch_all(struct hypervisor *h)
+WAITS static int watch_all(struct hypervisor *h)
 {
     struct arena arena;
     const char **ids;
@@ -295,6 +311,7 @@ WAITS static void watch_all(struct hypervisor *h)
     for (uint32_t i = 0; rc == 0 && i < count; i++)
         watch_guest(h, ids[i]);
     arena_done(&arena);
+    return rc;
 }
 
 /* --- Listening. --- */
@@ -320,7 +337,8 @@ WAITS static void listen_task(void *arg)
         waitq_wake_all(&h->events);
         while (n->lost && !atomic_load(&h->ending)) {   /* With the daemon, which this starts again. */
             log_warn("hypervisor.closed", "uri=%s", h->uri);
-            watch_all(h);
+            if (watch_all(h) != 0 && atomic_load(&h->connected))
+                link_look_around(h);   /* Retries in this task would hold up the events. */
             n->lost = !atomic_load(&h->connected) && daemon_has_guests(h);
             if (n->lost && task_sleep(RECONNECT_MS * NS_PER_MS) != 0)
                 break;
@@ -346,13 +364,21 @@ WAITS static void trim_task(void *arg)
 
 WAITS static void look_around(void *arg)
 {
-    watch_all(arg);
+    struct hypervisor *h = arg;
+
+    while (watch_all(h) != 0 && wait_to_retry(h, &h->list_failures))
+        ;
+    h->looking = false;
 }
 
 void link_look_around(struct hypervisor *h)
 {
-    if (task_spawn(task_sched(), &h->tasks, "hypervisor.look", look_around, h) != 0)
-        log_warn("hypervisor.look", "why=\"no task\"");   /* The first call does it. */
+    h->list_failures = 0;
+    if (h->looking)
+        return;
+    h->looking = task_spawn(task_sched(), &h->tasks, "hypervisor.look", look_around, h) == 0;
+    if (!h->looking)
+        log_warn("hypervisor.look", "why=\"no task\"");
 }
 
 void link_listen(struct hypervisor *h)

@@ -51,9 +51,11 @@ struct guest_watch {
     struct hypervisor  *h;
     char                id[UUID_TEXT_MAX];
     bool                again;
+    uint32_t            failures;   /* State queries that have failed since the last event. */
 };
 
 enum { LINK_EVENTS_MAX = 256, LINK_IDLE_MAX = HYPERVISOR_CALLS + HYPERVISOR_LONG_CALLS };
+enum { LINK_RETRIES_MAX = 120 };   /* Retries of a state query or a listing. Their pauses add up to about ten minutes. */
 /* A connection that one call has to itself. */
 struct link {
     struct virt_link *connection;
@@ -100,7 +102,8 @@ struct hypervisor {
     struct guest_busy  *busy;
     struct guest_watch *watches;
     struct unplug_request unplugs[UNPLUG_REQUESTS_MAX];
-    bool                listening, trimming;
+    bool                listening, trimming, looking;
+    uint32_t            list_failures;       /* Listings that have failed since link_look_around(). */
     struct supervision  supervision;
 
     struct listener    *relay;               /* For guests from other hosts (relay.c); NULL: none can come. */
