@@ -139,6 +139,7 @@ struct room space_room_of(struct disk_service *s, uint16_t policy)
 
     if (m->until <= now) {
         m->room = measure(s, policy);
+        m->room.lacks_margin = disk_measure_shortage(s, policy).bytes > 0;
         m->until = now + (m->room.share < SHARE_WHOLE ? MEASURE_MS : 5 * MEASURE_MS) * NS_PER_MS;
     }
     return m->room;

@@ -158,6 +158,49 @@ static void defragment_in_turns(struct disk_cluster *f)
     model_end(&m);
 }
 
+static uint32_t fullest_room_percent;
+
+static bool uneven_room(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    (void)ctx;
+    *ret_total = UINT64_C(1) << 40;
+    *ret_room = *ret_total / 100 * (device == 0 ? fullest_room_percent : 50);
+    return true;
+}
+
+static uint64_t count_defragmented(struct model *m, struct disk_service *s, uint32_t room_percent)
+{
+    uint64_t before = counter_value("disk_blocks_defragmented");
+
+    fullest_room_percent = room_percent;
+    s->o.directory.device_room = uneven_room;
+    memset(s->room, 0, sizeof s->room); /* The room is measured again at once. */
+    m->disk->cleaner.resting = true;
+    assert_int_equal(defragment(m->disk, NULL), 0);
+    return counter_value("disk_blocks_defragmented") - before;
+}
+
+static void defragment_beside_a_short_drive(struct disk_cluster *f)
+{
+    struct model m;
+
+    fill_disk(&m, f);
+    assert_int_equal(clean_once(m.disk, NULL), 0);
+    m.disk->cleaner.not_before = f->soon;
+    for (uint32_t leaf = 0; leaf < LEAVES; leaf++)
+        scatter_leaf(&m, leaf);
+    assert_compare(count_defragmented(&m, f->service, 9), ==, 0);
+    assert_compare(count_defragmented(&m, f->service, 11), >, 0);
+    model_check_all(&m);
+    model_end(&m);
+}
+
+static void defragment__leaves_each_drive_its_margin(void **state)
+{
+    (void)state;
+    disk_cluster_run(defragment_beside_a_short_drive);
+}
+
 static void defragment__keeps_its_place_over_a_scan_and_a_close(void **state)
 {
     (void)state;
@@ -220,6 +263,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(checkpoint__of_scattered_writes_is_smaller_than_they_are),
         cmocka_unit_test(patch__keeps_its_base_until_a_clone_is_flattened),
+        cmocka_unit_test(defragment__leaves_each_drive_its_margin),
         cmocka_unit_test(defragment__keeps_its_place_over_a_scan_and_a_close),
         cmocka_unit_test(open__reads_compressed_table_pages_at_once),
         cmocka_unit_test(pressure__stores_no_segment_for_each_slow_write),
