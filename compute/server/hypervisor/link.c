@@ -250,7 +250,8 @@ WAITS static void watch(void *arg)
         w->again = false;
         int rc = guest_call(h, w->id, 0, look, &l, &err);
         if (rc != 0) {
-            w->again = wait_to_retry(h, &w->failures);
+            if (wait_to_retry(h, &w->failures))
+                w->again = true;
             if (w->failures > LINK_RETRIES_MAX)
                 log_warn("hypervisor.unknown", "server=%s why=\"%s\"", w->id, err.text);
             continue;

@@ -12,6 +12,7 @@ enum { HOUR_S = 3600 };
 struct faulty_call {
     int error, failures; /* The first calls fail. */
     int calls;
+    int64_t ns; /* How long each call takes. */
 };
 
 static const struct faulty_call lasting = {.error = -EIO, .failures = INT_MAX};
@@ -23,6 +24,8 @@ static int reports;
 
 static int next_result(struct faulty_call *call, struct error *err)
 {
+    if (call->ns)
+        assert_int_equal(task_sleep(call->ns), 0);
     if (call->calls++ < call->failures)
         return error_set(err, call->error, "the cause");
     return 0;
@@ -210,6 +213,16 @@ static void lost_connection__is_left_to_the_listener(void **state)
     assert_int_equal(query.calls, 1);
 }
 
+static void event_during_a_lost_call__is_kept(void **state)
+{
+    (void)state;
+    query = (struct faulty_call){.error = -E_UNAVAILABLE, .failures = 1, .ns = NS_PER_S};
+    hypervisor.listening = true;
+    run(look_around, 0);
+    run(look_around, HOUR_S);
+    assert_int_equal(reports, 1);
+}
+
 static void shutdown__ends_a_pause(void **state)
 {
     (void)state;
@@ -231,6 +244,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(second_event__has_its_own_retries, set_up, tear_down),
         cmocka_unit_test_setup_teardown(listings__share_one_task_and_end, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_connection__is_left_to_the_listener, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(event_during_a_lost_call__is_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(shutdown__ends_a_pause, set_up, tear_down),
     };
 
