@@ -251,7 +251,7 @@ struct room {
     uint64_t even;                                /* Until the fullest drive is full. */
     uint32_t share;                               /* Of the usual garbage that disks may keep, in parts of SHARE_WHOLE. */
     uint32_t outage_fragments;                    /* Of a new blob, if an outage adds second copies and room is limited; else 0. */
-    bool     lacks_margin;                        /* Some drive does: see struct disk_shortage. */
+    bool     near_margin;                         /* See struct disk_shortage. */
 };
 struct measured_room {
     struct room room;

@@ -25,7 +25,8 @@ bool defragment_wanted(struct disk_service *s, const struct head *head, const st
         return false;
     struct room room = space_room_of(s, head->policy);
     uint64_t step = usage->needed < MOVES_MAX ? usage->needed : MOVES_MAX;
-    if (room.lacks_margin) /* Moves make garbage, and clients need a drive's last room more. */
+    /* Moves make garbage. Within the margin, the recycle bin and backups would give up data for that. */
+    if (room.near_margin)
         return false;
     /* A step's segment may go to the fullest drive, before anything is freed. */
     if (room.outage_fragments || room.even < 4 * step * BLOCK_BYTES)

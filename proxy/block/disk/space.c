@@ -139,7 +139,7 @@ struct room space_room_of(struct disk_service *s, uint16_t policy)
 
     if (m->until <= now) {
         m->room = measure(s, policy);
-        m->room.lacks_margin = disk_measure_shortage(s, policy).bytes > 0;
+        m->room.near_margin = disk_measure_shortage(s, policy).near;
         m->until = now + (m->room.share < SHARE_WHOLE ? MEASURE_MS : 5 * MEASURE_MS) * NS_PER_MS;
     }
     return m->room;
@@ -179,6 +179,7 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
             fmax((double)total * MARGIN_PART, fmin((double)total * MARGIN_PART_MAX, MARGIN_BYTES_MIN));
         worst = fmax(worst, (margin - (double)room) / device->weight);
         shortage.urgent = shortage.urgent || (double)room < margin / 2;
+        shortage.near = shortage.near || (double)room < margin + margin / 2;
     }
     shortage.bytes = (uint64_t)(worst * weights * policy->k / policy_fragments(policy));
     return shortage;

@@ -190,7 +190,8 @@ static void defragment_beside_a_short_drive(struct disk_cluster *f)
     for (uint32_t leaf = 0; leaf < LEAVES; leaf++)
         scatter_leaf(&m, leaf);
     assert_compare(count_defragmented(&m, f->service, 9), ==, 0);
-    assert_compare(count_defragmented(&m, f->service, 11), >, 0);
+    assert_compare(count_defragmented(&m, f->service, 14), ==, 0);
+    assert_compare(count_defragmented(&m, f->service, 16), >, 0);
     model_check_all(&m);
     model_end(&m);
 }
