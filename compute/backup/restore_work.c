@@ -234,6 +234,7 @@ WAITS static int make_port(struct attempt *a, const Rs__RecoveryRestore *restore
                                     .server_id = restore->server_id,
                                     .zone = "",
                                     .dns_name = "",
+                                    .restores = true,
                                     .groups = (const char *const *)port->security_groups,
                                     .group_count = (uint32_t)port->n_security_groups};
     int rc = neutron_nic_take(a->services->neutron, NULL, &want, "", a->err);

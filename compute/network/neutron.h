@@ -44,6 +44,7 @@ struct neutron_nic_want {
     const char *const *groups;          /* Security groups of a port to be made, by id or name; none: "default". */
     uint32_t           group_count;
     const char        *dns_name;        /* The server's host name. */
+    bool               restores;        /* More servers may come back with their addresses, so a new DHCP port takes a high one. */
 };
 /* Judges at the time of a request what a server of the caller's project wants; the port when 'port_id' is set, else the network. 0 and the
  * network's id; else the call failed with Nova's status and words (400, 404, 409 when the port is another's). */

@@ -178,13 +178,16 @@ static int make_port(struct rest_call *call, const struct change *c)
 
     if (network == NULL)
         return rest_fail(call, 404, "%s %s could not be found.", want->network_id ? "Network" : "Port", want->network_id ? want->network_id : want->port_id);
-    if (neutron_claim(call, want->project, "port", 1) || port_need_dhcp(call, want->network_id))
+    if (neutron_claim(call, want->project, "port", 1))
         return fail_take(call);
     Rs__NeutronPort *port = port_make(call, &(struct port_want) {
         .id = want->port_id, .network_id = want->network_id, .project = want->project, .device_id = want->server_id,
         .device_owner = rest_str(call, arena_printf(call->arena, "compute:%s", want->zone && want->zone[0] ? want->zone : "nova")),
         .ips = named ? &ip : NULL, .ip_count = named });
     if (port == NULL)
+        return fail_take(call);
+    /* The DHCP port comes second, or it could take the address that the server has named. */
+    if (want->restores ? port_need_high_dhcp(call, want->network_id) : port_need_dhcp(call, want->network_id))
         return fail_take(call);
     port->host = rest_str(call, c->host);
     port->dns_name = dns_name(call, want);

@@ -112,8 +112,22 @@ static const struct mirror_record *dhcp_port_of(struct rest_call *call, const ch
     return mirror_by_both(call->mirror, PORT, "network_id", network_id, "device_owner", "network:dhcp", NULL);
 }
 
+/* The last address of the subnet's pools. NULL: the address is taken, or the subnet has no pool. */
+static const char *last_address(struct rest_call *call, const Rs__NeutronSubnet *subnet)
+{
+    struct ip_range pools[SUBNET_POOLS_MAX];
+    uint32_t        count = subnet_pools(subnet, pools);
+    char            text[IP_TEXT_MAX], key[MIRROR_KEY_MAX];
+
+    if (count == 0 || mirror_key(key, "%s/%s", subnet->network_id, ip_text(pools[count - 1].last, text)) != 0)
+        return NULL;
+    if (mirror_get(call->mirror, CLAIM, key) || txn_puts(call->txn, "claim/%s", key))
+        return NULL;
+    return rest_str(call, text);
+}
+
 /* 'now': a subnet that this call is changing; NULL: none. */
-static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__NeutronSubnet *now)
+static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__NeutronSubnet *now, bool high)
 {
     struct subnet_set set;
     struct ip_want    wants[NEUTRON_SUBNETS_MAX];
@@ -122,7 +136,7 @@ static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__N
     subnets_of(call->mirror, network_id, &set);
     for (uint32_t i = 0; i < set.count; i++)
         if (has_dhcp(now && strcmp(now->id, set.subnet[i]->id) == 0 ? now : set.subnet[i]))
-            wants[count++] = (struct ip_want) { .subnet_id = set.subnet[i]->id };
+            wants[count++] = (struct ip_want) { .subnet_id = set.subnet[i]->id, .ip = high ? last_address(call, set.subnet[i]) : NULL };
     if (count == 0 || dhcp_port_of(call, network_id))
         return 0;
     /* Its id follows from the network's: of two requests that need it at the same time, one finds it the second time. */
@@ -135,7 +149,8 @@ static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__N
     return port_make(call, &want) ? 0 : call->status;
 }
 
-int port_need_dhcp(struct rest_call *call, const char *network_id) { return need_dhcp(call, network_id, NULL); }
+int port_need_dhcp(struct rest_call *call, const char *network_id) { return need_dhcp(call, network_id, NULL, false); }
+int port_need_high_dhcp(struct rest_call *call, const char *network_id) { return need_dhcp(call, network_id, NULL, true); }
 
 static void count_bound(const ProtobufCMessage *record, struct mirror_adder *adder)
 {
@@ -185,7 +200,7 @@ int port_follow_subnet(struct rest_call *call, const Rs__NeutronSubnet *subnet)
         return 0;
     rest_gate(call, subnet->network_id);   /* Who makes a port meanwhile does not know the subnet. */
     if (!own && dhcp_port_of(call, subnet->network_id) == NULL)
-        return port_any_bound(call->mirror, subnet->network_id) ? need_dhcp(call, subnet->network_id, subnet) : 0;
+        return port_any_bound(call->mirror, subnet->network_id) ? need_dhcp(call, subnet->network_id, subnet, false) : 0;
     while ((r = mirror_owned(call->mirror, PORT, subnet->network_id, r)) != NULL) {
         if (own ? port_is_router(PORT_OF(r)) || port_is_dhcp(PORT_OF(r)) : !port_is_dhcp(PORT_OF(r)))
             continue;

@@ -207,9 +207,36 @@ static void no_room_is_told(struct ks *ks)
     close_bed(&b);
 }
 
+/* Each round has a new network, because the DHCP port comes with the first guest and its address is random. */
+static void take_named_addresses(struct ks *ks, const char *cidr, int servers, bool restores)
+{
+    struct bed   b;
+    struct error err = { 0 };
+    char         id[UUID_TEXT_MAX];
+
+    open_bed(&b, ks, cidr);
+    for (int round = 0; round < 30; round++) {
+        const char *network = make(&b, "/v2.0/networks", "network", "{\"network\":{}}");
+        make(&b, "/v2.0/subnets", "subnet", arena_printf(&ks->arena, "{\"subnet\":{\"network_id\":\"%s\",\"ip_version\":4,\"cidr\":\"%s\"}}", network, cidr));
+        for (int i = 0; i < servers; i++) {
+            struct neutron_nic_want want = { .port_id = id, .network_id = network, .fixed_ip = arena_printf(&ks->arena, "10.0.0.%d", 2 + i),
+                                             .project = b.project, .server_id = SERVER, .restores = restores };
+            uuid_new(ks->env, id);
+            if (neutron_nic_take(b.neutron, NULL, &want, "one", &err))
+                fail_msg("%s", err.text);
+        }
+        assert_non_null(mirror_by_both(neutron_mirror(b.neutron), PORT, "network_id", network, "device_owner", "network:dhcp", NULL));
+    }
+    close_bed(&b);
+}
+
+static void dhcp_leaves_the_first_server_its_address(struct ks *ks) { take_named_addresses(ks, "10.0.0.0/29", 1, false); }
+static void dhcp_leaves_restored_servers_their_addresses(struct ks *ks) { take_named_addresses(ks, "10.0.0.0/29", 4, true); }
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(a_port_is_made_once), KS_TEST(a_clients_port_moves_and_stays), KS_TEST(no_room_is_told),
-                                        KS_TEST(a_former_host_changes_no_port) };
+                                        KS_TEST(a_former_host_changes_no_port), KS_TEST(dhcp_leaves_the_first_server_its_address),
+                                        KS_TEST(dhcp_leaves_restored_servers_their_addresses) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

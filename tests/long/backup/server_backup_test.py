@@ -180,6 +180,8 @@ def main():
             server = restore['server_id']
             check([note.split()[:2] for note in restore['notes']] == [['Flavor', 'unusual'], ['Network', 'n']], restore)
             check(port_of(lab.api, server)['fixed_ips'][0]['ip_address'] == address)
+            dhcp = port_of(lab.api, 'dhcp-' + port_of(lab.api, server)['network_id'])
+            check(dhcp['fixed_ips'][0]['ip_address'] == '10.9.0.254', dhcp)
             lab.says(server, r'(?s)counted xx\..*guest ready')
             with Shell(lab, server) as shell:
                 check(shell(MOUNT + '; cat /b/file /c/file') == ['first', 'second'])
