@@ -61,7 +61,7 @@ void port_unlink(struct rest_call *call, const Rs__NeutronPort *port, const Rs__
 bool port_any_bound(const struct mirror *mirror, const char *network_id);   /* Is a port of the network bound to a host? */
 /* A network that a guest is on has a port for its DHCP server (the same on each host): it comes with this call, unless it is there. */
 int port_need_dhcp(struct rest_call *call, const char *network_id);
-/* The same, but a new port takes the last address of each subnet's pools, if that is free. Servers get low addresses first. */
+/* The same, but a new port takes the highest free address of each subnet's pools. Servers get low addresses first. */
 int port_need_high_dhcp(struct rest_call *call, const char *network_id);
 /* Ports that are there already get what a new subnet gives them: an address that they make up, or one for the DHCP server. And what a subnet that goes
  * gave them is taken away; 409 when somebody else has an address there. */

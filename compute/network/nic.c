@@ -169,6 +169,11 @@ static char *dns_name(struct rest_call *call, const struct neutron_nic_want *wan
     return rest_str(call, arena_printf(call->arena, "%.*s", (int)strcspn(name, "."), name));
 }
 
+static int need_dhcp(struct rest_call *call, const struct neutron_nic_want *want, const char *network_id)
+{
+    return want->restores ? port_need_high_dhcp(call, network_id) : port_need_dhcp(call, network_id);
+}
+
 static int make_port(struct rest_call *call, const struct change *c)
 {
     const struct neutron_nic_want *want = c->want;
@@ -180,14 +185,14 @@ static int make_port(struct rest_call *call, const struct change *c)
         return rest_fail(call, 404, "%s %s could not be found.", want->network_id ? "Network" : "Port", want->network_id ? want->network_id : want->port_id);
     if (neutron_claim(call, want->project, "port", 1))
         return fail_take(call);
+    /* The DHCP port needs an address in each subnet, so it comes first. But it must not take an address that the server has named. */
+    if (!named && need_dhcp(call, want, want->network_id))
+        return fail_take(call);
     Rs__NeutronPort *port = port_make(call, &(struct port_want) {
         .id = want->port_id, .network_id = want->network_id, .project = want->project, .device_id = want->server_id,
         .device_owner = rest_str(call, arena_printf(call->arena, "compute:%s", want->zone && want->zone[0] ? want->zone : "nova")),
         .ips = named ? &ip : NULL, .ip_count = named });
-    if (port == NULL)
-        return fail_take(call);
-    /* The DHCP port comes second, or it could take the address that the server has named. */
-    if (want->restores ? port_need_high_dhcp(call, want->network_id) : port_need_dhcp(call, want->network_id))
+    if (port == NULL || (named && need_dhcp(call, want, want->network_id)))
         return fail_take(call);
     port->host = rest_str(call, c->host);
     port->dns_name = dns_name(call, want);
@@ -211,7 +216,7 @@ static int take(struct rest_call *call)
     if (old->device_id[0] && strcmp(old->host, c->host) == 0)
         return 0;   /* It was done before. */
     Rs__NeutronPort *port = rest_copy(call, record);
-    if (port == NULL || port_need_dhcp(call, port->network_id))
+    if (port == NULL || need_dhcp(call, want, port->network_id))
         return fail_take(call);
     port->device_id = rest_str(call, want->server_id);
     port->device_owner = rest_str(call, arena_printf(call->arena, "compute:%s", want->zone && want->zone[0] ? want->zone : "nova"));

@@ -112,18 +112,24 @@ static const struct mirror_record *dhcp_port_of(struct rest_call *call, const ch
     return mirror_by_both(call->mirror, PORT, "network_id", network_id, "device_owner", "network:dhcp", NULL);
 }
 
-/* The last address of the subnet's pools. NULL: the address is taken, or the subnet has no pool. */
-static const char *last_address(struct rest_call *call, const Rs__NeutronSubnet *subnet)
+enum { HIGH_ADDRESSES_MAX = 64 };
+
+/* The highest free address of the subnet's last pool. NULL: none is free near the pool's end. */
+static const char *high_address(struct rest_call *call, const Rs__NeutronSubnet *subnet)
 {
     struct ip_range pools[SUBNET_POOLS_MAX];
     uint32_t        count = subnet_pools(subnet, pools);
     char            text[IP_TEXT_MAX], key[MIRROR_KEY_MAX];
 
-    if (count == 0 || mirror_key(key, "%s/%s", subnet->network_id, ip_text(pools[count - 1].last, text)) != 0)
+    if (count == 0)
         return NULL;
-    if (mirror_get(call->mirror, CLAIM, key) || txn_puts(call->txn, "claim/%s", key))
-        return NULL;
-    return rest_str(call, text);
+    const struct ip_range *pool = &pools[count - 1];
+    for (uint32_t i = 0; i < HIGH_ADDRESSES_MAX && i <= pool->last.number - pool->first.number; i++) {
+        ip_text((struct ip) { pool->last.version, pool->last.number - i }, text);
+        if (mirror_key(key, "%s/%s", subnet->network_id, text) == 0 && !mirror_get(call->mirror, CLAIM, key) && !txn_puts(call->txn, "claim/%s", key))
+            return rest_str(call, text);
+    }
+    return NULL;
 }
 
 /* 'now': a subnet that this call is changing; NULL: none. */
@@ -136,7 +142,7 @@ static int need_dhcp(struct rest_call *call, const char *network_id, const Rs__N
     subnets_of(call->mirror, network_id, &set);
     for (uint32_t i = 0; i < set.count; i++)
         if (has_dhcp(now && strcmp(now->id, set.subnet[i]->id) == 0 ? now : set.subnet[i]))
-            wants[count++] = (struct ip_want) { .subnet_id = set.subnet[i]->id, .ip = high ? last_address(call, set.subnet[i]) : NULL };
+            wants[count++] = (struct ip_want) { .subnet_id = set.subnet[i]->id, .ip = high ? high_address(call, set.subnet[i]) : NULL };
     if (count == 0 || dhcp_port_of(call, network_id))
         return 0;
     /* Its id follows from the network's: of two requests that need it at the same time, one finds it the second time. */

@@ -243,7 +243,8 @@ WAITS static void reserve_ports(struct restoring *r)
         const struct neutron_nic_want want = {.port_id = s->nics[i]->port_id,
                                               .project = r->project,
                                               .server_id = s->id,
-                                              .dns_name = s->hostname};
+                                              .dns_name = s->hostname,
+                                              .restores = true};
 
         (void)neutron_nic_take(r->nova->options.neutron, &guard, &want, "", &r->err);
     }

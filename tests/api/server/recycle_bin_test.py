@@ -187,6 +187,7 @@ def test_servers(lab, admin, volumes):
         now = port_of(api, server)
         check(now['mac_address'] == port['mac_address'])
         check(now['fixed_ips'][0]['ip_address'] == port['fixed_ips'][0]['ip_address'])
+        check(port_of(api, 'dhcp-' + now['network_id'])['fixed_ips'][0]['ip_address'] == '10.9.0.254')
         lab.act(server, 'unshelve', 'ACTIVE')
         lab.says(server, LINE)
 

@@ -233,10 +233,42 @@ static void take_named_addresses(struct ks *ks, const char *cidr, int servers, b
 static void dhcp_leaves_the_first_server_its_address(struct ks *ks) { take_named_addresses(ks, "10.0.0.0/29", 1, false); }
 static void dhcp_leaves_restored_servers_their_addresses(struct ks *ks) { take_named_addresses(ks, "10.0.0.0/29", 4, true); }
 
+static const char *dhcp_address(struct bed *b)
+{
+    return PORT_OF(mirror_by_both(neutron_mirror(b->neutron), PORT, "network_id", b->network, "device_owner", "network:dhcp", NULL))->fixed_ips[0]->ip;
+}
+
+/* The recycle bin makes a server's ports before it takes them. */
+static void dhcp_goes_below_a_restored_port_at_the_pools_end(struct ks *ks)
+{
+    struct bed b;
+
+    open_bed(&b, ks, "10.0.0.0/24");
+    const char *id = make(&b, "/v2.0/ports", "port",
+                          arena_printf(&ks->arena, "{\"port\":{\"network_id\":\"%s\",\"fixed_ips\":[{\"ip_address\":\"10.0.0.254\"}]}}", b.network));
+    struct neutron_nic_want want = { .port_id = id, .project = b.project, .server_id = SERVER, .restores = true };
+    assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &(struct error) { 0 }), 0);
+    assert_string_equal(dhcp_address(&b), "10.0.0.253");
+    close_bed(&b);
+}
+
+static void a_server_leaves_dhcp_the_last_address_of_a_subnet(struct ks *ks)
+{
+    struct bed b;
+
+    open_bed(&b, ks, "10.0.0.0/30");
+    make(&b, "/v2.0/subnets", "subnet", arena_printf(&ks->arena, "{\"subnet\":{\"network_id\":\"%s\",\"ip_version\":4,\"cidr\":\"10.1.0.0/24\"}}", b.network));
+    struct neutron_nic_want want = { .port_id = NEW_PORT, .network_id = b.network, .project = b.project, .server_id = SERVER };
+    assert_int_equal(neutron_nic_take(b.neutron, NULL, &want, "one", &(struct error) { 0 }), 0);
+    assert_string_equal(dhcp_address(&b), "10.0.0.2");
+    close_bed(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = { KS_TEST(a_port_is_made_once), KS_TEST(a_clients_port_moves_and_stays), KS_TEST(no_room_is_told),
                                         KS_TEST(a_former_host_changes_no_port), KS_TEST(dhcp_leaves_the_first_server_its_address),
-                                        KS_TEST(dhcp_leaves_restored_servers_their_addresses) };
+                                        KS_TEST(dhcp_leaves_restored_servers_their_addresses), KS_TEST(dhcp_goes_below_a_restored_port_at_the_pools_end),
+                                        KS_TEST(a_server_leaves_dhcp_the_last_address_of_a_subnet) };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
