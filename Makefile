@@ -192,6 +192,7 @@ test-long: deps-build deps-test
 	$(Q)$(if $(ARM64_DRILL),tools/install-deps arm64 && $(MAKE) --no-print-directory -j$(J) ARCH=arm64 B=build/arm64 deb build/arm64/tests/long/program/arm64_vectors)
 	$(Q)$(if $(call PICK,tests/long/server/stock_host_test.py tests/long/server/pci_passthrough_test.py),$(MAKE) --no-print-directory stock-hosts T=)
 	$(Q)$(if $(call PICK,tests/long/server/machine_import_test.py tests/long/server/machine_import_boot_test.py),$(MAKE) --no-print-directory build/guest/installed.raw T=)
+	$(Q)$(if $(call PICK,tests/long/health/monitoring_test.py),tools/install-deps web && dashboard/install)
 	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/server/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
 	$(Q)$(if $(ARM64_DRILL),$(MAKE) --no-print-directory ARCH=arm64 B=build/arm64 test-unit T=)
 
