@@ -10,6 +10,7 @@ from testkit.durability import ask, command, fill, fill_volume, read_back, total
 from testkit.s3_client import clients
 
 OBJECTS = 700
+LOG_BYTES = 20000
 
 
 def fill_bucket(cloud):
@@ -67,7 +68,10 @@ def main():
             until('they are counted', lambda: totals(cloud.data)['blobs_lost'] >= len(want), 30)
         with report.test('lost__deleting_them_clears_the_list'):
             for name in set(sums) - set(small):
-                check(client.call('DELETE', '/c/' + name)[0] == 204, 'DELETE ' + name)
+                status = client.call('DELETE', '/c/' + name)[0]
+                if status != 204:   # The server's log has the cause, and goes with the cloud.
+                    report.note(cloud.log()[-LOG_BYTES:])
+                check(status == 204, 'DELETE ' + name)
             check(not [entry for entry in listed(cloud) if entry[2] == 'c'], 'still listed')
             until('they are not counted', lambda: totals(cloud.data)['blobs_lost'] < 20)
     report.exit()
