@@ -457,6 +457,7 @@ $(B)/tests/compute/server/pci_test: $(foreach f,host world cluster servers,$(B)/
 $(B)/tests/compute/server/pci_test: TEST_LD += -Wl,--wrap=ioctl
 $(B)/tests/compute/server/hypervisor/destroy_test: TEST_LD += -Wl,--wrap=virt_call,--wrap=virt_last_error
 $(B)/tests/compute/server/hypervisor/unknown_state_test: TEST_LD += -Wl,--wrap=virt_call,--wrap=virt_last_error,--wrap=link_open,--wrap=link_release,--wrap=link_listen,--wrap=supervision_note_call
+$(B)/tests/proxy/s3/lifecycle_work_test: TEST_LD += -Wl,--wrap=object_move
 $(B)/tests/compute/server/hypervisor/watch_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=guest_list,--wrap=virt_call,--wrap=virt_take_news,--wrap=virt_runs
 $(B)/tests/compute/server/hypervisor/detach_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=virt_call,--wrap=guest_look,--wrap=link_wait
 $(B)/tests/admin/protect/series_edit_test: TEST_LD += -Wl,--wrap=txn_commit,--wrap=series_job_fence,--wrap=job_lock_held_until

@@ -56,8 +56,8 @@ def test_online(release, probes, expected):
                 for loss in losses(old, observe_again(probes, read, old), str(read))]
         check(not lost, '\n'.join(lost))
     with report.test('%s: %d metric names' % (release, len(expected['metrics']))):
-        lost = set(expected['metrics']) - set(probes.metrics())
-        check(not lost, lost)
+        # Health gathers some gauges periodically, and the manual allows it 30 seconds.
+        until('all names are served', lambda: set(expected['metrics']) - set(probes.metrics()) == set(), 30)
     with report.test('%s: %d routes' % (release, len(expected['routes']))):
         lost = [route for route in expected['routes'] if not probes.is_routed(*route)]
         check(not lost, lost)

@@ -117,6 +117,15 @@ static void pass__removes_what_is_due_and_nothing_else(void **state)
     "<LifecycleConfiguration><Rule><ID>r</ID><Filter><Prefix></Prefix></Filter><Status>Enabled</Status>" \
     "<Transition><Date>2001-01-01T00:00:00Z</Date><StorageClass>ec-4-2</StorageClass></Transition></Rule></LifecycleConfiguration>"
 
+/* A move takes longer than a bucket has in one pass, however fast the machine is. */
+__typeof__(object_move) __real_object_move, __wrap_object_move;
+WAITS int __wrap_object_move(struct object_service *service, struct container *container, struct slice name,
+                             const struct object_move *move, int64_t deadline, struct error *err)
+{
+    assert_int_equal(task_sleep(5 * NS_PER_MS), 0);
+    return __real_object_move(service, container, name, move, deadline, err);
+}
+
 static uint32_t moved(struct object_cluster *f, struct container *c)
 {
     uint32_t count = 0;
