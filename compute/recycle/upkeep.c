@@ -10,6 +10,7 @@
 #include "base/progress.h"
 #include "compute/recycle/private.h"
 #include "compute/server/life/life.h"
+#include "proxy/block/disk/pinned.h"
 #include "proxy/block/disk/reclaim.h"
 #include "proxy/block/disk/usage.h"
 
@@ -129,6 +130,10 @@ static void count_entry(const ProtobufCMessage *record, struct mirror_adder *add
         mirror_add(adder, 1, "erasing");
     else
         mirror_add(adder, entry->server ? 1 : entry->size, "%s %s", quota_of(entry), entry->project_id);
+    if (!entry->erasing && !entry->expires_at) /* A held entry keeps its space. */
+        return;
+    for (size_t i = 0; i < entry->n_disks; i++)
+        mirror_add(adder, 1, "yielding %u", entry->disks[i]->policy % POLICIES_MAX);
 }
 
 static const struct mirror_counter entry_sums = {BIN_ENTRY, count_entry};
@@ -264,6 +269,18 @@ WAITS static int evict_entry(struct recycle_bin *bin, const struct mirror_record
     return 0;
 }
 
+/* Uploads can use up the margin faster than evictions free it. The writers of every proxy therefore slow down and
+ * wait while the bin has space to give on drives that are low. */
+static void hold_writers(struct recycle_bin *bin)
+{
+    struct disk_service *disks = bin->nova->options.disks;
+
+    for (uint32_t i = 0; i < POLICIES_MAX; i++)
+        if (mirror_sum(bin->mirror, &entry_sums, "yielding %u", i) > 0 &&
+            disk_measure_shortage(disks, (uint16_t)i).low)
+            disk_expect_room(disks);
+}
+
 WAITS static void evict_entries(struct recycle_bin *bin)
 {
     struct eviction_round round = {0};
@@ -281,6 +298,7 @@ WAITS static void evict_entries(struct recycle_bin *bin)
         if (evict_entry(bin, victim, &arena))
             round.unreadable[round.unreadable_count++] = revision;
         arena_reset(&arena);
+        hold_writers(bin); /* A round can outlast the hold. */
     }
     arena_done(&arena);
 }
@@ -292,7 +310,10 @@ WAITS static void run_upkeep(void *arg)
     struct recycle_bin *bin = arg;
 
     while (task_sleep(UPKEEP_MS * NS_PER_MS) == 0) {
-        if (!agent_works(bin->eraser) || bin->mirror->first[BIN_ENTRY] == NULL)
+        if (bin->mirror->first[BIN_ENTRY] == NULL)
+            continue;
+        hold_writers(bin);
+        if (!agent_works(bin->eraser))
             continue;
         evict_entries(bin);
         expire_entries(bin);

@@ -109,6 +109,11 @@ bool blob_await_room(struct blob_client *client, const struct blob_places *place
            task_sleep_until(next_look) == 0;
 }
 
+void blob_note_room_came(struct blob_client *client, const struct blob_places *places)
+{
+    client->first->room.forget_at[places->policy->index % POLICIES_MAX] = 0;
+}
+
 static uint64_t find_least_room(const struct blob_directory *d, const struct blob_places *places)
 {
     uint64_t least = UINT64_MAX, room, total;
@@ -138,6 +143,7 @@ void blob_pace_write(struct blob_client *client, const struct blob_places *place
                      int64_t deadline)
 {
     int64_t began = env_now(client->env);
+    bool waited = false;
 
     while (blob_room_may_come(client, places->ring, began) && env_now(client->env) < deadline) {
         uint64_t room = find_least_room(&client->directory, places);
@@ -145,8 +151,13 @@ void blob_pace_write(struct blob_client *client, const struct blob_places *place
         if (room <= bytes) {
             if (!blob_await_room(client, places, deadline))
                 return;
-        } else if (take_turn(client, bytes, room) || task_sleep(LOOK_MS * NS_PER_MS)) {
-            return;
+            waited = true;
+            continue;
         }
+        if (waited)
+            blob_note_room_came(client, places);
+        waited = false;
+        if (take_turn(client, bytes, room) || task_sleep(LOOK_MS * NS_PER_MS))
+            return;
     }
 }

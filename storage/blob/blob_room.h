@@ -24,6 +24,8 @@ int64_t blob_book_write(_Atomic int64_t *admitted_until, int64_t now, uint64_t b
 
 /* Waits a moment for room. False: none is expected, writers have waited long enough, or the task is cancelled. */
 WAITS bool blob_await_room(struct blob_client *client, const struct blob_places *places, int64_t deadline);
+/* Such a wait has ended with room, so the next lack of room in the policy gets a whole wait again. */
+void blob_note_room_came(struct blob_client *client, const struct blob_places *places);
 
 /* Call before 'bytes' go to each of the places. Returns at once unless room is expected. */
 WAITS void blob_pace_write(struct blob_client *client, const struct blob_places *places, uint32_t bytes,

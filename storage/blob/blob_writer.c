@@ -180,6 +180,8 @@ WAITS static int place_or_wait(struct blob_writer *w, struct run *run)
     while (rc == -ENOSPC && waits_for_room(w) && blob_await_room(w->client, &run->at, w->deadline)) {
         blob_places_init(&run->at, w->client, w->ring, &w->policy, run->id);
         rc = blob_layout_choose(&run->at, &rules, &run->deferred);
+        if (rc == 0)
+            blob_note_room_came(w->client, &run->at);
     }
     counter_add(blob_write_deferred, __builtin_popcount(run->deferred));
     if (rc == -E_UNAVAILABLE)

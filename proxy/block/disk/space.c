@@ -33,6 +33,7 @@ enum {
 #define MARGIN_PART 0.1
 #define MARGIN_PART_MAX 0.25
 #define MARGIN_BYTES_MIN (4.0 * 1024 * 1024 * 1024)
+#define LOW_ROOM_BYTES (6.0 * 1024 * 1024 * 1024) /* Above the room at which blob_pace_write() begins. */
 #define OUTAGE_ROOM_PART 0.7 /* With more of each drive free, all data fits with its second copies. */
 
 /* --- Measuring. --- */
@@ -180,6 +181,7 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
         worst = fmax(worst, (margin - (double)room) / device->weight);
         shortage.urgent = shortage.urgent || (double)room < margin / 2;
         shortage.near = shortage.near || (double)room < margin + margin / 2;
+        shortage.low = shortage.low || (double)room < LOW_ROOM_BYTES;
     }
     shortage.bytes = (uint64_t)(worst * weights * policy->k / policy_fragments(policy));
     return shortage;

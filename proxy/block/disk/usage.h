@@ -45,6 +45,7 @@ struct disk_shortage {
         bytes; /* To delete in the policy, before copies or parity, so that each of its drives has the margin. */
     bool urgent; /* A drive has less than half of its margin. */
     bool near;   /* A drive has less than one and a half times its margin. */
+    bool low;    /* A drive has so little room that fast writers can fill it within seconds. */
 };
 /* Only drives that are up and have told their free space count. */
 struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t index);
