@@ -304,6 +304,34 @@ static bool upload_waits(struct disk_cluster *f, uint16_t policy)
     return blob_await_room(f->blobs, &places, f->soon);
 }
 
+static bool room_at_second_look(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    const struct disk_cluster *f = ctx;
+    bool has_waited = f->blobs->room.full_since[0] != 0;
+
+    (void)device;
+    *ret_total = UINT64_C(1) << 40;
+    *ret_room = has_waited ? *ret_total : 0;
+    return true;
+}
+
+static void second_shortage(struct disk_cluster *f)
+{
+    struct blob_places places = {.policy = &f->policies[0], .ring = f->rows->ring, .count = 1, .alive = 1};
+    struct blob_room *room = &f->blobs->room;
+
+    f->blobs->directory.device_room = room_at_second_look;
+    blob_expect_room(f->blobs);
+    blob_pace_write(f->blobs, &places, MIB, f->soon);
+    assert_true(room->full_since[0] != 0);
+    room->full_since[0] -= 30 * NS_PER_S;
+    assert_true(upload_waits(f, 0));
+
+    room->full_since[0] -= 30 * NS_PER_S; /* No room has come this time. */
+    assert_false(upload_waits(f, 0));
+    f->blobs->directory.device_room = NULL;
+}
+
 /* Returns whether writers that have waited for a minute go on after one look at the head. */
 static bool writers_go_on(struct model *m, struct disk_freeing *freeing)
 {
@@ -455,6 +483,7 @@ int main(void)
         {"full__zeroed_parts_count_while_only_the_journals_refuse", run, NULL, NULL, ends_in_full_journals},
         {"full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring", run, NULL, NULL, awaited_drive},
         {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
+        {"full__uploads_wait_anew_only_after_room_has_come", run, NULL, NULL, second_shortage},
         {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
         {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
         {"full__blocks_discarded_before_their_segment_is_stored_are_freed", run, NULL, NULL, discarded_draft},
