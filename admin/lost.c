@@ -2,7 +2,10 @@
  *
  * Each drive goes through its own rows. Where a shard has no quorum, every remaining replica reports all that it has. Elsewhere the
  * first replica in service asks for the fragments of each blob that a row names. Of a virtual disk's blobs, only those count that it needs.
- * All drives go by the caller's list of the drives in service. With views of their own, each could leave a shard to another. */
+ * All drives go by the caller's list of the drives in service. With views of their own, each could leave a shard to another.
+ *
+ * A container's rows can move from a piece that is not checked yet to one that is. So a second pass over the drives
+ * checks each container whose pieces may have changed, by name through its root, which finds a row wherever it is. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +14,6 @@
 #include "cluster/cloud_private.h"
 #include "cluster/drives/drive_poll.h"
 #include "admin/lost.h"
-#include "cluster/drives/recover.h"
 #include "admin/segments_needed.h"
 #include "proto/cluster.pb-c.h"
 #include "proxy/object/service.h"
@@ -19,13 +21,13 @@
 #include "storage/gc/gc_private.h"
 #include "storage/row/row_cut.h"
 #include "storage/row/row_damage.h"
+#include "storage/row/row_pieces.h"
 
 enum {
     ROWS_AT_ONCE = 256,
     ENTRIES_MAX = 512, /* Of a page, about: one batch of rows may be added. */
     PAGE_MS = 2000,    /* A page ends after the batch that passes this time. */
-    CALL_MS = 50000,
-    REPLY_MS = 10000, /* Of that time, kept back so that a slow volume is listed as unchecked. */
+    REPLY_MS = 10000,  /* Of the call's time, kept back so that a slow volume is listed as unchecked. */
     ARENA_BYTES = 256 * 1024 * 1024
 };
 
@@ -43,9 +45,12 @@ struct batch {
     struct arena arena;
     struct shard root;                    /* The shard, or the one that it is a piece of. */
     const Rs__ContainerConfig *container; /* NULL: it is an account, a directory of buckets or a disk. */
+    const Rs__ShardPieces *pieces;        /* NULL: the shard is whole. */
+    struct ballot config_ballot;
     struct slice name[ROWS_AT_ONCE];
     struct ballot ballot[ROWS_AT_ONCE];
-    enum mend_fate fate[ROWS_AT_ONCE]; /* The worst of its blobs. */
+    const Rs__RowValue *value[ROWS_AT_ONCE]; /* NULL: the row's blobs were not probed. */
+    enum mend_fate fate[ROWS_AT_ONCE];       /* The worst of its blobs. */
     uint32_t rows;
     const Rs__Extent *extent[MEND_BATCH]; /* Not probed yet, ... */
     uint32_t row_of[MEND_BATCH];          /* ... and whose each is. */
@@ -229,11 +234,11 @@ WAITS static int add_shared(struct page *page, struct batch *batch, uint32_t row
     return rc;
 }
 
-WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t row, struct slice meta)
+WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t row, const Rs__RowValue *value)
 {
-    const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, meta, &batch->arena);
     int rc = value ? 0 : -E_CORRUPT;
 
+    batch->value[row] = value;
     /* A probe is of one kind of content. */
     if (rc == 0 && batch->extents &&
         content_of(batch->name[batch->row_of[0]]) != content_of(batch->name[row]))
@@ -258,17 +263,44 @@ WAITS static int add_extents(struct page *page, struct batch *batch, uint32_t ro
     return rc;
 }
 
+static bool same_blobs(const Rs__RowValue *a, const Rs__RowValue *b)
+{
+    if (!a || !b || a->n_extents != b->n_extents)
+        return false;
+    for (size_t i = 0; i < a->n_extents; i++)
+        if (!slice_equal(pb_slice(a->extents[i]->blob), pb_slice(b->extents[i]->blob)) ||
+            !slice_equal(pb_slice(a->extents[i]->share), pb_slice(b->extents[i]->share)))
+            return false;
+    return true;
+}
+
 /* This replica may have missed that the row was overwritten, and its blobs deleted. */
 WAITS static bool is_outdated(struct page *page, struct batch *batch, uint32_t row)
 {
     struct row_state now;
 
-    return row_read(page->loop->rows, &batch->root, batch->name[row], ROW_META, page->deadline, &batch->arena,
-                    &now, NULL) == 0 &&
-           ballot_compare(now.ballot, batch->ballot[row]) != 0;
+    if (row_read(page->loop->rows, &batch->root, batch->name[row], ROW_META, page->deadline, &batch->arena,
+                 &now, NULL) ||
+        ballot_compare(now.ballot, batch->ballot[row]) == 0)
+        return false;
+    /* An object keeps its blobs under a new ballot when its row moves or its metadata changes. */
+    return !batch->container || !same_blobs(now.value, batch->value[row]);
 }
 
 /* --- Rows. --- */
+
+static void take_config(struct batch *batch, const Rs__RowValue *value, struct ballot ballot)
+{
+    if (!value)
+        return;
+    batch->config_ballot = ballot;
+    batch->pieces = value->pieces;
+    if (value->pieces && value->pieces->root.len == SHARD_ID_BYTES)
+        memcpy(batch->root.id, value->pieces->root.data, SHARD_ID_BYTES);
+    const Rs__ContainerConfig *config =
+        row_unpack(&rs__container_config__descriptor, pb_slice(value->meta), &batch->arena);
+    batch->container = config && config->name.len ? config : NULL;
+}
 
 WAITS static void read_config(struct page *page, struct batch *batch)
 {
@@ -278,14 +310,7 @@ WAITS static void read_config(struct page *page, struct batch *batch)
 
     if (kv_get(page->device->kv, name, &batch->arena, &bytes) || row_head_decode(name, bytes, &head))
         return;
-    const Rs__RowValue *value = row_unpack(&rs__row_value__descriptor, head.meta, &batch->arena);
-    if (!value)
-        return;
-    if (value->pieces && value->pieces->root.len == SHARD_ID_BYTES)
-        memcpy(batch->root.id, value->pieces->root.data, SHARD_ID_BYTES);
-    const Rs__ContainerConfig *config =
-        row_unpack(&rs__container_config__descriptor, pb_slice(value->meta), &batch->arena);
-    batch->container = config && config->name.len ? config : NULL;
+    take_config(batch, row_unpack(&rs__row_value__descriptor, head.meta, &batch->arena), head.accepted);
 }
 
 /* The cleaner deletes needed segments and bundles, once it has copied them and changed their row. */
@@ -308,6 +333,29 @@ WAITS static int add_disk(struct page *page, struct batch *batch)
     return batch->unchecked ? add_entry(page, batch, batch->name[0], "unchecked") : 0;
 }
 
+/* Does the row stand for itself? Parts, kept rows and shares are checked with the rows that name them. */
+static bool is_checked(struct slice name)
+{
+    struct blob_share_owner owner;
+
+    return name.data && name.size && !slice_starts(name, ROW_GROUP_PREFIX) && !row_kept_cut(name) &&
+           !blob_share_parse(name, &owner);
+}
+
+/* Ends a batch of a shard that has a quorum. */
+WAITS static int add_unreadable(struct page *page, struct batch *batch)
+{
+    int rc = probe(page, batch);
+
+    if (rc == 0 && batch->rows && disk_row(batch->name[0]))
+        return add_disk(page, batch);
+    for (uint32_t row = 0; row < batch->rows && rc == 0; row++)
+        if (batch->fate[row] != MEND_FATE_READABLE && !is_outdated(page, batch, row))
+            rc = add_entry(page, batch, batch->name[row],
+                           batch->fate[row] == MEND_FATE_UNAVAILABLE ? "unavailable" : "lost");
+    return rc;
+}
+
 WAITS static int check_rows(struct page *page, struct batch *batch, const struct gc_entry *entries,
                             uint32_t count, bool quorum)
 {
@@ -316,7 +364,6 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
     read_config(page, batch);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
         struct slice name = slice_from(entries[i].key, 1 + SHARD_ID_BYTES);
-        struct blob_share_owner owner;
         struct row_head head;
 
         if (row_head_decode(entries[i].key, entries[i].value, &head)) {
@@ -326,24 +373,18 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
                 batch->fate[batch->rows++] = MEND_FATE_LOST;
             continue;
         }
-        if (!name.data || name.size == 0 || !row_head_live(&head) || slice_starts(name, ROW_GROUP_PREFIX) ||
-            row_kept_cut(name) || blob_share_parse(name, &owner))
+        if (!row_head_live(&head) || !is_checked(name))
             continue;
         batch->name[batch->rows] = name;
         batch->ballot[batch->rows++] = head.accepted;
         if (quorum && head.flags & ROW_FLAG_EXTENTS)
-            rc = add_extents(page, batch, batch->rows - 1, head.meta);
+            rc = add_extents(page, batch, batch->rows - 1,
+                             row_unpack(&rs__row_value__descriptor, head.meta, &batch->arena));
     }
-    if (rc == 0)
-        rc = probe(page, batch);
-    if (rc == 0 && quorum && batch->rows && disk_row(batch->name[0]))
-        return add_disk(page, batch);
+    if (rc == 0 && quorum)
+        return add_unreadable(page, batch);
     for (uint32_t row = 0; row < batch->rows && rc == 0; row++)
-        if (!quorum)
-            rc = add_entry(page, batch, batch->name[row], "no-quorum");
-        else if (batch->fate[row] != MEND_FATE_READABLE && !is_outdated(page, batch, row))
-            rc = add_entry(page, batch, batch->name[row],
-                           batch->fate[row] == MEND_FATE_UNAVAILABLE ? "unavailable" : "lost");
+        rc = add_entry(page, batch, batch->name[row], "no-quorum");
     return rc;
 }
 
@@ -380,36 +421,152 @@ WAITS static bool take_shard(struct page *page, struct batch *batch, bool *ret_q
     return true;
 }
 
+static void resume_after(struct row_key *cursor, const uint8_t *shard, struct slice name)
+{
+    row_key_make(cursor, ROW_KEY_HEAD, shard, name);
+    cursor->bytes[cursor->size++] = 0;
+}
+
+/* The first pass: this drive's own rows. 'cursor' comes as the end of the shard. */
+WAITS static int check_stored(struct page *page, struct batch *batch, struct slice first, bool quorum,
+                              struct row_key *cursor)
+{
+    struct gc_entry *entries;
+    uint32_t count;
+    int rc = gc_entries(page->device, first, slice_of(cursor->bytes, cursor->size), ROWS_AT_ONCE,
+                        &batch->arena, &entries, &count);
+
+    if (rc == 0)
+        rc = check_rows(page, batch, entries, count, quorum);
+    if (rc == 0 && count == ROWS_AT_ONCE)
+        resume_after(cursor, first.data + 1, slice_from(entries[count - 1].key, 1 + SHARD_ID_BYTES));
+    return rc;
+}
+
+/* --- The second pass. --- */
+
+/* Is the shard the root of a container whose rows may have moved since the listing began? */
+WAITS static bool may_have_moved(struct page *page, struct batch *batch, const uint8_t *id)
+{
+    struct row_state config;
+
+    read_config(page, batch);
+    if (memcmp(batch->root.id, id, SHARD_ID_BYTES) != 0)
+        return false;
+    /* This drive's copy may have missed a move, so it counts only if no quorum answers. */
+    if (row_read(page->loop->rows, &batch->root, SLICE_NONE, ROW_META, page->deadline - REPLY_MS * NS_PER_MS,
+                 &batch->arena, &config, NULL) == 0)
+        take_config(batch, config.value, config.ballot);
+    return batch->container && batch->pieces && pieces_valid(batch->pieces) && batch->pieces->moves &&
+           memcmp(batch->root.id, id, SHARD_ID_BYTES) == 0 &&
+           hlc_ms(batch->config_ballot.time) / 1000 >= page->request->moved_since_s;
+}
+
+static bool piece_has_quorum(struct page *page, const struct batch *batch, uint32_t piece)
+{
+    struct blob_directory drives = {.ctx = page, .device_up = is_serving};
+    const struct ring *ring = batch->root.ring;
+    struct ring_set set;
+
+    ring_lookup(ring, ring_partition(ring, pb_slice(batch->pieces->pieces[piece]->id)), &set);
+    return quorum_available(&set, &drives);
+}
+
+static int add_unchecked_container(struct page *page, const struct batch *batch)
+{
+    Rs__LostEntry *entry = record_new(page->reply_arena, &rs__lost_entry__descriptor);
+
+    if (!entry)
+        return -ENOMEM;
+    entry->kind = "container";
+    entry->cause = "unchecked";
+    entry->account = pb_data(arena_dup(page->reply_arena, pb_slice(batch->container->account)));
+    entry->name = pb_data(arena_dup(page->reply_arena, pb_slice(batch->container->name)));
+    page->reply->entries[page->reply->n_entries++] = entry;
+    return entry->account.data && entry->name.data ? 0 : -ENOMEM;
+}
+
+WAITS static int check_listed(struct page *page, struct batch *batch, const struct row_page *rows)
+{
+    int rc = 0;
+
+    for (uint32_t i = 0; i < rows->count && rc == 0; i++) {
+        if (!is_checked(rows->entries[i].name))
+            continue;
+        batch->name[batch->rows] = rows->entries[i].name;
+        batch->ballot[batch->rows++] = rows->entries[i].ballot;
+        rc = add_extents(page, batch, batch->rows - 1, rows->entries[i].value);
+    }
+    return rc ? rc : add_unreadable(page, batch);
+}
+
+/* The container's rows from 'first' on, within one piece. 'cursor' comes as the end of the shard. */
+WAITS static int check_by_name(struct page *page, struct batch *batch, struct slice first,
+                               struct row_key *cursor)
+{
+    if (!may_have_moved(page, batch, first.data + 1))
+        return 0;
+    struct slice from = slice_from(first, 1 + SHARD_ID_BYTES);
+    uint32_t piece = pieces_find(batch->pieces, from);
+    struct row_range range = {
+        .from = from, .before = pieces_end(batch->pieces, piece), .uncounted = true, .limit = ROWS_AT_ONCE};
+    struct row_page rows;
+
+    if (range.before.size)
+        row_key_make(cursor, ROW_KEY_HEAD, batch->root.id, range.before);
+    /* No row enters or leaves a piece without a quorum, so the first pass has listed all of them. */
+    if (!piece_has_quorum(page, batch, piece))
+        return 0;
+    if (row_list(page->loop->rows, &batch->root, &range, page->deadline - REPLY_MS * NS_PER_MS, &batch->arena,
+                 &rows, NULL))
+        return add_unchecked_container(page, batch);
+    if (rows.more)
+        resume_after(cursor, batch->root.id, rows.entries[rows.count - 1].name);
+    return check_listed(page, batch, &rows);
+}
+
+/* --- Pages. --- */
+
+/* The key at which the next batch begins, in the batch's arena. Size 0: the drive has no more shards. */
+WAITS static int find_first(struct page *page, struct batch *batch, struct slice cursor,
+                            struct slice *ret_first)
+{
+    struct gc_entry *entries;
+    uint32_t count;
+    uint8_t end = ROW_KEY_HEAD + 1;
+
+    /* The rest of a container can be on other drives. */
+    if (page->request->moved_since_s && cursor.size > 1 + SHARD_ID_BYTES) {
+        *ret_first = arena_dup(&batch->arena, cursor);
+        return ret_first->data ? 0 : -ENOMEM;
+    }
+    int rc = gc_entries(page->device, cursor, slice_of(&end, 1), 1, &batch->arena, &entries, &count);
+    if (rc || count == 0)
+        return rc;
+    if (entries[0].key.size < 1 + SHARD_ID_BYTES)
+        return -E_CORRUPT;
+    *ret_first = entries[0].key;
+    return 0;
+}
+
 /* Checks the next rows of one shard, and moves the cursor on; its size is 0 after the last. */
 WAITS static int check_batch(struct page *page, struct batch *batch, struct row_key *cursor)
 {
-    struct gc_entry *entries;
-    struct row_key shard_end;
-    uint32_t count;
-    uint8_t end = ROW_KEY_HEAD + 1;
+    struct slice first = SLICE_NONE;
     bool quorum;
-    int rc = gc_entries(page->device, slice_of(cursor->bytes, cursor->size), slice_of(&end, 1), 1,
-                        &batch->arena, &entries, &count);
+    int rc = find_first(page, batch, slice_of(cursor->bytes, cursor->size), &first);
 
     cursor->size = 0;
-    if (rc || count == 0)
+    if (rc || first.size == 0)
         return rc;
-    struct slice first = entries[0].key;
-    if (first.size < 1 + SHARD_ID_BYTES)
-        return -E_CORRUPT;
     memcpy(batch->root.id, first.data + 1, SHARD_ID_BYTES);
-    struct slice to = row_key_after(&shard_end, slice_of(first.data, 1 + SHARD_ID_BYTES));
-    *cursor = shard_end;
+    row_key_after(cursor, slice_of(first.data, 1 + SHARD_ID_BYTES));
     if (!take_shard(page, batch, &quorum))
         return 0;
-    rc = gc_entries(page->device, first, to, ROWS_AT_ONCE, &batch->arena, &entries, &count);
-    if (rc == 0)
-        rc = check_rows(page, batch, entries, count, quorum);
-    if (rc == 0 && count == ROWS_AT_ONCE) {
-        row_key_make(cursor, ROW_KEY_HEAD, first.data + 1,
-                     slice_from(entries[count - 1].key, 1 + SHARD_ID_BYTES));
-        cursor->bytes[cursor->size++] = 0;
-    }
+    if (!page->request->moved_since_s)
+        rc = check_stored(page, batch, first, quorum, cursor);
+    else if (quorum) /* Each move is a write to the root. */
+        rc = check_by_name(page, batch, first, cursor);
     ring_unref((struct ring *)(uintptr_t)batch->root.ring);
     return rc;
 }
@@ -492,143 +649,4 @@ void lost_init(struct cloud_loop *loop)
 {
     rpc_register(loop->rpc, METHOD_LOST_LIST, "lost-list", &rs__lost_list__descriptor,
                  &rs__lost_list_reply__descriptor, handle_list, loop);
-}
-
-/* --- For the operator. --- */
-
-static json_t *name_json(ProtobufCBinaryData bytes)
-{
-    json_t *text = json_stringn(bytes.len ? (const char *)bytes.data : "", bytes.len);
-
-    return text ? text : json_string("(not UTF-8)");
-}
-
-/* The drive in service with the lowest id from 'id' on. */
-static const struct cloud_device *device_from(const struct cloud *cloud, json_int_t id)
-{
-    const struct cloud_device *first = NULL;
-
-    for (uint32_t i = 0; i < cloud->plan->device_count; i++) {
-        const struct cloud_device *device = &cloud->plan->devices[i];
-
-        if (device->id >= id && (!first || device->id < first->id) &&
-            cloud->directory.device_up(cloud->directory.ctx, device->id))
-            first = device;
-    }
-    return first;
-}
-
-/* Which drive lists a shard depends on those in service, so all pages need the same ones. */
-static int serving_digest(const struct cloud *cloud)
-{
-    uint32_t digest = 1;
-
-    for (const struct cloud_device *d = device_from(cloud, 0); d; d = device_from(cloud, d->id + 1))
-        digest = digest * 65599 + d->id;
-    return (int)(digest & INT32_MAX);
-}
-
-static bool list_serving(const struct cloud *cloud, struct arena *arena, Rs__LostList *head)
-{
-    head->serving = arena_array(arena, uint32_t, cloud->plan->device_count + 1);
-    if (!head->serving)
-        return false;
-    for (const struct cloud_device *d = device_from(cloud, 0); d; d = device_from(cloud, d->id + 1))
-        head->serving[head->n_serving++] = d->id;
-    return true;
-}
-
-static json_t *page_json(const Rs__LostListReply *reply, uint16_t device, int serving)
-{
-    json_t *entries = json_array(), *from = json_array();
-
-    for (size_t i = 0; i < reply->n_entries; i++) {
-        const Rs__LostEntry *e = reply->entries[i];
-
-        json_array_append_new(entries, json_pack("{s:s, s:s, s:o, s:o, s:o}", "kind", e->kind, "cause",
-                                                 e->cause, "account", name_json(e->account), "container",
-                                                 name_json(e->container), "name", name_json(e->name)));
-    }
-    for (size_t i = 0; i < reply->next.len; i++)
-        json_array_append_new(from, json_integer(reply->next.data[i]));
-    return json_pack("{s:o, s:{s:i, s:o, s:i}}", "entries", entries, "next", "device",
-                     device + (reply->next.len == 0), "from", from, "serving", serving);
-}
-
-/* No drive can list what was only in partitions without a replica in service, so the list ends with a count. */
-WAITS static int last_page(struct cloud *cloud, json_t **ret_answer, struct error *err)
-{
-    json_t *plan = NULL;
-    int rc = recover_plan(cloud, NULL, &plan, err);
-
-    if (rc)
-        return rc;
-    *ret_answer = json_pack("{s:[], s:I}", "entries", "partitions_unavailable",
-                            json_integer_value(json_object_get(plan, "partitions")) +
-                                json_integer_value(json_object_get(plan, "partitions_waiting")));
-    json_decref(plan);
-    return *ret_answer ? 0 : -ENOMEM;
-}
-
-static bool is_cursor(const json_t *from)
-{
-    for (size_t i = 0; i < json_array_size(from); i++) {
-        const json_t *byte = json_array_get(from, i);
-
-        if (!json_is_integer(byte) || json_integer_value(byte) < 0 || json_integer_value(byte) > UINT8_MAX)
-            return false;
-    }
-    return json_array_size(from) <= ROW_KEY_MAX;
-}
-
-WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
-{
-    json_int_t id = json_integer_value(json_object_get(request, "device"));
-    const json_t *from = json_object_get(request, "from");
-    const json_t *served = json_object_get(request, "serving");
-
-    if (!served)
-        drive_poll_absent(cloud, DRIVE_POLL_MS);
-    const struct cloud_device *device = device_from(cloud, id);
-    int serving = serving_digest(cloud);
-    if (served && json_integer_value(served) != serving)
-        return error_set(err, -E_DEVICE, "a drive came or went meanwhile; run the command again");
-    if (!is_cursor(from))
-        return error_set(err, -E_SYNTAX, "'from' must be as the page before gave it");
-    if (json_array_size(from) && (!device || device->id != id))
-        return error_set(
-            err, -E_DEVICE,
-            "drive %" JSON_INTEGER_FORMAT " went out of service meanwhile; run the command again", id);
-    if (!device)
-        return last_page(cloud, ret_answer, err);
-    struct rpc_message *message = rpc_message_new(), *reply = NULL;
-    Rs__LostList *head = message ? record_new(&message->arena, &rs__lost_list__descriptor) : NULL;
-    struct error why = {0};
-    int rc = -ENOMEM;
-
-    if (head && list_serving(cloud, &message->arena, head) &&
-        (head->from.data = arena_alloc(&message->arena, json_array_size(from) + 1))) {
-        for (; head->from.len < json_array_size(from); head->from.len++)
-            head->from.data[head->from.len] =
-                (uint8_t)json_integer_value(json_array_get(from, head->from.len));
-        head->device = device->id;
-        message->head = &head->base;
-        rc = rpc_call(cloud->rpc, device->node, METHOD_LOST_LIST, 1, message,
-                      env_now(cloud->env) + CALL_MS * NS_PER_MS, &reply, &why);
-    }
-    if (rc == 0 && (!reply || !reply->head))
-        rc = -EPROTO;
-    if (rc == 0)
-        *ret_answer = page_json((const Rs__LostListReply *)reply->head, device->id, serving);
-    else if (rc == -E_UNAVAILABLE)
-        error_set(err, rc, "drive %u of node %u: %.140s; if the node has just stopped, run the command again",
-                  device->id, device->node, why.text);
-    else
-        error_set(err, rc, "drive %u of node %u: %.160s", device->id, device->node,
-                  rc == -ENOSYS ? "upgrade that node first"
-                  : why.text[0] ? why.text
-                                : error_text(rc));
-    rpc_message_unref(message);
-    rpc_message_unref(reply);
-    return rc;
 }

@@ -6,8 +6,8 @@
 
 #include "cluster/cloud_private.h"
 
-/* {"device": N, "from": [BYTE...]}, both optional at first. Answers "entries", and in "next" the request for the next page.
- * The last page has "partitions_unavailable" instead. */
+/* lost_pages.c: {"device": N, "from": [BYTE...]}, both optional at first. Answers "entries", and in "next" the request for the next page.
+ * The last page has "partitions_unavailable" instead, and "rings_changed" if an index ring changed meanwhile. */
 WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 /* Registers the RPC method behind lost_list(). */
 void lost_init(struct cloud_loop *loop);

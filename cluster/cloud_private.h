@@ -183,6 +183,7 @@ struct named_ring {
     struct ring *ring;     /* Borrowed until the next wait. */
     uint8_t      losses;   /* Replicas that a partition can do without. */
     bool         empty;    /* Of a removed policy. */
+    bool         index;    /* Of rows, not of blobs. */
 };
 /* The rings that are loaded, by number: object rings, then index rings. False behind the last. */
 bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring *ret);

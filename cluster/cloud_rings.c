@@ -392,7 +392,8 @@ bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring
     }
     if (number >= cloud->rings->index_count)
         return false;
-    *ret = (struct named_ring) { .ring = cloud->rings->index[number].ring, .losses = ring_held_width(cloud->rings->index[number].ring) / 2 };
+    *ret = (struct named_ring) { .ring = cloud->rings->index[number].ring, .losses = ring_held_width(cloud->rings->index[number].ring) / 2,
+                                 .index = true };
     snprintf(ret->name, sizeof ret->name, "index-%u", cloud->rings->index[number].replicas);
     return true;
 }

@@ -43,7 +43,7 @@ static void add_new(json_t *entries, json_t *seen, const json_t *page)
     }
 }
 
-static int list_lost(struct client *c, json_t *entries)
+static int list_lost(struct client *c, json_t *entries, bool *ret_rings_changed)
 {
     json_t *seen = json_object(), *request = json_object();
     int rc = 0;
@@ -55,6 +55,7 @@ static int list_lost(struct client *c, json_t *entries)
         if (rc)
             break;
         add_new(entries, seen, page);
+        *ret_rings_changed = json_is_true(json_object_get(page, "rings_changed"));
         request = json_incref(json_object_get(page, "next"));
         json_decref(page);
     }
@@ -63,11 +64,11 @@ static int list_lost(struct client *c, json_t *entries)
 }
 
 /* When a drive goes, others take over its shards, so the list begins again. NULL: it failed, and that was said. */
-static json_t *find_lost(struct client *c)
+static json_t *find_lost(struct client *c, bool *ret_rings_changed)
 {
     for (int tries = 1;; tries++) {
         json_t *entries = json_array();
-        int rc = list_lost(c, entries);
+        int rc = list_lost(c, entries, ret_rings_changed);
 
         if (rc == 0)
             return entries;
@@ -112,9 +113,18 @@ static void print_entries(FILE *to, const json_t *entries, size_t limit)
                 json_array_size(entries) - limit);
 }
 
+static void print_rings_changed(FILE *to)
+{
+    fputs("A metadata ring changed during the listing, so unreadable objects may be missing from it. "
+          "Run 'ringstack repair lost' when 'ringstack ring status' shows no moves.\n",
+          to);
+}
+
 int repair_lost(struct client *c)
 {
-    json_t *plan = call(c, "GET", "/healing/recover", NULL), *entries = plan ? find_lost(c) : NULL;
+    bool rings_changed = false;
+    json_t *plan = call(c, "GET", "/healing/recover", NULL);
+    json_t *entries = plan ? find_lost(c, &rings_changed) : NULL;
 
     if (!entries) {
         json_decref(plan);
@@ -130,6 +140,8 @@ int repair_lost(struct client *c)
     if (c->json) {
         json_t *all = json_pack("{s:O, s:I}", "entries", entries, "partitions_unavailable", without);
 
+        if (rings_changed)
+            json_object_set_new(all, "rings_changed", json_true());
         print_json(all);
         json_decref(all);
     } else {
@@ -139,8 +151,10 @@ int repair_lost(struct client *c)
                    " metadata partitions have no majority; see 'ringstack repair recover'. "
                    "What has no replica in service cannot be listed.\n",
                    without);
-        else if (json_array_size(entries) == 0)
+        else if (json_array_size(entries) == 0 && !rings_changed)
             puts("No unreadable objects or volumes were found.");
+        if (rings_changed)
+            print_rings_changed(stdout);
     }
     json_decref(entries);
     json_decref(plan);
@@ -224,12 +238,15 @@ static json_t *await_recovery(struct client *c)
 /* Adds the affected entries to the plan. Returns the plan after the recovery, or NULL. */
 static json_t *recover(struct client *c, json_t *plan, FILE *to, bool yes)
 {
-    json_t *entries = find_lost(c);
+    bool rings_changed = false;
+    json_t *entries = find_lost(c, &rings_changed);
 
     if (!entries)
         return NULL;
     json_object_set_new(plan, "entries", entries);
     print_plan(to, plan);
+    if (rings_changed)
+        print_rings_changed(to);
     if (!yes && !confirmed(to)) {
         fputs("ringstack repair: not confirmed; nothing was changed\n", stderr);
         return NULL;

@@ -236,7 +236,8 @@ const struct admin_call admin_calls[] = {
                  M("strict_writes", FLAG, ADMIN_SOCKET_ONLY)}},
     {GET("/healing/recover", NULL, recover_plan)},
     {POST("/healing/recover", NULL, recover_begin), .members = {M("lost", LIST, ADMIN_REQUIRED)}},
-    {ROW("POST", "/healing/lost", "/lost", ACTION_CLUSTER_LOST, lost_list), .members = {M("device", COUNT, 0), M("from", LIST, 0), M("serving", COUNT, 0)}},
+    {ROW("POST", "/healing/lost", "/lost", ACTION_CLUSTER_LOST, lost_list), .members = {M("device", COUNT, 0), M("from", LIST, 0), M("serving", COUNT, 0),
+        M("began", COUNT, 0), M("rings", COUNT, 0), M("second_pass", FLAG, 0)}},
     {0},
 };
 

@@ -1,9 +1,14 @@
 #!/usr/bin/env tests/python
 """Goal: after a loss that no recovery can undo, `repair lost` names exactly what cannot be read.
 Method: one process with six drives. ec-4-2 holds a container in several shards, a multipart object, a noncurrent
-version and a volume. Three drives are replaced: two replicas of most rows are left, and three fragments of blobs."""
+version and a volume. Three drives are replaced: two replicas of most rows are left, and three fragments of blobs.
+A second cloud gets new objects between the pages of a listing, so that its container's shards split meanwhile."""
+import contextlib
+import itertools
+import json
 import os
 
+from testkit.admin_socket import Operator
 from testkit.cinder import Api
 from testkit.cloud import Cloud, Report, check, counter, lose, payload, until
 from testkit.durability import ask, command, fill, fill_volume, read_back, totals
@@ -11,6 +16,9 @@ from testkit.s3_client import clients
 
 OBJECTS = 700
 LOG_BYTES = 20000
+SHARD_ROWS = 200
+LISTINGS = 3
+OPTIONS = '--no-compute', '--policy', 'ec-4-2', '--shard-rows', str(SHARD_ROWS)
 
 
 def fill_bucket(cloud):
@@ -43,9 +51,62 @@ def settled(cloud, drives):
     return all(not ring['moving'] and not drives & {d['id'] for d in ring['devices']} for ring in rings)
 
 
+def index_epochs(cloud):
+    return [ring['epoch'] for ring in ask(cloud.data, 'ring', 'status')['rings'] if ring['name'].startswith('index')]
+
+
+def pages_of(cloud, between):
+    pages = [{'next': {}}]
+    while 'next' in pages[-1]:
+        with contextlib.closing(Operator(cloud.data)) as operator:
+            status, page = operator.ask('POST', '/healing/lost', json.dumps(pages[-1]['next']))
+        check(status == 200, page)
+        pages.append(page)
+        between()
+    return pages[1:]
+
+
+def test_moves(report):
+    with Cloud(*OPTIONS) as cloud:
+        names = set(fill(cloud.client(), 'c', 'ec-4-2', OBJECTS, [20000]))
+        until('the container is split', lambda: counter(cloud, 'gc_pieces_split') >= 2)
+        replace(cloud, [0, 2, 4])
+        with report.test('lost__shards_without_a_quorum_are_not_called_unchecked'):
+            check({entry[0] for entry in listed(cloud)} <= {'no-quorum', 'unavailable'}, listed(cloud))
+        command(cloud.data, 'repair', 'recover', '--yes')
+        until('the rings settle', lambda: settled(cloud, {0, 2, 4}))
+        client, numbers = cloud.client(), itertools.count()
+
+        def split():
+            before = counter(cloud, 'gc_pieces_split')
+            for n in itertools.islice(numbers, 2 * SHARD_ROWS):
+                # A write that races with a split may have an unknown outcome.
+                check(client.call('PUT', f'/c/o{n * 37 % OBJECTS}x{n}', b'small')[0] in (201, 503))
+            until('a shard splits', lambda: counter(cloud, 'gc_pieces_split') > before)
+
+        with report.test('lost__lists_rows_that_move_between_the_pages'):
+            for _ in range(LISTINGS):
+                pages = pages_of(cloud, split)
+                found = {(e['cause'], e['name']) for page in pages for e in page['entries']}
+                check(found == {('lost', name) for name in names}, found ^ {('lost', name) for name in names})
+                check('rings_changed' not in pages[-1], pages[-1])
+        with report.test('lost__tells_when_a_ring_changed_between_the_pages'):
+            weights = iter([50])
+
+            def change_weight():
+                for weight in weights:
+                    before = index_epochs(cloud)
+                    command(cloud.data, 'ring', 'set-weight', '1', str(weight))
+                    command(cloud.data, 'ring', 'apply')
+                    until('the rebalance begins', lambda: index_epochs(cloud) != before)
+
+            check(pages_of(cloud, change_weight)[-1].get('rings_changed') is True)
+
+
 def main():
     report = Report()
-    with Cloud('--no-compute', '--policy', 'ec-4-2', '--shard-rows', '200') as cloud:
+    test_moves(report)
+    with Cloud(*OPTIONS) as cloud:
         sums = fill(cloud.client(), 'c', 'ec-4-2', OBJECTS, [100, 20000])
         small = {name: sums[name] for name in list(sums)[::2]}
         fill_bucket(cloud)
