@@ -78,10 +78,11 @@ def test_moves(report):
         client, numbers = cloud.client(), itertools.count()
 
         def split():
-            before = counter(cloud, 'gc_pieces_split')
-            for n in itertools.islice(numbers, 2 * SHARD_ROWS):
+            """More rows than a shard holds, all beside one lost object."""
+            before, beside = counter(cloud, 'gc_pieces_split'), next(numbers) * 37 % OBJECTS
+            for n in range(SHARD_ROWS * 5 // 4):
                 # A write that races with a split may have an unknown outcome.
-                check(client.call('PUT', f'/c/o{n * 37 % OBJECTS}x{n}', b'small')[0] in (201, 503))
+                check(client.call('PUT', f'/c/o{beside}x{n}', b'small')[0] in (201, 503))
             until('a shard splits', lambda: counter(cloud, 'gc_pieces_split') > before)
 
         with report.test('lost__lists_rows_that_move_between_the_pages'):
