@@ -5,6 +5,7 @@
  * affinity does. */
 #include "base/record.h"
 #include "storage/blob/blob_private.h"
+#include "storage/blob/blob_room.h"
 #include "storage/device/device.h"
 
 void blob_note_full(struct blob_client *client, uint16_t device)
@@ -168,6 +169,7 @@ struct choice {
     enum blob_demand          demand;
     const struct blob_breach *breach;   /* Not within it; may be NULL. */
     bool                      near;     /* Only in this region. */
+    bool                      optional; /* The fragment's own drive would take it, only slowly. */
     const struct ring_device *best;
     uint64_t                  crowding;
 };
@@ -177,6 +179,8 @@ static void consider(const struct blob_places *p, struct choice *c, uint16_t id)
     const struct ring_device *device = usable(p->client, p->ring, id, c->demand);
 
     if (!device || has_failed(p, id) || (c->near && blob_far(p->client, device)) || (c->breach && blob_breach_hits(c->breach, device)))
+        return;
+    if (c->optional && !blob_has_room_to_spare(p->client, id))
         return;
     uint64_t crowded = crowding(p, device);
     if (!c->best || crowded < c->crowding) {
@@ -244,9 +248,13 @@ uint32_t blob_place(struct blob_places *p, enum blob_demand demand)
     ring_lookup(p->ring, p->partition, &set);
     for (uint32_t i = 0; i < p->count; i++)
         blob_place_at(p, i, primary(p->client, p->ring, &set, i, demand));
-    for (uint32_t i = 0; i < p->count; i++)
-        if (!(p->alive >> i & 1) && !place_on_unused(p, i, (struct choice) { .demand = demand }))
+    for (uint32_t i = 0; i < p->count; i++) {
+        if (p->alive >> i & 1)
+            continue;
+        bool optional = demand == BLOB_QUICK && primary(p->client, p->ring, &set, i, BLOB_TAKES);
+        if (!place_on_unused(p, i, (struct choice) { .demand = demand, .optional = optional }))
             break;
+    }
     return (uint32_t)__builtin_popcountll(p->alive);
 }
 

@@ -9,7 +9,8 @@ enum {
     FORGET_S = 60, /* After so long without a lack of room, writers of objects wait anew. */
     HORIZON_S = 2, /* News of a drive's free space is up to this old. */
     LOOK_MS = 50,
-    DELAY_MS_MAX = 500
+    DELAY_MS_MAX = 500,
+    SPARE_ROOM_PART = 6 /* Of a drive that is too small to keep UNPACED_DRIVE_ROOM for its own fragments. */
 };
 #define UNPACED_ROOM UINT64_C(16000000000) /* It allows 8 GB a second. */
 #define UNPACED_DRIVE_ROOM                                                                                   \
@@ -21,6 +22,16 @@ static bool has_scarce_room(const struct blob_directory *d, const struct ring_de
 
     return drive && drive->weight > 0 && d->device_up(d->ctx, drive->id) &&
            d->device_room(d->ctx, drive->id, &room, &total) && room < device_default_reserve(total);
+}
+
+bool blob_has_room_to_spare(const struct blob_client *client, uint16_t drive)
+{
+    const struct blob_directory *d = &client->directory;
+    uint64_t room, total;
+
+    if (!d->device_room || !d->device_room(d->ctx, drive, &room, &total))
+        return true;
+    return room >= UNPACED_DRIVE_ROOM || room >= total / SPARE_ROOM_PART;
 }
 
 bool blob_room_is_scarce(const struct blob_client *client)

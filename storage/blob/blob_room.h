@@ -10,6 +10,8 @@ struct blob_places;
 
 /* Whether a drive that takes new blobs has less room than its reserve. */
 bool blob_room_is_scarce(const struct blob_client *client);
+/* Whether the drive can take fragments that belong on a slow drive. True while its room is unknown. */
+bool blob_has_room_to_spare(const struct blob_client *client, uint16_t drive);
 
 /* For a while, this process's writers slow down as the room runs out, and then wait for room. */
 void blob_expect_room(struct blob_client *client);

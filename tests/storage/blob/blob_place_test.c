@@ -439,6 +439,28 @@ static struct ring *fixed_ring(bool regions)
     return ring;
 }
 
+static uint64_t room_of_each, size_of_each;
+
+static bool tell_room(void *ctx, uint16_t id, uint64_t *ret_room, uint64_t *ret_total)
+{
+    (void)ctx;
+    (void)id;
+    *ret_room = room_of_each;
+    *ret_total = size_of_each;
+    return true;
+}
+
+/* The drive that a new blob's first fragment goes to. */
+static uint16_t first_drive(struct blob_places *places, uint64_t room_mib, uint64_t size_mib)
+{
+    uint32_t deferred;
+
+    room_of_each = room_mib << 20;
+    size_of_each = size_mib << 20;
+    assert_int_equal(blob_layout_choose(places, &(struct blob_layout_rules){0}, &deferred), 0);
+    return places->device[0];
+}
+
 static void slow_drive_task(void *arg)
 {
     static const uint8_t id[BLOB_ID_BYTES];
@@ -467,6 +489,16 @@ static void slow_drive_task(void *arg)
     assert_int_equal(places.device[0], 0);
     blob_place_failed(&places, 0, -ENOSPC);
     assert_false(blob_place_anew(&places, 0, NULL));
+
+    /* A nearly full drive stands in for an absent one, but not for a slow one. */
+    client.directory.device_room = tell_room;
+    blob_places_init(&places, &client, ring, &policy, id);
+    assert_int_equal(first_drive(&places, 100, 512), 3);
+    assert_int_equal(first_drive(&places, 60, 512), 0);
+    assert_int_equal(first_drive(&places, 5000, 8000000), 3);
+    assert_int_equal(first_drive(&places, 3000, 8000000), 0);
+    out |= 1;
+    assert_int_equal(first_drive(&places, 60, 512), 3);
     client.paces = paces_unref(client.paces);
     ring_unref(ring);
 }
