@@ -169,8 +169,9 @@ struct choice {
     enum blob_demand          demand;
     const struct blob_breach *breach;   /* Not within it; may be NULL. */
     bool                      near;     /* Only in this region. */
-    bool                      optional; /* The fragment's own drive would take it, only slowly. */
+    const struct ring_device *slow;     /* The fragment's own drive, if it would take the fragment; or NULL. */
     const struct ring_device *best;
+    bool                      cramped;  /* 'best' has too little room to stand in for 'slow'. */
     uint64_t                  crowding;
 };
 
@@ -180,11 +181,12 @@ static void consider(const struct blob_places *p, struct choice *c, uint16_t id)
 
     if (!device || has_failed(p, id) || (c->near && blob_far(p->client, device)) || (c->breach && blob_breach_hits(c->breach, device)))
         return;
-    if (c->optional && !blob_has_room_to_spare(p->client, id))
-        return;
     uint64_t crowded = crowding(p, device);
-    if (!c->best || crowded < c->crowding) {
+    bool     cramped = c->slow && !blob_has_room_to_stand_in(p->client, id, c->slow->id);
+    /* Room only decides among equals: a roomier drive must not put more fragments into one domain. */
+    if (!c->best || crowded < c->crowding || (crowded == c->crowding && c->cramped && !cramped)) {
         c->best = device;
+        c->cramped = cramped;
         c->crowding = crowded;
     }
 }
@@ -201,9 +203,11 @@ static bool place_on_unused(struct blob_places *p, uint32_t slot, struct choice 
         if (!held_by(p, set.device[spare]))
             consider(p, &c, set.device[spare]);
     ring_handoff_init(&walk, p->ring, p->partition);
-    for (uint16_t id; !(c.best && c.crowding == 0) && (id = ring_handoff_next(&walk)) != RING_NONE;)
+    for (uint16_t id; !(c.best && c.crowding == 0 && !c.cramped) && (id = ring_handoff_next(&walk)) != RING_NONE;)
         if (!held_by(p, id))
             consider(p, &c, id);
+    if (c.cramped)
+        return false;
     /* Last, a drive of the ring's own that was passed over for being slow; the fragment's own first. */
     for (uint32_t n = 0; !c.best && c.demand != BLOB_QUICK && !c.near && n < set.count; n++)
         if (!held_by(p, set.device[(p->fragment[slot] + n) % set.count]))
@@ -251,8 +255,8 @@ uint32_t blob_place(struct blob_places *p, enum blob_demand demand)
     for (uint32_t i = 0; i < p->count; i++) {
         if (p->alive >> i & 1)
             continue;
-        bool optional = demand == BLOB_QUICK && primary(p->client, p->ring, &set, i, BLOB_TAKES);
-        if (!place_on_unused(p, i, (struct choice) { .demand = demand, .optional = optional }))
+        const struct ring_device *slow = demand == BLOB_QUICK ? primary(p->client, p->ring, &set, i, BLOB_TAKES) : NULL;
+        if (!place_on_unused(p, i, (struct choice) { .demand = demand, .slow = slow }))
             break;
     }
     return (uint32_t)__builtin_popcountll(p->alive);

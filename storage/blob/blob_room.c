@@ -10,7 +10,7 @@ enum {
     HORIZON_S = 2, /* News of a drive's free space is up to this old. */
     LOOK_MS = 50,
     DELAY_MS_MAX = 500,
-    SPARE_ROOM_PART = 6 /* Of a drive that is too small to keep UNPACED_DRIVE_ROOM for its own fragments. */
+    SPARE_ROOM_PART = 6 /* A drive with this fraction of its size as room may always stand in. */
 };
 #define UNPACED_ROOM UINT64_C(16000000000) /* It allows 8 GB a second. */
 #define UNPACED_DRIVE_ROOM                                                                                   \
@@ -24,14 +24,16 @@ static bool has_scarce_room(const struct blob_directory *d, const struct ring_de
            d->device_room(d->ctx, drive->id, &room, &total) && room < device_default_reserve(total);
 }
 
-bool blob_has_room_to_spare(const struct blob_client *client, uint16_t drive)
+bool blob_has_room_to_stand_in(const struct blob_client *client, uint16_t spare, uint16_t slow)
 {
     const struct blob_directory *d = &client->directory;
-    uint64_t room, total;
+    uint64_t room, total, slow_room, slow_total;
 
-    if (!d->device_room || !d->device_room(d->ctx, drive, &room, &total))
+    if (!d->device_room || !d->device_room(d->ctx, spare, &room, &total) || room >= total / SPARE_ROOM_PART ||
+        !d->device_room(d->ctx, slow, &slow_room, &slow_total))
         return true;
-    return room >= UNPACED_DRIVE_ROOM || room >= total / SPARE_ROOM_PART;
+    /* A cluster that is evenly full must still be able to write around a failing drive. */
+    return 2 * (double)room * (double)slow_total >= (double)slow_room * (double)total;
 }
 
 bool blob_room_is_scarce(const struct blob_client *client)

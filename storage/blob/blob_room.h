@@ -10,8 +10,8 @@ struct blob_places;
 
 /* Whether a drive that takes new blobs has less room than its reserve. */
 bool blob_room_is_scarce(const struct blob_client *client);
-/* Whether the drive can take fragments that belong on a slow drive. True while its room is unknown. */
-bool blob_has_room_to_spare(const struct blob_client *client, uint16_t drive);
+/* Whether the spare drive should take a fragment that belongs on the slow one. True while their room is unknown. */
+bool blob_has_room_to_stand_in(const struct blob_client *client, uint16_t spare, uint16_t slow);
 
 /* For a while, this process's writers slow down as the room runs out, and then wait for room. */
 void blob_expect_room(struct blob_client *client);

@@ -439,26 +439,67 @@ static struct ring *fixed_ring(bool regions)
     return ring;
 }
 
-static uint64_t room_of_each, size_of_each;
+static uint64_t percent_free[DRIVES_MAX];
 
 static bool tell_room(void *ctx, uint16_t id, uint64_t *ret_room, uint64_t *ret_total)
 {
     (void)ctx;
-    (void)id;
-    *ret_room = room_of_each;
-    *ret_total = size_of_each;
+    *ret_total = UINT64_C(8000000000000);
+    *ret_room = *ret_total / 100 * percent_free[id];
     return true;
 }
 
-/* The drive that a new blob's first fragment goes to. */
-static uint16_t first_drive(struct blob_places *places, uint64_t room_mib, uint64_t size_mib)
+static void lay_out(struct blob_places *places)
 {
     uint32_t deferred;
 
-    room_of_each = room_mib << 20;
-    size_of_each = size_mib << 20;
     assert_int_equal(blob_layout_choose(places, &(struct blob_layout_rules){0}, &deferred), 0);
+}
+
+/* The drive of the fragment that belongs on drive 0. The only spare is drive 3. */
+static uint16_t first_drive(struct blob_places *places, uint64_t own_percent, uint64_t spare_percent)
+{
+    percent_free[0] = own_percent;
+    percent_free[3] = spare_percent;
+    lay_out(places);
     return places->device[0];
+}
+
+static void slow_down(struct world *w, struct paces *paces, uint16_t slow, uint16_t drives)
+{
+    for (int round = 0; round < 4 * PACE_SAMPLES_MIN; round++) {
+        w->t->ahead += PACE_JUDGE_MS * NS_PER_MS;
+        for (uint16_t drive = 0; drive < drives; drive++)
+            pace_took(paces, drive, PACE_BLOB_WRITE, (drive == slow ? 500 : 1) * NS_PER_MS,
+                      env_now(&w->t->env));
+    }
+}
+
+/* Two hosts promise nothing, but the roomy drives of one must not get all copies. */
+static void cramped_host_task(void *arg)
+{
+    static struct blob_client client;
+    static uint32_t out;
+    struct ring *ring = ring_of(&(struct shape){"replicated-3", {4, 4}, 1}, 3);
+    struct policy policy;
+
+    assert_int_equal(policy_parse("replicated-3", 0, &policy, NULL), 0);
+    client.env = &((struct world *)arg)->t->env;
+    client.directory =
+        (struct blob_directory){.ctx = &out, .device_up = is_not_out, .device_room = tell_room};
+    client.paces = paces_new(client.env);
+    slow_down(arg, client.paces, 4, 8);
+    for (uint16_t drive = 0; drive < 8; drive++)
+        percent_free[drive] = drive <= 4 ? 50 : 5;
+    for (uint32_t blob = 0; blob < 8 * BLOBS; blob++) {
+        struct blob_places places;
+
+        blob_places_init(&places, &client, ring, &policy, (uint8_t[BLOB_ID_BYTES]){(uint8_t)blob});
+        lay_out(&places);
+        assert_survives(&places, domain_of(ring, 0, RING_HOST));
+    }
+    client.paces = paces_unref(client.paces);
+    ring_unref(ring);
 }
 
 static void slow_drive_task(void *arg)
@@ -475,11 +516,7 @@ static void slow_drive_task(void *arg)
     client.env = env;
     client.directory = (struct blob_directory){.ctx = &out, .device_up = is_not_out};
     client.paces = paces_new(env);
-    for (int round = 0; round < 4 * PACE_SAMPLES_MIN; round++) {
-        ((struct world *)arg)->t->ahead += PACE_JUDGE_MS * NS_PER_MS;
-        for (uint16_t drive = 0; drive < 4; drive++)
-            pace_took(client.paces, drive, PACE_BLOB_WRITE, (drive == 0 ? 500 : 1) * NS_PER_MS, env_now(env));
-    }
+    slow_down(arg, client.paces, 0, 4);
     blob_places_init(&places, &client, ring, &policy, id);
     assert_int_equal(blob_place(&places, BLOB_QUICK), 3);
     assert_int_equal(places.device[0], 3);
@@ -490,15 +527,15 @@ static void slow_drive_task(void *arg)
     blob_place_failed(&places, 0, -ENOSPC);
     assert_false(blob_place_anew(&places, 0, NULL));
 
-    /* A nearly full drive stands in for an absent one, but not for a slow one. */
+    /* A nearly full drive stands in for an absent one, but not for a slow one with much more room. */
     client.directory.device_room = tell_room;
     blob_places_init(&places, &client, ring, &policy, id);
-    assert_int_equal(first_drive(&places, 100, 512), 3);
-    assert_int_equal(first_drive(&places, 60, 512), 0);
-    assert_int_equal(first_drive(&places, 5000, 8000000), 3);
-    assert_int_equal(first_drive(&places, 3000, 8000000), 0);
+    assert_int_equal(first_drive(&places, 90, 20), 3);
+    assert_int_equal(first_drive(&places, 90, 15), 0);
+    assert_int_equal(first_drive(&places, 10, 6), 3);
+    assert_int_equal(first_drive(&places, 10, 4), 0);
     out |= 1;
-    assert_int_equal(first_drive(&places, 60, 512), 3);
+    assert_int_equal(first_drive(&places, 90, 4), 3);
     client.paces = paces_unref(client.paces);
     ring_unref(ring);
 }
@@ -584,6 +621,7 @@ static void blob_place__falls_back_to_a_slow_drive(void **state)
 {
     (void)state;
     run(NULL, slow_drive_task);
+    run(NULL, cramped_host_task);
 }
 
 static void blob_place__asynchronous_writes_stay_in_a_region_of_one_host(void **state)
