@@ -99,9 +99,11 @@ static void print_entries(FILE *to, const json_t *entries, size_t limit)
         const json_t *entry = json_array_get(entries, i);
 
         fprintf(to, "%-12s %-10s ", string_of(entry, "cause"), string_of(entry, "kind"));
-        if (*string_of(entry, "container")) {
+        if (*string_of(entry, "account")) {
             print_name(to, string_of(entry, "account"));
             fputc('/', to);
+        }
+        if (*string_of(entry, "container")) {
             print_name(to, string_of(entry, "container"));
             fputc('/', to);
         }
