@@ -439,12 +439,15 @@ static struct ring *fixed_ring(bool regions)
     return ring;
 }
 
-static uint64_t percent_free[DRIVES_MAX];
+#define SMALL_DRIVE (UINT64_C(512) << 20)
+#define LARGE_DRIVE UINT64_C(8000000000000)
+
+static uint64_t drive_size, percent_free[DRIVES_MAX];
 
 static bool tell_room(void *ctx, uint16_t id, uint64_t *ret_room, uint64_t *ret_total)
 {
     (void)ctx;
-    *ret_total = UINT64_C(8000000000000);
+    *ret_total = drive_size;
     *ret_room = *ret_total / 100 * percent_free[id];
     return true;
 }
@@ -456,7 +459,7 @@ static void lay_out(struct blob_places *places)
     assert_int_equal(blob_layout_choose(places, &(struct blob_layout_rules){0}, &deferred), 0);
 }
 
-/* The drive of the fragment that belongs on drive 0. The only spare is drive 3. */
+/* The drive of the fragment that belongs on drive 0. The spare is drive 3. */
 static uint16_t first_drive(struct blob_places *places, uint64_t own_percent, uint64_t spare_percent)
 {
     percent_free[0] = own_percent;
@@ -489,6 +492,7 @@ static void cramped_host_task(void *arg)
         (struct blob_directory){.ctx = &out, .device_up = is_not_out, .device_room = tell_room};
     client.paces = paces_new(client.env);
     slow_down(arg, client.paces, 4, 8);
+    drive_size = SMALL_DRIVE;
     for (uint16_t drive = 0; drive < 8; drive++)
         percent_free[drive] = drive <= 4 ? 50 : 5;
     for (uint32_t blob = 0; blob < 8 * BLOBS; blob++) {
@@ -530,12 +534,22 @@ static void slow_drive_task(void *arg)
     /* A nearly full drive stands in for an absent one, but not for a slow one with much more room. */
     client.directory.device_room = tell_room;
     blob_places_init(&places, &client, ring, &policy, id);
-    assert_int_equal(first_drive(&places, 90, 20), 3);
-    assert_int_equal(first_drive(&places, 90, 15), 0);
-    assert_int_equal(first_drive(&places, 10, 6), 3);
-    assert_int_equal(first_drive(&places, 10, 4), 0);
+    for (int large = 0; large <= 1; large++) {
+        drive_size = large ? LARGE_DRIVE : SMALL_DRIVE;
+        assert_int_equal(first_drive(&places, 90, 20), 3);
+        assert_int_equal(first_drive(&places, 90, 15), 0);
+        assert_int_equal(first_drive(&places, 10, 6), 3);
+        assert_int_equal(first_drive(&places, 10, 4), 0);
+    }
     out |= 1;
     assert_int_equal(first_drive(&places, 90, 4), 3);
+
+    /* Drives 3 and 6 share a host, so their room decides. */
+    out &= ~(1U | 1U << 6);
+    percent_free[6] = 90;
+    assert_int_equal(first_drive(&places, 90, 4), 6);
+    percent_free[6] = 4;
+    assert_int_equal(first_drive(&places, 90, 90), 3);
     client.paces = paces_unref(client.paces);
     ring_unref(ring);
 }
