@@ -8,6 +8,8 @@
 
 void http_failure_cause(struct http_request *rq, int code)
 {
+    if (!rq->state)
+        return;
     struct http_reply *reply = &http_connection_of(rq)->reply;
 
     /* A later part's missing object is not why an earlier one failed. */
@@ -22,6 +24,8 @@ static bool is_failure(int status)
 
 void http_failure_in_body(struct http_request *rq, int status)
 {
+    if (!rq->state)
+        return;
     struct http_reply *reply = &http_connection_of(rq)->reply;
 
     if (is_failure(status) && !reply->failed)
@@ -30,7 +34,8 @@ void http_failure_in_body(struct http_request *rq, int status)
 
 void http_failure_excuse(struct http_request *rq)
 {
-    http_connection_of(rq)->reply.excused = true;
+    if (rq->state)
+        http_connection_of(rq)->reply.excused = true;
 }
 
 void http_failure_note(struct http_connection *c)

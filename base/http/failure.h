@@ -1,7 +1,8 @@
 /* base/http/failure.h - which answers count as failures of the service (base/failures.h).
  *
  * Those with a status of 500 or above, but for 501 and 505, and those that the handler cut short. Not when the
- * client's connection failed first, or its tenant had too many requests waiting. */
+ * client's connection failed first, or its tenant had too many requests waiting.
+ * A request that one service makes of another in this process has no connection, and is not counted. */
 #ifndef BASE_HTTP_FAILURE_H
 #define BASE_HTTP_FAILURE_H
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/http/failure.h"
 #include "proto/identity.pb-c.h"
 #include "proxy/rest/rest.h"
 #include "tests/lib/keystone.h"
@@ -82,6 +83,22 @@ WAITS static int thing_twice(struct rest_call *call)
     return rc ? rc : thing_create(call);
 }
 
+/* Fails as a handler does without the control store, or refuses as a disabled service does. */
+static int break_down(struct rest_call *call)
+{
+    if (strcmp(call->param[0], "store") == 0)
+        return -E_UNAVAILABLE;
+    http_failure_excuse(call->rq);
+    return rest_fail(call, 503, "The service is disabled.");
+}
+
+WAITS static int ask_to_fail(struct rest_call *call)
+{
+    const char *target = arena_printf(call->arena, "/fail/%s", call->param[0]);
+
+    return rest_ask(call->rest, call, "POST", target, NULL, NULL);
+}
+
 static int thing_rename(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, THING, call->param[0], "Thing");
@@ -141,6 +158,8 @@ static const struct rest_route routes[] = {
     { "thing:detail", "GET", "/things/detail", POLICY_READER, things, .status = 200 },
     { "thing:create", "POST", "/things", POLICY_MEMBER, thing_create, 202, "thing", &create_body, 0, 0 },
     { "thing:twice", "POST", "/twice", POLICY_MEMBER, thing_twice, 202, "thing", &create_body, 0, 0 },
+    { "thing:fail", "POST", "/fail/{how}", POLICY_MEMBER, break_down, .status = 204 },
+    { "thing:ask", "POST", "/ask/{how}", POLICY_MEMBER, ask_to_fail, .status = 204 },
     { "thing:get", "GET", "/things/{id}", POLICY_READER, thing_get, .status = 200 },
     { "thing:rename", "POST", "/things/{id}/action", POLICY_MEMBER, thing_rename, 202, "rename", &rename_body, 0, 0 },
     { "thing:touch", "POST", "/things/{id}/action", POLICY_ADMIN, touch, .member = "touch" },
@@ -500,6 +519,19 @@ static void inside__another_service_asks(struct ks *ks)
     close_bed(&b);
 }
 
+static void inside__failures_need_no_connection(struct ks *ks)
+{
+    struct error err = { 0 };
+    struct bed   b;
+
+    open_bed(&b, ks);
+    expect(&b, b.demo, NULL, "POST", "/v3/ask/store", NULL, 503);
+    expect(&b, b.demo, NULL, "POST", "/v3/ask/disabled", NULL, 503);
+    assert_int_equal(rest_inside(&b.rest, &(struct rest_inside) { .param = "disabled" }, break_down, &err), -E_UNAVAILABLE);
+    assert_string_equal(err.text, "The service is disabled.");
+    close_bed(&b);
+}
+
 static int pass_gate(struct rest_call *call)
 {
     rest_gate(call, call->param[0]);
@@ -556,6 +588,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         KS_TEST(inside__another_service_asks),
+        KS_TEST(inside__failures_need_no_connection),
         KS_TEST(gates__of_deleted_resources_go_after_an_hour),
         KS_TEST(versions__are_negotiated),
         KS_TEST(access__token_project_and_role),
