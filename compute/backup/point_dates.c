@@ -147,6 +147,9 @@ static bool needs_work(const struct recovery *recovery, const struct mirror_reco
 
     if (point.n_parts == 0 || point.stage != STAGE(DONE) || text_is(point.status, "error_deleting"))
         return false;
+    /* A run that failed before its backups began has nothing to keep, and a date would forbid its deletion. */
+    if (text_is(point.status, "error") && point_count_parts(recovery, &point, PART_MISSING) == point.n_parts)
+        return false;
     /* An imported point becomes protected when this cloud takes its backups over. */
     const Rs__CinderBackup *first = find_backup(recovery, point.parts[0]);
     if (!point.protection && !(first && first->protection))

@@ -28,6 +28,15 @@ def chunks():
     return {key for key, version in vault.current('bucket-backups/').items() if len(version.body) > SIZE}
 
 
+def newest_point(volume):
+    return points(demo, 'source_id=' + volume['id'])[0]
+
+
+def switch_backups(action):
+    service, = site.api.ok(200, 'GET', '/os-services?binary=cinder-backup')['services']
+    site.api.ok(200, 'PUT', '/os-services/' + action, {'host': service['host'], 'binary': 'cinder-backup'})
+
+
 with faulty_site(clock, s3) as site:
     demo, member = nova.demo_of(site.cloud), s3_client.clients(site.cloud)[1]
     with report.test('a protected backup has a date, and the name of its source', essential=True):
@@ -76,6 +85,22 @@ with faulty_site(clock, s3) as site:
         check(stored(demo, 'volumes') == stored(demo, 'backups') == [])
         until_seen('the days left', lambda: {days_left(point) for point in points(demo)}, {30}.__eq__)
         check(had <= backed_up() and restored(site, demo, good) == payload(1, SIZE))
+    with report.test('a run that has stored nothing gets no date when its volume is deleted'):
+        brief, later = new_volume(demo, 'brief'), new_volume(demo, 'later')
+        site.run('protect', 'now')
+        switch_backups('disable')
+        site.run('protect', 'now', '--detach')
+        failed = until_seen('the run', lambda: newest_point(brief), lambda point: point['fail_reason'])
+        site.api.delete('/volumes/' + brief['id'])
+        until_seen('the run', lambda: newest_point(brief), lambda point: point['status'] == 'error')
+        switch_backups('enable')
+        site.run('protect', 'now')
+        site.api.delete('/volumes/' + later['id'])   # Its new date shows that the dates were looked at again.
+        site.run('protect', 'now')
+        until_seen('the days left', lambda: days_left(newest_point(later)), (30).__eq__)
+        check(newest_point(brief)['keep_until'] is None)
+        command(demo, 'backup', 'delete', failed['id'])
+        until('only the good backups are left', lambda: newest_point(brief)['status'] == 'available')
     with report.test('root erases one point, which is logged and alerted'):
         last = points(demo, 'source_id=' + volume['id'])[0]
         check(last['id'] in site.run('protect', 'erase', '--id', last['id'], status=1))
