@@ -164,6 +164,8 @@ WAITS int http_body_read(struct http_request *rq, void *data, size_t capacity, s
     int                     rc;
 
     assert(capacity > 0);
+    if (c == NULL)   /* Another service of this process has asked, and gave no body. */
+        return -EINVAL;
     if (c->body.rc)
         return c->body.rc;
     if (!c->body.done && c->body.expect_pending && buffered(c) == 0) {

@@ -88,6 +88,7 @@ static int break_down(struct rest_call *call)
 {
     if (strcmp(call->param[0], "store") == 0)
         return -E_UNAVAILABLE;
+    http_failure_in_body(call->rq, 503);
     http_failure_excuse(call->rq);
     return rest_fail(call, 503, "The service is disabled.");
 }
@@ -96,7 +97,7 @@ WAITS static int ask_to_fail(struct rest_call *call)
 {
     const char *target = arena_printf(call->arena, "/fail/%s", call->param[0]);
 
-    return rest_ask(call->rest, call, "POST", target, NULL, NULL);
+    return rest_ask(call->rest, call, "POST", strcmp(call->param[0], "bodiless") ? target : "/things", NULL, NULL);
 }
 
 static int thing_rename(struct rest_call *call)
@@ -527,6 +528,7 @@ static void inside__failures_need_no_connection(struct ks *ks)
     open_bed(&b, ks);
     expect(&b, b.demo, NULL, "POST", "/v3/ask/store", NULL, 503);
     expect(&b, b.demo, NULL, "POST", "/v3/ask/disabled", NULL, 503);
+    expect(&b, b.demo, NULL, "POST", "/v3/ask/bodiless", NULL, 400);
     assert_int_equal(rest_inside(&b.rest, &(struct rest_inside) { .param = "disabled" }, break_down, &err), -E_UNAVAILABLE);
     assert_string_equal(err.text, "The service is disabled.");
     close_bed(&b);
