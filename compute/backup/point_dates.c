@@ -90,9 +90,19 @@ static int64_t choose_first_date(const struct recovery *recovery, const Rs__Reco
     return date;
 }
 
+/* A date would forbid the deletion of a run that holds nothing. But a run that a restored control store knows as
+ * unfinished may be whole at the target. */
+static bool has_surely_failed(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+{
+    return text_is(point->status, "error") &&
+           point->created_at >= target_last_restore(recovery->targets)->restored_at;
+}
+
 /* True: the point has changed. */
 static bool update_date(const struct recovery *recovery, Rs__RecoveryPoint *point)
 {
+    if (has_surely_failed(recovery, point))
+        return false;
     uint32_t deleted = count_deleted_sources(recovery, point);
     bool changes = !point->protection || lacks_date(point) || deleted != point->deleted_sources;
 
@@ -146,9 +156,6 @@ static bool needs_work(const struct recovery *recovery, const struct mirror_reco
     Rs__RecoveryPoint point = *POINT_OF(record);
 
     if (point.n_parts == 0 || point.stage != STAGE(DONE) || text_is(point.status, "error_deleting"))
-        return false;
-    /* A run that failed before its backups began has nothing to keep, and a date would forbid its deletion. */
-    if (text_is(point.status, "error") && point_count_parts(recovery, &point, PART_MISSING) == point.n_parts)
         return false;
     /* An imported point becomes protected when this cloud takes its backups over. */
     const Rs__CinderBackup *first = find_backup(recovery, point.parts[0]);

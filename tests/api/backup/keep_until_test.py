@@ -8,7 +8,7 @@ from testkit.advice import following
 from testkit.cloud import Report, check, payload, until, until_seen
 from testkit.fake_s3 import DAY_S, FakeS3
 from testkit.faulty_site import SIZE, Clock, faulty_site
-from testkit.kept_backups import admin_api, clean_up_project, kms_of, new_volume, restored, seconds_of
+from testkit.kept_backups import admin_api, clean_up_project, kms_of, new_volume, restored, seconds_of, switch_backups
 from testkit.recovery import answer, command, points, stored
 
 report, clock = Report(), Clock()
@@ -30,11 +30,6 @@ def chunks():
 
 def newest_point(volume):
     return points(demo, 'source_id=' + volume['id'])[0]
-
-
-def switch_backups(action):
-    service, = site.api.ok(200, 'GET', '/os-services?binary=cinder-backup')['services']
-    site.api.ok(200, 'PUT', '/os-services/' + action, {'host': service['host'], 'binary': 'cinder-backup'})
 
 
 with faulty_site(clock, s3) as site:
@@ -88,12 +83,12 @@ with faulty_site(clock, s3) as site:
     with report.test('a run that has stored nothing gets no date when its volume is deleted'):
         brief, later = new_volume(demo, 'brief'), new_volume(demo, 'later')
         site.run('protect', 'now')
-        switch_backups('disable')
+        switch_backups(site, 'disable')
         site.run('protect', 'now', '--detach')
         failed = until_seen('the run', lambda: newest_point(brief), lambda point: point['fail_reason'])
         site.api.delete('/volumes/' + brief['id'])
         until_seen('the run', lambda: newest_point(brief), lambda point: point['status'] == 'error')
-        switch_backups('enable')
+        switch_backups(site, 'enable')
         site.run('protect', 'now')
         site.api.delete('/volumes/' + later['id'])   # Its new date shows that the dates were looked at again.
         site.run('protect', 'now')

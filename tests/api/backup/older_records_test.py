@@ -7,8 +7,8 @@ from testkit.bucket_series import catalog
 from testkit.cloud import TOP, Report, check, until_seen
 from testkit.fake_s3 import FakeS3
 from testkit.faulty_site import Clock, faulty_site
-from testkit.kept_backups import new_volume
-from testkit.recovery import answer
+from testkit.kept_backups import new_volume, switch_backups
+from testkit.recovery import answer, points
 from testkit.restores import newest, restore
 
 BUCKETS = 'known', 'newer', 'deleted'
@@ -29,6 +29,10 @@ def dates():
 
 def buckets_in_catalog(recovery_key, objects):
     return tuple(name for name in BUCKETS if name in catalog(recovery_key, objects))
+
+
+def await_run(volume, condition):
+    until_seen('the run', lambda: points(site.nova, 'source_id=' + volume['id'])[0], condition)
 
 
 with faulty_site(clock, s3) as site:
@@ -62,4 +66,13 @@ with faulty_site(clock, s3) as site:
         site.run('protect', 'stop', '--all')
         site.run('protect', 'erase', '--project', 'admin', '--yes')
         check(not vault.current('bucket-'))
+    with report.test('a run that the older store knows as unfinished gets a date when it fails'):
+        volume = new_volume(site.nova, 'unfinished')
+        site.run('protect', 'start', 'far', '--project', 'admin')
+        switch_backups(site, 'disable')
+        site.run('protect', 'now', '--detach')
+        await_run(volume, lambda point: point['fail_reason'])
+        site.restore_store(site.save_store())
+        site.api.delete('/volumes/' + volume['id'])
+        await_run(volume, lambda point: point['status'] == 'error' and point['keep_until'])
 report.exit()

@@ -27,6 +27,12 @@ def new_volume(user, name):
     return await_volume(user, made['volume']['id'])
 
 
+def switch_backups(site, action):
+    """While the service is disabled, a run waits between its snapshot and its backup."""
+    service, = site.api.ok(200, 'GET', '/os-services?binary=cinder-backup')['services']
+    site.api.ok(200, 'PUT', '/os-services/' + action, {'host': service['host'], 'binary': 'cinder-backup'})
+
+
 def restored(site, user, point, *options):
     """The data of a volume's recovery point."""
     volume, = answer(user, 'backup', 'restore', point['id'], *options)['volume_ids']
