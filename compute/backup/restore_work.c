@@ -355,12 +355,27 @@ WAITS static int work_stage(struct attempt *a, const Rs__RecoveryRestore *restor
     return restore_server(a, point, restore);
 }
 
+/* Tells the project what holds the restore up, for as long as it does. -EAGAIN: the work goes on as usual. */
+WAITS static int note_delay(struct attempt *a, Rs__RecoveryRestore *restore, int rc)
+{
+    bool delayed = rc != -EAGAIN, noted = restore->fail_reason[0] != '\0';
+
+    if (delayed != noted) {
+        restore->fail_reason = delayed ? attempt_reason(a, rc) : "";
+        attempt_commit(a, NULL, &restore->base);
+    }
+    return rc;
+}
+
 WAITS static int advance_restore(struct attempt *a, Rs__RecoveryRestore *restore)
 {
     int rc = work_stage(a, restore);
 
-    if (rc == -EAGAIN || rc == -ECANCELED || (rc && attempt_may_pass(rc) && a->tries < BUSY_TRIES_MAX))
+    if (rc == -ECANCELED)
         return rc;
+    if (rc == -EAGAIN || (rc && attempt_may_pass(rc) && a->tries < BUSY_TRIES_MAX))
+        return note_delay(a, restore, rc);
+    restore->fail_reason = "";
     if (rc) {
         restore->status = "error";
         if (restore->stage != STAGE(SAVING) || rc != -E_CORRUPT)

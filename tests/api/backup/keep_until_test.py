@@ -96,6 +96,15 @@ with faulty_site(clock, s3) as site:
         check(newest_point(brief)['keep_until'] is None)
         command(demo, 'backup', 'delete', failed['id'])
         until('only the good backups are left', lambda: newest_point(brief)['status'] == 'available')
+    with report.test('a restore says that it waits for the disabled service, and then goes on'):
+        switch_backups(site, 'disable')
+        path = '/restores/' + answer(demo, 'backup', 'restore', good['id'], '--detach')['id']
+        until('it has a reason', lambda: 'cinder-backup' in (demo.ok(200, 'GET', path)['restore']['fail_reason'] or ''))
+        switch_backups(site, 'enable')
+        ended = until_seen('the restore', lambda: demo.ok(200, 'GET', path)['restore'],
+                           lambda restore: restore['status'] != 'restoring')
+        check((ended['status'], ended['fail_reason']) == ('completed', None))
+        site.api.delete('/volumes/' + ended['volume_ids'][0])
     with report.test('root erases one point, which is logged and alerted'):
         last = points(demo, 'source_id=' + volume['id'])[0]
         check(last['id'] in site.run('protect', 'erase', '--id', last['id'], status=1))
