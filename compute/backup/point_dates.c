@@ -90,18 +90,21 @@ static int64_t choose_first_date(const struct recovery *recovery, const Rs__Reco
     return date;
 }
 
-/* A date would forbid the deletion of a run that holds nothing. But a run that a restored control store knows as
- * unfinished may be whole at the target. */
-static bool has_surely_failed(const struct recovery *recovery, const Rs__RecoveryPoint *point)
+/* A date would forbid the deletion of such a run. A run that a restored control store knows as unfinished may be whole
+ * at the target, and a failed run of a server may have the only copy of another disk. */
+static bool holds_nothing(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
-    return text_is(point->status, "error") &&
-           point->created_at >= target_last_restore(recovery->targets)->restored_at;
+    if (!text_is(point->status, "error") ||
+        point->created_at < target_last_restore(recovery->targets)->restored_at)
+        return false;
+    return point_count_parts(recovery, point, PART_GOOD) == 0 &&
+           point_count_parts(recovery, point, PART_MAKING) == 0;
 }
 
 /* True: the point has changed. */
 static bool update_date(const struct recovery *recovery, Rs__RecoveryPoint *point)
 {
-    if (has_surely_failed(recovery, point))
+    if (holds_nothing(recovery, point))
         return false;
     uint32_t deleted = count_deleted_sources(recovery, point);
     bool changes = !point->protection || lacks_date(point) || deleted != point->deleted_sources;

@@ -358,10 +358,10 @@ WAITS static int work_stage(struct attempt *a, const Rs__RecoveryRestore *restor
 /* Tells the project what holds the restore up, for as long as it does. -EAGAIN: the work goes on as usual. */
 WAITS static int note_delay(struct attempt *a, Rs__RecoveryRestore *restore, int rc)
 {
-    bool delayed = rc != -EAGAIN, noted = restore->fail_reason[0] != '\0';
+    char *reason = rc == -EAGAIN ? "" : attempt_reason(a, rc);
 
-    if (delayed != noted) {
-        restore->fail_reason = delayed ? attempt_reason(a, rc) : "";
+    if (!text_is(restore->fail_reason, reason)) {
+        restore->fail_reason = reason;
         attempt_commit(a, NULL, &restore->base);
     }
     return rc;
