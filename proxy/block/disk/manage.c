@@ -10,7 +10,7 @@
 #include "proxy/block/disk/shared_io.h"
 #include "storage/device/mutant.h"
 
-enum { SNAPSHOT_TRIES = 3, RECLAIM_PROBE_MS = 10 * 1000 };
+enum { SNAPSHOT_TRIES = 3, RECLAIM_PROBE_MS = 10 * 1000, OPENING_LOOK_MS = 20, REACH_TRIES = 5 };
 
 /* --- On this process. --- */
 
@@ -24,6 +24,13 @@ static struct disk *find_open(struct disk_service *s, const struct disk_id *id)
         d->wanted = d->state == DISK_CLOSING;
     }
     return NULL;
+}
+
+static bool is_being_opened(struct disk_service *s, const struct disk_id *id)
+{
+    const struct disk *disk = disk_find_local(s, id, NULL);
+
+    return disk && disk->state == DISK_OPENING;
 }
 
 static int grow(void *ctx, bool exists, struct head *head, struct error *err)
@@ -81,6 +88,8 @@ WAITS static int answer_if_open(struct disk_service *s, const struct disk_id *id
     if (ask->what == RS__DISK_ASK__WHAT__PRESENT && (!s->first || s->first->has_successor))
         return error_set(err, -E_UNAVAILABLE, "the node's next process may have the disk open");
     struct disk *disk = find_open(s, id);
+    if (!disk && ask->what == RS__DISK_ASK__WHAT__NOTHING && is_being_opened(s, id))
+        return error_set(err, -EBUSY, "the disk is being opened");
     if (!disk)
         return error_set(err, -ENOENT, "the disk is not open here");
     disk->handles++;
@@ -243,9 +252,24 @@ WAITS static struct disk *find_local(struct disk_service *s, const struct disk_i
     return disk;
 }
 
+/* A node that is still opening the disk must not pass for one that has lost it. -ENOENT: it does not have the disk. */
+WAITS static int await_owner(struct disk_service *s, uint32_t owner, const struct disk_id *id, int64_t deadline, struct error *err)
+{
+    struct ask ask = { .what = RS__DISK_ASK__WHAT__NOTHING };
+    int        rc;
+
+    while ((rc = ask_node(s, owner, id, &ask, deadline, err)) == -EBUSY) {
+        if (env_now(s->env) + OPENING_LOOK_MS * NS_PER_MS >= deadline)
+            return error_set(err, -E_UNAVAILABLE, "node %u is still opening the disk", owner);
+        rc = task_sleep(OPENING_LOOK_MS * NS_PER_MS);
+        if (rc)
+            return rc;
+    }
+    return rc;
+}
+
 WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err)
 {
-    struct ask   ask = { .what = RS__DISK_ASK__WHAT__NOTHING };
     struct head  head = { 0 };
     struct shard shard;
     int          rc;
@@ -260,12 +284,13 @@ WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t de
     if (rc == 0 && (head.dying || head.forming))
         rc = error_set(err, -ENOENT, "there is no such disk");
     if (rc == 0 && head.owner && head.owner != s->env->node_id) {
-        rc = ask_node(s, head.owner, id, &ask, deadline, err);
+        rc = await_owner(s, head.owner, id, deadline, err);
         if (rc == 0)
             ret_found->node = head.owner;
         else if (rc == -ENOENT || rc == -ENOSYS)
             rc = 0;   /* It was, and died; perhaps the node does not serve disks any more. */
     }
+    ret_found->epoch = head.epoch;
     head_done(&head);
     disk_shard_drop(&shard);
     return rc;
@@ -273,11 +298,16 @@ WAITS int disk_find(struct disk_service *s, const struct disk_id *id, int64_t de
 
 WAITS int disk_reach(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct found *ret_found, struct error *err)
 {
-    int rc = disk_find(s, id, deadline, ret_found, err);
+    for (int i = 0; i < REACH_TRIES; i++) {
+        int rc = disk_find(s, id, deadline, ret_found, err);
 
-    if (rc == 0 && !ret_found->disk && !ret_found->node)
-        rc = disk_open(s, id, NULL, 0, deadline, &ret_found->disk, err);
-    return rc;
+        if (rc || ret_found->disk || ret_found->node)
+            return rc;
+        rc = disk_open_unclaimed(s, id, ret_found->epoch, deadline, &ret_found->disk, err);
+        if (rc != -EBUSY)
+            return rc;
+    }
+    return error_set(err, -E_UNAVAILABLE, "other nodes keep opening the disk");
 }
 
 WAITS int found_ask(struct disk_service *s, const struct found *found, const struct disk_id *id, struct ask *ask, int64_t deadline,

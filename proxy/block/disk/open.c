@@ -409,6 +409,7 @@ struct take {
     bool            recovers;
     bool            background;     /* Then only in ... */
     uint64_t        epoch;          /* ... this epoch. */
+    bool            yields;         /* To another node that has come since that epoch. */
 };
 
 static int take_over(void *ctx, bool exists, struct head *head, struct error *err)
@@ -418,6 +419,8 @@ static int take_over(void *ctx, bool exists, struct head *head, struct error *er
     if (!exists || head->dying || head->forming)
         return error_set(err, -ENOENT, "there is no such disk");
     if (t->background && head->epoch != t->epoch)
+        return error_set(err, -EBUSY, "the disk is in use");
+    if (t->yields && head->epoch != t->epoch && head->owner && head->owner != t->node)
         return error_set(err, -EBUSY, "the disk is in use");
     if (head->owner && head->journals)   /* Until they are replayed. */
         head->written_seq = UINT64_MAX;
@@ -484,7 +487,8 @@ WAITS static int start_writing(struct disk *disk, bool recovers, struct error *e
 WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error *err)
 {
     struct disk_service *s = disk->service;
-    struct take          take = { .node = s->env->node_id, .background = disk->background, .epoch = disk->head.epoch };
+    struct take          take = { .node = s->env->node_id, .background = disk->background, .epoch = disk->head.epoch,
+                                  .yields = disk->yields };
     int64_t              begun = env_now(s->env);
     char                 name[2 * DISK_ID_BYTES + 1];
     int                  rc;

@@ -267,6 +267,7 @@ struct disk {
     bool                 of_snapshot, read_only;
     bool                 inspected;               /* See disk_inspect(). */
     bool                 background;              /* See disk_open_background(). */
+    bool                 yields;                  /* See disk_open_unclaimed(). */
     bool                 impatient;               /* Reads give up soon: what they look for may have been deleted. */
     bool                 indexes_repaired;        /* See group_recover.c. */
     bool                 view_loaded;
@@ -461,6 +462,9 @@ WAITS int disk_inspect_view(struct disk_service *s, const struct disk_id *id, co
  * -EBUSY: the disk is not in that epoch. */
 WAITS int disk_open_background(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
                                struct error *err);
+/* As disk_open() for writing, but deposes no client. -EBUSY: another node has opened the disk since that epoch. */
+WAITS int disk_open_unclaimed(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
+                              struct error *err);
 
 WAITS int disk_open_reader(struct disk_service *s, const struct disk_id *id, int64_t deadline, struct disk **ret_disk, struct error *err);   /* Never shared. */
 
@@ -742,7 +746,7 @@ WAITS int group_recover(struct disk *disk, const struct passage *index, struct e
 WAITS int view_load(struct disk *disk, const struct view *view, struct error *err);
 /* Makes an inspected view the 'later' one, if that only adds indexes to it. Otherwise the view stays. After a failure it is of no use. */
 WAITS int view_advance(struct disk *disk, const struct view *later, bool *ret_advanced, struct error *err);
-WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);   /* A background disk has its expected epoch in 'head'. */
+WAITS int disk_start(struct disk *disk, int64_t deadline, struct error *err);   /* A background or yielding disk has its expected epoch in 'head'. */
 
 /* --- snapshot.c --- */
 int       disk_hold(struct disk *disk, uint64_t *ret_token);
@@ -798,6 +802,7 @@ WAITS int child_remove(struct disk_service *s, const struct disk_id *parent, con
 struct found {
     struct disk *disk;                            /* This process: a handle. */
     uint32_t     node;                            /* Another one. Neither: nobody. */
+    uint64_t     epoch;                           /* In which nobody had it. */
 };
 struct ask {
     Rs__DiskAsk__What what;

@@ -334,8 +334,8 @@ static void adopt_payer(struct disk *disk)
         disk->payer = flow;
 }
 
-WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags, int64_t deadline,
-                           struct disk **ret_disk, struct error *err)
+WAITS static int open_here(struct disk_service *s, const struct disk_id *id, const struct disk_id *snapshot, int flags,
+                           const uint64_t *unclaimed_in, int64_t deadline, struct disk **ret_disk, struct error *err)
 {
     struct disk *disk;
     int          rc;
@@ -372,6 +372,10 @@ WAITS static int open_here(struct disk_service *s, const struct disk_id *id, con
     disk->read_only = disk->of_snapshot = snapshot != NULL;
     if (snapshot)
         disk->snapshot = *snapshot;
+    if (unclaimed_in) {
+        disk->yields = true;
+        disk->head.epoch = *unclaimed_in;
+    }
     return open_ends(disk, disk_start(disk, deadline, err), ret_disk);
 }
 
@@ -382,7 +386,19 @@ WAITS int disk_open(struct disk_service *s, const struct disk_id *id, const stru
     struct task_visit    visit;
 
     task_visit(&visit, home->env);
-    int rc = open_here(home, id, snapshot, flags, deadline, ret_disk, err);
+    int rc = open_here(home, id, snapshot, flags, NULL, deadline, ret_disk, err);
+    task_visit_end(&visit);
+    return rc;
+}
+
+WAITS int disk_open_unclaimed(struct disk_service *s, const struct disk_id *id, uint64_t epoch, int64_t deadline, struct disk **ret_disk,
+                              struct error *err)
+{
+    struct disk_service *home = disk_service_for(s, id);
+    struct task_visit    visit;
+
+    task_visit(&visit, home->env);
+    int rc = open_here(home, id, NULL, 0, &epoch, deadline, ret_disk, err);
     task_visit_end(&visit);
     return rc;
 }
