@@ -315,8 +315,14 @@ WAITS int found_ask(struct disk_service *s, const struct found *found, const str
 {
     struct task_visit visit;
 
-    if (!found->disk)
-        return ask_node(s, found->node, id, ask, deadline, err);
+    if (!found->disk) {
+        int rc = ask_node(s, found->node, id, ask, deadline, err);
+
+        /* Jobs give up on -ENOENT, which says that the disk is gone. A migration begins anew by itself. */
+        if (rc == -ENOENT && ask->what != RS__DISK_ASK__WHAT__MIGRATE)
+            return error_set(err, -E_UNAVAILABLE, "node %u has closed the disk meanwhile", found->node);
+        return rc;
+    }
     task_visit(&visit, found->disk->service->env);
     int rc = answer(found->disk, ask, deadline, err);
     task_visit_end(&visit);

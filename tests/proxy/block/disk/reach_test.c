@@ -57,6 +57,21 @@ static void asked_while_opening(struct disk_cluster *f)
     disk_close(disk);
 }
 
+static void closed_meanwhile(struct disk_cluster *f)
+{
+    struct found found = {.node = f->rows->env->node_id};
+    struct ask hold = {.what = RS__DISK_ASK__WHAT__HOLD};
+
+    assert_int_equal(disk_create(f->service, &id, &shape, f->soon, NULL), 0);
+    assert_int_equal(found_ask(f->service, &found, &id, &hold, f->soon, NULL), -E_UNAVAILABLE);
+}
+
+static void reach__a_writer_that_has_closed_is_no_missing_disk(void **state)
+{
+    (void)state;
+    disk_cluster_run(closed_meanwhile);
+}
+
 static void reach__yields_to_a_node_that_came_after_the_search(void **state)
 {
     (void)state;
@@ -72,6 +87,7 @@ static void reach__an_opening_node_does_not_deny_the_disk(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(reach__a_writer_that_has_closed_is_no_missing_disk),
         cmocka_unit_test(reach__yields_to_a_node_that_came_after_the_search),
         cmocka_unit_test(reach__an_opening_node_does_not_deny_the_disk),
     };
