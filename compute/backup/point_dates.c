@@ -90,8 +90,8 @@ static int64_t choose_first_date(const struct recovery *recovery, const Rs__Reco
     return date;
 }
 
-/* A date would forbid the deletion of such a run. A run that a restored control store knows as unfinished may be whole
- * at the target, and a failed run of a server may have the only copy of another disk. */
+/* True for a failed run without data, whose deletion no keep-until date may forbid. Two kinds of failed run do not count.
+ * A run from before the control store's restore may be whole at the target. A server's run may have one whole disk. */
 static bool holds_nothing(const struct recovery *recovery, const Rs__RecoveryPoint *point)
 {
     if (!text_is(point->status, "error") ||
