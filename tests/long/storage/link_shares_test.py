@@ -4,6 +4,8 @@
 Each case counts the bytes of both projects until a fixed total has moved. Arguments pick cases by a word."""
 import concurrent.futures
 import http.client
+import socket
+import struct
 import sys
 import threading
 import time
@@ -18,6 +20,7 @@ FEW, MANY = 4, 32
 SETTLE_BYTES, COUNTED_BYTES = 250 * MIB, 250 * MIB
 DATA = payload(1, MIB) * 8
 LIMIT = 'root tbf rate 250mbit burst 128k latency 5ms'.split()
+BYTES_ACKED = struct.Struct('120xQ')  # tcpi_bytes_acked in Linux's struct tcp_info.
 ADDRESSES = [f'10.77.0.{100 + i}' for i in range(FEW + MANY)]
 
 
@@ -27,7 +30,15 @@ class Stream:
     def __init__(self, client, address, pause=0):
         self.connection = http.client.HTTPConnection(client.host, client.port, 120, (address, 0))
         self.path, self.headers = client.path + '/c/', {'X-Auth-Token': client.token}
-        self.bytes, self.pause = 0, pause
+        self.downloaded, self.pause = 0, pause
+        self.connection.connect()
+
+    def moved(self):
+        """Unfinished uploads count too: a crowd's uploads end in waves, each almost as large as COUNTED_BYTES."""
+        if self.downloaded:
+            return self.downloaded
+        info = self.connection.sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, BYTES_ACKED.size)
+        return BYTES_ACKED.unpack(info)[0]
 
     def download(self, stop):
         self.connection.request('GET', self.path + 'o', headers=self.headers)
@@ -36,14 +47,13 @@ class Stream:
             if stop.wait(self.pause):
                 return
             check(answer.read(PIECE_BYTES) == DATA[at:at + PIECE_BYTES])
-            self.bytes += PIECE_BYTES
+            self.downloaded += PIECE_BYTES
 
     def upload(self, stop):
         self.connection.request('PUT', f'{self.path}{id(self)}', DATA[:2 * MIB], self.headers)
         answer = self.connection.getresponse()
         check(answer.status == 201, answer.status)
         answer.read()
-        self.bytes += 2 * MIB
 
     def repeat(self, transfer, stop):
         while not stop.is_set():
@@ -53,8 +63,9 @@ class Stream:
 
 def share_of_few(transfer, few, many):
     def count_after(total):
-        until('the bytes move', lambda: sum(stream.bytes for stream in few + many) >= total, 300)
-        return [sum(stream.bytes for stream in streams) for streams in (few, few + many)]
+        until('the bytes move', lambda: sum(stream.moved() for stream in few + many) >= total, 300)
+        moved = [stream.moved() for stream in few + many]
+        return sum(moved[:len(few)]), sum(moved)
     stop = threading.Event()
     with concurrent.futures.ThreadPoolExecutor(len(few + many)) as pool:
         jobs = [pool.submit(stream.repeat, transfer, stop) for stream in many + few]
