@@ -424,7 +424,9 @@ static void fit_window(struct conn *conn, size_t bytes_read)
     /* The window stays narrow between two uploads, or the next one would begin with a burst. */
     if ((task_flow().flow_class != FLOW_INTERACTIVE || conn->pace->wide_window) &&
         now_of(conn) < node_cut.valid_until && conn_link_is_shared(conn)) {
-        narrow_window(conn, window);
+        int owed = conn_upload_owed_window(&conn->pace->upload, conn);
+
+        narrow_window(conn, window > owed ? window : owed);
     } else if (conn->pace->wide_window) {
         narrow_window(conn, conn->pace->wide_window); /* Learns whether the buffer has grown. */
         conn_limit_window(conn, conn->pace->wide_window);

@@ -87,7 +87,8 @@ struct tcp_arrivals conn_read_arrivals(const struct conn *conn)
     if (ioctl(conn_socket(conn), SIOCINQ, &unread) != 0 || unread > capacity)
         unread = capacity;
     return (struct tcp_arrivals){.out_of_order = info.tcpi_rcv_ooopack,
-                                 .free_bytes = (uint32_t)(capacity - unread)};
+                                 .free_bytes = (uint32_t)(capacity - unread),
+                                 .round_trip = info.tcpi_rcv_rtt * NS_PER_US};
 }
 
 bool conn_is_loopback(const struct conn *conn)

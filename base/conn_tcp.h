@@ -33,6 +33,7 @@ bool conn_read_progress(const struct conn *conn,
 struct tcp_arrivals {
     uint32_t out_of_order; /* Packets since the connection began. */
     uint32_t free_bytes;   /* Roughly, in the receive buffer. */
+    int64_t round_trip;    /* In ns, as estimated from the data that arrives. */
 };
 struct tcp_arrivals conn_read_arrivals(const struct conn *conn); /* Zeros where the kernel does not tell. */
 

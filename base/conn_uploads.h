@@ -16,4 +16,7 @@ struct conn_upload {
 WAITS void conn_upload_await_share(struct conn_upload *upload, struct conn *conn, size_t bytes_read,
                                    bool queued);
 
+/* The least receive window that gives the task's project its share. 0 if the connection has not been uploading. */
+int conn_upload_owed_window(const struct conn_upload *upload, struct conn *conn);
+
 #endif

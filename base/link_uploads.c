@@ -2,6 +2,7 @@
 #include "base/link_uploads.h"
 
 #include <assert.h>
+#include <limits.h>
 #include <math.h>
 
 #include "base/env.h"
@@ -16,7 +17,9 @@ enum {
     FILLING_MAX_MS = 1500,
     CATCH_UP_MS = 3,     /* The event loop's timers are coarse. */
     WAIT_MAX_MS = 15000, /* Well below the time-outs of clients. */
-    FORGET_MS = 5000     /* Without a cut. */
+    FORGET_MS = 5000,    /* Without a cut. */
+    /* Windows are sized for no longer round trip, because a receiver's estimate includes the sender's pauses. */
+    ROUND_TRIP_MAX_MS = 30
 };
 
 static const double AVERAGE_S = 0.2, DEEPEST_CUT = 0.5, SLIGHTEST_CUT = 0.9;
@@ -24,6 +27,8 @@ static const double AVERAGE_S = 0.2, DEEPEST_CUT = 0.5, SLIGHTEST_CUT = 0.9;
 static const double GROWTH_PER_S2 = 0.7;
 /* Below this part of the full rate, the others have not used what the last cut freed. Another cut would not help them. */
 static const double BUSY = 0.8;
+/* A project is owed this part of an equal share. Windows for whole shares would keep a queue from draining. */
+static const double OWED = 0.95;
 
 static double to_seconds(int64_t ns)
 {
@@ -107,7 +112,8 @@ static void finish_sample(struct link_uploads *uploads, int64_t now)
         }
         if (present == 1)
             project->limit = 0;
-        project->congested = 0;
+        project->senders = project->reports;
+        project->congested = project->reports = 0;
     }
 }
 
@@ -134,6 +140,7 @@ void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_
     /* On a very full link, a newcomer gets too few packets through to show its losses. */
     bool is_new = now - report->previous_at >= CONGESTED_MS * NS_PER_MS && uploader->rate < RATE_MIN;
 
+    uploader->reports++;
     uploader->congested += report->congested;
     if (report->congested || is_new)
         uploader->congested_until = now + CONGESTED_MS * NS_PER_MS;
@@ -142,6 +149,29 @@ void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_
         uploader->filling_until =
             add_transfer_time(uploader->filling_until, report->free_bytes, uploads->full_rate,
                               uploader->filling_from + FILLING_MAX_MS * NS_PER_MS);
+}
+
+int link_uploads_owed_window(const struct link_uploads *uploads, uint32_t project, int64_t round_trip)
+{
+    const struct link_uploader *own = uploads->projects, *end = own + LINK_UPLOADERS;
+
+    while (own < end && own->project != project)
+        own++;
+    if (own == end || own->senders == 0)
+        return 0;
+    /* Slower projects may want no more than they have, so only the faster ones count as sharers. */
+    double shared = own->rate;
+    uint32_t sharers = 1;
+    for (const struct link_uploader *other = uploads->projects; other < end; other++) {
+        if (other->rate > own->rate) {
+            shared += other->rate;
+            sharers++;
+        }
+    }
+    if (sharers == 1)
+        return 0;
+    double seconds = fmin(to_seconds(round_trip), to_seconds(ROUND_TRIP_MAX_MS * NS_PER_MS));
+    return (int)fmin(INT_MAX, OWED * shared / sharers / own->senders * seconds);
 }
 
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project)

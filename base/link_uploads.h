@@ -19,6 +19,8 @@ struct link_uploader {
     uint32_t project;
     uint64_t bytes;     /* In this sample. */
     uint32_t congested; /* Connections, in this sample. */
+    uint32_t reports;   /* In this sample. */
+    uint32_t senders;   /* Connections that reported in the last sample. */
     double rate;
     double limit; /* 0: none. */
     int64_t present_until, congested_until, cut_at, read_at;
@@ -42,6 +44,9 @@ struct link_upload_report {
 void link_uploads_note_read(struct link_uploads *uploads, int64_t now, uint32_t project, uint64_t bytes);
 void link_uploads_note_report(struct link_uploads *uploads, int64_t now, uint32_t project,
                               const struct link_upload_report *report);
+/* The least receive window for each connection of a project that is slower than another, else 0.
+ * Windows that only follow their rate shrink under a queue, until all connections are equally slow. */
+int link_uploads_owed_window(const struct link_uploads *uploads, uint32_t project, int64_t round_trip);
 /* A reader first waits for this time, which may move on meanwhile. */
 int64_t link_uploads_paused_until(struct link_uploads *uploads, uint32_t project);
 /* Then it pays for its bytes. Returns when it may go on, or 0 if the project has no limit. */
