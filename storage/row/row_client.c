@@ -159,7 +159,7 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->replicas = ring_replicas(ring);
     target->joining = target->skip = 0;
     target->mark = 0;
-    target->moved = target->stale = target->outbid = target->lift = false;
+    target->moved = target->stale = target->outbid = target->lift = target->met_move = false;
     target->placed = true;
     target->asked = NULL;
     target->place = NULL;

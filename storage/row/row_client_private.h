@@ -56,6 +56,7 @@ struct row_target {
     bool                moved;                      /* A replica refused since the ring has changed. */
     bool                stale;                      /* ... or since the shard's configuration has. */
     bool                outbid;                     /* ... or since it has a higher ballot, in the last vote. */
+    bool                met_move;                   /* A split or merge has stopped the operation. */
     bool                placed;                     /* Just these replicas are meant: see storage/row/row_pieces.h. */
     bool                lift;                       /* A value that a quorum holds gets the new ballot all the same. */
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
@@ -146,6 +147,8 @@ WAITS int row_vote_here(struct row_target *target, const struct row_proposal *pr
                         struct ballot *ret_highest, bool *ret_existed);
 /* After -E_UNSURE: did the vote fail for another writer's ballot, so that the replicas may know the outcome? */
 static inline bool row_vote_collided(const struct row_target *target) { return target->outbid && !target->moved && !target->stale; }
+/* The error text for an unknown outcome with 'met_move'. */
+#define ROW_MET_MOVE_TEXT "the write met a shard's split or merge, and its outcome is unknown"
 /* Which refusal to report when nobody accepted: what the caller can act on first. */
 int row_telling(int a, int b);
 

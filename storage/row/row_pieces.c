@@ -519,11 +519,13 @@ WAITS bool row_target_refresh(struct row_target *target, int64_t deadline)
     if (rc)
         return false;
     known = find_known(target->client, shard->id);
-    if (!known || !fits(known->division, shard->config) || pieces_closed(known->division->map, target->name))
+    if (!known || !fits(known->division, shard->config))
         return false;
     memcpy(id, target->shard->id, SHARD_ID_BYTES);
-    if (row_target_piece(&now, target->client, shard, known->division, pieces_find(known->division->map, target->name), &place, NULL) ||
-        memcmp(place.id, id, SHARD_ID_BYTES) != 0 || now.epoch != target->epoch)
+    if (row_target_piece(&now, target->client, shard, known->division, pieces_find(known->division->map, target->name), &place, NULL))
+        return false;
+    target->met_move = pieces_closed(known->division->map, target->name) || memcmp(place.id, id, SHARD_ID_BYTES) != 0;
+    if (target->met_move || now.epoch != target->epoch)
         return false;
     *target->place = place;
     target->shard = target->place;

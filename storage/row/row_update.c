@@ -408,7 +408,10 @@ WAITS static bool follow_map(struct proposer *p)
     if (ballot_is_zero(p->history_since))
         return false;
     p->target->stale = true;
-    return row_target_refresh_writable(p->target, p->deadline) && p->target->moves == moves;
+    if (!row_target_refresh_writable(p->target, p->deadline))
+        return false;
+    p->target->met_move = p->target->moves != moves;
+    return !p->target->met_move;
 }
 
 WAITS static int try_ballots(struct proposer *p, struct row_turn *turn)
@@ -498,7 +501,7 @@ WAITS static int update(struct row_client *client, const struct shard *shard, st
                         const struct proposer *fresh, struct row_state *ret_before, struct ballot *ret_ballot)
 {
     struct error *err = fresh->err;
-    struct row_target target;
+    struct row_target target = {.met_move = false};
     struct proposer p;
     struct shard place;
     uint32_t tries = 0;
@@ -521,6 +524,8 @@ WAITS static int update(struct row_client *client, const struct shard *shard, st
         *ret_before = p.before;
     if (rc == -E_UNSURE)
         counter_inc(row_update_unsure);
+    if (rc == -E_UNSURE && target.met_move)
+        error_set(err, rc, ROW_MET_MOVE_TEXT);
     if (rc && err && !err->code)
         error_set(err, rc, "row update: %s", error_text(rc));
     if (rc == 0 && ret_ballot)

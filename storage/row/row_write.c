@@ -195,7 +195,7 @@ WAITS int row_write(struct row_client *client, const struct shard *shard, struct
                     const Rs__RowValue *value, int64_t deadline, struct ballot *ret_ballot, bool *ret_existed,
                     struct error *err)
 {
-    struct row_target   target;
+    struct row_target   target = { .met_move = false };
     struct row_proposal proposal;
     struct shard        place;
     bool                existed = false;
@@ -212,6 +212,8 @@ WAITS int row_write(struct row_client *client, const struct shard *shard, struct
     row_proposal_done(&proposal);
     if (rc == -E_UNSURE)
         counter_inc(row_write_unsure);
+    if (rc == -E_UNSURE && target.met_move)
+        return error_set(err, rc, ROW_MET_MOVE_TEXT);
     if (rc)
         return error_set(err, rc == -E_OUTBID ? -E_UNAVAILABLE : rc, "row write: %s", error_text(rc));
     if (ret_ballot)
