@@ -1,6 +1,7 @@
 """Backups of buckets that change meanwhile."""
 import concurrent.futures
 import contextlib
+import re
 import subprocess
 import threading
 
@@ -61,17 +62,32 @@ def differing(one, other):
 
 class Churn:
     """Random Swift writes, each through any of the clients and begun after the one before was acknowledged. So a backup
-    must be exactly one of 'states'. No write may fail."""
+    must be exactly one of 'states'. No write may fail, unless the log of one of 'machines' blames a shard's move."""
 
-    def __init__(self, clients, container, rng, count=160):
+    def __init__(self, clients, container, rng, count=160, machines=()):
         self.clients, self.container, self.rng, self.states = clients, container, rng, [{}]
+        self.machines = machines
         check(clients[0].call('PUT', '/' + container)[0] == 201)
         for number in range(count):
             self.put(f'inbox/{number:03}')
 
+    def met_move(self, answer):
+        """Does a log blame this answer on a shard's split or merge? The manual tells clients to repeat such a write."""
+        def logs():
+            return ''.join(machine.log() for machine in self.machines)
+        if answer[0] != 503 or not self.machines:
+            return False
+        request = 'req=' + answer[1]['x-trans-id']
+        until('the request is logged', lambda: f'event=http.request {request} ' in logs())
+        return bool(re.search(f'{request} .*split or merge', logs()))
+
     def write(self, method, name, result, body=None, headers=None):
-        answer = self.rng.choice(self.clients).call(method, f'/{self.container}/{name}', body, headers)
-        check(answer[0] < 300, (method, name, answer))
+        client, path = self.rng.choice(self.clients), f'/{self.container}/{name}'
+        answer = client.call(method, path, body, headers)
+        repeated = self.met_move(answer)
+        if repeated:
+            answer = client.call(method, path, body, headers)
+        check(answer[0] < 300 or (repeated and (method, answer[0]) == ('DELETE', 404)), (method, name, answer))
         self.states.append({key: value for key, value in (self.states[-1] | {name: result}).items() if value})
 
     def put(self, name):

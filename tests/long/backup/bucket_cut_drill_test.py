@@ -122,7 +122,8 @@ class Drill:
 
     def churn(self):
         """A sharded bucket is written through all proxies without pause, and its backup is a state that it had"""
-        churn = Churn([machine.client() for machine in self.rack.machines], 'busy', self.rng)
+        machines = self.rack.machines
+        churn = Churn([machine.client() for machine in machines], 'busy', self.rng, machines=machines)
         until('the bucket is sharded', lambda: self.total('gc_pieces_split'))
         since = len(churn.states)
         with churn.running() as await_writes, self.during_backup():
@@ -132,9 +133,11 @@ class Drill:
         self.rest()
 
     def freeze(self):
-        """While a machine is silent, cuts are taken and no write fails"""
+        """While a machine is silent, cuts are taken and the silence fails no write"""
         silent = min(self.rack.machines[1:], key=lambda machine: machine.counter('row_cuts_taken'))
-        churn = Churn([machine.client() for machine in self.rack.others(silent)], 'degraded', self.rng, 20)
+        others = self.rack.others(silent)
+        # The rows that the cut keeps make this small bucket split too.
+        churn = Churn([machine.client() for machine in others], 'degraded', self.rng, 20, machines=others)
         silent.freeze()
         until('health names the machine',
               lambda: any(one['name'] == 'node_down' for one in self.first.health()['checks']))
