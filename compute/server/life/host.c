@@ -638,7 +638,8 @@ WAITS static int await_sign(struct nova *nova, int seconds)
     int64_t     began = env_now(env);
     int         rc = 0;
 
-    for (int s = 0; s < seconds && rc == 0; s++) {
+    /* The wait goes by the clock: a node that was frozen must not sleep out the rest, and count as down meanwhile. */
+    while (rc == 0 && env_now(env) < began + seconds * NS_PER_S) {
         rc = task_sleep(NS_PER_S);
         if (env_wall_stepped(env, began - NS_PER_S) || has_news(nova))
             break;
