@@ -632,14 +632,14 @@ static bool has_news(const struct nova *nova)
 }
 
 /* When the clocks jump, the last sign of life looks old, so the next is due at once. */
-WAITS static int await_sign(struct nova *nova, int seconds)
+WAITS static int await_sign(struct nova *nova, int64_t due)
 {
     struct env *env = nova->options.env;
     int64_t     began = env_now(env);
     int         rc = 0;
 
-    /* The wait goes by the clock: a node that was frozen must not sleep out the rest, and count as down meanwhile. */
-    while (rc == 0 && env_now(env) < began + seconds * NS_PER_S) {
+    /* The wait goes by the clock, so a heartbeat that fell due during a freeze is sent at once. */
+    while (rc == 0 && env_now(env) < due) {
         rc = task_sleep(NS_PER_S);
         if (env_wall_stepped(env, began - NS_PER_S) || has_news(nova))
             break;
@@ -652,9 +652,14 @@ WAITS static void live(void *arg)
 {
     enum { RETRY_S = 2 };
     struct nova *nova = arg;
+    struct env  *env = nova->options.env;
+    int64_t      due = env_now(env) + SERVER_ALIVE_S * NS_PER_S;
 
-    for (int rc = 0; await_sign(nova, rc ? RETRY_S : SERVER_ALIVE_S) == 0;)
-        rc = sign(nova, find_host(nova) == NULL);   /* An admin may have deleted it. */
+    while (await_sign(nova, due) == 0) {
+        due = env_now(env) + SERVER_ALIVE_S * NS_PER_S;   /* From the heartbeat's time, because its commit may be slow. */
+        if (sign(nova, find_host(nova) == NULL))          /* An admin may have deleted it. */
+            due = env_now(env) + RETRY_S * NS_PER_S;
+    }
 }
 
 /* Apart from the signs of life, which must go on while libvirt hangs. */

@@ -26,14 +26,16 @@ def main():
     with Cloud() as cloud, report.test('A heartbeat that fell due while the node was frozen is sent at its return'):
         api, pid = nova.Api(cloud, 'admin', PASSWORD), cloud.process.process.pid
         until('the host has started', lambda: api.ok(200, 'GET', '/os-services?binary=nova-compute')['services'])
-        before = last_heartbeat(api)
+        first = last_heartbeat(api)
+        until('a period begins', lambda: last_heartbeat(api) > first, 3 * PERIOD_S)
         os.kill(pid, signal.SIGSTOP)
         try:
-            time.sleep(PERIOD_S)   # The fault itself.
+            time.sleep(PERIOD_S)   # The freeze lasts a whole period, so a heartbeat falls due.
         finally:
             returned = time.time()
             os.kill(pid, signal.SIGCONT)
-        until('the next heartbeat', lambda: last_heartbeat(api) > before, 3 * PERIOD_S)
+        # The API gives whole seconds at worst.
+        until('the next heartbeat', lambda: last_heartbeat(api) > returned - 2, 3 * PERIOD_S)
         check(last_heartbeat(api) - returned < PERIOD_S / 2)
     report.exit()
 

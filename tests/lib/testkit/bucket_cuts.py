@@ -72,7 +72,7 @@ class Churn:
             self.put(f'inbox/{number:03}')
 
     def met_move(self, answer):
-        """Does a log blame this answer on a shard's split or merge? The manual tells clients to repeat such a write."""
+        """Does a log blame this answer on a shard's split or merge? Clients may repeat such a write."""
         def logs():
             return ''.join(machine.log() for machine in self.machines)
         if answer[0] != 503 or not self.machines:
