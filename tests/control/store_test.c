@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/rpc.h"
 #include "control/store.h"
+#include "tests/lib/crash_copy.h"
 #include "tests/lib/etcd.h"
 #include "tests/lib/test.h"
 
@@ -611,7 +612,7 @@ static void range__and_watch_join_without_gap(struct fixture *f)
 /* A copy of the files at any moment is what kill -9 leaves: everything answered must be in it. */
 static void crash__after_each_answer_nothing_is_lost(struct fixture *f)
 {
-    char            command[512], copy[80], key[16];
+    char            copy[80], key[16];
     struct control *other;
     struct error    err;
 
@@ -621,8 +622,7 @@ static void crash__after_each_answer_nothing_is_lost(struct fixture *f)
         uint64_t revision = put(f, key, "1");
         if (i % 4 == 3)
             assert_int_equal(control_delete(f->control, str(key), &revision), 0);
-        snprintf(command, sizeof command, "rm -rf %s; cp -r %s %s; rm -f %s/index/LOCK", copy, f->dir, copy, copy);
-        assert_int_equal(system(command), 0);
+        test_crash_copy(f->dir, copy);
         assert_int_equal(control_open_embedded(f->env, copy, NULL, &other, &err), 0);
         struct control_entry *entries;
         uint32_t              count;
@@ -640,7 +640,7 @@ static void crash__after_each_answer_nothing_is_lost(struct fixture *f)
 /* A large transaction is several journal records. */
 static void crash__large_transactions_are_replayed_whole(struct fixture *f)
 {
-    char            command[512], copy[80];
+    char            copy[80];
     uint8_t        *big = malloc(700 * 1024);
     struct control *other;
     struct error    err;
@@ -653,8 +653,7 @@ static void crash__large_transactions_are_replayed_whole(struct fixture *f)
     };
     assert_int_equal(control_txn(f->control, NULL, 0, ops, 2, NULL, NULL), 0);
     snprintf(copy, sizeof copy, "%s.copy", f->dir);
-    snprintf(command, sizeof command, "cp -r %s %s; rm -f %s/index/LOCK", f->dir, copy, copy);
-    assert_int_equal(system(command), 0);
+    test_crash_copy(f->dir, copy);
     assert_int_equal(control_open_embedded(f->env, copy, NULL, &other, &err), 0);
     for (int i = 0; i < 2; i++) {
         struct control_entry entry;

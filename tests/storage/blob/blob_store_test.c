@@ -6,6 +6,7 @@
 #include "base/counter.h"
 #include "storage/blob/blob_store_private.h"
 #include "storage/row/row_store.h"
+#include "tests/lib/crash_copy.h"
 #include "tests/storage/env_posix.h"
 
 enum { VOLUME = 4 * 1024 * 1024 };
@@ -43,8 +44,7 @@ WAITS static void crash(struct world *w)
 
     snprintf(old, sizeof old, "%s", w->path);
     strcat(w->path, "x");
-    snprintf(command, sizeof command, "cp -a --sparse=always %s %s", old, w->path);
-    assert_int_equal(system(command), 0);
+    test_crash_copy(old, w->path);
     reopen(w);
     snprintf(command, sizeof command, "rm -rf %s", old);
     assert_int_equal(system(command), 0);
@@ -285,15 +285,14 @@ static void relabel(const struct world *w, long position, uint8_t version)
 CASE(blob_store__a_later_versions_record_is_no_damage)
 {
     struct world *w = arg;
-    char          command[512], old[128];
+    char          old[128];
 
     reopen(w);
     for (uint32_t i = 0; i < 3; i++)
         assert_int_equal(put(w, i, 0, 20000, true), 0);
     snprintf(old, sizeof old, "%s", w->path);
     strcat(w->path, "x");
-    snprintf(command, sizeof command, "cp -a --sparse=always %s %s", old, w->path);
-    assert_int_equal(system(command), 0);
+    test_crash_copy(old, w->path);
     relabel(w, 4096 + 2 * 24576, 2);
     assert_int_equal(reopen_code(w), -E_TOO_NEW);
     w->device = NULL;

@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "storage/device/kv.h"
+#include "tests/lib/crash_copy.h"
 #include "tests/storage/env_posix.h"
 
 struct world {
@@ -106,8 +107,8 @@ static void flush_task(void *arg)
     put(w, "later", "1");
     assert_int_equal(kv_write(w->kv, w->batch), 0);
     /* A crash: what is on disk now, without closing. */
-    snprintf(copy, sizeof copy, "cp -a %s %s.crashed", w->path, w->path);
-    assert_int_equal(system(copy), 0);
+    snprintf(copy, sizeof copy, "%s.crashed", w->path);
+    test_crash_copy(w->path, copy);
     kv_close(w->kv);
     strcat(w->path, ".crashed");
     assert_int_equal(kv_open(&kv_rocks, &w->t->env, w->path, NULL, &w->kv, &err), 0);
