@@ -1,6 +1,7 @@
 /* base/conn_bulk.c - see base/conn_bulk.h. */
 #include "base/conn_bulk.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/budget.h"
@@ -8,6 +9,7 @@
 #include "base/conn_paced.h"
 #include "base/conn_path.h"
 #include "base/conn_private.h"
+#include "base/conn_uplink.h"
 #include "base/conn_uploads.h"
 #include "base/counter.h"
 #include "base/link_clients.h"
@@ -20,7 +22,7 @@ COUNTER(link_pacing_suspended, "Times that a connection stopped pacing because i
 
 enum {
     FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
-    STEP_WAIT_MS = 500, /* Then the peer is stalled, which is for the write's own time-out to judge. */
+    STEP_WAIT_MS = 500, /* Then the peer or link is stalled, which the write's own time-out judges. */
     BURST_MS = 200,     /* A queue that lasts longer is no burst. */
     CROWD_CONNECTIONS = 64,
     WINDOW_FIT_MS = 20,
@@ -35,6 +37,7 @@ struct conn_pace {
     bool loopback;
     bool to_node;
     bool spare_step; /* The floor has permitted the step, and not the pacer. */
+    bool on_uplink;  /* The uplink's pacer has seen the step. */
     bool nearby;     /* Once the round trip has been short. */
     uint32_t distance_ms;
     bool for_client;        /* The bytes that are written next are a client's transfer, and no job's. */
@@ -55,6 +58,7 @@ static struct link_users users;
 static _Atomic int64_t peer_shared_until;
 static struct link_clients clients;
 static pthread_mutex_t clients_lock = PTHREAD_MUTEX_INITIALIZER; /* A leaf. */
+static _Thread_local struct conn_uplink uplink = {.all.turn.available = 1};
 
 /* The latest cut, whose rate new pacers begin with. A client may be slow for reasons of its own, so only
  * connections to nodes tell that the link is full. */
@@ -90,6 +94,7 @@ void conn_leave_path(struct conn *conn)
 {
     if (!conn->pace || !conn->pace->path)
         return;
+    conn_uplink_leave(&uplink, conn);
     conn_path_leave(conn->pace->path, conn);
     conn->pace->path = NULL;
     conn->pace->step_bytes = 0;
@@ -142,12 +147,13 @@ void conn_note_peer_link_shared(struct conn *conn)
 /* --- Sending --- */
 
 /* To a pacer, our unpaced connections look like foreign traffic. So all nodes must try again at the same moment. */
-static void suspend_pacing(struct conn *conn)
+static void suspend_pacing(struct conn *conn, struct pacing *pacing)
 {
     int64_t period = LINK_RETRY_S * NS_PER_S;
 
     counter_inc(link_pacing_suspended);
-    pacing_of(conn->pace)->retry_at = now_of(conn) + period - env_wall(&conn->kernel->env) % period;
+    pacing->running = false;
+    pacing->retry_at = now_of(conn) + period - env_wall(&conn->kernel->env) % period;
     if (conn->pace->to_node)
         node_cut.valid_until = 0; /* Narrow windows would lose against that traffic too. */
 }
@@ -210,20 +216,41 @@ static int64_t poll_pacer(struct conn *conn, int64_t now, struct tcp_progress pr
     return next;
 }
 
-static bool use_spare_rate(struct conn_pace *pace, int64_t now)
+/* What a client's transfer may write although a pacer says no. 'path' is that pacer's, or NULL for a node. */
+static uint64_t count_spare_bytes(const struct conn_pace *pace, const struct conn_path *path, int64_t now)
 {
-    if (!pace->for_client || (pace->path && has_lasting_queue(&pace->path->pacing.pacer, now)))
-        return false;
+    if (!pace->for_client || (path && has_lasting_queue(&path->pacing.pacer, now)))
+        return 0;
     pthread_mutex_lock(&clients_lock);
     uint64_t spare = link_clients_spare_bytes(&clients, now);
-    if (spare == 0 && pace->path)
+    if (spare == 0 && path)
         spare = link_clients_owed_bytes(&clients, now, task_flow().project);
     pthread_mutex_unlock(&clients_lock);
+    return spare;
+}
+
+static bool use_spare_rate(struct conn_pace *pace, int64_t now)
+{
+    uint64_t spare = count_spare_bytes(pace, pace->path, now);
+
     if (spare == 0)
         return false;
     if (spare > pace->step_bytes)
         pace->step_bytes = spare < LINK_STEP_BYTES_MAX ? spare : LINK_STEP_BYTES_MAX;
     return true;
+}
+
+static bool must_give_up(const struct pacing *pacing, int64_t waited)
+{
+    return pacing->running && (link_pacer_is_futile(&pacing->pacer) || waited > STEP_WAIT_MS * NS_PER_MS);
+}
+
+/* The floor may permit a step before the pacer does. */
+static WAITS int sleep_until_next_look(int64_t now, int64_t next)
+{
+    int64_t look = now + SPARE_LOOK_MS * NS_PER_MS;
+
+    return task_sleep_until(next < look ? next : look);
 }
 
 /* Sets pace->step_bytes. */
@@ -235,9 +262,8 @@ static WAITS int wait_for_pacer(struct conn *conn)
     for (int64_t began = now_of(conn), now = began;; now = now_of(conn)) {
         struct tcp_progress progress;
 
-        if (pacing->running &&
-            (link_pacer_is_futile(&pacing->pacer) || now - began > STEP_WAIT_MS * NS_PER_MS))
-            suspend_pacing(conn);
+        if (must_give_up(pacing, now - began))
+            suspend_pacing(conn, pacing);
         if (!needs_pacing(pace, now) || !conn_read_progress(conn, &progress)) {
             pacing->running = false;
             pace->step_bytes = 0;
@@ -247,9 +273,7 @@ static WAITS int wait_for_pacer(struct conn *conn)
         pace->spare_step = next > now && progress.unsent < LINK_STEP_BYTES_MAX && use_spare_rate(pace, now);
         if (next <= now || pace->spare_step)
             return 0;
-        if (next > now + SPARE_LOOK_MS * NS_PER_MS)
-            next = now + SPARE_LOOK_MS * NS_PER_MS;
-        if (task_sleep_until(next) != 0)
+        if (sleep_until_next_look(now, next) != 0)
             return -ECANCELED;
     }
 }
@@ -259,13 +283,17 @@ static bool is_paced(const struct conn *conn)
     return conn->pace && conn->pace->step_bytes > 0;
 }
 
-/* Before the write, which may wait while other connections look at the same pacer and floor. */
-static void charge_step(struct conn *conn, size_t bytes)
+/* Both charges come before the write, which may wait while other connections look at the same pacer and floor. */
+static void charge_pacer(struct conn *conn, size_t bytes)
+{
+    if (is_paced(conn) && !conn->pace->spare_step)
+        link_pacer_charge(&pacing_of(conn->pace)->pacer, now_of(conn), bytes);
+}
+
+static void charge_link(struct conn *conn, size_t bytes)
 {
     if (!is_paced(conn))
         return;
-    if (!conn->pace->spare_step)
-        link_pacer_charge(&pacing_of(conn->pace)->pacer, now_of(conn), bytes);
     counter_add(link_paced_bytes, bytes);
     pthread_mutex_lock(&clients_lock);
     if (conn->pace->to_node)
@@ -285,10 +313,59 @@ static void widen_download_step(struct conn_pace *pace)
         pace->step_bytes = bytes;
 }
 
+static int64_t poll_uplink(const struct conn *conn, int64_t now, struct tcp_progress progress)
+{
+    const struct link_pacer *pacer = &uplink.all.pacing.pacer;
+    double before = pacer->rate;
+    int64_t next = conn_uplink_poll(&uplink, conn, now, progress);
+
+    if (pacer->rate < before && has_lasting_queue(pacer, now)) {
+        pthread_mutex_lock(&clients_lock);
+        link_clients_note_lasting_queue(&clients, now);
+        pthread_mutex_unlock(&clients_lock);
+    }
+    return next;
+}
+
+/* Sets pace->on_uplink, and shortens the step if the rate has fallen during the wait. */
+static WAITS int wait_for_uplink(struct conn *conn, size_t *io_bytes)
+{
+    struct pacing *pacing = &uplink.all.pacing;
+
+    assert(uplink.all.turn.available == 0);
+    for (int64_t began = now_of(conn), now = began;; now = now_of(conn)) {
+        struct tcp_progress progress;
+
+        if (must_give_up(pacing, now - began))
+            suspend_pacing(conn, pacing);
+        if (now < pacing->retry_at || !conn_read_progress(conn, &progress))
+            return 0;
+        int64_t next = poll_uplink(conn, now, progress);
+        *io_bytes = conn_uplink_limit_step(&uplink, *io_bytes);
+        if (next <= now)
+            link_pacer_charge(&pacing->pacer, now, *io_bytes);
+        conn->pace->on_uplink = next <= now || count_spare_bytes(conn->pace, &uplink.all, now) > 0;
+        if (conn->pace->on_uplink)
+            return 0;
+        if (sleep_until_next_look(now, next) != 0)
+            return -ECANCELED;
+    }
+}
+
+static WAITS int await_uplink_turn(struct conn *conn, size_t *io_bytes)
+{
+    if (fair_credit_take_turn(&uplink.all.turn, (uint32_t)*io_bytes) != 0)
+        return -ECANCELED;
+    int rc = wait_for_uplink(conn, io_bytes);
+    fair_credit_give(&uplink.all.turn, 1);
+    return rc;
+}
+
 static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
 {
     struct conn_pace *pace = conn->pace;
 
+    pace->on_uplink = false;
     if (fair_credit_take(&pace->path->turn, 1) != 0)
         return -ECANCELED;
     int rc = wait_for_pacer(conn);
@@ -296,8 +373,15 @@ static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
         widen_download_step(pace);
     if (is_paced(conn) && pace->step_bytes < *io_bytes)
         *io_bytes = pace->step_bytes;
-    charge_step(conn, *io_bytes);
+    bool contended = rc == 0 && is_paced(conn) && conn_uplink_enter(&uplink, pace->path, now_of(conn));
+    if (contended)
+        *io_bytes = conn_uplink_limit_step(&uplink, *io_bytes);
+    charge_pacer(conn, *io_bytes);
+    /* Before the next wait, or the address's other projects would wait behind this project's many addresses. */
     fair_credit_give(&pace->path->turn, 1);
+    if (contended)
+        rc = await_uplink_turn(conn, io_bytes);
+    charge_link(conn, *io_bytes);
     return rc;
 }
 
@@ -345,6 +429,8 @@ void conn_finish_step(struct conn *conn, size_t bytes)
         conn_buffers_note_bytes(&conn->pace->buffers, now_of(conn), bytes);
     if (!is_paced(conn) || !conn_read_progress(conn, &progress))
         return;
+    if (conn->pace->path && conn->pace->on_uplink)
+        conn_uplink_note_write(&uplink, conn->pace->path, conn, now_of(conn), bytes, &progress);
     if (conn->pace->path)
         conn_path_note_write(conn->pace->path, conn, now_of(conn), bytes, &progress);
     else
@@ -366,7 +452,8 @@ WAITS int conn_write_bulk(struct conn *conn, const struct iovec *iov, int count,
         if (bytes - done < step + step / 2) /* A small remainder is not worth a system call. */
             step = bytes - done;
         int parts = iov_truncate(rest, iov_after(iov, count, done, rest), step);
-        charge_step(conn, step);
+        charge_pacer(conn, step);
+        charge_link(conn, step);
         int rc = conn_write_patiently(conn, rest, parts, timeout_ns);
         if (rc != 0)
             return rc;

@@ -30,6 +30,7 @@ struct conn_path {
     struct conn_path *next;
     struct in6_addr address;
     uint32_t members;
+    int64_t weighed_second;    /* In which base/conn_uplink.c last counted the path's weight. */
     uint64_t written;          /* By all members. The pacer sees their bytes as one stream. */
     const struct conn *probed; /* Carries the pacer's probe, ... */
     uint64_t probe_end;        /* ... which ends here in that connection's own stream. */

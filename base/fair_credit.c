@@ -23,21 +23,25 @@ static void serve_waiters(struct fair_credit *credit)
     }
 }
 
-static void add_waiter(struct fair_credit *credit, struct waiter *waiter, uint32_t amount)
+/* The queue counts in bytes, so a slot must weigh as much as a request. */
+static uint32_t cost_of(uint32_t amount)
+{
+    return amount > FLOW_SMALL_BYTES ? amount : FLOW_SMALL_BYTES;
+}
+
+static void add_waiter(struct fair_credit *credit, struct waiter *waiter, uint32_t amount, uint32_t cost)
 {
     *waiter = (struct waiter){.amount = amount};
     wait_group_add(&waiter->served, 1);
-    /* The queue counts in bytes, so a slot must weigh as much as a request. */
-    fair_queue_push(&credit->waiting, &waiter->item, task_flow(),
-                    amount > FLOW_SMALL_BYTES ? amount : FLOW_SMALL_BYTES);
+    fair_queue_push(&credit->waiting, &waiter->item, task_flow(), cost);
     serve_waiters(credit);
 }
 
-WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount)
+static WAITS int take_credit(struct fair_credit *credit, uint32_t amount, uint32_t cost)
 {
     struct waiter waiter;
 
-    add_waiter(credit, &waiter, amount);
+    add_waiter(credit, &waiter, amount, cost);
     int rc = wait_group_wait(&waiter.served, TASK_FOREVER);
     if (rc == 0)
         return 0;
@@ -47,11 +51,21 @@ WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount)
     return rc;
 }
 
+WAITS int fair_credit_take(struct fair_credit *credit, uint32_t amount)
+{
+    return take_credit(credit, amount, cost_of(amount));
+}
+
+WAITS int fair_credit_take_turn(struct fair_credit *credit, uint32_t bytes)
+{
+    return take_credit(credit, 1, bytes);
+}
+
 WAITS void fair_credit_take_shielded(struct fair_credit *credit, uint32_t amount)
 {
     struct waiter waiter;
 
-    add_waiter(credit, &waiter, amount);
+    add_waiter(credit, &waiter, amount, cost_of(amount));
     wait_group_wait_shielded(&waiter.served);
 }
 

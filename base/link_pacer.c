@@ -202,6 +202,12 @@ void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct 
     }
 }
 
+void link_pacer_drop_probe(struct link_pacer *pacer)
+{
+    pacer->probe_end = 0;
+    pacer->late_ns = 0;
+}
+
 void link_pacer_restart_trials(struct link_pacer *pacer)
 {
     pacer->trial_ns = pacer->trial_late_ns = pacer->trial_held_ns = 0;

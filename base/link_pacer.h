@@ -50,6 +50,7 @@ size_t link_pacer_step_bytes(const struct link_pacer *pacer);
 void link_pacer_charge(struct link_pacer *pacer, int64_t now, size_t bytes); /* For a step. */
 /* Times the step, unless a probe is under way. 'progress' is from after the write. */
 void link_pacer_begin_probe(struct link_pacer *pacer, int64_t now, const struct tcp_progress *progress);
+void link_pacer_drop_probe(struct link_pacer *pacer); /* The probe counts as neither late nor punctual. */
 /* True if the queue stays although the pacer yields. Foreign traffic fills it then, and would take the whole link. */
 bool link_pacer_is_futile(const struct link_pacer *pacer);
 void link_pacer_restart_trials(

@@ -108,6 +108,7 @@ with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares') as ra
     case('downloads to one machine', Stream.download, one)
     case('downloads to two machines', Stream.download, two)
     case('downloads to a machine each', Stream.download, ADDRESSES)
+    case('downloads to a machine that both projects use', Stream.download, ADDRESSES[:1] * FEW + ADDRESSES[:MANY])
     case('hundreds of downloads', Stream.download, ADDRESSES[:1] * 500)
     case('slow readers leave their share to the others', Stream.download, one, pause=0.1, expected=(0.01, 0.2))
     case('uploads', Stream.upload, two)
