@@ -656,7 +656,7 @@ WAITS static void live(void *arg)
     int64_t      due = env_now(env) + SERVER_ALIVE_S * NS_PER_S;
 
     while (await_sign(nova, due) == 0) {
-        due = env_now(env) + SERVER_ALIVE_S * NS_PER_S;   /* From the heartbeat's time, because its commit may be slow. */
+        due = env_now(env) + SERVER_ALIVE_S * NS_PER_S;   /* The period begins before the commit, which may be slow. */
         if (sign(nova, find_host(nova) == NULL))          /* An admin may have deleted it. */
             due = env_now(env) + RETRY_S * NS_PER_S;
     }
