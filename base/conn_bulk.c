@@ -18,7 +18,7 @@
 #include "base/link_users.h"
 
 COUNTER(link_paced_bytes, "Bytes of bulk transfers that were paced because a link was shared.");
-COUNTER(link_pacing_suspended, "Times that a connection stopped pacing because its queue stayed full.");
+COUNTER(link_pacing_suspended, "Times that a pacer gave up because its queue stayed full.");
 
 enum {
     FULL_MS = 5000,     /* The link counts as full for so long after a pacer has cut its rate. */
@@ -377,7 +377,7 @@ static WAITS int await_turn(struct conn *conn, size_t *io_bytes)
     if (contended)
         *io_bytes = conn_uplink_limit_step(&uplink, *io_bytes);
     charge_pacer(conn, *io_bytes);
-    /* Before the next wait, or the address's other projects would wait behind this project's many addresses. */
+    /* The path's turn ends here, or its other projects would wait behind this project's many addresses. */
     fair_credit_give(&pace->path->turn, 1);
     if (contended)
         rc = await_uplink_turn(conn, io_bytes);

@@ -6,9 +6,9 @@
 
 enum {
     CONTENDED_MS = 500,
-    ADDRESSES_TO_CONFIRM = 2, /* After the first one that met a delay. */
-    CONFIRM_WAIT_MS = 50,     /* For the step of another address. Then the row of late probes ends. */
-    EARLY_PROBE_WAIT_MS = 2,  /* Less than holds writes, since one client's delay must not stop the others. */
+    CONFIRM_WAIT_MS = 50, /* For the step of another address. Then the row of late probes ends. */
+    /* An early probe ends before the pacer holds writes, so that one client's delay does not stop the others. */
+    EARLY_PROBE_WAIT_MS = 2,
     PROBE_WAIT_MS = 10
 };
 
@@ -57,7 +57,7 @@ size_t conn_uplink_limit_step(const struct conn_uplink *uplink, size_t bytes)
 
 static bool is_probe_overdue(const struct link_pacer *pacer, int64_t now, int64_t round_trip)
 {
-    int64_t wait_ms = pacer->late_probes < ADDRESSES_TO_CONFIRM ? EARLY_PROBE_WAIT_MS : PROBE_WAIT_MS;
+    int64_t wait_ms = pacer->late_probes < CONN_UPLINK_WITNESSES ? EARLY_PROBE_WAIT_MS : PROBE_WAIT_MS;
 
     return pacer->late_ns > 0 && now - pacer->probe_at >= round_trip + wait_ms * NS_PER_MS;
 }
@@ -75,6 +75,9 @@ int64_t conn_uplink_poll(struct conn_uplink *uplink, const struct conn *conn, in
     if ((!pacer->probe_end || uplink->repeated) && now - pacer->probed_until >= CONFIRM_WAIT_MS * NS_PER_MS)
         pacer->late_probes = 0;
     conn_path_merge_progress(all, conn, now, &progress);
+    if (uplink->repeated)
+        progress.unsent =
+            0; /* With a backlog, the pacer could count the probe as late before it is dropped. */
     if (is_probe_overdue(pacer, now, progress.round_trip_min))
         progress.acked =
             all->written; /* The probe counts as late, and another address carries the next one. */
@@ -86,7 +89,7 @@ int64_t conn_uplink_poll(struct conn_uplink *uplink, const struct conn *conn, in
 
 static bool has_met_delay(const struct conn_uplink *uplink, const struct conn_path *path)
 {
-    for (uint32_t i = 0; i < ADDRESSES_TO_CONFIRM && i < uplink->all.pacing.pacer.late_probes; i++)
+    for (uint32_t i = 0; i < CONN_UPLINK_WITNESSES && i < uplink->all.pacing.pacer.late_probes; i++)
         if (is_same(&path->address, &uplink->probed[i]))
             return true;
     return false;

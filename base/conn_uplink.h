@@ -9,13 +9,16 @@
 
 #include "base/conn_path.h"
 
+enum { CONN_UPLINK_WITNESSES = 2 }; /* The pacer cuts when one more address than these meets a delay. */
+
 /* Belongs to one loop. Begins as zeros, but for all.turn.available, which is 1. */
 struct conn_uplink {
     struct conn_path all;   /* The downloads to all addresses, as one stream. */
     struct in6_addr latest; /* The address that last wanted a step, ... */
     int64_t latest_at;      /* ... and when. */
     int64_t contended_until;
-    struct in6_addr probed[2]; /* The addresses that last met a delay, or may be meeting one. */
+    struct in6_addr
+        probed[CONN_UPLINK_WITNESSES]; /* The addresses that last met a delay, or may be meeting one. */
     bool repeated; /* The probe's address has met the delay already, so the probe counts only if punctual. */
     int64_t second;
     double weight, weight_before; /* Of the paths that wanted a step in that second, and in the one before. */

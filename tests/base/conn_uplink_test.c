@@ -12,6 +12,7 @@ struct world {
     struct conn_path paths[CLIENTS_MAX];
     int64_t now;
     uint32_t holds;
+    struct tcp_progress progress;
 };
 
 /* The only connection, whose progress the test supplies. */
@@ -38,7 +39,7 @@ static void write_step(struct world *world, uint32_t client, bool slow)
     world->now += TICK_US * NS_PER_US;
     if (!conn_uplink_enter(&world->uplink, path, world->now))
         return;
-    while (conn_uplink_poll(&world->uplink, &conn, world->now, (struct tcp_progress){0}) > world->now) {
+    while (conn_uplink_poll(&world->uplink, &conn, world->now, world->progress) > world->now) {
         world->now += TICK_US * NS_PER_US;
         world->holds++;
     }
@@ -101,6 +102,22 @@ static void uplink__ignores_two_slow_clients(void **state)
     }
 }
 
+/* A writer that waits for its socket sees its probe only after the acknowledgement. */
+static void uplink__ignores_a_client_with_a_backlog(void **state)
+{
+    struct world world;
+
+    (void)state;
+    set_up(&world);
+    world.progress = (struct tcp_progress){.unsent = STEP_BYTES, .round_trip = 20 * NS_PER_MS};
+    write_step(&world, 1, false);
+    for (int step = 0; step < 20; step++) {
+        write_step(&world, 0, false);
+        world.now += 10 * NS_PER_MS;
+    }
+    assert_false(has_cut(&world));
+}
+
 static void uplink__forgets_a_delay_that_nobody_confirms(void **state)
 {
     struct world world;
@@ -147,6 +164,7 @@ int main(void)
         cmocka_unit_test(uplink__applies_only_to_several_addresses),
         cmocka_unit_test(uplink__yields_to_a_queue_that_all_meet),
         cmocka_unit_test(uplink__ignores_two_slow_clients),
+        cmocka_unit_test(uplink__ignores_a_client_with_a_backlog),
         cmocka_unit_test(uplink__forgets_a_delay_that_nobody_confirms),
         cmocka_unit_test(uplink__lets_an_address_take_back_its_delay),
         cmocka_unit_test(uplink__weighs_as_much_as_its_addresses),
