@@ -75,12 +75,12 @@ int64_t conn_uplink_poll(struct conn_uplink *uplink, const struct conn *conn, in
     if ((!pacer->probe_end || uplink->repeated) && now - pacer->probed_until >= CONFIRM_WAIT_MS * NS_PER_MS)
         pacer->late_probes = 0;
     conn_path_merge_progress(all, conn, now, &progress);
+    /* With a backlog, the pacer could count a repeated probe as late before it is dropped. */
     if (uplink->repeated)
-        progress.unsent =
-            0; /* With a backlog, the pacer could count the probe as late before it is dropped. */
+        progress.unsent = 0;
+    /* An overdue probe ends as late, so that another address can confirm the delay. */
     if (is_probe_overdue(pacer, now, progress.round_trip_min))
-        progress.acked =
-            all->written; /* The probe counts as late, and another address carries the next one. */
+        progress.acked = all->written;
     int64_t next = link_pacer_poll(pacer, now, &progress);
     if (uplink->repeated && pacer->late_ns > 0)
         link_pacer_drop_probe(pacer);

@@ -17,8 +17,8 @@ struct conn_uplink {
     struct in6_addr latest; /* The address that last wanted a step, ... */
     int64_t latest_at;      /* ... and when. */
     int64_t contended_until;
-    struct in6_addr
-        probed[CONN_UPLINK_WITNESSES]; /* The addresses that last met a delay, or may be meeting one. */
+    /* The addresses that last met a delay, or may be meeting one. */
+    struct in6_addr probed[CONN_UPLINK_WITNESSES];
     bool repeated; /* The probe's address has met the delay already, so the probe counts only if punctual. */
     int64_t second;
     double weight, weight_before; /* Of the paths that wanted a step in that second, and in the one before. */
@@ -27,6 +27,7 @@ struct conn_uplink {
 /* Notes that 'path' wants a step. True if the uplink's pacer applies: another address wanted a step lately, and the
  * pacer is not suspended. A pacer that did not apply begins again without a limit. */
 bool conn_uplink_enter(struct conn_uplink *uplink, struct conn_path *path, int64_t now);
+/* Shortens a step of 'bytes' to what the uplink's rate carries in a moment. */
 size_t conn_uplink_limit_step(const struct conn_uplink *uplink, size_t bytes);
 /* As link_pacer_poll(). 'progress' is that of 'conn', which holds the turn. */
 int64_t conn_uplink_poll(struct conn_uplink *uplink, const struct conn *conn, int64_t now,
