@@ -3,7 +3,7 @@
 #define BASE_VERSION_H
 
 #ifndef RINGSTACK_VERSION
-#define RINGSTACK_VERSION "0.5.0"
+#define RINGSTACK_VERSION "0.6.0"
 #endif
 
 #endif

@@ -6,6 +6,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/drive_classes.h"
+#include "cluster/version.h"
 #include "control/large_txn.h"
 #include "control/large_value.h"
 
@@ -27,6 +28,7 @@ const struct control_key control_keys[] = {
     {"cluster/credentials", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/large-changes", 0, MEMBERS_READ, OWNED(NODE_MEMBER, FLAG)},
     {"cluster/settings", 0, MEMBERS_READ, .writers = NODE_PROXY},
+    {CLUSTER_VERSION_KEY, 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"upgraded/", .traits = KEY_OF_MACHINES},
     {"cluster/node/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, NODE_LEAVES)},
     {"cluster/device/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, DRIVE)},

@@ -24,6 +24,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/members/roster.h"
+#include "cluster/version.h"
 
 /* --- Steps. --- */
 
@@ -167,6 +168,7 @@ static const struct part {
     {"the drives' copy of the records", .start = layout_await},
     {"the members", .start = cluster_members_load},
     {"large transactions", .start_quietly = bear_with_store},
+    {"the cluster's version", .start_quietly = cluster_version_start},
     {"the failure detector", .start_quietly = start_clock},
     {"the rings", .start = cloud_rings_load},
     {"the drives' places", .start = roster_place_drives},
