@@ -1,6 +1,8 @@
-"""Samples of what releases 0.3 and 0.4 added: targets, recovery points, replication, company logins and protection.
+"""Samples of what releases 0.3 to 0.5 added: targets, recovery points, replication, company logins and protection.
 
 The cloud is its own target, so the archive also has what the release wrote there."""
+import json
+
 from probes import DISK_OFFSETS, TARGET
 from samples import content
 from testkit import nova, replication
@@ -76,9 +78,20 @@ class BackupSamples:
                          {'identity_provider': {'enabled': True, 'remote_ids': ['https://login.example.org']}})
         self.samples.put('identity', provider + '/protocols/openid', {'protocol': {'mapping_id': 'staff'}})
 
-    def store_0_4(self):
-        for sample in (self.website, self.restore_in_place, self.protection):
+    def store_0_4(self, since_0_5):
+        for sample in (self.website, self.restore_in_place, *[self.large_object] * since_0_5, self.protection):
             sample()
+
+    def large_object(self):
+        """For the protection of the project demo, which saves the manifest and its segments in two series."""
+        account = f'/v1/AUTH_{nova.demo_of(self.probes.cloud).project}/'
+        for container in ('dumps', 'dumps_segments'):
+            self.probes.call('swift', 'PUT', account + container)
+        for number in range(3):
+            self.probes.call('swift', 'PUT', f'{account}dumps_segments/dump/{number}', content(number, 30000))
+        manifest = json.dumps([{'path': f'dumps_segments/dump/{number}'} for number in range(3)])
+        self.probes.call('swift', 'PUT', account + 'dumps/dump?multipart-manifest=put', manifest)
+        self.read('swift', account + 'dumps/dump')
 
     def website(self):
         self.probes.client('s3').put_bucket_website(Bucket='origin',
@@ -102,7 +115,8 @@ class BackupSamples:
         probes.call('swift', 'PUT', container)
         probes.call('swift', 'PUT', container + '/object', content('protected', 5000))
         probes.command('target', 'set', TARGET, '--all-projects')
-        probes.command('protect', 'start', TARGET, '--project', 'demo', '--every', '52w')
+        # The point's keep-until date has to outlast the use of the archive.
+        probes.command('protect', 'start', TARGET, '--project', 'demo', '--every', '52w', '--keep-last', '30')
         point, = points(demo)
         self.read('get', 'compute', '/v2.1/recovery-points/' + point['id'])
         self.read('swift', container + '/object')

@@ -3,7 +3,7 @@ import json
 
 from probes import DISK_OFFSETS, MIB, TARGET, Disk, digest
 from samples import content
-from testkit import recovery, replication
+from testkit import nova, recovery, replication
 from testkit.cloud import check, counter, until
 
 
@@ -169,6 +169,15 @@ def replication_rule(probes, recorded):
     return verify
 
 
+def bucket_backup(probes, recorded):
+    """A copy of a large object has the segments from the release's other series."""
+    demo = nova.demo_of(probes.cloud)
+    newest, = recovery.answer(demo, 'backup', 'list', '--source', 'dumps', '--as-of', 'newest')
+    recovery.command(demo, 'backup', 'restore', newest['id'], '--name', 'copy')
+    return lambda: check(probes.call('swift', 'GET', f'/v1/AUTH_{demo.project}/copy/dump') ==
+                         b''.join(content(number, 30000) for number in range(3)))
+
+
 def protection(probes, recorded):
     """The release's protected point gets a keep-until date, so a further run leaves it."""
     volume, point = recorded['names']['protected_volume'], recorded['names']['protected_point']
@@ -186,6 +195,8 @@ SINCE_0_2 = (share_rows, blob_files, event_queue, page_log, encrypted_backup, la
              rings_in_pieces)
 SINCE_0_3 = backup_at_target, schedule, replication_rule
 SINCE_0_4 = (protection,)
+SINCE_0_5 = (bucket_backup,)
 # By the commit of each release, which names its archive.
 OF_RELEASE = {'3adf6de': SINCE_0_1, '016bfd92': SINCE_0_1 + SINCE_0_2, '6ceb09c3': SINCE_0_1 + SINCE_0_2 + SINCE_0_3,
-              'a145e6fa': SINCE_0_1 + SINCE_0_2 + SINCE_0_3 + SINCE_0_4}
+              'a145e6fa': SINCE_0_1 + SINCE_0_2 + SINCE_0_3 + SINCE_0_4,
+              '8b7ba77e': SINCE_0_1 + SINCE_0_2 + SINCE_0_3 + SINCE_0_5 + SINCE_0_4}

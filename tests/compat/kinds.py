@@ -2,11 +2,12 @@
 import collections
 import re
 
-from stored import Stored, fields
+from stored import Stored, fields, page_entries
 
 # Fields of proto/*.proto.
 EXTENT_DEVICES, EXTENT_SHARE, EXTENT_OWNER_SUFFIX = 8, 11, 12
 SHARE_HOLDERS, EVENT_INTENT, DISK_WRAPPED_KEY, DISK_ENCRYPTED_VIEW, DISK_REWRITE_BELOW = 1, 18, 15, 16, 17
+ZSTD_MAGIC = bytes.fromhex('28b52ffd')
 EVENT_ROW = re.compile(rb'e\0.{15}', re.S)
 CONTROL_PREFIXES = ('barbican/secret/', 'barbican/container/', 'nova-firmware/', 'ring-piece/',
                     *('neutron/%s/' % kind for kind in ('lb', 'sealed', 'firewall-group', 'gbp-group')))
@@ -16,8 +17,11 @@ NOT_SINCE_0_3 = ('a segment with fewer data fragments',)
 SETTINGS = ('notification', 'lifecycle-minimum', 'swift-archive', 'swift-quoted-etags', 'x-symlink-target-etag')
 
 
-def is_page_log(pages):
-    """Later pages replace entries of earlier ones, and remove segments."""
+def is_page_log(version, stored_pages):
+    """Later pages replace entries of earlier ones, and remove segments. Version 2 compresses its pages."""
+    if version == 2:
+        return any(page.startswith(bytes(8) + ZSTD_MAGIC) for page in stored_pages)
+    pages = [list(page_entries(page)) for page in stored_pages]
     listings = collections.Counter(entry.number for page in pages for entry in page)
     return any(entry.removed and listings[entry.number] > 1 for page in pages for entry in page)
 
@@ -45,7 +49,7 @@ def census(data, names):
         'a webhook target': any(name == b'hook' and row.live for (_, name), row in stored.rows.items()),
         'inline data in blob files': all(any(drive.glob('index/*.blob')) for drive in stored.drives) and
         any(len(value) >= 1024 for _, value in stored.entries(b'd')),
-        'a segment table that is a log of pages': is_page_log(stored.segment_table(names['page_log'])),
+        'a segment table that is a log of pages': is_page_log(*stored.segment_table(names['page_log'])),
         'an encrypted disk': any(disk[DISK_WRAPPED_KEY] and disk[DISK_ENCRYPTED_VIEW] for disk in disks),
         'a migrated disk': any(disk[DISK_REWRITE_BELOW] for disk in disks),
         'a backup with manifest 2': any(re.match(rb'{\s*"format": ?"ringstack-backup",\s*"version": ?2,', value)

@@ -119,12 +119,12 @@ class Stored:
         return record[struct.unpack_from('<H', record, 6)[0] + offset:][:size]
 
     def segment_table(self, volume):
-        """The entries of each page of a volume's checkpoint, oldest page first."""
+        """The version of a volume's checkpoint, and the pages of its table, oldest first."""
         head = fields(self.rows[bytes.fromhex(volume.replace('-', '')), b'\0bh'].value[2][0])
         roots = self.passage(fields(head[8][0])[2][0])
-        magic, count, pages = struct.unpack_from('<4s4xII', roots)
+        magic, version, count, pages = struct.unpack_from('<4sH2xII', roots)
         assert magic == b'RSDC'
-        return [list(page_entries(self.passage(roots[16 + 12 * count + 56 * n:]))) for n in range(pages)]
+        return version, [self.passage(roots[16 + 12 * count + 56 * n:]) for n in range(pages)]
 
 
 def page_entries(page):
