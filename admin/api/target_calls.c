@@ -6,6 +6,7 @@
 #include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "proxy/target/client.h"
+#include "proxy/target/hazard.h"
 #include "proxy/target/lifecycle.h"
 #include "proxy/target/state.h"
 #include "proxy/target/usage.h"
@@ -156,8 +157,10 @@ static int take_members(struct cloud *cloud, const json_t *request, struct targe
     return projects || json_is_true(all) ? take_projects(cloud, projects, target, arena, err) : 0;
 }
 
-WAITS static int probe(struct cloud *cloud, const struct target_settings *settings, const char **ret_warning,
-                       struct error *err)
+enum hazard_use { HAZARD_IGNORED, HAZARD_REFUSED, HAZARD_RECORDED /* And refused. */ };
+
+WAITS static int probe(struct cloud *cloud, const struct target_settings *settings, enum hazard_use hazard,
+                       const char **ret_warning, struct error *err)
 {
     struct target_client *client = NULL;
     struct target_settings tried = *settings;
@@ -168,6 +171,11 @@ WAITS static int probe(struct cloud *cloud, const struct target_settings *settin
         return rc;
     int64_t deadline = env_now(cloud->env) + PROBE_MS * NS_PER_MS;
     rc = target_probe(client, deadline, err);
+    if (rc == 0 && hazard != HAZARD_IGNORED) {
+        rc = target_find_hazard(client, deadline, err);
+        if (hazard == HAZARD_RECORDED)
+            (void)target_record_hazard(cloud->services->targets, settings->record.name, rc, err);
+    }
     *ret_warning = rc ? NULL : target_find_versions_warning(client, deadline);
     target_client_free(client);
     return rc ? -E_CONFLICT : 0; /* The target's 403 or 404 is not this call's. */
@@ -247,8 +255,10 @@ WAITS static int change(struct cloud *cloud, const json_t *request, bool exists,
     rc = take_members(cloud, request, &settings, arena, err);
     if (rc == 0)
         rc = target_check(&settings, err);
+    /* A hazard that the target had before must not keep an operator from replacing a leaked key. */
+    bool stays = exists && target_is_same_place(&old.record, &settings.record);
     if (rc == 0 && !json_is_false(json_object_get(request, "check")) && !same_connection(&old, &settings))
-        rc = probe(cloud, &settings, &warning, err);
+        rc = probe(cloud, &settings, stays ? HAZARD_IGNORED : HAZARD_REFUSED, &warning, err);
     if (rc == 0 && refuse_to_strand(cloud, request, err) &&
         !keeps_backups(cloud, &old.record, &settings, arena))
         rc = -E_CONFLICT;
@@ -311,7 +321,7 @@ int target_call_check(struct cloud *cloud, const json_t *request, json_t **ret_a
     rc = target_read(cloud->services->targets, json_text_of(request, "name"), &arena, &settings, &revision,
                      err);
     if (rc == 0)
-        rc = probe(cloud, &settings, &warning, err);
+        rc = probe(cloud, &settings, HAZARD_RECORDED, &warning, err);
     if (warning)
         *ret_answer = json_pack("{s:s}", "warning", warning);
     arena_done(&arena);

@@ -53,6 +53,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_BACKUP_UNVERIFIED] = "backup_unverified",
     [CHECK_BACKUP_UNLOCKED] = "backup_unlocked",
     [CHECK_TARGET_NOT_OWNED] = "target_not_owned",
+    [CHECK_TARGET_UNSAFE] = "target_unsafe",
     [CHECK_BACKUPS_UNKNOWN] = "backups_unknown",
     [CHECK_RESTORE_BLOCKED] = "restore_blocked",
     [CHECK_BACKUPS_ERASED] = "backups_erased",

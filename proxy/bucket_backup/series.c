@@ -258,6 +258,8 @@ int series_probe(struct series *s, const uint8_t id[BUCKET_ID_BYTES], uint64_t s
                               &answer, &why);
     if (rc == 0 && !slice_u64(slice_str(target_answer_header(&answer, "content-length")), &found))
         rc = -ENOENT;
+    if (rc == 0 && target_answer_shows_archive(&answer, &arena))
+        rc = -ENOENT; /* A new backup must not build on it. */
     if (rc == 0 && http_date_parse(slice_str(target_answer_header(&answer, "last-modified")), &written_s) &&
         written_s > 0) {
         uint64_t written_us = (uint64_t)written_s * (NS_PER_S / NS_PER_US);

@@ -144,12 +144,13 @@ static bool has_size(const struct need *need, uint64_t sealed)
     return need->size == 0 || series_sealed_size(need->size) == sealed;
 }
 
-/* An object that a full filter leaves out is asked for. */
+/* An object that may be archived, or that a full filter leaves out, is asked for. */
 static int note_listed(void *filter, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
                        struct error *err)
 {
     (void)err;
-    (void)id_filter_add(filter, id, entry->size);
+    if (entry->archive_class == NULL)
+        (void)id_filter_add(filter, id, entry->size);
     return 0;
 }
 

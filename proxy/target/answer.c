@@ -8,19 +8,17 @@
 enum { CODE_MAX = 64, MESSAGE_MAX = 120, ERROR_BODY_MAX = 64 * 1024 };
 
 /* AWS's SDKs retry these whatever the status. */
-static const char *const transient_codes[] = {"BandwidthLimitExceeded",
-                                              "InternalError",
-                                              "OperationAborted",
-                                              "PriorRequestNotComplete",
-                                              "RequestLimitExceeded",
-                                              "RequestThrottled",
-                                              "RequestTimeout",
-                                              "RequestTimeoutException",
-                                              "SlowDown",
-                                              "Throttling",
-                                              "ThrottlingException",
-                                              "TooManyRequestsException",
-                                              NULL};
+static const char *const transient_codes[] = {"InternalError",           "OperationAborted",
+                                              "PriorRequestNotComplete", "RequestTimeout",
+                                              "RequestTimeoutException", NULL};
+static const char *const throttling_codes[] = {"BandwidthLimitExceeded",
+                                               "RequestLimitExceeded",
+                                               "RequestThrottled",
+                                               "SlowDown",
+                                               "Throttling",
+                                               "ThrottlingException",
+                                               "TooManyRequestsException",
+                                               NULL};
 
 int target_answer_parse_head(struct slice head, struct arena *arena, struct target_answer *answer)
 {
@@ -67,11 +65,45 @@ static const char *printable(struct slice text, size_t size_max, struct arena *a
     return out ? out : "";
 }
 
+bool target_answer_throttles(const struct target_answer *answer)
+{
+    return answer->status == 429 || answer->status == 503 ||
+           slice_is_one_of(slice_str(answer->code), throttling_codes);
+}
+
+int64_t target_answer_retry_after(const struct target_answer *answer, int64_t now_s)
+{
+    struct slice text = slice_str(target_answer_header(answer, "retry-after"));
+    uint64_t seconds = 0;
+    int64_t until_s, theirs_s;
+
+    if (!slice_u64(text, &seconds) && http_date_parse(text, &until_s)) {
+        if (http_date_parse(slice_str(target_answer_header(answer, "date")), &theirs_s))
+            now_s = theirs_s;
+        seconds = until_s > now_s ? (uint64_t)(until_s - now_s) : 0;
+    }
+    return seconds < TARGET_RETRY_AFTER_MAX_S ? (int64_t)seconds : TARGET_RETRY_AFTER_MAX_S;
+}
+
+const char *target_archive_class(struct slice class, struct arena *arena)
+{
+    if (class.size == 0 || slice_is(class, "STANDARD"))
+        return NULL;
+    const char *name = printable(class, CODE_MAX, arena);
+    return strcasecmp(name, "GLACIER") == 0 || strcasestr(name, "ARCHIVE") ? name : NULL;
+}
+
+bool target_answer_shows_archive(const struct target_answer *answer, struct arena *arena)
+{
+    return target_answer_header(answer, "x-amz-archive-status")[0] ||
+           target_archive_class(slice_str(target_answer_header(answer, "x-amz-storage-class")), arena);
+}
+
 static int result_of(const struct target_answer *answer)
 {
     int status = answer->status;
 
-    if (slice_is_one_of(slice_str(answer->code), transient_codes))
+    if (slice_is_one_of(slice_str(answer->code), transient_codes) || target_answer_throttles(answer))
         return -E_UNAVAILABLE;
     switch (status) {
     case 401:
@@ -85,7 +117,6 @@ static int result_of(const struct target_answer *answer)
     case 409:
         return -E_CONFLICT;
     case 408:
-    case 429:
         return -E_UNAVAILABLE;
     case 501:
         return -E_SYNTAX;
@@ -137,6 +168,11 @@ int target_answer_judge(const char *name, const struct target_call *call, struct
         return error_set(err, -E_SYNTAX,
                          "target '%s' has the bucket in region %s; use that region and its endpoint", name,
                          printable(slice_str(region), CODE_MAX, arena));
+    if (strcmp(answer->code, TARGET_ARCHIVED_CODE) == 0)
+        return error_set(err, -E_FORBIDDEN,
+                         "target '%s' has moved the object to an archive storage class (" TARGET_ARCHIVED_CODE
+                         "); have the provider bring it back",
+                         name);
     return error_set(err, result_of(answer), "target '%s' answered %s with %d%s%s%s%s", name, call->method,
                      answer->status, answer->code[0] ? " " : "", answer->code, message[0] ? ": " : "",
                      message);

@@ -1,7 +1,8 @@
 /* proxy/target/client.c - see client.h.
  *
  * Retries follow the standard mode of AWS's SDKs: exponential backoff with full jitter, a quota that ends retries
- * while the target keeps failing, and correction of clock skew. */
+ * while the target keeps failing, and correction of clock skew. A target that throttles is not failing: its refusals
+ * use up no attempt, and brake.h slows the requests. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +27,7 @@ enum {
     BACKOFF_MAX_S = 20,
     RETRY_QUOTA = 500,
     RETRY_COST = 5,
+    THROTTLED_MAX = 30,          /* Refusals of one call that use up no attempt. */
     SKEW_MAX_S = 4 * 60,         /* A refusal by a clock further off than this is put down to that. */
     HASH_INLINE_MAX = 32 * 1024, /* Larger bodies are hashed by a worker. */
     BACKGROUND_BYTES_PER_S = 32 * 1024 * 1024,
@@ -70,6 +72,7 @@ struct attempt {
     struct body_room *room;
     bool fills_room; /* Instead of 'body'. */
     bool caller_failed;
+    bool throttled;
 };
 
 /* --- Clients. --- */
@@ -172,6 +175,11 @@ const Rs__Target *target_client_record(const struct target_client *client)
 const char *target_client_secret(const struct target_client *client)
 {
     return client->settings.secret;
+}
+
+struct target_link *target_client_link(const struct target_client *client)
+{
+    return client->link;
 }
 
 uint64_t target_client_as_of(const struct target_client *client)
@@ -443,6 +451,52 @@ WAITS static int try_once(struct attempt *a, const struct target_payload *payloa
     return rc;
 }
 
+/* A long Retry-After fails the call, so that its job can show why it waits. */
+WAITS static int await_brake(const struct attempt *a, uint64_t ticket, struct error *err)
+{
+    const struct target_client *client = a->client;
+    bool urgent = a->call->deadline || target_rank_of(task_flow()) == RANK_GUEST;
+
+    for (;;) {
+        int64_t now = env_now(client->env);
+        int64_t delay = target_brake_delay(&client->link->brake, ticket, urgent, now);
+
+        if (delay == 0)
+            return 0;
+        if (delay > TARGET_STALL_S * NS_PER_S || (a->call->deadline && now + delay >= a->call->deadline))
+            return error_set(err, -E_UNAVAILABLE, "target '%s' asks to be left alone for %lld more seconds",
+                             client->name, (long long)delay / NS_PER_S + 1);
+        int rc = task_sleep(delay);
+        if (rc)
+            return error_set(err, rc, "%s", error_text(rc));
+    }
+}
+
+WAITS static int try_behind_brake(struct attempt *a, const struct target_payload *payload, bool *ret_again,
+                                  struct error *err)
+{
+    struct target_client *client = a->client;
+    struct target_brake *brake = &client->link->brake;
+    int rc = await_brake(a, target_brake_enter(brake), err);
+    int64_t sent_at = env_now(client->env);
+
+    *ret_again = false;
+    if (rc) {
+        target_brake_leave(brake);
+        return rc;
+    }
+    rc = try_once(a, payload, ret_again, err);
+    if (rc == 0)
+        target_brake_serve(brake, env_now(client->env));
+    if (rc && target_answer_throttles(a->answer)) {
+        int64_t seconds = target_answer_retry_after(a->answer, env_wall(client->env) / NS_PER_S);
+
+        a->throttled = target_brake_refuse(brake, sent_at, seconds * NS_PER_S, env_now(client->env));
+    }
+    target_brake_leave(brake);
+    return rc;
+}
+
 /* False: there is to be no further attempt. */
 WAITS static bool back_off(struct target_client *client, const struct target_call *call, uint32_t failed)
 {
@@ -491,7 +545,7 @@ WAITS static int send_with_retries(struct target_client *client, const struct ta
 {
     struct target_payload payload;
     struct body_room room = {0};
-    uint32_t failed = 0;
+    uint32_t failed = 0, throttled = 0;
     int rc = describe_payload(client, call, md5_only, &payload);
 
     if (rc)
@@ -502,8 +556,11 @@ WAITS static int send_with_retries(struct target_client *client, const struct ta
         struct attempt a = {
             client, call, arena, ret_answer, .lent = call->body, .body.limit = SIZE_MAX / 2, .room = &room};
 
-        rc = try_once(&a, &payload, &again, err);
-        again = again && back_off(client, call, ++failed);
+        rc = try_behind_brake(&a, &payload, &again, err);
+        if (again && a.throttled && call->attempts != 1 && ++throttled <= THROTTLED_MAX)
+            counter_inc(target_retries);
+        else
+            again = again && back_off(client, call, ++failed);
     }
     link->large_bodies -= call->body.size >= TARGET_LARGE_BODY_BYTES;
     if (rc == 0) {
@@ -544,6 +601,9 @@ int target_send(struct target_client *client, const struct target_call *call, st
     client->busy = false;
     if (rc == -ENOENT && is_vague_404(call, ret_answer) && !named_mutant("outage-is-damage"))
         rc = -E_UNAVAILABLE;
+    /* Only a verification may call an archived object damaged. A restore or a deletion waits for the object. */
+    if (strcmp(ret_answer->code, TARGET_ARCHIVED_CODE) == 0 && task_flow().job == FLOW_JOB_VERIFICATION)
+        rc = -E_CORRUPT;
     if (rc == -E_UNAVAILABLE || rc == -E_FORBIDDEN)
         counter_inc(target_failures);
     return rc && task_cancelled() ? -ECANCELED : rc;

@@ -12,6 +12,7 @@ enum {
     TARGET_ATTEMPTS = 3, /* Of one call, as in AWS's standard retry mode. Longer outages are the caller's. */
     TARGET_HEADERS_MAX = 256,
     TARGET_BODY_DEFAULT = 4 * 1024 * 1024,
+    TARGET_RETRY_AFTER_MAX_S = 5 * 60,
     TARGET_STALL_S = 60 /* An attempt ends when nothing has moved for so long. */
 };
 
@@ -78,16 +79,19 @@ struct target_answer {
  *   -E_GONE          the target was removed                           -E_LIMIT      past 'body_max'
  *
  * or -ECANCELED, -ENOMEM, or the error of 'source' or 'sink'. In the bucket for backups, a 404 is -E_UNAVAILABLE
- * unless its code says that the object is missing. The 404 of a HEAD has no code: use target_head(). */
+ * unless its code says that the object is missing. The 404 of a HEAD has no code: use target_head().
+ * An object that an archive class keeps from being read is -E_FORBIDDEN, and -E_CORRUPT in a verification. */
 WAITS int target_call(struct target_client *client, const struct target_call *call, struct arena *arena,
                       struct target_answer *ret_answer, struct error *err);
 /* "" if it is missing. 'name' is in lower case. */
 const char *target_answer_header(const struct target_answer *answer, const char *name);
+/* Does the answer to a HEAD show a storage class that may keep the object from being read? */
+bool target_answer_shows_archive(const struct target_answer *answer, struct arena *arena);
 
 /* --- Objects in the target's bucket for backups. Keys are without its prefix. Errors as above. --- */
 
 WAITS int target_put(struct target_client *client, const char *key, struct slice body, struct error *err);
-/* -ENOENT only if the target says NoSuchKey. */
+/* -ENOENT only if the target says NoSuchKey. An archived object fails as its GET would. */
 WAITS int target_head(struct target_client *client, const char *key, struct arena *arena,
                       struct target_answer *ret_answer, uint64_t *ret_size, struct error *err);
 /* After a write that was acknowledged. -E_UNAVAILABLE: the target has no object of that size. */
@@ -105,6 +109,7 @@ struct target_entry {
     const char *key; /* Or a common prefix. */
     uint64_t size, modified_us;
     bool is_prefix;
+    const char *archive_class; /* Not NULL: the object may be unreadable, and only target_head() can tell. */
 };
 /* Calls 'visit' for every object with the prefix, and with 'delimited' for every common prefix up to a '/'. It may
  * use the client. Its error ends the listing. */

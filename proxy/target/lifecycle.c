@@ -28,19 +28,40 @@ static bool rule_expires_versions(const struct xml_node *rule, struct slice pref
            filter_covers(xml_child(rule, "Filter"), prefix);
 }
 
-/* Backups have no tags. */
-static bool rule_expires_backups(const struct xml_node *rule, struct slice prefix)
+/* Can one key have both prefixes? */
+static bool overlap(struct slice a, struct slice b)
 {
-    const struct xml_node *expiry = xml_child(rule, "Expiration"), *filter = xml_child(rule, "Filter");
+    size_t size = a.size < b.size ? a.size : b.size;
+
+    return size == 0 || (a.data && b.data && memcmp(a.data, b.data, size) == 0);
+}
+
+/* Backups have no tags. */
+static bool rule_reaches_backups(const struct xml_node *rule, struct slice prefix)
+{
+    const struct xml_node *filter = xml_child(rule, "Filter");
 
     if (xml_child(filter, "And"))
         filter = xml_child(filter, "And");
-    struct slice days = xml_word(expiry, "Days"), theirs = xml_word(filter ? filter : rule, "Prefix");
-    bool expires = (days.size && !slice_is(days, "0")) || xml_word(expiry, "Date").size;
-    bool below = slice_starts(theirs, prefix) && target_folder_of(slice_from(theirs, prefix.size)) >= 0;
+    struct slice theirs = xml_word(filter ? filter : rule, "Prefix");
+    bool reaches = overlap(theirs, prefix);
 
-    return slice_is(xml_word(rule, "Status"), "Enabled") && expires &&
-           xml_word(xml_child(filter, "Tag"), "Key").size == 0 && (slice_starts(prefix, theirs) || below);
+    if (reaches && theirs.size > prefix.size) {
+        reaches = false;
+        for (int i = 0; target_backup_folders[i]; i++)
+            reaches |= overlap(slice_from(theirs, prefix.size), slice_str(target_backup_folders[i]));
+    }
+    return reaches && slice_is(xml_word(rule, "Status"), "Enabled") &&
+           xml_word(xml_child(filter, "Tag"), "Key").size == 0;
+}
+
+static bool rule_expires_backups(const struct xml_node *rule, struct slice prefix)
+{
+    const struct xml_node *expiry = xml_child(rule, "Expiration");
+    struct slice days = xml_word(expiry, "Days");
+
+    return ((days.size && !slice_is(days, "0")) || xml_word(expiry, "Date").size) &&
+           rule_reaches_backups(rule, prefix);
 }
 
 static bool has_rule(struct slice xml, const char *prefix, struct arena *arena,
@@ -66,8 +87,24 @@ bool target_lifecycle_expires_backups(struct slice xml, const char *prefix, stru
     return has_rule(xml, prefix, arena, rule_expires_backups);
 }
 
-WAITS static int get_setting(struct target_client *client, const char *name, int64_t deadline,
-                             struct arena *arena, struct target_answer *ret_answer)
+const char *target_lifecycle_archive_class(struct slice xml, const char *prefix, struct arena *arena)
+{
+    struct xml_node *root;
+
+    if (xml_parse(arena, xml, NULL, &root, NULL) != 0)
+        return NULL;
+    for (const struct xml_node *rule = xml_child(root, "Rule"); rule; rule = xml_again(rule))
+        for (const struct xml_node *move = xml_child(rule, "Transition"); move; move = xml_again(move)) {
+            const char *class = target_archive_class(xml_word(move, "StorageClass"), arena);
+
+            if (class && rule_reaches_backups(rule, slice_str(prefix)))
+                return class;
+        }
+    return NULL;
+}
+
+int target_get_setting(struct target_client *client, const char *name, int64_t deadline, struct arena *arena,
+                       struct target_answer *ret_answer)
 {
     const struct http_query query = {slice_str(name), SLICE("")};
     const struct target_call call = {
@@ -83,7 +120,7 @@ WAITS static bool keeps_versions(struct target_client *client, int64_t deadline,
     struct target_answer answer;
     struct xml_node *root;
 
-    if (get_setting(client, "versioning", deadline, arena, &answer) == 0 &&
+    if (target_get_setting(client, "versioning", deadline, arena, &answer) == 0 &&
         xml_parse(arena, answer.body, "VersioningConfiguration", &root, NULL) == 0)
         return slice_is(xml_word(root, "Status"), "Enabled");
     (void)target_send(client, &head, arena, &answer, &(struct error){0});
@@ -94,14 +131,9 @@ WAITS static const char *find_warning(struct target_client *client, int64_t dead
 {
     struct target_answer answer;
 
-    if (target_client_record(client)->bucket[0] == '\0')
+    if (target_client_record(client)->bucket[0] == '\0' || !keeps_versions(client, deadline, arena))
         return NULL;
-    int rc = get_setting(client, "lifecycle", deadline, arena, &answer);
-    if (rc == 0 && target_lifecycle_expires_backups(answer.body, target_client_record(client)->prefix, arena))
-        return "a lifecycle rule of the bucket expires current objects, which destroys backups; remove that "
-               "rule";
-    if (!keeps_versions(client, deadline, arena))
-        return NULL;
+    int rc = target_get_setting(client, "lifecycle", deadline, arena, &answer);
     if (rc && answer.status != 404)
         return "the bucket keeps deleted versions, and its lifecycle rules cannot be read; make sure that a "
                "rule "

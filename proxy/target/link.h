@@ -2,6 +2,7 @@
 #ifndef PROXY_TARGET_LINK_H
 #define PROXY_TARGET_LINK_H
 
+#include "proxy/target/brake.h"
 #include "proxy/target/traffic.h"
 #include "base/flow.h"
 #include "base/loops.h"
@@ -32,12 +33,14 @@ struct target_lane {
 
 struct target_link {
     struct target_pace send, receive;
+    struct target_brake brake;
     struct target_lane lanes[RANKS];
     struct target_unsaved unsaved;
     int64_t doubted_us; /* The time of a listing whose sum is still to be confirmed. On the control loop. */
     _Atomic uint32_t large_bodies;                   /* That are being sent. */
     struct target_hash_batch *open_batch[LOOPS_MAX]; /* Each loop's own: the bodies that wait to be hashed. */
-    _Atomic bool unanswered;                         /* For targets_take_unanswered(). */
+    _Atomic bool lists_archives; /* A listing has shown an archive class, which a HEAD may not show. */
+    _Atomic bool unanswered;     /* For targets_take_unanswered(). */
     _Atomic bool
         needs_sha256; /* The target has refused a body without that hash, and taken it with the hash. */
 };

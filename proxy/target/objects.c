@@ -45,6 +45,9 @@ int target_head(struct target_client *client, const char *key, struct arena *are
             return error_set(err, -E_UNAVAILABLE, "target '%s' both has and lacks '%s'",
                              target_client_record(client)->name, key);
     }
+    if (rc == 0 &&
+        (target_client_link(client)->lists_archives || target_answer_shows_archive(ret_answer, arena)))
+        rc = target_get_range(client, key, 0, 1, arena, &byte, err);
     if (rc == 0 && !slice_u64(slice_str(target_answer_header(ret_answer, "content-length")), ret_size))
         return error_set(err, -E_SYNTAX, "target '%s' does not give the size of '%s'",
                          target_client_record(client)->name, key);
@@ -118,6 +121,7 @@ static int parse_entry(const struct xml_node *node, bool encoded, const char *pr
     if (!entry->is_prefix && !(slice_u64(xml_word(node, "Size"), &entry->size) &&
                                time_parse(xml_word(node, "LastModified"), &entry->modified_us)))
         return -E_SYNTAX;
+    entry->archive_class = target_archive_class(xml_word(node, "StorageClass"), arena);
     entry->key = arena_str(arena, slice_from(key, strlen(prefix)));
     return entry->key ? 0 : -ENOMEM;
 }
@@ -198,8 +202,11 @@ int target_list(struct target_client *client, const char *prefix, bool delimited
 
         arena_reset(arena);
         rc = list_page(client, prefix, delimited, page.token, arena, &page, err);
-        for (uint32_t i = 0; rc == 0 && i < page.count; i++)
+        for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
+            if (page.entries[i].archive_class)
+                target_client_link(client)->lists_archives = true;
             rc = visit(ctx, &page.entries[i], err);
+        }
         if (rc == 0 && ++pages == LIST_PAGES_MAX)
             rc = error_set(err, -E_LIMIT, "the listing has more than %d pages", LIST_PAGES_MAX);
     } while (rc == 0 && page.token.size);

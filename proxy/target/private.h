@@ -6,6 +6,7 @@
 #include "proxy/target/versions.h"
 
 #define TARGET_PROBE_KEY "probe"
+#define TARGET_ARCHIVED_CODE "InvalidObjectState"
 #define TARGET_UNSIGNED_PAYLOAD "UNSIGNED-PAYLOAD"
 
 enum { TARGET_ARENA_BYTES = 4 * 1024 * 1024, LIST_PAGES_MAX = 1000 * 1000, TARGET_VERSIONS_CACHED = 32 };
@@ -24,7 +25,12 @@ WAITS int target_fetch(struct targets *targets, const char *name, struct arena *
                        struct target_settings *ret_settings, uint64_t *ret_revision,
                        struct target_link **ret_link, struct error *err);
 
+/* lifecycle.c: a subresource of the bucket, such as "versioning". */
+WAITS int target_get_setting(struct target_client *client, const char *name, int64_t deadline,
+                             struct arena *arena, struct target_answer *ret_answer);
+
 /* client.c */
+struct target_link *target_client_link(const struct target_client *client);
 uint64_t target_client_as_of(const struct target_client *client); /* 0: it reads the present. */
 /* As target_call(), but always in the present. */
 WAITS int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
@@ -57,6 +63,11 @@ int target_answer_parse_head(struct slice head, struct arena *arena,
 /* The result of target_call() for a whole answer; sets its code. -E_UNAVAILABLE is worth a retry. */
 int target_answer_judge(const char *name, const struct target_call *call, struct arena *arena,
                         struct target_answer *answer, struct error *err);
+bool target_answer_throttles(const struct target_answer *answer);
+/* In seconds, up to TARGET_RETRY_AFTER_MAX_S; 0: the answer has none. 'now_s' stands in for a missing Date. */
+int64_t target_answer_retry_after(const struct target_answer *answer, int64_t now_s);
+/* The class as printable text if its objects may have to be brought back before they can be read; otherwise NULL. */
+const char *target_archive_class(struct slice class, struct arena *arena);
 
 /* objects.c: one page of ListObjectsV2. Keys lose 'prefix'. -E_SYNTAX, -ENOMEM. */
 struct target_page {

@@ -8,7 +8,9 @@
 #include <stdlib.h>
 
 #include "base/loops.h"
+#include "proxy/target/hazard.h"
 #include "proxy/target/registry.h"
+#include "proxy/target/state.h"
 #include "proxy/target/verification.h"
 
 enum {
@@ -203,14 +205,17 @@ int target_measure_stored(struct targets *targets, const char *name, struct erro
 {
     struct target_usage listed = {.listed_us = now_us_of(targets)};
     struct target_client *client = NULL;
+    bool lists = is_listing_due(targets, name);
 
-    if (!is_listing_due(targets, name))
+    if (!lists && target_state(targets, name)->hazard[0] == '\0')
         return 0;
     int rc = target_client_open(targets, targets->mirror.env, name, &client, err);
-    for (int i = 0; rc == 0 && target_backup_folders[i]; i++)
+    if (rc == 0)
+        rc = target_record_hazard(targets, name, target_find_hazard(client, 0, err), err);
+    for (int i = 0; rc == 0 && lists && target_backup_folders[i]; i++)
         rc = target_list(client, target_backup_folders[i], false, count_object, &listed, err);
     target_client_free(client);
-    if (rc || target_find(targets, name) == NULL)
+    if (rc || !lists || target_find(targets, name) == NULL)
         return rc;
     return note_listing(targets, name, &listed);
 }

@@ -69,6 +69,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     backup_unverified: ['ops.check.backupUnverified'],
     backup_unlocked: ['ops.check.backupUnlocked'],
     target_not_owned: ['ops.check.targetNotOwned'],
+    target_unsafe: ['ops.check.targetUnsafe'],
     backups_unknown: ['ops.check.backupsUnknown'],
     backups_behind: ['ops.check.backupsBehind', PROTECTION],
     restore_blocked: ['ops.check.restoreBlocked'],

@@ -197,6 +197,8 @@ static void add_trouble(struct troubles *t, enum backup_trouble kind, const char
         [BACKUP_NOT_OWNED] =
             "if that cloud is gone, 'ringstack cluster volume-backup import NAME --recovery-key FILE "
             "--take-over'; otherwise remove the target here, or give it another --prefix",
+        [BACKUP_TARGET_UNSAFE] =
+            "change the bucket as the cause says, then run 'ringstack target check NAME'",
         [BACKUP_UNKNOWN] = "'ringstack cluster volume-backup import NAME --recovery-key FILE --take-over', "
                            "then delete those that nobody needs",
     };
@@ -298,6 +300,9 @@ static void add_target_troubles(struct troubles *t, const struct targets *target
             json_sprintf("another cloud (cluster %s) owns the prefix of target %s, so this one neither "
                          "stores nor deletes backups there",
                          state->other_owner, name));
+    if (state->hazard[0])
+        add_trouble(t, BACKUP_TARGET_UNSAFE, "target", name,
+                    json_sprintf("target %s: %s", name, state->hazard));
     if (state->unknown_backups)
         add_trouble(t, BACKUP_UNKNOWN, "target", name,
                     json_sprintf("target %s has %u backups of which this cloud has no record", name,

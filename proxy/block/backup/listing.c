@@ -24,7 +24,7 @@ static int add_object(void *ctx, struct slice name, uint64_t size, struct error 
 
     slice_cut(&rest, '/');
     if (!uuid_parse(slice_cut(&rest, '/'), id) || !part_of_name(name, &part) || part >= BACKUP_PARTS_MAX ||
-        size > UINT32_MAX || listing->count == OBJECTS_MAX)
+        size > UINT32_MAX /* Or OBJECT_MAY_BE_ARCHIVED. */ || listing->count == OBJECTS_MAX)
         return 0;
     if (listing->count == listing->capacity) {
         size_t capacity = listing->capacity ? 2 * listing->capacity : 64;

@@ -665,7 +665,7 @@ WAITS static int remember(void *ctx, struct slice name, uint64_t size, struct er
     uint64_t       part;
 
     (void)err;
-    if (part_of_name(name, &part) && part < k->own.part_count)
+    if (part_of_name(name, &part) && part < k->own.part_count && size != OBJECT_MAY_BE_ARCHIVED)
         k->have[part] = size;
     return 0;
 }
@@ -675,7 +675,20 @@ WAITS static int check_size(void *ctx, struct slice name, uint64_t size, struct 
     const struct making *k = ctx;
     uint64_t             part;
 
-    if (!part_of_name(name, &part) || part >= k->own.part_count || k->have[part] == 0 || k->have[part] == size)
+    if (!part_of_name(name, &part) || part >= k->own.part_count || k->have[part] == 0)
+        return 0;
+    if (size == OBJECT_MAY_BE_ARCHIVED) {
+        struct stored object = { 0 };
+        struct arena  arena;
+
+        arena_init(&arena, ARENA_LIMIT_DEFAULT);
+        int rc = stored_find(k->team.b, &k->r->place, name, &arena, &object, err);
+        arena_done(&arena);
+        if (rc)
+            return rc;
+        size = object.size;
+    }
+    if (k->have[part] == size)
         return 0;
     return error_set(err, -E_UNAVAILABLE, "part %u of the backup has changed since it was written", (uint32_t)part);
 }

@@ -29,6 +29,7 @@ struct stored {
     struct object *object;                   /* In the object service. */
 };
 /* 'visit' returns 0 to go on, and may use the store. */
+#define OBJECT_MAY_BE_ARCHIVED UINT64_MAX /* As a listed size: whoever needs the bytes asks stored_find(). */
 typedef WAITS int (*object_visit)(void *ctx, struct slice name, uint64_t size, struct error *err);
 struct backup_store {
     WAITS int (*prepare)(const struct backups *b, const struct backup_place *place, struct error *err);   /* For writing. */

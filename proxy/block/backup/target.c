@@ -197,8 +197,9 @@ WAITS static int list_one(void *ctx, const struct target_entry *entry, struct er
 {
     struct listing *l = ctx;
     struct slice name = slice_str(entry->key);
+    uint64_t size = entry->archive_class ? OBJECT_MAY_BE_ARCHIVED : entry->size;
 
-    return slice_starts(name, l->start) ? l->visit(l->ctx, name, entry->size, err) : 0;
+    return slice_starts(name, l->start) ? l->visit(l->ctx, name, size, err) : 0;
 }
 
 WAITS static int each(const struct backups *b, const struct backup_place *place, const char *start,

@@ -112,10 +112,11 @@ static void unprotected(struct cloud_model *m)
 static void volume_backups_in_trouble(struct cloud_model *m)
 {
     static const char *const findings[BACKUP_TROUBLES] = {
-        [BACKUP_DAMAGED] = "backup_damaged WARN",   [BACKUP_UNVERIFIED] = "backup_unverified WARN",
-        [BACKUP_UNLOCKED] = "backup_unlocked WARN", [BACKUP_NOT_OWNED] = "target_not_owned WARN",
-        [BACKUP_UNKNOWN] = "backups_unknown WARN",  [BACKUP_ERASED] = "backups_erased WARN",
-        [BACKUP_BEHIND] = "backups_behind WARN",    [BACKUP_RESTORE_BLOCKED] = "restore_blocked WARN"};
+        [BACKUP_DAMAGED] = "backup_damaged WARN",     [BACKUP_UNVERIFIED] = "backup_unverified WARN",
+        [BACKUP_UNLOCKED] = "backup_unlocked WARN",   [BACKUP_NOT_OWNED] = "target_not_owned WARN",
+        [BACKUP_UNKNOWN] = "backups_unknown WARN",    [BACKUP_ERASED] = "backups_erased WARN",
+        [BACKUP_BEHIND] = "backups_behind WARN",      [BACKUP_RESTORE_BLOCKED] = "restore_blocked WARN",
+        [BACKUP_TARGET_UNSAFE] = "target_unsafe WARN"};
 
     quiet_with(m, FACTS(.volume_backups = json_array()));
     for (int kind = 0; kind < BACKUP_TROUBLES; kind++)

@@ -1,11 +1,13 @@
 #!/usr/bin/env tests/python
 """Backups at a target that loses, hides, damages and denies things, and beside other clouds and older records.
 An argument picks the cases that have it in their function's name."""
+import collections
 from pathlib import Path
 
+from testkit.advice import following
 from testkit.cinder_lab import MIB
 from testkit.cloud import check, payload, until, until_seen
-from testkit.fake_s3 import DAY_S, Bucket, Version, element
+from testkit.fake_s3 import DAY_S, KEYS, Allowance, Bucket, Version, element
 from testkit.faulty_site import SIZE, changed, faulty_site, first_part, flip, run_cases, series
 from testkit.recovery import answer, command
 from testkit.targets import target
@@ -254,6 +256,52 @@ def test_settings(site, s3, vault):
     check('cannot be read' in target(site.cloud.data, 'check', 'far').stderr)
 
 
+def test_throttled(site, s3, vault):
+    """A target that throttles gets each request once, and none before its Retry-After"""
+    volume = site.api.volume()
+    site.fill(volume, 32 * MIB)
+    s3.allowance = allowance = Allowance(12 * MIB)
+    backup = site.send(volume)
+    check(site.contents(backup, 32 * MIB) == site.read(volume, 32 * MIB))
+    s3.allowance = None
+    for method in 'PUT', 'GET':
+        large = [request for request in allowance.requests if request[1][0] == method and request[2] > MIB]
+        served = collections.Counter(name for _, name, _, is_served in large if is_served)
+        check(set(served.values()) == {1} and len(large) > len(served), (method, large))
+    refused_at = {}
+    for now, name, _, is_served in allowance.requests:
+        check(now - refused_at.pop(name, now - 1) >= 1, name)
+        if not is_served:
+            refused_at[name] = now
+
+
+def test_archive(site, s3, vault):
+    """A bucket that archives backups is refused, and its archived backups do not count as whole"""
+    volume, ((contents, backup),) = series(site, 1)
+    vault.lifecycle = element('Rule', element('Transition', Days=30, StorageClass='GLACIER'), Status='Enabled')
+    site.run('target', 'check', 'far')   # This target reads that class at once.
+    vault.lifecycle = vault.lifecycle.replace('GLACIER', 'DEEP_ARCHIVE')
+    refused = target(site.cloud.data, 'add', 'cold', '--endpoint', s3.url, '--access-key', KEYS['access'],
+                     '--bucket', 'vault', '--prefix', 'other', secret=KEYS['secret'])
+    check(refused.returncode == 1 and 'DEEP_ARCHIVE' in refused.stderr, refused)
+    site.pass_time(DAY_S + 3600)
+    with following(site.cloud, target_unsafe='ringstack target check NAME') as advice:
+        check('moves backups to DEEP_ARCHIVE' in target(site.cloud.data, 'check', 'far').stderr)
+        vault.lifecycle = ''
+        advice.run(NAME='far')
+
+    first_part(vault, backup).storage_class = 'DEEP_ARCHIVE'
+    check('has backups in the storage class DEEP_ARCHIVE' in target(site.cloud.data, 'check', 'far').stderr)
+    site.pass_time(8 * DAY_S)
+    check(backup['id'] in site.warns('backup_damaged'))
+    check('archive storage class' in site.show('/backups/' + backup['id'])['fail_reason'])
+    check(site.contents(site.send(volume, incremental=True), SIZE) == contents)
+    first_part(vault, backup).storage_class = 'STANDARD'
+    site.command('verify', backup['id'])
+    site.run('target', 'check', 'far')
+    check(site.contents(backup, SIZE) == contents)
+
+
 run_cases(test_outage, test_lag, test_hollow, test_cut, test_in_cluster, test_older_store, test_retention_answers,
-          test_unreadable_manifest, test_clock_set_back, test_settings, test_rehearsal, test_late_take_over,
-          test_control_store, test_second_cloud)
+          test_unreadable_manifest, test_clock_set_back, test_settings, test_throttled, test_archive, test_rehearsal,
+          test_late_take_over, test_control_store, test_second_cloud)

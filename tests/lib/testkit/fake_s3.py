@@ -28,6 +28,7 @@ class Version:
     listed: bool = True
     read: bool = False
     opaque_etag: bool = False
+    storage_class: str = 'STANDARD'  # DEEP_ARCHIVE cannot be read.
 
     def etag(self):
         return '"%s"' % hashlib.md5(self.id.encode() if self.opaque_etag else self.body).hexdigest()
@@ -54,6 +55,28 @@ class Refusal(Exception):
     pass
 
 
+class Allowance:
+    """So many bytes in each second. Then the answer is `status`, with a Retry-After unless that is None."""
+
+    def __init__(self, bytes_per_s, status=503, retry_after=1):
+        self.bytes_per_s, self.status, self.retry_after = bytes_per_s, status, retry_after
+        self.second = self.used = 0
+        self.requests = []   # (time, name, bytes, whether it was served)
+
+    def takes(self, name, size):
+        now = time.monotonic()
+        if int(now) != self.second:
+            self.second, self.used = int(now), 0
+        served = self.used + size <= self.bytes_per_s or self.used == 0
+        self.used += size * served
+        self.requests.append((now, name, size, served))
+        return served
+
+    def refusal(self):
+        headers = {} if self.retry_after is None else {'Retry-After': self.retry_after}
+        return self.status, headers, element('Error', Code='SlowDown') if self.status == 503 else b''
+
+
 def iso(seconds):
     return time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime(seconds))
 
@@ -76,6 +99,7 @@ class FakeS3:
         self.size_max = float('inf')  # A quota.
         self.denied = set()         # Subresources, such as 'retention'.
         self.refuse = None          # refuse(method, key, query) may return the (status, code) of that answer.
+        self.allowance = None       # An Allowance for the bodies of requests and answers.
         self.versions_page = 1000
         self.bytes_read = 0
         self.client_host = None     # Of the request that is being answered.
@@ -122,7 +146,8 @@ class FakeS3:
             if slash and 'delimiter' in query:
                 entries[folder] = element('CommonPrefixes', Prefix=prefix + folder + '/')
             else:
-                entries[key] = element('Contents', Key=key, Size=len(version.body), LastModified=iso(version.time))
+                entries[key] = element('Contents', Key=key, Size=len(version.body), LastModified=iso(version.time),
+                                       StorageClass=version.storage_class)
         return element('ListBucketResult', *entries.values(), IsTruncated='false')
 
     def versions(self, bucket, query):
@@ -201,8 +226,12 @@ class FakeS3:
             headers['x-amz-object-lock-mode'] = 'COMPLIANCE'
         if asked.get('x-amz-checksum-mode') == 'ENABLED':
             headers['x-amz-checksum-sha256'] = base64.b64encode(hashlib.sha256(version.body).digest()).decode()
+        if version.storage_class != 'STANDARD':
+            headers['x-amz-storage-class'] = version.storage_class
         if method == 'HEAD':
             return 200, headers | {'ETag': version.etag()}, version.body
+        if version.storage_class == 'DEEP_ARCHIVE':
+            raise Refusal(403, 'InvalidObjectState')
         if 'Range' not in asked:
             return 200, headers, version.body
         first, last = map(int, asked['Range'][len('bytes='):].split('-'))
@@ -245,7 +274,9 @@ class FakeS3:
             if self.hollow_puts:
                 self.hollow_puts -= 1
                 return 200, {}, b''
-            return 200, self.store(bucket, key, body) | {'ETag': bucket.keys[key][-1].etag()}, b''
+            headers = self.store(bucket, key, body)
+            bucket.keys[key][-1].storage_class = asked.get('x-amz-storage-class', 'STANDARD')
+            return 200, headers | {'ETag': bucket.keys[key][-1].etag()}, b''
         found = [v for v in bucket.keys.get(key, []) if query.get('versionId', v.id) == v.id]
         if not found:
             raise Refusal(404, 'NoSuchVersion' if 'versionId' in query else 'NoSuchKey')
@@ -260,6 +291,15 @@ class FakeS3:
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version, disable_nagle_algorithm = 'HTTP/1.1', True
 
+    def answer_within_allowance(self, s3, sent):
+        name = self.command, self.path, self.headers['Range']
+        if s3.allowance and sent and not s3.allowance.takes(name, len(sent)):
+            return s3.allowance.refusal()
+        answer = s3.answer(self.command, self.path, self.headers, sent)
+        if s3.allowance and self.command == 'GET' and not s3.allowance.takes(name, len(answer[2])):
+            return s3.allowance.refusal()
+        return answer
+
     def serve(self):
         size = int(self.headers.get('Content-Length', 0))
         sent = self.rfile.read(size)
@@ -268,7 +308,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         try:
             with self.server.s3.lock:
                 self.server.s3.client_host = self.client_address[0]
-                status, headers, body = self.server.s3.answer(self.command, self.path, self.headers, sent)
+                status, headers, body = self.answer_within_allowance(self.server.s3, sent)
         except Refusal as refusal:
             status, code = refusal.args
             headers, body = {}, element('Error', Code=code) if code else '<html>Not Found</html>'

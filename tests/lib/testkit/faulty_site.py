@@ -149,7 +149,7 @@ def flip(part):
 
 
 def tidy_up(site, s3):
-    s3.outage = s3.refuse = None
+    s3.outage = s3.refuse = s3.allowance = None
     s3.denied = set()
     s3.catch_up()
     for point in site.points().values():

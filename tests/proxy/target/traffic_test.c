@@ -92,7 +92,8 @@ static void lifecycle__finds_a_rule_that_destroys_backups(void **state)
 #define CURRENT "<Expiration><Days>90</Days></Expiration>"
     static const char *const destroying[] = {
         ON CURRENT, ON CURRENT "<Prefix>si</Prefix>", ON "<Expiration><Date>2030-01-01</Date></Expiration>",
-        ON CURRENT "<Filter><And><Prefix>site/bucket-backups/</Prefix></And></Filter>"};
+        ON CURRENT "<Filter><And><Prefix>site/bucket-backups/</Prefix></And></Filter>",
+        ON CURRENT "<Filter><Prefix>site/volume</Prefix></Filter>"};
     static const char *const harmless[] = {
         ON EXPIRY, "<Status>Disabled</Status>" CURRENT,
         ON CURRENT "<Filter><Prefix>site/logs/</Prefix></Filter>",
@@ -104,6 +105,23 @@ static void lifecycle__finds_a_rule_that_destroys_backups(void **state)
         assert_true(matches(target_lifecycle_expires_backups, destroying[i]));
     for (size_t i = 0; i < sizeof harmless / sizeof *harmless; i++)
         assert_false(matches(target_lifecycle_expires_backups, harmless[i]));
+}
+
+static bool has_archive_class(struct slice xml, const char *prefix, struct arena *arena)
+{
+    return target_lifecycle_archive_class(xml, prefix, arena) != NULL;
+}
+
+static void lifecycle__finds_a_rule_that_archives_backups(void **state)
+{
+#define MOVE(class) "<Transition><Days>30</Days><StorageClass>" class "</StorageClass></Transition>"
+    (void)state;
+    assert_true(matches(has_archive_class, ON MOVE("GLACIER")));
+    assert_true(matches(has_archive_class, ON MOVE("STANDARD_IA") MOVE("DEEP_ARCHIVE")));
+    assert_true(matches(has_archive_class, ON MOVE("ColdArchive") "<Filter><Prefix>site/</Prefix></Filter>"));
+    assert_false(matches(has_archive_class, ON MOVE("GLACIER_IR")));
+    assert_false(matches(has_archive_class, ON MOVE("GLACIER") "<Filter><Prefix>logs/</Prefix></Filter>"));
+    assert_false(matches(has_archive_class, "<Status>Disabled</Status>" MOVE("GLACIER")));
 }
 
 static void lifecycle__counts_only_a_rule_that_covers_all_backups(void **state)
@@ -131,6 +149,7 @@ int main(void)
         cmocka_unit_test_setup(rate__adds_up_only_transfers_that_overlap, clear_ledgers),
         cmocka_unit_test(rate__verifies_100_tb_before_health_warns),
         cmocka_unit_test(lifecycle__finds_a_rule_that_destroys_backups),
+        cmocka_unit_test(lifecycle__finds_a_rule_that_archives_backups),
         cmocka_unit_test(lifecycle__counts_only_a_rule_that_covers_all_backups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
