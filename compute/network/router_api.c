@@ -107,24 +107,53 @@ static int update(struct rest_call *call)
     return rest_answer_one(call, "router", show(call, router, gateway));
 }
 
-static int delete(struct rest_call *call)
+static int drop_interface(struct rest_call *call, const Rs__NeutronRouter *router, const struct mirror_record *port)
+{
+    for (size_t i = 0; i < PORT_OF(port)->n_fixed_ips; i++) {
+        const Rs__NeutronSubnet *subnet = neutron_subnet(call, PORT_OF(port)->fixed_ips[i]->subnet_id);
+        if (subnet && router_check_free(call, router, subnet))
+            return call->status;
+    }
+    port_drop(call, port);
+    return call->status;
+}
+
+static int remove_router(struct rest_call *call, bool with_interfaces)
 {
     const struct mirror_record *record, *port = NULL;
     Rs__NeutronRouter          *router = neutron_change(call, ROUTER, call->param[0], "Router", &record);
 
     if (router == NULL)
         return call->status;
-    while ((port = router_port(call->mirror, router->id, port)) != NULL)
-        if (strcmp(PORT_OF(port)->device_owner, ROUTER_GATEWAY) != 0)
+    router->n_routes = 0;
+    while ((port = router_port(call->mirror, router->id, port)) != NULL) {
+        if (strcmp(PORT_OF(port)->device_owner, ROUTER_GATEWAY) == 0)
+            continue;
+        if (!with_interfaces || strcmp(PORT_OF(port)->device_owner, ROUTER_INTERFACE) != 0)
             return rest_fail_as(call, 409, "RouterInUse", "Router %s still has ports", router->id);
+        if (drop_interface(call, router, port))
+            return call->status;
+    }
     if (gbp_check_free(call, ROUTER, router->id, router->project_id))
         return call->status;
-    router->n_routes = 0;
     const Rs__NeutronPort *gateway;
     if (router_set_gateway(call, router, NULL, &gateway))
         return call->status;
     txn_replace(call->txn, record, NULL);
     return 0;
+}
+
+/* With ?cascade=true the interfaces go in the same transaction. Group-based policy also runs this handler, for its own requests. */
+static int delete(struct rest_call *call)
+{
+    struct slice asked = call->rq && slice_starts(call->rq->path, SLICE("/v2.0/routers/")) ? http_query(call->rq, "cascade") : SLICE_NONE;
+    bool         cascade = false;
+
+    if (asked.data && !rest_bool_parse(asked, &cascade))
+        return rest_fail_as(call, 400, "InvalidInput", "Invalid input for cascade: it is true or false.");
+    if (cascade && !rest_may(call, "remove_router_interface", POLICY_MEMBER))
+        return rest_fail_as(call, 403, "PolicyNotAuthorized", "Policy does not allow remove_router_interface.");
+    return remove_router(call, cascade);
 }
 
 /* --- Interfaces. --- */

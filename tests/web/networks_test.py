@@ -94,6 +94,32 @@ def networks_and_routers(site):
     networks.goes(network)
 
 
+def router_in_use(site):
+    browser, office = site.browser, Office(site, 'busy', 19)
+    routers, ports = neutron(site, 'routers', 'router'), neutron(site, 'ports', 'port')
+    path = '/routers/' + office.router['id']
+    for cidr in '10.19.1.0/24', '10.19.2.0/24', 'fd00:19::/64':
+        subnet = neutron(site, 'subnets', 'subnet').create(
+            network_id=office.network['id'], cidr=cidr, ip_version=6 if ':' in cidr else 4
+        )
+        site.api.call('PUT', 'network', path + '/add_router_interface', {'subnet_id': subnet['id']})
+    route = {'destination': '10.99.0.0/24', 'nexthop': '10.19.1.9'}
+    site.api.call('PUT', 'network', path, {'router': {'routes': [route]}})
+    outside = office.router['external_gateway_info']['network_id']
+    floating = neutron(site, 'floatingips', 'floatingip').create(floating_network_id=outside, port_id=office.port['id'])
+    browser.open('routers')
+    browser.act('busy', '@routers.delete')
+    browser.refused('floating IP')
+    check(len(ports.all('?device_id=' + office.router['id'])) == 5 and routers.get(office.router)['routes'] == [route])
+    site.api.call('DELETE', 'network', '/floatingips/' + floating['id'])
+    for query, status in ('', 409), ('?cascade=false', 409), ('?cascade=perhaps', 400):
+        check(site.api.send('DELETE', 'network', path + query)[0] == status)
+    remove(browser, 'busy', '@routers.delete')
+    check(not routers.named('busy') and not ports.all('?device_id=' + office.router['id']))
+    site.api.call('DELETE', 'network', '/ports/' + office.port['id'])
+    site.api.call('DELETE', 'network', '/networks/' + office.network['id'])
+
+
 def snat(site):
     browser, routers = site.browser, neutron(site, 'routers', 'router')
     site.log_in('admin')
@@ -467,7 +493,7 @@ def reader(site):
 if __name__ == '__main__':
     main(
         [
-            networks_and_routers,
+            networks_and_routers, router_in_use,
             snat,
             floating_ips,
             security_groups,

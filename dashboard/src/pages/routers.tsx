@@ -87,10 +87,7 @@ const routerActions: Action<RouterRow>[] = [
         word: 'delete',
         sure: true,
         removes: r => r.links.map(l => kindOf('connection', l.name)),
-        run: async r => {
-            for (const { id } of r.links) await disconnect(r.id, id) // Its interfaces go first, as the service demands.
-            await routers.remove(r.id)
-        },
+        run: r => routers.remove(r.id + '?cascade=true'),
     },
 ]
 
