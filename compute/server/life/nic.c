@@ -1,4 +1,5 @@
 /* compute/server/life/nic.c - ports of servers: made or taken, bound to the server's host, given up. */
+#include "compute/network/launch_port.h"
 #include "compute/server/life/life.h"
 
 /* A node can freeze at any moment. When it wakes, it must not touch the port of a server that has moved on meanwhile. */
@@ -96,7 +97,7 @@ int life_nics(struct work *w)
 
 int life_nics_leave(struct work *w)
 {
-    int rc = 0;
+    int rc = w->s->n_nics ? launch_ports_delete(w->nova->options.neutron, w->s->id, w->err) : 0;
 
     for (size_t i = 0; i < w->s->n_nics && rc == 0; i++)
         rc = life_nic_leaves(w, w->s->nics[i]);

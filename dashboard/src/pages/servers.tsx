@@ -46,29 +46,21 @@ export const imageForm = (s: Json): Form => ({
     button: 'create', text: t('serverImageText'), fields: [nameField(`${nameOf(s)}-${new Date().toISOString().slice(0, 10)}`)], submit: ({ name }) => act(s, 'createImage', { name }),
 })
 
-// The description of a port or policy target that the launch page made. The service deletes only the ports that it made itself.
+// The description of a port or policy target that the launch page made. The service deletes it with its server (compute/network/launch_port.c).
 export const MADE_WITH_SERVER = 'Created by the dashboard for a server'
 
-async function portsMadeFor(s: Json): Promise<{ address: string, remove: () => Promise<unknown> }[]> {
+async function portsMadeFor(s: Json): Promise<string[]> {
     if (!has('network')) return []
     const [its, targets] = await Promise.all([ports.where({ device_id: s.id }), policyTargets.where({ description: MADE_WITH_SERVER })])
-    return its.flatMap(port => {
-        const target = targets.find(x => x.port_id === port.id), address = addressesOf(port).join(', ')
-        if (target) return [{ address, remove: () => policyTargets.remove(target.id) }]
-        return port.description === MADE_WITH_SERVER ? [{ address, remove: () => ports.remove(port.id) }] : []
-    })
+    return its.filter(port => port.description === MADE_WITH_SERVER || targets.some(x => x.port_id === port.id)).map(port => addressesOf(port).join(', '))
 }
 
-async function removeServer(s: Json) {
-    const made = await portsMadeFor(s)
-    await call('compute', 'DELETE', '/servers/' + s.id)
-    for (const port of made) await port.remove()
-}
+const removeServer = (s: Json) => call('compute', 'DELETE', '/servers/' + s.id)
 
 async function lostWith(s: Json): Promise<string[]> {
     const doomed: Json[] = s['os-extended-volumes:volumes_attached'].filter((v: Json) => v.delete_on_termination)
     const volumes = doomed.length ? await listVolumes() : []
-    const made = (await portsMadeFor(s)).map(port => kindOf('port', port.address))
+    const made = (await portsMadeFor(s)).map(address => kindOf('port', address))
     return [...s.image ? bootDiskOf(s) : [], ...doomed.map(v => kindOf('volume', nameIn(volumes, v.id))), ...made]
 }
 
