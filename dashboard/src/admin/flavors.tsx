@@ -4,22 +4,14 @@ import type { Specs } from '../api/common'
 import type { Flavor, FlavorAccess } from '../api/compute'
 import { bytes } from '../base/format'
 import { useLive } from '../base/live'
+import { type Members, setMembers, undoable } from '../base/steps'
 import { t } from '../base/words'
 import { ask, type Question } from '../ui/dialog'
 import type { Field } from '../ui/form'
 import { Button, Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { descriptionField, nameField, titled } from './identity'
-import {
-    type Access,
-    orUndo,
-    projectsField,
-    publicField,
-    setAccess,
-    setSpecs,
-    specsText,
-    visibilityText,
-} from './specs'
+import { projectsField, publicField, setSpecs, specsText, visibilityText } from './specs'
 
 const MIB = 1024 ** 2,
     GIB = 1024 ** 3
@@ -37,7 +29,7 @@ const specsField = (initial?: Specs): Field => ({
     initial,
 })
 
-const accessOf = (flavor: Flavor): Access => ({
+const accessOf = (flavor: Flavor): Members => ({
     list: async () =>
         (
             await get<{ flavor_access: FlavorAccess[] }>('compute', pathOf(flavor) + '/os-flavor-access')
@@ -78,10 +70,10 @@ function askCreate() {
             const { flavor } = await call<{ flavor: Flavor }>('compute', 'POST', '/flavors', {
                 flavor: { name, vcpus, ram, disk, 'os-flavor-access:is_public': forAll },
             })
-            await orUndo(
-                async () => {
-                    await setSpecs('compute', pathOf(flavor) + '/os-extra_specs', specs)
-                    if (!forAll) await setAccess(accessOf(flavor), projects)
+            await undoable(
+                async step => {
+                    await setSpecs(step, 'compute', pathOf(flavor) + '/os-extra_specs', specs)
+                    if (!forAll) await setMembers(step, accessOf(flavor), projects)
                 },
                 () => remove(flavor),
             )
@@ -98,11 +90,17 @@ const editQuestion = (flavor: FlavorRow): Question => ({
         specsField(flavor.extra_specs),
         ...(isPublic(flavor) ? [] : [projectsField(flavor.projects)]),
     ],
-    submit: async ({ description, specs, projects }) => {
-        await setSpecs('compute', pathOf(flavor) + '/os-extra_specs', specs)
-        await call('compute', 'PUT', pathOf(flavor), { flavor: { description: description || null } })
-        if (!isPublic(flavor)) await setAccess(accessOf(flavor), projects)
-    },
+    submit: ({ description, specs, projects }) =>
+        undoable(async step => {
+            const describe = (text: string | null) =>
+                call('compute', 'PUT', pathOf(flavor), { flavor: { description: text || null } })
+            await step(
+                () => describe(description),
+                () => describe(flavor.description),
+            )
+            await setSpecs(step, 'compute', pathOf(flavor) + '/os-extra_specs', specs)
+            if (!isPublic(flavor)) await setMembers(step, accessOf(flavor), projects)
+        }),
 })
 
 const actions: Action<FlavorRow>[] = [

@@ -3,6 +3,7 @@ import { call, get } from '../api/client'
 import type { Ref, Role, RoleInference } from '../api/identity'
 import { useLive } from '../base/live'
 import { link } from '../base/route'
+import { type Members, setMembers, undoable } from '../base/steps'
 import { t } from '../base/words'
 import { ask, type Question } from '../ui/dialog'
 import type { Field } from '../ui/form'
@@ -19,6 +20,7 @@ import {
     nameField,
     optionsOf,
     pathOf,
+    remove,
     titled,
     update,
 } from './identity'
@@ -48,23 +50,26 @@ const impliesField = (role?: RoleRow): Field => ({
         (await optionsOf('role')()).filter(option => option.text !== 'admin' && option.value !== role?.id),
 })
 
-async function setImplied(id: string, wanted: string[]) {
+function impliedBy(id: string): Members {
     const path = pathOf('role', id) + '/implies'
-    const before = impliedIds((await get<{ role_inference: RoleInference }>('identity', path)).role_inference)
-    for (const other of before.filter(one => !wanted.includes(one)))
-        await call('identity', 'DELETE', `${path}/${other}`)
-    for (const other of wanted.filter(one => !before.includes(one))) await call('identity', 'PUT', `${path}/${other}`)
+    return {
+        list: async () => impliedIds((await get<{ role_inference: RoleInference }>('identity', path)).role_inference),
+        add: other => call('identity', 'PUT', `${path}/${other}`),
+        remove: other => call('identity', 'DELETE', `${path}/${other}`),
+    }
 }
 
 function askCreate() {
-    let made: Role | undefined // Kept for a second try.
     ask({
         title: t('admin.createRole'),
         button: 'create',
         fields: [nameField(), descriptionField(), impliesField()],
         submit: async ({ implies, ...values }) => {
-            made = made ? (await update('role', made.id, values)).role : await create('role', values)
-            await setImplied(made.id, implies)
+            const { id } = await create('role', values)
+            await undoable(
+                step => setMembers(step, impliedBy(id), implies),
+                () => remove('role', id),
+            )
         },
     })
 }
@@ -73,7 +78,14 @@ const editQuestion = (role: RoleRow): Question => ({
     title: titled('admin.edit', role.label),
     button: 'save',
     fields: [nameField(role.name), descriptionField(role.description), impliesField(role)],
-    submit: ({ implies, ...values }) => update('role', role.id, values).then(() => setImplied(role.id, implies)),
+    submit: ({ implies, ...values }) =>
+        undoable(async step => {
+            await step(
+                () => update('role', role.id, values),
+                () => update('role', role.id, { name: role.name, description: role.description }),
+            )
+            await setMembers(step, impliedBy(role.id), implies)
+        }),
 })
 
 const deletion: Action<Labelled<'role'>> = {

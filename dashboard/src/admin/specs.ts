@@ -2,6 +2,7 @@
 import { call, get } from '../api/client'
 import type { Specs } from '../api/common'
 import type { Service } from '../base/api'
+import type { Step } from '../base/steps'
 import { t } from '../base/words'
 import type { Field } from '../ui/form'
 import { optionsOf } from './identity'
@@ -16,25 +17,22 @@ export const specsText = (specs: Specs | undefined): string =>
 export const visibilityText = (isPublic: boolean): string => t(isPublic ? 'admin.public' : 'admin.private')
 
 // New values go first: if the service refuses them, nothing has been removed.
-export async function setSpecs(service: Service, path: string, wanted: Specs) {
+export async function setSpecs(step: Step, service: Service, path: string, wanted: Specs) {
     const before = (await get<{ extra_specs: Specs }>(service, path)).extra_specs
+    const post = (extra_specs: Specs, options = {}) => call(service, 'POST', path, { extra_specs }, options)
+    const remove = (key: string) => call(service, 'DELETE', `${path}/${encodeURIComponent(key)}`)
+    const restore = (key: string) => (Object.hasOwn(before, key) ? post({ [key]: before[key] }) : remove(key))
     const changes = Object.entries(wanted).filter(([key, value]) => before[key] !== value)
     if (changes.length)
-        await call(
-            service,
-            'POST',
-            path,
-            { extra_specs: Object.fromEntries(changes) },
-            service === 'compute' ? VALIDATING : {},
+        await step(
+            () => post(Object.fromEntries(changes), service === 'compute' ? VALIDATING : {}),
+            () => Promise.all(changes.map(([key]) => restore(key))),
         )
     for (const key of Object.keys(before).filter(one => !Object.hasOwn(wanted, one)))
-        await call(service, 'DELETE', `${path}/${encodeURIComponent(key)}`)
-}
-
-export interface Access {
-    list: () => Promise<string[]>
-    add: (project: string) => Promise<unknown>
-    remove: (project: string) => Promise<unknown>
+        await step(
+            () => remove(key),
+            () => restore(key),
+        )
 }
 
 export const publicField = (initial: boolean): Field => ({
@@ -51,19 +49,3 @@ export const projectsField = (initial?: string[]): Field => ({
     initial,
     when: values => !values.public,
 })
-
-export async function setAccess(access: Access, wanted: string[]) {
-    const before = await access.list()
-    for (const project of wanted.filter(one => !before.includes(one))) await access.add(project)
-    for (const project of before.filter(one => !wanted.includes(one))) await access.remove(project)
-}
-
-// Deletes what was just created if its further steps fail, so that the form can be sent again.
-export async function orUndo(steps: () => Promise<unknown>, undo: () => Promise<unknown>) {
-    try {
-        await steps()
-    } catch (error) {
-        await undo().catch(() => {})
-        throw error
-    }
-}

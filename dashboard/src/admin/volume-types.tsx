@@ -3,6 +3,7 @@ import { call, get, list } from '../api/client'
 import type { Specs } from '../api/common'
 import type { Encryption, VolumeType, VolumeTypeAccess } from '../api/volume'
 import { useLive } from '../base/live'
+import { type Members, setMembers, undoable } from '../base/steps'
 import { t } from '../base/words'
 import { getStatus } from '../operator/cluster'
 import { ask, type Question } from '../ui/dialog'
@@ -10,16 +11,7 @@ import type { Field, Values } from '../ui/form'
 import { Button, Head } from '../ui/parts'
 import { type Action, Table } from '../ui/table'
 import { descriptionField, nameField, titled } from './identity'
-import {
-    type Access,
-    orUndo,
-    projectsField,
-    publicField,
-    setAccess,
-    setSpecs,
-    specsText,
-    visibilityText,
-} from './specs'
+import { projectsField, publicField, setSpecs, specsText, visibilityText } from './specs'
 
 const POLICY = 'ringstack:storage_policy',
     COMPRESSION = 'ringstack:compression',
@@ -34,7 +26,7 @@ const isTrue = (value: string | undefined): boolean => /^(<is> )?true$/i.test(va
 const otherSpecs = (specs: Specs): Specs =>
     Object.fromEntries(Object.entries(specs).filter(([key]) => ![POLICY, COMPRESSION, MULTIATTACH].includes(key)))
 
-const accessOf = (type: VolumeType): Access => ({
+const accessOf = (type: VolumeType): Members => ({
     list: async () =>
         (
             await get<{ volume_type_access: VolumeTypeAccess[] }>('volume', pathOf(type) + '/os-volume-type-access')
@@ -99,10 +91,10 @@ function askCreate() {
             const { volume_type: type } = await call<{ volume_type: VolumeType }>('volume', 'POST', '/types', {
                 volume_type: body,
             })
-            await orUndo(
-                async () => {
+            await undoable(
+                async step => {
                     if (v.encrypted) await call('volume', 'POST', pathOf(type) + '/encryption', { encryption: LUKS })
-                    if (!v.public) await setAccess(accessOf(type), v.projects)
+                    if (!v.public) await setMembers(step, accessOf(type), v.projects)
                 },
                 () => remove(type),
             )
@@ -114,13 +106,17 @@ const editQuestion = (type: TypeRow): Question => ({
     title: titled('admin.edit', type.name),
     button: 'save',
     fields: fieldsOf(type),
-    submit: async v => {
-        await setSpecs('volume', pathOf(type) + '/extra_specs', specsOf(v))
-        await call('volume', 'PUT', pathOf(type), {
-            volume_type: { name: v.name, description: v.description, is_public: v.public },
-        })
-        if (!v.public) await setAccess(accessOf(type), v.projects)
-    },
+    submit: v =>
+        undoable(async step => {
+            const update = (name: string, description: string | null, is_public: boolean) =>
+                call('volume', 'PUT', pathOf(type), { volume_type: { name, description, is_public } })
+            await step(
+                () => update(v.name, v.description, v.public),
+                () => update(type.name, type.description ?? '', type.is_public),
+            )
+            await setSpecs(step, 'volume', pathOf(type) + '/extra_specs', specsOf(v))
+            if (!v.public) await setMembers(step, accessOf(type), v.projects)
+        }),
 })
 
 const actions: Action<TypeRow>[] = [

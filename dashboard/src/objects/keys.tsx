@@ -9,7 +9,7 @@ import { List } from '../ui/list'
 import { Trouble } from '../ui/notices'
 import { Copy, Facts } from '../ui/parts'
 import type { Action } from '../ui/table'
-import { all, first, iam, iamList } from './iam'
+import { first, iam, iamList } from './iam'
 import { textOf } from './s3'
 
 interface BucketKey {
@@ -28,11 +28,20 @@ async function listKeys(bucket: string, signal: AbortSignal): Promise<BucketKey[
     }))
 }
 
+// IAM deletes only a user who has nothing. All of that is read first, and the keys go first: a stop opens nothing.
 async function removeKey(UserName: string): Promise<void> {
-    for (const id of all(await iam('ListAccessKeys', { UserName }), 'AccessKeyId'))
-        await iam('DeleteAccessKey', { UserName, AccessKeyId: id.textContent! })
-    for (const arn of all(await iam('ListAttachedUserPolicies', { UserName }), 'PolicyArn'))
-        await iam('DetachUserPolicy', { UserName, PolicyArn: arn.textContent! })
+    const read = async (action: string, tag: string) =>
+        (await iamList(action, { UserName }, tag)).map(e => e.textContent ?? '')
+    const [keys, attached, inline, groups] = await Promise.all([
+        read('ListAccessKeys', 'AccessKeyId'),
+        read('ListAttachedUserPolicies', 'PolicyArn'),
+        read('ListUserPolicies', 'member'),
+        read('ListGroupsForUser', 'GroupName'),
+    ])
+    for (const AccessKeyId of keys) await iam('DeleteAccessKey', { UserName, AccessKeyId })
+    for (const PolicyArn of attached) await iam('DetachUserPolicy', { UserName, PolicyArn })
+    for (const PolicyName of inline) await iam('DeleteUserPolicy', { UserName, PolicyName })
+    for (const GroupName of groups) await iam('RemoveUserFromGroup', { UserName, GroupName })
     await iam('DeleteUser', { UserName })
 }
 

@@ -16,7 +16,7 @@ import { createKey, listKeys } from './keypairs'
 import { createSubnet, networkFields } from './networks'
 import { externalNetworks, labelled, networks, policyGroups, policyTargets, ports, securityGroups, subnets, usableSubnets } from './neutron'
 import { addresses, busy, getServer, task } from './nova'
-import { byId, Create, literal, named, nameOf } from './resource'
+import { allOrNothing, byId, Create, literal, named, nameOf } from './resource'
 import { connect, createRouter } from './routers'
 import { createRule } from './security'
 import { flavorText, listFlavors, MADE_WITH_SERVER, memoryOf } from './servers'
@@ -90,12 +90,15 @@ const OPEN = 'ssh-and-ping'
 async function openGroup(): Promise<Json> {
     const there = (await securityGroups.own()).find(g => g.name === OPEN)
     if (there) return there
-    const group = await securityGroups.create({ name: OPEN })
-    for (const ethertype of ['IPv4', 'IPv6']) {
-        await createRule(group.id, { direction: 'ingress', ethertype, protocol: 'tcp', port_range_min: 22, port_range_max: 22 })
-        await createRule(group.id, { direction: 'ingress', ethertype, protocol: ethertype === 'IPv4' ? 'icmp' : 'ipv6-icmp' })
-    }
-    return group
+    // A group without all its rules would be taken for the finished one next time.
+    return allOrNothing(async make => {
+        const group = await make(securityGroups, { name: OPEN })
+        for (const ethertype of ['IPv4', 'IPv6']) {
+            await createRule(group.id, { direction: 'ingress', ethertype, protocol: 'tcp', port_range_min: 22, port_range_max: 22 })
+            await createRule(group.id, { direction: 'ingress', ethertype, protocol: ethertype === 'IPv4' ? 'icmp' : 'ipv6-icmp' })
+        }
+        return group
+    })
 }
 
 async function until<T>(look: () => Promise<T>, good: (found: T) => boolean): Promise<T> {
