@@ -59,7 +59,7 @@ ifneq ($(SAN),)
 SANFLAGS = -fsanitize=$(SAN) -fno-sanitize-recover=all -g1 -Wno-format-truncation
 B       := $(B)/san-$(subst $(comma),-,$(SAN))
 # Where no data flows, compiling takes longer than running. -Og is quicker and has the same checks, but its warnings are guesses.
-$(foreach d,admin cluster cmd compute identity proxy/aws proxy/block/api proxy/iam proxy/kms proxy/s3 proxy/swift,$(B)/obj/$(d)/%.o $(B)/obj/tests/$(d)/%.o): \
+$(foreach d,admin cluster cmd compute identity proxy/aws proxy/block/api proxy/iam proxy/kms proxy/object_job proxy/s3 proxy/swift,$(B)/obj/$(d)/%.o $(B)/obj/tests/$(d)/%.o): \
   SANFLAGS += -Og -Wno-error
 endif
 LDFLAGS  = -pie -Wl,-z,relro,-z,now,-z,noexecstack $(SANFLAGS) $(EXTRA_LDFLAGS)

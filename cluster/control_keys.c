@@ -61,6 +61,9 @@ const struct control_key control_keys[] = {
     {LAYOUT_RESTORED, .traits = KEY_TRANSIENT},
     {LAYOUT_BEHIND, .traits = KEY_TRANSIENT},
 
+    /* A restored store must not begin an old deletion again. */
+    {"object-jobs/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
+
     /* The name leads to the public address of these machines. */
     {"acme/", .traits = KEY_OF_MACHINES},
 

@@ -18,7 +18,7 @@ ORDER = '''
     control cluster cluster/members cluster/drives
     identity identity/api
     proxy/rest proxy/web proxy/object proxy/aws proxy/target proxy/iam proxy/kms proxy/secret
-    proxy/replication proxy/s3 proxy/swift
+    proxy/replication proxy/s3 proxy/swift proxy/object_job
     proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api proxy/bucket_backup
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life

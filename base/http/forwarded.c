@@ -112,10 +112,13 @@ static const struct http_proxies *proxies_of(const struct http_request *rq)
 
 void http_client_address(const struct http_request *rq, char out[CONN_ADDRESS_MAX])
 {
+    struct slice of_job = rq->conn ? SLICE_NONE : http_header(rq, HTTP_JOB_ADDRESS);
     char peer[CONN_ADDRESS_MAX] = "";
 
     if (rq->conn)
         conn_peer(rq->conn, peer, sizeof peer);
+    else if (of_job.size && of_job.size < sizeof peer)
+        memcpy(peer, of_job.data, of_job.size);
     http_forwarded_for(rq, proxies_of(rq), peer, out);
 }
 
@@ -139,7 +142,9 @@ bool http_is_secure(const struct http_request *rq)
 {
     struct slice scheme = forwarded(rq, "X-Forwarded-Proto");
 
-    return scheme.size ? slice_is_nocase(scheme, "https") : rq->conn && conn_is_tls(rq->conn);
+    if (!rq->conn)
+        return http_header(rq, HTTP_JOB_SECURE).size > 0;
+    return scheme.size ? slice_is_nocase(scheme, "https") : conn_is_tls(rq->conn);
 }
 
 const char *http_origin(const struct http_request *rq, struct arena *arena)

@@ -16,6 +16,11 @@ struct http_proxies {
 /* An address or a CIDR block. -E_SYNTAX, -E_LIMIT. */
 int http_proxies_add(struct http_proxies *proxies, const char *text);
 
+/* A job repeats its caller's request without a connection. These headers then stand for that connection. No client
+ * can send them, since their names are no tokens. */
+#define HTTP_JOB_ADDRESS "job address"
+#define HTTP_JOB_SECURE "job is secure"
+
 /* Without port or brackets. "": unknown, as when a proxy forwarded something that is no address. */
 void http_client_address(const struct http_request *rq, char out[CONN_ADDRESS_MAX]);
 bool http_is_secure(const struct http_request *rq);

@@ -54,6 +54,7 @@ int cloud_listen(struct cloud *cloud, unsigned rank, http_handler handler, void 
 /* cloud_objects.c: the object service of each loop, and the port of Swift and S3. */
 WAITS int cloud_objects_start(struct cloud *cloud, struct error *err);
 WAITS int cloud_objects_listen(struct cloud *cloud, struct error *err);
+WAITS void cloud_objects_stop(struct cloud *cloud, int64_t deadline);
 void cloud_objects_free(struct cloud *cloud);
 struct http_server *cloud_objects_server(const struct cloud_loop *loop);
 bool cloud_objects_host_is_website(const struct cloud_loop *loop, const struct http_request *rq);

@@ -546,8 +546,7 @@ WAITS static void stop(struct cloud *cloud)
     policy_keys_stop(cloud);
     backups_api_stop(cloud);
     protection_stop(cloud);
-    if (cloud->process->http[RANK_OBJECT])
-        http_server_stop(cloud->process->http[RANK_OBJECT], deadline);
+    cloud_objects_stop(cloud, deadline);
     if (cloud->process->http[RANK_IDENTITY])
         http_server_stop(cloud->process->http[RANK_IDENTITY], deadline);
     if (cloud->services->s3 && cloud->services->s3->logs)   /* After the last request, before the devices go. */

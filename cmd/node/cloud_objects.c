@@ -14,6 +14,7 @@
 #include "proxy/aws/auth.h"
 #include "proxy/aws/compiled.h"
 #include "proxy/iam/web_keys.h"
+#include "proxy/object_job/object_job.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/notifier.h"
@@ -61,6 +62,7 @@ struct dialects {
     struct http_server *server;
     struct swift swift;
     struct s3 s3;
+    struct object_jobs *jobs; /* Only the control loop has them. */
     struct etag_slot etag_cache[ETAG_CACHE_SLOTS];
 };
 
@@ -80,6 +82,11 @@ WAITS static void serve_aws(void *cloud, struct http_request *rq)
     aws_handle(((struct cloud *)cloud)->services->aws, rq);
 }
 
+WAITS static void serve_jobs(void *cloud, struct http_request *rq)
+{
+    object_jobs_handle(((struct cloud *)cloud)->loop[0].dialects->jobs, rq);
+}
+
 WAITS static void objects_handle(void *ctx, struct http_request *rq)
 {
     struct dialects *dialects = ctx;
@@ -92,6 +99,8 @@ WAITS static void objects_handle(void *ctx, struct http_request *rq)
         http_serve_on_control(rq, serve_aws, dialects->loop->cloud);
     else if (website || (!swift_host && s3_claims(&dialects->s3, rq)))
         s3_handle(&dialects->s3, rq);
+    else if (!swift_host && object_jobs_claim(rq))
+        http_serve_on_control(rq, serve_jobs, dialects->loop->cloud);
     else
         swift_handle(&dialects->swift, rq);
     event_origin_remove(&origin);
@@ -236,6 +245,9 @@ int cloud_objects_listen(struct cloud *cloud, struct error *err)
         d->s3.replicator = d->swift.replicator = cloud->services->s3->replicator;
         http_server_add_front(cloud->process->http[RANK_OBJECT], d->server);
     }
+    rc = object_jobs_start(cloud->services->s3, cloud->control, &cloud->loop[0].dialects->jobs);
+    if (rc)
+        return error_set(err, rc, "cannot read the jobs on objects: %s", error_text(rc));
     rc = cloud_server_listen(cloud, RANK_OBJECT, err);
     if (rc)
         return rc;
@@ -244,6 +256,15 @@ int cloud_objects_listen(struct cloud *cloud, struct error *err)
         return error_set(err, rc, "cannot watch for migrations: %s", error_text(rc));
     rc = buckets_expire_uploads(cloud, err);
     return rc ? rc : lifecycle_start(&lifecycle, err);
+}
+
+void cloud_objects_stop(struct cloud *cloud, int64_t deadline)
+{
+    if (!cloud->process->http[RANK_OBJECT])
+        return;
+    struct dialects *first = cloud->loop[0].dialects;
+    http_server_stop(cloud->process->http[RANK_OBJECT], deadline);
+    first->jobs = object_jobs_stop(first->jobs);
 }
 
 void cloud_objects_free(struct cloud *cloud)

@@ -19,6 +19,7 @@
 #include "proxy/object/event.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/migration.h"
+#include "proxy/object/rename.h"
 #include "proxy/object/replication.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
@@ -39,8 +40,11 @@ WAITS int put_quota(struct object_service *s, struct container *c, uint64_t anno
 {
     struct shard_stats stats;
     uint64_t           room;
-    int                rc = account_room(s, c->account, deadline, &room, err);
 
+    *ret_room = UINT64_MAX;
+    if (c->quota_bytes == QUOTA_WAIVED)
+        return 0;
+    int rc = account_room(s, c->account, deadline, &room, err);
     if (rc)
         return rc;
     if (c->quota_bytes != UINT64_MAX || c->quota_count != UINT64_MAX) {

@@ -1,5 +1,6 @@
 /* proxy/s3/multipart.c - multipart uploads: begin, list, complete, abort. Parts are sent in multipart_part.c. */
 #include "base/hex.h"
+#include "proxy/object/rename.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/lifecycle.h"
 #include "proxy/s3/multipart.h"
@@ -149,6 +150,19 @@ static void abort_headers(struct s3_call *c, const struct container *container)
     }
 }
 
+/* A client that knows the object's size learns before the first part that a quota has no room for it. */
+WAITS static int check_announced_size(struct s3_call *c, struct container *container)
+{
+    struct slice text = s3_header(c, "x-ringstack-object-size");
+    uint64_t     size;
+
+    if (!text.data)
+        return 0;
+    if (!slice_u64(text, &size) || size > UPLOAD_SIZE_MAX)
+        return s3_bad_argument(c, "x-ringstack-object-size", text, "This is no size of an object.");
+    return container_check_room(c->os, container, size, s3_deadline(c), &c->err);
+}
+
 int s3_create_upload(struct s3_call *c, struct container *container, void *arg)
 {
     Rs__ObjectMeta *meta = arena_new(c->arena, Rs__ObjectMeta);
@@ -164,6 +178,8 @@ int s3_create_upload(struct s3_call *c, struct container *container, void *arg)
     rc = s3_object_headers(c, container, meta);
     if (rc == 0)
         rc = checksum_choice(c, meta);
+    if (rc == 0)
+        rc = check_announced_size(c, container);
     if (rc == 0)
         rc = s3_encryption_upload(c, container, meta);
     if (rc)

@@ -6,6 +6,7 @@ import io
 import json
 import os
 import urllib.error
+import urllib.parse
 import urllib.request
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
@@ -120,6 +121,126 @@ def uploads(site):
     browser.until('no upload', lambda: '@objects.cancelUpload' not in browser.offered())
     browser.driver.delete_network_conditions()
     check(box.read(folder + 'slow') is None)
+
+
+def configure(box, name, root, content):
+    check(box.s3('PUT', '?' + name, f'<{root}>{content}</{root}>'.encode())[0] == 200)
+
+
+def unfinished(box):
+    return b'<Upload>' in box.s3('GET', '?uploads')[1]
+
+
+def large_uploads(site):
+    """A file of two parts is under the bucket's quota, encryption, lock and keys, like any other."""
+    browser = site.browser
+    box = Container(site, 'large', X_Versions_Enabled='true', X_Container_Meta_Quota_Bytes='68000000')
+    data = os.urandom(1 << 20) * 65
+    path = site.file('dump', data)
+    keys = s3_client.clients(site.cloud)[0].keys
+    kms = s3_client.kms_client(site.cloud, keys)
+    key = kms.create_key()['KeyMetadata']['Arn']
+    default = f'<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>{key}</KMSMasterKeyID>'
+    configure(box, 'encryption', 'ServerSideEncryptionConfiguration',
+              f'<Rule><ApplyServerSideEncryptionByDefault>{default}</ApplyServerSideEncryptionByDefault></Rule>')
+    retention = '<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention></Rule>'
+    configure(box, 'object-lock', 'ObjectLockConfiguration',
+              '<ObjectLockEnabled>Enabled</ObjectLockEnabled>' + retention)
+    box.show()
+
+    # The first part would fit into the quota, and would never arrive at this speed.
+    browser.driver.set_network_conditions(latency=0, download_throughput=-1, upload_throughput=100000)
+    choose_files(browser, '@objects.upload', path)
+    browser.sees('quota')
+    browser.press('@objects.closeUpload')
+    check(not unfinished(box))
+    site.api.call('POST', 'object-store', box.path, headers={'X-Remove-Container-Meta-Quota-Bytes': 'x'})
+    for end in lambda: browser.press('@objects.cancelUpload'), browser.driver.refresh:
+        choose_files(browser, '@objects.upload', path)
+        site.until('the upload', lambda: unfinished(box))
+        browser.until('its first bytes',
+                      lambda: browser.js('return document.querySelector(".uploading progress")?.value'))
+        end()
+        site.until('the end of the upload', lambda: not unfinished(box))
+    browser.driver.delete_network_conditions()
+
+    choose_files(browser, '@objects.upload', path)
+    browser.row_says('dump', '65 MiB', 60)
+    check(box.s3('GET', '/dump')[1] == data)
+    headers = site.api.headers
+    check(headers['ETag'].endswith('-2"') and headers['x-amz-object-lock-mode'] == 'GOVERNANCE')
+    check(site.api.send('HEAD', 'object-store', box.path + '_segments')[0] == 404)
+    kms.disable_key(KeyId=key)
+    check(b'KMS.DisabledException' in box.s3('GET', '/dump')[1])
+
+
+def large_links(site):
+    """The container's own key and public access reach all of a large file, and their end revokes it."""
+    browser, box = site.browser, Container(site, 'linked')
+    data = os.urandom(1 << 20) * 65
+    box.show()
+    choose_files(browser, '@objects.upload', site.file('film', data))
+    browser.row('film', 60)
+    url = share(browser, 'film')
+    check('temp_url_sig' in url and fetch(site, url)[2] == data)
+    follow(browser, 'Settings')
+    browser.press('@container.revokeLinks')
+    browser.confirm(box.name)
+    check(fetch(site, url)[0] == 401)
+    create(browser, '@container.makePublic')
+    check(fetch(site, url.split('?')[0])[2] == data)
+
+
+def refuse_removal(site, box, why):
+    browser = site.browser
+    browser.open('objects')
+    browser.act(box.name, '@containers.delete')
+    if browser.find('dialog form').find_elements(By.NAME, 'typed'):
+        browser.fill(typed=box.name)
+    browser.find('dialog .names')
+    browser.refused(why)
+
+
+def earlier_large_files(site):
+    """Release 0.5 stored large files as manifests, with their data in NAME_segments."""
+    browser, box, holder = site.browser, Container(site, 'old'), Container(site, 'old_segments')
+    box.put_segmented('f/big.json', holder, 'part')
+    refuse_removal(site, holder, 'The large file "old/f/big.json" has its data here')
+    holder.show()
+    browser.sees('Large files of other buckets')
+    browser.act('part', '@objects.delete')
+    browser.refused('The large file')
+    box.show()
+    do(browser, 'f/', '@objects.renameFolder', name='g')
+    box.show('files', 'g/')
+    browser.act('g/big.json', '@objects.download')
+    check(site.downloaded('big.json') == b'part')
+    remove(browser, 'g/big.json', '@objects.delete')
+    check(box.names() == holder.names() == [])
+
+
+def whole_or_nothing(site):
+    browser, box = site.browser, Container(site, 'whole', X_Versions_Enabled='true')
+    configure(box, 'object-lock', 'ObjectLockConfiguration', '<ObjectLockEnabled>Enabled</ObjectLockEnabled>')
+    every = ['a/1', 'a/2', 'b/2', 'z']
+    for name in every:
+        box.put(name)
+    check(box.s3('PUT', '/z?legal-hold', b'<LegalHold><Status>ON</Status></LegalHold>')[0] == 200)
+    refuse_removal(site, box, 'Object Lock has a legal hold on "z". Nothing was changed.')
+    box.show()
+    browser.act('a/', '@objects.renameFolder')
+    browser.fill(name='b')
+    browser.refused('"b/2" exists already')
+    check(box.names() == every)
+
+    # As if the tab had been closed: the page tells later how the job ended.
+    request = {'action': 'delete-bucket', 'bucket': box.name}
+    site.api.call('POST', 'object-store', '/v1/jobs', request, {'X-Auth-Token': browser.token()})
+    browser.driver.refresh()
+    browser.sees('legal hold on "z"')
+    browser.audit('objects-job')
+    browser.press('@objects.closeJob')
+    site.until('no job', lambda: site.api.get('object-store', '/v1/jobs')['jobs'] == [])
 
 
 def paging(site):
@@ -442,6 +563,11 @@ def self_service(site):
     browser.press('@dialog.close')
     browser.row_says('uploader', 'read and write')
     browser.audit('container-keys')
+    policy = {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 's3:GetObject', 'Resource': '*'}]}
+    more = {'Action': 'PutUserPolicy', 'UserName': 'uploader', 'PolicyName': 'more',
+            'PolicyDocument': json.dumps(policy)}
+    form = {'Content-Type': 'application/x-www-form-urlencoded'}
+    site.api.call('POST', 'object-store', '/', urllib.parse.urlencode(more | {'Version': '2010-05-08'}).encode(), form)
     remove(browser, 'uploader', '@bucketKeys.delete')
     browser.gone('uploader')
     remove(browser, 'forgotten', '@container.abortUpload')
@@ -579,6 +705,10 @@ if __name__ == '__main__':
     main(
         [
             uploads,
+            large_uploads,
+            large_links,
+            earlier_large_files,
+            whole_or_nothing,
             paging,
             sorting,
             millions,

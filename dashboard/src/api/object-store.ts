@@ -20,6 +20,18 @@ export interface ListedObject {
 
 export type ListingEntry = ListedObject | { subdir: string }
 
-export interface BulkResult {
-    Errors: [path: string, status: string][]
+export interface ObjectJobRequest {
+    action: 'delete-object' | 'delete-folder' | 'delete-bucket' | 'rename-object' | 'rename-folder'
+    bucket: string
+    name?: string
+    to?: string
+    version?: string
+}
+
+export interface ObjectJob extends Required<ObjectJobRequest> {
+    id: string
+    state: 'checking' | 'running' | 'done' | 'refused' | 'stopped'
+    reason: string
+    total: number
+    done: number
 }

@@ -1,5 +1,5 @@
 // What can be done to objects, folders and versions.
-import { ApiError, ask as request, download } from '../base/api'
+import { ask as request, download } from '../base/api'
 import { when } from '../base/format'
 import { go, link, route } from '../base/route'
 import { t, type Word } from '../base/words'
@@ -8,7 +8,9 @@ import { ask, tell } from '../ui/dialog'
 import { complain } from '../ui/notices'
 import { Copy } from '../ui/parts'
 import type { Action } from '../ui/table'
-import { allow, type Entry, metadataOf, type ObjectStore, type Query, walk } from './store'
+import { runJob } from './jobs'
+import { type Entry, holdsSegments, metadataOf, type ObjectStore, type Query } from './store'
+import { hasSegments, SwiftStore } from './swift'
 
 const NAMES_SHOWN = 90
 const LIFETIMES: Record<string, Word> = { 3600: 'oneHour', 86400: 'oneDay', 604800: 'oneWeek' }
@@ -37,9 +39,13 @@ async function save(store: ObjectStore, e: Entry, version?: string) {
     download('object-store', store.path(e.name, version))
 }
 
-async function rename(store: ObjectStore, from: string, to: string) {
-    if (!(await store.head(to).catch(allow(404)))) return store.rename(from, to)
-    throw new ApiError(412, t('objectExists', { name: to }), '')
+// Only the server knows which large files need a segment, and which segments only this file needs.
+async function remove(store: ObjectStore, name: string, version?: string) {
+    const bucket = store.container
+    const isKept = !version && (store.versioning === 'enabled' || (store instanceof SwiftStore && store.archives))
+    if (holdsSegments(bucket) || (!isKept && (await hasSegments(bucket, name, version))))
+        return runJob({ action: 'delete-object', bucket, name, version })
+    return store.remove(name, version)
 }
 
 // The page of an object that has moved or gone follows it.
@@ -52,8 +58,10 @@ function leave(store: ObjectStore, name: string, to?: string) {
 
 const renameObject = (store: ObjectStore, e: Entry): Form => ({
     fields: [{ name: 'name', word: 'name', required: true, initial: e.name, hint: 'renameObjectHint' }],
-    submit: async ({ name }) => {
-        if (name !== e.name) await rename(store, e.name, name).then(() => leave(store, e.name, name))
+    submit: async ({ name }, progress, signal) => {
+        if (name === e.name) return
+        await runJob({ action: 'rename-object', bucket: store.container, name: e.name, to: name }, progress, signal)
+        leave(store, e.name, name)
     },
 })
 
@@ -61,20 +69,13 @@ const renameFolder = (store: ObjectStore, folder: Entry): Form => ({
     fields: [
         { name: 'name', word: 'name', required: true, initial: folder.name.slice(0, -1), hint: 'renameFolderHint' },
     ],
-    submit: async ({ name }, _, signal) => {
+    submit: async ({ name }, progress, signal) => {
         const prefix: string = name.endsWith('/') ? name : name + '/'
         if (prefix === folder.name) return
         if (prefix.startsWith(folder.name)) throw new Error(t('folderIntoItself'))
-        await walk(
-            store,
-            { prefix: folder.name },
-            async e => {
-                const to = prefix + e.name.slice(folder.name.length),
-                    isMarker = e.name.endsWith('/') && !e.bytes
-                await (isMarker && (await store.head(to).catch(allow(404)))
-                    ? store.remove(e.name)
-                    : rename(store, e.name, to))
-            },
+        await runJob(
+            { action: 'rename-folder', bucket: store.container, name: folder.name, to: prefix },
+            progress,
             signal,
         )
     },
@@ -157,7 +158,7 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
             when: isFile,
             sure: true,
             keeps: store.versioning === 'enabled' ? 'versionsStay' : undefined,
-            run: e => store.remove(e.name).then(() => leave(store, e.name)),
+            run: e => remove(store, e.name).then(() => leave(store, e.name)),
         },
         asking<Entry>(
             '@objects.deleteFolder',
@@ -167,8 +168,8 @@ export const objectActions = (store: ObjectStore): Action<Entry>[] => [
                 danger: true,
                 text: t(store.versioning === 'enabled' ? 'versionsStay' : 'sure'),
                 removes: () => firstNames(store, { prefix: folder.name }),
-                submit: (_values, _progress, signal) =>
-                    walk(store, { prefix: folder.name }, e => store.remove(e.name), signal),
+                submit: (_values, progress, signal) =>
+                    runJob({ action: 'delete-folder', bucket: store.container, name: folder.name }, progress, signal),
             }),
             e => !!e.folder,
             fullName,
@@ -202,7 +203,7 @@ export const versionActions = (store: ObjectStore): Action<Entry>[] => [
             word: 'deleteVersion',
             when: isFile,
             sure: true,
-            run: e => store.remove(e.name, e.version),
+            run: e => remove(store, e.name, e.version),
         },
     ]),
 ]

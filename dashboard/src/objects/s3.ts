@@ -1,5 +1,5 @@
 // A container through the S3 API, with the session's token: its configuration, and its objects once it has a bucket policy.
-import { ApiError, ask, errorOf, type Options, send } from '../base/api'
+import { ApiError, ask, errorOf, headersFor, type Options, send, url } from '../base/api'
 import { swiftPath } from '../base/path'
 import { session } from '../base/session'
 import { t } from '../base/words'
@@ -10,16 +10,15 @@ import {
     type Listing,
     type Metadata,
     metadataHeaders,
-    MIB,
     type ObjectStore,
+    PART_MIN,
     pickHeaders,
     type Query,
     type Sharing,
     STORED_HEADERS,
 } from './store'
 
-const PART_MIN = 256 * MIB,
-    PARTS_MAX = 10000
+const PARTS_MAX = 10000
 const SWIFT_PATHS = ['v1', 'auth', 'info', 'healthcheck']
 // A copy takes these from the request, not from its source.
 const PLACEMENT = [
@@ -150,12 +149,24 @@ export class S3Store implements ObjectStore {
         if (data.size <= size)
             return send('object-store', 'PUT', path, data, { ...this.owner, ...type }, progress, signal)
 
-        const id = textOf(await this.xml('POST', path + '?uploads', { headers: type, signal }), 'UploadId')
-        const upload = `${path}?uploadId=${encodeURIComponent(id)}`,
+        // Without the signal: an upload whose ID is never read could not be aborted.
+        const begun = await this.xml('POST', path + '?uploads', {
+            headers: { ...type, 'x-ringstack-object-size': String(data.size) },
+        })
+        const upload = `${path}?uploadId=${encodeURIComponent(textOf(begun, 'UploadId'))}`,
             parts: string[] = []
+        // It has the token of this project, and outlives a tab that closes.
+        const aborting = {
+            method: 'DELETE',
+            headers: { ...headersFor('object-store'), ...this.owner },
+            keepalive: true,
+        }
+        const abort = () => fetch(url('object-store', upload), aborting).catch(() => {})
+        addEventListener('pagehide', abort)
         try {
             for (let from = 0; from < data.size; from += size) {
                 const number = parts.length + 1
+                signal?.throwIfAborted()
                 await send(
                     'object-store',
                     'PUT',
@@ -175,18 +186,20 @@ export class S3Store implements ObjectStore {
             }
             await this.xml('POST', upload, { body: element('CompleteMultipartUpload', parts.join('')) })
         } catch (error) {
-            await this.request('DELETE', upload).catch(() => {})
+            await abort()
             throw error
+        } finally {
+            removeEventListener('pagehide', abort)
         }
     }
 
-    // Keeps the source's storage class, encryption and ACL. Returns the ETag that was copied.
-    async copy(
+    // Keeps the source's storage class, encryption and ACL.
+    private async copy(
         from: string,
         to: string,
         change: (source: Headers) => Record<string, string>,
         version?: string,
-    ): Promise<string> {
+    ): Promise<void> {
         const path = this.path(from, version),
             source = await this.head(from, undefined, version),
             etag = source.get('etag') ?? ''
@@ -201,12 +214,6 @@ export class S3Store implements ObjectStore {
         })
         if (acl && acl.querySelectorAll('Grant').length > 1)
             await this.request('PUT', this.path(to) + '?acl', { body: new XMLSerializer().serializeToString(acl) })
-        return etag
-    }
-
-    async rename(from: string, to: string): Promise<void> {
-        const etag = await this.copy(from, to, () => ({ 'If-None-Match': '*' }))
-        await this.request('DELETE', this.path(from), { headers: { 'If-Match': etag } })
     }
 
     async remove(name: string, version?: string): Promise<void> {
@@ -241,17 +248,5 @@ export class S3Store implements ObjectStore {
 
     async abortUpload({ name, id }: Upload, signal?: AbortSignal): Promise<void> {
         await this.request('DELETE', `${this.path(name)}?uploadId=${encodeURIComponent(id)}`, { signal })
-    }
-
-    async abortUploads(signal?: AbortSignal): Promise<void> {
-        for (;;) {
-            const uploads = await this.listUploads(signal)
-            if (!uploads.length) return
-            for (const upload of uploads) await this.abortUpload(upload, signal)
-        }
-    }
-
-    async removeContainer(): Promise<void> {
-        await this.request('DELETE', swiftPath('', this.bucket))
     }
 }

@@ -44,8 +44,6 @@ export interface ObjectStore {
     list(query: Query, signal?: AbortSignal): Promise<Listing>
     head(name: string, signal?: AbortSignal): Promise<Headers>
     put(name: string, data: Blob, progress: (sent: number) => void, signal?: AbortSignal): Promise<void>
-    // Never replaces an object.
-    rename(from: string, to: string): Promise<void>
     remove(name: string, version?: string): Promise<void>
     restore(name: string, version: string): Promise<void>
     setMetadata(name: string, metadata: Metadata): Promise<void>
@@ -55,6 +53,8 @@ export interface ObjectStore {
 const WALK_PAGE = 1000,
     AT_ONCE = 6
 export const MIB = 1024 * 1024
+// A longer file goes up by S3 multipart.
+export const PART_MIN = 64 * MIB
 // Both APIs replace these together with the metadata, so an edit must send them again.
 export const STORED_HEADERS = [
     'content-encoding',
@@ -63,6 +63,9 @@ export const STORED_HEADERS = [
     'cache-control',
     'expires',
 ]
+
+// Swift clients keep the data of large files in such containers. proxy/object_job/segments.c has the same rule.
+export const holdsSegments = (container: string): boolean => container.endsWith('segments')
 
 // For .catch(): these statuses give null, other errors pass on.
 export const allow =

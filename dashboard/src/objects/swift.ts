@@ -1,5 +1,5 @@
 // A container through the Swift API, which alone knows segments, symlinks, expiry and temporary URLs.
-import type { BulkResult, ListingEntry } from '../api/object-store'
+import type { ListingEntry } from '../api/object-store'
 import { ApiError, ask, type Options, send } from '../base/api'
 import { swiftPath } from '../base/path'
 import { session } from '../base/session'
@@ -14,17 +14,18 @@ import {
     metadataHeaders,
     MIB,
     type ObjectStore,
+    PART_MIN,
     pickHeaders,
     type Query,
     type Sharing,
     STORED_HEADERS,
 } from './store'
 
-// Longer files go up in segments, which one manifest joins: an object alone has at most 5 GiB, and a manifest 1000 segments.
-const SEGMENT_MIN = 1024 * MIB,
-    SEGMENTS_MAX = 1000
+const PUT_MAX = 5 * 1024 * MIB
 const ITSELF = '?multipart-manifest=get&symlink=get'
 const SWIFT_ONLY = ['x-static-large-object', 'x-object-manifest', 'x-symlink-target', 'x-delete-at']
+// Only a manifest has the first. A multipart upload is a static large object too, but has no segments.
+const DATA_ELSEWHERE = ['x-manifest-etag', 'x-object-manifest', 'x-symlink-target']
 const LINK_KEY = 'X-Container-Meta-Temp-URL-Key'
 
 export const swift = (method: string, path: string, options?: Options): Promise<Response> =>
@@ -47,6 +48,13 @@ export async function openContainer(container: string, signal?: AbortSignal): Pr
     return head && !policy ? new SwiftStore(s3, head.headers) : s3.readVersioning(signal)
 }
 
+// An object that cannot be read, as for want of its encryption key, counts as having none.
+export async function hasSegments(container: string, name: string, version?: string): Promise<boolean> {
+    const query = new URLSearchParams({ symlink: 'get', ...(version && { 'version-id': version }) })
+    const path = `${swiftPath(containerPath(container), name)}?${query}`
+    return !!(await swift('HEAD', path).catch(allow(400, 403, 404, 409, 422)))?.headers.has('X-Manifest-Etag')
+}
+
 const entryOf = (o: ListingEntry): Entry => {
     if (o.subdir !== undefined) return { name: o.subdir, folder: true }
     const deleted = o.content_type.startsWith('application/x-deleted;')
@@ -65,7 +73,6 @@ export class SwiftStore implements ObjectStore {
     readonly metaPrefix = 'x-object-meta-'
     readonly container: string
     readonly versioning: ObjectStore['versioning']
-    private readonly account = accountPath()
     private readonly root: string
 
     constructor(
@@ -113,35 +120,13 @@ export class SwiftStore implements ObjectStore {
         const type: Record<string, string> = data.type
             ? { 'Content-Type': data.type }
             : { 'X-Detect-Content-Type': 'true' }
-        const size = Math.max(SEGMENT_MIN, Math.ceil(data.size / SEGMENTS_MAX / MIB) * MIB)
-        if (data.size <= size) return send('object-store', 'PUT', this.path(name), data, type, progress, signal)
+        if (data.size > (this.archives ? PUT_MAX : PART_MIN)) return this.s3.put(name, data, progress, signal)
+        return send('object-store', 'PUT', this.path(name), data, type, progress, signal)
+    }
 
-        const holder = this.container + '_segments',
-            folder = `${name}/${Date.now()}`,
-            segments: string[] = []
-        const policy = { 'X-Storage-Policy': this.headers.get('X-Storage-Policy') ?? '' }
-        await swift('PUT', swiftPath(this.account, holder), { headers: policy }).catch(allow(409))
-        try {
-            for (let from = 0; from < data.size; from += size) {
-                segments.push(`${holder}/${folder}/${String(segments.length).padStart(4, '0')}`)
-                await send(
-                    'object-store',
-                    'PUT',
-                    swiftPath(this.account, segments.at(-1)!),
-                    data.slice(from, from + size),
-                    {},
-                    sent => progress(from + sent),
-                    signal,
-                )
-            }
-        } catch (error) {
-            await Promise.allSettled(segments.map(segment => swift('DELETE', swiftPath(this.account, segment))))
-            throw error
-        }
-        await swift('PUT', this.path(name) + '?multipart-manifest=put', {
-            json: segments.map(segment => ({ path: '/' + segment })),
-            headers: type,
-        })
+    // Swift's legacy versioning keeps what Swift requests replace or delete.
+    get archives(): boolean {
+        return this.headers.has('X-Versions-Location') || this.headers.has('X-History-Location')
     }
 
     // S3's copy keeps tags, storage class and encryption; Swift's keeps what only Swift has.
@@ -150,32 +135,10 @@ export class SwiftStore implements ObjectStore {
         return SWIFT_ONLY.some(name => headers.has(name))
     }
 
-    async rename(from: string, to: string): Promise<void> {
-        if (!(await this.needsSwift(this.path(from) + ITSELF))) return this.s3.rename(from, to)
-        await swift('COPY', this.path(from) + ITSELF, {
-            headers: { Destination: swiftPath('', this.container, to), 'If-None-Match': '*' },
-        })
-        await swift('DELETE', this.path(from))
-    }
-
-    // A static large object goes with its segments, unless an older or archived version may still need them.
     async remove(name: string, version?: string): Promise<void> {
         // Only through S3 does the version before it become current.
         if (version) return this.s3.remove(name, version)
-        const path = this.path(name)
-        const kept =
-            this.versioning !== 'off' ||
-            this.headers.has('X-Versions-Location') ||
-            this.headers.has('X-History-Location')
-        // An object that cannot be read, as for want of its encryption key, can still be deleted.
-        const head = kept ? null : await swift('HEAD', path + ITSELF).catch(allow(400, 403, 404, 422))
-        const segmented = head?.headers.has('X-Static-Large-Object')
-        // It may be gone already, as a segment of a manifest that was deleted before it.
-        const answer = await swift('DELETE', segmented ? path + '?multipart-manifest=delete' : path).catch(allow(404))
-        // Segments that could not be deleted are reported in the body of a 200.
-        const errors = answer && segmented ? ((await answer.json()) as BulkResult).Errors : []
-        if (errors.length)
-            throw new ApiError(409, errors[0].join(': '), answer!.headers.get('X-Openstack-Request-Id') ?? '')
+        await swift('DELETE', this.path(name)).catch(allow(404))
     }
 
     async restore(name: string, version: string): Promise<void> {
@@ -197,7 +160,7 @@ export class SwiftStore implements ObjectStore {
     async share(name: string, sharing: Sharing): Promise<string> {
         const head = await this.head(name)
         // A container's key does not reach other containers, where segments and link targets may be.
-        if (SWIFT_ONLY.some(header => header !== 'x-delete-at' && head.has(header))) return this.s3.share(name, sharing)
+        if (DATA_ELSEWHERE.some(header => head.has(header))) return this.s3.share(name, sharing)
         let key = (await swift('HEAD', this.root)).headers.get(LINK_KEY)
         if (!key) await swift('POST', this.root, { headers: { [LINK_KEY]: (key = randomKey()) } })
         return temporaryUrl(this.path(name), key, sharing)

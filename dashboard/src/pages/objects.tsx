@@ -7,12 +7,12 @@ import { link } from '../base/route'
 import { t, type Word } from '../base/words'
 import { firstNames, folderLink, folderOf } from '../objects/actions'
 import { Files, FolderTools, OneObject, Versions } from '../objects/browse'
+import { ObjectJobs, runJob } from '../objects/jobs'
 import { Lifecycle, listPolicies } from '../objects/lifecycle'
 import '../objects/objects.css'
 import { Replication } from '../objects/replication'
-import { S3Store } from '../objects/s3'
 import { Settings } from '../objects/settings'
-import { allow, walk } from '../objects/store'
+import { holdsSegments } from '../objects/store'
 import { accountPath, containerPath, openContainer, swift } from '../objects/swift'
 import { Uploads } from '../objects/uploads'
 import { Trouble } from '../ui/notices'
@@ -43,18 +43,10 @@ async function contentsOf(container: string): Promise<string[]> {
     return [container, ...await firstNames(store, { prefix: '', versions: store.versioning !== 'off' })]
 }
 
-async function removeWhole(c: Json, progress: (share: number) => void, signal: AbortSignal) {
-    const store = await openContainer(c.name, signal), s3 = new S3Store(c.name)
-    let done = 0
-    await walk(store, { prefix: '', versions: store.versioning !== 'off' }, e => store.remove(e.name, e.version).then(() => progress(Math.min(1, ++done / (c.count || 1)))), signal)
-    await s3.abortUploads(signal).catch(allow(400))
-    await (store.api === 's3' ? s3.removeContainer() : swift('DELETE', containerPath(c.name)))
-}
-
 const containerActions: Action<Json>[] = [
     asking('@containers.delete', 'delete', c => ({
         removes: () => contentsOf(c.name), text: t('sure'), danger: true, typed: c.count > 0 ? c.name.trim().replace(/[\n\r].*/s, '') : undefined,
-        submit: (_, progress, signal) => removeWhole(c, progress, signal),
+        submit: (_, progress, signal) => runJob({ action: 'delete-bucket', bucket: c.name }, progress, signal),
     })),
 ]
 
@@ -67,6 +59,7 @@ function Containers() {
     return <>
         <Head title={t('buckets')}><Create action="@containers.create" word="createContainer" form={newContainer} /></Head>
         <Uploads />
+        <ObjectJobs />
         <Table name="containers" live={live} id={c => c.name} title={c => c.name} href={c => link('objects', c.name)} actions={changing(containerActions)} empty="noContainers" columns={[
             { word: 'name', value: c => c.name, wide: true },
             { word: 'objects', value: c => number(c.count), right: true },
@@ -85,6 +78,8 @@ function Container({ container, tab, name }: { container: string, tab: string, n
         <Head title={container} back={name ? folderLink(container, folderOf(name), tab) : link('objects')}>{store && tab === 'files' && <FolderTools store={store} prefix={name} />}</Head>
         <Tabs tabs={tabs.filter(([path]) => path !== 'versions' || (store && store.versioning !== 'off'))} at={tab === 'files' ? '' : tab} base={link('objects', container)} />
         <Trouble error={error} />
+        <ObjectJobs />
+        {holdsSegments(container) && <p class="caution">{t('segmentsText')}</p>}
         {store && tab === 'files' && <Files store={store} prefix={name} />}
         {store && tab === 'versions' && <Versions store={store} prefix={name} />}
         {store && tab === 'lifecycle' && <Lifecycle container={container} />}
