@@ -63,6 +63,7 @@ struct services {
     struct backups_service *backups; /* backups_api.c */
     struct disaster_hold *hold;      /* disaster_import.c */
     struct orphans *orphans;
+    struct removal_jobs *removals; /* removal_job.c */
     struct acme *acme;
     json_t *acme_problem; /* For health. May be NULL. */
     struct policy_scan *policy_keys;

@@ -63,6 +63,7 @@ const struct control_key control_keys[] = {
 
     /* A restored store must not begin an old deletion again. */
     {"object-jobs/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
+    {"project-removals/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
 
     /* The name leads to the public address of these machines. */
     {"acme/", .traits = KEY_OF_MACHINES},

@@ -26,6 +26,7 @@
 #include "admin/api/shutdown_calls.h"
 #include "admin/api/target_calls.h"
 #include "admin/projects/project_calls.h"
+#include "admin/projects/removal_job.h"
 #include "admin/health/traffic.h"
 #include "admin/health/usage.h"
 #include "admin/recover/volume_backups.h"
@@ -68,6 +69,10 @@ const struct admin_call admin_calls[] = {
     {ROW("POST", "/projects/owned", "/projects/owned", ACTION_CLUSTER_REMOVE_PROJECT, project_call_show),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {ROW("POST", "/projects/remove", "/projects/remove", ACTION_CLUSTER_REMOVE_PROJECT, project_call_remove),
+     .members = {M("project", TEXT, ADMIN_REQUIRED)}},
+    {ROW("POST", NULL, "/projects/removal", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_begin),
+     .members = {M("project", TEXT, ADMIN_REQUIRED)}},
+    {ROW("GET", NULL, "/projects/removal", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_show),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {GET("/top", "/top", top_call)},
     {GET(NULL, NULL, top_call_for_node), AT(NODE, "top"), .members = {M("tenants", FLAG, 0)}},

@@ -104,6 +104,7 @@ struct emptying {
     struct container *bucket;
     struct version_page page;
     uint32_t next; /* Of the page. */
+    bool only_counts;
     uint64_t held, retained, until_us;
     int rc;
 };
@@ -134,7 +135,7 @@ WAITS static void delete_versions(void *arg)
         struct object_deleted deleted;
         struct error err;
 
-        if (is_locked(e, item->meta))
+        if (is_locked(e, item->meta) || e->only_counts)
             continue;
         int rc = version_parse(version_text(item->meta, text), &deletion.version);
         if (rc == 0)
@@ -191,6 +192,27 @@ static void name_locks(const struct emptying *e)
     if (e->held)
         project_obstacle(e->round, "bucket %.*s: Object Lock has a legal hold on %ju versions",
                          SLICE_ARG(e->bucket->name), (uintmax_t)e->held);
+}
+
+WAITS static int check_bucket(struct walk *walk, const struct container_item *item)
+{
+    struct emptying e = {.round = walk->ctx, .only_counts = true};
+    int rc = container_open(walk->cloud->services->objects, slice_str(walk->account), item->name, true,
+                            cloud_deadline(walk->cloud, CALL_MS), &e.bucket, walk->err);
+
+    if (rc != 0)
+        return rc == -ENOENT ? 0 : rc;
+    rc = e.bucket->config->lock ? empty_bucket(&e, walk->err) : 0;
+    name_locks(&e);
+    container_unref(e.bucket);
+    return walk->cloud->stopping ? -ECANCELED : rc; /* Then the listing may have ended early. */
+}
+
+int project_buckets_check(struct project_round *round, struct error *err)
+{
+    struct walk walk = {.cloud = round->cloud, .visit = check_bucket, .ctx = round, .err = err};
+
+    return each_bucket(&walk, round->project);
 }
 
 struct deleting {

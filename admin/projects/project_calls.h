@@ -1,7 +1,7 @@
 /* admin/projects/project_calls.h - removing a project with all that it owns. Calls of operator.h, on a proxy.
  *
- * A removal has no record of its own. Each call deletes for a while what is still there, and the project goes
- * last, so any proxy can carry on after an interruption. */
+ * Each call deletes for a while what is still there, and the project goes last, so any proxy can carry on after an
+ * interruption. The command repeats the call, and so does the job of removal_job.h. */
 #ifndef ADMIN_PROJECTS_PROJECT_CALLS_H
 #define ADMIN_PROJECTS_PROJECT_CALLS_H
 

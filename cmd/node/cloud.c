@@ -50,6 +50,7 @@
 #include "admin/recover/disaster.h"
 #include "admin/protect/protection.h"
 #include "admin/projects/orphans.h"
+#include "admin/projects/removal_job.h"
 #include "cluster/readiness.h"
 #include "cluster/ring_file.h"
 #include "cluster/upgraded.h"
@@ -356,6 +357,8 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = orphans_start(cloud, err);
     if (rc == 0)
+        rc = removal_jobs_start(cloud, err);
+    if (rc == 0)
         rc = policy_keys_start(cloud, err);
     if (rc == 0)
         rc = protection_start(cloud, err);
@@ -542,6 +545,7 @@ WAITS static void stop(struct cloud *cloud)
     health_stop(cloud);
     drive_monitor_stop(cloud);
     control_backups_stop(cloud);
+    removal_jobs_stop(cloud);
     orphans_stop(cloud);
     policy_keys_stop(cloud);
     backups_api_stop(cloud);

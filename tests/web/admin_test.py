@@ -3,6 +3,7 @@
 import base64
 import hashlib
 import hmac
+import json
 import struct
 import subprocess
 import time
@@ -139,7 +140,17 @@ def project_removal(site):
     project = make(site, 'project', name)
     network = {'name': awkward('left'), 'project_id': project['id']}
     site.api.call('POST', 'network', '/networks', {'network': network})
+    image = site.api.call('POST', 'image', '/images', {'owner': project['id'], 'protected': True})
     browser.open('projects')
+    browser.act(name, '@projects.remove')
+    browser.fill(typed=name)
+    browser.find('dialog .names')
+    browser.refused(f'Nothing was changed: image {image["id"]}: it is protected')
+    check(site.api.named('identity', '/projects', name)['enabled'])
+    check(site.api.named('network', '/networks', network['name']))
+    patch = json.dumps([{'op': 'replace', 'path': '/protected', 'value': False}]).encode()
+    site.api.call('PATCH', 'image', '/images/' + image['id'], patch,
+                  {'Content-Type': 'application/openstack-images-v2.1-json-patch'})
     browser.act(name, '@projects.remove')
     browser.fill(typed=name)
     browser.confirm(name, network['name'])
@@ -230,7 +241,7 @@ def flavors(site):
     browser.audit('flavors')
     browser.act(name, '@flavors.edit')
     browser.fill(description='half', specs={'hw:cpu_cores': 'many'})
-    browser.refused('hw:cpu_cores')
+    browser.refused('not a valid integer')
     check(flavor()['description'] is None, 'half of a refused change was left')
     browser.act(name, '@flavors.edit')
     browser.fill(description='d', specs={'team note': None, 'hw:cpu_cores': '4'}, projects=['admin'])

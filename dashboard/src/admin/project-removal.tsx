@@ -1,4 +1,5 @@
 // admin/project-removal.tsx - removing a project with all that it owns.
+import { get } from '../api/client'
 import { number } from '../base/format'
 import { go, link } from '../base/route'
 import { t } from '../base/words'
@@ -8,7 +9,6 @@ import { grantNames } from './grants'
 import { type Labelled, titled } from './identity'
 
 const PAUSE_MS = 500
-const IDLE_ROUNDS_MAX = 1200
 
 interface Owned {
     kind: string
@@ -16,11 +16,8 @@ interface Owned {
     names: string[]
 }
 
-interface Round {
-    done: boolean
-    again: boolean
-    backing_up?: boolean
-    removed: number
+interface Removal {
+    state: 'checking' | 'running' | 'refused' | 'stopped' | 'done' | 'none'
     obstacles: string[]
 }
 
@@ -32,15 +29,17 @@ async function ownedBy(id: string): Promise<string[]> {
     })
 }
 
+// The server's job goes on when nobody waits any more.
 async function removeAll(id: string, signal: AbortSignal) {
-    for (let idle = 0; !signal.aborted; idle++) {
-        const round = await change<Round>('/projects/remove', { project: id })
-        if (round.done) break
-        if (round.removed || round.backing_up) idle = 0
-        if (!round.again || idle >= IDLE_ROUNDS_MAX)
-            throw new Error([t('admin.notRemoved'), ...round.obstacles].join(' '))
+    let removal = await change<Removal>('/projects/removal', { project: id })
+    while (removal.state === 'checking' || removal.state === 'running') {
         await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
+        removal = await get<Removal>('cluster', '/projects/removal?project=' + encodeURIComponent(id), signal)
     }
+    if (removal.state !== 'done')
+        throw new Error(
+            `${t(removal.state === 'refused' ? 'admin.removalRefused' : 'admin.notRemoved')} ${removal.obstacles.join('; ')}`,
+        )
     if (location.hash === link('projects', id)) go('projects')
 }
 

@@ -214,6 +214,31 @@ with Cloud('--no-compute') as cloud:
         cinder(taker, 'POST', f'/volume-transfers/{offer["id"]}/accept', {'accept': {'auth_key': offer['auth_key']}})
         check('volume ' + volume in command(1, 'project', 'remove', 'taker', '--yes'))
         check(cinder(giver, 'GET', snapshot)['status'] == 'available')
+    with report.test('the job changes nothing while something is in the way, and finishes after a crash'):
+        closing = Tenant('closing')
+        closing.build_networks()
+        closing.s3.create_bucket(Bucket='closing', ObjectLockEnabledForBucket=True)
+        closing.s3.put_object(Bucket='closing', Key='held', ObjectLockLegalHoldStatus='ON')
+        port = at(demo, NETWORK).ok(201, 'POST', '/v2.0/ports', {'port': {'network_id': closing.network}})['port']['id']
+        before, path = owned('closing'), '/api/cluster/projects/removal'
+        before.pop('object', None)   # The account's counts lag.
+
+        def removal():
+            return at(admin, ADMIN).ok(200, 'GET', f'{path}?project={closing.id}')
+        check(at(demo, ADMIN).raw('POST', path, json.dumps({'project': closing.id}))[0] == 403)
+        check(removal()['state'] == 'none')
+        at(admin, ADMIN).ok(200, 'POST', path, {'project': closing.id})
+        until('it is refused', lambda: removal()['state'] == 'refused')
+        said = ' '.join(removal()['obstacles'])
+        check('legal hold on 1' in said and 'network ' + closing.network in said, said)
+        check(before.items() <= owned('closing').items() and serving(closing) == [True] * 4)
+        closing.s3.put_object_legal_hold(Bucket='closing', Key='held', LegalHold={'Status': 'OFF'})
+        at(demo, NETWORK).ok(204, 'DELETE', '/v2.0/ports/' + port)
+        check(at(admin, ADMIN).ok(200, 'POST', path, {'project': closing.id})['state'] != 'done')
+        cloud.process.kill()
+        cloud.start()
+        until('it is done', lambda: removal()['state'] == 'done')
+        check('nothing is left' in command(1, 'project', 'show', closing.id))
     with report.test('Object Lock holds, is named, and keeps its key'):
         archive.s3.create_bucket(Bucket='vault', ObjectLockEnabledForBucket=True)
         key = archive.kms.create_key()['KeyMetadata']['KeyId']
