@@ -144,3 +144,15 @@ bool crud_read_ports(struct rest_call *call, const char *name, char **ports)
     *ports = rest_str(call, text);
     return true;
 }
+
+bool crud_cascades(struct rest_call *call, const char *spared_action)
+{
+    struct slice asked = call->rq ? http_query(call->rq, "cascade") : SLICE_NONE;
+    bool cascade = false;
+
+    if (asked.data && !rest_bool_parse(asked, &cascade))
+        rest_fail_as(call, 400, "InvalidInput", "Invalid input for cascade: it is true or false.");
+    if (cascade && !rest_may(call, spared_action, POLICY_MEMBER))
+        rest_fail_as(call, 403, "PolicyNotAuthorized", "Policy does not allow %s.", spared_action);
+    return cascade && call->status == 0;
+}

@@ -71,4 +71,8 @@ bool crud_read_ports(struct rest_call *call, const char *name, char **ports);
     {.name = "revision_number", REST_NUMBER, REST_FILTER, .at = "revision"}
 // clang-format on
 
+/* Does a deletion have ?cascade=true? The caller then also needs the policy action of the step that this spares.
+ * False also after a failure of the call. */
+bool crud_cascades(struct rest_call *call, const char *spared_action);
+
 #endif

@@ -238,6 +238,8 @@ static int group_remove(struct rest_call *call, const void *record)
     if (!call->admin && strcmp(group->name, DEFAULT_NAME) == 0)
         return rest_fail_as(call, 409, "FirewallGroupCannotRemoveDefault",
                             "Deleting default firewall group not allowed.");
+    if (crud_cascades(call, "update_firewall_group") || call->status)
+        return call->status;
     for (size_t i = 0; i < group->n_ports; i++)
         if (mirror_get(call->mirror, PORT, group->ports[i]))
             return rest_fail_as(call, 409, "FirewallGroupInUse", "Firewall group %s still has ports.",

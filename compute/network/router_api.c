@@ -1,4 +1,5 @@
 /* compute/network/router_api.c - /routers: their gateway, their interfaces, which are ports, and extra routes. */
+#include "compute/network/crud.h"
 #include "compute/network/gbp.h"
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
@@ -146,14 +147,9 @@ static int remove_router(struct rest_call *call, bool with_interfaces)
 /* With ?cascade=true the interfaces go in the same transaction. Group-based policy also runs this handler, for its own requests. */
 static int delete(struct rest_call *call)
 {
-    struct slice asked = call->rq && slice_starts(call->rq->path, SLICE("/v2.0/routers/")) ? http_query(call->rq, "cascade") : SLICE_NONE;
-    bool         cascade = false;
+    bool cascade = call->rq && slice_starts(call->rq->path, SLICE("/v2.0/routers/")) && crud_cascades(call, "remove_router_interface");
 
-    if (asked.data && !rest_bool_parse(asked, &cascade))
-        return rest_fail_as(call, 400, "InvalidInput", "Invalid input for cascade: it is true or false.");
-    if (cascade && !rest_may(call, "remove_router_interface", POLICY_MEMBER))
-        return rest_fail_as(call, 403, "PolicyNotAuthorized", "Policy does not allow remove_router_interface.");
-    return remove_router(call, cascade);
+    return call->status ? call->status : remove_router(call, cascade);
 }
 
 /* --- Interfaces. --- */

@@ -335,6 +335,8 @@ def firewalls(site):
     groups.becomes(wall, admin_state_up=False)
     browser.act(wall, '@firewalls.on')
     groups.becomes(wall, admin_state_up=True)
+    guarding = groups.named(wall)
+    check(guarding['ports'] and site.api.send('DELETE', 'network', f'{groups.path}/{guarding["id"]}')[0] == 409)
     remove(browser, wall, '@firewalls.delete')
     remove(browser, name, '@firewalls.deletePolicy', 'web', 'rest')
     check(not groups.named(wall) and not policies.named(name) and not rules.named('web'))

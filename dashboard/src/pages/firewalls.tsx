@@ -89,10 +89,7 @@ const groupActions = only<FirewallGroup>(mine, [
         word: 'delete',
         sure: true,
         when: g => g.name !== 'default',
-        run: async g => {
-            if (g.ports.length) await groups.update(g.id, { ports: [] }) // The service deletes only a group without ports.
-            await groups.remove(g.id)
-        },
+        run: g => groups.remove(g.id + '?cascade=true'),
     },
 ])
 
