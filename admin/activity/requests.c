@@ -212,9 +212,16 @@ void activity_note_call(struct cloud *cloud, struct http_request *rq, const json
                         const char *project, int rc)
 {
     /* These only read, or are a page of a longer command. */
-    static const char *const unkept[] = {"/projects/owned", "/cluster/backup", "/volume-backups/list",
-                                         "/rings/preview",  "/healing/lost",   "/lost",
-                                         "/logins/test",    "/targets/check",  NULL};
+    static const char *const unkept[] = {"/projects/owned",
+                                         "/cluster/backup",
+                                         "/volume-backups/list",
+                                         "/rings/preview",
+                                         "/healing/lost",
+                                         "/lost",
+                                         "/logins/test",
+                                         "/targets/check",
+                                         "/projects/removal-state",
+                                         NULL};
     struct activity *a = cloud->services->activity;
     int status = rc ? error_http(rc) : 200;
     char action[64];

@@ -72,7 +72,7 @@ const struct admin_call admin_calls[] = {
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {ROW("POST", NULL, "/projects/removal", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_begin),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
-    {ROW("GET", NULL, "/projects/removal", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_show),
+    {ROW("POST", NULL, "/projects/removal-state", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_show),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {GET("/top", "/top", top_call)},
     {GET(NULL, NULL, top_call_for_node), AT(NODE, "top"), .members = {M("tenants", FLAG, 0)}},

@@ -1,5 +1,4 @@
 // admin/project-removal.tsx - removing a project with all that it owns.
-import { get } from '../api/client'
 import { number } from '../base/format'
 import { go, link } from '../base/route'
 import { t } from '../base/words'
@@ -34,7 +33,8 @@ async function removeAll(id: string, signal: AbortSignal) {
     let removal = await change<Removal>('/projects/removal', { project: id })
     while (removal.state === 'checking' || removal.state === 'running') {
         await new Promise(resolve => setTimeout(resolve, PAUSE_MS))
-        removal = await get<Removal>('cluster', '/projects/removal?project=' + encodeURIComponent(id), signal)
+        signal.throwIfAborted()
+        removal = await change<Removal>('/projects/removal-state', { project: id })
     }
     if (removal.state !== 'done')
         throw new Error(

@@ -224,7 +224,7 @@ with Cloud('--no-compute') as cloud:
         before.pop('object', None)   # The account's counts lag.
 
         def removal():
-            return at(admin, ADMIN).ok(200, 'GET', f'{path}?project={closing.id}')
+            return at(admin, ADMIN).ok(200, 'POST', path + '-state', {'project': closing.id})
         check(at(demo, ADMIN).raw('POST', path, json.dumps({'project': closing.id}))[0] == 403)
         check(removal()['state'] == 'none')
         at(admin, ADMIN).ok(200, 'POST', path, {'project': closing.id})
