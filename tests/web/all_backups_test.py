@@ -3,6 +3,8 @@
 import json
 import subprocess
 
+from selenium.webdriver.common.by import By
+
 from harness import check, main
 from tenant import create, do, follow, only_looks
 from testkit.cloud import PROGRAM
@@ -10,6 +12,7 @@ from testkit.fake_s3 import KEYS, FakeS3
 from testkit.targets import add_target
 
 OBJECTS = {'top': b'first', 'a b#/<i>&.txt': b'second'}
+LARGE = bytes(range(256)) * (65 << 12)   # The page uploads so much in parts.
 
 
 def listed_objects(swift):
@@ -37,11 +40,16 @@ def deleted_bucket(site):
     swift.call('PUT', '/letters')
     for name, body in OBJECTS.items():
         check(swift.call('PUT', '/letters/' + name, body)[0] == 201)
+    browser.open('objects')
+    follow(browser, 'letters')
+    browser.row('top')
+    browser.driver.find_element(By.CSS_SELECTOR, '[data-action="@objects.upload"]').send_keys(site.file('large', LARGE))
+    browser.row('large', 60)
     add_target(site.cloud.data, 'far', far.url, KEYS, '--bucket', 'vault', '--all-projects')
     for words in ('start', 'far', '--all'), ('stop', '--all'):   # So the lists keep their one backup.
         subprocess.run([PROGRAM, 'protect', *words, '--data', site.cloud.data], check=True, capture_output=True)
 
-    site.until("the account's counts", lambda: listed_objects(swift) == 2)
+    site.until("the account's counts", lambda: listed_objects(swift) == 3)
     browser.open('objects')
     browser.act('letters', '@containers.delete')
     browser.fill(typed='letters')
@@ -52,7 +60,7 @@ def deleted_bucket(site):
     browser.audit('all-backups')
     do(browser, 'letters', '@saved.restore')
     browser.row_says('letters', 'completed')
-    holds('letters', OBJECTS)
+    holds('letters', OBJECTS | {'large': LARGE})
     follow(browser, 'letters')
     browser.row('top')
 
