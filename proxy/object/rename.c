@@ -225,13 +225,22 @@ WAITS static int copy_object(struct copying *c)
                              step_deadline(c), c->err);
 }
 
+/* A copy on the stack, whose quotas can be changed. Being dirty, it is never queued for the statistics. */
+static struct container borrow_container(const struct container *container)
+{
+    struct container copy = *container;
+
+    copy.dirty = true;
+    return copy;
+}
+
 int object_rename_copy(struct object_service *service, struct container *container,
                        const struct object_rename *rename, struct error *err)
 {
-    struct copying c = {.service = service, .container = *container, .rename = rename, .err = err};
+    struct copying c = {
+        .service = service, .container = borrow_container(container), .rename = rename, .err = err};
 
     c.container.quota_bytes = QUOTA_WAIVED;
-    c.container.dirty = true; /* The statistics must keep no reference to this copy. */
     arena_init(&c.arena, PARTS_ARENA);
     int rc = copy_object(&c);
     object_put_free(c.put);
@@ -243,7 +252,7 @@ int object_rename_copy(struct object_service *service, struct container *contain
 int container_check_room(struct object_service *service, struct container *container, uint64_t bytes,
                          int64_t deadline, struct error *err)
 {
-    struct container only_bytes = *container;
+    struct container only_bytes = borrow_container(container);
     uint64_t room = 0;
 
     only_bytes.quota_count = UINT64_MAX;

@@ -211,6 +211,8 @@ with Cloud() as cloud:
         done('rename-folder', bucket, name='f/', to='g/')
         done('delete-folder', bucket, name='g/')
         check(names(bucket) == ['c/z'] and len(s3.list_object_versions(Bucket=bucket)['Versions']) == 5)
+        until("the account's counts follow", lambda: [1] == [
+            c['count'] for c in json.loads(me.swift('GET', '?format=json')[2]) if c['name'] == bucket])
 
     with report.test('segments stay while a large file needs them, and go with the last one'):
         bucket, other = new_bucket(s3), new_bucket(s3)
