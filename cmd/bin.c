@@ -47,9 +47,9 @@ static json_t *find_entry(struct recovery_command *c, const char *name)
 
 static int list_entries(int argc, char **argv)
 {
-    return recovery_list(&entries, "ringstack bin list",
-                         "List the project's deleted servers and volumes, the newest first." RECOVERY_LOGIN,
-                         argc, argv);
+    return recovery_list_with(
+        &entries, "evicted", "ringstack bin list",
+        "List the project's deleted servers and volumes, the newest first." RECOVERY_LOGIN, argc, argv);
 }
 
 /* --- Restoring. --- */

@@ -59,6 +59,8 @@ static const struct {
     {"backup.unusable", "backup_failed", "volume backup", "is damaged or missing",
      "openstack volume backup show"},
     {"recovery_point.failed", "backup_failed", "recovery point", "has failed", "ringstack backup show"},
+    {"bin.evicted", "bin_evicted", "the deleted server or volume",
+     "was erased early, because the drives are nearly full", "ringstack bin list | grep"},
     {"server.crashed", "server_crashed", "server", "has crashed", "openstack server event list"},
 };
 

@@ -19,6 +19,7 @@
 #include "admin/health/host_calls.h"
 #include "admin/projects/orphans.h"
 #include "compute/backup/recovery.h"
+#include "compute/recycle/recycle_bin.h"
 #include "proxy/block/api/backups.h"
 #include "admin/health/probes.h"
 #include "admin/protect/protection.h"
@@ -133,6 +134,7 @@ WAITS static int gather_stored(void *arg)
     ask_members(cloud, facts);
     facts->control_backups = control_backups_status(cloud);
     facts->restore = restore_status(cloud);
+    facts->bin_evictions = recycle_bin_count_evictions(cloud->services->recycle_bin);
     facts->schedules = recovery_troubles(cloud->services->recovery);
     facts->protection = protection_troubles(cloud);
     facts->volume_backups = cinder_backup_troubles(cloud->services->cinder);

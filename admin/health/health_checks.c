@@ -264,6 +264,18 @@ static void check_gc(const struct judging *j)
         found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, SUBJECT_CLUSTER, fix, "%s", cause);
 }
 
+static void check_bin(const struct judging *j)
+{
+    if (j->facts->bin_evictions)
+        found(
+            j, CHECK_BIN_EVICTED, HEALTH_WARN, SUBJECT_CLUSTER,
+            "add drives or delete data; the warning ends after a day, or when 'ringstack bin empty ID --yes' "
+            "has removed the evicted entries of 'ringstack bin list --all-projects'",
+            "the recycle bin has erased %u of its entries early within a day, because the drives were nearly "
+            "full",
+            j->facts->bin_evictions);
+}
+
 static void check_volume_backups(const struct judging *j)
 {
     _Static_assert(CHECK_BACKUP_DAMAGED + BACKUP_BEHIND == CHECK_BACKUPS_BEHIND, "both have one order");
@@ -352,6 +364,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     health_check_scrub(&j);
     check_filling(&j);
     check_gc(&j);
+    check_bin(&j);
     check_schedules(&j);
     check_protection(&j);
     check_volume_backups(&j);

@@ -32,6 +32,7 @@ struct health_facts {
     json_t *volume_backups;   /* Of cinder_backup_troubles(); NULL: unknown. */
     struct told_faults *told; /* Of health_requests_gather(), on the heap; NULL: unknown. */
     struct disk_totals disks;
+    uint32_t bin_evictions; /* Of recycle_bin_count_evictions(). */
 
     /* These two are on the heap, for their size. */
     struct event_report *webhooks;
@@ -61,6 +62,7 @@ enum health_check {
     CHECK_DRIVE_FULL,
     CHECK_DRIVE_NEARLY_FULL,
     CHECK_DRIVES_FILLING,
+    CHECK_BIN_EVICTED,
     CHECK_OUTAGE_CAPACITY,
     CHECK_GC_BACKLOG_GROWING,
     CHECK_DISPERSION,

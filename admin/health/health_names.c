@@ -21,6 +21,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_DRIVE_FULL] = "drive_full",
     [CHECK_DRIVE_NEARLY_FULL] = "drive_nearly_full",
     [CHECK_DRIVES_FILLING] = "drives_filling",
+    [CHECK_BIN_EVICTED] = "bin_evicted",
     [CHECK_OUTAGE_CAPACITY] = "outage_capacity",
     [CHECK_GC_BACKLOG_GROWING] = "gc_backlog_growing",
     [CHECK_DISPERSION] = "dispersion",

@@ -92,6 +92,24 @@ WAITS static void add_accounts(void *arg)
     arena_done(&arena);
 }
 
+int usage_measure_project(void *ctx, const char *project, int64_t deadline, uint64_t *ret_bytes)
+{
+    struct usage usage = {.cloud = ctx, .deadline = deadline};
+    const struct cloud *cloud = ctx;
+    json_t *counts = json_pack("{s:s}", "id", project);
+    int64_t images, image_mib;
+    struct arena arena;
+
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = counts ? add_account(&usage, counts, &arena, &usage.err) : -ENOMEM;
+    glance_usage(cloud->services->glance, project, &images, &image_mib);
+    *ret_bytes =
+        (uint64_t)json_integer_value(json_object_get(counts, "object_bytes")) + ((uint64_t)image_mib << 20);
+    arena_done(&arena);
+    json_decref(counts);
+    return rc;
+}
+
 /* Null while no proxy has the sums, which must not keep the rest of the report from the operator. */
 WAITS static json_t *disk_space(struct cloud *cloud)
 {

@@ -7,6 +7,7 @@
 #include "admin/services.h"
 #include "base/progress.h"
 #include "compute/backup/recovery.h"
+#include "proto/recovery.pb-c.h"
 #include "compute/network/balancer/octavia.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/network.pb-c.h"
@@ -202,6 +203,7 @@ WAITS static int stop_floating_ip(struct step *step)
 #define NET(name, prefix, path) {name, NEUTRON, AFTER_SERVERS, prefix, path, NULL, NULL}
 static const struct kind kinds[] = {
     {"backup schedule", RECOVERY, FIRST, "schedule/", "/backup-schedules", NULL, NULL},
+    {"recovery point", RECOVERY, FIRST, "point/", "/recovery-points", NULL, NULL},
     {"load balancer", OCTAVIA, FIRST, "lb/", "/lbaas/loadbalancers", delete_balancer, stop_balancer},
     {"VPN connection", NEUTRON, FIRST, "vpn-connection/", "/vpn/ipsec-site-connections", NULL, stop_tunnel},
     {"floating IP", NEUTRON, FIRST, "floatingip/", "/floatingips", NULL, stop_floating_ip},
@@ -270,6 +272,8 @@ static bool is_implied(const struct kind *kind, const ProtobufCMessage *record)
 /* A protected backup is the operator's, and outlives its project until its keep-until date. */
 static bool is_protected_backup(const ProtobufCMessage *record)
 {
+    if (record->descriptor == &rs__recovery_point__descriptor)
+        return ((const Rs__RecoveryPoint *)record)->protection;
     return record->descriptor == &rs__cinder_backup__descriptor &&
            ((const Rs__CinderBackup *)record)->protection;
 }

@@ -81,6 +81,23 @@ static void note_unsaved(void *ctx, const struct protected_item *item)
                          item->name);
 }
 
+/* Every point has all of the project's security groups and routers, and the newest one counts. "": there is none. */
+static const char *find_newest_point(struct rest_call *call, const struct backup_choice *choices,
+                                     size_t count)
+{
+    const struct backup_entry *newest = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct backup_entry *e = &choices[i].entry;
+
+        if (choices[i].outcome == CHOICE_FOUND &&
+            (e->kind == &backup_kind_server || e->kind == &backup_kind_volume) &&
+            (newest == NULL || e->taken_at > newest->taken_at))
+            newest = e;
+    }
+    return newest ? rest_str(call, newest->id) : "";
+}
+
 int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *project, int64_t as_of)
 {
     struct backup_choice *choices = NULL;
@@ -106,6 +123,7 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
     recovery_each_source(cloud->services->recovery, protection_plans(pr), note_unsaved, &unsaved);
     protection_each_image(pr, note_unsaved, &unsaved);
     protection_each_bucket(pr, note_unsaved, &unsaved);
+    const char *newest_point = find_newest_point(call, choices, count);
     free(choices);
     if (rc || job->pending == NULL || job->roles == NULL)
         return rest_no_memory(call);
@@ -124,6 +142,12 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
     restore.name = restore.source_name = exists ? rest_str(call, found.name) : project;
     restore.source_type = "project";
     restore.taken_at = as_of;
+    if (newest_point[0])
+        restore_project_networking(call, newest_point, &restore);
+    else
+        restore_add_note(
+            call->arena, &restore,
+            "Left out: security groups and routers, which only backups of servers and volumes hold.");
     return restore_store(call, &restore);
 }
 

@@ -188,16 +188,21 @@ int recovery_fetch_all(struct api_client *api, const char *path, const char *man
     return error_set(err, -E_LIMIT, "the list is too long");
 }
 
-json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *kind, const char *filter,
-                       const char *value)
+static json_t *fetch_rows(struct recovery_command *c, const struct recovery_kind *kind,
+                          const char *const *filters)
 {
     json_t *rows = json_array();
-    const char *const filters[] = {filter, value, NULL};
 
     if (recovery_fetch_all(c->api, kind->path, kind->many, filters, rows, &c->err) == 0)
         return rows;
     json_decref(rows);
     return NULL;
+}
+
+json_t *recovery_fetch(struct recovery_command *c, const struct recovery_kind *kind, const char *filter,
+                       const char *value)
+{
+    return fetch_rows(c, kind, (const char *const[]){filter, value, NULL});
 }
 
 /* A JSON string. NULL: there is no such thing, or there are several. */
@@ -257,8 +262,8 @@ json_t *recovery_network_map(const struct cli_list *networks)
 
 /* --- Subcommands. --- */
 
-int recovery_list(const struct recovery_kind *kind, const char *name, const char *summary, int argc,
-                  char **argv)
+int recovery_list_with(const struct recovery_kind *kind, const char *flag, const char *name,
+                       const char *summary, int argc, char **argv)
 {
     struct recovery_command c = {0};
     bool all = false;
@@ -271,7 +276,14 @@ int recovery_list(const struct recovery_kind *kind, const char *name, const char
     int status = recovery_begin(&c, argc, argv);
     if (status >= 0)
         return status;
-    return recovery_finish_list(&c, kind, recovery_fetch(&c, kind, "all_tenants", all ? "1" : NULL));
+    const char *const filters[] = {"all_tenants", all ? "1" : NULL, flag, "1", NULL};
+    return recovery_finish_list(&c, kind, fetch_rows(&c, kind, filters));
+}
+
+int recovery_list(const struct recovery_kind *kind, const char *name, const char *summary, int argc,
+                  char **argv)
+{
+    return recovery_list_with(kind, NULL, name, summary, argc, argv);
 }
 
 int recovery_by_id(const struct recovery_kind *kind, const char *method, const char *name,

@@ -66,6 +66,9 @@ json_t *recovery_source_fields(struct recovery_command *c, const struct recovery
 /* Whole subcommands. 'name' is "ringstack backup list". */
 int recovery_list(const struct recovery_kind *kind, const char *name, const char *summary, int argc,
                   char **argv);
+/* The same, with the query parameter 'flag' set to 1. */
+int recovery_list_with(const struct recovery_kind *kind, const char *flag, const char *name,
+                       const char *summary, int argc, char **argv);
 int recovery_by_id(const struct recovery_kind *kind, const char *method, const char *name,
                    const char *summary, int argc, char **argv);
 int recovery_list_files(int argc, char **argv);

@@ -1,6 +1,8 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
 #include "admin/recover/backups_api.h"
+#include "admin/health/usage.h"
 #include "cluster/members/access.h"
+#include "cluster/version.h"
 #include "cmd/node/assembly.h"
 #include "compute/backup/recovery.h"
 #include "compute/recycle/recycle_bin.h"
@@ -22,9 +24,9 @@ WAITS static void handle(void *ctx, struct http_request *rq)
         nova_handle(cloud->services->nova, rq);
 }
 
-static bool all_recycle(void *cloud)
+static bool all_upgraded(void *cloud)
 {
-    return cluster_all_have(cloud, NODE_RECYCLES);
+    return cluster_at_least(cloud, RELEASE_0_6);
 }
 
 int cloud_servers_start(struct cloud *cloud, struct error *err)
@@ -46,7 +48,7 @@ int cloud_servers_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = backups_api_init(cloud, err);
     if (rc == 0)
-        rc = recycle_bin_start(&(struct recycle_bin_options) { cloud->services->recovery, all_recycle, cloud }, &cloud->services->recycle_bin, err);
+        rc = recycle_bin_start(&(struct recycle_bin_options) { cloud->services->recovery, all_upgraded, usage_measure_project, cloud }, &cloud->services->recycle_bin, err);
     if (rc == 0)
         rc = cloud_listen(cloud, RANK_COMPUTE, handle, cloud, err);
     return rc ? rc : cloud_consoles_start(cloud, err);

@@ -5,48 +5,7 @@
 
 #define DOCUMENT_KEY "recovery-document/%s"
 
-enum { SUBNETS_MAX = 16, GROUPS_MAX = 256 /* Of one port. */ };
-
-static size_t count_texts(const char *const *texts)
-{
-    size_t count = 0;
-
-    while (texts && texts[count])
-        count++;
-    return count;
-}
-
-int document_describe_port(struct neutron *neutron, struct arena *arena, const Rs__NovaNic *nic,
-                           Rs__RecoveryPort *port)
-{
-    struct neutron_nic seen;
-    int rc = neutron_nic_get(neutron, nic->port_id, arena, &seen);
-
-    if (rc)
-        return rc;
-    port->network_id = (char *)seen.network_id;
-    port->network_name = (char *)seen.network;
-    port->tag = nic->tag;
-    port->security_groups = (char **)seen.groups;
-    port->n_security_groups = count_texts(seen.groups);
-    port->subnets = arena_array(arena, Rs__RecoverySubnet *, SUBNETS_MAX);
-    for (uint32_t i = 0; i < seen.addresses && i < SUBNETS_MAX; i++) {
-        const struct neutron_address *address = &seen.address[i];
-        Rs__RecoverySubnet *subnet = record_new(arena, &rs__recovery_subnet__descriptor);
-        if (subnet == NULL || port->subnets == NULL)
-            return -ENOMEM;
-        subnet->cidr = (char *)address->cidr;
-        subnet->ip_version = address->version;
-        subnet->gateway = (char *)address->gateway;
-        subnet->dhcp = address->dhcp;
-        subnet->v6_mode = (char *)address->v6_mode;
-        subnet->dns = (char **)address->dns;
-        subnet->n_dns = count_texts(address->dns);
-        subnet->address = (char *)address->ip;
-        port->subnets[port->n_subnets++] = subnet;
-    }
-    return 0;
-}
+enum { GROUPS_MAX = 256 /* Of one port. */ };
 
 static int describe_ports(struct attempt *a, const Rs__NovaServer *s, Rs__RecoveryDocument *document)
 {
@@ -54,12 +13,13 @@ static int describe_ports(struct attempt *a, const Rs__NovaServer *s, Rs__Recove
     for (size_t i = 0; i < s->n_nics; i++) {
         Rs__RecoveryPort *port = record_new(a->arena, &rs__recovery_port__descriptor);
         int rc = port && document->ports
-                     ? document_describe_port(a->services->neutron, a->arena, s->nics[i], port)
+                     ? saved_port_describe(a->services->neutron, s->nics[i]->port_id, a->arena, port)
                      : -ENOMEM;
         if (rc == -ENOENT)
             continue; /* The port was deleted, or is yet to be made. */
         if (rc)
             return rc;
+        port->tag = s->nics[i]->tag;
         document->ports[document->n_ports++] = port;
     }
     return 0;
@@ -86,6 +46,11 @@ static void describe_server(const Rs__NovaServer *s, Rs__NovaServer *saved)
     saved->disks = s->disks;
     saved->n_disks = s->n_disks;
     saved->manual_disk = s->manual_disk;
+    saved->vm_state = s->vm_state;
+    saved->wants_power = s->wants_power;
+    saved->locked = s->locked;
+    saved->locked_by = s->locked_by;
+    saved->locked_reason = s->locked_reason;
 }
 
 int document_store(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__NovaServer *server,
@@ -104,6 +69,12 @@ int document_store(struct attempt *a, const Rs__RecoveryPoint *point, const Rs__
         if (rc)
             return rc;
     }
+    const struct saved_networking_want networking = {point->project_id, document.ports, document.n_ports,
+                                                     true,
+                                                     protobuf_c_message_get_packed_size(&document.base)};
+    document.networking = saved_networking_make(a->services->neutron, &networking, a->arena);
+    if (document.networking == NULL)
+        return -ENOMEM;
     const char *key = arena_printf(a->arena, DOCUMENT_KEY, point->id);
     const char *own = arena_printf(a->arena, "%s%s", recovery_api.records, a->key);
     struct slice value = record_pack(a->arena, &document.base);
@@ -136,12 +107,39 @@ static bool is_sound(const Rs__RecoveryDocument *document)
         point->n_parts > SERVER_DISKS_MAX || document->n_ports > SERVER_NICS_MAX)
         return false;
     for (size_t i = 0; i < document->n_ports; i++)
-        if (document->ports[i]->n_subnets > SUBNETS_MAX || document->ports[i]->n_security_groups > GROUPS_MAX)
+        if (document->ports[i]->n_subnets > SAVED_SUBNETS_MAX ||
+            document->ports[i]->n_security_groups > GROUPS_MAX)
+            return false;
+    for (size_t i = 0; document->networking && i < document->networking->n_routers; i++)
+        if (document->networking->routers[i]->router == NULL)
             return false;
     if (s == NULL)
         return text_is(point->source_type, "volume") && point->n_parts == 1;
     return text_is(point->source_type, "server") && s->flavor && s->n_disks <= SERVER_DISKS_MAX &&
            server_root(s);
+}
+
+Rs__RecoveryNetworking *document_empty_networking(struct arena *arena, char *project, int64_t saved_at)
+{
+    Rs__RecoveryNetworking *networking = record_new(arena, &rs__recovery_networking__descriptor);
+
+    if (networking == NULL)
+        return NULL;
+    networking->project_id = project;
+    networking->saved_at = saved_at;
+    networking->partial = true;
+    return networking;
+}
+
+/* A document from before release 0.6 tells the server's state only by the point's consistency. */
+static int complete_old_document(struct arena *arena, Rs__RecoveryDocument *document)
+{
+    const Rs__RecoveryPoint *point = document->point;
+
+    if (document->server)
+        document->server->vm_state = text_is(point->consistency, "stopped") ? "stopped" : "active";
+    document->networking = document_empty_networking(arena, point->project_id, point->taken_at);
+    return document->networking ? 0 : -ENOMEM;
 }
 
 int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocument **ret_document,
@@ -154,7 +152,7 @@ int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocumen
     if (document == NULL || !is_sound(document))
         return error_set(err, -E_CORRUPT, "The description of the recovery point is damaged.");
     *ret_document = document;
-    return 0;
+    return document->networking ? 0 : complete_old_document(arena, document);
 }
 
 int document_of_backup(struct recovery *recovery, const char *backup_id, struct arena *arena,

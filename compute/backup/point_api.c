@@ -226,6 +226,27 @@ int point_check_deletion(const struct mirror *mirror, const Rs__RecoveryPoint *p
     return 0;
 }
 
+int point_guard_part(void *recovery, struct rest_call *call, const char *noun, const char *id)
+{
+    const struct mirror *mirror = &((struct recovery *)recovery)->rest.mirror;
+
+    MIRROR_EACH_BY(r, mirror, POINT, "parts.id", id) {
+        const Rs__RecoveryPoint *point = POINT_OF(r);
+
+        /* A snapshot that has gone to another project with its volume is no longer a part. */
+        if (!text_is(point->status, "available") ||
+            (!call->admin && !text_is(point->project_id, call->project)))
+            continue;
+        return rest_fail(
+            call, 409,
+            "%s %s is a part of recovery point %s%s. Delete the whole point, with 'ringstack backup "
+            "delete %s'.",
+            noun, id, point->id,
+            point_is_being_restored(mirror, point->id) ? ", which is being restored" : "", point->id);
+    }
+    return 0;
+}
+
 static int delete_point(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, POINT, call->param[0], "Recovery point");

@@ -38,11 +38,16 @@ const char *point_status(const struct recovery *recovery, const Rs__RecoveryPoin
 
 bool point_is_damaged(const struct recovery *recovery, const Rs__RecoveryPoint *point, struct error *why)
 {
-    if (!text_is(point->status, "available") || !text_is(point->method, "backup"))
-        return false;
-    for (size_t i = 0; i < point->n_parts; i++)
-        if (part_state(recovery, point, point->parts[i], why) == PART_FAILED)
-            return true;
+    for (size_t i = 0; text_is(point->status, "available") && i < point->n_parts; i++) {
+        const Rs__RecoveryPart *part = point->parts[i];
+        enum part_state state = part_state(recovery, point, part, why);
+
+        if (state == PART_GOOD)
+            continue;
+        if (why && (state != PART_FAILED || why->text[0] == '\0'))
+            error_set(why, -ENOENT, "Its %s %s is gone or cannot be used.", part->type, part->id);
+        return true;
+    }
     return false;
 }
 

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "compute/backup/calendar.h"
 #include "compute/backup/restore.h"
+#include "compute/network/saved_networking.h"
 #include "compute/server/server.h"
 #include "proto/recovery.pb-c.h"
 
@@ -99,8 +100,10 @@ int point_delete(struct txn *txn, const struct mirror_record *record);
 int point_erase(struct txn *txn, const struct mirror_record *record); /* The same whatever its date. */
 /* 'use' ends the refusal "only an available one can be ...". NULL: the call has failed. */
 const struct mirror_record *point_find_available(struct rest_call *call, const char *id, const char *use);
-/* A backup of an available point was whole, and no longer is. 'why' may be NULL. */
+/* A part of an available point is damaged or gone. 'why' may be NULL. */
 bool point_is_damaged(const struct recovery *recovery, const Rs__RecoveryPoint *point, struct error *why);
+/* A part_guard, whose context is the service. */
+int point_guard_part(void *recovery, struct rest_call *call, const char *noun, const char *id);
 bool point_wants(void *recovery, const struct mirror_record *record);
 WAITS int point_work(void *recovery, const char *key, uint32_t tries, struct arena *arena, struct error *err);
 
@@ -149,26 +152,42 @@ WAITS int document_of_backup(struct recovery *recovery, const char *backup_id, s
 /* -E_CORRUPT, -E_TOO_NEW. */
 int document_unpack(struct arena *arena, struct slice bytes, Rs__RecoveryDocument **ret_document,
                     struct error *err);
-/* -ENOENT: the port does not exist. */
-int document_describe_port(struct neutron *neutron, struct arena *arena, const Rs__NovaNic *nic,
-                           Rs__RecoveryPort *port);
+/* For records from before release 0.6: no groups and no routers, as of that time. NULL: no memory. */
+Rs__RecoveryNetworking *document_empty_networking(struct arena *arena, char *project, int64_t saved_at);
 void document_drop(struct txn *txn, const char *point_id); /* The copy in the control store. */
 
 /* adopt.c: a task that makes points of imported backups, and the listener that wakes it. */
 WAITS void adopt_run(void *recovery);
 void adopt_notice(void *recovery, const char *key);
 
-/* --- Restores (restore_api.c, restore_map.c, restore_work.c). --- */
+/* --- Restores (restore_api.c, restore_map.c, restore_routers.c, restore_work.c). --- */
 
 extern const struct rest_routes recovery_restore_routes;
 /* Each chooses, or makes with the caller's roles, what the server gets in this cloud. They fail the call. */
 WAITS int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *document,
                              Rs__RecoveryRestore *restore);
+/* The restore of one server makes no routers, and changes no network that can take its ports. */
+enum restore_scope { RESTORE_SERVER, RESTORE_BIN_ENTRY, RESTORE_PROJECT };
 WAITS int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
-                            Rs__RecoveryRestore *restore);
-/* restore_map_ports() that leaves the security groups as they were saved. */
-WAITS int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *document,
-                               Rs__RecoveryRestore *restore);
+                            Rs__RecoveryRestore *restore, enum restore_scope scope);
+/* Its steps. */
+WAITS int restore_map_groups(struct rest_call *call, const Rs__RecoveryDocument *document,
+                             Rs__RecoveryRestore *restore, enum restore_scope scope);
+WAITS int restore_find_network(struct rest_call *call, const Rs__RecoveryDocument *document,
+                               const Rs__RecoveryPort *port, Rs__RecoveryRestore *restore,
+                               enum restore_scope scope, const char **ret_id);
+WAITS void restore_map_routers(struct rest_call *call, const Rs__RecoveryDocument *document,
+                               Rs__RecoveryRestore *restore, enum restore_scope scope);
+/* Does the request name a network for the port? */
+bool restore_network_is_chosen(const struct rest_call *call, const Rs__RecoveryPort *port);
+/* Has a restore made this network in place of the port's? */
+bool restore_made_network(const struct network_view *view, const Rs__RecoveryPort *port);
+/* Takes 'body'. '*ret_id' is the ID of what was made. */
+WAITS int restore_post(struct rest *service, struct rest_call *call, const char *path, json_t *body,
+                       const char **ret_id);
+json_t *restore_routes_json(Rs__NeutronRoute *const *routes, size_t count);
+/* Was the saved server's guest running? */
+bool server_was_running(const Rs__NovaServer *server);
 /* Would the server service take it? -E_LIMIT: quota. -EINVAL: flavor and image properties do not go together. */
 WAITS int restore_check_server(struct recovery *recovery, const Rs__RecoveryDocument *document,
                                const Rs__RecoveryRestore *restore, struct error *err);

@@ -60,6 +60,9 @@ void restore_count_end(const Rs__RecoveryRestore *restore); /* In the metrics an
 void restore_init(struct rest_call *call, Rs__RecoveryRestore *restore);
 /* Authorizes and plans the restore of restore->point_id into restore->project_id. */
 WAITS int restore_plan_point(struct rest_call *call, Rs__RecoveryRestore *restore);
+/* Brings back the security groups and routers that the point has saved. Failures count as missing in restore->job. */
+WAITS void restore_project_networking(struct rest_call *call, const char *point_id,
+                                      Rs__RecoveryRestore *restore);
 int restore_store(struct rest_call *call, const Rs__RecoveryRestore *restore); /* And answers with it. */
 static inline bool restore_is_running(const Rs__RecoveryRestore *restore)
 {

@@ -176,7 +176,9 @@ WAITS static int plan_restored_server(struct rest_call *call, const Rs__Recovery
     rc = restore_check_server(recovery_of(call), document, restore, &err);
     if (rc == -E_LIMIT || rc == -EINVAL)
         return rest_fail(call, rc == -E_LIMIT ? 403 : 400, "%s", err.text);
-    return rc ? rc : restore_map_ports(call, document, restore);
+    if (!server_was_running(document->server))
+        restore_add_note(call->arena, restore, "The server was not running, so it stays stopped.");
+    return rc ? rc : restore_map_ports(call, document, restore, RESTORE_SERVER);
 }
 
 WAITS static int plan_new(struct rest_call *call, const Rs__RecoveryPoint *point,

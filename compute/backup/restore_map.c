@@ -9,9 +9,8 @@
 
 #define MADE_FROM "Restored from network "
 
-/* Takes 'body'. '*ret_id' is the ID of what was made. */
-WAITS static int post(struct rest *service, struct rest_call *call, const char *path, json_t *body,
-                      const char **ret_id)
+int restore_post(struct rest *service, struct rest_call *call, const char *path, json_t *body,
+                 const char **ret_id)
 {
     json_t *answer = NULL;
     int rc = body ? rest_ask(service, call, "POST", path, body, &answer) : rest_no_memory(call);
@@ -69,21 +68,23 @@ WAITS static int make_flavor(struct rest_call *call, const Rs__NovaFlavorCopy *s
 
     if (mirror_by(&nova->mirror, FLAVOR, "name", name, NULL))
         name = rest_str(call, arena_printf(call->arena, "restored-%.8s", restore->id));
-    if (post(nova, call, "/flavors",
-             json_pack("{s:{s:s, s:I, s:I, s:I, s:I, s:I, s:b}}", "flavor", "name", name, "vcpus",
-                       (json_int_t)saved->vcpus, "ram", (json_int_t)saved->ram, "disk",
-                       (json_int_t)saved->disk, "OS-FLV-EXT-DATA:ephemeral", (json_int_t)saved->ephemeral,
-                       "swap", (json_int_t)saved->swap, "os-flavor-access:is_public", false),
-             &id))
+    if (restore_post(nova, call, "/flavors",
+                     json_pack("{s:{s:s, s:I, s:I, s:I, s:I, s:I, s:b}}", "flavor", "name", name, "vcpus",
+                               (json_int_t)saved->vcpus, "ram", (json_int_t)saved->ram, "disk",
+                               (json_int_t)saved->disk, "OS-FLV-EXT-DATA:ephemeral",
+                               (json_int_t)saved->ephemeral, "swap", (json_int_t)saved->swap,
+                               "os-flavor-access:is_public", false),
+                     &id))
         return call->status;
     if (saved->n_extra_specs &&
-        post(nova, call, arena_printf(call->arena, "/flavors/%s/os-extra_specs", id),
-             json_pack("{s:o}", "extra_specs", rest_pairs_json(saved->extra_specs, saved->n_extra_specs)),
-             &none))
+        restore_post(
+            nova, call, arena_printf(call->arena, "/flavors/%s/os-extra_specs", id),
+            json_pack("{s:o}", "extra_specs", rest_pairs_json(saved->extra_specs, saved->n_extra_specs)),
+            &none))
         return call->status;
     restore_add_note(call->arena, restore, "Flavor %s was made.", name);
-    return post(nova, call, arena_printf(call->arena, "/flavors/%s/action", id),
-                json_pack("{s:{s:s}}", "addTenantAccess", "tenant", restore->project_id), &none);
+    return restore_post(nova, call, arena_printf(call->arena, "/flavors/%s/action", id),
+                        json_pack("{s:{s:s}}", "addTenantAccess", "tenant", restore->project_id), &none);
 }
 
 int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *document,
@@ -132,11 +133,30 @@ int restore_map_flavor(struct rest_call *call, const Rs__RecoveryDocument *docum
 
 /* --- Networks. --- */
 
-/* The ID of the project's one network with this value; "" if there is none, or several. Any project can share a
- * network of any name, so another project's counts only by its ID, or if the caller has 'named' it. */
-WAITS static int find_network(struct rest_call *call, const char *project, const char *field,
-                              const char *value, bool named, const char **ret_id)
+struct network_search {
+    const char *project, *field, *value;
+    bool named; /* By the caller, who thereby accepts whatever the network reaches. */
+    const Rs__RecoveryPort *port;
+    int64_t saved_at;
+};
+
+/* Without a saved reach, only the routers that the original network had by then are known. */
+static bool is_more_open(struct neutron *neutron, const struct network_search *search, const char *network_id)
 {
+    Rs__RecoveryReach saved = search->port->reach;
+
+    if (saved == REACH(UNKNOWN))
+        saved = saved_network_reach(neutron, search->port->network_id, search->saved_at);
+    return !search->named && saved_network_reach(neutron, network_id, INT64_MAX) > saved;
+}
+
+/* The ID of the project's one network with this value; "" if there is none, or several. Any project can share a
+ * network of any name, so another project's counts only by its ID, or if the caller has named it. */
+WAITS static int find_network(struct rest_call *call, const struct network_search *search,
+                              Rs__RecoveryRestore *restore, const char **ret_id)
+{
+    const char *project = search->project, *field = search->field, *value = search->value;
+    bool named = search->named;
     struct rest *neutron = neutron_rest(recovery_of(call)->nova->options.neutron);
     struct text path = {.limit = (size_t)4 * REST_PATH_MAX};
     json_t *answer = NULL;
@@ -165,21 +185,42 @@ WAITS static int find_network(struct rest_call *call, const char *project, const
         if (!by_id && !text_is(json_text_of(network, "project_id"), project) &&
             !((named || named_mutant("shared-network-joined")) && usable))
             continue;
-        *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
+        if (is_more_open(recovery_of(call)->nova->options.neutron, search, json_text_of(network, "id")))
+            restore_add_note(call->arena, restore,
+                             "Network %s (%s) was passed over: it is routed further than the original was.",
+                             json_text_of(network, "name"), json_text_of(network, "id"));
+        else
+            *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
     }
     json_decref(answer);
     return rc;
 }
 
+json_t *restore_routes_json(Rs__NeutronRoute *const *routes, size_t count)
+{
+    json_t *array = json_array();
+
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(array, json_pack("{s:s, s:s}", "destination", routes[i]->destination, "nexthop",
+                                               routes[i]->nexthop));
+    return array;
+}
+
 static json_t *subnet_body(const Rs__RecoverySubnet *subnet, const char *network_id, const char *project)
 {
     const char *mode = subnet->v6_mode[0] ? subnet->v6_mode : NULL;
+    json_t *pools = subnet->n_pools ? json_array() : NULL;
 
-    return json_pack("{s:{s:s, s:s, s:s, s:I, s:o, s:b, s:o, s:s*, s:s*}}", "subnet", "network_id",
-                     network_id, "project_id", project, "cidr", subnet->cidr, "ip_version",
-                     (json_int_t)subnet->ip_version, "gateway_ip", json_text_or_null(subnet->gateway),
-                     "enable_dhcp", subnet->dhcp, "dns_nameservers", json_texts(subnet->dns, subnet->n_dns),
-                     "ipv6_address_mode", mode, "ipv6_ra_mode", mode);
+    for (size_t i = 0; i < subnet->n_pools; i++)
+        json_array_append_new(
+            pools, json_pack("{s:s, s:s}", "start", subnet->pools[i]->start, "end", subnet->pools[i]->end));
+    return json_pack("{s:{s:s, s:s, s:s, s:s, s:I, s:o, s:b, s:o, s:s*, s:s*, s:o*, s:o}}", "subnet",
+                     "network_id", network_id, "project_id", project, "name", subnet->name, "cidr",
+                     subnet->cidr, "ip_version", (json_int_t)subnet->ip_version, "gateway_ip",
+                     json_text_or_null(subnet->gateway), "enable_dhcp", subnet->dhcp, "dns_nameservers",
+                     json_texts(subnet->dns, subnet->n_dns), "ipv6_address_mode", mode, "ipv6_ra_mode", mode,
+                     "allocation_pools", pools, "host_routes",
+                     restore_routes_json(subnet->host_routes, subnet->n_host_routes));
 }
 
 static bool repeats_subnet(const Rs__RecoveryPort *port, size_t index)
@@ -196,22 +237,53 @@ WAITS static int make_network(struct rest_call *call, const Rs__RecoveryPort *po
     struct rest *neutron = neutron_rest(recovery_of(call)->nova->options.neutron);
     const char *subnet_id;
 
-    if (post(neutron, call, "/networks",
-             json_pack("{s:{s:s, s:s, s:s}}", "network", "name", port->network_name, "description",
-                       description, "project_id", restore->project_id),
-             ret_id))
+    if (restore_post(neutron, call, "/networks",
+                     json_pack("{s:{s:s, s:s, s:s}}", "network", "name", port->network_name, "description",
+                               description, "project_id", restore->project_id),
+                     ret_id))
         return call->status;
     for (size_t i = 0; i < port->n_subnets; i++) {
         if (repeats_subnet(port, i) ||
-            post(neutron, call, "/subnets", subnet_body(port->subnets[i], *ret_id, restore->project_id),
-                 &subnet_id) == 0)
+            restore_post(neutron, call, "/subnets",
+                         subnet_body(port->subnets[i], *ret_id, restore->project_id), &subnet_id) == 0)
             continue;
         rest_ask(neutron, call, "DELETE", arena_printf(call->arena, "/networks/%s", *ret_id), NULL, NULL);
         return call->status;
     }
-    restore_add_note(call->arena, restore, "Network %s (%s) was made. It has no router.", port->network_name,
-                     *ret_id);
+    restore_add_note(call->arena, restore, "Network %s (%s) was made.", port->network_name, *ret_id);
     return 0;
+}
+
+bool restore_made_network(const struct network_view *view, const Rs__RecoveryPort *port)
+{
+    return slice_starts(slice_str(view->description), SLICE(MADE_FROM)) &&
+           slice_starts(slice_str(view->description + strlen(MADE_FROM)), slice_str(port->network_id));
+}
+
+/* The port takes another address if one cannot be made. */
+WAITS static void make_missing_subnets(struct rest_call *call, const Rs__RecoveryPort *port,
+                                       const char *network_id, Rs__RecoveryRestore *restore,
+                                       enum restore_scope scope)
+{
+    struct neutron *neutron = recovery_of(call)->nova->options.neutron;
+    const struct network_view network = saved_network_view(neutron, network_id, "");
+    bool is_original = text_is(network_id, port->network_id) && text_is(network.project, restore->project_id);
+    const char *id;
+
+    if (!restore_made_network(&network, port) &&
+        !(is_original && (scope != RESTORE_SERVER || !network.has_subnets)))
+        return;
+    for (size_t i = 0; i < port->n_subnets; i++) {
+        if (saved_network_view(neutron, network_id, port->subnets[i]->cidr).subnet_id)
+            continue;
+        if (restore_post(neutron_rest(neutron), call, "/subnets",
+                         subnet_body(port->subnets[i], network_id, restore->project_id), &id))
+            restore_add_note(call->arena, restore, "Subnet %s was left out: %s", port->subnets[i]->cidr,
+                             call->message);
+        else
+            restore_add_note(call->arena, restore, "Subnet %s (%s) was made.", port->subnets[i]->cidr, id);
+        call->status = 0;
+    }
 }
 
 static bool name_is_shared(const Rs__RecoveryDocument *document, const Rs__RecoveryPort *port)
@@ -233,12 +305,20 @@ static const char *mapping_of(const json_t *map, const Rs__RecoveryPort *port)
     return json_string_value(entry ? entry : json_object_get(map, "*"));
 }
 
-WAITS static int choose_network(struct rest_call *call, const Rs__RecoveryDocument *document,
-                                const Rs__RecoveryPort *port, Rs__RecoveryRestore *restore,
-                                const char **ret_id)
+bool restore_network_is_chosen(const struct rest_call *call, const Rs__RecoveryPort *port)
+{
+    return mapping_of(json_object_get(call->body, "networks"), port) != NULL;
+}
+
+int restore_find_network(struct rest_call *call, const Rs__RecoveryDocument *document,
+                         const Rs__RecoveryPort *port, Rs__RecoveryRestore *restore, enum restore_scope scope,
+                         const char **ret_id)
 {
     const char *wanted = mapping_of(json_object_get(call->body, "networks"), port);
-    const char *description = rest_str(call, arena_printf(call->arena, MADE_FROM "%s", port->network_id));
+    /* A later restore may give a router to the copy of a routed network, so an isolated one has its own copy. */
+    const char *description =
+        rest_str(call, arena_printf(call->arena, MADE_FROM "%s%s", port->network_id,
+                                    port->reach == REACH(ISOLATED) ? ", without a router" : ""));
     const char *name = name_is_shared(document, port) ? "" : port->network_name;
     const char *const lookups[][2] = {{"id", wanted ? wanted : port->network_id},
                                       {"description", wanted ? "" : description},
@@ -247,9 +327,16 @@ WAITS static int choose_network(struct rest_call *call, const Rs__RecoveryDocume
     for (uint32_t i = 0; i < REST_COUNT(lookups); i++) {
         if (i == 0 && !uuid_parse(slice_str(lookups[i][1]), NULL))
             continue;
-        if (find_network(call, restore->project_id, lookups[i][0], lookups[i][1], wanted != NULL, ret_id) ||
-            (*ret_id)[0])
+        const struct network_search search = {
+            restore->project_id, lookups[i][0], lookups[i][1],
+            wanted != NULL,      port,          document->networking->saved_at};
+        if (find_network(call, &search, restore, ret_id))
             return call->status;
+        if ((*ret_id)[0] == '\0')
+            continue;
+        if (wanted == NULL)
+            make_missing_subnets(call, port, *ret_id, restore, scope);
+        return 0;
     }
     if (wanted)
         return rest_fail(call, 400, "Network %s could not be found, or several have that name.", wanted);
@@ -272,27 +359,8 @@ static int check_mappings(struct rest_call *call, const Rs__RecoveryDocument *do
     return 0;
 }
 
-static void keep_known_groups(struct rest_call *call, Rs__RecoveryPort *port, Rs__RecoveryRestore *restore)
-{
-    struct neutron *neutron = recovery_of(call)->nova->options.neutron;
-    size_t kept = 0;
-
-    for (size_t i = 0; i < port->n_security_groups; i++) {
-        char *name = port->security_groups[i];
-        if (text_is(name, "default") || neutron_group_check(neutron, restore->project_id, name))
-            port->security_groups[kept++] = name;
-        else
-            restore_add_note(call->arena, restore, "Security group %s is missing here, and was left out.",
-                             name);
-    }
-    port->n_security_groups = kept;
-    if (kept == 0)
-        restore_add_note(call->arena, restore, "The port on network %s has the default security group.",
-                         port->network_name);
-}
-
-int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *document,
-                         Rs__RecoveryRestore *restore)
+WAITS static int map_networks(struct rest_call *call, const Rs__RecoveryDocument *document,
+                              Rs__RecoveryRestore *restore, enum restore_scope scope)
 {
     restore->ports = arena_array(call->arena, Rs__RecoveryPort *, SERVER_NICS_MAX);
     if (check_mappings(call, document))
@@ -312,9 +380,17 @@ int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *doc
                              port->network_name);
             continue;
         }
-        if (choose_network(call, document, port, restore, &want.network_id) ||
+        if (restore_find_network(call, document, port, restore, scope, &want.network_id) ||
             neutron_nic_check(recovery_of(call)->nova->options.neutron, call, &want, &checked))
             return call->status;
+        /* Only the owner of a network may turn port security off there. */
+        struct neutron *neutron = recovery_of(call)->nova->options.neutron;
+        if (!text_is(port->network_id, want.network_id) &&
+            !text_is(saved_network_view(neutron, want.network_id, "").project, restore->project_id))
+            port->unfiltered = false;
+        if (scope == RESTORE_SERVER && port->reach > REACH(ISOLATED) &&
+            saved_network_reach(neutron, want.network_id, INT64_MAX) == REACH(ISOLATED))
+            restore_add_note(call->arena, restore, "Network %s has no router.", port->network_name);
         port->id = rest_new_id(call);
         port->network_id = (char *)want.network_id;
         restore->ports[restore->n_ports++] = port;
@@ -322,12 +398,39 @@ int restore_map_networks(struct rest_call *call, const Rs__RecoveryDocument *doc
     return 0;
 }
 
-int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
-                      Rs__RecoveryRestore *restore)
+/* --- Security groups. --- */
+
+int restore_map_groups(struct rest_call *call, const Rs__RecoveryDocument *document,
+                       Rs__RecoveryRestore *restore, enum restore_scope scope)
 {
-    if (restore_map_networks(call, document, restore))
+    const struct saved_groups_want want = {.saved = document->networking,
+                                           .project = restore->project_id,
+                                           .ports = restore->ports,
+                                           .port_count = restore->n_ports,
+                                           .whole_project = scope == RESTORE_PROJECT,
+                                           .may_create =
+                                               rest_may(call, "create_security_group", POLICY_MEMBER) &&
+                                               rest_may(call, "create_security_group_rule", POLICY_MEMBER),
+                                           .arena = call->arena,
+                                           .notes = json_array()};
+    struct error err = {0};
+    int rc = saved_groups_restore(recovery_of(call)->nova->options.neutron, &want, &err);
+
+    for (size_t i = 0; rc == 0 && i < json_array_size(want.notes); i++)
+        restore_add_note(call->arena, restore, "%s", json_string_value(json_array_get(want.notes, i)));
+    json_decref(want.notes);
+    if (rc == 0)
+        return 0;
+    return rest_fail(call, rc == -E_CONFLICT || rc == -E_LIMIT ? 403 : 503,
+                     "The security groups cannot be restored: %s", err.text[0] ? err.text : error_text(rc));
+}
+
+int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *document,
+                      Rs__RecoveryRestore *restore, enum restore_scope scope)
+{
+    if (map_networks(call, document, restore, scope) || restore_map_groups(call, document, restore, scope))
         return call->status;
-    for (size_t i = 0; i < restore->n_ports; i++)
-        keep_known_groups(call, restore->ports[i], restore);
+    if (scope == RESTORE_BIN_ENTRY)
+        restore_map_routers(call, document, restore, scope);
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "base/counter.h"
 #include "base/log_event.h"
 #include "compute/backup/private.h"
+#include "compute/network/saved_port.h"
 #include "compute/server/machine.h"
 #include "proxy/block/api/bin.h"
 #include "proxy/block/api/lazy_restore.h"
@@ -113,6 +114,22 @@ static int place_nics(struct rest_call *call, const Rs__RecoveryRestore *restore
     return 0;
 }
 
+bool server_was_running(const Rs__NovaServer *server)
+{
+    return text_is(server->vm_state, "active") ||
+           (text_is(server->vm_state, "resized") && server->wants_power);
+}
+
+/* A build always starts the guest, so a server that must stay off takes the way of one from the recycle bin. */
+static void set_first_job(Rs__NovaServer *s)
+{
+    s->wants_power = server_was_running(s);
+    s->vm_state = s->wants_power ? "building" : "shelved_offloaded";
+    s->task_state = s->wants_power ? "scheduling" : "restoring";
+    s->job = s->wants_power ? RS__NOVA_JOB__NOVA_BUILD : RS__NOVA_JOB__NOVA_RESTORE;
+    s->launched_at = s->wants_power ? 0 : s->created_at;
+}
+
 /* NULL: the call has failed. */
 static Rs__NovaServer *draft_server(struct rest_call *call)
 {
@@ -132,14 +149,11 @@ static Rs__NovaServer *draft_server(struct rest_call *call)
     s->user_id = restore->user_id;
     s->name = restore->name;
     s->flavor = restore->flavor;
-    s->vm_state = "building";
-    s->task_state = "scheduling";
-    s->job = RS__NOVA_JOB__NOVA_BUILD;
-    s->wants_power = true;
     s->launch_index = "0";
     s->reservation_id = rest_str(call, arena_printf(call->arena, "r-%.8s", restore->id));
     s->request_id = call->rq->trace;
     s->created_at = s->updated_at = rest_now_us(call);
+    set_first_job(s);
     place_disks(call, n, s);
     if (place_nics(call, restore, s) || server_check_machine(call, s, false, &machine) ||
         server_claim(call, s->project_id, 1, s->flavor->vcpus, s->flavor->ram, server_disk(s, s->flavor)))
@@ -222,27 +236,28 @@ WAITS static int restore_volumes(struct attempt *a, const Rs__RecoveryPoint *poi
     return result;
 }
 
-/* Each port has its own security groups, so the server's build must not make it. It keeps its address if that is free. */
+/* Each port has its own security groups, so the server's build must not make it. It keeps each address that is free. */
 WAITS static int make_port(struct attempt *a, const Rs__RecoveryRestore *restore,
-                           const Rs__RecoveryPort *port)
+                           const Rs__RecoveryPort *planned)
 {
-    struct neutron_nic_want want = {.port_id = port->id,
-                                    .network_id = port->network_id,
-                                    .fixed_ip = port->n_subnets ? port->subnets[0]->address : NULL,
-                                    .project = restore->project_id,
-                                    .user = restore->user_id,
-                                    .server_id = restore->server_id,
-                                    .zone = "",
-                                    .dns_name = "",
-                                    .restores = true,
-                                    .groups = (const char *const *)port->security_groups,
-                                    .group_count = (uint32_t)port->n_security_groups};
-    int rc = neutron_nic_take(a->services->neutron, NULL, &want, "", a->err);
+    Rs__NeutronFixedIp addresses[SAVED_SUBNETS_MAX], *fixed_ips[SAVED_SUBNETS_MAX];
+    Rs__NeutronPort port = RS__NEUTRON_PORT__INIT;
 
-    if (rc == 0 || attempt_may_pass(rc) || want.fixed_ip == NULL)
-        return rc;
-    want.fixed_ip = NULL;
-    return neutron_nic_take(a->services->neutron, NULL, &want, "", a->err);
+    for (; port.n_fixed_ips < planned->n_subnets && port.n_fixed_ips < SAVED_SUBNETS_MAX;
+         port.n_fixed_ips++) {
+        fixed_ips[port.n_fixed_ips] = &addresses[port.n_fixed_ips];
+        rs__neutron_fixed_ip__init(fixed_ips[port.n_fixed_ips]);
+        fixed_ips[port.n_fixed_ips]->ip = planned->subnets[port.n_fixed_ips]->address;
+    }
+    port.fixed_ips = fixed_ips;
+    port.network_id = planned->network_id;
+    port.port_security = !planned->unfiltered;
+    port.admin_state_up = !planned->down;
+    port.vnic_type = "normal";
+    port.created_at = recovery_now_us(a->recovery);
+    const struct saved_port_want want = {&port, planned, planned->id, restore->project_id,
+                                         restore->server_id};
+    return saved_port_create(a->services->neutron, &want, a->err);
 }
 
 /* It names no host, so the server's first host takes it. Once that host has saved, its state counts. */
@@ -299,6 +314,8 @@ WAITS static int check_built(struct attempt *a, const Rs__RecoveryRestore *resto
         mirror_get(&a->recovery->nova->rest.mirror, SERVER, restore->server_id);
     const Rs__NovaServer *s = record ? SERVER_OF(record) : NULL;
 
+    if (s && s->job == RS__NOVA_JOB__NOVA_RESTORE)
+        return -EAGAIN;
     if (s && s->launched_at)
         return check_filled(a, restore);
     if (s == NULL)

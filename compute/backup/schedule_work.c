@@ -72,7 +72,7 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
         return SCHEDULE_LATE;
     }
     if (s->fail_reason[0] == '\0' && has_lost_newest(recovery, s))
-        *ret_why = "The newest recovery point is damaged.";
+        *ret_why = "The newest recovery point is damaged, or lacks a disk.";
     return (*ret_why)[0] ? SCHEDULE_FAILED : SCHEDULE_OK;
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "compute/backup/private.h"
+#include "compute/image/saving.h"
 
 GAUGE(schedules_failed, "Backup and snapshot schedules whose last run failed.");
 GAUGE(schedules_late, "Backup and snapshot schedules whose run is overdue.");
@@ -130,6 +131,12 @@ static int start_agents(struct recovery *recovery)
     return rc ? rc : task_spawn(sched, &recovery->tasks, "recovery.adopt", adopt_run, recovery);
 }
 
+static void set_part_guards(const struct nova_options *services, struct part_guard guard)
+{
+    cinder_set_part_guard(services->cinder, guard);
+    glance_set_part_guard(services->glance, guard);
+}
+
 int recovery_start(struct nova *nova, const struct targets *targets, struct recovery **ret_recovery,
                    struct error *err)
 {
@@ -148,6 +155,7 @@ int recovery_start(struct nova *nova, const struct targets *targets, struct reco
         return rc;
     }
     mirror_listen(&cinder_rest(o->cinder)->mirror, &recovery->backups);
+    set_part_guards(o, (struct part_guard){point_guard_part, recovery});
     rc = start_agents(recovery);
     if (rc) {
         recovery_stop(recovery);
@@ -161,6 +169,7 @@ struct recovery *recovery_stop(struct recovery *recovery)
 {
     if (recovery == NULL)
         return NULL;
+    set_part_guards(&recovery->nova->options, (struct part_guard){0});
     mirror_unlisten(&cinder_rest(recovery->nova->options.cinder)->mirror, &recovery->backups);
     task_group_close(&recovery->tasks);
     agent_stop(recovery->schedules);

@@ -63,6 +63,8 @@ int glance_image_delete(struct rest_call *call)
         return call->status;
     if (image->protected_)
         return rest_fail(call, 403, "Image %s is protected and cannot be deleted.", image->id);
+    if (part_guard_check(&glance_of(call)->part_guard, call, "Image", image->id))
+        return call->status;
     txn_replace(call->txn, record, NULL);
     glance_trash_all(call->txn, call->rest->env, image);
     return 0;

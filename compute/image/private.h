@@ -15,6 +15,7 @@
 #include "compute/image/locate.h"
 #include "control/agent.h"
 #include "proto/image.pb-c.h"
+#include "proxy/block/api/part_guard.h"
 #include "proxy/block/api/images.h"
 #include "proxy/rest/rest.h"
 #include "storage/device/policy.h"
@@ -39,6 +40,7 @@ struct glance {
     struct conversion    *conversions;
     atomic_bool           stopping;
     struct cinder_images  volumes;       /* What volumes ask. */
+    struct part_guard     part_guard;
     struct credit         checks;
     struct upload_slot   *uploads;       /* Those that run or wait. */
     struct waitq          upload_ended;

@@ -3,6 +3,11 @@
 
 #include "compute/image/private.h"
 
+void glance_set_part_guard(struct glance *glance, struct part_guard guard)
+{
+    glance->part_guard = guard;
+}
+
 int glance_saving_get(const struct glance *glance, const char *image_id, struct glance_saving *ret)
 {
     const struct mirror_record *record = mirror_get(&glance->rest.mirror, IMAGE, image_id);

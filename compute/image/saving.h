@@ -4,6 +4,9 @@
 
 #include "compute/image/glance.h"
 #include "proto/image.pb-c.h"
+#include "proxy/block/api/part_guard.h"
+
+void glance_set_part_guard(struct glance *glance, struct part_guard guard);
 
 /* Borrowed until the next wait. */
 struct glance_saving {

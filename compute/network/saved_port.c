@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "compute/network/port.h"
+#include "compute/network/router.h"
 
 int saved_port_fill(struct neutron *neutron, const char *port_id, const char *server_id, struct arena *arena,
                     Rs__BinPort *saved)
@@ -25,14 +26,6 @@ int saved_port_fill(struct neutron *neutron, const char *port_id, const char *se
         saved->floating_ips[saved->n_floating_ips++] = ip;
     }
     return 0;
-}
-
-bool saved_port_may_associate(struct neutron *neutron, const char *floating_ip_id, const char *project)
-{
-    const struct mirror_record *record = mirror_get(&neutron->rest.mirror, FLOATING_IP, floating_ip_id);
-    const Rs__NeutronFloatingIp *ip = record ? MIRROR_MESSAGE(record, Rs__NeutronFloatingIp) : NULL;
-
-    return ip && strcmp(ip->project_id, project) == 0 && !ip->port_id[0] && !ip->n_forwardings;
 }
 
 static bool is_claimed(const struct mirror *mirror, const char *network_id, const char *address)
@@ -80,59 +73,85 @@ static int take_addresses(struct rest_call *call, Rs__NeutronPort *port)
     return port_address(call, port, count ? wants : NULL, count);
 }
 
-static int take_groups(struct rest_call *call, const Rs__BinPort *saved, Rs__NeutronPort *port)
+/* No group means no traffic, never the group "default". */
+static int take_groups(struct rest_call *call, const Rs__RecoveryPort *planned, Rs__NeutronPort *port)
 {
-    const Rs__RecoveryPort *named = saved->description;
-    size_t count = port->n_security_groups;
-    char **ids = arena_array(call->arena, char *, count + 1);
-    struct neutron_nic_want want = {.project = port->project_id, .groups = (const char *const *)ids};
+    const struct neutron_nic_want want = {.project = port->project_id,
+                                          .groups = (const char *const *)planned->security_groups,
+                                          .group_count = (uint32_t)planned->n_security_groups};
 
-    if (ids == NULL)
-        return rest_no_memory(call);
-    for (size_t i = 0; i < count; i++) {
-        char *group = port->security_groups[i];
-
-        if (!neutron_group_check(call->ctx, port->project_id, group) && named->n_security_groups == count)
-            group = named->security_groups[i];
-        if (neutron_group_check(call->ctx, port->project_id, group) &&
-            !texts_have(ids, want.group_count, group))
-            ids[want.group_count++] = group;
-    }
     port->n_security_groups = 0;
-    return count && port->port_security ? port_set_groups(call, &want, port) : 0;
+    return want.group_count && port->port_security ? port_set_groups(call, &want, port) : 0;
+}
+
+static bool has_planned_groups(const Rs__NeutronPort *port, const Rs__RecoveryPort *planned)
+{
+    for (size_t i = 0; i < port->n_security_groups; i++)
+        if (!texts_have(planned->security_groups, planned->n_security_groups, port->security_groups[i]))
+            return false;
+    return port->n_security_groups == planned->n_security_groups;
+}
+
+/* A port that has outlived its server may have been opened since. */
+static int close_port(struct rest_call *call, const struct mirror_record *record)
+{
+    const struct saved_port_want *want = call->inside->arg;
+    const Rs__NeutronPort *live = PORT_OF(record);
+    bool was_enabled = live->admin_state_up && !want->saved->admin_state_up;
+    bool was_opened =
+        want->saved->port_security && (!live->port_security || !has_planned_groups(live, want->planned));
+
+    if (live->device_id[0] || (!was_enabled && !was_opened))
+        return 0;
+    Rs__NeutronPort *port = rest_copy(call, record);
+    if (port == NULL)
+        return call->status;
+    port->admin_state_up &= want->saved->admin_state_up;
+    port->port_security |= want->saved->port_security;
+    int rc = was_opened ? take_groups(call, want->planned, port) : 0;
+    neutron_save(call, record, &port->base);
+    return rc;
 }
 
 static int create_port(struct rest_call *call)
 {
     const struct saved_port_want *want = call->inside->arg;
-    const struct mirror_record *network = mirror_get(call->mirror, NETWORK, want->network_id);
-    Rs__NeutronPort *port = record_copy(call->arena, &want->saved->port->base);
+    const char *network_id = want->planned->network_id;
+    const struct mirror_record *network = mirror_get(call->mirror, NETWORK, network_id);
+    const struct mirror_record *existing = mirror_get(call->mirror, PORT, want->id);
+    Rs__NeutronPort *port = record_copy(call->arena, &want->saved->base);
 
-    if (mirror_get(call->mirror, PORT, want->id))
-        return 0;
+    if (existing)
+        return close_port(call, existing);
     if (port == NULL)
         return rest_no_memory(call);
     if (network == NULL)
-        return rest_fail(call, 409, "Network %s was deleted during the restore.", want->network_id);
+        return rest_fail(call, 409, "Network %s was deleted during the restore.", network_id);
     /* Only the owner of a network decides these for its ports. */
-    if (strcmp(port->network_id, want->network_id) != 0 &&
+    if (strcmp(port->network_id, network_id) != 0 &&
         strcmp(NETWORK_OF(network)->project_id, want->project) != 0) {
         port->mac = "";
         port->n_fixed_ips = port->n_address_pairs = 0;
-        port->port_security = NETWORK_OF(network)->port_security;
+        port->port_security |= NETWORK_OF(network)->port_security;
     }
     if (!mirror_get(call->mirror, QOS_POLICY, port->qos_policy_id))
         port->qos_policy_id = "";
     port->id = rest_str(call, want->id);
     port->project_id = rest_str(call, want->project);
-    port->network_id = rest_str(call, want->network_id);
+    port->network_id = rest_str(call, network_id);
     port->device_id = port->device_owner = port->host = port->migrating_to = "";
+    if (want->server_id) {
+        port->device_id = rest_str(call, want->server_id);
+        port->device_owner = "compute:nova";
+    }
     port->status = "DOWN";
     port->updated_at = rest_now_us(call);
     port->revision++;
     if (neutron_claim(call, want->project, "port", 1) || take_addresses(call, port))
         return call->status;
-    int rc = take_groups(call, want->saved, port);
+    if (want->server_id && port_need_high_dhcp(call, network_id))
+        return call->status;
+    int rc = take_groups(call, want->planned, port);
     txn_set(call->txn, PORT, port->id, &port->base);
     return rc;
 }
@@ -141,4 +160,49 @@ int saved_port_create(struct neutron *neutron, const struct saved_port_want *wan
 {
     return rest_inside(&neutron->rest, &(struct rest_inside){.project = want->project, .arg = want},
                        create_port, err);
+}
+
+/* --- Floating IPs. --- */
+
+static int create_floating_ip(struct rest_call *call)
+{
+    Rs__NeutronFloatingIp *ip = record_copy(call->arena, call->inside->arg);
+
+    if (ip == NULL)
+        return rest_no_memory(call);
+    if (mirror_get(call->mirror, FLOATING_IP, ip->id))
+        return 0;
+    if (!neutron_granted(call->mirror, ip->network_id, ACCESS_EXTERNAL, call->project))
+        return rest_fail(call, 404, "Network %s could not be found.", ip->network_id);
+    const struct ip_want address = {.subnet_id = "", .ip = ip->address, .version = 4};
+    const struct port_want port = {.network_id = ip->network_id,
+                                   .device_id = ip->id,
+                                   .device_owner = ROUTER_FLOATING,
+                                   .ips = &address,
+                                   .ip_count = 1};
+    const Rs__NeutronPort *own =
+        neutron_claim(call, call->project, "floatingip", 1) ? NULL : port_make(call, &port);
+    if (own == NULL)
+        return call->status;
+    ip->project_id = rest_str(call, call->project);
+    ip->own_port_id = own->id;
+    ip->port_id = ip->fixed_ip = ip->router_id = ip->qos_policy_id = "";
+    ip->updated_at = rest_now_us(call);
+    ip->revision++;
+    txn_set(call->txn, FLOATING_IP, ip->id, &ip->base);
+    return 0;
+}
+
+int saved_floating_ip_regain(struct neutron *neutron, const Rs__NeutronFloatingIp *saved, const char *project,
+                             bool may_create)
+{
+    const struct rest_inside inside = {.project = project, .arg = saved};
+    int rc = may_create ? rest_inside(&neutron->rest, &inside, create_floating_ip, &(struct error){0}) : 0;
+    const struct mirror_record *record =
+        rc ? NULL : mirror_get(&neutron->rest.mirror, FLOATING_IP, saved->id);
+
+    if (record == NULL)
+        return rc ? rc : -ENOENT;
+    const Rs__NeutronFloatingIp *ip = FLOATING_IP_OF(record);
+    return strcmp(ip->project_id, project) == 0 && !ip->port_id[0] && !ip->n_forwardings ? 0 : -EBUSY;
 }

@@ -1,4 +1,4 @@
-/* Ports of servers in the recycle bin: a copy before the port goes, and the same port again afterwards. */
+/* Ports of deleted or backed up servers: a copy before the port goes, and the same port again afterwards. */
 #ifndef COMPUTE_NETWORK_SAVED_PORT_H
 #define COMPUTE_NETWORK_SAVED_PORT_H
 
@@ -10,13 +10,16 @@ int saved_port_fill(struct neutron *neutron, const char *port_id, const char *se
                     Rs__BinPort *saved);
 
 struct saved_port_want {
-    const Rs__BinPort *saved;
-    const char *id, *project, *network_id;
+    const Rs__NeutronPort *saved;
+    const Rs__RecoveryPort *planned; /* Has the network and the security groups that the port gets. */
+    const char *id, *project;
+    const char *server_id; /* NULL: the port has no device yet. */
 };
-/* Makes the port without a device, unless it exists. It keeps each address that is free, and each security group that
- * exists by ID or by name. -E_LIMIT, -E_CONFLICT: quota, or no address is left. */
+/* Makes the port, which keeps each address that is free. A port that exists and has no device only gets the groups and
+ * the port security back. -E_LIMIT, -E_CONFLICT: quota, or no address is left. */
 WAITS int saved_port_create(struct neutron *neutron, const struct saved_port_want *want, struct error *err);
-/* Is the floating IP the project's, and unused? */
-bool saved_port_may_associate(struct neutron *neutron, const char *floating_ip_id, const char *project);
+/* Makes a released floating IP again, with its ID, if its address is free. 0: the project has it, and does not use it. */
+WAITS int saved_floating_ip_regain(struct neutron *neutron, const Rs__NeutronFloatingIp *saved,
+                                   const char *project, bool may_create);
 
 #endif

@@ -7,7 +7,7 @@
 static bool is_space_short(const struct recycle_bin *bin)
 {
     for (uint32_t i = 0; i < POLICIES_MAX; i++)
-        if (disk_measure_shortage(bin->nova->options.disks, (uint16_t)i).bytes)
+        if (disk_measure_lack(bin->nova->options.disks, (uint16_t)i).bytes)
             return true;
     return false;
 }
@@ -27,12 +27,8 @@ static int show_settings(struct rest_call *call)
 
 static int update_settings(struct rest_call *call)
 {
-    const struct recycle_bin_options *o = &bin_of(call)->options;
     bool enabled = rest_bool(call, "enabled", false);
 
-    if (enabled && !bin_is_enabled(call->mirror) && !o->all_upgraded(o->ctx))
-        return rest_fail(
-            call, 409, "The recycle bin can be turned on once every node runs release 0.5 and has answered.");
     bin_put_enabled(call->txn, enabled);
     return answer_settings(call, enabled);
 }
@@ -48,6 +44,7 @@ static const struct rest_field fields[] = {
     {.name = "created_at", REST_TIME, REST_HIDDEN | REST_SORT},
     {.name = "deleted_at", REST_TIME, .at = "created_at"},
     {.name = "expires_at", REST_TIME},
+    {.name = "evicted_at", REST_TIME},
 };
 
 static const char *entry_status(struct rest_call *call, const Rs__BinEntry *entry)
@@ -56,7 +53,7 @@ static const char *entry_status(struct rest_call *call, const Rs__BinEntry *entr
     struct cinder_volume volume;
 
     if (entry->erasing)
-        return "erasing";
+        return entry->evicted_at ? "evicted" : "erasing";
     if (root == NULL || !root->volume_id[0])
         return "restorable";
     const struct mirror_record *deleted = mirror_get(call->mirror, BIN_ENTRY, root->volume_id);
@@ -94,9 +91,13 @@ static json_t *entry_json(struct rest_call *call, const ProtobufCMessage *messag
     return object;
 }
 
-static bool is_listed(struct rest_call *call, const ProtobufCMessage *entry)
+static bool is_listed(struct rest_call *call, const ProtobufCMessage *message)
 {
-    return !bin_entry_is_pending(bin_of(call), (const Rs__BinEntry *)entry);
+    const Rs__BinEntry *entry = (const Rs__BinEntry *)message;
+    bool with_notices = false;
+
+    (void)rest_bool_parse(http_query(call->rq, "evicted"), &with_notices);
+    return !bin_entry_is_pending(bin_of(call), entry) && (with_notices || !bin_entry_is_notice(entry));
 }
 
 static int list_entries(struct rest_call *call)
@@ -107,6 +108,7 @@ static int list_entries(struct rest_call *call)
                                    .fields = fields,
                                    .field_count = REST_COUNT(fields),
                                    .listed = is_listed,
+                                   .ignored = "evicted",
                                    .show = entry_json};
 
     return rest_list(call, &list);
@@ -117,7 +119,7 @@ static const struct mirror_record *find_entry(struct rest_call *call)
 {
     const struct mirror_record *record = rest_find(call, BIN_ENTRY, call->param[0], "Recycle bin entry");
 
-    if (record == NULL || is_listed(call, record->message))
+    if (record == NULL || !bin_entry_is_pending(bin_of(call), BIN_ENTRY_OF(record)))
         return record;
     rest_fail(call, 409, "Server %s is still being deleted.", call->param[0]);
     return NULL;
@@ -136,7 +138,9 @@ WAITS static int erase_entry(struct rest_call *call)
 
     if (record == NULL)
         return call->status;
-    return BIN_ENTRY_OF(record)->erasing ? 0 : bin_begin_erasure(bin_of(call), record, "admin");
+    if (BIN_ENTRY_OF(record)->erasing && !BIN_ENTRY_OF(record)->evicted_at)
+        return 0;
+    return bin_begin_erasure(bin_of(call), record, ERASURE_BY_ADMIN);
 }
 
 static int check_restore(struct rest_call *call, const Rs__BinEntry *entry, const char *project)
@@ -145,6 +149,9 @@ static int check_restore(struct rest_call *call, const Rs__BinEntry *entry, cons
 
     if (entry->server && !rest_may(call, action, POLICY_MEMBER))
         return rest_fail(call, 403, "Policy doesn't allow %s to be performed.", action);
+    if (entry->evicted_at)
+        return rest_fail(call, 409, "The %s was erased early, because the drives were nearly full.",
+                         entry->type);
     if (entry->erasing)
         return rest_fail(call, 409, "The %s is being erased.", entry->type);
     if (!entry->server && !entry->volume)

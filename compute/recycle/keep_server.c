@@ -3,7 +3,7 @@
 #include "compute/network/saved_port.h"
 #include "compute/server/life/life.h"
 
-enum { GIB_SHIFT = 30, ENTRY_BYTES_MAX = CONTROL_VALUE_MAX - 1024 };
+enum { GIB_SHIFT = 30, ENTRY_BYTES_MAX = CONTROL_VALUE_MAX - 1024, PORTS_BYTES_MAX = CONTROL_VALUE_MAX / 2 };
 
 static struct mirror *bin_mirror(const struct work *w)
 {
@@ -89,50 +89,75 @@ WAITS static int add_disks(struct work *w, Rs__BinEntry *entry)
     return 0;
 }
 
-/* 'earlier' is the entry of an attempt that may have deleted the ports already, or NULL. */
-static int add_port(struct work *w, Rs__BinEntry *entry, const Rs__NovaNic *nic, const Rs__BinEntry *earlier)
+static int add_port(struct neutron *neutron, struct arena *arena, Rs__BinEntry *entry, const char *port_id)
 {
-    struct neutron *neutron = w->nova->options.neutron;
-    Rs__BinPort *saved = record_new(w->arena, &rs__bin_port__descriptor);
+    Rs__BinPort *saved = record_new(arena, &rs__bin_port__descriptor);
 
-    if (saved == NULL || (saved->description = record_new(w->arena, &rs__recovery_port__descriptor)) == NULL)
+    if (saved == NULL || (saved->description = record_new(arena, &rs__recovery_port__descriptor)) == NULL)
         return -ENOMEM;
-    int rc = saved_port_fill(neutron, nic->port_id, entry->id, w->arena, saved);
+    int rc = saved_port_fill(neutron, port_id, entry->id, arena, saved);
     if (rc == 0)
-        rc = document_describe_port(neutron, w->arena, nic, saved->description);
-    for (size_t i = 0; rc == -ENOENT && earlier && i < earlier->n_ports; i++) {
-        saved = earlier->ports[i];
-        if (text_is(saved->port->id, nic->port_id))
-            rc = 0;
-    }
+        rc = saved_port_describe(neutron, port_id, arena, saved->description);
     if (rc == 0)
         entry->ports[entry->n_ports++] = saved;
     return rc == -ENOENT ? 0 : rc;
 }
 
+/* Ports with huge options must not keep the server from being deleted. The restore names those left out. */
+static void trim_ports(Rs__BinEntry *entry, size_t bytes_max)
+{
+    while (entry->n_ports && protobuf_c_message_get_packed_size(&entry->base) > bytes_max)
+        entry->n_ports--;
+}
+
+/* The server's ports as they are now, with their addresses, security groups and routers. */
+static int add_networking(struct neutron *neutron, struct arena *arena, Rs__BinEntry *entry,
+                          const Rs__NovaServer *s)
+{
+    Rs__RecoveryPort **descriptions = arena_array(arena, Rs__RecoveryPort *, s->n_nics + 1);
+
+    entry->ports = arena_array(arena, Rs__BinPort *, s->n_nics + 1);
+    int rc = entry->ports && descriptions ? 0 : -ENOMEM;
+    for (size_t i = 0; rc == 0 && i < s->n_nics; i++)
+        if (s->nics[i]->state != RS__NOVA_PART_STATE__NOVA_LEAVING)
+            rc = add_port(neutron, arena, entry, s->nics[i]->port_id);
+    if (rc)
+        return rc;
+    trim_ports(entry, PORTS_BYTES_MAX);
+    for (size_t i = 0; i < entry->n_ports; i++)
+        descriptions[i] = entry->ports[i]->description;
+    const struct saved_networking_want want = {s->project_id, descriptions, entry->n_ports, false,
+                                               protobuf_c_message_get_packed_size(&entry->base) +
+                                                   protobuf_c_message_get_packed_size(&s->base)};
+    entry->networking = saved_networking_make(neutron, &want, arena);
+    return entry->networking ? 0 : -ENOMEM;
+}
+
+static void init_entry(Rs__BinEntry *entry, const Rs__NovaServer *s)
+{
+    rs__bin_entry__init(entry);
+    entry->id = s->id;
+    entry->project_id = s->project_id;
+    entry->name = s->name;
+    entry->type = "server";
+}
+
+/* NULL deletes the entry. */
 WAITS static int store_entry(struct work *w, Rs__BinEntry *entry)
 {
     struct mirror *servers = &w->nova->rest.mirror;
-    const struct mirror_record *earlier = mirror_get(bin_mirror(w), BIN_ENTRY, entry->id);
     struct txn txn;
 
     if (!life_still(w))
         return -E_STALE;
-    entry->ports = arena_array(w->arena, Rs__BinPort *, w->s->n_nics + 1);
-    int rc = entry->ports ? 0 : -ENOMEM;
-    for (size_t i = 0; rc == 0 && i < w->s->n_nics; i++)
-        if (w->s->nics[i]->state != RS__NOVA_PART_STATE__NOVA_LEAVING)
-            rc = add_port(w, entry, w->s->nics[i], earlier ? BIN_ENTRY_OF(earlier) : NULL);
-    if (rc)
-        return rc;
-    /* Ports with huge options must not keep the server from being deleted. The restore names those left out. */
-    while (entry->n_ports && protobuf_c_message_get_packed_size(&entry->base) > ENTRY_BYTES_MAX)
-        entry->n_ports--;
     txn_begin(&txn, servers, w->arena);
-    txn_require_same(&txn, mirror_get(servers, SERVER, entry->id));
+    txn_require_same(&txn, mirror_get(servers, SERVER, w->s->id));
     txn.also = servers;
     txn.mirror = bin_mirror(w);
-    bin_put_entry(&txn, entry);
+    if (entry)
+        bin_put_entry(&txn, entry);
+    else
+        txn_set(&txn, BIN_ENTRY, w->s->id, NULL);
     return txn_commit(&txn);
 }
 
@@ -177,37 +202,85 @@ WAITS static int discard_new_volumes(struct work *w)
     return 0;
 }
 
+static bool is_stopping(const Rs__NovaServer *s)
+{
+    return s->job == RS__NOVA_JOB__NOVA_STOP || s->job == RS__NOVA_JOB__NOVA_PAUSE ||
+           s->job == RS__NOVA_JOB__NOVA_SUSPEND || s->job == RS__NOVA_JOB__NOVA_SHELVE;
+}
+
+/* A deletion that was accepted while the bin was on is kept, whatever the setting is by the time of keep_server(). */
+static int note_deletion(struct rest_call *call, const Rs__NovaServer *s)
+{
+    const struct nova_options *services = &nova_of(call)->options;
+    struct mirror *mirror = &cinder_rest(services->cinder)->mirror;
+    const struct mirror_record *earlier = mirror_get(mirror, BIN_ENTRY, s->id);
+    Rs__BinEntry entry;
+
+    if (s->job == RS__NOVA_JOB__NOVA_DELETE || s->launched_at == 0)
+        return 0;
+    if (earlier ? BIN_ENTRY_OF(earlier)->erasing : !bin_is_enabled(mirror))
+        return 0;
+    init_entry(&entry, s);
+    entry.stopping = is_stopping(s);
+    if (add_networking(services->neutron, call->arena, &entry, s))
+        return rest_no_memory(call);
+    call->txn->mirror = call->txn->also = mirror;
+    bin_put_entry(call->txn, &entry);
+    call->txn->mirror = call->mirror;
+    return 0;
+}
+
+/* The entry of the request or of an earlier attempt has the ports, which may be gone by now. NULL: no memory. */
+static Rs__BinEntry *draft_entry(struct work *w, const struct mirror_record *earlier)
+{
+    Rs__BinEntry *entry =
+        earlier ? record_copy(w->arena, earlier->message) : arena_new(w->arena, Rs__BinEntry);
+
+    if (entry == NULL)
+        return NULL;
+    if (earlier == NULL) {
+        init_entry(entry, w->s);
+        if (add_networking(w->nova->options.neutron, w->arena, entry, w->s))
+            return NULL;
+    }
+    entry->n_disks = 0;
+    entry->size = 0;
+    entry->server = record_copy(w->arena, &w->s->base);
+    return entry->server ? entry : NULL;
+}
+
 WAITS static int keep_server(struct work *w, bool *ret_kept)
 {
-    Rs__BinEntry entry = RS__BIN_ENTRY__INIT;
     bool enabled = false;
 
     if (w->s->launched_at == 0)
         return w->s->started_on[0] ? 0 : discard_new_volumes(w);
-    int rc = bin_read_enabled(bin_mirror(w), &enabled);
+    const char *key = arena_printf(w->arena, "cinder/bin/%s", w->s->id);
+    int rc = key ? bin_read_enabled(bin_mirror(w), &enabled) : -ENOMEM;
+    if (rc || (rc = mirror_refresh(bin_mirror(w), slice_str(key))) != 0)
+        return rc;
     const struct mirror_record *earlier = mirror_get(bin_mirror(w), BIN_ENTRY, w->s->id);
     if (earlier && BIN_ENTRY_OF(earlier)->erasing) /* A recovery of the cloud has left it. */
         return -EAGAIN;
-    bool begun = earlier != NULL;
-    if (rc || (!enabled && !begun))
+    if (!enabled && !earlier)
+        return 0;
+    bool accepted = earlier != NULL, begun = earlier && BIN_ENTRY_OF(earlier)->server;
+    Rs__BinEntry *entry = draft_entry(w, earlier);
+    rc = entry ? add_disks(w, entry) : -ENOMEM;
+    if (rc)
         return rc;
-    entry.id = w->s->id;
-    entry.project_id = w->s->project_id;
-    entry.name = w->s->name;
-    entry.type = "server";
-    entry.server = record_copy(w->arena, &w->s->base);
-    rc = entry.server ? add_disks(w, &entry) : -ENOMEM;
-    if (rc || (!begun && !server_root(entry.server))) /* The root disk was lost before. */
-        return rc;
-    rc = store_entry(w, &entry);
+    if (!begun && !server_root(entry->server)) /* The root disk was lost before. */
+        return accepted ? store_entry(w, NULL) : 0;
+    trim_ports(entry, ENTRY_BYTES_MAX);
+    rc = store_entry(w, entry);
     if (rc)
         return rc;
     if (!begun)
-        log_info("bin.added", "server=%s project=%s", entry.id, entry.project_id);
-    hide_kept_disks(w->s, &entry);
+        log_info("bin.added", "server=%s project=%s", entry->id, entry->project_id);
+    hide_kept_disks(w->s, entry);
     *ret_kept = true;
     return 0;
 }
 
-const struct life_bin recycle_bin_steps = {.keep_server = keep_server,
-                                           .keep_shelved_disk = keep_shelved_disk};
+const struct life_bin recycle_bin_steps = {
+    .note_deletion = note_deletion, .keep_server = keep_server, .keep_shelved_disk = keep_shelved_disk};

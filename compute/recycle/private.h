@@ -20,6 +20,7 @@ struct recycle_bin {
     /* By policy: the bytes that recent evictions free, and that the drives may not show yet. */
     uint64_t evicted_bytes[POLICIES_MAX];
     int64_t evicted_at;
+    json_t *sizes; /* Of disks and projects, while a policy lacks room. */
 };
 
 static inline struct recycle_bin *bin_of(const struct rest_call *call)
@@ -33,9 +34,21 @@ static inline bool bin_entry_is_pending(const struct recycle_bin *bin, const Rs_
     return mirror_get(&bin->nova->rest.mirror, SERVER, entry->id) != NULL;
 }
 
-/* upkeep.c. The only way to the erasure of an entry. Borrows 'record' only until it waits. -E_CONDITION: the entry
- * has changed, or is pending. */
-WAITS int bin_begin_erasure(struct recycle_bin *bin, const struct mirror_record *record, const char *reason);
+/* What is left of an entry that was erased early. */
+static inline bool bin_entry_is_notice(const Rs__BinEntry *entry)
+{
+    return entry->evicted_at && entry->n_disks == 0;
+}
+
+enum erasure_reason { ERASURE_BY_ADMIN, ERASURE_AT_EXPIRY, ERASURE_FOR_SPACE };
+/* upkeep.c. The only way to the erasure of an entry, or of a notice. Borrows 'record' only until it waits.
+ * -E_CONDITION: the entry has changed, or is pending. */
+WAITS int bin_begin_erasure(struct recycle_bin *bin, const struct mirror_record *record,
+                            enum erasure_reason reason);
+
+/* evict.c */
+void bin_hold_writers(struct recycle_bin *bin);
+WAITS void bin_evict_entries(struct recycle_bin *bin);
 
 /* restore.c. 'entry' is a copy to change. 'notes' gets a sentence for each difference. Fails the call. */
 WAITS int bin_restore(struct rest_call *call, Rs__BinEntry *entry, const char *project, json_t *notes);

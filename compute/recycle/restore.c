@@ -109,7 +109,7 @@ WAITS static int restore_volumes(struct restoring *r, bool only_check)
 
 /* --- Ports. --- */
 
-/* Chooses or makes the networks. The tag of each port in 'plan' is the ID of the saved port. */
+/* Chooses or makes the networks, security groups and routers. The tag of each port in 'plan' is the ID of the saved port. */
 WAITS static int plan_ports(struct restoring *r, Rs__RecoveryRestore *plan)
 {
     Rs__RecoveryDocument document = RS__RECOVERY_DOCUMENT__INIT;
@@ -117,11 +117,23 @@ WAITS static int plan_ports(struct restoring *r, Rs__RecoveryRestore *plan)
 
     document.ports = ports;
     for (size_t i = 0; i < r->entry->n_ports && i < SERVER_NICS_MAX; i++) {
+        const Rs__NeutronPort *port = r->entry->ports[i]->port;
+
         ports[document.n_ports++] = r->entry->ports[i]->description;
-        ports[i]->tag = r->entry->ports[i]->port->id;
+        ports[i]->tag = port->id;
+        /* Release 0.5 has these only in the port. */
+        ports[i]->unfiltered = !port->port_security;
+        if (port->n_security_groups == ports[i]->n_security_groups) {
+            ports[i]->group_ids = port->security_groups;
+            ports[i]->n_group_ids = port->n_security_groups;
+        }
     }
+    document.networking =
+        r->entry->networking
+            ? r->entry->networking
+            : document_empty_networking(r->call->arena, r->entry->project_id, r->entry->created_at);
     plan->project_id = (char *)r->project;
-    return restore_map_networks(r->call, &document, plan);
+    return document.networking ? restore_map_ports(r->call, &document, plan, RESTORE_BIN_ENTRY) : -ENOMEM;
 }
 
 static const Rs__BinPort *find_saved_port(const Rs__BinEntry *entry, const char *id)
@@ -141,14 +153,6 @@ static bool has_address(const struct neutron_nic *port, const char *ip)
     return false;
 }
 
-static bool has_group(const struct neutron_nic *port, const char *name)
-{
-    for (size_t i = 0; port->groups && port->groups[i]; i++)
-        if (text_is(port->groups[i], name))
-            return true;
-    return false;
-}
-
 static void note_port_changes(struct restoring *r, const Rs__BinPort *saved, const struct neutron_nic *port)
 {
     for (size_t i = 0; i < saved->port->n_fixed_ips; i++)
@@ -157,10 +161,6 @@ static void note_port_changes(struct restoring *r, const Rs__BinPort *saved, con
                      saved->port->fixed_ips[i]->ip);
     if (!text_is(port->mac, saved->port->mac))
         ADD_NOTE(r, "Port %s has a new MAC address.", port->port_id);
-    for (size_t i = 0; i < saved->description->n_security_groups; i++)
-        if (!has_group(port, saved->description->security_groups[i]))
-            ADD_NOTE(r, "Port %s is no longer in a security group named %s.", port->port_id,
-                     saved->description->security_groups[i]);
 }
 
 /* With the caller's roles. A failure is only noted. */
@@ -171,7 +171,8 @@ WAITS static void associate_floating_ip(struct restoring *r, const Rs__NeutronFl
     json_t *body = json_pack("{s:{s:s, s:s*}}", "floatingip", "port_id", port->port_id, "fixed_ip_address",
                              has_address(port, ip->fixed_ip) ? ip->fixed_ip : NULL);
 
-    if (!saved_port_may_associate(neutron, ip->id, r->project) ||
+    if (saved_floating_ip_regain(neutron, ip, r->project,
+                                 rest_may(r->call, "create_floatingip", POLICY_MEMBER)) ||
         rest_ask(neutron_rest(neutron), r->call, "PUT",
                  arena_printf(r->call->arena, "/floatingips/%s", ip->id), body, NULL))
         ADD_NOTE(r, "Floating IP %s no longer leads to the server.", ip->address);
@@ -199,7 +200,7 @@ WAITS static int restore_port(struct restoring *r, Rs__NovaNic *nic, const Rs__R
     nic->fixed_ip = "";
     nic->state = RS__NOVA_PART_STATE__NOVA_WANTED;
     rc = saved_port_create(
-        neutron, &(struct saved_port_want){saved, nic->port_id, r->project, nic->network_id}, &r->err);
+        neutron, &(struct saved_port_want){saved->port, planned, nic->port_id, r->project, NULL}, &r->err);
     if (rc == 0)
         rc = neutron_nic_get(neutron, nic->port_id, r->call->arena, &port);
     if (rc)
@@ -258,7 +259,7 @@ static void reset_server(struct restoring *r)
     Rs__NovaServer *s = r->entry->server;
     bool shelved = rest_is_word("shelved shelved_offloaded", slice_str(s->vm_state));
 
-    s->wants_power = text_is(s->vm_state, "active");
+    s->wants_power = text_is(s->vm_state, "active") && !r->entry->stopping;
     s->job = shelved ? RS__NOVA_JOB__NOVA_NOTHING : RS__NOVA_JOB__NOVA_RESTORE;
     s->task_state = shelved ? "" : "restoring";
     s->vm_state = "shelved_offloaded";
@@ -274,12 +275,20 @@ static void reset_server(struct restoring *r)
     s->project_id = (char *)r->project;
     s->request_id = r->call->rq->trace;
     s->updated_at = rest_now_us(r->call);
-    /* Interfaces that are attached later get these groups. */
-    size_t kept = 0;
-    for (size_t i = 0; i < s->n_security_groups; i++)
+}
+
+/* Interfaces that are attached later get these groups. If one is gone, they get those of the first interface. */
+static void reset_groups(struct restoring *r, const Rs__RecoveryRestore *plan)
+{
+    Rs__NovaServer *s = r->entry->server;
+
+    for (size_t i = 0; i < s->n_security_groups; i++) {
         if (neutron_group_check(r->nova->options.neutron, r->project, s->security_groups[i]))
-            s->security_groups[kept++] = s->security_groups[i];
-    s->n_security_groups = kept;
+            continue;
+        s->security_groups = plan->n_ports ? plan->ports[0]->security_groups : NULL;
+        s->n_security_groups = plan->n_ports ? plan->ports[0]->n_security_groups : 0;
+        return;
+    }
 }
 
 static int claim_server(struct rest_call *call)
@@ -328,6 +337,7 @@ WAITS static int restore_server(struct restoring *r)
     r->begun = rc == 0;
     if (rc == 0)
         rc = restore_ports(r, &plan);
+    reset_groups(r, &plan);
     if (rc == 0)
         rc = rest_inside(&r->nova->rest, &inside, put_server, &r->err);
     if (rc == 0)

@@ -58,6 +58,8 @@ def test_online(release, probes, expected):
     with report.test('%s: %d metric names' % (release, len(expected['metrics']))):
         # Health gathers some gauges periodically, and the manual allows it 30 seconds.
         until('all names are served', lambda: set(expected['metrics']) - set(probes.metrics()) == set(), 30)
+    with report.test(release + ': the recycle bin is on without a command'):
+        until('it is on', lambda: probes.nova().ok(200, 'GET', '/recycle-bin')['recycle_bin']['enabled'])
     with report.test('%s: %d routes' % (release, len(expected['routes']))):
         lost = [route for route in expected['routes'] if not probes.is_routed(*route)]
         check(not lost, lost)

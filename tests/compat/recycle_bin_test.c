@@ -38,6 +38,37 @@ static void entry__of_a_server(void **state)
     rs__bin_entry__free_unpacked(entry, NULL);
 }
 
+static void entry__with_groups_and_routers(void **state)
+{
+    static const uint8_t sample[] =
+        "\x62\x0b\x12\x09\x3a\x01g\x40\x01\x48\x01\x50\x03"
+        "\x6a\x13\x0a\x01p\x10\x02\x1a\x03\x0a\x01g\x22\x07\x0a\x03\x0a\x01r\x18\x01"
+        "\x70\x01\x78\x05";
+    Rs__BinEntry *entry = rs__bin_entry__unpack(NULL, sizeof sample - 1, sample);
+    const Rs__RecoveryPort *port = entry->ports[0]->description;
+
+    (void)state;
+    assert_string_equal(port->group_ids[0], "g");
+    assert_true(port->unfiltered && port->down && port->reach == RS__RECOVERY_REACH__RECOVERY_REACH_OUTSIDE);
+    assert_string_equal(entry->networking->project_id, "p");
+    assert_int_equal(entry->networking->saved_at, 2);
+    assert_string_equal(entry->networking->groups[0]->id, "g");
+    assert_string_equal(entry->networking->routers[0]->router->id, "r");
+    assert_true(entry->networking->routers[0]->filtered && entry->stopping);
+    assert_int_equal(entry->evicted_at, 5);
+    rs__bin_entry__free_unpacked(entry, NULL);
+}
+
+static void document__with_networking(void **state)
+{
+    Rs__RecoveryDocument *document =
+        rs__recovery_document__unpack(NULL, 4, (const uint8_t *)"\x32\x02\x28\x01");
+
+    (void)state;
+    assert_true(document->networking->partial);
+    rs__recovery_document__free_unpacked(document, NULL);
+}
+
 static void settings__enabled(void **state)
 {
     Rs__BinSettings *settings = rs__bin_settings__unpack(NULL, 2, (const uint8_t *)"\x08\x01");
@@ -49,9 +80,10 @@ static void settings__enabled(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(entry__of_a_volume),
-                                       cmocka_unit_test(entry__of_a_server),
-                                       cmocka_unit_test(settings__enabled)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(entry__of_a_volume), cmocka_unit_test(entry__of_a_server),
+        cmocka_unit_test(entry__with_groups_and_routers), cmocka_unit_test(document__with_networking),
+        cmocka_unit_test(settings__enabled)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

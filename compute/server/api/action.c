@@ -22,9 +22,10 @@ SIMPLE(unrescue, ACT_UNRESCUE)
 SIMPLE(confirm, ACT_CONFIRM)
 SIMPLE(shelve, ACT_SHELVE)
 SIMPLE(offload, ACT_OFFLOAD)
-SIMPLE(force_delete, ACT_FORCE_DELETE)
 SIMPLE(restore, ACT_RESTORE)
 SIMPLE(crash, ACT_CRASH)
+
+static int force_delete(struct rest_call *call) { return server_delete(call, ACT_FORCE_DELETE); }
 
 static int suspend(struct rest_call *call)
 {

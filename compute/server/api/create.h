@@ -23,5 +23,6 @@ int server_access(struct rest_call *call, Rs__NovaServer *s);         /* "access
 int server_host_name_check(struct rest_call *call, const char *name);
 
 WAITS int server_create(struct rest_call *call);
+int       server_delete(struct rest_call *call, enum server_act act);   /* server_api.c */
 
 #endif

@@ -1,5 +1,6 @@
 /* compute/server/api/server_api.c - /servers: what their bodies may hold, and one server: shown, changed, deleted. */
 #include "compute/server/api/create.h"
+#include "compute/server/life/life.h"
 
 /* --- One server. --- */
 
@@ -29,15 +30,18 @@ static int update(struct rest_call *call)
     return rest_answer_one(call, "server", server_json(call, edit.server, SERVER_CHANGED));
 }
 
-static int delete(struct rest_call *call)
+int server_delete(struct rest_call *call, enum server_act act)
 {
-    struct server_edit edit;
+    const struct life_bin *bin = nova_of(call)->options.bin;
+    struct server_edit     edit;
 
-    if (server_begin(call, ACT_DELETE, &edit))
+    if (server_begin(call, act, &edit) || (bin && bin->note_deletion(call, SERVER_OF(edit.record))))
         return call->status;
     edit.server->wants_power = false;
     return server_put(call, &edit);
 }
+
+static int delete(struct rest_call *call) { return server_delete(call, ACT_DELETE); }
 
 /* Where it can be reached. */
 static int addresses(struct rest_call *call)

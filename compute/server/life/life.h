@@ -180,6 +180,8 @@ void      life_uproot(Rs__NovaServer *s);                       /* It is somewhe
 WAITS int life_delete(struct work *w);
 /* The steps of the recycle bin, which is a higher module. They run on a proxy. */
 struct life_bin {
+    /* In the transaction that accepts the deletion, since the client may delete the ports next. 'server' is as before the request. */
+    int (*note_deletion)(struct rest_call *call, const Rs__NovaServer *server);
     /* Before ports and disks go. If the bin keeps the server, this sets '*ret_kept' and takes the kept disks out of w->s. */
     WAITS int (*keep_server)(struct work *w, bool *ret_kept);
     /* After the shelved image is filled. It may make a disk with the image's id. */

@@ -9,7 +9,7 @@ export interface BinEntry {
     type: 'server' | 'volume'
     name: string
     project_id: string
-    status: 'restorable' | 'incomplete' | 'erasing'
+    status: 'restorable' | 'incomplete' | 'erasing' | 'evicted'
     deleted_at: string
     expires_at: string | null
 }

@@ -36,6 +36,7 @@ const checks: Record<string, [Word, (readonly [string, Word])?]> = {
     action_needed: ['ops.check.actionNeeded', MACHINES],
     drive_full: ['ops.check.driveFull', DRIVES],
     drive_nearly_full: ['ops.check.driveNearlyFull', DRIVES],
+    bin_evicted: ['ops.check.binEvicted', DRIVES],
     drives_filling: ['ops.check.drivesFilling', DRIVES],
     outage_capacity: ['ops.check.outageCapacity', DRIVES],
     dispersion: ['ops.check.dispersion'],

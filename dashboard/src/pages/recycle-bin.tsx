@@ -87,7 +87,7 @@ function AdminButtons({ enabled, entries }: { enabled: boolean; entries: BinEntr
 }
 
 export function RecycleBin() {
-    const path = ENTRIES + (isAdmin() ? '?all_tenants=1' : '')
+    const path = ENTRIES + '?evicted=1' + (isAdmin() ? '&all_tenants=1' : '')
     const live = useLive('recycle-bin', signal => list<BinEntry>('compute', path, 'entries', signal), inTransition)
     const settings = useLive('recycle-bin settings', signal =>
         get<{ recycle_bin: BinSettings }>('compute', '/recycle-bin', signal),
@@ -107,6 +107,7 @@ export function RecycleBin() {
             <Trouble error={settings.error} />
             {bin && <p>{t(bin.enabled ? 'bin.onText' : 'bin.offText')}</p>}
             {bin?.space_short && <p>{t('bin.shortText')}</p>}
+            {live.data?.some(entry => entry.status === 'evicted') && <p>{t('bin.evictedText')}</p>}
             <Table
                 name="recycle-bin"
                 live={live}
@@ -123,7 +124,7 @@ export function RecycleBin() {
                     {
                         word: 'bin.keptUntil',
                         value: e => e.expires_at ?? '',
-                        show: e => (e.expires_at ? when(e.expires_at) : ''),
+                        show: e => (e.expires_at && e.status !== 'evicted' ? when(e.expires_at) : ''),
                         minor: true,
                     },
                 ]}

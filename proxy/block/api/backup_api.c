@@ -300,6 +300,8 @@ static int erase(struct rest_call *call, bool force)
         backup->hidden = true;
         return rest_put(call, record, &backup->base);
     }
+    if (part_guard_check(&cinder_of(call)->part_guard, call, "Backup", backup->id))
+        return call->status;
     if (!force && !cinder_backup_is_stuck(cinder_of(call), record) && !rest_is_word("available error", slice_str(backup->status)))
         return rest_fail(call, 400, "Invalid backup: Backup status must be available or error");
     if (backup_has_children(call->mirror, backup))

@@ -16,6 +16,7 @@
 #include "control/job_lock.h"
 #include "proto/cinder.pb-c.h"
 #include "proxy/block/api/bin.h"
+#include "proxy/block/api/part_guard.h"
 #include "proxy/rest/rest.h"
 #include "storage/device/policy.h"
 
@@ -61,6 +62,7 @@ struct cinder {
     const struct cinder_images *images;      /* NULL: there is no image service yet. */
     const struct cinder_servers *servers;    /* NULL: the server service does not run. */
     void                 *servers_ctx;
+    struct part_guard     part_guard;
     struct agent         *statuses;          /* status.c */
     struct mirror_listener limits;           /* Of its connections. */
 };

@@ -368,6 +368,7 @@ struct cinder *cinder_stop(struct cinder *cinder)
 }
 
 void cinder_set_images(struct cinder *cinder, const struct cinder_images *images) { cinder->images = images; }
+void cinder_set_part_guard(struct cinder *cinder, struct part_guard guard) { cinder->part_guard = guard; }
 
 void cinder_handle(void *ctx, struct http_request *rq)
 {

@@ -143,6 +143,8 @@ static int delete(struct rest_call *call, bool force)
 
     if (snapshot == NULL || cinder_service_check_frozen(call))
         return call->status;
+    if (part_guard_check(&cinder_of(call)->part_guard, call, "Snapshot", snapshot->id))
+        return call->status;
     force |= lazy_job_waits(cinder_of(call), record);
     if (snapshot->group_snapshot_id[0] || (!force && !rest_is_word("available error", slice_str(snapshot->status))))
         return rest_fail(call, 400, "Invalid snapshot: Snapshot status must be available or error and must not be part of a group.");

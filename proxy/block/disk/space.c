@@ -157,6 +157,11 @@ bool space_is_tight(const struct disk *disk)
            space_room(disk).share < SHARE_WHOLE / 4;
 }
 
+static double margin_of(uint64_t total)
+{
+    return fmax((double)total * MARGIN_PART, fmin((double)total * MARGIN_PART_MAX, MARGIN_BYTES_MIN));
+}
+
 struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t index)
 {
     const struct blob_directory *d = &s->o.directory;
@@ -176,8 +181,7 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
         weights += device->weight;
         if (!d->device_up(d->ctx, (uint16_t)id) || !d->device_room(d->ctx, (uint16_t)id, &room, &total))
             continue;
-        double margin =
-            fmax((double)total * MARGIN_PART, fmin((double)total * MARGIN_PART_MAX, MARGIN_BYTES_MIN));
+        double margin = margin_of(total);
         worst = fmax(worst, (margin - (double)room) / device->weight);
         shortage.urgent = shortage.urgent || (double)room < margin / 2;
         shortage.near = shortage.near || (double)room < margin + margin / 2;
@@ -185,6 +189,45 @@ struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t inde
     }
     shortage.bytes = (uint64_t)(worst * weights * policy->k / policy_fragments(policy));
     return shortage;
+}
+
+struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index)
+{
+    const struct blob_directory *d = &s->o.directory;
+    const struct policy *policy = policy_current(d->policy(d->ctx, index));
+    const struct ring *ring = policy && d->device_room ? d->ring(d->ctx, policy->index) : NULL;
+    double weights = 0, rooms = 0, margins = 0;
+    double least = INFINITY; /* The fewest bytes that a short drive lacks for each unit of its weight. */
+    uint32_t roomy = 0;
+    bool urgent = false;
+
+    if (!ring)
+        return (struct disk_lack){0};
+    for (uint32_t id = 0; id < ring_device_end(ring); id++) {
+        const struct ring_device *device = ring_device(ring, (uint16_t)id);
+        uint64_t room, total;
+
+        if (!device || device->weight <= 0)
+            continue;
+        if (!d->device_up(d->ctx, (uint16_t)id) || !d->device_room(d->ctx, (uint16_t)id, &room, &total) ||
+            total == 0)
+            return (struct disk_lack){0};
+        double margin = margin_of(total);
+        weights += device->weight;
+        rooms += (double)room;
+        margins += margin;
+        urgent = urgent || (double)room < margin / 2;
+        if ((double)room >= margin)
+            roomy++;
+        else
+            least = fmin(least, (margin - (double)room) / device->weight);
+    }
+    double missing =
+        fmax(margins - rooms, roomy < policy_fragments(policy) && isfinite(least) ? least * weights : 0);
+    if (missing <= 0)
+        return (struct disk_lack){0};
+    return (struct disk_lack){(uint64_t)(missing * policy->k / policy_fragments(policy)), urgent,
+                              rooms < margins / 2};
 }
 
 uint64_t disk_measure_room(struct disk_service *s, uint16_t policy)

@@ -50,6 +50,15 @@ struct disk_shortage {
 /* Only drives that are up and have told their free space count. */
 struct disk_shortage disk_measure_shortage(struct disk_service *s, uint16_t index);
 
+/* A policy as a whole lacks room if its drives together have less than their margins, or if too few drives for one
+ * blob have theirs. */
+struct disk_lack {
+    uint64_t bytes; /* To delete, before copies or parity. 0: it has room, or a drive is silent. */
+    bool urgent;    /* One of its drives has less than half of its margin, */
+    bool critical;  /* and so have all of them together. */
+};
+struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index);
+
 /* With the option 'await_upgrade': every node reads bundles from now on. Any loop. */
 void disk_service_allow_bundles(struct disk_service *s);
 void disk_service_allow_patches(struct disk_service *s); /* Likewise; see patch.h. */

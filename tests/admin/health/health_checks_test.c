@@ -93,6 +93,11 @@ static void public_address_down(struct cloud_model *m)
     expect(m, "public_address_down ERROR", "no proxy");
 }
 
+static void bin_evicted(struct cloud_model *m)
+{
+    judge(m, FACTS(.bin_evictions = 2), "bin_evicted WARN", "erased 2 of its entries");
+}
+
 static void schedule_failed_and_late(struct cloud_model *m)
 {
     quiet_with(m, FACTS(.schedules = json_array()));
@@ -780,6 +785,7 @@ int main(void)
         ON_THREE_MACHINES(alerts_failing),
         ON_THREE_MACHINES(etcd_member_down),
         ON_THREE_MACHINES(public_address_down),
+        ON_THREE_MACHINES(bin_evicted),
         ON_THREE_MACHINES(schedule_failed_and_late),
         ON_THREE_MACHINES(unprotected),
         ON_THREE_MACHINES(volume_backups_in_trouble),

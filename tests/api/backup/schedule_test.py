@@ -88,11 +88,18 @@ def test_points(site):
         for point in points(api):
             command(api, 'backup', 'delete', point['id'])
         until('they are gone', lambda: not points(api))
-    with report.test('a point that has lost a part says so, and is not restored'):
-        point = answer(api, 'backup', 'create', '--volume', volume, '--snapshot')
-        site.volumes.delete('/snapshots/' + point['disks'][0]['id'])
-        check(answer(api, 'backup', 'show', point['id'])['status'] == 'incomplete')
+    with report.test('a point that has lost a part says so, is not restored, and fails its schedule'):
+        doomed = site.volumes.volume()['id']
+        body = {'volume_id': doomed, 'method': 'snapshot', 'every': '52w', 'keep_last': 1}
+        schedule = '/backup-schedules/' + api.ok(201, 'POST', '/backup-schedules', {'schedule': body})['schedule']['id']
+        point = api.ok(202, 'POST', schedule + '/run')['recovery_point']
+        until('the run has succeeded', lambda: api.ok(200, 'GET', schedule)['schedule']['succeeded_at'])
+        site.volumes.delete(f'/volumes/{doomed}?cascade=true')
+        point = answer(api, 'backup', 'show', point['id'])
+        check(point['status'] == 'incomplete' and point['disks'][0]['id'] in point['fail_reason'])
         check('incomplete' in command(api, 'backup', 'restore', point['id'], status=1))
+        check(api.ok(200, 'GET', schedule)['schedule']['status'] == 'failed')
+        api.ok(204, 'DELETE', schedule)
         command(api, 'backup', 'delete', point['id'])
     return volume
 

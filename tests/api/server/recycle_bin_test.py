@@ -7,6 +7,7 @@ from testkit import cinder, guest_vm, small_drives
 from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
+from testkit.networking import Networking
 from testkit.nova import Api, demo_of
 from testkit.recovery import answer, command
 from testkit.recycle_bin import ENTRIES, entries, erase, restore
@@ -127,7 +128,7 @@ def test_servers(lab, admin, volumes):
         check([port_of(api, server)[name] for name in same] == [port[name] for name in same])
         check(api.ok(200, 'GET', '//v2.0/floatingips/' + floating, service='network')['floatingip']['port_id'])
         check(all(lab.volume(v, 'in-use')['attachments'][0]['server_id'] == server for v in (doomed, lasting)))
-        check(len(api.ok(200, 'GET', '/servers?changes-since=2020-01-01T00:00:00Z')['servers']) == 1)
+        check(len(api.ok(200, 'GET', '/servers?changes-since=2020-01-01T00:00:00Z&name=shop')['servers']) == 1)
 
     with report.test('a stopped server stays stopped, and the notes name what it has lost'):
         lab.act(server, 'os-stop', 'SHUTOFF')
@@ -182,10 +183,10 @@ def test_servers(lab, admin, volumes):
         check(api.ok(200, 'GET', '//v2.0/networks', service='network') == networks)
         admin.ok(200, 'PUT', quota, {'quota_set': {'volumes': 10}}, service='volume')
         notes = ' '.join(restore(api, server)['notes'])
-        check('was made' in notes and 'named web' in notes and 'Floating IP' in notes)
+        check('Network n' in notes and 'Security group web was made' in notes and 'Floating IP' not in notes)
         lab.reach(server, 'SHELVED_OFFLOADED')
         now = port_of(api, server)
-        check(now['mac_address'] == port['mac_address'])
+        check(now['mac_address'] == port['mac_address'] and now['security_groups'] == [group])
         check(now['fixed_ips'][0]['ip_address'] == port['fixed_ips'][0]['ip_address'])
         check(port_of(api, 'dhcp-' + now['network_id'])['fixed_ips'][0]['ip_address'] == '10.9.0.254')
         lab.act(server, 'unshelve', 'ACTIVE')
@@ -200,6 +201,57 @@ def test_servers(lab, admin, volumes):
         check(lab.volume(doomed, 'in-use')['os-vol-tenant-attr:tenant_id'] == admin.project)
         check_data(cloud, doomed)
         lab.delete(server)
+
+
+def test_deleted_together(lab, admin):
+    api, net = lab.api, Networking(lab.api)
+    outside, _ = Networking(admin).network('outside', '198.51.100.0/24', **{'router:external': True})
+    network, subnet = net.network('office', '10.8.0.0/24')
+    router = net.make('router', name='edge', external_gateway_info={'network_id': outside})
+    net.connect(router, subnet)
+    peers, group = net.make('security_group', name='peers'), net.closed_group('ssh')
+    net.allow(group, 22, remote_group_id=peers)
+    port = net.make('port', network_id=network, security_groups=[group])
+    floating = net.make('floatingip', floating_network_id=outside, port_id=port)
+    server = lab.create(networks=[{'port': port}])
+
+    def seen():
+        return lab.show(server)['addresses'], port_of(api, server)['id'], net.exposure(server)
+
+    with report.test('what a client deletes right after the server comes back with it', essential=True):
+        lab.reach(server, 'ACTIVE')
+        before = seen()
+        api.ok(204, 'DELETE', '/servers/' + server)
+        for kind, thing in ('port', port), ('floatingip', floating), ('security_group', group):
+            net.delete(kind, thing)
+        net.connect(router, subnet, 'remove')
+        for kind, thing in ('router', router), ('subnet', subnet), ('security_group', peers):
+            net.delete(kind, thing)
+        until('it is in the bin', lambda: server in entries(api))
+        restore(api, server)
+        lab.reach(server, 'ACTIVE')
+        check(seen() == before and net.show('floatingip', floating)['port_id'] == port)
+
+    with report.test('a server from the bin is no more open than it was, and a stop that was under way counts'):
+        api.ok(202, 'POST', f'/servers/{server}/action', {'os-stop': None})
+        lab.delete(server)
+        net.allow(group, 23)
+        net.change('port', port, security_groups=[], port_security_enabled=False)
+        check('ssh-restored' in ' '.join(restore(api, server)['notes']))
+        lab.reach(server, 'SHUTOFF')
+        check(seen() == before)
+
+    with report.test('a locked server is not deleted, unless by an admin, and comes back locked'):
+        lab.act(server, 'lock', 'SHUTOFF')
+        api.ok(409, 'POST', f'/servers/{server}/action', {'forceDelete': None})
+        admin.ok(204, 'DELETE', '/servers/' + server)
+        until('it is in the bin', lambda: server in entries(api))
+        restore(api, server)
+        lab.reach(server, 'SHUTOFF')
+        api.ok(409, 'DELETE', '/servers/' + server)
+        lab.act(server, 'unlock', 'SHUTOFF')
+        lab.delete(server)
+        erase(admin, server)
 
 
 def member_lab(cloud, member):
@@ -220,7 +272,9 @@ def main():
         if missing():
             report.skip('servers in the recycle bin', missing())
         else:
-            test_servers(member_lab(cloud, member), admin, volumes)
+            lab = member_lab(cloud, member)
+            test_deleted_together(lab, admin)
+            test_servers(lab, admin, volumes)
     report.exit()
 
 

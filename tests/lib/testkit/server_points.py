@@ -9,11 +9,11 @@ def port_of(api, server):
     return port
 
 
-def restored(lab, point, *options):
+def restored(lab, point, *options, status='ACTIVE'):
     restore = answer(lab.api, 'backup', 'restore', point['id'], *options)
     check(restore['status'] == 'completed', restore)
     lab.made.append(restore['server_id'])
-    lab.reach(restore['server_id'], 'ACTIVE')
+    lab.reach(restore['server_id'], status)
     return restore
 
 

@@ -93,7 +93,8 @@ def test_small_guests(lab):
         check(point['consistency'] == 'stopped' and len(point['disks']) == 3, point)
         check('lost' in command(api, 'backup', 'restore', point['id'], '--network', 'lost=n', status=1))
         check('huge' in command(api, 'backup', 'restore', point['id'], '--flavor', 'huge', status=1))
-        twin = restored(lab, point, '--name', 'twin', '--flavor', 'small')['server_id']
+        twin = restored(lab, point, '--name', 'twin', '--flavor', 'small', status='SHUTOFF')['server_id']
+        lab.act(twin, 'os-start', 'ACTIVE', {})
         lab.says(twin, LINE)
         check(port_of(api, twin)['fixed_ips'] != port['fixed_ips'] and lab.show(twin)['flavor']['id'] == 's')
         lab.delete(twin)

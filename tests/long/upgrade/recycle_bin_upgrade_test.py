@@ -1,46 +1,65 @@
 #!/usr/bin/env tests/python
-"""A cluster that was formed by release 0.4 gets the recycle bin by one command, once its last node is upgraded."""
-from types import SimpleNamespace
+"""What release 0.5 saved of a server restores closed. tests/compat shows that an older cloud gets the bin."""
+from pathlib import Path
 
-from testkit import older
-from testkit.cloud import PROGRAM, Report, check, until
-from testkit.hosts import BASE, enclose
-from testkit.rack import Rack
+from testkit import guest_vm, older
+from testkit.cloud import PROGRAM, Cloud, Report, check
+from testkit.networking import Networking
+from testkit.nova import Api
+from testkit.recovery import answer, command
 from testkit.recycle_bin import entries, restore
 from testkit.server_lab import ServerLab
+from testkit.server_points import port_of, restored
 
-TURN_ON = 'PUT', '/recycle-bin', {'recycle_bin': {'enabled': True}}
-
-
-def upgrade(machine):
-    machine.kill()
-    machine.install(PROGRAM)
-    machine.start()
-    rack.in_service()
-
-
-def delete(volume):
-    lab.api.ok(202, 'DELETE', '//v3/volumes/' + volume, service='volume')
-    until('it is deleted', lambda: lab.api.call('GET', '//v3/volumes/' + volume, service='volume')[0] == 404)
-
-
-old = older.build('a145e6fa')
-enclose()
+RELEASE_0_5 = '8b7ba77e'
 report = Report()
-with Rack(drives=1, policies='replicated-3', program=old, logs='recycle-bin-upgrade') as rack:
-    a, b, c = rack.machines
-    lab = ServerLab(SimpleNamespace(base=BASE, public_address=a.address), None)
-    lost, kept = lab.new_volume(), lab.new_volume()
-    with report.test('the bin stays off while a node would pass it by', essential=True):
-        upgrade(a)
-        upgrade(b)
-        lab.api.ok(409, *TURN_ON)
-    with report.test('the bin keeps what is deleted after the command'):
-        upgrade(c)
-        delete(lost)
-        lab.api.ok(200, *TURN_ON)
-        delete(kept)
-        check(set(entries(lab.api)) == {kept})
-        restore(lab.api, kept)
-        lab.volume(kept, 'available')
+
+
+def install(cloud, program):
+    cloud.process.stop()
+    cloud.process.program = program
+    cloud.start()
+
+
+def is_on(cloud):
+    return Api(cloud).ok(200, 'GET', '/recycle-bin')['recycle_bin']['enabled']
+
+
+def test_old_records():
+    with Cloud(program=older.build(RELEASE_0_5)) as cloud:
+        image = Path(cloud.dir, 'small.raw')
+        image.write_bytes(guest_vm.small_image())
+        lab = ServerLab(cloud, image)
+        lab.image = lab.new_image('hasty', image, os_shutdown_timeout='0')
+        net = Networking(lab.api)
+        groups = {name: net.closed_group(name) for name in ('kept', 'widened', 'deleted')}
+        server = lab.reach(lab.create(security_groups=[{'name': name} for name in groups]), 'ACTIVE')['id']
+        running = answer(lab.api, 'backup', 'create', '--server', server)
+        lab.act(server, 'os-stop', 'SHUTOFF')
+        stopped = answer(lab.api, 'backup', 'create', '--server', server)
+        lab.delete(server)
+        net.allow(groups['widened'], 22)
+        net.delete('security_group', groups['deleted'])
+        command(lab.api, 'bin', 'off')
+        install(cloud, PROGRAM)
+        lab.login()
+        net = Networking(lab.api)
+        with report.test('an entry of release 0.5 gets only the groups that have not changed'):
+            check('widened' in str(restore(lab.api, server)['notes']))
+            lab.reach(server, 'SHUTOFF')
+            check(port_of(lab.api, server)['security_groups'] == [groups['kept']])
+        with report.test('a point of release 0.5 keeps its power state, and fails closed'):
+            port = port_of(lab.api, restored(lab, running)['server_id'])
+            check((port['security_groups'], port['network_id']) == ([groups['kept']], lab.network))
+            net.allow(groups['kept'], 22)
+            net.connect(net.make('router'), lab.subnet)
+            exposure = net.exposure(restored(lab, stopped, status='SHUTOFF')['server_id'])
+            check(exposure == {'rules': set(), 'port_security': True, 'up': True, 'gateways': []})
+        with report.test("an operator's `bin off` outlasts the upgrade"):
+            for made in lab.made:
+                lab.delete(made)
+            check(not is_on(cloud) and not entries(lab.api))
+
+
+test_old_records()
 report.exit()

@@ -4,6 +4,7 @@
 #include "base/counter.h"
 #include "proxy/block/disk/freeing.h"
 #include "proxy/block/disk/pinned.h"
+#include "proxy/block/disk/usage.h"
 #include "storage/blob/blob_private.h"
 #include "storage/blob/blob_room.h"
 #include "tests/lib/compare.h"
@@ -466,6 +467,32 @@ static void freeing_elsewhere(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
+static uint64_t percent_free[6]; /* 0: the drive is silent. */
+
+static bool listed_room(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
+{
+    (void)ctx;
+    *ret_total = UINT64_C(100) << 30;
+    *ret_room = percent_free[device] << 30;
+    return percent_free[device] != 0;
+}
+
+static void lacks(struct disk_cluster *f)
+{
+    const uint16_t coded = 1;
+
+    f->service->o.directory.device_room = listed_room;
+    memcpy(percent_free, (uint64_t[]){9, 90, 90, 90, 90, 90}, sizeof percent_free);
+    struct disk_lack lack = disk_measure_lack(f->service, coded);
+    assert_true(lack.bytes > 0 && !lack.urgent &&
+                !lack.critical); /* Each of its blobs needs all six drives. */
+    memcpy(percent_free, (uint64_t[]){1, 1, 1, 1, 1, 1}, sizeof percent_free);
+    assert_true(disk_measure_lack(f->service, coded).critical);
+    percent_free[3] = 0;
+    assert_int_equal(disk_measure_lack(f->service, coded).bytes, 0);
+    f->service->o.directory.device_room = NULL;
+}
+
 static void run(void **state)
 {
     disk_cluster_run((void (*)(struct disk_cluster *)) * state);
@@ -487,6 +514,7 @@ int main(void)
         {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
         {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
         {"full__blocks_discarded_before_their_segment_is_stored_are_freed", run, NULL, NULL, discarded_draft},
+        {"full__a_policy_with_a_silent_drive_lacks_no_room", run, NULL, NULL, lacks},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
