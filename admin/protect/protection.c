@@ -347,7 +347,11 @@ WAITS static int scan_buckets(void *arg)
     event_clear(&pr->plans_changed);
     if (has_work(pr) && !is_scan_due(pr)) /* An operator's request then waits for no tick. */
         (void)event_wait(&pr->plans_changed, is_unused(pr) ? env_now(env) + SCAN_S * NS_PER_S : pr->scan_at);
-    if (task_cancelled() || !has_work(pr) || !is_scan_due(pr))
+    if (task_cancelled() || !has_work(pr))
+        return 0;
+    if (is_unused(pr) || is_scan_due(pr))
+        note_failure("keys", protection_destroy_keys(pr));
+    if (!is_scan_due(pr))
         return 0;
     int64_t began = env_now(env);
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);

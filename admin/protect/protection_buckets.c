@@ -9,7 +9,9 @@
 #include "base/progress.h"
 #include "cluster/upgraded.h"
 #include "control/recovery_key.h"
+#include "cluster/version.h"
 #include "proxy/bucket_backup/catalog.h"
+#include "proxy/bucket_backup/segments.h"
 
 /* Where the document of a recovery point waits while the point is made. Nobody would delete one that came back. */
 #define STAGING_CONTAINER "volumebackups"
@@ -69,13 +71,38 @@ WAITS static int read_mark(struct protection *pr, struct container *c, uint64_t 
     return 0;
 }
 
+/* The name bits of the account's containers that have a newer snapshot than this one, or with 'due' may get one. */
+static uint64_t find_changed(struct protection *pr, const Rs__ProtectedBucket *b, bool due)
+{
+    uint64_t bits = 0;
+
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", b->project_id) {
+        const Rs__ProtectedBucket *other = PROTECTED_BUCKET_OF(r);
+
+        if (other->service == b->service &&
+            ((due && other->wanted_at) ||
+             (other->n_snapshots && other->snapshots[0]->taken_at > b->current_at)))
+            bits |= bucket_name_bits(pb_slice(other->name));
+    }
+    return bits;
+}
+
+/* A dynamic large object changes with its segments, which may be in another container. */
+static bool segments_have_changed(struct protection *pr, const Rs__ProtectedBucket *b)
+{
+    const Rs__BucketSummary *summary = b->n_snapshots ? b->snapshots[0]->summary : NULL;
+
+    return summary && summary->watched && (summary->watched & find_changed(pr, b, false));
+}
+
 /* A write with an earlier ballot can land late and leave the mark as it is, so each bucket gets a daily backup anyway. */
 static bool note_sighting(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
     const struct sighting *s = arg;
     bool requested = b->current_at < s->requested_at;
-    bool changed = b->mark != s->mark && (protection_now_us(pr) >= b->next_at || is_older(pr, b->next_at, 1));
+    bool changed = (b->mark != s->mark || segments_have_changed(pr, b)) &&
+                   (protection_now_us(pr) >= b->next_at || is_older(pr, b->next_at, 1));
 
     (void)arena;
     if (b->absent || b->erased)
@@ -382,6 +409,10 @@ static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const str
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
     ref->consistent = saved->consistent;
+    if (saved->summarized && (ref->summary = record_copy(arena, &saved->summary.base)) == NULL)
+        return -ENOMEM;
+    if (saved->summary.lacking)
+        ref->unreadable = "a large object lacked segments when it was backed up";
     return protection_add_snapshot(pr, b, ref, arena, err);
 }
 
@@ -507,6 +538,8 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
 {
     struct protection *pr = job->pr;
     const struct bucket_series series = series_of(job, b);
+    const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
+    bool thorough = (plan && plan->requested_at > b->current_at) || is_older(pr, b->current_at, 1);
     const struct bucket_saver saver = {
         .left_out = slice_str(slice_is(c->name, STAGING_CONTAINER) ? STAGING_PREFIX : ""),
         .may_cut = may_cut,
@@ -514,6 +547,8 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
         .keep_draft = keep_draft,
         .others_wait = others_wait,
         .ctx = job,
+        .kms = cluster_at_least(pr->cloud, RELEASE_0_6) ? pr->cloud->services->kms : NULL,
+        .changed_bits = thorough ? UINT64_MAX : find_changed(pr, b, true),
         .lists_all = is_older(pr, b->listed_at, LIST_ALL_DAYS) && !bucket_backup_has_draft(b),
         .doubts_target = doubts_target(pr, b)};
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];

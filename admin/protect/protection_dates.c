@@ -6,6 +6,8 @@
 #include "compute/backup/retention.h"
 #include "control/sealed_dump.h"
 #include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/bucket_backup/segments.h"
+#include "proxy/kms/deleted.h"
 #include "proxy/target/keep_until.h"
 
 enum {
@@ -96,6 +98,7 @@ int protection_add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, Rs__B
     ref->keep_until = now_us + (lasting ? KEEP_DAYS_US : KEEP_EACH_US);
     if (b->n_snapshots && slice_equal(pb_slice(b->snapshots[0]->id), pb_slice(ref->id))) {
         b->snapshots[0]->consistent |= ref->consistent;
+        b->snapshots[0]->summary = ref->summary;
         keep_until_extend(&b->snapshots[0]->keep_until, now_us + KEEP_DAYS_US);
         return prune_snapshots(pr, b, arena);
     }
@@ -122,4 +125,46 @@ bool protection_has_bucket_backups(void *protection, const char *project)
 
     assert(task_loop() == 0);
     return mirror_count_by(&pr->mirror, PROTECTED_BUCKET, "project_id", project) > 0;
+}
+
+/* --- Deleted KMS keys. --- */
+
+/* The date of a live bucket's newest snapshot moves on each day, and objects under a deleted key are in all later
+ * snapshots until their owner deletes them. Neither may keep the key for ever. */
+static bool series_needs_key(struct protection *pr, const Rs__ProtectedBucket *b, const Rs__KmsKey *key)
+{
+    int64_t deleted_at = (key->deleted_s + 1) * PROTECTION_SECOND_US;
+    uint64_t bits = bucket_name_bits(slice_str(key->id));
+
+    for (size_t i = 0; i < b->n_snapshots; i++) {
+        const Rs__BucketSnapshotRef *ref = b->snapshots[i];
+        int64_t until = i == 0 && !b->gone_at ? deleted_at + KEEP_DAYS_US : ref->keep_until;
+
+        if (ref->taken_at > deleted_at || (ref->summary && (ref->summary->key_bits & bits) != bits))
+            continue;
+        if (b->absent || until == 0 || !keep_until_has_passed(pr->cloud->env, until) ||
+            protection_snapshot_is_being_restored(pr, ref))
+            return true;
+    }
+    return b->wanted_at && b->wanted_at <= deleted_at && !b->gone_at && !b->erased &&
+           !keep_until_has_passed(pr->cloud->env, deleted_at + KEEP_DAYS_US);
+}
+
+/* A grant lets any project's buckets use the key. Restored records may lack snapshots that the target has. */
+static bool is_key_needed(void *protection, const Rs__KmsKey *key)
+{
+    struct protection *pr = protection;
+    int64_t rolled_back_at = target_rolled_back_at(pr->cloud->services->targets);
+
+    if (rolled_back_at && !keep_until_has_passed(pr->cloud->env, rolled_back_at + KEEP_DAYS_US))
+        return true;
+    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after)
+        if (series_needs_key(pr, PROTECTED_BUCKET_OF(r), key))
+            return true;
+    return false;
+}
+
+int protection_destroy_keys(struct protection *pr)
+{
+    return kms_destroy_deleted(pr->cloud->services->kms, is_key_needed, pr);
 }

@@ -139,6 +139,12 @@ void protection_date_snapshots(struct protection *pr, Rs__ProtectedBucket *b);
 int protection_add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, Rs__BucketSnapshotRef *ref,
                             struct arena *arena, struct error *err);
 bool protection_has_bucket_backups(void *protection, const char *project); /* For kms_set_backups(). */
+/* Destroys the deleted KMS keys that no kept snapshot needs. */
+WAITS int protection_destroy_keys(struct protection *pr);
+
+/* protection_readable.c. For each snapshot, in the arena: why a restore would leave an object unreadable, or "". */
+WAITS int protection_find_unreadable(struct protection *pr, const Rs__ProtectedBucket *b, struct arena *arena,
+                                     const char ***ret_causes, struct error *err);
 
 /* protection_pace.c */
 json_t *protection_describe_targets(struct protection *pr); /* For the status. */

@@ -180,6 +180,7 @@ struct step {
     bool presence;
     const char *failure; /* NULL: every read had a result. */
     struct bucket_verified found;
+    const char **unreadable; /* For each snapshot, at the end of a verification. */
 };
 
 /* The next backup reads the suspects back, and sends those again that are still damaged. */
@@ -269,6 +270,9 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
     note_damage(pr, b, step, arena);
     if (progress->state == BUCKET_MOVED)
         b->check_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
+    for (size_t i = 0, at = 0; step->unreadable && i < b->n_snapshots; i++)
+        if (find_snapshot(step->read, b->snapshots[i]->id, &at))
+            b->snapshots[i]->unreadable = (char *)step->unreadable[at];
     if (progress->state == BUCKET_ENDED)
         end_verification(b);
     return true;
@@ -317,6 +321,9 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
                                    pb_slice(b->name)));
     progress_begin(pr->cloud->env, "verification", "bucket %s", protection_bucket_name(arena, b));
     int rc = bucket_backup_verify(&series, check, arena, &step->found, &err);
+    if (rc == 0 && !presence && step->found.progress.state == BUCKET_ENDED &&
+        (rc = protection_find_unreadable(pr, b, arena, &step->unreadable, &err)) != 0)
+        step->found.progress.state = BUCKET_STAYED;
     progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */
     if (task_cancelled())
         return -ECANCELED;
@@ -374,6 +381,8 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 
         b->snapshots[i]->damaged_at = whole ? 0 : old->damaged_at;
         b->snapshots[i]->damage_seen = !whole && old->damage_seen;
+        if (old)
+            b->snapshots[i]->unreadable = old->unreadable;
     }
     b->suspected_at = stored->suspected_at;
     b->suspected_since = stored->suspected_since;
@@ -405,10 +414,9 @@ static const char *advice(struct protection *pr, enum backup_trouble kind, const
 }
 
 /* Takes 'what'. */
-static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
-                        const Rs__ProtectedBucket *b, json_t *what)
+static void add_trouble_with(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
+                             json_t *what, const char *fix)
 {
-    const char *fix = advice(pr, kind, b);
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -420,6 +428,12 @@ static void add_trouble(struct protection *pr, json_t *troubles, enum backup_tro
                             cause, "fix", fix));
     arena_done(&arena);
     json_decref(what);
+}
+
+static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
+                        const Rs__ProtectedBucket *b, json_t *what)
+{
+    add_trouble_with(troubles, kind, b, what, advice(pr, kind, b));
 }
 
 static json_t *describe_damage(const Rs__ProtectedBucket *b, const struct damage *damage)
@@ -453,6 +467,12 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
             continue;
         if (damage.warns && damaged++ < TROUBLES_SHOWN)
             add_trouble(pr, troubles, BACKUP_DAMAGED, b, describe_damage(b, &damage));
+        else if (b->snapshots[0]->unreadable[0] && !b->gone_at && damaged++ < TROUBLES_SHOWN)
+            add_trouble_with(
+                troubles, BACKUP_DAMAGED, b,
+                json_sprintf("an unreadable object in its newest backup: %s", b->snapshots[0]->unreadable),
+                "have the bucket's owner upload that object again or delete it; "
+                "'ringstack backup verify' names it");
         uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
         uint32_t mib =
             target_budget_wanted_mib(cloud->services->targets, b->target, bucket_verify_step_bytes(b));

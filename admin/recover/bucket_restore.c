@@ -16,7 +16,7 @@ enum {
 
 /* --- One version. --- */
 
-/* What a client can tell of an object. The key counts, since an attacker's own SSE-C key leaves the ETag as it is. */
+/* What a client can tell of an object, apart from its encryption. */
 static struct slice pack_contents(const Rs__ObjectMeta *meta, bool grants, struct arena *arena)
 {
     Rs__ObjectMeta contents = RS__OBJECT_META__INIT;
@@ -25,7 +25,6 @@ static struct slice pack_contents(const Rs__ObjectMeta *meta, bool grants, struc
     contents.manifest_etag = meta->manifest_etag;
     contents.checksum = meta->checksum;
     contents.content_type = meta->content_type;
-    contents.encryption = meta->encryption;
     contents.meta = meta->meta;
     contents.n_meta = meta->n_meta;
     contents.headers = meta->headers;
@@ -36,11 +35,32 @@ static struct slice pack_contents(const Rs__ObjectMeta *meta, bool grants, struc
     return record_pack(arena, &contents.base);
 }
 
-/* -EALREADY: the object was as in the backup. -EEXIST: a client has written it since the restore began. */
-WAITS static int overwrite_object(struct bucket_restore *br, const struct stored_version *v,
-                                  struct stored_source source, struct arena *arena, struct error *err)
+/* The owner may have encrypted the object since, or changed its key. But an attacker's own key leaves the ETag as it is.
+ * -ENOKEY: the saved encryption must return. */
+WAITS static int check_encryption(struct bucket_restore *br, const struct stored_version *v,
+                                  const Rs__Encryption *live, struct arena *arena, struct error *err)
+{
+    const Rs__Encryption *saved = v->meta->encryption;
+    bool foreign = false;
+
+    if (live == NULL)
+        return saved ? -ENOKEY : 0;
+    int rc = bucket_restore_check_key(br, br->container, v->name, live, arena, &foreign, err);
+    if (rc || (saved && slice_equal(record_pack(arena, &saved->base), record_pack(arena, &live->base))))
+        return rc;
+    if (foreign || live->kind == ENCRYPTION_CUSTOMER)
+        return -ENOKEY;
+    return saved == NULL || saved->kind == ENCRYPTION_S3 || saved->kind == live->kind ? 0 : -ENOKEY;
+}
+
+/* -EALREADY: the object was as in the backup. -EEXIST: a client has written it since the restore began.
+ * With 'keyless', the saved version cannot be made readable, and -ENODATA takes the place of the write. */
+WAITS static int overwrite_object(struct bucket_restore *br, struct bucket_version *version, bool keyless,
+                                  struct arena *arena, struct error *err)
 {
     struct object_service *objects = br->cloud->services->objects;
+    const struct stored_version *v = &version->stored;
+    const struct error cause = *err;
     uint64_t since_us = (uint64_t)br->record->created_at;
     struct object live = {0};
     int rc = object_read(objects, br->container, v->name, ROW_META, attempt_deadline(br->attempt), arena,
@@ -54,15 +74,19 @@ WAITS static int overwrite_object(struct bucket_restore *br, const struct stored
         br->record->job->all_settings || (live.meta && live.meta->acl && live.meta->acl->n_grants > 1);
     struct slice saved = pack_contents(v->meta, grants, arena);
     /* An object that was asked for by name is always written, since the drives may have lost its bytes. */
-    if (rc == 0 && (is_new || !br->record->job->object[0]) && live.meta && saved.data &&
-        live.value->expires_s == v->expires_s && slice_equal(saved, pack_contents(live.meta, grants, arena)))
-        return is_new ? 0 : -EALREADY; /* A new one is from an earlier attempt. */
+    bool same = rc == 0 && (is_new || !br->record->job->object[0]) && live.meta && saved.data &&
+                live.value->expires_s == v->expires_s &&
+                slice_equal(saved, pack_contents(live.meta, grants, arena));
+    if (same && (rc = check_encryption(br, v, live.meta->encryption, arena, err)) != -ENOKEY)
+        return rc || is_new ? rc : -EALREADY; /* A new one is from an earlier attempt. */
     if (is_new)
         return -EEXIST;
+    if (keyless)
+        return error_set(err, -ENODATA, "%s", cause.text);
     rc = credit_take(&br->writes, 1, TASK_FOREVER);
     if (rc)
         return rc;
-    rc = stored_version_put(objects, br->container, v, since_us, source, err);
+    rc = bucket_restore_put(br, br->container, version, arena, err);
     credit_give(&br->writes, 1);
     return rc;
 }
@@ -82,25 +106,29 @@ WAITS static int note_loss(void *ctx, struct slice name, const char *version, co
     return 0;
 }
 
-WAITS static int restore_version(void *ctx, struct stored_version *v, bool newest,
-                                 struct stored_source source, struct arena *arena, struct error *err)
+WAITS static int restore_version(void *ctx, struct bucket_version *version, struct arena *arena,
+                                 struct error *err)
 {
     struct bucket_restore *br = ctx;
+    struct stored_version *v = &version->stored;
     Rs__RestoreJob *job = br->record->job;
 
     if (restore_job_is_interrupted(br->attempt, br->record))
         return -E_CONDITION;
-    if (br->record->in_place && (!newest || v->meta->delete_marker))
+    if (br->record->in_place && (!version->newest || v->meta->delete_marker))
         return 0;
     int rc = bucket_restore_adapt_version(br, br->source.series.record, br->container, v, arena, err);
+    bool keyless = rc == -ENODATA && br->record->in_place;
     if (rc == 0 && manifest_kind(v->meta) != MANIFEST_NONE)
-        rc = bucket_restore_segments(br, v, &source, arena, err);
-    if (rc)
+        rc = bucket_restore_segments(br, version, arena, err);
+    if (rc && !keyless)
         return rc;
-    source.within_quota = true;
-    rc = br->record->in_place
-             ? overwrite_object(br, v, source, arena, err)
-             : stored_version_place(br->cloud->services->objects, br->container, v, newest, source, err);
+    if (version->large && version->large->stands_in)
+        restore_add_note(br->attempt->arena, br->record, "%.*s: " BUCKET_STANDS_IN ".", SLICE_ARG(v->name));
+    version->source.within_quota = true;
+    rc = br->record->in_place ? overwrite_object(br, version, keyless, arena, err)
+                              : stored_version_place(br->cloud->services->objects, br->container, v,
+                                                     version->newest, version->source, err);
     job->unchanged += rc == -EALREADY;
     job->newer += rc == -EEXIST;
     job->restored += rc == 0;
@@ -215,6 +243,45 @@ WAITS static bool may_reach_quota(struct bucket_restore *br)
     return used.count + saved->versions > c->quota_count || used.bytes + saved->bytes > c->quota_bytes;
 }
 
+WAITS static int complete_version(void *ctx, struct bucket_version *version, struct arena *arena,
+                                  struct error *err)
+{
+    struct bucket_restore *br = ctx;
+
+    if (!bucket_version_has_segments(version) || (br->record->in_place && !version->newest))
+        return 0;
+    return bucket_restore_own_segments(br, version, arena, err);
+}
+
+/* The walk has named the lost pages. */
+WAITS static int note_incomplete(void *ctx, struct slice name, const char *version, const char *why)
+{
+    return name.size ? note_loss(ctx, name, version, why) : 0;
+}
+
+static bool has_selected_manifests(void *ctx, const Rs__BucketChild *child)
+{
+    const struct bucket_restore *br = ctx;
+
+    return child->summary && child->summary->manifests &&
+           slice_compare(pb_slice(child->last), bucket_restore_selection(br->record->job).prefix) >= 0;
+}
+
+/* The bucket may have lost segments of its own large objects before the backup, which still holds those. */
+WAITS static int complete_large_objects(struct bucket_restore *br, struct error *err)
+{
+    const Rs__BucketSummary *summary = br->source.snapshot->summary;
+    const struct bucket_loader loader = {.lost = note_incomplete,
+                                         .place = complete_version,
+                                         .ctx = br,
+                                         .selection = bucket_restore_selection(br->record->job),
+                                         .wants = has_selected_manifests};
+
+    if (summary == NULL || summary->manifests == 0)
+        return 0;
+    return bucket_backup_load(&br->source.series, br->source.snapshot, NULL, &loader, err);
+}
+
 WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
 {
     static const Rs__BucketPage end = RS__BUCKET_PAGE__INIT;
@@ -235,6 +302,8 @@ WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
 
     if (rc == 0 && job->delete_extra && !job->after_gap)
         rc = delete_extras(br, pb_slice(job->last_name), &end, err);
+    if (rc == 0)
+        rc = complete_large_objects(br, err);
     /* Lifecycle rules start last: they would take a delete marker whose versions are still to come for an expired one. */
     if (rc == 0 && job->all_settings && container_document(c, SLICE("lifecycle")).size)
         rc = lifecycle_index_add(br->cloud->services->objects, c->account, c->name,
@@ -270,7 +339,7 @@ WAITS static int create_bucket(struct bucket_restore *br, struct slice account, 
     int rc = bucket_backup_settings(&br->source.series, br->source.snapshot, arena, &config, &policy, err);
 
     if (rc == 0)
-        rc = bucket_restore_adapt_config(restore, config, arena);
+        rc = bucket_restore_adapt_config(br, config, err);
     if (rc ||
         (rc = identity_project(br->cloud->services->identity, slice_str(restore->project_id), &project)) != 0)
         return rc;

@@ -3,15 +3,11 @@
 #define ADMIN_RECOVER_BUCKET_RESTORE_H
 
 #include "admin/recover/kinds.h"
-#include "admin/protect/protection_private.h"
-#include "proxy/bucket_backup/bucket_backup.h"
+#include "admin/protect/protection_segments.h"
 #include "proxy/target/turn.h"
 
-/* A snapshot, with copies of its records. */
-struct bucket_source {
-    struct bucket_series series;
-    const Rs__BucketSnapshotRef *snapshot;
-};
+#define BUCKET_STANDS_IN                                                                                     \
+    "the newer large object lacked segments when it was backed up, so this is the older one"
 
 /* One attempt at a restore. The tasks of a page share it. */
 struct bucket_restore {
@@ -55,20 +51,36 @@ WAITS int bucket_restore_run(struct cloud *cloud, struct attempt *a, Rs__Recover
 
 /* bucket_restore_settings.c: what the new bucket and its objects inherit. */
 bool bucket_policy_has_deny(struct slice policy);
-/* Rewrites the policy for this bucket. An empty result stands for no policy. */
-int bucket_restore_adapt_policy(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
-                                struct arena *arena);
-/* Turns the saved configuration into that of the bucket restore->name, and notes what is left out. */
-int bucket_restore_adapt_config(Rs__RecoveryRestore *restore, Rs__ContainerConfig *config,
-                                struct arena *arena);
-/* The same for a version of 'from' that goes into 'to'. -ENODATA: its KMS key is gone. */
+/* Turns the saved documents into those of a new bucket of this name, and notes what is left out. */
+WAITS int bucket_restore_adapt_documents(struct bucket_restore *br, const char *bucket,
+                                         Rs__ContainerConfig *config, struct error *err);
+/* The same for the whole configuration, and the bucket that the restore makes. */
+WAITS int bucket_restore_adapt_config(struct bucket_restore *br, Rs__ContainerConfig *config,
+                                      struct error *err);
+/* For a live object. -ENOKEY: its KMS key cannot be used. '*ret_foreign': that key is another project's. */
+WAITS int bucket_restore_check_key(struct bucket_restore *br, const struct container *container,
+                                   struct slice name, const Rs__Encryption *e, struct arena *arena,
+                                   bool *ret_foreign, struct error *err);
+/* Keeps an encrypted version's keys bound to the container of this ID and name, although it goes into 'to'. */
+void bucket_bind_encryption(Rs__ObjectMeta *meta, ProtobufCBinaryData id, ProtobufCBinaryData name,
+                            const struct container *to);
+/* Adapts a version of 'from' that goes into 'to'. -ENODATA: its KMS key is disabled or destroyed. */
 WAITS int bucket_restore_adapt_version(struct bucket_restore *br, const Rs__ProtectedBucket *from,
                                        const struct container *to, struct stored_version *version,
                                        struct arena *arena, struct error *err);
 
+/* bucket_restore_seal.c: as stored_version_put(), within the quota and under the bucket's default encryption. */
+WAITS int bucket_restore_put(struct bucket_restore *br, struct container *to, struct bucket_version *version,
+                             struct arena *arena, struct error *err);
+
 /* bucket_restore_segments.c. Gives a Swift large object its segments, and makes the version and its bytes name them.
  * -ENODATA: the large object would not be whole. */
-WAITS int bucket_restore_segments(struct bucket_restore *br, struct stored_version *version,
-                                  struct stored_source *io_source, struct arena *arena, struct error *err);
+WAITS int bucket_restore_segments(struct bucket_restore *br, struct bucket_version *version,
+                                  struct arena *arena, struct error *err);
+/* After the walk over the bucket: the same for the held segments that the walk was to bring. */
+WAITS int bucket_restore_own_segments(struct bucket_restore *br, struct bucket_version *version,
+                                      struct arena *arena, struct error *err);
+/* Does the live object read as the saved segment does? */
+bool bucket_segment_matches(const Rs__ObjectMeta *live, const Rs__ObjectMeta *saved);
 
 #endif

@@ -63,8 +63,8 @@ static void rename_resources(json_t *arns, const char *bucket)
 }
 
 /* Deny statements always stay, or the copy would show readers and IAM users what the original hides. */
-int bucket_restore_adapt_policy(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
-                                struct arena *arena)
+static int adapt_policy(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
+                        struct arena *arena)
 {
     json_t *policy = json_loadb((const char *)document->value.data, document->value.len, 0, NULL);
     json_t *statements = member_as_list(policy, "Statement");
@@ -99,16 +99,40 @@ static bool grants_to_others(const Rs__MetaItem *document, struct arena *arena)
     return acl == NULL;
 }
 
+/* A bucket whose default key is deleted would take no objects. */
+WAITS static int adapt_default_key(struct bucket_restore *br, Rs__ContainerConfig *config,
+                                   Rs__MetaItem *document, struct error *err)
+{
+    const struct default_encryption e = container_encryption(&(struct container){.config = config});
+    bool replaces = bucket_restore_changes_project(br->record);
+    struct kms_key key;
+
+    if (e.kind != ENCRYPTION_KMS)
+        return 0;
+    if (!replaces && e.key_id.size) {
+        int rc = kms_find(br->cloud->services->kms, slice_str(br->record->project_id), e.key_id, true,
+                          br->attempt->arena, &key, err);
+
+        if (rc < 0)
+            return rc;
+        replaces = rc || key.record->state == RS__KMS_KEY__STATE__PENDING_DELETION;
+        if (replaces)
+            restore_add_note(br->attempt->arena, br->record,
+                             "The default KMS key is deleted, so alias/aws/s3 replaces it.");
+    }
+    if (replaces)
+        document->value = pb_data(SLICE(DEFAULT_KMS_KEY));
+    return 0;
+}
+
 /* An empty value leaves the document out. */
-static int adapt_document(Rs__RecoveryRestore *restore, Rs__MetaItem *document, struct arena *arena)
+static int adapt_document(Rs__RecoveryRestore *restore, const char *bucket, Rs__MetaItem *document,
+                          struct arena *arena)
 {
     struct slice name = pb_slice(document->name);
 
     if (slice_is(name, "policy"))
-        return bucket_restore_adapt_policy(restore, restore->name, document, arena);
-    if (slice_is(name, "encryption") && bucket_restore_changes_project(restore) &&
-        memmem(document->value.data, document->value.len, "aws:kms", strlen("aws:kms")))
-        document->value = pb_data(SLICE(DEFAULT_KMS_KEY));
+        return adapt_policy(restore, bucket, document, arena);
     if (slice_is(name, "lifecycle") && restore->job->all_settings)
         restore_add_note(
             arena, restore,
@@ -121,20 +145,35 @@ static int adapt_document(Rs__RecoveryRestore *restore, Rs__MetaItem *document, 
     return 0;
 }
 
-int bucket_restore_adapt_config(Rs__RecoveryRestore *restore, Rs__ContainerConfig *config,
-                                struct arena *arena)
+int bucket_restore_adapt_documents(struct bucket_restore *br, const char *bucket, Rs__ContainerConfig *config,
+                                   struct error *err)
 {
-    size_t documents = 0, items = 0;
+    size_t documents = 0;
 
     for (size_t i = 0; i < config->n_documents; i++) {
-        int rc = adapt_document(restore, config->documents[i], arena);
+        Rs__MetaItem *document = config->documents[i];
+        int rc = slice_is(pb_slice(document->name), "encryption")
+                     ? adapt_default_key(br, config, document, err)
+                     : adapt_document(br->record, bucket, document, br->attempt->arena);
 
         if (rc)
             return rc;
-        if (config->documents[i]->value.len)
-            config->documents[documents++] = config->documents[i];
+        if (document->value.len)
+            config->documents[documents++] = document;
     }
     config->n_documents = documents;
+    return 0;
+}
+
+int bucket_restore_adapt_config(struct bucket_restore *br, Rs__ContainerConfig *config, struct error *err)
+{
+    Rs__RecoveryRestore *restore = br->record;
+    struct arena *arena = br->attempt->arena;
+    size_t items = 0;
+    int rc = bucket_restore_adapt_documents(br, restore->name, config, err);
+
+    if (rc)
+        return rc;
     config->name = pb_data(slice_str(restore->name));
     config->created_us = config->modified_us = config->state_us = (uint64_t)restore->created_at;
     if (restore->job->all_settings)
@@ -176,30 +215,52 @@ static void drop_grants(Rs__ObjectMeta *meta, const char *project)
 }
 
 /* SSE-C leaves no way to wrap a key anew, so every kind stays bound to the container in which it was encrypted. */
-WAITS static int adapt_encryption(struct bucket_restore *br, const Rs__ProtectedBucket *from,
-                                  const struct container *to, struct stored_version *v, struct arena *arena,
-                                  struct error *err)
+void bucket_bind_encryption(Rs__ObjectMeta *meta, ProtobufCBinaryData id, ProtobufCBinaryData name,
+                            const struct container *to)
+{
+    Rs__Encryption *e = meta->encryption;
+
+    if (e == NULL || e->bound_container.len || container_has_id(to, id))
+        return;
+    e->bound_container = id;
+    if (e->bound_bucket.len == 0)
+        e->bound_bucket = name;
+}
+
+int bucket_restore_check_key(struct bucket_restore *br, const struct container *container, struct slice name,
+                             const Rs__Encryption *e, struct arena *arena, bool *ret_foreign,
+                             struct error *err)
+{
+    struct kms_restore_plan plan;
+    struct error why = {0};
+
+    if (e == NULL || e->kind != ENCRYPTION_KMS)
+        return 0;
+    int rc = kms_object_plan_restore(br->cloud->services->kms, br->record->project_id, container, name, e,
+                                     arena, &plan, &why);
+    if (rc < 0)
+        return error_set(err, rc, "%s", why.text);
+    *ret_foreign = rc == 0 && !plan.may_hand_over;
+    return rc || !plan.usable ? -ENOKEY : 0;
+}
+
+/* An object whose key its new owner cannot use comes under that owner's key for S3. */
+WAITS static int adapt_kms_key(struct bucket_restore *br, const struct container *to,
+                               struct stored_version *v, struct arena *arena, struct error *err)
 {
     Rs__Encryption *e = v->meta->encryption;
     struct kms *kms = br->cloud->services->kms;
-    struct kms_key key;
+    struct kms_restore_plan plan;
+    int rc = kms_object_plan_restore(kms, br->record->job->source_project, to, v->name, e, arena, &plan, err);
 
-    if (e->bound_container.len == 0 && !container_has_id(to, from->container)) {
-        e->bound_container = from->container;
-        if (e->bound_bucket.len == 0)
-            e->bound_bucket = from->name;
-    }
-    if (e->kind != ENCRYPTION_KMS)
-        return 0;
-    int rc = kms_find_by_blob(kms, pb_slice(e->kms_blob), arena, &key, err);
-    if (rc == 0 && bucket_restore_changes_project(br->record) &&
-        strcmp(key.record->project, from->project_id) == 0)
+    if (rc)
+        return rc > 0 ? -ENODATA : rc;
+    if (plan.may_hand_over && (!plan.usable || bucket_restore_changes_project(br->record)))
         rc = kms_object_hand_over(kms, slice_str(br->record->project_id), to, v->name, e, arena, err);
-    else if (rc == 0 && kms_usable(&key, err) != 0)
-        restore_add_note(br->attempt->arena, br->record,
-                         "Some objects can be read only once KMS key %s is enabled.", key.record->id);
-    if (rc == KMS_NOT_FOUND)
-        return error_set(err, -ENODATA, "its KMS key is deleted");
+    if (rc == 0 && !plan.usable)
+        restore_add_note(
+            br->attempt->arena, br->record,
+            "KMS key %s is deleted or pending deletion, so its objects have the key alias/aws/s3.", plan.id);
     return rc > 0 ? -E_UNAVAILABLE : rc;
 }
 
@@ -224,5 +285,11 @@ int bucket_restore_adapt_version(struct bucket_restore *br, const Rs__ProtectedB
         meta->retain_until_us = 0;
         meta->legal_hold = false;
     }
-    return meta->encryption ? adapt_encryption(br, from, to, v, arena, err) : 0;
+    if (br->record->in_place && (int64_t)meta->retain_until_us <= env_wall(br->cloud->env) / NS_PER_US) {
+        meta->lock_mode = LOCK_NONE; /* So that the bucket's default retention applies. */
+        meta->retain_until_us = 0;
+    }
+    bucket_bind_encryption(meta, from->container, from->name, to);
+    return meta->encryption && meta->encryption->kind == ENCRYPTION_KMS ? adapt_kms_key(br, to, v, arena, err)
+                                                                        : 0;
 }

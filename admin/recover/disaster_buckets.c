@@ -2,8 +2,13 @@
 #include "base/flow_usage.h"
 #include "admin/recover/disaster_private.h"
 #include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/kms/deleted.h"
+#include "proxy/object/manifest.h"
 #include "proxy/object/stored.h"
 #include "proxy/s3/lifecycle_index.h"
+
+#define LARGE_OBJECTS                                                                                        \
+    "large-objects" /* A kind that is wanted: a series with only the snapshot that came back. */
 
 enum { LOSSES_SHOWN = 1000 /* Versions of one bucket that get a finding of their own. */ };
 
@@ -47,7 +52,9 @@ struct bucket_return {
     struct bucket_series series;
     const char *name; /* PROJECT/BUCKET */
     size_t snapshot;  /* The newest that can be read. */
-    uint64_t losses;
+    struct container *container;
+    uint64_t losses, keyless; /* Versions; those whose KMS key is deleted. */
+    bool has_manifests;
     bool more_lost;    /* The finding for the losses that have none of their own is written. */
     bool newer_failed; /* A newer series of the name did not return. */
 };
@@ -185,11 +192,61 @@ WAITS static int report_loss(void *ctx, struct slice name, const char *version, 
         br->r, &(struct finding){"object", protection_text(arena, slice_str(id)), "", NOT_RETURNED}, why);
 }
 
+/* An object under a deleted key comes back as it was, since a recovery must not undo the deletion. */
+WAITS static int place_version(void *ctx, struct bucket_version *version, struct arena *arena,
+                               struct error *err)
+{
+    struct bucket_return *br = ctx;
+    const Rs__Encryption *e = version->stored.meta->encryption;
+    struct kms_key key;
+
+    br->has_manifests |= version->large || manifest_kind(version->stored.meta) != MANIFEST_NONE;
+    if (e && e->kind == ENCRYPTION_KMS) {
+        int rc = kms_find_for_restore(br->r->cloud->services->kms, pb_slice(e->kms_blob), arena, &key, err);
+
+        if (rc < 0)
+            return rc;
+        br->keyless += rc || key.record->deleted_s;
+    }
+    return stored_version_place(br->series.objects, br->container, &version->stored, version->newest,
+                                version->source, err);
+}
+
+WAITS static int want_large_objects(struct bucket_return *br)
+{
+    struct returning *r = br->r;
+    Rs__ProtectedBucket b = *br->series.record;
+
+    b.snapshots += br->snapshot;
+    b.n_snapshots = 1;
+    const char *key = arena_printf(&r->arena, DISASTER_WANTED LARGE_OBJECTS "/%s", r->id);
+    struct slice value = record_pack(&r->arena, &b.base);
+    return key && value.data ? control_put(r->cloud->control, slice_str(key), value, NULL) : -ENOMEM;
+}
+
+WAITS static int report_flaws(struct bucket_return *br)
+{
+    struct returning *r = br->r;
+    int rc = br->has_manifests ? want_large_objects(br) : 0;
+
+    if (rc == 0 && !br->series.record->snapshots[br->snapshot]->consistent)
+        rc = disaster_report(
+            r, &(struct finding){"bucket", r->id, br->name, "inconsistent"},
+            "its backup was read from the live bucket, and may lack objects that were renamed meanwhile");
+    if (rc || br->keyless == 0)
+        return rc;
+    const char *why = arena_printf(&r->arena, "the KMS keys of %llu of its objects are deleted",
+                                   (unsigned long long)br->keyless);
+    return why ? disaster_report(r, &(struct finding){"bucket", r->id, br->name, "unreadable"}, why)
+               : -ENOMEM;
+}
+
 /* Lifecycle rules start last: they would take a delete marker whose versions are still to come for an expired one. */
 WAITS static int fill(struct bucket_return *br)
 {
     struct protection *pr = br->r->cloud->services->protection;
-    const struct bucket_loader loader = {.moved = count_bytes, .lost = report_loss, .ctx = br};
+    const struct bucket_loader loader = {
+        .moved = count_bytes, .lost = report_loss, .place = place_version, .ctx = br};
     const Rs__ProtectedBucket *b = br->series.record;
     struct returning *r = br->r;
     struct container *c = NULL;
@@ -201,13 +258,16 @@ WAITS static int fill(struct bucket_return *br)
         rc = error_set(&r->err, -EEXIST, "a newer container has its name");
     struct flow former = task_set_flow(flow_for_subject(r->cloud->env, task_flow(), slice_str(b->project_id),
                                                         FLOW_SUBJECT_BUCKET, pb_slice(b->name)));
+    br->container = c;
     if (rc == 0)
         rc = bucket_backup_load(&br->series, b->snapshots[br->snapshot], c, &loader, &r->err);
     task_set_flow(former);
     if (rc == 0 && container_document(c, SLICE("lifecycle")).size)
         rc = lifecycle_index_add(r->cloud->services->objects, c->account, c->name, protection_deadline(pr),
                                  &r->arena, &r->err);
-    container_unref(c);
+    br->container = container_unref(c);
+    if (rc == 0)
+        rc = report_flaws(br);
     int64_t saved_at = br->snapshot ? b->snapshots[br->snapshot]->taken_at : b->current_at;
     if (rc || (rc = disaster_report_returned(r, br->name, saved_at)) != 0)
         return rc;
@@ -253,6 +313,29 @@ WAITS static int disaster_bucket(struct returning *r)
     return rc ? rc : protection_edit(pr, PROTECTED_BUCKET, b->id, set_present, NULL);
 }
 
+/* Any bucket of the project may have segments. */
+WAITS static int disaster_large_objects(struct returning *r)
+{
+    struct bucket_return br;
+    struct fates buckets;
+    int rc = open_return(r, &br);
+
+    if (rc)
+        return rc;
+    json_t *ids = json_array();
+    MIRROR_EACH_BY(record, &r->cloud->services->protection->mirror, PROTECTED_BUCKET, "project_id",
+                   br.series.record->project_id)
+        json_array_append_new(ids, json_string(PROTECTED_BUCKET_OF(record)->id));
+    rc = read_fates(r, ids, &buckets);
+    if (rc || buckets.wanted)
+        return rc ? rc : -EAGAIN;
+    rc = disaster_complete_large_objects(r, &br.series, br.name);
+    if (!disaster_is_final(r, rc))
+        return rc;
+    return disaster_report(r, &(struct finding){"objects", r->id, br.name, "incomplete"},
+                           disaster_cause(r, rc));
+}
+
 /* --- Volume backups in the cluster. --- */
 
 /* The bucket's backup may have caught it unfinished, so it is verified. */
@@ -291,5 +374,6 @@ WAITS static int disaster_local_backup(struct returning *r)
 const struct disaster_step disaster_bucket_steps[] = {{"account", disaster_account, false},
                                                       {"bucket", disaster_bucket_settings, true},
                                                       {"bucket", disaster_bucket, false},
+                                                      {LARGE_OBJECTS, disaster_large_objects, false},
                                                       {"volume-backup", disaster_local_backup, false},
                                                       {0}};

@@ -39,6 +39,11 @@ WAITS int disaster_await_fills(struct returning *r);
 /* disaster_disks.c: counts a fill in the recovery's progress. */
 WAITS int disaster_count_fill(struct returning *r, const char *disk_id, uint64_t done_bytes);
 
+/* disaster_segments.c: for the series' first snapshot, whose bucket is back. Reports what does not read whole. */
+struct bucket_series;
+WAITS int disaster_complete_large_objects(struct returning *r, const struct bucket_series *series,
+                                          const char *name);
+
 /* disaster_report.c */
 WAITS int disaster_report(struct returning *r, const struct finding *finding, const char *why);
 /* Reports that the thing itself did not return, and keeps that for later recoveries. */

@@ -37,12 +37,14 @@ static void list_series(const Rs__ProtectedBucket *b, backup_visit visit, void *
         const Rs__BucketSnapshotRef *ref = entry.part = b->snapshots[i];
 
         protection_name_snapshot(ref, entry.id);
-        entry.status = ref->damaged_at ? "incomplete" : "available";
-        entry.fail_reason =
-            ref->damaged_at ? "Some of its data is damaged. A restore takes the rest." : b->check_failure;
+        bool whole = !ref->damaged_at && !ref->unreadable[0];
+        entry.status = whole ? "available" : "incomplete";
+        entry.fail_reason = whole ? b->check_failure : ref->unreadable;
+        if (ref->damaged_at)
+            entry.fail_reason = "Some of its data is damaged. A restore takes the rest.";
         entry.taken_at = ref->taken_at;
         entry.keep_until = ref->keep_until;
-        entry.verified_at = b->verified_at > ref->taken_at && !ref->damaged_at ? b->verified_at : 0;
+        entry.verified_at = b->verified_at > ref->taken_at && whole ? b->verified_at : 0;
         entry.bytes = ref->bytes;
         visit(ctx, &entry);
     }

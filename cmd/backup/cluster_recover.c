@@ -309,18 +309,23 @@ static int print_result(struct recovering *x)
     if (client_call(c, "GET", "/restore-report", NULL, &report))
         return client_failed(c);
     const json_t *findings = json_object_get(report, "findings");
-    size_t count = json_array_size(findings), losses = 0;
-    /* Most clouds have something in the recycle bin, which must not fail each rehearsal. */
-    for (size_t i = 0; i < count; i++)
-        losses += strcmp(string_of(json_array_get(findings, i), "outcome"), "deleted") != 0;
+    size_t count = json_array_size(findings), binned = 0, doubts = 0;
+    /* Most clouds have something in the recycle bin, and no backup of 0.4 is consistent. Neither is a known loss. */
+    for (size_t i = 0; i < count; i++) {
+        binned += strcmp(string_of(json_array_get(findings, i), "outcome"), "deleted") == 0;
+        doubts += strcmp(string_of(json_array_get(findings, i), "outcome"), "inconsistent") == 0;
+    }
+    size_t losses = count - binned - doubts;
+    const char *verdict =
+        doubts ? "all backups were read, but not all are consistent" : "everything has returned";
     if (!c->json)
         backup_print_returned(report);
     if (c->json)
         print_json(report);
     else
         printf("the %s has ended: %s\n", x->restore.rehearsal ? "rehearsal" : "recovery",
-               losses ? "the following did not return, or not as it was" : "everything has returned");
-    if (!c->json && count && !losses)
+               losses ? "the following did not return, or not as it was" : verdict);
+    if (!c->json && binned && binned == count)
         printf("the recycle bin has no backup, and held the following:\n");
     for (size_t i = 0; i < count && !c->json; i++)
         backup_print_finding(json_array_get(findings, i));

@@ -17,6 +17,7 @@ enum {
 };
 
 struct job_lock;
+struct kms;
 struct recovery_sealer;
 struct targets;
 
@@ -45,7 +46,9 @@ struct bucket_saved {
     uint64_t repaired;     /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
     bool consistent;    /* It is a state that the container had. */
-    bool cuts_broke;    /* No cut lasted, so the live container was walked. */
+    Rs__BucketSummary summary;
+    bool summarized; /* That is of all its pages. */
+    bool cuts_broke; /* No cut lasted, so the live container was walked. */
 };
 struct bucket_saver {
     struct slice left_out; /* Names that begin so are not saved, unless it is empty. */
@@ -59,6 +62,10 @@ struct bucket_saver {
     bool (*others_wait)(
         void *ctx); /* True ends a long backup with -EINPROGRESS. It resumes from its draft. */
     void *ctx;
+    /* Opens the manifests of large objects. NULL: a node runs release 0.5, whose backups would forget segments. */
+    struct kms *kms;
+    uint64_t
+        changed_bits;   /* Of the names of the account's containers that may have changed since the base. */
     bool lists_all;     /* The change logs are not trusted. */
     bool doubts_target; /* The target may lack anything that the record's snapshots need. */
 };
@@ -76,10 +83,34 @@ struct bucket_selection {
 };
 bool bucket_selection_has(struct bucket_selection selection, struct slice name);
 
+struct bucket_loading;
+/* A version that is being loaded. */
+struct bucket_version {
+    struct stored_version stored;
+    struct stored_source source;
+    bool newest;
+    const Rs__BucketLargeObject *large; /* Or NULL. */
+    struct bucket_loading *loading;
+};
+static inline bool bucket_version_has_segments(const struct bucket_version *version)
+{
+    return version->large && version->large->n_homes;
+}
+/* For a loader's 'place': visits the segments that the backup holds for the version, several at a time.
+ * -ENODATA: one of them is damaged. */
+typedef WAITS int bucket_segment_visit(void *ctx, const Rs__BucketSegments *home,
+                                       struct bucket_version *segment, struct arena *arena,
+                                       struct error *err);
+WAITS int bucket_version_each_segment(const struct bucket_version *version, bucket_segment_visit *visit,
+                                      void *ctx, struct error *err);
+
 struct bucket_loader {
     void (*moved)(void *ctx, uint64_t bytes);
     /* What cannot be read. An empty name stands for a page of versions. Its error ends the load. */
     WAITS int (*lost)(void *ctx, struct slice name, const char *version, const char *why);
+    /* May change the version. -ENODATA makes it a lost one, for which a delete marker stands in unless the load's
+     * container is NULL. */
+    WAITS int (*place)(void *ctx, struct bucket_version *version, struct arena *arena, struct error *err);
     void *ctx;
 
     /* The rest is optional. */
@@ -88,10 +119,8 @@ struct bucket_loader {
         expects_damage; /* Wrong bytes are read again without a pause, if the target answers well otherwise. */
     uint32_t first_page;    /* Where an earlier load has stopped, */
     struct slice last_name; /* and the last name that it had read. */
-    /* Stands in for stored_version_place(), and may change the version. With it, the load's container may be NULL,
-     * and then no delete marker stands in for a lost version. -ENODATA makes the version a lost one. */
-    WAITS int (*place)(void *ctx, struct stored_version *version, bool newest, struct stored_source source,
-                       struct arena *arena, struct error *err);
+    /* False passes over a page or a node. With it, only static manifests have bytes, and 'first_page' is 0. */
+    bool (*wants)(void *ctx, const Rs__BucketChild *child);
     /* 'page' is NULL if the pages up to that number are lost. */
     WAITS int (*page_done)(void *ctx, uint32_t number, const Rs__BucketPage *page, struct error *err);
 };

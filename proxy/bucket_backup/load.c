@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
+#include "base/task_each.h"
 #include "proxy/bucket_backup/fetch.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/replication.h"
@@ -13,6 +14,7 @@ enum {
     CHUNKS_BYTES = 96 * 1024 * 1024,
     MANIFEST_BYTES =
         CHUNKS_BYTES / 4, /* What a manifest counts as, since its segments may take a load of their own. */
+    SEGMENTS_AT_ONCE = MANIFEST_BYTES / CHUNK_BYTES,
     AHEAD_BYTES = 48 * 1024 * 1024, /* Of the pages and packs that are read ahead. */
     AHEAD_SHARE =
         4, /* Nor more than this fraction of what was loaded, since the end of a turn wastes them. */
@@ -27,7 +29,7 @@ struct ahead {
     struct error lost;
 };
 
-struct loading {
+struct bucket_loading {
     struct series series;
     struct container *container;
     const struct bucket_loader *loader;
@@ -43,7 +45,7 @@ struct loading {
 /* --- One version. --- */
 
 struct reading {
-    struct loading *loading;
+    struct bucket_loading *loading;
     const Rs__BucketVersion *version;
     uint64_t given, asked; /* Chunks. */
     uint32_t spare;        /* The chunks beyond one that it has room for. */
@@ -108,7 +110,7 @@ WAITS static int next_bytes(void *ctx, struct slice *ret_bytes, struct error *er
 }
 
 /* A delete marker stands in for a lost current version, since an older one would pass for current otherwise. */
-WAITS static int place_marker(struct loading *l, const struct stored_version *lost, struct error *err)
+WAITS static int place_marker(struct bucket_loading *l, const struct stored_version *lost, struct error *err)
 {
     Rs__ObjectMeta meta = RS__OBJECT_META__INIT;
     const struct stored_version marker = {.name = lost->name, .meta = &meta};
@@ -123,42 +125,56 @@ WAITS static int place_marker(struct loading *l, const struct stored_version *lo
                                 err);
 }
 
-WAITS static int load_version(struct loading *l, const Rs__BucketVersion *entry, bool newest,
+static int open_version(struct reading *r, bool newest, struct arena *arena, struct bucket_version *ret,
+                        struct error *err)
+{
+    const Rs__BucketVersion *entry = r->version;
+
+    *ret = (struct bucket_version){
+        .stored = {.name = pb_slice(entry->name),
+                   .meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(entry->meta)),
+                   .size = entry->size,
+                   .expires_s = entry->expires_s},
+        .source = {.next = next_bytes, .ctx = r},
+        .newest = newest,
+        .large = entry->large,
+        .loading = r->loading};
+    if (entry->parts.len)
+        ret->stored.parts = RECORD_UNPACK(arena, rs__part_table, pb_slice(entry->parts));
+    if (ret->stored.meta == NULL || (entry->parts.len && ret->stored.parts == NULL))
+        return error_set(err, -ENOMEM, "out of memory");
+    return 0;
+}
+
+WAITS static int load_version(struct bucket_loading *l, const Rs__BucketVersion *entry, bool newest,
                               struct arena *arena, struct error *err)
 {
-    struct stored_version v = {.name = pb_slice(entry->name),
-                               .meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(entry->meta)),
-                               .size = entry->size,
-                               .expires_s = entry->expires_s};
     struct reading r = {.loading = l, .version = entry};
-    char version[VERSION_TEXT_MAX + 1] = "";
+    char text[VERSION_TEXT_MAX + 1] = "";
+    struct bucket_version version;
+    const struct stored_version *v = &version.stored;
 
-    if (entry->parts.len)
-        v.parts = RECORD_UNPACK(arena, rs__part_table, pb_slice(entry->parts));
-    if (v.meta == NULL || (entry->parts.len && v.parts == NULL))
-        return error_set(err, -ENOMEM, "out of memory");
-    uint64_t room = v.size < CHUNK_BYTES ? v.size : CHUNK_BYTES;
-    if (l->loader->place && manifest_kind(v.meta) != MANIFEST_NONE)
+    if (open_version(&r, newest, arena, &version, err))
+        return -ENOMEM;
+    uint64_t room = v->size < CHUNK_BYTES ? v->size : CHUNK_BYTES;
+    if (manifest_kind(v->meta) != MANIFEST_NONE)
         room = MANIFEST_BYTES;
     int rc = credit_take(&l->chunks, room, TASK_FOREVER);
     if (rc)
         return rc;
     fetches_init(&r.chunks, &l->series);
-    const struct stored_source source = {.next = next_bytes, .ctx = &r};
-    rc = l->loader->place
-             ? l->loader->place(l->loader->ctx, &v, newest, source, arena, err)
-             : stored_version_place(l->series.of->objects, l->container, &v, newest, source, err);
+    rc = l->loader->place(l->loader->ctx, &version, arena, err);
     fetches_done(&r.chunks);
     credit_give(&l->chunks, room + (uint64_t)r.spare * CHUNK_BYTES);
-    if (!r.damaged && !(l->loader->place && rc == -ENODATA))
+    if (!r.damaged && rc != -ENODATA)
         return rc;
-    const char *id = arena_str(arena, version_text(v.meta, version));
-    rc = id ? l->loader->lost(l->loader->ctx, v.name, id, err->text) : -ENOMEM;
-    return rc == 0 && newest ? place_marker(l, &v, err) : rc;
+    const char *id = arena_str(arena, version_text(v->meta, text));
+    rc = id ? l->loader->lost(l->loader->ctx, v->name, id, err->text) : -ENOMEM;
+    return rc == 0 && newest ? place_marker(l, v, err) : rc;
 }
 
 /* The newer versions of the name were in a page that is lost. */
-WAITS static int hide_name(struct loading *l, const Rs__BucketVersion *entry, struct arena *arena,
+WAITS static int hide_name(struct bucket_loading *l, const Rs__BucketVersion *entry, struct arena *arena,
                            struct error *err)
 {
     const Rs__ObjectMeta *older = RECORD_UNPACK(arena, rs__object_meta, pb_slice(entry->meta));
@@ -174,9 +190,58 @@ WAITS static int hide_name(struct loading *l, const Rs__BucketVersion *entry, st
     return place_marker(l, &(struct stored_version){.name = pb_slice(entry->name), .meta = &meta}, err);
 }
 
+/* --- The segments of a large object, which use their manifest's room. --- */
+
+struct segment_visits {
+    struct bucket_loading *loading;
+    const Rs__BucketSegments *home;
+    bucket_segment_visit *visit;
+    void *ctx;
+    int rc;
+    struct error *err;
+};
+
+WAITS static void load_segment(void *arg, uint32_t at)
+{
+    struct segment_visits *visits = arg;
+    struct reading r = {.loading = visits->loading, .version = visits->home->versions[at]};
+    struct bucket_version segment;
+    struct error err = {0};
+    struct arena arena;
+
+    if (visits->rc)
+        return;
+    arena_init(&arena, SERIES_ARENA);
+    fetches_init(&r.chunks, &r.loading->series);
+    int rc = open_version(&r, true, &arena, &segment, &err);
+    if (rc == 0)
+        rc = visits->visit(visits->ctx, visits->home, &segment, &arena, &err);
+    fetches_done(&r.chunks);
+    credit_give(&r.loading->chunks, (uint64_t)r.spare * CHUNK_BYTES);
+    arena_done(&arena);
+    if (visits->rc == 0 && r.damaged)
+        visits->rc = error_set(visits->err, -ENODATA, "a segment in '%.*s' is damaged in the backup",
+                               SLICE_ARG(pb_slice(visits->home->name)));
+    else if (visits->rc == 0 && rc)
+        visits->rc = error_set(visits->err, rc, "%s", err.text[0] ? err.text : error_text(rc));
+}
+
+int bucket_version_each_segment(const struct bucket_version *version, bucket_segment_visit *visit, void *ctx,
+                                struct error *err)
+{
+    struct segment_visits visits = {.loading = version->loading, .visit = visit, .ctx = ctx, .err = err};
+
+    for (size_t i = 0; visits.rc == 0 && version->large && i < version->large->n_homes; i++) {
+        visits.home = version->large->homes[i];
+        task_each(version->loading->series.env->sched, "segments", (uint32_t)visits.home->n_versions,
+                  SEGMENTS_AT_ONCE, load_segment, &visits);
+    }
+    return task_cancelled() ? -ECANCELED : visits.rc;
+}
+
 /* --- Pages. --- */
 
-static struct slice name_at(const struct loading *l, size_t at)
+static struct slice name_at(const struct bucket_loading *l, size_t at)
 {
     return pb_slice(l->page->versions[at]->name);
 }
@@ -184,7 +249,7 @@ static struct slice name_at(const struct loading *l, size_t at)
 /* Does nothing unless the name's versions begin at 'at'. */
 WAITS static void load_name(void *arg, uint32_t at)
 {
-    struct loading *l = arg;
+    struct bucket_loading *l = arg;
     struct slice name = name_at(l, at);
 
     if ((at > 0 && slice_equal(name_at(l, at - 1), name)) ||
@@ -213,7 +278,16 @@ WAITS static int ask_for_pack(struct ahead *page, const Rs__BucketData *data, st
     return fetches_add(&page->objects, data->id.data, data->size, err);
 }
 
-WAITS static int load_page(struct loading *l, struct ahead *page, struct arena *arena, struct error *err)
+static bool is_static_manifest(const Rs__BucketVersion *entry, struct arena *arena)
+{
+    const Rs__ObjectMeta *meta =
+        entry->pack ? RECORD_UNPACK(arena, rs__object_meta, pb_slice(entry->meta)) : NULL;
+
+    return meta && meta->manifest;
+}
+
+WAITS static int load_page(struct bucket_loading *l, struct ahead *page, struct arena *arena,
+                           struct error *err)
 {
     struct slice plain = SLICE_NONE;
     int rc = page->objects.first ? fetch_wait(page->objects.first, &plain, &page->lost) : -E_CORRUPT;
@@ -226,7 +300,8 @@ WAITS static int load_page(struct loading *l, struct ahead *page, struct arena *
     if ((l->page = RECORD_UNPACK(arena, rs__bucket_page, plain)) == NULL)
         return error_set(err, -ENOMEM, "out of memory");
     for (size_t i = 0; rc == 0 && i < l->page->n_versions; i++)
-        if (bucket_selection_has(l->loader->selection, name_at(l, i)))
+        if (bucket_selection_has(l->loader->selection, name_at(l, i)) &&
+            (!l->loader->wants || is_static_manifest(l->page->versions[i], arena)))
             rc = ask_for_pack(page, l->page->versions[i]->pack, err);
     if (rc || l->page->n_versions == 0)
         return rc;
@@ -240,10 +315,10 @@ WAITS static int load_page(struct loading *l, struct ahead *page, struct arena *
 /* --- Reading ahead. --- */
 
 /* The packs of a page that is selected in part wait until the page shows which of them are needed. */
-WAITS static int ask_for_page(struct loading *l, struct ahead *page, const Rs__BucketChild *child,
+WAITS static int ask_for_page(struct bucket_loading *l, struct ahead *page, const Rs__BucketChild *child,
                               struct error *err)
 {
-    bool whole = bucket_selection_has(l->loader->selection, pb_slice(child->first)) &&
+    bool whole = !l->loader->wants && bucket_selection_has(l->loader->selection, pb_slice(child->first)) &&
                  bucket_selection_has(l->loader->selection, pb_slice(child->last));
     int rc = fetches_add(&page->objects, child->id.data, child->size, err);
 
@@ -257,12 +332,31 @@ WAITS static int ask_for_page(struct loading *l, struct ahead *page, const Rs__B
     return rc;
 }
 
-WAITS static int read_ahead(struct loading *l, struct slice from, struct error *err)
+/* As tree_seek(), past the children that the loader does not want. */
+WAITS static int seek_wanted(struct bucket_loading *l, struct slice from, struct error *err)
+{
+    const struct bucket_loader *loader = l->loader;
+
+    for (const Rs__BucketChild *child; loader->wants && (child = tree_peek(&l->cursor)) != NULL;) {
+        if (!loader->wants(loader->ctx, child)) {
+            tree_skip(&l->cursor);
+            continue;
+        }
+        if (child->height == 0)
+            return 0;
+        int rc = tree_descend(&l->cursor, err);
+        if (rc)
+            return rc;
+    }
+    return tree_seek(&l->cursor, loader->first_page, from, err);
+}
+
+WAITS static int read_ahead(struct bucket_loading *l, struct slice from, struct error *err)
 {
     for (; l->ahead_bytes < AHEAD_BYTES && l->ahead_bytes <= l->loaded_bytes / AHEAD_SHARE;
          from = SLICE_NONE) {
         struct error why = {0};
-        int rc = tree_seek(&l->cursor, l->loader->first_page, from, &why);
+        int rc = seek_wanted(l, from, &why);
         const Rs__BucketChild *child = tree_peek(&l->cursor);
 
         if (rc && rc != -E_CORRUPT)
@@ -285,7 +379,7 @@ WAITS static int read_ahead(struct loading *l, struct slice from, struct error *
     return 0;
 }
 
-WAITS static void drop_page(struct loading *l)
+WAITS static void drop_page(struct bucket_loading *l)
 {
     struct ahead *page = l->first;
 
@@ -301,7 +395,7 @@ WAITS static void drop_page(struct loading *l)
 int bucket_backup_load(const struct bucket_series *series, const Rs__BucketSnapshotRef *ref,
                        struct container *container, const struct bucket_loader *loader, struct error *err)
 {
-    struct loading l = {.container = container, .loader = loader, .end = &l.first};
+    struct bucket_loading l = {.container = container, .loader = loader, .end = &l.first};
     struct slice from = loader->first_page ? SLICE_NONE : loader->selection.prefix;
     struct arena arena;
 

@@ -17,7 +17,7 @@ enum {
 };
 
 /* Each backup of so small a bucket asks the target for all that it needs. */
-enum { TINY_VERSIONS = 64, TINY_BYTES = 64 * 1024 * 1024 };
+enum { TINY_VERSIONS = 64, TINY_BYTES = 64 * 1024 * 1024, TINY_OBJECTS = 128 };
 
 /* --- The cut. --- */
 
@@ -141,7 +141,7 @@ static void plan_probes(struct saving *s, const Rs__ProtectedBucket *record)
 {
     const Rs__BucketSnapshotRef *newest = record->n_snapshots ? record->snapshots[0] : NULL;
     bool tiny = newest && newest->versions <= TINY_VERSIONS && newest->bytes <= TINY_BYTES &&
-                s->base->record->draft_end.len == 0;
+                newest->objects <= TINY_OBJECTS && s->base->record->draft_end.len == 0;
 
     for (size_t i = 0; i < record->n_snapshots; i++)
         s->any_damage |= record->snapshots[i]->damaged_at != 0;

@@ -2,6 +2,9 @@
 #include <stdlib.h>
 
 #include "proxy/bucket_backup/saving.h"
+#include "proxy/object/replication.h"
+
+enum { TWIN_PAUSE_MS = 20 };
 
 bool bucket_suspects_have(const Rs__ProtectedBucket *record, const uint8_t id[BUCKET_ID_BYTES])
 {
@@ -94,7 +97,40 @@ int saving_put_record(struct saving *s, struct slice plain, uint8_t ret_id[BUCKE
     return transfer_finish(&transfer, saving_start_record(s, &transfer, plain, ret_id, err), err);
 }
 
-/* --- Chunks. --- */
+/* --- Versions and their chunks. --- */
+
+int saving_describe_version(const struct stored_version *v, struct arena *arena, Rs__BucketVersion *entry)
+{
+    entry->name = pb_data(v->name);
+    entry->meta = pb_data(record_pack(arena, &v->meta->base));
+    if (v->parts)
+        entry->parts = pb_data(record_pack(arena, &v->parts->base));
+    entry->size = v->size;
+    entry->expires_s = v->expires_s;
+    return entry->meta.data == NULL || (v->parts && entry->parts.data == NULL) ? -ENOMEM : 0;
+}
+
+/* The same for as long as the version's bytes are, whatever happens to its tags, lock or storage class. */
+int saving_name_chunks(struct saving *s, const struct stored_version *v, struct arena *arena,
+                       Rs__BucketVersion *entry)
+{
+    Rs__ObjectMeta identity = RS__OBJECT_META__INIT;
+    uint8_t key[VERSION_BYTES], *id = arena_alloc(arena, BUCKET_ID_BYTES);
+
+    replica_id(v->meta, key);
+    identity.version = pb_data(slice_of(key, sizeof key));
+    identity.content_type = pb_data(v->name);
+    identity.etag = v->meta->etag;
+    identity.encryption = v->meta->encryption;
+    identity.first_upload = v->meta->first_upload;
+    identity.parts_size = v->size;
+    struct slice packed = record_pack(arena, &identity.base);
+    if (id == NULL || packed.data == NULL)
+        return -ENOMEM;
+    series_id(&s->series, packed, id);
+    entry->chunks = pb_data(slice_of(id, BUCKET_ID_BYTES));
+    return 0;
+}
 
 int saving_read_bytes(struct saving *s, const struct stored_version *v, uint64_t offset, size_t size,
                       uint8_t *out, struct error *err)
@@ -116,6 +152,7 @@ int saving_read_bytes(struct saving *s, const struct stored_version *v, uint64_t
 }
 
 struct chunk_step {
+    struct chunk_step *next;
     struct saving *saving;
     const struct stored_version *version;
     uint8_t id[BUCKET_ID_BYTES];
@@ -129,14 +166,32 @@ WAITS static int fill_chunk(void *arg, uint8_t *plain, struct error *err)
     return saving_read_bytes(step->saving, step->version, step->offset, step->size, plain, err);
 }
 
+/* The link to the chunk of this ID that is under way, or the end of the list. */
+static struct chunk_step **find_sending(const struct chunk_step *step)
+{
+    struct chunk_step **link = &step->saving->sending;
+
+    while (*link && memcmp((*link)->id, step->id, BUCKET_ID_BYTES) != 0)
+        link = &(*link)->next;
+    return link;
+}
+
+/* A segment's own entry and those of its manifests share chunks, which must be sent once. */
 WAITS static int send_chunk(void *arg, struct error *err)
 {
     struct chunk_step *step = arg;
     bool has = false;
-    int rc = saving_probe(step->saving, step->id, step->size, false, &has, err);
+    int rc = 0;
 
-    if (rc == 0 && !has)
-        rc = series_put_filled(&step->saving->series, step->id, step->size, fill_chunk, step, err);
+    while (rc == 0 && *find_sending(step))
+        rc = task_sleep(TWIN_PAUSE_MS * NS_PER_MS);
+    if (rc == 0) {
+        *find_sending(step) = step;
+        rc = saving_probe(step->saving, step->id, step->size, false, &has, err);
+        if (rc == 0 && !has)
+            rc = series_put_filled(&step->saving->series, step->id, step->size, fill_chunk, step, err);
+        *find_sending(step) = step->next;
+    }
     free(step);
     return rc;
 }

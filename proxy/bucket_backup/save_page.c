@@ -2,6 +2,7 @@
  *
  * A pack has versions of one page, so that page alone shows how much of the pack is still in use. */
 #include "proxy/bucket_backup/saving.h"
+#include "proxy/object/manifest.h"
 #include "proxy/object/replication.h"
 
 enum {
@@ -86,6 +87,48 @@ static const Rs__BucketVersion *find_old(const struct paging *p, const struct pa
     return NULL;
 }
 
+/* The old entry of this version of the name. For a current version without one, the newest of the name. */
+static const Rs__BucketVersion *find_former(const struct paging *p, const struct page_row *row,
+                                            struct arena *arena)
+{
+    const Rs__BucketVersion *newest = NULL;
+    uint8_t key[VERSION_BYTES];
+
+    for (uint32_t i = 0; i < p->plan->old_count; i++) {
+        const Rs__BucketPage *page = p->old[i];
+
+        for (size_t at = page ? find_name(page, row->name) : 0; page && at < page->n_versions; at++) {
+            const Rs__BucketVersion *old = page->versions[at];
+
+            if (!slice_equal(pb_slice(old->name), row->name))
+                break;
+            const Rs__ObjectMeta *meta = RECORD_UNPACK(arena, rs__object_meta, pb_slice(old->meta));
+            if (meta == NULL || meta->delete_marker || (old->large && old->large->lacks.len))
+                continue;
+            replica_id(meta, key);
+            if (memcmp(key, row->ref.id, VERSION_BYTES) == 0)
+                return old;
+            newest = row->current && !old->older ? old : newest;
+        }
+    }
+    return newest;
+}
+
+static bool needs_segments(const struct saving *s, const struct page_row *row, const Rs__BucketVersion *old)
+{
+    if (old->large == NULL)
+        return row->manifest && s->saver->kms;
+    for (size_t i = 0; s->repairs && i < old->large->n_homes; i++) {
+        for (size_t n = 0; n < old->large->homes[i]->n_versions; n++) {
+            Rs__BucketData data = series_data_of(old->large->homes[i]->versions[n]);
+
+            if (saving_doubts_data(s, &data))
+                return true;
+        }
+    }
+    return saving_rechecks(s, old->large->watched);
+}
+
 static int reuse_versions(struct paging *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
@@ -98,34 +141,13 @@ static int reuse_versions(struct paging *p)
         if ((p->slot[i].entry = arena_new(p->arena, Rs__BucketVersion)) == NULL)
             return -ENOMEM;
         *p->slot[i].entry = *old;
-        p->slot[i].unread = !data.is_pack && saving_doubts_data(p->saving, &data);
+        p->slot[i].unread = (!data.is_pack && saving_doubts_data(p->saving, &data)) ||
+                            needs_segments(p->saving, &p->row[i], old);
     }
     return 0;
 }
 
 /* --- One version. --- */
-
-/* The same for as long as the version's bytes are, whatever happens to its tags, lock or storage class. */
-static int name_chunks(struct saving *s, const struct stored_version *v, struct arena *arena,
-                       Rs__BucketVersion *entry)
-{
-    Rs__ObjectMeta identity = RS__OBJECT_META__INIT;
-    uint8_t key[VERSION_BYTES], *id = arena_alloc(arena, BUCKET_ID_BYTES);
-
-    replica_id(v->meta, key);
-    identity.version = pb_data(slice_of(key, sizeof key));
-    identity.content_type = pb_data(v->name);
-    identity.etag = v->meta->etag;
-    identity.encryption = v->meta->encryption;
-    identity.first_upload = v->meta->first_upload;
-    identity.parts_size = v->size;
-    struct slice packed = record_pack(arena, &identity.base);
-    if (id == NULL || packed.data == NULL)
-        return -ENOMEM;
-    series_id(&s->series, packed, id);
-    entry->chunks = pb_data(slice_of(id, BUCKET_ID_BYTES));
-    return 0;
-}
 
 WAITS static int save_bytes(struct paging *p, uint32_t at, const struct stored_version *v,
                             struct arena *arena, Rs__BucketVersion *entry, struct error *err)
@@ -136,7 +158,7 @@ WAITS static int save_bytes(struct paging *p, uint32_t at, const struct stored_v
         entry->data = (ProtobufCBinaryData){v->size, arena_alloc(arena, v->size)};
         return entry->data.data ? saving_read_bytes(s, v, 0, v->size, entry->data.data, err) : -ENOMEM;
     }
-    int rc = name_chunks(s, v, arena, entry);
+    int rc = saving_name_chunks(s, v, arena, entry);
     if (rc)
         return rc;
     const Rs__BucketVersion *old = find_old(p, &p->row[at], pb_slice(entry->chunks));
@@ -174,6 +196,46 @@ WAITS static int read_version(struct saving *s, const struct page_row *row, stru
     return stored_version_read(objects, &s->container, &item, series_deadline(&s->series), arena, ret, err);
 }
 
+/* The page may drop the old pack, so the version's bytes go into a new one. -E_CORRUPT: that pack is lost. */
+WAITS static int unpack_former(struct paging *p, uint32_t at, Rs__BucketVersion *entry, struct arena *arena,
+                               struct error *err)
+{
+    struct slice pack = SLICE_NONE;
+    int rc = series_get(&p->saving->series, entry->pack->id.data, arena, &pack, err);
+
+    if (rc || entry->size > pack.size || entry->pack_offset > pack.size - entry->size)
+        return rc ? rc : -E_CORRUPT;
+    if ((p->slot[at].bytes = arena_alloc(p->arena, entry->size)) == NULL)
+        return -ENOMEM;
+    memcpy(p->slot[at].bytes, pack.data + entry->pack_offset, entry->size);
+    entry->pack = NULL;
+    return 0;
+}
+
+/* A manifest counts only with its segments. Until then, what the base has under the name stands in for it. */
+WAITS static int save_large(struct paging *p, uint32_t at, const struct stored_version *v,
+                            struct arena *arena, Rs__BucketVersion *entry, struct error *err)
+{
+    const struct page_row *row = &p->row[at];
+    const Rs__BucketVersion *old = find_former(p, row, arena);
+    int rc = saving_hold_segments(p->saving, v, row->current, old, arena, entry, err);
+
+    if (rc || entry->large == NULL || entry->large->lacks.len == 0 || old == NULL || !row->current)
+        return rc;
+    Rs__BucketVersion *former = record_copy(arena, &old->base);
+    if (former && former->large == NULL)
+        former->large = record_new(arena, &rs__bucket_large_object__descriptor);
+    if (former == NULL || former->large == NULL)
+        return -ENOMEM;
+    if (former->pack && (rc = unpack_former(p, at, former, arena, err)) != 0)
+        return rc == -E_CORRUPT ? 0 : rc;
+    former->large->stands_in |= !slice_equal(pb_slice(former->meta), pb_slice(entry->meta));
+    former->large->watched = entry->large->watched;
+    former->stamp = entry->stamp;
+    *entry = *former;
+    return 0;
+}
+
 /* -ENOENT: it is gone. */
 WAITS static int save_version(struct paging *p, uint32_t at, struct arena *arena, struct error *err)
 {
@@ -184,16 +246,12 @@ WAITS static int save_version(struct paging *p, uint32_t at, struct arena *arena
     int rc = read_version(p->saving, &p->row[at], arena, &v, err);
     if (rc)
         return rc;
-    entry.name = pb_data(v.name);
-    entry.meta = pb_data(record_pack(arena, &v.meta->base));
-    if (v.parts)
-        entry.parts = pb_data(record_pack(arena, &v.parts->base));
-    entry.size = v.size;
-    entry.expires_s = v.expires_s;
     entry.stamp = p->saving->flat ? 0 : p->row[at].stamp;
-    if (entry.meta.data == NULL || (v.parts && entry.parts.data == NULL))
-        return -ENOMEM;
-    rc = v.size ? save_bytes(p, at, &v, arena, &entry, err) : 0;
+    rc = saving_describe_version(&v, arena, &entry);
+    if (rc == 0 && p->saving->saver->kms && manifest_kind(v.meta) != MANIFEST_NONE)
+        rc = save_large(p, at, &v, arena, &entry, err);
+    if (rc == 0 && entry.chunks.len + entry.data.len == 0 && entry.size) /* A stand-in has its bytes. */
+        rc = save_bytes(p, at, &v, arena, &entry, err);
     if (rc)
         return rc == -ENOENT ? -E_UNAVAILABLE : rc; /* Only its row can say that it is gone. */
     p->slot[at].entry = record_copy(p->arena, &entry.base);
@@ -455,6 +513,8 @@ WAITS static int start_page(struct paging *p, struct transfer *transfer, struct 
     if (page.n_versions == 0)
         return 0;
     if (tree_describe_page(&page, arena, child))
+        return -ENOMEM;
+    if (p->saving->saver->kms && (child->summary = tree_summarize_page(&page, arena)) == NULL)
         return -ENOMEM;
     int rc = p->plan->old_count && p->old[0] == NULL ? resend_flat(p, &page, transfer, err) : 0;
     if (rc)

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/counter.h"
 #include "proxy/bucket_backup/saving.h"
+#include "proxy/object/manifest.h"
 #include "proxy/object/replication.h"
 
 COUNTER(bucket_backup_listed, "Versions that backups of buckets have listed.");
@@ -31,6 +32,7 @@ enum {
     PAGE_COPIES = 4, /* In memory, while a page is made. */
     CHUNK_SHARE =
         16, /* This fraction of new chunks counts as memory, so that a draft waits for few of them. */
+    MANIFEST_CHUNK_BYTES = 64 * 1024 * 1024, /* What the segments of a large object count as. */
     STAND_INS_MAX = 4,
     DRAFT_S = 120,
     TURN_S = 300
@@ -105,6 +107,10 @@ WAITS static int append_child(struct walk *w, const Rs__BucketChild *child, stru
     w->saving->saved->versions += child->versions;
     w->saving->saved->bytes += child->bytes;
     w->saving->saved->objects += child->objects;
+    if (child->summary)
+        tree_add_summary(&w->saving->saved->summary, child->summary);
+    else
+        w->saving->saved->summarized = false;
     if (!w->saving->flat)
         return tree_append(&w->builder, child, err);
     text_add(&w->flat_ids, pb_slice(child->id));
@@ -162,6 +168,14 @@ WAITS static void make_page(void *arg)
     event_set(&q->done);
 }
 
+/* Must the child be made anew, even if none of its rows has changed? */
+static bool is_outdated(const struct saving *s, const Rs__BucketChild *child)
+{
+    if (child->summary == NULL)
+        return s->saver->kms != NULL;
+    return child->summary->manifests && saving_rechecks(s, child->summary->watched);
+}
+
 static bool is_doubted(const struct saving *s, const Rs__BucketChild *page)
 {
     for (size_t i = 0; i < page->n_data; i++)
@@ -197,7 +211,8 @@ WAITS static int end_page(struct walk *w, struct error *err)
 
     if (w->plan.rows.size == 0)
         return 0;
-    bool stays = old && old->digest == w->plan.digest && !is_doubted(w->saving, old);
+    bool stays =
+        old && old->digest == w->plan.digest && !is_doubted(w->saving, old) && !is_outdated(w->saving, old);
     int rc = stays ? reuse_child(w, old, err) : start_page(w, err);
     reset_plan(&w->plan);
     return rc;
@@ -302,7 +317,8 @@ static bool is_unchanged(const struct walk *w, const Rs__BucketChild *child)
         end = last;
     if (w->draft_end.name.size && (end.size == 0 || slice_compare(end, w->draft_end.name) > 0))
         return false;
-    return !tree_is_flat(child) && !container_changes_within(&w->saving->changes, w->last.name, end);
+    return !tree_is_flat(child) && !is_outdated(w->saving, child) &&
+           !container_changes_within(&w->saving->changes, w->last.name, end);
 }
 
 /* Descends into the node at hand, or learns the names of the page. -ERESTART: the walk must check everything. */
@@ -363,7 +379,8 @@ WAITS static int find_old(struct walk *w, const struct page_row *row, bool older
 
 static struct page_row row_of(const struct version_item *item)
 {
-    struct page_row row = {item->name, replica_ref(item->meta), item->ballot, 0, item->current};
+    struct page_row row = {item->name, replica_ref(item->meta), item->ballot,
+                           0,          item->current,           manifest_kind(item->meta) != MANIFEST_NONE};
     uint8_t bytes[VERSION_BYTES + 13] = {item->current};
 
     put_u64be(bytes + 1, item->ballot.time);
@@ -392,7 +409,7 @@ static bool plan_lacks(const struct page_plan *plan, const Rs__BucketChild *old)
 
 static bool is_full(const struct page_plan *plan, const Rs__BucketChild *old)
 {
-    return plan->rows.size == plan->rows.limit || plan->page_bytes > PAGE_BYTES_MAX ||
+    return plan->has_manifest || plan->rows.size == plan->rows.limit || plan->page_bytes > PAGE_BYTES_MAX ||
            plan->pack_bytes > PAGE_PACK_BYTES_MAX ||
            (plan->old_count == PAGE_OLDS_MAX && plan_lacks(plan, old));
 }
@@ -449,7 +466,10 @@ WAITS static int add_version(struct walk *w, const struct version_item *item, bo
     }
     w->last_versions = older ? w->last_versions + 1 : 1;
     copy_name(&w->last, row.name);
-    return plan_row(&w->plan, row, item, old);
+    rc = plan_row(&w->plan, row, item, old);
+    w->plan.has_manifest = row.manifest && w->saving->saver->kms;
+    w->plan.chunk_bytes += w->plan.has_manifest ? MANIFEST_CHUNK_BYTES : 0;
+    return rc;
 }
 
 /* From behind the last name, up to an unchanged page or to the end. */
@@ -519,6 +539,8 @@ WAITS static int walk_once(struct saving *s, struct error *err)
                      .flat_ids.limit = SERIES_PLAIN_MAX};
 
     s->saved->versions = s->saved->bytes = s->saved->objects = 0;
+    s->saved->summary = (Rs__BucketSummary)RS__BUCKET_SUMMARY__INIT;
+    s->saved->summarized = s->saver->kms != NULL;
     w.began_at = w.gained_at = w.drafted_at = env_wall(s->series.env);
     reset_plan(&w.plan);
     arena_init(&w.arena, SERIES_ARENA);

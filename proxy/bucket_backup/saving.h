@@ -30,11 +30,12 @@ struct saving {
     struct slice bookmark;
     struct container_changes changes; /* Since the base. */
     struct credit memory, versions;
-    bool flat;       /* It writes the format of release 0.4. */
-    bool probes_all; /* The target may lack anything of the base. */
-    bool repairs;    /* It may lack something. */
-    bool any_damage; /* So a page, node or pack that the target has already is read back. */
-    bool met_loss;   /* A page or node of the base is lost, so more may be. */
+    struct chunk_step *sending; /* The chunks that are under way. */
+    bool flat;                  /* It writes the format of release 0.4. */
+    bool probes_all;            /* The target may lack anything of the base. */
+    bool repairs;               /* It may lack something. */
+    bool any_damage;            /* So a page, node or pack that the target has already is read back. */
+    bool met_loss;              /* A page or node of the base is lost, so more may be. */
     bool unwanted;
 };
 
@@ -66,6 +67,23 @@ WAITS int saving_read_bytes(struct saving *s, const struct stored_version *v, ui
 WAITS int saving_put_chunks(struct saving *s, const struct stored_version *v, const Rs__BucketData *data,
                             bool in_base, struct error *err);
 
+/* Fills in all but the bytes and the stamp. */
+int saving_describe_version(const struct stored_version *v, struct arena *arena, Rs__BucketVersion *entry);
+int saving_name_chunks(struct saving *s, const struct stored_version *v, struct arena *arena,
+                       Rs__BucketVersion *entry);
+
+/* --- save_large.c --- */
+
+/* Gives a manifest's entry its 'large'. 'old' is what the base has in its place, or NULL. */
+WAITS int saving_hold_segments(struct saving *s, const struct stored_version *v, bool current,
+                               const Rs__BucketVersion *old, struct arena *arena, Rs__BucketVersion *entry,
+                               struct error *err);
+/* May segments have changed although their manifests have not? */
+static inline bool saving_rechecks(const struct saving *s, uint64_t watched)
+{
+    return s->saver->kms && (s->saver->lists_all || (watched & s->saver->changed_bits));
+}
+
 /* --- save_page.c --- */
 
 /* A version as the listing has shown it. */
@@ -74,7 +92,7 @@ struct page_row {
     struct version_ref ref;
     struct ballot ballot;
     uint64_t stamp;
-    bool current;
+    bool current, manifest;
 };
 
 struct page_plan {
@@ -82,6 +100,7 @@ struct page_plan {
     struct text rows; /* An array of struct page_row. */
     uint64_t digest;
     bool continues;
+    bool has_manifest;                            /* Its last row is one, whose segments may fill the page. */
     uint64_t page_bytes, pack_bytes, chunk_bytes; /* Estimates. */
     const Rs__BucketChild *old[PAGE_OLDS_MAX];    /* The pages of the base that may have some of the rows. */
     uint32_t old_count;

@@ -3,6 +3,8 @@
 
 #include <xxhash.h>
 
+#include "proxy/bucket_backup/segments.h"
+#include "proxy/kms/deleted.h"
 #include "proxy/object/replication.h"
 
 /* No message begins with this byte. So release 0.4, which would take the snapshot for an empty one, cannot read it. */
@@ -78,25 +80,88 @@ static int describe_names(const Rs__BucketPage *page, struct arena *arena, Rs__B
     return child->first.data && child->last.data && child->last_key.data ? 0 : -ENOMEM;
 }
 
+static int add_data(const Rs__BucketVersion *version, struct arena *arena, Rs__BucketChild *child)
+{
+    Rs__BucketData data = series_data_of(version);
+
+    if (data.id.len == 0 || (data.is_pack && series_page_has_data(child, data.id)))
+        return 0;
+    child->objects += series_data_objects(&data);
+    child->data[child->n_data] = record_copy(arena, &data.base);
+    return child->data[child->n_data++] ? 0 : -ENOMEM;
+}
+
+static size_t count_segments(const Rs__BucketVersion *version)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; version->large && i < version->large->n_homes; i++)
+        count += version->large->homes[i]->n_versions;
+    return count;
+}
+
 int tree_describe_page(const Rs__BucketPage *page, struct arena *arena, Rs__BucketChild *child)
 {
+    size_t room = page->n_versions + 1;
+
+    for (size_t i = 0; i < page->n_versions; i++)
+        room += count_segments(page->versions[i]);
     child->pages = child->objects = 1;
     child->versions = page->n_versions;
-    child->data = arena_array(arena, Rs__BucketData *, page->n_versions + 1);
-    if (child->data == NULL)
-        return -ENOMEM;
-    for (size_t i = 0; i < page->n_versions; i++) {
-        const Rs__BucketVersion *version = page->versions[i];
-        Rs__BucketData data = series_data_of(version);
+    child->data = arena_array(arena, Rs__BucketData *, room);
+    int rc = child->data ? 0 : -ENOMEM;
+    for (size_t i = 0; rc == 0 && i < page->n_versions; i++) {
+        const Rs__BucketLargeObject *large = page->versions[i]->large;
 
-        child->bytes += version->size;
-        if (data.id.len == 0 || (data.is_pack && series_page_has_data(child, data.id)))
-            continue;
-        child->objects += series_data_objects(&data);
-        if ((child->data[child->n_data++] = record_copy(arena, &data.base)) == NULL)
-            return -ENOMEM;
+        child->bytes += page->versions[i]->size;
+        rc = add_data(page->versions[i], arena, child);
+        for (size_t home = 0; large && home < large->n_homes; home++)
+            for (size_t n = 0; rc == 0 && n < large->homes[home]->n_versions; n++)
+                rc = add_data(large->homes[home]->versions[n], arena, child);
     }
-    return page->n_versions ? describe_names(page, arena, child) : 0;
+    return rc == 0 && page->n_versions ? describe_names(page, arena, child) : rc;
+}
+
+/* Returns false without memory. */
+static bool summarize_version(const Rs__BucketVersion *version, bool is_segment, Rs__BucketSummary *sum)
+{
+    Rs__ObjectMeta *meta = rs__object_meta__unpack(NULL, version->meta.len, version->meta.data);
+
+    if (meta == NULL)
+        return false;
+    if (meta->encryption && meta->encryption->kind == ENCRYPTION_KMS)
+        sum->key_bits |= bucket_name_bits(kms_id_of_blob(pb_slice(meta->encryption->kms_blob)));
+    sum->manifests += !is_segment && (version->large || manifest_kind(meta) != MANIFEST_NONE);
+    rs__object_meta__free_unpacked(meta, NULL);
+    return true;
+}
+
+Rs__BucketSummary *tree_summarize_page(const Rs__BucketPage *page, struct arena *arena)
+{
+    Rs__BucketSummary *sum = record_new(arena, &rs__bucket_summary__descriptor);
+    bool good = sum != NULL;
+
+    for (size_t i = 0; good && i < page->n_versions; i++) {
+        const Rs__BucketLargeObject *large = page->versions[i]->large;
+
+        good = summarize_version(page->versions[i], false, sum);
+        if (large == NULL)
+            continue;
+        sum->watched |= large->watched;
+        sum->lacking += large->lacks.len > 0;
+        for (size_t home = 0; home < large->n_homes; home++)
+            for (size_t n = 0; good && n < large->homes[home]->n_versions; n++)
+                good = summarize_version(large->homes[home]->versions[n], true, sum);
+    }
+    return good ? sum : NULL;
+}
+
+void tree_add_summary(Rs__BucketSummary *sum, const Rs__BucketSummary *part)
+{
+    sum->key_bits |= part->key_bits;
+    sum->watched |= part->watched;
+    sum->manifests += part->manifests;
+    sum->lacking += part->lacking;
 }
 
 /* --- Reading. --- */
@@ -247,7 +312,7 @@ static void pack_child(struct text *node, const Rs__BucketChild *child)
         rs__bucket_node__pack(&one, (uint8_t *)bytes);
 }
 
-static Rs__BucketChild describe_node(const Rs__BucketNode *node)
+static Rs__BucketChild describe_node(const Rs__BucketNode *node, Rs__BucketSummary *summary)
 {
     const Rs__BucketChild *first = node->children[0], *last = node->children[node->n_children - 1];
     Rs__BucketChild sum = RS__BUCKET_CHILD__INIT;
@@ -258,7 +323,12 @@ static Rs__BucketChild describe_node(const Rs__BucketNode *node)
     sum.last = last->last;
     sum.last_key = last->last_key;
     sum.objects = 1;
+    sum.summary = summary;
     for (size_t i = 0; i < node->n_children; i++) {
+        if (node->children[i]->summary)
+            tree_add_summary(summary, node->children[i]->summary);
+        else
+            sum.summary = NULL;
         sum.pages += node->children[i]->pages;
         sum.versions += node->children[i]->versions;
         sum.bytes += node->children[i]->bytes;
@@ -279,7 +349,8 @@ WAITS static int close_node(struct tree_builder *b, uint32_t level, struct error
     const Rs__BucketNode *node = RECORD_UNPACK(&arena, rs__bucket_node, text_slice(open));
     int rc = node ? b->store(b->ctx, text_slice(open), id, err) : -ENOMEM;
     if (rc == 0) {
-        Rs__BucketChild child = describe_node(node);
+        Rs__BucketSummary summary = RS__BUCKET_SUMMARY__INIT;
+        Rs__BucketChild child = describe_node(node, &summary);
 
         child.id = pb_data(slice_of(id, sizeof id));
         child.size = (uint32_t)open->size;

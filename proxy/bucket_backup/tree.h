@@ -14,6 +14,9 @@ WAITS int tree_read_snapshot(struct series *s, ProtobufCBinaryData id, struct ar
 struct slice tree_pack_snapshot(struct arena *arena, const Rs__BucketSnapshot *snapshot);
 /* Fills in what follows from the page's versions, with copies in the arena. */
 int tree_describe_page(const Rs__BucketPage *page, struct arena *arena, Rs__BucketChild *child);
+/* In the arena. NULL: no memory. */
+Rs__BucketSummary *tree_summarize_page(const Rs__BucketPage *page, struct arena *arena);
+void tree_add_summary(Rs__BucketSummary *sum, const Rs__BucketSummary *part);
 static inline bool tree_is_flat(const Rs__BucketChild *child)
 {
     return child->size == 0;

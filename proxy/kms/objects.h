@@ -26,11 +26,24 @@ WAITS int kms_object_key(struct kms *kms, const struct kms_caller *caller, const
                          struct slice name, const Rs__Encryption *record, struct arena *arena,
                          const struct crypt_key **ret_key, struct error *err);
 
-/* For restores, on the control loop. Nobody's rights are asked for. The second seals the data key anew, under the S3 key of
- * another project. */
+/* For restores, on the control loop. Nobody's rights are asked for, and deleted keys count (deleted.h). The second seals the data
+ * key anew, under the S3 key of the project. */
 WAITS int kms_restored_object_key(struct kms *kms, const struct container *container, struct slice name, const Rs__Encryption *record,
                                   struct arena *arena, const struct crypt_key **ret_key, struct error *err);
 WAITS int kms_object_hand_over(struct kms *kms, struct slice project, const struct container *container, struct slice name,
                                Rs__Encryption *record, struct arena *arena, struct error *err);
+
+/* A new data key under the container's default key, for a restore by this project. The caller wipes it. */
+WAITS int kms_restored_object_new_key(struct kms *kms, const char *project, const struct container *container, struct slice name,
+                                      struct arena *arena, struct put_encryption *ret_encryption, struct error *err);
+
+struct kms_restore_plan {
+    const char *id;                  /* Of the key. */
+    bool        usable;              /* If not, its deletion is pending or done, and the object needs another key. */
+    bool        may_hand_over;       /* A restore may seal the object's data key anew. */
+};
+/* For an object in a backup of this project. A positive code, with a sentence: a restore cannot make it readable. */
+WAITS int kms_object_plan_restore(struct kms *kms, const char *project, const struct container *container, struct slice name,
+                                  const Rs__Encryption *record, struct arena *arena, struct kms_restore_plan *ret, struct error *err);
 
 #endif

@@ -8,6 +8,7 @@
 #include "proxy/object/object.h"
 
 #define KMS_PREFIX "kms/"
+#define KMS_DELETED KMS_PREFIX ".deleted"   /* No project has this ID. */
 #define KMS_S3_ALIAS "aws/s3"            /* Of the project's own key for S3. */
 
 enum {
@@ -55,6 +56,9 @@ bool kms_due(const struct kms *kms, const Rs__KmsKey *record);   /* Its deletion
 WAITS int kms_key_read(struct kms *kms, struct slice project, struct slice id, bool fresh, struct arena *arena,
                        struct kms_key *ret_key, struct error *err);
 
+/* A deleted key. 'cached_only': the store is not asked. -ENOENT. */
+WAITS int kms_deleted_read(struct kms *kms, struct slice id, bool cached_only, struct arena *arena, struct kms_key *ret_key);
+
 /* Changes that take effect together, if the records are still as they were read. */
 struct kms_write {
     struct kms            *kms;
@@ -78,6 +82,9 @@ WAITS int kms_key_create(struct kms *kms, const Rs__KmsKey *model, struct slice 
 /* --- Materials (seal.c). --- */
 /* One more, in 'key' only. -ENOMEM. */
 int kms_material_add(struct kms *kms, Rs__KmsKey *key, bool on_demand, struct arena *arena);
+/* As kms_data_key_new(), under a key that the caller may use. */
+WAITS int kms_data_key_make(struct kms *kms, const struct kms_key *key, struct slice context, struct arena *arena,
+                            struct kms_data_key *ret_key, struct error *err);
 /* A service's key, by its "alias/NAME"; created on first use. */
 WAITS int kms_managed_key(struct kms *kms, struct slice project, const char *alias, const char *description, struct arena *arena,
                           struct kms_key *ret_key, struct error *err);

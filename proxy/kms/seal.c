@@ -4,6 +4,7 @@
  * little-endian), salt (16 bytes), and a box (proxy/object/crypt.h) by the key that follows from material and salt, so that no
  * key ever seals twice. All before the salt, and the encryption context, are authenticated with it. */
 #include "base/loops.h"
+#include "proxy/kms/deleted.h"
 #include "proxy/kms/private.h"
 
 #include "base/bytes.h"
@@ -111,6 +112,13 @@ static bool blob_parse(struct slice bytes, struct blob *ret)
         return false;
     ret->box = slice_from(bytes, r.at);
     return ret->id.size == KMS_ID_TEXT && ret->box.size > CRYPT_BOX_BYTES;
+}
+
+struct slice kms_id_of_blob(struct slice bytes)
+{
+    struct blob blob;
+
+    return blob_parse(bytes, &blob) ? blob.id : SLICE_NONE;
 }
 
 struct slice kms_arn_of_blob(const struct kms *kms, struct slice bytes, struct arena *arena)
@@ -252,10 +260,14 @@ int kms_data_key_new(struct kms *kms, const struct kms_caller *caller, struct sl
         rc = kms_allowed(caller, &key, KMS_DO_GENERATE_DATA_KEY, context, err);
     if (rc == 0)
         rc = kms_usable(&key, err);
-    if (rc)
-        return rc;
+    return rc ? rc : kms_data_key_make(kms, &key, context, arena, ret, err);
+}
+
+int kms_data_key_make(struct kms *kms, const struct kms_key *key, struct slice context, struct arena *arena,
+                      struct kms_data_key *ret, struct error *err)
+{
     env_random(kms->options.env, ret->key.bytes, sizeof ret->key.bytes);
-    rc = kms_seal(kms, &key, context, slice_of(ret->key.bytes, sizeof ret->key.bytes), arena, &ret->blob, err);
+    int rc = kms_seal(kms, key, context, slice_of(ret->key.bytes, sizeof ret->key.bytes), arena, &ret->blob, err);
     if (rc)
         crypt_wipe(&ret->key);
     return rc;

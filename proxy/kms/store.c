@@ -105,6 +105,13 @@ static void forget(struct kms *kms, struct slice path)
         slot_clear(slot);
 }
 
+static bool is_cached(struct kms *kms, struct slice path)
+{
+    const struct kms_slot *slot = slot_of(kms, path);
+
+    return slot->path && slice_equal(slice_str(slot->path), path) && slot->until > env_now(kms->options.env);
+}
+
 /* -ENOENT; the bytes are in the arena. */
 WAITS static int record_read(struct kms *kms, struct slice path, bool fresh, struct arena *arena,
                              struct slice *ret_bytes, uint64_t *ret_revision)
@@ -116,7 +123,7 @@ WAITS static int record_read(struct kms *kms, struct slice path, bool fresh, str
     if (!path.data)
         return -ENOENT;
     slot = slot_of(kms, path);
-    if (!fresh && slot->path && slice_equal(slice_str(slot->path), path) && slot->until > env_now(kms->options.env)) {
+    if (!fresh && is_cached(kms, path)) {
         *ret_bytes = arena_dup(arena, slice_of(slot->bytes, slot->size));
         *ret_revision = slot->revision;
         return ret_bytes->data ? 0 : -ENOMEM;
@@ -207,12 +214,18 @@ WAITS static int account_read(struct kms *kms, struct slice project, struct aren
     return 0;
 }
 
-/* With its aliases. */
+static struct slice deleted_path(struct arena *arena, struct slice id)
+{
+    return slice_str(arena_printf(arena, KMS_DELETED "/%.*s", SLICE_ARG(id)));
+}
+
+/* With its aliases. Its material moves to where only restores look (deleted.h). */
 WAITS static int key_delete(struct kms *kms, const struct kms_key *key, struct arena *arena)
 {
     const Rs__KmsKey *record = key->record;
     struct slice      project = slice_str(record->project), path;
     struct kms_write  w;
+    Rs__KmsKey        kept = *record;
     Rs__KmsAccount    account;
     uint64_t          revision;
     int               rc = account_read(kms, project, arena, &path, &account, &revision);
@@ -222,6 +235,9 @@ WAITS static int key_delete(struct kms *kms, const struct kms_key *key, struct a
     account.keys -= account.keys > 0;
     kms_write_begin(&w, kms, arena);
     kms_write_record(&w, kms_key_path(arena, project, slice_str(record->id)), key->revision, NULL);
+    kept.deleted_s = kms_now_s(kms);
+    kept.n_aliases = kept.n_tags = 0;
+    kms_write_record(&w, deleted_path(arena, slice_str(record->id)), KMS_ANY_REVISION, &kept.base);
     kms_write_record(&w, path, revision, &account.base);
     for (size_t i = 0; i < record->n_aliases && i < KMS_ALIASES_MAX; i++)
         kms_write_record(&w, kms_alias_path(arena, project, slice_str(record->aliases[i])), KMS_ANY_REVISION, NULL);
@@ -294,6 +310,17 @@ WAITS static int key_load(struct kms *kms, struct slice path, bool fresh, struct
     ret->arn = slice_str(arena_printf(arena, "arn:aws:kms:%s:%s:key/%s", kms->options.region, ret->record->project,
                                       ret->record->id));
     return ret->arn.data ? 0 : -ENOMEM;
+}
+
+int kms_deleted_read(struct kms *kms, struct slice id, bool cached_only, struct arena *arena, struct kms_key *ret_key)
+{
+    struct slice path = deleted_path(arena, id);
+
+    if (!path.data)
+        return -ENOMEM;
+    if (cached_only && !is_cached(kms, path))
+        return -ENOENT;
+    return key_load(kms, path, false, arena, ret_key);
 }
 
 int kms_key_read(struct kms *kms, struct slice project, struct slice id, bool fresh, struct arena *arena,
