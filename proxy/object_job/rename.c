@@ -107,6 +107,21 @@ WAITS static int choose_keys(struct renaming *r)
     return job_refuse(r->step, "The key of \"%.*s\" cannot be used: %s", SLICE_ARG(r->copy.from), why.text);
 }
 
+/* The copy would get the default retention, which cannot reach bytes in other objects. */
+static int check_lockable(struct renaming *r)
+{
+    const Rs__ContainerConfig *config = r->step->run->bucket->config;
+    const Rs__ObjectMeta *meta = r->source.meta;
+
+    if (config->lock_mode == LOCK_NONE ||
+        (manifest_kind(meta) == MANIFEST_NONE && !symlink_of(meta).target.size))
+        return 0;
+    return job_refuse(
+        r->step,
+        "\"%.*s\" is a Swift large object or symlink, which the bucket's default retention cannot protect.",
+        SLICE_ARG(r->copy.from));
+}
+
 /* -ENOENT: the source is gone. */
 WAITS static int prepare(struct renaming *r, struct job_step *step, struct slice from, enum row_want want)
 {
@@ -122,6 +137,8 @@ WAITS static int prepare(struct renaming *r, struct job_step *step, struct slice
         rc = authorize(r);
     if (rc == 0)
         rc = job_check_unlocked(step, from, r->source.meta);
+    if (rc == 0)
+        rc = check_lockable(r);
     if (rc == 0)
         rc = choose_keys(r);
     if (rc)

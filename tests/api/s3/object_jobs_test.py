@@ -241,6 +241,17 @@ with Cloud() as cloud:
         check(read(other, 'own') == b'first second')
         done('delete-bucket', other)
 
+    with report.test('an earlier large file can be renamed under a default encryption, but not a default retention'):
+        bucket = filled('f/a', ObjectLockEnabledForBucket=True)
+        put_segmented(bucket, 'f/big', bucket + '_segments')
+        default = {'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'AES256'}}
+        s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={'Rules': [default]})
+        done('rename-folder', bucket, name='f/', to='g/')
+        check(read(bucket, 'g/big') == b'first second')
+        s3.put_object_lock_configuration(Bucket=bucket, ObjectLockConfiguration={
+            'ObjectLockEnabled': 'Enabled', 'Rule': {'DefaultRetention': {'Mode': 'GOVERNANCE', 'Days': 1}}})
+        refused('default retention', 'rename-folder', bucket, name='g/', to='h/')
+
     with report.test('an older version keeps its segments'):
         bucket = new_bucket(s3)
         holder = bucket + '_segments'
