@@ -393,8 +393,8 @@ bool protection_bucket_is_due(struct protection *pr, const Rs__ProtectedBucket *
     return b->erased || (b->wanted_at && !b->absent && (b->gone_at || is_covered(pr, b)));
 }
 
-static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const struct bucket_saved *saved,
-                        int64_t began_us, struct arena *arena, struct error *err)
+WAITS static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const struct bucket_saved *saved,
+                              int64_t began_us, struct arena *arena, struct error *err)
 {
     struct slice id = arena_dup(arena, slice_of(saved->id, sizeof saved->id));
     Rs__BucketSnapshotRef *ref = record_new(arena, &rs__bucket_snapshot_ref__descriptor);
@@ -411,9 +411,18 @@ static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, const str
     ref->consistent = saved->consistent;
     if (saved->summarized && (ref->summary = record_copy(arena, &saved->summary.base)) == NULL)
         return -ENOMEM;
-    if (saved->summary.lacking)
-        ref->unreadable = "a large object lacked segments when it was backed up";
-    return protection_add_snapshot(pr, b, ref, arena, err);
+    bool suspect = saved->summary.lacking || (b->n_snapshots && b->snapshots[0]->unreadable[0]);
+    int rc = protection_add_snapshot(pr, b, ref, arena, err);
+    if (rc || !suspect)
+        return rc;
+    /* Health follows the newest snapshot, and must not wait for the next verification. */
+    Rs__ProtectedBucket newest = *b;
+    const char **causes = NULL;
+    newest.n_snapshots = 1;
+    rc = protection_find_unreadable(pr, &newest, arena, &causes, err);
+    if (rc == 0)
+        b->snapshots[0]->unreadable = (char *)causes[0];
+    return rc;
 }
 
 static void warn(Rs__ProtectedBucket *b, struct arena *arena, const char *what, const char *why)

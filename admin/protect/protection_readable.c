@@ -126,6 +126,7 @@ WAITS static int search_backups(struct search *s, int64_t listed_us, struct aren
         s->failed += rc == -E_CORRUPT;
         rc = rc == -E_CORRUPT ? 0 : rc;
     }
+    s->source = NULL;
     if (rc == 0 && (lacks_segments(s) || (!s->wanted && s->failed)))
         return error_set(err, -ENODATA, "a segment in '%.*s' has no backup that can be read",
                          SLICE_ARG(s->container));

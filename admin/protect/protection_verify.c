@@ -361,6 +361,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
                               const Rs__ProtectedBucket *stored)
 {
     bool repaired = b->suspected_at == stored->suspected_at;
+    bool verified = b->check_tried_at != stored->check_tried_at;
 
     assert(b->n_snapshots > 0);
     b->verified_at = stored->verified_at ? stored->verified_at : b->verified_at;
@@ -381,7 +382,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 
         b->snapshots[i]->damaged_at = whole ? 0 : old->damaged_at;
         b->snapshots[i]->damage_seen = !whole && old->damage_seen;
-        if (old)
+        if (old && verified)
             b->snapshots[i]->unreadable = old->unreadable;
     }
     b->suspected_at = stored->suspected_at;
@@ -471,8 +472,8 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
             add_trouble_with(
                 troubles, BACKUP_DAMAGED, b,
                 json_sprintf("an unreadable object in its newest backup: %s", b->snapshots[0]->unreadable),
-                "have the bucket's owner upload that object again or delete it; "
-                "'ringstack backup verify' names it");
+                "have the bucket's owner enable its key, upload it again or delete it, then run 'ringstack "
+                "protect now'");
         uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
         uint32_t mib =
             target_budget_wanted_mib(cloud->services->targets, b->target, bucket_verify_step_bytes(b));

@@ -85,7 +85,11 @@ int bucket_restore_put(struct bucket_restore *br, struct container *to, struct b
                        struct arena *arena, struct error *err)
 {
     struct object_service *objects = br->cloud->services->objects;
-    struct put_encryption how = {.kind = container_encryption(to).kind};
+    struct container rules = *to;
+
+    if (container_encryption(to).kind == ENCRYPTION_NONE) /* A bucket's encryption covers its segments. */
+        rules.config = br->container->config;
+    struct put_encryption how = {.kind = container_encryption(&rules).kind};
     uint64_t since_us = (uint64_t)br->record->created_at;
     struct stored_version *v = &version->stored;
 
@@ -102,8 +106,8 @@ int bucket_restore_put(struct bucket_restore *br, struct container *to, struct b
     if ((s->pieces = arena_array(arena, struct piece, s->count + 1)) == NULL)
         return -ENOMEM;
     int rc = how.kind == ENCRYPTION_KMS
-                 ? kms_restored_object_new_key(br->cloud->services->kms, br->record->project_id, to, v->name,
-                                               arena, &how, err)
+                 ? kms_restored_object_new_key(br->cloud->services->kms, br->record->project_id, &rules,
+                                               v->name, arena, &how, err)
                  : 0;
     if (rc > 0)
         return error_set(err, -ENODATA, "the default KMS key of '%.*s' cannot be used", SLICE_ARG(to->name));

@@ -73,6 +73,12 @@ bool bucket_segment_matches(const Rs__ObjectMeta *live, const Rs__ObjectMeta *sa
     return has_etag(live, etag) && slice_equal(symlink_of(live).target, symlink_of(saved).target);
 }
 
+/* The manifest records how its segments were encrypted, and answers say so. */
+static bool is_weaker(const Rs__Encryption *live, const Rs__Encryption *saved)
+{
+    return saved && (live == NULL || (live->kind == ENCRYPTION_S3 && saved->kind == ENCRYPTION_KMS));
+}
+
 /* By the saved segment, or without one by the ETag. -ENOENT: it is missing, or its key cannot be used. -EEXIST: another object has the name, or a client has
  * just deleted it. */
 WAITS static int check_segment(struct segments *s, struct slice name, const Rs__ObjectMeta *saved,
@@ -88,6 +94,8 @@ WAITS static int check_segment(struct segments *s, struct slice name, const Rs__
         return rc;
     if (saved ? !bucket_segment_matches(live.meta, saved) : !has_etag(live.meta, etag))
         return -EEXIST;
+    if (saved && is_weaker(live.meta->encryption, saved->encryption))
+        return -ENOENT;
     rc = bucket_restore_check_key(s->br, s->home, name, live.meta->encryption, arena, &(bool){false}, err);
     return rc == -ENOKEY ? -ENOENT : rc;
 }
@@ -276,8 +284,10 @@ WAITS static int restore_found(void *ctx, struct bucket_version *segment, struct
     const json_t *wanted = json_object_getn(s->wanted, (const char *)v->name.data, v->name.size);
     bool walked = is_selected(s->br, s->container, v->name) && s->source.snapshot == s->br->source.snapshot &&
                   segment->newest;
+    bool matches = wanted && (has_etag(v->meta, json_slice(wanted)) ||
+                              (segment->newest && symlink_of(v->meta).target.size));
 
-    if (v->meta->delete_marker || (s->wanted ? !has_etag(v->meta, json_slice(wanted)) : !segment->newest))
+    if (v->meta->delete_marker || (s->wanted ? !matches : !segment->newest))
         return 0;
     int rc = walked ? 0 : put_segment(s, s->source.series.record, segment, arena, err);
     if (rc == 0)

@@ -74,12 +74,17 @@ WAITS static int put_segment(void *ctx, const Rs__BucketSegments *saved, struct 
     bool same = rc == 0 && bucket_segment_matches(live.meta, v->meta);
     uint64_t since_us =
         rc == 0 ? v->meta->modified_us : (uint64_t)protection_now_us(c->r->cloud->services->protection);
+    if (rc == -ENOENT && live.meta &&
+        live.meta->modified_us >= since_us) /* A delete marker, by a clock that was ahead. */
+        since_us = live.meta->modified_us + 1;
     if (rc == 0 && !same && live.meta->modified_us >= since_us)
         rc = -EEXIST;
     if (!same && (rc == 0 || rc == -ENOENT)) {
         bucket_bind_encryption(v->meta, saved->container, saved->name, home);
         rc = stored_version_put(objects, home, v, since_us, segment->source, err);
         *c->r->bytes += rc == 0 ? v->size : 0;
+        if (rc == -EEXIST) /* Another bucket's manifest may share the segment. The next pass compares. */
+            rc = -EAGAIN;
     }
     if (rc == -E_STALE)
         container_forget(objects, home);

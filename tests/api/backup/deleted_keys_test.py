@@ -78,7 +78,7 @@ with faulty_site(clock, far) as site:
         owner.kms.schedule_key_deletion(KeyId=keys['paused'])
         check(contents(restore(demo, saved['paused'])['name']) == BODIES)
     with report.test('a restore in place encrypts what was saved in the clear'):
-        plain = {'empty': b'', 'short': b's', 'long': payload('long', 200000), 'parts': payload('parts', 5 << 20) + b'end'}
+        plain = {'empty': b'', 'short': b's', 'long': payload('long', 200000), 'parts': payload('parts', 6 << 20)}
         owner.s3.create_bucket(Bucket='plain')
         for name, body in plain.items():
             owner.s3.upload_fileobj(io.BytesIO(body), 'plain', name,
@@ -94,6 +94,18 @@ with faulty_site(clock, far) as site:
                 got = owner.s3.get_object(Bucket='plain', Key=name)
                 check(got['Body'].read() == body and got['ServerSideEncryption'] == cipher, name)
             check(restore(demo, clear, '--in-place')['unchanged'] == 4)
+    with report.test('an encrypted volume and its image are restored encrypted, after their deletion'):
+        site.type('locked', encrypted=True)
+        volume = site.filled(payload('secret', 65536), name='secret', volume_type='locked')
+        image = site.upload(volume, image_name='sealed')['id']
+        site.run('protect', 'now')
+        backups = newest(site.nova, 'secret'), newest(site.nova, 'sealed')
+        site.nova.ok(204, 'DELETE', '//v2/images/' + image, service='image')
+        site.api.delete('/volumes/' + volume['id'])
+        copy = site.api.ok(200, 'GET', '/volumes/' + restore(site.nova, backups[0])['volume_ids'][0])['volume']
+        check(copy['encrypted'] and site.read(copy, 65536) == payload('secret', 65536))
+        copy = site.api.volume(imageRef=restore(site.nova, backups[1])['image_id'], volume_type='locked')
+        check(copy['encrypted'] and site.read(copy, 65536) == payload('secret', 65536))
     with report.test('a deleted key serves restores and verification, and no request'):
         for key in keys['quiet'], keys['emptied'], keys['reels']:
             owner.kms.schedule_key_deletion(KeyId=key)
@@ -121,7 +133,13 @@ with faulty_site(clock, far) as site:
         until('the last key is destroyed', lambda: is_destroyed(keys['emptied']), 30)
         check(contents(copy) == BODIES)
     with report.test('verification, health and restores name a key that is destroyed'):
-        until('a scheduled verification has found it', lambda: keys['quiet'] in site.warnings().get('backup_damaged', ''))
+        until('a scheduled verification finds it', lambda: keys['quiet'] in site.warnings().get('backup_damaged', ''))
         check(keys['quiet'] in command(demo, 'backup', 'verify', newest(demo, 'quiet')['id'], status=1))
         check(keys['quiet'] in refusal(demo, newest(demo, 'quiet')))
+        for name in BODIES:
+            check(keys['quiet'] in site.warnings()['backup_damaged'])
+            site.cloud.client().raw('DELETE', f'/v1/AUTH_{demo.project}/quiet/{name}', None,
+                                    {'X-Auth-Token': demo.token})
+            site.run('protect', 'now')
+        check(keys['quiet'] not in site.warnings().get('backup_damaged', ''))
 report.exit()

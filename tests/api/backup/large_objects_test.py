@@ -4,7 +4,7 @@ import json
 import tempfile
 import threading
 
-from testkit import s3_client
+from testkit import nova, s3_client
 from testkit.cloud import Report, check, payload, until
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password
@@ -98,13 +98,19 @@ def test_restores():
     with report.test('a container that is made for segments has the guards of the saved one'):
         for container in 'dumps_segments', 'dumps-restored_segments':
             check(shop.s3.get_bucket_encryption(Bucket=container)['ServerSideEncryptionConfiguration'] == ENCRYPTED)
-            check(shop.s3.get_public_access_block(Bucket=container)['PublicAccessBlockConfiguration']['BlockPublicAcls'])
+            check("'BlockPublicAcls': True" in str(shop.s3.get_public_access_block(Bucket=container)))
     with report.test('a dynamic large object is backed up again when only its segments change'):
         fill(shop, 'dumps_segments', {'dynamic/first/99': b'more'})
         check('--name' in refusal(api, newest(api, 'dumps'), '--in-place', '--object', 'dynamic'))
         site.run('protect', 'now')
         had['dumps']['dynamic'] += b'more'
         check(read_all(restore(api, newest(api, 'dumps'))['name']) == had['dumps'])
+    with report.test("a project's restore gives another project whole large objects"):
+        admin = nova.Api(site)
+        answer(admin, 'backup', 'restore-project', '--project', 'demo', '--to-project', 'admin')
+        for bucket, objects in had.items():
+            for name, body in objects.items():
+                check(site.call('GET', f'AUTH_{admin.project}/{bucket}/{name}')[2] == body, (bucket, name))
     with report.test('segments in their own bucket are sent once'):
         before = chunks()
         fill(shop, 'own', {f'a/{number}': payload(number, SIZE) for number in range(3)})
