@@ -311,9 +311,10 @@ sim-mutants:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack
 	$(Q)tests/tools/sim/mutants $(B)/mutants/ringstack
 
-## backup-mutants: the model test of backups and replication must find each deliberately broken variant
+## backup-mutants: the model test of backups and replication, and that of a bucket's promises, must find each deliberately broken variant
 backup-mutants:
 	$(Q)$(MAKE) --no-print-directory -j$(J) $(B)/mutants/ringstack $(FAULTS)
+	$(Q)RINGSTACK=$(CURDIR)/$(B)/mutants/ringstack tools/isolate tests/api/s3/promises_model_test.py --mutants
 	$(Q)RINGSTACK=$(CURDIR)/$(B)/mutants/ringstack tools/isolate tests/long/backup/backup_model_test.py --mutants
 
 ## model: check the row protocol's Promela models with SPIN

@@ -188,7 +188,9 @@ static int make_dialects(struct cloud_loop *loop)
                         .identity = cloud->services->identity,
                         .kms = cloud->services->kms,
                         .region = plan->s3_region ? plan->s3_region : CLOUD_REGION,
-                        .any_region = !plan->s3_region};
+                        .any_region = !plan->s3_region,
+                        .archive = swift_archive,
+                        .archive_ctx = &d->swift};
     for (uint32_t i = 0; i < plan->s3_host_count; i++)
         d->s3.hosts[i] = plan->s3_hosts[i];
     for (uint32_t i = 0; i < plan->website_host_count; i++)

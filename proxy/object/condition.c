@@ -1,5 +1,6 @@
 /* proxy/object/condition.c - what a change is judged by: the caller's condition, object lock. Pure but for the clock. */
 #include "base/hex.h"
+#include "base/mutant.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/version.h"
 
@@ -83,7 +84,16 @@ int lock_check_edit(struct object_service *s, uint32_t mode, uint64_t until_us, 
     return error_set(err, -EPERM, "a retention in compliance mode can only be lengthened");
 }
 
-void lock_default(const struct container *c, Rs__ObjectMeta *meta)
+int lock_check_reach(struct object_service *s, const Rs__ObjectMeta *meta, struct error *err)
+{
+    if ((manifest_kind(meta) == MANIFEST_NONE && !symlink_of(meta).target.size) || lock_check_delete(s, meta, false, NULL) == 0 ||
+        named_mutant("manifest-locked"))
+        return 0;
+    return error_set(err, -ENOTSUP, "Object Lock cannot protect a Swift large object or symlink, whose bytes are in other objects. "
+                                    "Store it by S3's multipart upload, or as a plain copy.");
+}
+
+void lock_default(const struct container *c, Rs__ObjectMeta *meta, uint64_t from_us)
 {
     const Rs__ContainerConfig *config = c->config;
     uint64_t                   days = config->lock_days + UINT64_C(365) * config->lock_years;
@@ -91,7 +101,5 @@ void lock_default(const struct container *c, Rs__ObjectMeta *meta)
     if (!config->lock || config->lock_mode == LOCK_NONE || days == 0 || meta->lock_mode != LOCK_NONE)
         return;
     meta->lock_mode = config->lock_mode;
-    /* A replica's time is its sender's to choose. */
-    uint64_t from_us = meta->replication && meta->replication->arrived_us ? meta->replication->arrived_us : meta->modified_us;
     meta->retain_until_us = from_us + days * 86400 * UINT64_C(1000000);
 }

@@ -44,6 +44,13 @@ uint64_t manifest_size_shown(const Rs__ObjectMeta *meta, uint64_t stored)
     return meta->manifest ? meta->manifest_size : object_size_of(meta, stored);
 }
 
+enum encryption_kind manifest_encryption(const Rs__ObjectMeta *meta)
+{
+    uint32_t own = meta->encryption ? meta->encryption->kind : ENCRYPTION_NONE;
+
+    return (enum encryption_kind)(meta->manifest && meta->segments_encryption < own ? meta->segments_encryption : own);
+}
+
 /* --- Segments and symlinks. --- */
 
 WAITS static int read_allowed(const struct manifest *m, const struct object_path *path, enum row_want want, struct arena *arena,
@@ -186,6 +193,8 @@ WAITS static int dlo_piece(struct dlo_list *d, const struct row_entry *e, struct
     if (rc == 0) {
         p->size = p->length = manifest_size_shown(o.meta, o.value->size);
         p->manifest = o.meta->manifest;
+        if (m->piece_count == 0 || manifest_encryption(o.meta) < m->encryption)
+            m->encryption = manifest_encryption(o.meta);
         object_etag(o.meta, hex, &tag);
         text_add(&d->etags, tag);
     }
@@ -279,8 +288,10 @@ WAITS static int dlo_pieces(struct manifest *m, struct slice where, struct error
 
 WAITS static int open_pieces(struct manifest *m, const struct object *object, struct slice where, bool pieces, struct error *err)
 {
+    m->encryption = ENCRYPTION_KMS;   /* Of no bytes. */
     if (m->kind == MANIFEST_DYNAMIC)
         return dlo_pieces(m, where, err);
+    m->encryption = manifest_encryption(object->meta);
     m->size = object->meta->manifest_size;
     m->etag = pb_slice(object->meta->manifest_etag);
     return pieces ? static_pieces(m->service, object, &m->arena, &m->pieces, &m->piece_count, err) : 0;
@@ -309,6 +320,7 @@ int manifest_open_link(struct object_service *service, const struct manifest_acc
     int rc = follow_links(m, &m->account, pieces ? ROW_FULL : ROW_META, &m->arena, &m->target, err);
     if (rc == 0 && manifest_kind(m->target.meta) == MANIFEST_NONE) {
         m->size = m->target.size;
+        m->encryption = manifest_encryption(m->target.meta);
         object_etag(m->target.meta, m->hex, &m->etag);
     } else if (rc == 0) {
         m->kind = manifest_kind(m->target.meta);
@@ -372,12 +384,12 @@ static int piece_check(struct walk *w, const struct manifest_piece *p, const str
     return 0;
 }
 
-WAITS static int piece_read(struct walk *w, const struct manifest_piece *p, struct arena *arena, struct object *o)
+WAITS static int piece_read(struct walk *w, const struct manifest_piece *p, enum row_want want, struct arena *arena, struct object *o)
 {
-    int rc = read_allowed(w->manifest, &(struct object_path) { w->account, p->container, p->object }, ROW_FULL, arena, o, w->err);
+    int rc = read_allowed(w->manifest, &(struct object_path) { w->account, p->container, p->object }, want, arena, o, w->err);
 
     if (rc == 0)
-        rc = follow_links(w->manifest, &w->account, ROW_FULL, arena, o, w->err);
+        rc = follow_links(w->manifest, &w->account, want, arena, o, w->err);
     if (rc == -ENOENT)
         rc = error_set(w->err, -E_CONFLICT, "a segment is gone or closed: %.*s/%.*s", SLICE_ARG(p->container),
                        SLICE_ARG(p->object));
@@ -416,7 +428,7 @@ WAITS static int piece_send(struct walk *w, const struct manifest_piece *p, uint
         return w->sink(w->ctx, slice_of(p->data.data + offset, size));
     }
     arena_init(&arena, STEP_ARENA_MAX);
-    rc = piece_read(w, p, &arena, &o);
+    rc = piece_read(w, p, ROW_FULL, &arena, &o);
     if (rc == 0)
         rc = o.meta->manifest ? nested_send(w, &o, &arena, offset, size)
                               : object_send(m->service, &o, offset, size, m->deadline, w->sink, w->ctx, w->err);
@@ -454,4 +466,18 @@ int manifest_send(struct manifest *m, uint64_t offset, uint64_t size, object_sin
     if (m->kind == MANIFEST_LINK)
         return object_send(m->service, &m->target, offset, size, m->deadline, sink, ctx, err);
     return pieces_send(&w, m->pieces, m->piece_count, offset, size);
+}
+
+int manifest_visit_segments(struct manifest *m, struct error *err)
+{
+    struct arena arena;
+    int          rc = 0;
+
+    arena_init(&arena, STEP_ARENA_MAX);
+    for (uint32_t i = 0; rc == 0 && i < m->piece_count; i++, arena_reset(&arena))
+        if (!m->pieces[i].data.size)
+            rc = piece_read(&(struct walk) { .manifest = m, .account = m->account, .err = err }, &m->pieces[i], ROW_META, &arena,
+                            &(struct object) { 0 });
+    arena_done(&arena);
+    return rc;
 }

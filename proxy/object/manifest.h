@@ -30,6 +30,9 @@ struct slice manifest_where(const Rs__ObjectMeta *meta);
  * listing its segments: its own. 'stored': the row's size. */
 uint64_t manifest_size_shown(const Rs__ObjectMeta *meta, uint64_t stored);
 
+/* The weakest encryption among an object's row and, of a static manifest, its segments. Pure. */
+enum encryption_kind manifest_encryption(const Rs__ObjectMeta *meta);
+
 /* How a dialect lets segments be read. */
 struct manifest_access {
     /* Opens a container; 'account' is empty for the large object's own. 'listing': its objects are to be listed, else to be read (then
@@ -57,6 +60,7 @@ struct manifest {
     int64_t                       deadline;      /* Of all bytes. */
     enum manifest_kind            kind;
     uint64_t                      size;          /* Of what it stands for. */
+    enum encryption_kind          encryption;    /* The weakest among those bytes; ENCRYPTION_NONE also if that is unknown. */
     struct slice                  etag;          /* Hex; no MD5 of the bytes. */
     char                          hex[33];
     struct arena                  arena;         /* In use unless kind is MANIFEST_NONE. */
@@ -86,7 +90,10 @@ typedef WAITS int (*object_sink)(void *ctx, struct slice bytes);
 WAITS int manifest_send(struct manifest *manifest, uint64_t offset, uint64_t size, object_sink sink, void *ctx,
                         struct error *err);
 
-/* The same for the object's own bytes. */
+/* Reads the row of each segment, without its bytes, so that access->may_read sees it. Errors as manifest_send(). */
+WAITS int manifest_visit_segments(struct manifest *manifest, struct error *err);
+
+/* As manifest_send(), for the object's own bytes. */
 WAITS int object_send(struct object_service *service, const struct object *object, uint64_t offset, uint64_t size,
                       int64_t deadline, object_sink sink, void *ctx, struct error *err);
 /* The list of a static one, in the arena. -E_CORRUPT. */

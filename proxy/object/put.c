@@ -21,6 +21,7 @@
 #include "proxy/object/migration.h"
 #include "proxy/object/rename.h"
 #include "proxy/object/replication.h"
+#include "proxy/object/segments.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"
 #include "storage/blob/blob_resume.h"
@@ -112,6 +113,8 @@ WAITS int put_begin(struct object_service *s, struct container *c, struct slice 
     rc = held_container(s, c->shard.id, c->policy, c->shard.config, &put->held, err);
     if (rc == 0)
         rc = put_quota(s, c, size, deadline, &put->room, err);
+    if (rc == 0)
+        rc = segments_check_quota(s, c, size, deadline, &put->room, err);
     if (rc) {
         object_put_free(put);
         return rc;
@@ -442,12 +445,15 @@ WAITS static int check_new_rules(struct object_put *put, struct container *c, in
     uint64_t                room;
     bool                    weaker = put->seal ? put->seal->record.kind == ENCRYPTION_S3 && wanted == ENCRYPTION_KMS
                                                : wanted != ENCRYPTION_NONE;
+    bool                    other_key = wanted == ENCRYPTION_KMS && put->seal && put->seal->record.kind == ENCRYPTION_KMS &&
+                                        !slice_equal(container_encryption(c).key_id, container_encryption(old).key_id);
 
-    if (weaker && wanted != container_encryption(old).kind)
+    if ((weaker && wanted != container_encryption(old).kind) || other_key)
         return error_set(err, -E_UNAVAILABLE, "the container's default encryption changed during the upload");
-    if (c->quota_bytes < old->quota_bytes || c->quota_count < old->quota_count)
-        return put_quota(put->service, c, put->size, deadline, &room, err);
-    return 0;
+    if (c->quota_bytes >= old->quota_bytes && c->quota_count >= old->quota_count)
+        return 0;
+    int rc = put_quota(put->service, c, put->size, deadline, &room, err);
+    return rc ? rc : segments_check_quota(put->service, c, put->size, deadline, &room, err);
 }
 
 int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMeta *meta, uint64_t expires_s,
@@ -467,7 +473,10 @@ int object_put_commit(struct object_put *put, struct container *c, Rs__ObjectMet
     meta->etag = pb_data(slice_of(put->digest, sizeof put->digest));
     if (meta->modified_us == 0)
         meta->modified_us = service_now_us(put->service);
-    lock_default(c, meta);
+    lock_default(c, meta, service_now_us(put->service));   /* A sender's time may be any. */
+    rc = lock_check_reach(put->service, meta, err);
+    if (rc)
+        return rc;
     meta->encryption = put->seal ? &put->seal->record : NULL;
     meta->plain_size = put->seal ? put->size : 0;
     if (put->share)

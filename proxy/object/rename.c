@@ -53,6 +53,7 @@ static Rs__ObjectMeta describe_copy(const Rs__ObjectMeta *source)
     meta.manifest = source->manifest;
     meta.manifest_size = source->manifest_size;
     meta.manifest_etag = source->manifest_etag;
+    meta.segments_encryption = source->segments_encryption;
     return meta;
 }
 

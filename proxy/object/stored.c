@@ -434,7 +434,7 @@ WAITS static int commit_put(struct placing *p, struct container *c, uint64_t sin
     p->meta.version = pb_data(SLICE_NONE);
     p->meta.null_version = false;
     p->meta.replication = NULL;
-    lock_default(c, &p->meta);
+    lock_default(c, &p->meta, service_now_us(p->service));
     int rc = event_begin(p->service, c, p->version->name, &subject, deadline, &event, err);
     if (rc)
         return rc;

@@ -40,6 +40,8 @@ static int edit_checked(const struct update *u, struct arena *arena, Rs__ObjectM
     /* Tags, ACL and retention leave the time alone. Headers such as X-Object-Manifest decide what a read returns. */
     if (rc == 0 && locked && meta->modified_us != modified_us)
         return error_set(err, -EPERM, "the metadata of a locked version cannot be changed");
+    if (rc == 0 && !locked)
+        rc = lock_check_reach(u->service, meta, err);
     return rc ? rc : lock_check_edit(u->service, mode, until_us, meta, err);
 }
 

@@ -237,7 +237,7 @@ WAITS static int prepare(struct completion *c, const struct upload_state *u, str
                          c->w->deadline, &c->parts, c->meta, &c->packed, err);
     c->meta->upload = pb_data(slice_of(c->id, UPLOAD_ID_BYTES));
     c->meta->modified_us = service_now_us(c->w->service);
-    lock_default(c->w->container, c->meta);
+    lock_default(c->w->container, c->meta, c->meta->modified_us);
     if (rc == 0)
         rc = replication_mark_new(&c->change, c->meta, &c->parts);
     c->prepared = rc == 0;

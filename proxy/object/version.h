@@ -101,8 +101,10 @@ int lock_check_delete(struct object_service *s, const Rs__ObjectMeta *meta, bool
 /* -EPERM: object lock forbids the change. */
 int lock_check_edit(struct object_service *s, uint32_t mode, uint64_t until_us, const Rs__ObjectMeta *after,
                     struct error *err);
-/* The container's default retention, unless the object brings its own. */
-void lock_default(const struct container *c, Rs__ObjectMeta *meta);
+/* -ENOTSUP: the version is locked, but a lock cannot reach its bytes. */
+int lock_check_reach(struct object_service *s, const Rs__ObjectMeta *meta, struct error *err);
+/* The container's default retention from that time on, unless the object brings its own. */
+void lock_default(const struct container *c, Rs__ObjectMeta *meta, uint64_t from_us);
 
 /* The bytes of these extents as they are stored, by object_body_next(): they lie in body->part. */
 WAITS int body_open_stored(struct object_service *s, Rs__Extent *const *extents, size_t count, uint64_t offset, uint64_t size,

@@ -31,7 +31,8 @@ struct sending {
     struct look *look;
     const Rs__ObjectMeta *meta, *shown; /* The second is a symlink's target's. */
     struct manifest_access access;
-    struct manifest manifest; /* What a Swift large object or symlink stands for. */
+    enum encryption_kind encryption; /* Of the replica. */
+    struct manifest manifest;        /* What a Swift large object or symlink stands for. */
     uint64_t size;
     enum checksum_kind checksum;
     struct text parts; /* CompleteMultipartUpload */
@@ -105,6 +106,19 @@ WAITS static int open_segments(void *ctx, struct slice account, struct slice nam
                           &s->look->err);
 }
 
+/* The replica has the bytes of all segments, so it gets the strongest encryption of any. */
+static int raise_encryption(void *ctx, const struct container *container, struct slice name,
+                            const Rs__ObjectMeta *meta)
+{
+    struct sending *s = ctx;
+    uint32_t kind = meta->encryption ? meta->encryption->kind : meta->segments_encryption;
+
+    (void)container, (void)name;
+    if (kind > s->encryption)
+        s->encryption = (enum encryption_kind)kind;
+    return 0;
+}
+
 /* Segments that are missing or forbidden are the owner's to mend. */
 static int blame_segments(struct sending *s, int rc)
 {
@@ -123,10 +137,12 @@ WAITS static int open_content(struct sending *s)
 
     if (s->meta->encryption && s->meta->encryption->kind == ENCRYPTION_CUSTOMER)
         return -ENOTSUP;
+    s->encryption = s->meta->encryption ? (enum encryption_kind)s->meta->encryption->kind : ENCRYPTION_NONE;
     int rc = open_key(s, look->container, object, &look->arena);
     if (rc || (!link && manifest_kind(s->meta) == MANIFEST_NONE))
         return rc;
-    s->access = (struct manifest_access){.open = open_segments, .open_key = open_key, .ctx = s};
+    s->access = (struct manifest_access){
+        .open = open_segments, .may_read = raise_encryption, .open_key = open_key, .ctx = s};
     if (link)
         rc = manifest_open_link(look->objects, &s->access, object, true, deadline, &s->manifest, &look->err);
     else if (http_unquote(&look->arena, manifest_where(s->meta), false, &where) == 0)
@@ -142,7 +158,7 @@ WAITS static int open_content(struct sending *s)
     s->checksum = CHECKSUM_NONE;
     if (link)
         s->shown = s->manifest.target.meta;
-    return 0;
+    return blame_segments(s, manifest_visit_segments(&s->manifest, &look->err));
 }
 
 WAITS static int read_content(struct sending *s, uint64_t offset, uint64_t size, uint8_t *buffer)
@@ -211,9 +227,9 @@ static void describe(struct sending *s, struct look_request *request)
     }
     if (meta->legal_hold)
         look_header(request, "x-amz-object-lock-legal-hold", SLICE("ON"));
-    if (!s->shown->encryption)
+    if (s->encryption == ENCRYPTION_NONE)
         return;
-    bool kms = s->shown->encryption->kind == ENCRYPTION_KMS;
+    bool kms = s->encryption == ENCRYPTION_KMS;
     look_header(request, SSE, kms ? SLICE("aws:kms") : SLICE("AES256"));
     if (kms)
         look_header(request, SSE "-aws-kms-key-id", slice_str(rule->kms_key));

@@ -141,6 +141,8 @@ static void describe(struct look_request *request, const struct object *object)
     look_header(request, "x-symlink-target-account", link.account);
     look_header(request, "x-symlink-target-etag", link.etag);
     look_header(request, "x-symlink-target-bytes", link.bytes);
+    if (meta->encryption) /* Ringstack then encrypts its copy. Swift ignores the header. */
+        look_header(request, "x-amz-server-side-encryption", SLICE("AES256"));
     if (meta->manifest)
         look_header(request, "x-static-large-object", SLICE("True"));
     else if (!meta->upload.len && meta->etag.len == 16)

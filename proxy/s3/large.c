@@ -42,7 +42,7 @@ WAITS static int segment_key(void *ctx, const struct container *container, struc
     return rc > 0 ? -E_FORBIDDEN : rc;
 }
 
-/* A symlink reads as its target, with the target's content type and metadata. Its version, ACL, tags and lock stay its own. */
+/* A symlink reads as its target, with the target's content type, metadata and encryption. Its version, ACL, tags and lock stay its own. */
 WAITS static int open_link(struct s3_content *t, struct object *link, bool bytes)
 {
     struct s3_call *c = t->c;
@@ -51,6 +51,7 @@ WAITS static int open_link(struct s3_content *t, struct object *link, bool bytes
     if (rc)
         return rc == -ENOENT ? s3_errorf(c, S3_NO_SUCH_KEY, "The target of this symlink is missing or may not be read.") : rc;
     const Rs__ObjectMeta *target = t->manifest.target.meta;
+    link->meta->encryption = target->encryption;
     link->meta->content_type = target->content_type;
     link->meta->meta = target->meta;
     link->meta->n_meta = target->n_meta;

@@ -65,6 +65,8 @@ int config_object_edit(struct s3_call *c, struct container *container, struct co
     rc = object_update_version(c->os, container, c->key, &c->version, edit_checked, edit, s3_deadline(c), c->arena, ret_meta,
                                &c->err);
     rc = event_end(event, rc, rc ? NULL : *ret_meta, 0, &c->err);
+    if (rc == -ENOTSUP)
+        return s3_errorf(c, S3_INVALID_REQUEST, "%s", arena_printf(c->arena, "%s", c->err.text));
     if (rc == -E_FORBIDDEN && edit->code)
         return c->err.code == edit->code ? edit->code : s3_error(c, edit->code);
     return rc;

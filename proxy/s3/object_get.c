@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/mutant.h"
 #include "base/http/failure.h"
 #include "base/http/http.h"
 #include "proxy/object/checksum.h"
@@ -200,7 +201,9 @@ static void object_reply(struct get *g, int status)
     reply_meta(c, meta);
     reply_lock(c, meta);
     s3_reply_replication(c, meta);
-    s3_reply_encryption(c, meta);
+    if (g->content.manifest.kind == MANIFEST_NONE || (meta->encryption && g->content.manifest.encryption >= meta->encryption->kind) ||
+        named_mutant("manifest-speaks-for-segments"))
+        s3_reply_encryption(c, meta);
     if (meta->storage_class.len)
         http_reply_header(c->rq, "x-amz-storage-class", s3_pb(meta->storage_class));
     if (meta->n_tags)

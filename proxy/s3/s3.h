@@ -34,6 +34,10 @@ struct s3 {
     struct s3_logs        *logs;                   /* log_work.h; borrowed. NULL: no bucket can be logged. */
     struct notifier       *notifier;               /* notifier.h; borrowed. NULL: there are no targets. */
     struct replicator     *replicator;             /* proxy/replication; borrowed. NULL: nothing can be replicated. */
+    /* Before an object is replaced or deleted: keeps the copy that Swift's legacy versioning asks for. As swift_archive(). */
+    WAITS int            (*archive)(void *ctx, struct http_request *rq, const struct container *container, struct slice name,
+                                    bool deletes, struct error *err);
+    void                  *archive_ctx;
 };
 
 /* AWS credentials, a bucket in front of one of our host names, or a path that is not one of the Swift dialect's. */

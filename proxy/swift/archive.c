@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "proxy/swift/large.h"
 #include "proxy/swift/put.h"
 #include "proxy/swift/versions.h"
@@ -350,4 +351,31 @@ int archive_before_delete(struct call *c, const struct container *container, str
     if (rc == 0 && setting.history)
         rc = add_marker(work);
     return work_finish(work, c, rc);
+}
+
+/* A deletion by another dialect brings no copy back, since its client expects the object to be gone. */
+int swift_archive(void *ctx, struct http_request *rq, const struct container *container, struct slice name,
+                  bool deletes, struct error *err)
+{
+    struct archive_setting setting = archive_of(container);
+    struct swift *swift = ctx;
+    struct container *fresh = NULL;
+
+    if (!setting.container.size || (deletes && !setting.history) || named_mutant("s3-skips-archive"))
+        return 0;
+    struct call c = {
+        .swift = swift, .os = swift->objects, .rq = rq, .arena = &rq->arena, .account = container->account};
+    /* The archive is written before any call that would notice a stale setting. */
+    int rc = container_open(c.os, container->account, container->name, true, call_deadline(&c), &fresh, err);
+    if (rc == 0 && ballot_compare(fresh->shard.config, container->shard.config) != 0)
+        rc = -E_STALE;
+    container_unref(fresh);
+    if (rc)
+        return rc;
+    rc = deletes ? archive_before_delete(&c, container, name, &(bool){false})
+                 : archive_before_put(&c, container, name, &(uint64_t){0});
+    if (rc <= 0)
+        return rc ? error_set(err, rc, "%s", c.err.text) : 0;
+    return error_set(err, rc, "The object could not be kept in the Swift archive container %.*s: %s",
+                     SLICE_ARG(setting.container), c.why ? c.why : status_title(rc));
 }

@@ -111,7 +111,8 @@ WAITS int call_container(struct call *c, struct slice account, struct slice name
 /* Gives an object its key, if it is encrypted by one; in 'arena'. */
 WAITS int key_open(struct call *c, const struct container *container, struct object *object, struct arena *arena);
 /* Encrypts what is written as the container wants it, or else as 'like' is (may be NULL). */
-WAITS int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, struct object_put *put);
+WAITS int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, bool exact,
+                  struct object_put *put);
 
 /* 0, or a status with c->why if the request asks for a feature that is not implemented (unsupported.c). */
 int check_supported(struct call *c);

@@ -1,4 +1,5 @@
 /* proxy/swift/container.c - GET, HEAD, PUT, POST and DELETE of containers. */
+#include "proxy/object/segments.h"
 #include "proxy/object/version_id.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
@@ -331,6 +332,9 @@ int container_put_call(struct call *c)
     if (rc)
         return change_refused(c, rc);
     sync_changed(c, &sync);
+    rc = segments_follow_encryption(c->os, c->account, c->container, call_deadline(c), &c->err);
+    if (rc)
+        return rc;
     return created ? 201 : 202;
 }
 

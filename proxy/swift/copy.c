@@ -2,6 +2,7 @@
  *
  * A whole plain object shares the source's blobs where it can (object_put_share()). The copy of a large object is a plain
  * one with an MD5 of its own, so its bytes are written again. */
+#include "base/mutant.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
@@ -191,6 +192,19 @@ WAITS static int store_range(struct source *s, struct upload *u, struct http_ran
     return rc;
 }
 
+/* This dialect cannot ask for encryption, so a copy keeps its source's. A project's key stays in its own account. */
+static const Rs__Encryption *encryption_of_copy(const struct source *s, struct slice to_account)
+{
+    static const Rs__Encryption by_service = { .kind = ENCRYPTION_S3 };
+    const Rs__Encryption       *own = s->object.meta->encryption;
+
+    if (named_mutant("copy-drops-encryption"))
+        return NULL;
+    if (own && slice_equal(s->account, to_account))
+        return own;
+    return own || (s->manifest.piece_count && s->manifest.encryption != ENCRYPTION_NONE) ? &by_service : NULL;
+}
+
 WAITS static int copy_to(struct call *c, const struct copy *copy, struct source *s, struct upload *u, bool raw)
 {
     bool              manifest = raw && s->object.meta->manifest;
@@ -215,6 +229,7 @@ WAITS static int copy_to(struct call *c, const struct copy *copy, struct source 
         rc = swift_upload_open(u, c, copy->to_account, copy->to_container, copy->to_object);
     if (rc)
         return rc;
+    u->encrypted_like = encryption_of_copy(s, copy->to_account);
     rc = copy_meta(c, u, s, raw);
     if (rc == 0)
         rc = upload_heartbeat_begin(u);
@@ -251,6 +266,8 @@ int upload_clone(struct upload *u, struct call *c, const struct object_path *fro
     u->meta.owner = meta->owner;
     u->meta.acl = meta->owner.len ? meta->acl : NULL;
     u->encrypted_like = meta->encryption;
+    u->exact_copy = true;
+    u->meta.segments_encryption = meta->segments_encryption;
     u->meta.manifest = meta->manifest;
     u->meta.manifest_size = meta->manifest_size;
     if (meta->manifest)

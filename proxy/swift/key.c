@@ -37,14 +37,15 @@ int key_open(struct call *c, const struct container *container, struct object *o
                                     &object->given_key, &c->err));
 }
 
-int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, struct object_put *put)
+int key_put(struct call *c, const struct container *container, struct slice name, const Rs__Encryption *like, bool exact,
+            struct object_put *put)
 {
     struct kms_wish       wish = kms_default_wish(container);
     struct put_encryption encryption;
     struct kms_caller     caller;
     int                   rc;
 
-    if (container_encryption(container).kind != ENCRYPTION_KMS) {
+    if (container_encryption(container).kind != ENCRYPTION_KMS || (exact && like && like->kind == ENCRYPTION_KMS)) {
         if (!like)
             return 0;
         if (like->kind != ENCRYPTION_KMS)

@@ -2,6 +2,7 @@
 #include "base/hex.h"
 #include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
+#include "proxy/swift/segment_rules.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/sync.h"
@@ -16,6 +17,7 @@ struct post {
     struct call   *c;
     struct slice   target;      /* Of a symlink: its path ... */
     struct slice   target_etag; /* ... and what it pins. */
+    const char    *refusal;     /* Why the container takes no such X-Object-Manifest; NULL: it does. */
 };
 
 static int post_edit(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint64_t *expires_s)
@@ -24,6 +26,10 @@ static int post_edit(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, uint6
     const Rs__ObjectMeta old = *meta;
     struct symlink       link = symlink_of(&old);
 
+    if (post->refusal && !slice_equal(manifest_where(&old), manifest_where(&post->meta))) {
+        post->c->why = post->refusal;
+        return -E_CONFLICT;
+    }
     post->target = link.target.size ? symlink_path(post->c->arena, &link, post->c->account) : SLICE_NONE;
     post->target_etag = link.etag.size ? arena_dup(post->c->arena, link.etag) : SLICE_NONE;
     meta->meta = post->meta.meta;
@@ -50,6 +56,16 @@ WAITS static int redirect_to_target(struct call *c, const struct post *post)
     return 0;
 }
 
+/* A dynamic manifest has to repeat its header to stay one, so only the edit can tell whether a refusal applies. */
+WAITS static int judge_manifest(struct call *c, const struct container *container, struct post *post)
+{
+    int rc = segment_rules_check(c, container, &post->meta, NULL);
+
+    post->refusal = rc > 0 ? c->why : NULL;
+    c->why = NULL;
+    return rc > 0 ? 0 : rc;
+}
+
 int object_post_call(struct call *c)
 {
     struct container *container;
@@ -64,7 +80,8 @@ int object_post_call(struct call *c)
     post->type = header_true(http_header(c->rq, "X-Detect-Content-Type")) ? mime_guess(c->object) : http_header(c->rq, "Content-Type");
     post->modified_us = (uint64_t)(env_wall(c->rq->env) / NS_PER_US);
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX && rc == -E_STALE; attempt++) {
-        rc = call_container(c, c->account, c->container, &(struct access_need) { .action = S3_DO_PUT_OBJECT, .key = c->object }, attempt > 0, &container);
+        rc = call_container(c, c->account, c->container, &(struct access_need) { .action = S3_DO_PUT_OBJECT, .key = c->object },
+                            attempt > 0 || http_header(c->rq, "X-Object-Manifest").size, &container);
         if (rc)
             return rc;
         if (c->object.size > OBJECT_NAME_MAX)
@@ -81,6 +98,8 @@ int object_post_call(struct call *c)
             rc = object_expiry(c, &given, &post->expires_s);
         if (rc == 0 && post->expires_s)
             rc = access_container(c, container, SLICE_NONE, &(struct access_need) { .action = S3_DO_DELETE_OBJECT, .key = c->object });
+        if (rc == 0)
+            rc = judge_manifest(c, container, post);
         if (rc == 0)
             rc = object_update(c->os, container, c->object, post_edit, post, call_deadline(c), c->arena, &c->err);
         if (rc == -E_STALE)

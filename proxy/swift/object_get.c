@@ -1,10 +1,12 @@
 /* proxy/swift/object_get.c - GET and HEAD of objects: conditions, ranges, large objects. */
 #include <stdio.h>
 
+#include "base/mutant.h"
 #include "base/flow.h"
 #include "base/hex.h"
 #include "base/http/failure.h"
 #include "proxy/object/event.h"
+#include "proxy/swift/segment_rules.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/slo.h"
@@ -93,13 +95,26 @@ static const char *type_text(const struct sender *sender)
     return text ? text : "application/octet-stream";
 }
 
-static void reply_stored_headers(struct call *c, const Rs__ObjectMeta *meta, int status)
+/* Swift shows a kept version as a symlink. Its client leaves the segments of a symlink alone, and would delete these. The parts
+ * of a multipart object are no objects that a client could delete. */
+static bool keeps_segments(const struct call *c, const struct source *s)
 {
+    if (s->object.meta->upload.len)
+        return !c->version.given && !named_mutant("parts-name-their-object");
+    return manifest_kind(s->object.meta) != MANIFEST_NONE && !c->version.given && segment_rules_keep_version(s->container, s->object.meta);
+}
+
+static void reply_stored_headers(struct call *c, const struct source *s, int status)
+{
+    const Rs__ObjectMeta *meta = s->object.meta;
+    bool         as_link = c->rq->head && source_follow_asked(c) == FOLLOW_NONE && keeps_segments(c, s);
     bool         download = c->temp && status < 300;   /* A temporary URL says these two itself. */
     struct slice disposition = SLICE_NONE;
 
     for (size_t i = 0; i < meta->n_headers; i++) {
         struct slice name = pb_slice(meta->headers[i]->name), value = pb_slice(meta->headers[i]->value);
+        if (as_link && slice_equal(name, SLICE("x-object-manifest")))
+            continue;
         if (download && slice_equal(name, SLICE("content-disposition")))
             disposition = value;
         else if (!(download && slice_equal(name, SLICE("expires"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
@@ -114,10 +129,10 @@ static void reply_location(struct call *c, const struct source *s)
 {
     if (c->location.size)
         http_reply_header(c->rq, "Content-Location", c->location);
-    else if (s->version.size && !c->version.given && !slice_equal(s->version, SLICE("null")))
-        http_reply_headerf(c->rq, "Content-Location", "/v1/%.*s/%.*s/%.*s?version-id=%.*s", SLICE_ARG(http_quote(c->arena, s->account, "")),
+    else if (keeps_segments(c, s) || (s->version.size && !c->version.given && !slice_equal(s->version, SLICE("null"))))
+        http_reply_headerf(c->rq, "Content-Location", "/v1/%.*s/%.*s/%.*s%s%.*s", SLICE_ARG(http_quote(c->arena, s->account, "")),
                            SLICE_ARG(http_quote(c->arena, s->container->name, "")), SLICE_ARG(http_quote(c->arena, s->name, "/")),
-                           SLICE_ARG(s->version));
+                           s->version.size ? "?version-id=" : "", SLICE_ARG(s->version));
 }
 
 static void object_reply(struct sender *sender, int status)
@@ -149,7 +164,7 @@ static void object_reply(struct sender *sender, int status)
         char hex[33];
         http_reply_header(rq, "X-Manifest-Etag", slice_of(hex, hex_encode(hex, meta->etag.data, meta->etag.len == 16 ? 16 : 0)));
     }
-    reply_stored_headers(c, meta, status);
+    reply_stored_headers(c, s, status);
     if (meta->manifest || meta->upload.len)
         http_reply_header(rq, "X-Static-Large-Object", SLICE("True"));
     if (s->object.value->expires_s)

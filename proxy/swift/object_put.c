@@ -3,6 +3,7 @@
 #include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
 #include "proxy/swift/etag.h"
+#include "proxy/swift/segment_rules.h"
 #include "proxy/swift/slo.h"
 #include "proxy/swift/symlink.h"
 #include "proxy/swift/sync.h"
@@ -157,7 +158,7 @@ int upload_begin(struct upload *u, uint64_t size)
         if (rc == 0 || rc == -ENOENT)
             rc = object_put_new(c->os, u->container, u->name, size, call_body_deadline(c), c->arena, &u->put, &c->err);
         if (rc == 0)
-            rc = key_put(c, u->container, u->name, u->encrypted_like, u->put);
+            rc = key_put(c, u->container, u->name, u->encrypted_like, u->exact_copy, u->put);
         if (rc != -E_STALE)
             return rc;
         rc = upload_again(u);
@@ -175,6 +176,10 @@ int upload_commit(struct upload *u)
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX; attempt++) {
         /* The archive is written before any call that would notice a stale setting. */
         rc = archive_of(u->container).container.size ? upload_again(u) : 0;
+        if (rc == 0 && !u->exact_copy && manifest_kind(&u->meta) != MANIFEST_NONE) {
+            rc = upload_again(u);   /* No later call would notice that a refusal rests on stale settings. */
+            rc = rc ? rc : segment_rules_check(c, u->container, &u->meta, u->segments);
+        }
         if (rc == 0)
             rc = archive_before_put(c, u->container, u->name, &u->meta.modified_us);
         if (rc)
@@ -183,6 +188,10 @@ int upload_commit(struct upload *u)
             rc = object_name_null_version(c->os, u->container, u->name, call_deadline(c), &c->err);
         if (rc == 0)
             rc = object_put_commit(u->put, u->container, &u->meta, u->expires_s, &u->condition, call_deadline(c), &c->err);
+        if (rc == -ENOTSUP) {
+            c->why = arena_str(c->arena, slice_str(c->err.text));
+            return 409;
+        }
         if (rc != -E_STALE)
             return rc;
         rc = upload_again(u);

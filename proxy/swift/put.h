@@ -11,7 +11,9 @@ struct upload {
     struct object_put      *put;
     Rs__ObjectMeta          meta;
     uint64_t                expires_s;
-    const Rs__Encryption   *encrypted_like;   /* Of the object that this is an exact copy of; may be NULL. */
+    const Rs__Encryption   *encrypted_like;   /* Of the object that this is a copy of; may be NULL. */
+    bool                    exact_copy;  /* It keeps that object's key, and its segments are not judged again. */
+    const Rs__SegmentList  *segments;    /* Of a static manifest. */
     struct object_condition condition;
     struct slice            etag;        /* What the client says the bytes hash to; empty: nothing. */
     struct summary          summary;     /* Heartbeats, and what is wrong with the segments of a manifest. */

@@ -6,6 +6,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "base/json.h"
+#include "base/mutant.h"
 
 enum { MANIFEST_ARENA_MAX = 8 * MANIFEST_BYTES_MAX };
 
@@ -312,6 +313,8 @@ WAITS static int segment_add(struct slo_build *b, const struct slo_item *item, b
     }
     if (rc)
         return rc;
+    if (manifest_encryption(o.meta) < b->u->meta.segments_encryption)
+        b->u->meta.segments_encryption = manifest_encryption(o.meta);
     object_etag(o.meta, hex, &tag);
     rs__segment__init(seg);
     seg->manifest = o.meta->manifest;
@@ -365,6 +368,8 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
     struct summary *summary = &b->u->summary;
     int             rc = 0;
 
+    b->u->segments = &b->list;
+    b->u->meta.segments_encryption = ENCRYPTION_KMS;   /* Each segment may lower it. */
     rs__segment_list__init(&b->list);
     b->list.segments = arena_array(c->arena, Rs__Segment *, count + 1);
     if (!b->list.segments)
@@ -583,8 +588,9 @@ int show_list(struct text *t, const Rs__SegmentList *list, bool raw)
     return t->failed ? -ENOMEM : 0;
 }
 
-/* Parts that an S3 client uploaded, as ranges of the object itself. */
-WAITS static int segments_of_parts(struct call *c, const struct source *source, Rs__SegmentList **ret_list)
+/* Parts that an S3 client uploaded, as ranges of the object itself. A client that replaces a large object then deletes the segments
+ * of its listing, so only the raw form names the object's own container. */
+WAITS static int segments_of_parts(struct call *c, const struct source *source, bool raw, Rs__SegmentList **ret_list)
 {
     Rs__PartTable   *table;
     Rs__SegmentList *list = arena_new(c->arena, Rs__SegmentList);
@@ -593,7 +599,9 @@ WAITS static int segments_of_parts(struct call *c, const struct source *source, 
 
     if (rc)
         return rc;
-    if (!list)
+    struct slice home = raw || named_mutant("parts-name-their-object") ? c->container
+                                                                       : slice_str(arena_printf(c->arena, "%.*s+parts", SLICE_ARG(c->container)));
+    if (!list || !home.data)
         return -ENOMEM;
     rs__segment_list__init(list);
     list->n_segments = table->n_parts;
@@ -605,7 +613,7 @@ WAITS static int segments_of_parts(struct call *c, const struct source *source, 
         if (!s)
             return -ENOMEM;
         rs__segment__init(s);
-        s->container = (ProtobufCBinaryData) { c->container.size, (uint8_t *)(uintptr_t)c->container.data };
+        s->container = pb_data(home);
         s->object = (ProtobufCBinaryData) { c->object.size, (uint8_t *)(uintptr_t)c->object.data };
         s->etag = meta->manifest_etag;
         s->content_type = meta->content_type;
@@ -627,7 +635,7 @@ int slo_render(struct source *source, bool raw)
     Rs__SegmentList *list;
 
     make_room(c);
-    int rc = source->object.meta->upload.len ? segments_of_parts(c, source, &list) : segments_of(c, &source->object, c->arena, &list);
+    int rc = source->object.meta->upload.len ? segments_of_parts(c, source, raw, &list) : segments_of(c, &source->object, c->arena, &list);
     if (rc)
         return rc;
     rc = show_list(t, list, raw);

@@ -1,14 +1,48 @@
 /* DELETE ?multipart-manifest=delete: the segments, then the manifest. A manifest stays while any of its segments
- * does, so that they can still be found. */
+ * does, so that they can still be found. Segments stay while any version of the object needs them. */
+#include "proxy/object/version.h"
 #include "proxy/swift/bulk.h"
+#include "proxy/swift/segment_rules.h"
 #include "proxy/swift/slo.h"
 
-enum { MANIFEST_ARENA_MAX = 64 * 1024 * 1024 };
+enum {
+    MANIFEST_ARENA_MAX = 64 * 1024 * 1024,
+    VERSIONS_MAX = 1000 /* An object with more versions keeps its segments. */
+};
 
 static const char not_a_manifest[] = "Not an SLO manifest";
 
 WAITS static int delete_manifest(struct bulk *bulk, const struct object_path *path,
                                  const struct version_ref *version, int depth);
+
+/* A version that was restored or copied onto its name has the same segments as its origin. */
+WAITS static int find_twin(struct call *c, struct source *source, bool *ret_found)
+{
+    const struct version_range range = {.prefix = source->name, .limit = VERSIONS_MAX};
+    const Rs__ObjectMeta *own = source->object.meta;
+    struct version_page page = {0};
+    uint32_t same = 0, count = 0;
+    int rc =
+        object_list_versions(c->os, source->container, &range, call_deadline(c), c->arena, &page, &c->err);
+
+    for (; rc == 0 && count < page.count && slice_equal(page.items[count].name, source->name); count++)
+        same += slice_equal(pb_slice(page.items[count].meta->manifest_etag), pb_slice(own->manifest_etag));
+    *ret_found = same > 1 || (count == page.count && page.more);
+    return rc;
+}
+
+/* Will the manifest, or another version with its segments, outlive this deletion? */
+WAITS static int needs_segments_later(struct call *c, struct source *source,
+                                      const struct version_ref *version, bool *ret_needs)
+{
+    const Rs__ObjectMeta *meta = source->object.meta;
+
+    *ret_needs = lock_check_delete(c->os, meta, false, NULL) != 0 ||
+                 (!version->given && segment_rules_keep_version(source->container, meta));
+    if (*ret_needs || source->container->config->versioning == VERSIONING_OFF)
+        return 0;
+    return find_twin(c, source, ret_needs);
+}
 
 /* Through a symlink these are its target's, as in Swift. 400: it is no manifest in this account. */
 WAITS static int read_segments(struct call *c, const struct object_path *path,
@@ -22,12 +56,14 @@ WAITS static int read_segments(struct call *c, const struct object_path *path,
     c->location = c->version_id = SLICE_NONE;
     if (rc)
         return rc;
-    if (source->object.meta->upload.len)
-        *ret_list = &none; /* The parts of an S3 upload go with their object. */
-    else if (source->object.meta->manifest && slice_equal(source->account, c->account))
-        rc = segments_of(c, &source->object, c->arena, ret_list);
-    else
+    bool stay = source->object.meta->upload.len; /* The parts of an S3 upload go with their object. */
+    if (source->object.meta->manifest && slice_equal(source->account, c->account))
+        rc = needs_segments_later(c, source, version, &stay);
+    else if (!stay)
         rc = 400;
+    *ret_list = &none;
+    if (rc == 0 && !stay)
+        rc = segments_of(c, &source->object, c->arena, ret_list);
     source_close(source);
     if (rc == 400)
         c->why = not_a_manifest;

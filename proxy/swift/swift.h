@@ -37,6 +37,11 @@ struct swift {
 /* Does the request's host name stand for an account or a container (remap.c)? */
 bool swift_claims_host(const struct swift *swift, const struct http_request *rq);
 
+/* For another dialect's authorised request, before it replaces or deletes an object: keeps the object in the container's archive,
+ * if it has one (archive.h). A positive result is a refusal, with its reason in '*err'. -E_STALE: open the container again. */
+WAITS int swift_archive(void *ctx /* struct swift */, struct http_request *rq, const struct container *container, struct slice name,
+                        bool deletes, struct error *err);
+
 WAITS void swift_handle(void *ctx /* struct swift */, struct http_request *rq);
 
 #endif

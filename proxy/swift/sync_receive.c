@@ -143,8 +143,8 @@ WAITS static int receive_manifest(struct upload *u)
         rc = object_put_end(u->put, &c->err);
     if (rc)
         return rc;
-    const Rs__SegmentList *list = RECORD_UNPACK(c->arena, rs__segment_list, packed);
-    return list ? slo_set_manifest_etag(u, list) : -ENOMEM;
+    u->segments = RECORD_UNPACK(c->arena, rs__segment_list, packed);
+    return u->segments ? slo_set_manifest_etag(u, u->segments) : -ENOMEM;
 }
 
 /* --- Requests --- */
@@ -186,12 +186,15 @@ static int take_symlink(struct upload *u)
 
 WAITS static int store(struct upload *u)
 {
+    static const Rs__Encryption by_service = {.kind = ENCRYPTION_S3};
     struct call *c = u->c;
     bool present;
     int rc = judge_age(c, u->container, &present);
 
     if (rc)
         return rc;
+    if (http_header(c->rq, "x-amz-server-side-encryption").size)
+        u->encrypted_like = &by_service;
     u->meta.modified_us = c->synced_us;
     u->condition = (struct object_condition){.older_than_us = c->synced_us};
     rc = take_symlink(u);

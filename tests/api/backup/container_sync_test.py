@@ -11,7 +11,9 @@ from testkit.keystone import demo_password
 from testkit.replication import add_realm, warnings
 
 REALM_KEY, KEY = 'realm key', 'user key'
-TO = 'X-Container-Sync-To'
+TO, SSE = 'X-Container-Sync-To', 'x-amz-server-side-encryption'
+RETENTION = ('<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>'
+             '<Mode>GOVERNANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>')
 
 
 def sync_to(client, container):
@@ -87,6 +89,20 @@ with Cloud() as cloud:
         check(signed('PUT', 'link', now, b'', headers={'X-Symlink-Target': 'keyless/o'}) == 201)
         check(signed('HEAD', 'link', now) == 200, 'a link is not followed')
         check(signed('PUT', 'slo', now, b'[{}]', headers={'X-Static-Large-Object': 'True'}) == 400)
+
+    with report.test('an old object gets its whole retention, and an encrypted one stays encrypted'):
+        auth = {'X-Auth-Token': theirs.token}
+        check(theirs.raw('PUT', '/locked', None, auth | {'x-amz-bucket-object-lock-enabled': 'true'})[0] == 200)
+        check(theirs.raw('PUT', '/locked?object-lock', RETENTION, auth)[0] == 200)
+        theirs.call('POST', '/locked', None, {'X-Container-Sync-Key': KEY})
+        check(signed('PUT', 'o', time.time() - 60 * 86400, b'old', container='locked') == 201)
+        version = theirs.raw('HEAD', '/locked/o', None, auth)[1]['x-amz-version-id']
+        check(theirs.raw('DELETE', '/locked/o?versionId=' + version, None, auth)[0] == 403)
+        theirs.call('PUT', '/secrets-there', None, {'X-Container-Sync-Key': KEY})
+        ours.call('PUT', '/secrets', None, sync_to(theirs, 'secrets-there'))
+        ours.raw('PUT', '/secrets/o', b'secret', {'X-Auth-Token': ours.token, SSE: 'AES256'})
+        until('it arrives', lambda: theirs.listing('secrets-there') == ['o'])
+        check(theirs.raw('HEAD', '/secrets-there/o', None, auth)[1].get(SSE) == 'AES256')
 
     with report.test('old and new objects arrive as they are', essential=True):
         ours.call('PUT', '/a')

@@ -158,7 +158,8 @@ def test_kms_and_swift():
         swift.call('PUT', '/' + container)
     swift.call('PUT', '/private/a', b'private')
     for n, part in enumerate(parts):
-        swift.call('PUT', f'/{source}_segments/p{n}', part)
+        swift.raw('PUT', f'/{source}_segments/p{n}', part,
+                  {'X-Auth-Token': swift.token, **({'x-amz-server-side-encryption': 'AES256'} if n else {})})
     swift.call('PUT', f'/{source}/dlo', b'', {'X-Object-Manifest': source + '_segments/p'})
     swift.call('PUT', f'/{source}/link', b'', {'X-Symlink-Target': source + '_segments/p1'})
     swift.call('PUT', f'/{source}/peek', b'', {'X-Object-Manifest': 'private/a'})
@@ -166,6 +167,7 @@ def test_kms_and_swift():
         reaches('COMPLETED', here, source, name)
         check(there.get_object(Bucket=destination, Key=name)['Body'].read() == body, name)
     check(there.head_object(Bucket=destination, Key='kms/a')['SSEKMSKeyId'] == key)
+    check(there.head_object(Bucket=destination, Key='dlo')['ServerSideEncryption'] == 'AES256', 'as a segment is')
     reaches('FAILED', here, source, 'customer', **customer)
     reaches('FAILED', here, source, 'peek')
     check(status(here, source, 'unselected') is None)

@@ -78,7 +78,8 @@ def fill_demo():
         s3.create_bucket(Bucket=bucket)
         s3.put_bucket_encryption(Bucket=bucket, ServerSideEncryptionConfiguration={'Rules': [
             {'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': cipher}}]})
-        shop.ask('PUT', f'/{bucket}/static', 'multipart-manifest=put', manifest)
+        fill(shop, bucket + '_segments', {f'film/{number}': part for number, part in enumerate(FILM)})
+        shop.ask('PUT', f'/{bucket}/static', 'multipart-manifest=put', manifest.replace(b'films', bucket.encode()))
 
 
 def fill_sales():

@@ -3,9 +3,10 @@
 import dataclasses
 import itertools
 import json
+import socket
 
 from testkit.cloud import Cloud, Report, check
-from testkit.doors import DOORS, SECRET, Attempt, World, ok, statement, swift_form
+from testkit.doors import DOORS, SECRET, Attempt, World, manifest, ok, statement, swift_form
 from testkit.s3_client import fails, kms_client
 
 ACTIONS = {'read': 'GetObject', 'read version': 'GetObjectVersion', 'list': 'ListBucket',
@@ -26,6 +27,7 @@ class Guard:
     refusal: bytes = b''    # Is in the answer to the owner, in any case.
     stored: str = None      # The encryption of what is written.
     before: object = None   # A step before any object is written.
+    closed: tuple = ()      # Doors that it closes for everybody.
 
 
 def only_owner(operation, who, api):
@@ -174,7 +176,8 @@ def guards():
                        ("the administrator's count quota", container('admin', {'X-Container-Quota-Count': '1'})),
                        ("the project's quota", account('admin', {'X-Account-Meta-Quota-Bytes': '0'}))):
         yield Guard(name, [policy('Allow', ACTIONS), step], nobody, ('write',), refusal=b'quota|413')
-    yield Guard('default encryption', [policy('Allow', ACTIONS), encrypt], lambda *_: True, ('write',), stored='AES256')
+    yield Guard('default encryption', [policy('Allow', ACTIONS), encrypt], lambda *_: True, ('write',), stored='AES256',
+                closed=('swift_manifest',))   # Its segment is in the clear.
     yield Guard('a disabled KMS key', [disabled_key], nobody, ('read', 'write'))
     for mode in 'GOVERNANCE', 'COMPLIANCE':
         yield Guard(f'{mode} retention', [policy('Allow', ACTIONS)], lambda op, who, api: op != 'destroy',
@@ -219,12 +222,12 @@ def try_guard(world, guard):
     for door, attempt, run in attempts:
         answer, who = next(run), attempt.who.name
         needed = door.operation.split(' and ') + ['read'] * (door.name == 'web_listing')   # For the index page.
-        expected = all(guard.allows(operation, who, door.api) for operation in needed)
+        expected = all(guard.allows(operation, who, door.api) for operation in needed) and door.name not in guard.closed
         if took_effect(door, attempt, answer) != expected or answer[0] >= 500:
             wrong.append(f'{attempt.key} should {"pass" if expected else "fail"}: {answer[0]} {answer[2][:150]}')
         elif guard.refusal and not any(word in answer[2].lower() for word in guard.refusal.split(b'|')):
             wrong.append(f'{attempt.key} does not say why: {answer[2][:150]}')
-        elif guard.stored and encryption_of(world, attempt.path) != guard.stored:
+        elif guard.stored and expected and encryption_of(world, attempt.path) != guard.stored:
             wrong.append(f'{attempt.key} is not encrypted')
     check(attempts and not wrong, '\n'.join(wrong))
     if guard.public is not None:
@@ -362,6 +365,73 @@ def test_archives_and_restores(world):
         check(encryption_of(world, f'/{bucket}/o') == method and s3('GET', f'/{bucket}/o')[2] == SECRET)
     world.policy('live', statement('Deny', '*', ['GetObject'], 'live'))
     refused(swift('PUT', '/live/AES256', b'would put the old one where it can be read'), 'GetObject')
+
+
+def put_large(world, bucket, key):
+    """Returns the path of its segment."""
+    segment = f'/{bucket}_segments/{key}/{next(numbers)}'
+    ok(world.owner.swift('PUT', f'/{bucket}_segments'))
+    ok(world.owner.swift('PUT', segment, SECRET))
+    return segment, world.owner.swift('PUT', f'/{bucket}/{key}?multipart-manifest=put', manifest(segment))
+
+
+def test_segments_stay_while_a_version_needs_them(world):
+    bucket, swift = new_bucket(world), world.owner.swift
+    segment, answer = put_large(world, bucket, 'o')
+    first = ok(answer)[1]['x-object-version-id']
+    second = ok(swift('PUT', f'/{bucket}/o?version-id={first}', b''))[1]['x-object-version-id']
+    ok(swift('DELETE', f'/{bucket}/o?multipart-manifest=delete&version-id={first}'))
+    check(swift('GET', f'/{bucket}/o')[2] == SECRET)
+    ok(swift('DELETE', f'/{bucket}/o?multipart-manifest=delete&version-id={second}'))
+    check(swift('HEAD', segment)[0] == 404)
+
+
+def test_a_lock_refuses_what_it_cannot_protect(world):
+    bucket, boto = new_bucket(world), world.owner.boto
+    ok(put_large(world, bucket, 'early')[1])
+    retain('GOVERNANCE')(world, bucket)
+    error = fails('InvalidRequest', boto.put_object_legal_hold, Bucket=bucket, Key='early', LegalHold={'Status': 'ON'})
+    check('large object' in str(error), error)
+    for status, _, body in put_large(world, bucket, 'late')[1], world.owner.swift(
+            'PUT', f'/{bucket}/link', b'', {'X-Symlink-Target': 'front/source'}):
+        check(status == 409 and b'Object Lock' in body, body)
+
+
+def test_answers_tell_the_encryption_of_the_bytes(world):
+    bucket, swift = new_bucket(world), world.owner.swift
+    ok(swift('PUT', f'/{bucket}/dynamic', b'', {'X-Object-Manifest': 'front/source'}))
+    encrypt(world, bucket)
+    ok(swift('PUT', f'/{bucket}/link', b'', {'X-Symlink-Target': 'front/source'}))
+    ok(put_large(world, bucket, 'static')[1])
+    ok(swift('PUT', f'/{bucket}/covered', b'', {'X-Object-Manifest': f'{bucket}_segments/static/'}))
+    check([encryption_of(world, f'/{bucket}/{key}') for key in ('link', 'static', 'covered')] == [
+        None, 'AES256', 'AES256'])
+    check(swift('POST', f'/{bucket}/covered', None, {'X-Object-Manifest': 'front/source'})[0] == 409)
+    ok(swift('POST', f'/{bucket}/dynamic', None, {'X-Object-Manifest': 'front/source', 'X-Object-Meta-A': '1'}))
+
+
+def test_a_restored_version_keeps_its_key(world):
+    bucket, boto = new_bucket(world), world.owner.boto
+    old, new = (world.kms.create_key()['KeyMetadata']['Arn'] for _ in range(2))
+    version = boto.put_object(Bucket=bucket, Key='o', Body=SECRET, ServerSideEncryption='aws:kms',
+                              SSEKMSKeyId=old)['VersionId']
+    encrypt(world, bucket, SSEAlgorithm='aws:kms', KMSMasterKeyID=new)
+    ok(world.owner.swift('PUT', f'/{bucket}/o?version-id={version}', b''))
+    check(boto.head_object(Bucket=bucket, Key='o')['SSEKMSKeyId'] == old)
+
+
+def test_an_upload_does_not_end_under_the_former_key(world):
+    bucket, boto = new_bucket(world), world.owner.boto
+    old, new = (world.kms.create_key()['KeyMetadata']['Arn'] for _ in range(2))
+    encrypt(world, bucket, SSEAlgorithm='aws:kms', KMSMasterKeyID=old)
+    with socket.create_connection(('127.0.0.1', world.owner.http.connection.port)) as upload:
+        upload.sendall(f'PUT /{bucket}/o HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nExpect: 100-continue\r\n'
+                       f'X-Auth-Token: {world.owner.auth["X-Auth-Token"]}\r\n\r\n'.encode())
+        check(b' 100 ' in upload.recv(4096))
+        encrypt(world, bucket, SSEAlgorithm='aws:kms', KMSMasterKeyID=new)
+        upload.sendall(b'x')
+        check(b' 503 ' in upload.recv(4096))
+    check('Contents' not in boto.list_objects_v2(Bucket=bucket))
 
 
 def test_members_cannot_lift_the_quota(world):

@@ -373,7 +373,8 @@ def run_mutant(name):
 def run_mutants(names):
     source = ''.join(path.read_text() for folder in ('proxy', 'compute') for path in Path(TOP, folder).rglob('*.c'))
     of_the_simulator = set(Path(TOP, 'tests/tools/sim/mutants').read_text().split())
-    names = names or sorted(set(re.findall(r'named_mutant\("(.*?)"', source)) - of_the_simulator)
+    of_the_promises = set(re.findall("'(.*?)'", Path(TOP, 'tests/api/s3/promises_model_test.py').read_text()))
+    names = names or sorted(set(re.findall(r'named_mutant\("(.*?)"', source)) - of_the_simulator - of_the_promises)
     report = Report()
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         for name, findings in zip(names, pool.map(run_mutant, names)):
