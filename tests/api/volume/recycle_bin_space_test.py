@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """The recycle bin gives up space where that helps, and says so. An upload is not refused meanwhile."""
 import signal
+import time
 from pathlib import Path
 
 from testkit import cinder
@@ -20,6 +21,7 @@ RESERVE_MIB = 32
 VOLUME_MIB = 96
 DATA = payload('data', 4 * MIB)
 OBJECTS = 12
+NEWS_S = 3   # A proxy knows a drive's free space within two seconds.
 report = Report()
 
 
@@ -51,7 +53,7 @@ def test_foreign_file():
         until('the drive is seen', lambda: {'drive_full', 'drive_nearly_full'} & names(cloud))
         check(cloud.client().call('PUT', '/c')[0] == 201)
         check(cloud.client().call('PUT', '/c/o', DATA)[0] == 201)
-        delete_a_written_volume(cloud, 4)   # Takes several rounds of the bin's upkeep.
+        time.sleep(NEWS_S)   # Nothing shows that the bin has seen the drive and has decided against an erasure.
         restore(Api(cloud), volume)
         check('bin.evicted' not in cloud.log())
 
