@@ -237,6 +237,9 @@ class Backups:
             check(new.contents(point['disks'][0], SIZE) == self.contents[point['id']])
 
     def leave_nothing(self, new):
+        for name in new.points():
+            command(new.nova, 'backup', 'delete', name)
+        until('the points are gone', lambda: not new.points())
         for backup in new.api.ok(200, 'GET', '/backups')['backups']:
             new.api.delete('/backups/' + backup['id'])
         new.pass_time(8 * DAY_S)
