@@ -3,8 +3,10 @@
 import json
 import tempfile
 import threading
+from pathlib import Path
 
 from testkit import nova, s3_client
+from testkit.bucket_series import catalog
 from testkit.cloud import Report, check, payload, until
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password
@@ -133,6 +135,15 @@ def test_races():
             check(body in states[name], name)
         site.run('protect', 'now')
         had['dumps'] = read_all('dumps')
+    with report.test("a manifest's backup is whole while that of its segments' container is stuck"):
+        bodies = {name: one.body for name, one in vault.current().items()}
+        stuck = catalog(Path(safe, 'key').read_bytes(), bodies)['dumps_segments'][1].decode()
+        far.refuse = lambda method, key, query: method == 'PUT' and stuck in key and (403, 'AccessDenied')
+        before, had['dumps'] = newest(api, 'dumps')['id'], {name: upload(name, 'slow', 5) for name in had['dumps']}
+        site.run('protect', 'now', '--detach')
+        until('the bucket has a new backup', lambda: newest(api, 'dumps')['id'] != before)
+        check(read_all(restore(api, newest(api, 'dumps'))['name']) == had['dumps'])
+    far.refuse = None
     with report.test('the older object stands while the newer one lacks segments'):
         for name in had['dumps']:
             upload(name, 'fourth')
