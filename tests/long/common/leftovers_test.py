@@ -26,9 +26,10 @@ SETTLE_S = 90   # The recovery points of a deleted project are looked at once a 
 # Written by the clock, or without content: conflict keys, which go an hour later (rest_test.c).
 NOT_RECORDS = re.compile(r'/gate/|^(backup-time|backup-status/|cluster/|ring|probe/|deleted-projects/|target/state/)')
 # "WHO > WHAT" that may be gone: where something came from, which the original services keep too. Nova also keeps the
-# key pairs of a deleted user.
+# key pairs of a deleted user, and a point's document holds copies of security groups and routers.
 HISTORY = re.compile(r'nova/(gone|action) > .*|nova/keypair > identity/user|nova/server > glance/image|'
                      r'cinder/(volume > cinder/snapshot|backup > cinder/volume)|'
+                     r'recovery-document.* > neutron/.*|'
                      r'recovery.* > (recovery.*|cinder/volume|identity/user)')
 RUNNING, CHECKSUM, COPIES = 22, 18, 20   # Fields of RecoverySchedule, and of GlanceImage.
 rng, report = random.Random(int(os.environ.get('SEED', 1))), Report()
