@@ -175,6 +175,8 @@ WAITS static int probe(struct cloud *cloud, const struct target_settings *settin
         rc = target_find_hazard(client, deadline, err);
         if (hazard == HAZARD_RECORDED)
             (void)target_record_hazard(cloud->services->targets, settings->record.name, rc, err);
+        else if (rc != -E_CONFLICT) /* The daily check asks again. */
+            rc = 0;
     }
     *ret_warning = rc ? NULL : target_find_versions_warning(client, deadline);
     target_client_free(client);

@@ -8,11 +8,9 @@
 #include "proxy/target/private.h"
 #include "proxy/target/state.h"
 
-enum { SAMPLED_OBJECTS = 1000 }; /* Of each folder. The weekly checks of presence cover all objects. */
-
 /* Only a target that stores an object in the class and reads it back shows that the class is harmless. */
-WAITS static bool reads_class(struct target_client *client, const char *class, int64_t deadline,
-                              struct arena *arena)
+WAITS static int try_class(struct target_client *client, const char *class, int64_t deadline,
+                           struct arena *arena, struct error *err)
 {
     const struct target_header header = {"x-amz-storage-class", class};
     const struct slice key = SLICE(TARGET_PROBE_KEY "-class");
@@ -24,15 +22,21 @@ WAITS static bool reads_class(struct target_client *client, const char *class, i
                                     .deadline = deadline};
     struct target_call call = {.method = "GET", .key = key, .deadline = deadline};
     struct target_answer answer;
-    struct error ignored;
+    int rc = target_send(client, &put, arena, &answer, err);
 
-    if (target_send(client, &put, arena, &answer, &ignored))
-        return false;
-    bool reads = target_send(client, &call, arena, &answer, &ignored) == 0 &&
-                 strcmp(target_answer_header(&answer, header.name), class) == 0;
-    call.method = "DELETE";
-    (void)target_send(client, &call, arena, &answer, &ignored);
-    return reads;
+    if (rc == 0) {
+        rc = target_send(client, &call, arena, &answer, err);
+        call.method = "DELETE";
+        (void)target_send(client, &call, arena, &(struct target_answer){0}, &(struct error){0});
+    }
+    if (rc == -E_UNAVAILABLE || answer.status == 0)
+        return rc;
+    if (rc == 0 && strcmp(target_answer_header(&answer, header.name), class) == 0)
+        return 0;
+    return error_set(err, -E_CONFLICT,
+                     "a lifecycle rule of the bucket moves backups to %s, where they cannot be read; remove "
+                     "that rule, or choose a class that is read at once, such as GLACIER_IR",
+                     class);
 }
 
 WAITS static int check_rules(struct target_client *client, int64_t deadline, struct arena *arena,
@@ -42,7 +46,7 @@ WAITS static int check_rules(struct target_client *client, int64_t deadline, str
     struct target_answer answer;
     int rc = target_get_setting(client, "lifecycle", deadline, arena, &answer);
 
-    if (prefix == NULL || (rc && answer.status / 100 != 4 && answer.status != 501))
+    if (prefix == NULL || (rc == -E_UNAVAILABLE && answer.status != 404) || answer.status == 0)
         return error_set(err, -E_UNAVAILABLE, "the bucket's lifecycle rules could not be read");
     if (rc)
         return 0; /* The bucket has no rules, or the key may not see them. */
@@ -51,38 +55,35 @@ WAITS static int check_rules(struct target_client *client, int64_t deadline, str
                          "a lifecycle rule of the bucket expires current objects, which destroys backups; "
                          "remove that rule");
     const char *class = target_lifecycle_archive_class(answer.body, prefix, arena);
-    if (class == NULL || reads_class(client, class, deadline, arena))
-        return 0;
-    return error_set(err, -E_CONFLICT,
-                     "a lifecycle rule of the bucket moves backups to %s, where they cannot be read; remove "
-                     "that rule, or choose a class that is read at once, such as GLACIER_IR",
-                     class);
+    return class ? try_class(client, class, deadline, arena, err) : 0;
 }
 
-struct sample {
-    struct target_client *client;
-    struct arena *arena;
-    uint32_t objects;
-};
-
-/* -EEXIST ends the folder's sample. */
-WAITS static int check_entry(void *ctx, const struct target_entry *entry, struct error *err)
+/* The first page of a listing is the sample. The weekly checks of presence cover all objects. */
+WAITS static int check_folder(struct target_client *client, const char *folder, int64_t deadline,
+                              struct arena *arena, struct error *err)
 {
-    struct sample *sample = ctx;
     const struct target_header range = {"Range", "bytes=0-0"};
-    const struct target_call call = {
-        .method = "GET", .key = slice_str(entry->key), .headers = &range, .header_count = 1};
+    struct target_page page = {0};
     struct target_answer answer;
+    uint32_t at = 0;
+    int rc = target_list_page(client, folder, false, SLICE_NONE, deadline, arena, &page, err);
 
-    if (entry->archive_class == NULL)
-        return ++sample->objects < SAMPLED_OBJECTS ? 0 : -EEXIST;
-    int rc = target_call(sample->client, &call, sample->arena, &answer, err);
+    while (at < page.count && page.entries[at].archive_class == NULL)
+        at++;
+    if (rc || at == page.count)
+        return rc;
+    const struct target_call call = {.method = "GET",
+                                     .key = slice_str(page.entries[at].key),
+                                     .headers = &range,
+                                     .header_count = 1,
+                                     .deadline = deadline};
+    rc = target_send(client, &call, arena, &answer, err);
     if (strcmp(answer.code, TARGET_ARCHIVED_CODE) != 0)
-        return rc == -E_UNAVAILABLE ? rc : -EEXIST;
+        return rc == -ENOENT ? 0 : rc;
     return error_set(err, -E_CONFLICT,
                      "the bucket has backups in the storage class %s, where they cannot be read; have the "
                      "provider bring them back, and copy them to a class that is read at once",
-                     entry->archive_class);
+                     page.entries[at].archive_class);
 }
 
 int target_find_hazard(struct target_client *client, int64_t deadline, struct error *err)
@@ -93,11 +94,12 @@ int target_find_hazard(struct target_client *client, int64_t deadline, struct er
         return 0;
     arena_init(&arena, XML_ARENA_BYTES);
     int rc = check_rules(client, deadline, &arena, err);
-    for (int i = 0; (rc == 0 || rc == -EEXIST) && target_backup_folders[i]; i++)
-        rc = target_list(client, target_backup_folders[i], false, check_entry,
-                         &(struct sample){client, &arena, 0}, err);
+    for (int i = 0; rc == 0 && target_backup_folders[i]; i++) {
+        arena_reset(&arena);
+        rc = check_folder(client, target_backup_folders[i], deadline, &arena, err);
+    }
     arena_done(&arena);
-    return rc == -EEXIST ? 0 : rc;
+    return rc;
 }
 
 static bool set_hazard(Rs__TargetState *state, const void *text)

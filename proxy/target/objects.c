@@ -154,16 +154,15 @@ int target_page_parse(struct slice xml, const char *prefix, struct arena *arena,
     return 0;
 }
 
-WAITS static int list_page(struct target_client *client, const char *prefix, bool delimited,
-                           struct slice token, struct arena *arena, struct target_page *ret_page,
-                           struct error *err)
+int target_list_page(struct target_client *client, const char *prefix, bool delimited, struct slice token,
+                     int64_t deadline, struct arena *arena, struct target_page *ret_page, struct error *err)
 {
     const char *root = arena_str(arena, slice_str(target_client_record(client)->prefix));
     const char *whole = root ? arena_printf(arena, "%s%s", root, prefix) : NULL;
     struct http_query query[5] = {{SLICE("list-type"), SLICE("2")},
                                   {SLICE("encoding-type"), SLICE("url")},
                                   {SLICE("prefix"), slice_str(whole)}};
-    struct target_call call = {.method = "GET", .query = query, .query_count = 3};
+    struct target_call call = {.method = "GET", .query = query, .query_count = 3, .deadline = deadline};
     struct target_answer answer;
 
     if (!whole)
@@ -201,7 +200,7 @@ int target_list(struct target_client *client, const char *prefix, bool delimited
         struct arena *arena = &arenas[pages % 2];
 
         arena_reset(arena);
-        rc = list_page(client, prefix, delimited, page.token, arena, &page, err);
+        rc = target_list_page(client, prefix, delimited, page.token, 0, arena, &page, err);
         for (uint32_t i = 0; rc == 0 && i < page.count; i++) {
             if (page.entries[i].archive_class)
                 target_client_link(client)->lists_archives = true;

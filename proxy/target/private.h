@@ -77,6 +77,9 @@ struct target_page {
 };
 int target_page_parse(struct slice xml, const char *prefix, struct arena *arena,
                       struct target_page *ret_page);
+WAITS int target_list_page(struct target_client *client, const char *prefix, bool delimited,
+                           struct slice token, int64_t deadline, struct arena *arena,
+                           struct target_page *ret_page, struct error *err);
 
 /* versions.c: the folders below a prefix that hold backups. Whatever else is there may be somebody else's. */
 extern const char *const target_backup_folders[];

@@ -342,7 +342,8 @@ int backup_sealed_save(struct backup_job *j, struct error *err)
     rc = save_planned(j, err);
     if (rc && !backup_job_is_wanted(j)) /* Its volume may be gone, which is no fault of the parent. */
         return -E_GONE;
-    if ((rc == -ENOENT || rc == -E_CORRUPT) && j->b->parent_id[0]) {
+    if ((rc == -ENOENT || rc == -E_CORRUPT || rc == -E_FORBIDDEN /* As an archived object is. */) &&
+        j->b->parent_id[0]) {
         log_warn("backup.parent_unreadable", "backup=%s parent=%s why=\"%s\"", j->b->id, j->b->parent_id,
                  err->text);
         suspect = j->rekeyed ? NULL : j->b->parent_id;

@@ -287,7 +287,10 @@ def test_archive(site, s3, vault):
     site.pass_time(DAY_S + 3600)
     with following(site.cloud, target_unsafe='ringstack target check NAME') as advice:
         check('moves backups to DEEP_ARCHIVE' in target(site.cloud.data, 'check', 'far').stderr)
-        vault.lifecycle = ''
+        s3.refuse = lambda method, key, query: 'lifecycle' in query and (408, 'RequestTimeout')
+        site.run('target', 'check', 'far', status=1)
+        check('target_unsafe' in site.warnings(), 'an error has passed for a bucket without rules')
+        vault.lifecycle, s3.refuse = '', None
         advice.run(NAME='far')
 
     first_part(vault, backup).storage_class = 'DEEP_ARCHIVE'
@@ -295,8 +298,11 @@ def test_archive(site, s3, vault):
     site.pass_time(8 * DAY_S)
     check(backup['id'] in site.warns('backup_damaged'))
     check('archive storage class' in site.show('/backups/' + backup['id'])['fail_reason'])
-    check(site.contents(site.send(volume, incremental=True), SIZE) == contents)
-    first_part(vault, backup).storage_class = 'STANDARD'
+    second = site.send(volume, incremental=True)
+    first_part(vault, second).storage_class = 'DEEP_ARCHIVE'
+    check(site.contents(site.send(volume, incremental=True), SIZE) == contents, 'before any verification')
+    for archived in backup, second:
+        first_part(vault, archived).storage_class = 'STANDARD'
     site.command('verify', backup['id'])
     site.run('target', 'check', 'far')
     check(site.contents(backup, SIZE) == contents)
