@@ -68,12 +68,11 @@ const struct control_key control_keys[] = {
     /* The name leads to the public address of these machines. */
     {"acme/", .traits = KEY_OF_MACHINES},
 
-    /* Health. The heartbeat of a rehearsal would hide an outage of the real cloud. */
+    /* Health. */
     {"probe/", .traits = KEY_VOLATILE | KEY_TRANSIENT},
     {"drive-report/", KEY_VOLATILE | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ,
      OWNED(NODE_STORAGE, DRIVE_IN_KEY)},
-    {"alerts/", .traits = KEY_OF_MACHINES},
-    {"alerts/sent", .traits = KEY_VOLATILE},
+    {"alerts/sent", .traits = KEY_VOLATILE | KEY_OF_MACHINES},
 
     /* Compute hosts: their own servers, and all networks. */
     {"nova/", 0, OF_PROXIES, HOSTS_SEE},

@@ -14,6 +14,7 @@
 #include "admin/control_backup/reconcile.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
+#include "proto/protection.pb-c.h"
 #include "proxy/target/state.h"
 
 #define DRIVES "drives"
@@ -22,12 +23,14 @@
 enum {
     FIRST_S = 60, /* After the start, when much changes and other nodes may be missing. */
     LOOK_S = 10,
-    APART_S = 120,       /* Between attempts. It leaves time for a second one within five minutes. */
-    UNCHANGED_S = 86400, /* A store without changes is backed up so often. */
+    APART_S = 120, /* Between attempts. It leaves time for a second one within five minutes. */
+    DAY_S = 86400,
+    UNCHANGED_S = DAY_S, /* A store without changes is backed up so often. */
     UNFINISHED_S = 900,  /* When no attempt has moved or ended for so long, the backups count as failing. */
     RENEW_S = APART_S / 3,
     WATCH_AGAIN_MS = 1000,
     STOP_MS = 5000, /* A task on a hung drive is left behind. */
+    SERIES_RECORD_ARENA = 16 * 1024 * 1024,
     DUMP_TRIES = 3,
     STATUS_TRIES = 5,
     NAME_BYTES = sizeof TARGET + TARGET_NAME_MAX,
@@ -38,6 +41,7 @@ enum { JOBS = 4 };
 
 struct control_backups {
     uint64_t changed_revision; /* Of the last change that a backup should have. */
+    uint64_t routine_revision; /* Of the last change that the next day's backup should have. */
     struct periodic job[JOBS];
 };
 
@@ -191,10 +195,14 @@ static void start_renewal(struct renewal *r)
 /* The distances are absolute, so that a clock that was set back holds nothing up. */
 static bool is_due(struct cloud *cloud, const struct status *s)
 {
+    const struct control_backups *b = cloud->services->control_backups;
+
     if (llabs(cloud_wall_s(cloud) - s->attempt_s) < APART_S)
         return false;
-    return s->failure.text[0] || s->begun_s ||
-           (uint64_t)s->revision < cloud->services->control_backups->changed_revision ||
+    /* The first backup of a day is kept for a month, and so are the snapshots of buckets that it names. */
+    if (cloud_wall_s(cloud) / DAY_S != s->done_s / DAY_S && (uint64_t)s->revision < b->routine_revision)
+        return true;
+    return s->failure.text[0] || s->begun_s || (uint64_t)s->revision < b->changed_revision ||
            llabs(cloud_wall_s(cloud) - s->done_s) >= UNCHANGED_S;
 }
 
@@ -248,6 +256,12 @@ int control_backup_time(struct cloud *cloud, const char *target, int64_t *ret_s)
     return rc;
 }
 
+uint64_t control_backups_needed_revision(const struct cloud *cloud)
+{
+    assert(cloud_on_control_loop(cloud));
+    return cloud->services->control_backups ? cloud->services->control_backups->changed_revision : 0;
+}
+
 /* --- Tasks. --- */
 
 WAITS static int to_drives(void *cloud)
@@ -268,10 +282,31 @@ WAITS static int to_targets(void *arg)
     return LOOK_S * 1000;
 }
 
-/* What changes all the time, or with each backup. */
-static bool is_noise(const struct control_entry *entry)
+/* What changes all the time, or with each backup. A deletion names no lease, so 'leased' has the keys that have one. */
+static bool is_noise(const struct control_change *change, json_t *leased)
 {
-    return entry->lease != 0 || control_key_is(entry->key, KEY_VOLATILE);
+    struct slice key = change->entry.key;
+    bool had_lease = json_object_deln(leased, (const char *)key.data, key.size) == 0;
+
+    if (change->entry.lease)
+        json_object_setn_new_nocheck(leased, (const char *)key.data, key.size, json_null());
+    return change->entry.lease || (had_lease && change->deleted) || control_key_is(key, KEY_VOLATILE);
+}
+
+/* A recovery finds the newer snapshots of a living series in the target's catalog (admin/recover/disaster_catalog.c). */
+static bool is_routine(const struct control_change *change)
+{
+    struct arena arena;
+
+    if (change->deleted || change->entry.version == 1 ||
+        !slice_starts(change->entry.key, SLICE("protect/bucket/")))
+        return false;
+    arena_init(&arena, SERIES_RECORD_ARENA);
+    const Rs__ProtectedBucket *b = RECORD_UNPACK(&arena, rs__protected_bucket, change->entry.value);
+    bool is_first = b && b->n_snapshots == 1 && b->snapshots[0]->taken_at == b->current_at;
+    bool routine = b && !is_first && !b->gone_at && !b->superseded && !b->erased && !b->absent;
+    arena_done(&arena);
+    return routine;
 }
 
 /* Whatever happened before the watch counts as a change. */
@@ -296,14 +331,18 @@ WAITS static int watch_changes(void *arg)
     struct cloud *cloud = arg;
     struct control_watch *watch = NULL;
     struct control_change change;
+    json_t *leased = json_object();
     int rc = open_watch(cloud, &watch);
 
     while (rc == 0 && (rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
-        if (!is_noise(&change.entry))
+        if (is_routine(&change))
+            cloud->services->control_backups->routine_revision = change.revision;
+        else if (!is_noise(&change, leased))
             cloud->services->control_backups->changed_revision = change.revision;
         recent_changes_note(cloud, &change);
     }
     control_watch_free(watch);
+    json_decref(leased);
     return rc;
 }
 

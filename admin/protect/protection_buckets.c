@@ -409,6 +409,7 @@ WAITS static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, con
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
     ref->consistent = saved->consistent;
+    ref->records_revision = control_backups_needed_revision(pr->cloud);
     if (saved->summarized && (ref->summary = record_copy(arena, &saved->summary.base)) == NULL)
         return -ENOMEM;
     bool suspect = saved->summary.lacking || (b->n_snapshots && b->snapshots[0]->unreadable[0]);
@@ -446,7 +447,7 @@ WAITS static bool may_sweep(struct protection *pr, const Rs__ProtectedBucket *b)
     return (b->sweep_from || is_older(pr, b->swept_at, days < SWEEP_DAYS_MAX ? days : SWEEP_DAYS_MAX)) &&
            protection_has_expired(pr->cloud->services->targets, 0, pr->cloud->env) &&
            control_backup_time(pr->cloud, b->target, &stored_s) == 0 &&
-           stored_s * PROTECTION_SECOND_US > b->saved_at;
+           stored_s * PROTECTION_SECOND_US > b->saved_at - b->saved_at % PROTECTION_DAY_US;
 }
 
 static bool set_swept(struct protection *pr, void *record, const void *arg, struct arena *arena)

@@ -126,6 +126,9 @@ bool series_job_others_wait(const struct series_job *job); /* For a worker of th
 int protection_handover_start(struct protection *pr);
 
 /* protection_catalog.c. Both do nothing unless the control store was restored. */
+/* Adds the later snapshots of 'newer', a copy from the catalog, that records of this revision can read. UINT64_MAX: all. */
+int protection_take_newer(Rs__ProtectedBucket *b, const Rs__ProtectedBucket *newer, uint64_t records_revision,
+                          struct arena *arena);
 WAITS int protection_merge_series(struct series_job *job, const char *target, struct error *err);
 WAITS void protection_merge_catalogs(struct protection *pr);
 

@@ -122,20 +122,38 @@ WAITS static int read_newer(struct returning *r, const Rs__ProtectedBucket *b, s
                       ret);
 }
 
-static int open_return(struct returning *r, struct bucket_return *ret)
+/* -EAGAIN: a series of this name may still get newer snapshots, so none can be judged by its times. */
+WAITS static int await_catalogs(struct returning *r, const char *project, bool service, struct slice name)
+{
+    json_t *ids = series_after(r->cloud->services->protection, project, service, name, SLICE_NONE, -1);
+    bool waits = false;
+    int rc = ids ? 0 : -ENOMEM;
+
+    for (size_t i = 0; rc == 0 && !waits && i < json_array_size(ids); i++)
+        rc = disaster_is_wanted(r, "catalog", json_string_value(json_array_get(ids, i)), &waits);
+    json_decref(ids);
+    return waits ? -EAGAIN : rc;
+}
+
+const char *disaster_bucket_name(struct returning *r, const Rs__ProtectedBucket *b)
+{
+    const char *name = arena_printf(&r->arena, "%s/%s", project_name(r, b->project_id),
+                                    protection_bucket_name(&r->arena, b));
+
+    return protection_text(&r->arena, slice_str(name));
+}
+
+WAITS static int open_return(struct returning *r, struct bucket_return *ret)
 {
     const Rs__ProtectedBucket *b = RECORD_UNPACK(&r->arena, rs__protected_bucket, r->saved);
-    const char *name = b ? arena_printf(&r->arena, "%s/%s", project_name(r, b->project_id),
-                                        protection_bucket_name(&r->arena, b))
-                         : NULL;
 
-    if (name == NULL)
+    if (b == NULL)
         return -ENOMEM;
     *ret =
         (struct bucket_return){.r = r,
                                .series = {r->cloud->services->objects, r->cloud->services->targets, b, NULL},
-                               .name = protection_text(&r->arena, slice_str(name))};
-    return 0;
+                               .name = disaster_bucket_name(r, b)};
+    return await_catalogs(r, b->project_id, b->service, pb_slice(b->name));
 }
 
 WAITS static int recreate(struct bucket_return *br)
@@ -349,10 +367,13 @@ WAITS static int disaster_local_backup(struct returning *r)
 
     if (saved == NULL)
         return -ENOMEM;
-    int rc = read_fates(r,
-                        series_after(pr, saved->project_id, false, slice_str(saved->container), SLICE_NONE,
-                                     saved->created_at),
-                        &bucket);
+    int rc = await_catalogs(r, saved->project_id, false, slice_str(saved->container));
+    if (rc)
+        return rc;
+    rc = read_fates(r,
+                    series_after(pr, saved->project_id, false, slice_str(saved->container), SLICE_NONE,
+                                 saved->created_at),
+                    &bucket);
     if (rc || (bucket.wanted && !bucket.returned))
         return rc ? rc : -EAGAIN;
     rc = disaster_read(r, "cinder/backup/", r->id, &rs__cinder_backup__descriptor, &b, &stored);
@@ -372,6 +393,7 @@ WAITS static int disaster_local_backup(struct returning *r)
 }
 
 const struct disaster_step disaster_bucket_steps[] = {{"account", disaster_account, false},
+                                                      {"catalog", disaster_catalog, false},
                                                       {"bucket", disaster_bucket_settings, true},
                                                       {"bucket", disaster_bucket, false},
                                                       {LARGE_OBJECTS, disaster_large_objects, false},

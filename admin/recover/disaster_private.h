@@ -16,6 +16,7 @@ struct returning {
     const char *kind, *id;
     struct slice saved; /* Its record in the backup. */
     int64_t records_at; /* The time of that backup. */
+    uint64_t records_revision;
     const char *records_name;
     bool gives_up;   /* The operator does not want to wait for what keeps failing. */
     bool lazy;       /* A disk counts as back when it can be used, and is filled afterwards. */
@@ -27,6 +28,7 @@ struct returning {
 
 /* A step returns 0 when the thing has come back or has a finding. -EAGAIN: it waits for other work. */
 WAITS int disaster_target(struct returning *r);
+WAITS int disaster_catalog(struct returning *r);
 WAITS int disaster_volume(struct returning *r);
 WAITS int disaster_server(struct returning *r);
 /* At the end: deletes the records of backups that retention had deleted, and reports those that nothing has claimed. */
@@ -56,6 +58,7 @@ const char *disaster_cause(struct returning *r, int rc);
 WAITS int disaster_report_age(struct returning *r, const char *project, const char *name, int64_t saved_at,
                               const char *newer_failure);
 
+const char *disaster_bucket_name(struct returning *r, const Rs__ProtectedBucket *b); /* PROJECT/BUCKET */
 /* The default policy stands in for one that this cluster lacks. */
 const struct policy *disaster_policy(const struct cloud *cloud, const char *name);
 /* Is it still to come back? */

@@ -118,6 +118,7 @@ static struct returning begin_returning(const struct pass *p, const char *kind, 
                           .kind = kind,
                           .id = id,
                           .records_at = json_number_of(p->state, "backup_time") * PROTECTION_SECOND_US,
+                          .records_revision = (uint64_t)json_number_of(p->state, "revision"),
                           .records_name = json_text_of(p->state, "backup"),
                           .gives_up = json_is_true(json_object_get(p->state, "give_up")),
                           .bytes = &pr->progress.bytes};

@@ -459,6 +459,9 @@ int restore_prepare(struct restore *r)
         delete_all(&r->records, KEY_OF_MACHINES);
     else if ((rc = r->import ? keep_own_layout(r) : keep_newest_layout(r)) != 0)
         return rc;
+    /* A copy beside the real cloud must not speak for it: the copy's heartbeat would hide an outage. */
+    if (r->recover ? r->rehearsal : r->import)
+        keyset_delete_prefix(&r->records, SLICE("alerts/"));
     if (r->recover)
         restore_inherit_losses(r, &e.findings);
     delete_all(&r->records, KEY_TRANSIENT);

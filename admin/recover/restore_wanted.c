@@ -201,6 +201,9 @@ static enum outcome edit_bucket(struct wanting *w, void *record)
 
     if (b->gone_at == 0)
         want(w, "bucket", b->id);
+    if (b->gone_at == 0 && !b->superseded &&
+        !w->r->backup) /* An operator who names the records asks for their time. */
+        want(w, "catalog", b->id);
     forget_lock(w, &b->locked_until);
     return REPLACE;
 }
@@ -333,6 +336,7 @@ static int add_state(struct wanting *w)
         json_pack("{s:s, s:s, s:b, s:I, s:I, s:s, s:I}", "phase", "backups", "target", target, "rehearsal",
                   r->rehearsal, "backup_time", (json_int_t)(r->restored.time_us / 1000000), "total",
                   (json_int_t)w->wanted, "backup", r->name, "as_of_us", (json_int_t)r->target->as_of_us);
+    json_object_set_new(state, "revision", json_integer((json_int_t)r->restored.revision));
     char *text = json_dumps(state, JSON_COMPACT);
     r->records.failed |= text == NULL;
     keyset_set(&r->records, SLICE(DISASTER_STATE), slice_str(text));

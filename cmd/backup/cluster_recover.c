@@ -301,6 +301,21 @@ static int follow(struct recovering *x)
     }
 }
 
+static void print_alerts(struct client *c)
+{
+    json_t *alerts = NULL;
+
+    if (client_call(c, "GET", "/alerts", NULL, &alerts))
+        printf("the alert settings cannot be read; see 'ringstack alerts show'\n");
+    else if (json_array_size(json_object_get(alerts, "destinations")) ||
+             json_array_size(json_object_get(alerts, "mail")) || json_text_of(alerts, "webhook")[0])
+        printf("alerts go where the lost cloud sent them; try that from these machines with 'ringstack "
+               "alerts test'\n");
+    else
+        printf("this cloud sends no alerts until 'ringstack alerts set'\n");
+    json_decref(alerts);
+}
+
 static int print_result(struct recovering *x)
 {
     struct client *c = &x->client;
@@ -329,6 +344,8 @@ static int print_result(struct recovering *x)
         printf("the recycle bin has no backup, and held the following:\n");
     for (size_t i = 0; i < count && !c->json; i++)
         backup_print_finding(json_array_get(findings, i));
+    if (!c->json && !x->restore.rehearsal)
+        print_alerts(c);
     json_decref(report);
     return losses ? EXIT_LOSSES : 0;
 }
