@@ -173,11 +173,10 @@ static bool is_only_a_name(struct cloud *cloud, const char *text)
     return search.found > 0;
 }
 
-int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+int project_remove(struct cloud *cloud, const char *id, bool deletes, json_t **ret_answer, struct error *err)
 {
-    struct project_round round = {.cloud = cloud,
-                                  .project = json_string_value(json_object_get(request, "project")),
-                                  .deadline = env_now(cloud->env) + ROUND_MS * NS_PER_MS};
+    struct project_round round = {
+        .cloud = cloud, .project = id, .deadline = env_now(cloud->env) + ROUND_MS * NS_PER_MS};
     bool done = false;
     int rc = proxy_call_check(cloud, err);
 
@@ -194,7 +193,7 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
     round.obstacles = json_array();
     bool saved = has_last_backup(&round, was_enabled);
     progress_begin(cloud->env, "removal", "project %s", round.project);
-    rc = saved ? run_round(&round, &done, err) : 0;
+    rc = saved && deletes ? run_round(&round, &done, err) : 0;
     progress_end(done || round.removed ? 0 : round.fault.code, &round.fault, PROGRESS_RETRY_S);
     log_info("project.removing", "project=%s removed=%ju obstacles=%zu done=%d", round.project,
              (uintmax_t)round.removed, json_array_size(round.obstacles), done);
@@ -207,4 +206,10 @@ int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret
                       (json_int_t)round.removed, "obstacles", round.obstacles);
     json_decref(round.obstacles);
     return rc;
+}
+
+int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    return project_remove(cloud, json_string_value(json_object_get(request, "project")), true, ret_answer,
+                          err);
 }

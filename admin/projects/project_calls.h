@@ -6,6 +6,7 @@
 #define ADMIN_PROJECTS_PROJECT_CALLS_H
 
 #include <jansson.h>
+#include <stdbool.h>
 
 #include "base/error.h"
 
@@ -19,6 +20,9 @@ WAITS int project_call_show(struct cloud *cloud, const json_t *request, json_t *
  * "obstacles". */
 WAITS int project_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer,
                               struct error *err);
+/* The same call. Without 'deletes', it only disables the project and asks for its last backup. */
+WAITS int project_remove(struct cloud *cloud, const char *id, bool deletes, json_t **ret_answer,
+                         struct error *err);
 /* Appends to the array 'owned'. */
 WAITS int project_owned(struct cloud *cloud, const char *project, json_t *owned, struct error *err);
 int project_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);

@@ -124,16 +124,23 @@ WAITS static int run_round(struct removing *r, json_t **ret_answer)
     if (rc)
         return rc;
     json_array_clear(r->obstacles);
-    if (r->removal->state == STATE(RUNNING) && project_exists(r->cloud, project, &enabled) && enabled)
+    assert(r->removal->state == STATE(RUNNING));
+    if (project_exists(r->cloud, project, &enabled) && enabled)
         return give_up(r, "the project was enabled again");
-    json_t *request = json_pack("{s:s}", "project", project);
-    rc = request ? project_call_remove(r->cloud, request, ret_answer, r->err) : -ENOMEM;
-    json_decref(request);
+    rc = project_remove(r->cloud, project, true, ret_answer, r->err);
+    return rc == -E_CONFLICT ? give_up(r, r->err->text) : rc;
+}
+
+/* Nothing is deleted while the record says CHECKING. */
+WAITS static int close_project(struct removing *r)
+{
+    json_t *answer = NULL;
+    int rc = project_remove(r->cloud, r->removal->project_id, false, &answer, r->err);
+
+    json_decref(answer);
     if (rc == -E_CONFLICT)
         return give_up(r, r->err->text);
-    if (rc == 0 && r->removal->state == STATE(CHECKING))
-        rc = save_removal(r, STATE(RUNNING), false);
-    return rc;
+    return rc ? rc : save_removal(r, STATE(RUNNING), false);
 }
 
 WAITS static int run_rounds(struct removing *r)
@@ -180,10 +187,13 @@ WAITS static int make_removal(void *ctx, const char *key, uint32_t tries, struct
         return -EAGAIN;
     struct removing r = {cloud, record_copy(arena, record->message), json_array(), arena, err};
     int rc = r.removal && r.obstacles ? proxy_call_begin(cloud, err) : -ENOMEM;
-    if (rc == 0 && r.removal->state == STATE(CHECKING))
+    if (rc == 0 && r.removal->state == STATE(CHECKING)) {
         rc = check_project(cloud, r.removal->project_id, r.obstacles, err);
-    if (rc == 0)
-        rc = json_array_size(r.obstacles) ? give_up(&r, NULL) : run_rounds(&r);
+        if (rc == 0)
+            rc = json_array_size(r.obstacles) ? give_up(&r, NULL) : close_project(&r);
+    }
+    if (rc == 0 && r.removal->state == STATE(RUNNING))
+        rc = run_rounds(&r);
     json_decref(r.obstacles);
     return rc;
 }

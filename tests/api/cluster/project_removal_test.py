@@ -239,6 +239,8 @@ with Cloud('--no-compute') as cloud:
         cloud.start()
         until('it is done', lambda: removal()['state'] == 'done')
         check('nothing is left' in command(1, 'project', 'show', closing.id))
+        with open(cloud.process.log) as log:   # The round in the state `checking` deletes nothing.
+            check(' removed=0 ' in next(line for line in log if f'project.removing project={closing.id}' in line))
     with report.test('Object Lock holds, is named, and keeps its key'):
         archive.s3.create_bucket(Bucket='vault', ObjectLockEnabledForBucket=True)
         key = archive.kms.create_key()['KeyMetadata']['KeyId']
