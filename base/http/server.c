@@ -265,6 +265,8 @@ void http_resume(struct http_connection *c) { turn_resume(&c->service->turns, &c
 
 void http_begin_transfer(struct http_request *rq, uint64_t bytes)
 {
+    if (!rq->conn)   /* A job's request has no connection, and so no turn. */
+        return;
     struct http_connection *c = http_connection_of(rq);
 
     if (bytes <= FLOW_SMALL_BYTES || !c->turn.seated || c->turn.lane != TURN_SMALL)

@@ -4,6 +4,7 @@
 #include "base/progress.h"
 #include "proxy/object/manifest.h"
 #include "proxy/object/put_private.h"
+#include "proxy/object/segments.h"
 #include "proxy/object/upload.h"
 #include "storage/blob/blob_lifetime.h"
 
@@ -257,5 +258,6 @@ int container_check_room(struct object_service *service, struct container *conta
     uint64_t room = 0;
 
     only_bytes.quota_count = UINT64_MAX;
-    return put_quota(service, &only_bytes, bytes, deadline, &room, err);
+    int rc = put_quota(service, &only_bytes, bytes, deadline, &room, err);
+    return rc ? rc : segments_check_quota(service, container, bytes, deadline, &room, err);
 }

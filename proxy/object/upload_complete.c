@@ -20,6 +20,7 @@
 #include "proxy/object/checksum.h"
 #include "proxy/object/put_private.h"
 #include "proxy/object/replication.h"
+#include "proxy/object/segments.h"
 #include "proxy/object/upload.h"
 #include "storage/device/mutant.h"
 
@@ -206,8 +207,9 @@ static int checksum_of(struct completion *c, struct error *err)
 WAITS static int quota_of(struct completion *c, uint64_t counted, struct error *err)
 {
     uint64_t room, size = c->meta->parts_size > counted ? c->meta->parts_size - counted : 0;
+    int      rc = put_quota(c->w->service, c->w->container, size, c->w->deadline, &room, err);
 
-    return put_quota(c->w->service, c->w->container, size, c->w->deadline, &room, err);
+    return rc ? rc : segments_check_quota(c->w->service, c->w->container, size, c->w->deadline, &room, err);
 }
 
 /* Everything about the object that does not depend on what it replaces. */

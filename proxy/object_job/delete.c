@@ -1,8 +1,11 @@
 /* proxy/object_job/delete.c - the deletion of one version, with the segments that only it needs, and of a bucket. */
+#include "proxy/object/rename.h"
 #include "proxy/object/version.h"
 #include "proxy/object_job/private.h"
 #include "proxy/s3/log_call.h"
 #include "proxy/swift/archive.h"
+
+enum { ARCHIVE_NAME_EXTRA = 20 }; /* The length before a name, and "/TIMESTAMP" after it. */
 
 static bool names_versions(const struct job_run *run)
 {
@@ -10,8 +13,16 @@ static bool names_versions(const struct job_run *run)
                                     run->bucket->config->versioning != VERSIONING_OFF);
 }
 
+/* X-History-Location: the archive keeps what is deleted. */
+static bool archives(const struct job_run *run)
+{
+    return !job_renames(run->job) && archive_of(run->bucket).history;
+}
+
 bool job_destroys(const struct job_run *run, const struct version_item *item)
 {
+    if (archives(run))
+        return false;
     return names_versions(run) ||
            (run->bucket->config->versioning != VERSIONING_ENABLED && meta_is_null(item->meta));
 }
@@ -31,10 +42,6 @@ int job_check_bucket(struct job_step *step)
     }
     if (rc || job_renames(run->job))
         return rc;
-    if (archive_of(bucket).history)
-        return job_refuse(step,
-                          "This container archives what Swift deletes (X-History-Location), and a job would "
-                          "not. Delete its files one by one, or remove that setting.");
     if (run->job->action != JOB_ACTION(DELETE_BUCKET))
         return 0;
     if (guard_has_imposed_quota(bucket->config) &&
@@ -49,7 +56,8 @@ WAITS static int delete_segment(struct job_step *step, const Rs__Segment *segmen
 {
     struct s3_call *c = &step->call;
     struct slice name = pb_slice(segment->object);
-    const struct object_condition unchanged = {.match_count = 1, .match = {pb_slice(segment->etag)}};
+    const struct object_condition unchanged = {
+        .match_count = 1, .match = {pb_slice(segment->etag)}, .older_than_us = step->run->job->newest_us + 1};
     struct container *holder = NULL;
     struct object_deleted deleted;
     int rc = container_open(c->os, step->run->bucket->account, pb_slice(segment->container), false,
@@ -69,15 +77,19 @@ WAITS static int delete_segment(struct job_step *step, const Rs__Segment *segmen
 /* Segments go before their manifest, which a resumed job needs to find them. */
 WAITS static int delete_segments(struct job_step *step, const struct version_item *item, bool only_check)
 {
-    const struct job_run *run = step->run;
+    struct job_run *run = step->run;
     Rs__SegmentList *list = NULL;
 
-    if (!item->meta->manifest || !job_destroys(run, item) || run->uses.in_doubt)
+    if (!item->meta->manifest || !job_destroys(run, item))
         return 0;
     assert(run->uses.known);
-    int rc = segments_read(step, run->bucket, item, &list);
-    if (rc > 0 || rc == -ENOENT || rc == -E_CORRUPT || rc == -E_UNAUTHORIZED)
-        return 0; /* An object that cannot be read can still be deleted. */
+    int rc = segments_read(step, run->bucket, item, true, &list);
+    if (rc == -ENOENT)
+        return 0;
+    if (rc > 0 || rc == -E_CORRUPT || rc == -E_UNAUTHORIZED || run->uses.in_doubt) {
+        run->keeps_segments = true; /* An object that cannot be read can still be deleted. */
+        return 0;
+    }
     for (size_t i = 0; rc == 0 && i < list->n_segments; i++) {
         const Rs__Segment *segment = list->segments[i];
         struct slice holder = pb_slice(segment->container);
@@ -120,10 +132,46 @@ int job_check_unlocked(struct job_step *step, struct slice name, const Rs__Objec
                       SLICE_ARG(name));
 }
 
+static int check_archivable(struct job_step *step, const struct version_item *item)
+{
+    const Rs__Encryption *encryption = item->meta->encryption;
+
+    if (encryption && encryption->kind != ENCRYPTION_S3)
+        return job_refuse(
+            step, "\"%.*s\" is under SSE-KMS or SSE-C, so a job cannot archive it (X-History-Location).",
+            SLICE_ARG(item->name));
+    if (item->name.size + ARCHIVE_NAME_EXTRA > OBJECT_NAME_MAX)
+        return job_refuse(step, "The name \"%.*s\" is too long for the archive container.",
+                          SLICE_ARG(item->name));
+    step->run->bytes += object_size_of(item->meta, item->stored);
+    return 0;
+}
+
+int job_check_archive(struct job_step *step)
+{
+    struct s3_call *c = &step->call;
+    const struct job_run *run = step->run;
+    struct slice name = archive_of(run->bucket).container;
+    struct container *archive = NULL;
+
+    if (!archives(run) || run->job->total == 0)
+        return 0;
+    int rc = container_open(c->os, run->bucket->account, name, true, s3_deadline(c), &archive, &c->err);
+    if (rc == 0)
+        rc = container_check_room(c->os, archive, run->bytes, s3_deadline(c), &c->err);
+    container_unref(archive);
+    if (rc != -ENOENT && rc != -EDQUOT)
+        return rc;
+    return job_refuse(step, "The archive container \"%.*s\" (X-History-Location) %s.", SLICE_ARG(name),
+                      rc == -ENOENT ? "does not exist" : "has no room in its quota");
+}
+
 int job_check_deletion(struct job_step *step, const struct version_item *item)
 {
     int rc = check_version(step, item);
 
+    if (rc == 0 && archives(step->run))
+        rc = check_archivable(step, item);
     return rc ? rc : delete_segments(step, item, true);
 }
 
@@ -138,6 +186,8 @@ int job_delete_version(struct job_step *step, const struct version_item *item)
 
     if (rc == 0)
         rc = delete_segments(step, item, false);
+    if (rc == 0)
+        rc = s3_archive_current(c, step->run->bucket, item->name, &unchanged, true);
     if (rc == 0 && names_versions(step->run))
         rc = version_parse(version_text(item->meta, version), &deletion.version);
     if (rc == 0)

@@ -58,6 +58,7 @@ struct job_run {
     struct segment_uses uses;
     uint64_t bytes;       /* Of the objects that were checked. */
     const char *obstacle; /* Why the first object was left; NULL: none was. */
+    bool keeps_segments;  /* A manifest goes without its segments, for doubt. */
     int64_t saved_at;
     struct arena *arena;
     struct error *err;
@@ -98,6 +99,7 @@ bool job_destroys(const struct job_run *run, const struct version_item *item);
 int job_check_unlocked(struct job_step *step, struct slice name, const Rs__ObjectMeta *meta);
 WAITS int job_check_bucket(struct job_step *step);
 WAITS int job_check_deletion(struct job_step *step, const struct version_item *item);
+WAITS int job_check_archive(struct job_step *step);
 WAITS int job_delete_version(struct job_step *step, const struct version_item *item);
 WAITS int job_delete_bucket(struct job_step *step);
 WAITS int job_check_rename(struct job_step *step, const struct version_item *item);
@@ -107,6 +109,8 @@ WAITS int job_rename(struct job_step *step, const struct version_item *item);
 /* --- segments.c --- */
 /* Is it named as clients name the buckets of their segments? */
 bool bucket_holds_segments(struct slice name);
+/* Is the object, or its bucket, named as clients name segments? */
+bool looks_like_segment(struct slice bucket, struct slice name);
 /* Fills run->uses from all buckets of the project, once. Manifests that the job deletes do not count. */
 WAITS int segment_uses_find(struct job_run *run);
 /* "BUCKET/NAME" of a large object that has this segment; NULL: none is known. */
@@ -114,9 +118,10 @@ const char *segment_user(const struct segment_uses *uses, struct slice bucket, s
 /* Refuses a version that a large object needs, by run->uses. */
 int segment_check_unused(struct job_step *step, const struct version_item *item);
 void segment_uses_done(struct segment_uses *uses);
-/* The list of a static large object, in the step's arena. */
+/* The list of a static large object, in the step's arena. Without versioning the name may have a newer one by now,
+ * which 'only_as_listed' makes -ENOENT. */
 WAITS int segments_read(struct job_step *step, struct container *bucket, const struct version_item *item,
-                        Rs__SegmentList **ret_list);
+                        bool only_as_listed, Rs__SegmentList **ret_list);
 /* What a dynamic large object or a symlink names: a bucket, and a prefix or an object. Both empty: nothing. */
 int segments_place(struct job_step *step, const Rs__ObjectMeta *meta, struct slice *ret_bucket,
                    struct slice *ret_name);

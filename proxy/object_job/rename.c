@@ -176,7 +176,7 @@ WAITS static int check_references(struct job_step *step, const struct version_it
     bool breaks = rc == 0 && !job_has_one_object(step->run->job) && is_renamed(step->run, bucket, name);
 
     if (rc == 0 && item->meta->manifest)
-        rc = segments_read(step, step->run->bucket, item, &list);
+        rc = segments_read(step, step->run->bucket, item, false, &list);
     for (size_t i = 0; list && !breaks && i < list->n_segments; i++)
         breaks = is_renamed(step->run, pb_slice(list->segments[i]->container),
                             pb_slice(list->segments[i]->object));

@@ -92,7 +92,17 @@ WAITS static int work_on_object(struct job_step *step, const struct version_item
     return job_renames(job) ? job_check_rename(step, item) : job_check_deletion(step, item);
 }
 
-/* An object that got in the way after the check is left. The job goes on, and tells of the first. */
+/* No further attempt would end these errors, and the bucket's later jobs would wait for ever. */
+static int refuse_if_lasting(struct job_step *step, const struct version_item *item, int rc)
+{
+    if (rc != -E_CORRUPT && rc != -E_LIMIT && rc != -E_FORBIDDEN && rc != -ENOTSUP)
+        return rc;
+    const struct error why = step->call.err;
+    return job_refuse(step, "\"%.*s\": %s.", SLICE_ARG(item->name),
+                      why.code == rc ? why.text : error_text(rc));
+}
+
+/* An obstacle after the check ends a deletion, which could not be undone. A rename leaves that object and goes on. */
 WAITS static int visit_object(struct job_run *run, const struct version_item *item)
 {
     struct job_step step;
@@ -104,8 +114,8 @@ WAITS static int visit_object(struct job_run *run, const struct version_item *it
     if (rc)
         return rc;
     job_step_begin(&step, run);
-    rc = job_step_end(&step, work_on_object(&step, item));
-    if (run->job->state != JOB_STATE(RUNNING) || rc < 0)
+    rc = job_step_end(&step, refuse_if_lasting(&step, item, work_on_object(&step, item)));
+    if (run->job->state != JOB_STATE(RUNNING) || rc < 0 || (rc && !job_renames(run->job)))
         return rc;
     if (rc && run->obstacle == NULL)
         run->obstacle = copy_reason(run);
@@ -138,7 +148,7 @@ WAITS static int visit_page(struct job_run *run, struct container *bucket, const
         const struct version_item *item = &page->items[i];
 
         if (job_covers(run->job, item) &&
-            (bucket_holds_segments(run->bucket->name) ||
+            (looks_like_segment(run->bucket->name, item->name) ||
              (item->meta->manifest && !job_renames(run->job) && job_destroys(run, item))))
             work.rc = segment_uses_find(run);
     }
@@ -185,10 +195,11 @@ WAITS static int check_all(struct job_run *run)
         rc = walk_objects(run);
     if (rc == 0 && run->uses.known && !bucket_holds_segments(run->bucket->name)) {
         job->total = 0; /* The pages before the first manifest were checked without knowing the segments. */
+        run->bytes = 0;
         rc = walk_objects(run);
     }
     if (rc == 0)
-        rc = run_step(run, job_check_room);
+        rc = run_step(run, job_renames(job) ? job_check_room : job_check_archive);
     if (rc)
         return rc;
     if (job_renames(job) && job->total == 0)
@@ -242,13 +253,17 @@ WAITS static int record_outcome(struct job_run *run, int result)
 
     if (record == NULL || task_cancelled())
         return -ECANCELED;
-    job->reason = result ? copy_reason(run) : "";
-    if (result < 0) { /* Stored once, because each change of the record ends the agent's pause. */
-        bool is_saved = JOB_OF(record)->state == job->state;
-        if (is_saved && result != -E_STALE && result != -E_CONDITION && !JOB_OF(record)->reason[0])
+    bool is_passing = result == -E_STALE || result == -E_CONDITION;
+    job->reason = result && !is_passing ? copy_reason(run) : "";
+    if (result < 0) { /* Only news is stored, because each change of the record ends the agent's pause. */
+        const Rs__ObjectJob *saved = JOB_OF(record);
+        if (saved->state == job->state && (saved->done != job->done || (job->reason[0] && !saved->reason[0])))
             (void)save_job(run);
         return result;
     }
+    if (result == 0 && run->keeps_segments)
+        job->reason =
+            "Segments of large files stay, because not all large files of this project can be read.";
     if (result == 0)
         job->done = job->total; /* A crash loses the count of its last second. */
     if (result == 0)

@@ -10,6 +10,7 @@
 #include "proxy/object_job/private.h"
 
 enum { USES_FIRST = 1024, USES_MAX = 4 * 1024 * 1024, SEED_OF_OBJECT = 0, SEED_OF_PREFIX = 1 };
+enum { NUMBER_DIGITS_MIN = 6 };
 
 struct segment_use {
     uint64_t hash;
@@ -23,10 +24,21 @@ bool bucket_holds_segments(struct slice name)
     return name.size >= end.size && memcmp(name.data + name.size - end.size, end.data, end.size) == 0;
 }
 
+/* Clients number the segments of a file from zero or one, in a fixed width: "NAME/00000001". */
+bool looks_like_segment(struct slice bucket, struct slice name)
+{
+    size_t at = name.size;
+
+    while (at > 0 && name.data[at - 1] >= '0' && name.data[at - 1] <= '9')
+        at--;
+    return bucket_holds_segments(bucket) || (name.size - at >= NUMBER_DIGITS_MIN && at > 0 &&
+                                             name.data[at - 1] == '/' && name.data[at] == '0');
+}
+
 /* --- One manifest. --- */
 
 int segments_read(struct job_step *step, struct container *bucket, const struct version_item *item,
-                  Rs__SegmentList **ret_list)
+                  bool only_as_listed, Rs__SegmentList **ret_list)
 {
     struct s3_call *c = &step->call;
     struct version_ref version;
@@ -37,8 +49,9 @@ int segments_read(struct job_step *step, struct container *bucket, const struct 
     if (rc == 0)
         rc = object_read_version(c->os, bucket, item->name, &version, ROW_FULL, s3_deadline(c), c->arena,
                                  &object, &c->err);
-    if (rc == 0 && !object.meta->manifest) /* It was replaced since the listing. */
-        rc = -ENOENT;
+    if (rc == 0 &&
+        (!object.meta->manifest || (only_as_listed && object.meta->modified_us != item->meta->modified_us)))
+        rc = -ENOENT; /* It was replaced since the listing. */
     if (rc == 0)
         rc = s3_encryption_open(c, bucket, &object, c->arena);
     return rc ? rc : manifest_segments(c->os, &object, s3_body_deadline(c), c->arena, ret_list, &c->err);
@@ -101,7 +114,7 @@ WAITS static int add_manifest(struct job_step *step, struct container *bucket,
         uses->has_prefixes = true;
         return rc ? rc : add_use(uses, hash_segment(holder, prefix, SEED_OF_PREFIX), user);
     }
-    int rc = segments_read(step, bucket, item, &list);
+    int rc = segments_read(step, bucket, item, false, &list);
     if (rc > 0 || rc == -E_CORRUPT || rc == -E_UNAUTHORIZED) {
         uses->in_doubt = true;
         return 0;

@@ -22,8 +22,10 @@
 #include "proxy/aws/compiled.h"
 #include "proxy/aws/subject.h"
 #include "proxy/s3/log_call.h"
+#include "proxy/s3/multipart.h"
 
 #include "base/counter.h"
+#include "base/hex.h"
 
 COUNTER(s3_denied, "Requests of the S3 dialect that were not allowed.");
 
@@ -358,9 +360,10 @@ bool s3_may(struct s3_call *c, const struct container *container, const struct s
     return meta ? s3_object_allowed(&asking, container, need, meta) == 0 : asking.owner && !asking.ask_tags;
 }
 
-bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need)
+bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need,
+                       const Rs__ObjectMeta *meta)
 {
-    struct question q = { .asking = { c, *need }, .container = container };
+    struct question q = { .asking = { c, *need }, .container = container, .meta = meta };
 
     if (container)
         q.asking.need.bucket = container->name;
@@ -482,6 +485,23 @@ WAITS static bool is_outdated(struct s3_call *c, const struct container *contain
     return changed;
 }
 
+/* A policy can demand headers of encryption, which a part and a completion do not repeat. Their upload speaks for them. */
+WAITS static int judge_with_upload(struct s3_call *c, struct container *container, const struct s3_need *need)
+{
+    struct s3_need    continued = *need;
+    struct upload_row row;
+    uint8_t           id[UPLOAD_ID_BYTES];
+
+    if (need->action != S3_DO_PUT_OBJECT || !hex_decode_lower(id, sizeof id, s3_query(c, "uploadId")) ||
+        !c->op->query || strcmp(c->op->query, "uploadId") != 0 || s3_may(c, container, need, NULL))
+        return judge(c, container, need);
+    int rc = upload_read(c->os, container, need->key, id, s3_deadline(c), c->arena, &row, &c->err);
+    if (rc && rc != -ENOENT && rc != -E_STALE)
+        return rc;
+    continued.upload = rc ? NULL : row.upload->meta->encryption;
+    return judge(c, container, &continued);
+}
+
 int s3_bucket_open(struct s3_call *c, const struct s3_need *need, bool fresh, struct container **ret_container)
 {
     struct container *container = NULL;
@@ -489,7 +509,7 @@ int s3_bucket_open(struct s3_call *c, const struct s3_need *need, bool fresh, st
 
     if (rc)
         return rc;
-    rc = judge(c, container, need);
+    rc = judge_with_upload(c, container, need);
     if (rc && !fresh && is_outdated(c, container)) {
         container_unref(container);
         return s3_bucket_open(c, need, true, ret_container);

@@ -5,8 +5,11 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "proxy/kms/objects.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
+
+#define SSE_KEY "s3:x-amz-server-side-encryption"
 
 enum { TAGS_MAX = 50 };
 
@@ -97,6 +100,18 @@ static void add_lock(struct policy_keys *k, const struct s3_call *c)
                    ((int64_t)(until_us / 1000000) - env_wall(c->rq->env) / NS_PER_S) / (24 * 3600));
 }
 
+/* Clients send these headers only when the upload begins. */
+static void add_upload(struct policy_keys *k, const struct s3_call *c, const Rs__Encryption *encryption)
+{
+    if (encryption->kind == ENCRYPTION_CUSTOMER) {
+        policy_key_add(k, SLICE(SSE_KEY "-customer-algorithm"), SLICE("AES256"));
+        return;
+    }
+    policy_key_add(k, SLICE(SSE_KEY), encryption->kind == ENCRYPTION_KMS ? SLICE("aws:kms") : SLICE("AES256"));
+    if (encryption->kind == ENCRYPTION_KMS)
+        policy_key_add(k, SLICE(SSE_KEY "-aws-kms-key-id"), kms_arn_of_blob(c->s3->kms, s3_pb(encryption->kms_blob), k->arena));
+}
+
 void s3_add_policy_keys(struct policy_keys *k, const void *ctx)
 {
     const struct s3_asking *asking = ctx;
@@ -106,6 +121,8 @@ void s3_add_policy_keys(struct policy_keys *k, const void *ctx)
     add_query(k, c);
     policy_key_add(k, SLICE("s3:prefix"), asking->need.prefix);
     add_headers(k, c);
+    if (asking->need.upload)
+        add_upload(k, c, asking->need.upload);
     policy_key_add(k, SLICE("s3:if-match"), s3_header(c, "If-Match"));
     policy_key_add(k, SLICE("s3:if-none-match"), s3_header(c, "If-None-Match"));
     add_request_tags(k, c);

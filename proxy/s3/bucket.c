@@ -242,7 +242,7 @@ static int read_ownership(struct s3_call *c, struct creation *n)
     if (!s3_acl_headers_given(&acl))
         return 0;
     struct s3_need put_acl = { .action = S3_DO_PUT_BUCKET_ACL, .bucket = c->bucket };
-    if (s3_acl_headers_keep_private(&acl) ? s3_policy_forbids(c, NULL, &put_acl) : !s3_account_allowed(c, put_acl.action))
+    if (s3_acl_headers_keep_private(&acl) ? s3_policy_forbids(c, NULL, &put_acl, NULL) : !s3_account_allowed(c, put_acl.action))
         return s3_error(c, S3_ACCESS_DENIED);
     if (n->ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED && !slice_equal(acl.canned, SLICE("private")))
         return s3_errorf(c, S3_INVALID_BUCKET_ACL_WITH_OBJECT_OWNERSHIP, "Bucket cannot have ACLs set with "

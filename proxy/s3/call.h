@@ -167,6 +167,7 @@ struct s3_need {
     enum s3_action action;
     struct slice   bucket, key;
     struct slice   prefix;               /* What a list would be asked for, when it is not the request that asks; else empty. */
+    const Rs__Encryption *upload;        /* Of the multipart upload that the request continues; may be NULL. */
 };
 struct s3_need s3_need(const struct s3_call *c);
 /* Opens a bucket by name and authorises. 0, S3_NO_SUCH_BUCKET, S3_ACCESS_DENIED, a code. Sets c->owner and
@@ -192,7 +193,8 @@ bool s3_may(struct s3_call *c, const struct container *container, const struct s
 bool s3_policy_denies(struct s3_call *c, const struct container *container, const struct s3_need *need,
                       const Rs__ObjectMeta *meta);
 /* Whether a Deny statement applies. 'container' NULL: there is no bucket yet. */
-bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need);
+bool s3_policy_forbids(struct s3_call *c, const struct container *container, const struct s3_need *need,
+                       const Rs__ObjectMeta *meta);
 /* Whether the requester may do what needs no bucket yet, in his own account: list buckets, create one. */
 bool s3_account_allowed(struct s3_call *c, enum s3_action action);
 struct acl_headers s3_acl_headers(const struct s3_call *c);              /* x-amz-acl, x-amz-grant-*. */

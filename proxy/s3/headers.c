@@ -199,7 +199,7 @@ int s3_object_owner(struct s3_call *c, const struct container *container, const 
     if (ownership == OWNERSHIP_BUCKET_OWNER_ENFORCED || !s3_acl_headers_given(headers))
         return 0;
     bool harmless = s3_acl_headers_keep_private(headers);
-    if (harmless ? s3_policy_forbids(c, container, &put_acl) : s3_policy_denies(c, container, &put_acl, NULL))
+    if (harmless ? s3_policy_forbids(c, container, &put_acl, NULL) : s3_policy_denies(c, container, &put_acl, NULL))
         return s3_error(c, S3_ACCESS_DENIED);
     owner = s3_person(c, writer);
     theirs = s3_person(c, bucket_owner);

@@ -1,7 +1,26 @@
 /* proxy/s3/large.c - see large.h. */
 #include "base/http/http.h"
 #include "proxy/aws/account.h"
+#include "proxy/object/segments.h"
+#include "proxy/s3/access.h"
 #include "proxy/s3/large.h"
+
+/* While an IAM principal reads a large object of NAME, its rights on NAME cover the same names in NAME_segments. A key
+ * for one bucket needs that. A Deny on NAME_segments still binds. */
+static bool may_reach(struct s3_content *t, const struct container *holder, const struct s3_need *need,
+                      const Rs__ObjectMeta *meta)
+{
+    struct s3_call *c = t->c;
+    struct s3_need  of_owner = *need;
+
+    if (s3_may(c, holder, need, meta))
+        return true;
+    of_owner.bucket = segments_owner(holder->name);
+    if (!by_policies(c->who) || !slice_equal(slice_str(c->who->project_id), s3_project_of(holder)) ||
+        manifest_kind(t->object->meta) == MANIFEST_NONE || !slice_equal(of_owner.bucket, t->container->name))
+        return false;
+    return !s3_policy_forbids(c, holder, need, meta) && s3_may(c, t->container, &of_owner, meta);
+}
 
 /* Segments are in containers of the large object's account, whoever asks. */
 WAITS static int segment_container(void *ctx, struct slice account, struct slice name, bool listing, bool fresh,
@@ -14,7 +33,7 @@ WAITS static int segment_container(void *ctx, struct slice account, struct slice
     if (account.size && !slice_equal(account, t->container->account))
         return -E_FORBIDDEN;
     int rc = container_open(t->c->os, t->container->account, name, fresh, s3_deadline(t->c), &container, &t->c->err);
-    if (rc == 0 && listing && !s3_may(t->c, container, &list, NULL)) {
+    if (rc == 0 && listing && !may_reach(t, container, &list, NULL)) {
         container_unref(container);
         /* Access may have been granted through another proxy. */
         return fresh ? s3_error(t->c, S3_ACCESS_DENIED) : segment_container(ctx, account, name, listing, true, ret_container);
@@ -31,7 +50,7 @@ static int segment_read(void *ctx, const struct container *container, struct sli
     struct s3_content *t = ctx;
     struct s3_need     need = { .action = S3_DO_GET_OBJECT, .bucket = container->name, .key = name };
 
-    return s3_may(t->c, container, &need, meta) ? 0 : -E_FORBIDDEN;
+    return may_reach(t, container, &need, meta) ? 0 : -E_FORBIDDEN;
 }
 
 WAITS static int segment_key(void *ctx, const struct container *container, struct object *object, struct arena *arena)

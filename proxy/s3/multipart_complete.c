@@ -240,7 +240,9 @@ WAITS static int complete_in(struct s3_call *c, struct container *container, voi
         !named_mutant("upload-outlives-default"))
         rc = s3_errorf(c, S3_INVALID_REQUEST, "The upload began before the bucket got default encryption. Abort it, and upload again.");
     if (rc == 0)
-        rc = s3_archive_current(c, container, c->key, false);
+        rc = s3_archive_current(c, container, c->key, &m->condition, false);
+    if (rc == -E_CONDITION)
+        return s3_condition_failed(c, container, &m->condition);
     if (rc && rc != -ENOENT)
         return rc;
     bool compare = rc == 0 && m->whole_kind && m->whole_kind == upload.upload->meta->checksum_kind;

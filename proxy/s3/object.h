@@ -43,7 +43,8 @@ int  s3_encryption_source(struct s3_call *c, struct object *object);   /* The sa
 WAITS int s3_encryption_open(struct s3_call *c, const struct container *container, struct object *object,
                              struct arena *arena);
 /* Before the object is replaced or deleted: see 'archive' in s3.h. */
-WAITS int s3_archive_current(struct s3_call *c, const struct container *container, struct slice key, bool deletes);
+WAITS int s3_archive_current(struct s3_call *c, const struct container *container, struct slice key,
+                             const struct object_condition *condition, bool deletes);
 void s3_reply_encryption(struct s3_call *c, const Rs__ObjectMeta *meta);
 /* What the headers of a write ask for: valid at all; done by the put, before the first byte; kept by the upload to be
  * begun. 0, S3_*, those of object_put_encrypt(). */

@@ -99,7 +99,7 @@ WAITS static int keep_private(struct s3_call *c, struct acl_put *p)
 
     if (rc)
         return rc;
-    rc = s3_policy_forbids(c, container, &put_acl) ? s3_error(c, S3_ACCESS_DENIED) : check_stays_private(c, container, p);
+    rc = s3_policy_forbids(c, container, &put_acl, NULL) ? s3_error(c, S3_ACCESS_DENIED) : check_stays_private(c, container, p);
     container_unref(container);
     return rc;
 }

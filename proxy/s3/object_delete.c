@@ -55,7 +55,7 @@ WAITS static int delete_one(struct s3_call *c, struct container *container, cons
     /* Of DeleteObject, and not of a batch. */
     rc = c->key.size && !t->version.given ? s3_replica_read(c, container, S3_DO_REPLICATE_DELETE, &deletion.replica) : 0;
     if (rc == 0 && (!t->version.given || t->version.null_version))
-        rc = s3_archive_current(c, container, t->key, true);
+        rc = s3_archive_current(c, container, t->key, &t->condition, true);
     if (rc == 0)
         rc = object_delete_version(c->os, container, t->key, &deletion, s3_deadline(c), c->arena, ret_deleted, &c->err);
     if (rc == -ENOENT)

@@ -101,10 +101,11 @@ int s3_write_begin(struct s3_write *w, uint64_t size)
     return rc;
 }
 
-int s3_archive_current(struct s3_call *c, const struct container *container, struct slice key, bool deletes)
+int s3_archive_current(struct s3_call *c, const struct container *container, struct slice key,
+                       const struct object_condition *condition, bool deletes)
 {
     struct error why = { 0 };
-    int          rc = c->s3->archive ? c->s3->archive(c->s3->archive_ctx, c->rq, container, key, deletes, &why) : 0;
+    int          rc = c->s3->archive ? c->s3->archive(c->s3->archive_ctx, c->rq, container, key, condition, deletes, &why) : 0;
 
     return rc > 0 ? s3_errorf(c, S3_INVALID_BUCKET_STATE, "%s", why.text) : rc;
 }
@@ -121,7 +122,7 @@ int s3_write_commit(struct s3_write *w)
         w->meta.checksum_kind = value.size ? w->kind : CHECKSUM_NONE;
         w->meta.checksum = pb_data(value);
         w->meta.checksum_composite = false;
-        rc = s3_archive_current(c, w->container, w->need.key, false);
+        rc = s3_archive_current(c, w->container, w->need.key, &w->condition, false);
         if (rc == 0)
             rc = object_put_commit(w->put, w->container, &w->meta, w->expires_s, &w->condition, s3_deadline(c), &c->err);
     }

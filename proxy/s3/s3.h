@@ -36,7 +36,7 @@ struct s3 {
     struct replicator     *replicator;             /* proxy/replication; borrowed. NULL: nothing can be replicated. */
     /* Before an object is replaced or deleted: keeps the copy that Swift's legacy versioning asks for. As swift_archive(). */
     WAITS int            (*archive)(void *ctx, struct http_request *rq, const struct container *container, struct slice name,
-                                    bool deletes, struct error *err);
+                                    const struct object_condition *condition, bool deletes, struct error *err);
     void                  *archive_ctx;
 };
 

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mutant.h"
+#include "proxy/object/version.h"
 #include "proxy/swift/large.h"
 #include "proxy/swift/put.h"
 #include "proxy/swift/versions.h"
@@ -353,9 +354,23 @@ int archive_before_delete(struct call *c, const struct container *container, str
     return work_finish(work, c, rc);
 }
 
+/* The write judges its condition again. A write that will fail must leave no copy and no marker. */
+WAITS static int judge_early(struct call *c, struct container *container, struct slice name,
+                             const struct object_condition *condition, struct error *err)
+{
+    struct object object;
+
+    if (object_condition_empty(condition))
+        return 0;
+    int rc = object_read(c->os, container, name, ROW_META, call_deadline(c), c->arena, &object, err);
+    if (rc)
+        return rc == -ENOENT ? condition_judge(condition, false, NULL, 0, err) : rc;
+    return condition_judge(condition, true, object.meta, object.size, err);
+}
+
 /* A deletion by another dialect brings no copy back, since its client expects the object to be gone. */
 int swift_archive(void *ctx, struct http_request *rq, const struct container *container, struct slice name,
-                  bool deletes, struct error *err)
+                  const struct object_condition *condition, bool deletes, struct error *err)
 {
     struct archive_setting setting = archive_of(container);
     struct swift *swift = ctx;
@@ -369,6 +384,8 @@ int swift_archive(void *ctx, struct http_request *rq, const struct container *co
     int rc = container_open(c.os, container->account, container->name, true, call_deadline(&c), &fresh, err);
     if (rc == 0 && ballot_compare(fresh->shard.config, container->shard.config) != 0)
         rc = -E_STALE;
+    if (rc == 0)
+        rc = judge_early(&c, fresh, name, condition, err);
     container_unref(fresh);
     if (rc)
         return rc;

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "proxy/object/segments.h"
 #include "proxy/swift/bulk.h"
 #include "proxy/swift/put.h"
 
@@ -76,8 +75,6 @@ WAITS static int make_container(struct extract *x, struct slice name)
         rc = 400;
     if (rc == 0)
         rc = container_create(c->os, c->account, name, NULL, &nothing, call_deadline(c), &created, &c->err);
-    if (rc == 0)
-        rc = segments_follow_encryption(c->os, c->account, name, call_deadline(c), &c->err);
     x->containers += created;
     if (created)
         bulk_note_container(&x->bulk, name);

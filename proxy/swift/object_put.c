@@ -1,5 +1,6 @@
 /* proxy/swift/object_put.c - PUT of objects. */
 #include "base/hex.h"
+#include "proxy/object/segments.h"
 #include "proxy/object/version_id.h"
 #include "proxy/swift/archive.h"
 #include "proxy/swift/etag.h"
@@ -140,12 +141,25 @@ WAITS static int upload_again(struct upload *u)
     return may_expire(u);
 }
 
+/* NAME_segments can be older than the default encryption of NAME, and rclone PUTs only a container that is missing. */
+WAITS static int follow_owner(struct upload *u)
+{
+    struct call *c = u->c;
+
+    if (segments_owner(u->container_name).size == u->container_name.size)
+        return 0;
+    int rc = segments_follow_encryption(c->os, u->account, u->container_name, call_deadline(c), &c->err);
+    return rc ? rc : upload_again(u);
+}
+
 int upload_begin(struct upload *u, uint64_t size)
 {
     struct call  *c = u->c;
     struct object old;
     int           rc = may_expire(u) ? upload_again(u) : 0;
 
+    if (rc == 0)
+        rc = follow_owner(u);
     if (rc)
         return rc;
     for (int attempt = 0; attempt < STALE_ATTEMPTS_MAX; attempt++) {

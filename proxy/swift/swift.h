@@ -38,9 +38,10 @@ struct swift {
 bool swift_claims_host(const struct swift *swift, const struct http_request *rq);
 
 /* For another dialect's authorised request, before it replaces or deletes an object: keeps the object in the container's archive,
- * if it has one (archive.h). A positive result is a refusal, with its reason in '*err'. -E_STALE: open the container again. */
+ * if it has one (archive.h). A positive result is a refusal, with its reason in '*err'. -E_STALE: open the container again.
+ * -E_CONDITION: the request's condition fails, and the archive stays as it is. */
 WAITS int swift_archive(void *ctx /* struct swift */, struct http_request *rq, const struct container *container, struct slice name,
-                        bool deletes, struct error *err);
+                        const struct object_condition *condition, bool deletes, struct error *err);
 
 WAITS void swift_handle(void *ctx /* struct swift */, struct http_request *rq);
 

@@ -9,7 +9,7 @@ import { complain } from '../ui/notices'
 import { Copy } from '../ui/parts'
 import type { Action } from '../ui/table'
 import { runJob } from './jobs'
-import { type Entry, holdsSegments, metadataOf, type ObjectStore, type Query } from './store'
+import { type Entry, looksLikeSegment, metadataOf, type ObjectStore, type Query } from './store'
 import { hasSegments, SwiftStore } from './swift'
 
 const NAMES_SHOWN = 90
@@ -43,7 +43,7 @@ async function save(store: ObjectStore, e: Entry, version?: string) {
 async function remove(store: ObjectStore, name: string, version?: string) {
     const bucket = store.container
     const isKept = !version && (store.versioning === 'enabled' || (store instanceof SwiftStore && store.archives))
-    if (holdsSegments(bucket) || (!isKept && (await hasSegments(bucket, name, version))))
+    if (looksLikeSegment(bucket, name) || (!isKept && (await hasSegments(bucket, name, version))))
         return runJob({ action: 'delete-object', bucket, name, version })
     return store.remove(name, version)
 }

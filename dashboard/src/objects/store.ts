@@ -66,6 +66,8 @@ export const STORED_HEADERS = [
 
 // Swift clients keep the data of large files in such containers. proxy/object_job/segments.c has the same rule.
 export const holdsSegments = (container: string): boolean => container.endsWith('segments')
+export const looksLikeSegment = (container: string, name: string): boolean =>
+    holdsSegments(container) || /\/0\d{5,}$/.test(name)
 
 // For .catch(): these statuses give null, other errors pass on.
 export const allow =

@@ -3,6 +3,7 @@
 import datetime
 import io
 import json
+import pathlib
 import tarfile
 from urllib.parse import quote
 
@@ -60,8 +61,8 @@ def filled(*keys, **options):
     return bucket
 
 
-def crowded():
-    bucket, packed = new_bucket(s3), io.BytesIO()
+def crowded(**options):
+    bucket, packed = new_bucket(s3, **options), io.BytesIO()
     with tarfile.open(fileobj=packed, mode='w') as tar:
         for n in range(MANY):
             member = tarfile.TarInfo(f'old/{n:04}')
@@ -89,10 +90,10 @@ def put_parts(bucket, key, data, **options):
     s3.complete_multipart_upload(**upload, MultipartUpload={'Parts': parts})
 
 
-def put_segmented(bucket, key, holder):
+def put_segmented(bucket, key, holder, digits=4):
     """As the dashboard of release 0.5 stored a large file."""
     ok(me.swift('PUT', '/' + holder))
-    paths = [f'/{holder}/{key}/1700000000000/{n:04}' for n in range(2)]
+    paths = [f'/{holder}/{key}/1700000000000/{n:0{digits}}' for n in range(2)]
     for path, data in zip(paths, (b'first ', b'second')):
         ok(me.swift('PUT', path, data))
     ok(me.swift('PUT', f'/{bucket}/{key}?multipart-manifest=put', json.dumps([{'path': path} for path in paths])))
@@ -240,6 +241,92 @@ with Cloud() as cloud:
         done('rename-object', other, name='f/own', to='own')
         check(read(other, 'own') == b'first second')
         done('delete-bucket', other)
+
+    with report.test('numbered segments stay in a bucket of any name, and beside their manifest'):
+        bucket, holder = new_bucket(s3), new_bucket(s3)
+        put_segmented(bucket, 'far', holder, digits=8)
+        put_segmented(bucket, 'near', bucket, digits=8)
+        refused(f'{bucket}/far', 'delete-bucket', holder)
+        refused(f'{bucket}/near', 'delete-folder', bucket, name='near/')
+        refused(f'{bucket}/near', 'rename-folder', bucket, name='near/', to='g/')
+        done('delete-bucket', bucket)
+        check(names(holder) == [])
+
+    with report.test('a deletion keeps the copies that X-History-Location promises, with their segments'):
+        bucket = filled('f/a', 'z')
+        archive = bucket + '-archive'
+        put_segmented(bucket, 'f/big', bucket + '_segments')
+        ok(me.swift('POST', '/' + bucket, headers={'X-History-Location': archive}))
+        refused('does not exist', 'delete-folder', bucket, name='f/')
+        ok(me.swift('PUT', '/' + archive, headers={'X-Container-Meta-Quota-Bytes': '5'}))
+        refused('quota', 'delete-folder', bucket, name='f/')
+        ok(me.swift('POST', '/' + archive, headers={'X-Remove-Container-Meta-Quota-Bytes': 'x'}))
+        s3.put_object(Bucket=bucket, Key='zz', Body=b'x', SSECustomerAlgorithm='AES256', SSECustomerKey='k' * 32)
+        refused('cannot archive', 'delete-bucket', bucket)
+        done('delete-folder', bucket, name='f/')
+        check(names(bucket) == ['z', 'zz'])
+        check([read(archive, name) for name in names(archive)] == [b'f/a', b'', b'first second', b''])
+        data = payload(2, 5 * MIB + 7)
+        put_parts(bucket, 'y', data)
+        done('delete-object', bucket, name='y')
+        check(read(archive, names(archive, '001y/')[0]) == data)
+
+    with report.test('a large file that replaces a listed one keeps its segments'):
+        bucket = crowded()
+        holder, name = bucket + '_segments', 'old/0498-big'
+        put_segmented(bucket, name, holder)
+        ok(me.swift('PUT', f'/{holder}/newer', b'newer'))
+        job = begin('delete-folder', bucket, name='old/')
+        until('the first object goes', lambda: me.swift('HEAD', f'/{bucket}/old/0000')[0] == 404, pause=0.005)
+        ok(me.swift('PUT', f'/{bucket}/{name}?multipart-manifest=put', json.dumps([{'path': f'/{holder}/newer'}])))
+        check(ended(job)['state'] == 'done' and read(bucket, name) == b'newer')
+
+    with report.test('a job says that it leaves segments, while a manifest cannot be read'):
+        sealed, bucket, key = new_bucket(s3), new_bucket(s3), kms.create_key()['KeyMetadata']['Arn']
+        default = {'ApplyServerSideEncryptionByDefault': {'SSEAlgorithm': 'aws:kms', 'KMSMasterKeyID': key}}
+        s3.put_bucket_encryption(Bucket=sealed, ServerSideEncryptionConfiguration={'Rules': [default]})
+        for each in sealed, bucket:
+            put_segmented(each, 'big', each + '_segments')
+        kms.disable_key(KeyId=key)
+        try:
+            check('Segments of large files stay' in done('delete-object', bucket, name='big')['reason'])
+        finally:
+            kms.enable_key(KeyId=key)
+        check(len(names(bucket + '_segments')) == 2)
+
+    with report.test("segments count in the room that a rename or an announced upload needs"):
+        bucket = filled('f/abc')
+        put_segmented(bucket, 'big', bucket + '_segments')
+        s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={'Status': 'Enabled'})
+        used = sum(int(me.swift('HEAD', f'/{bucket}{end}')[1]['x-container-bytes-used']) for end in ('', '_segments'))
+        ok(me.swift('POST', '/' + bucket, headers={'X-Container-Meta-Quota-Bytes': str(used + 4)}))
+        refused('quota', 'rename-folder', bucket, name='f/', to='g/')
+        check(b'QuotaExceeded' in me.s3('POST', f'/{bucket}/x?uploads', None, {'x-ringstack-object-size': '5'})[2])
+
+    with report.test('a damaged object stops a rename, and later jobs of the bucket run'):
+        bucket, data = filled('f/a'), payload('damaged', 100000)
+        s3.put_object(Bucket=bucket, Key='f/bad', Body=data)
+        cloud.process.stop()
+        for path in filter(pathlib.Path.is_file, pathlib.Path(cloud.data).glob('drive*/**/*')):
+            with open(path, 'r+b') as file:
+                at = file.read().find(data[50000:50032])
+                if at >= 0:
+                    file.seek(at)
+                    file.write(bytes(32))
+        cloud.start()
+        me.http.close()
+        job = ended(begin('rename-folder', bucket, name='f/', to='g/'))
+        check(job['state'] == 'stopped' and 'f/bad' in job['reason'] and names(bucket) == ['f/bad', 'g/a'], job)
+        done('delete-bucket', bucket)
+
+    with report.test('a hold that comes after the check ends the deletion of a bucket at once'):
+        bucket = crowded(ObjectLockEnabledForBucket=True)
+        job = begin('delete-bucket', bucket)
+        until('the first object goes', lambda: me.swift('HEAD', f'/{bucket}/old/0000')[0] == 404, pause=0.005)
+        s3.put_object_legal_hold(Bucket=bucket, Key='old/1300', LegalHold={'Status': 'ON'})
+        job = ended(job)
+        check(job['state'] == 'stopped' and 'old/1300' in job['reason'], job)
+        check({'old/1300', 'old/1499'} <= set(names(bucket)) and job['done'] == MANY - len(names(bucket)))
 
     with report.test('an earlier large file can be renamed under a default encryption, but not a default retention'):
         bucket = filled('f/a', ObjectLockEnabledForBucket=True)

@@ -5,9 +5,10 @@ import itertools
 import json
 import socket
 
+from testkit.aws import service
 from testkit.cloud import Cloud, Report, check
 from testkit.doors import DOORS, SECRET, Attempt, World, manifest, ok, statement, swift_form
-from testkit.s3_client import fails, kms_client
+from testkit.s3_client import client, fails, kms_client
 
 ACTIONS = {'read': 'GetObject', 'read version': 'GetObjectVersion', 'list': 'ListBucket',
            'list versions': 'ListBucketVersions', 'write': 'PutObject', 'delete': 'DeleteObject',
@@ -410,6 +411,67 @@ def test_answers_tell_the_encryption_of_the_bytes(world):
     ok(swift('POST', f'/{bucket}/dynamic', None, {'X-Object-Manifest': 'front/source', 'X-Object-Meta-A': '1'}))
 
 
+def test_an_older_container_of_segments_follows_the_encryption(world):
+    """rclone does not PUT a container that exists."""
+    bucket, swift = new_bucket(world), world.owner.swift
+    segment = f'/{bucket}_segments/o/1'
+    ok(swift('PUT', f'/{bucket}_segments'))
+    encrypt(world, bucket)
+    ok(swift('PUT', segment, SECRET))
+    check(encryption_of(world, segment) == 'AES256')
+    ok(swift('PUT', f'/{bucket}/o', b'', {'X-Object-Manifest': f'{bucket}_segments/o/'}))
+
+
+def test_a_policy_judges_parts_by_the_encryption_of_their_upload(world):
+    bucket, boto = new_bucket(world), world.owner.boto
+    key, other = (world.kms.create_key()['KeyMetadata']['Arn'] for _ in range(2))
+    at = dict(Bucket=bucket, Key='o')
+    boto.put_object(Bucket=bucket, Key='source', Body=SECRET)
+    plain, wrong, right = (boto.create_multipart_upload(**at, **options)['UploadId'] for options in (
+        {}, *(dict(ServerSideEncryption='aws:kms', SSEKMSKeyId=arn) for arn in (other, key))))
+    sse = 's3:x-amz-server-side-encryption'
+    world.policy(bucket, statement('Deny', '*', ['PutObject'], bucket, Null={sse: 'true'}),
+                 statement('Deny', '*', ['PutObject'], bucket, StringNotEquals={sse + '-aws-kms-key-id': key}))
+    for upload in plain, wrong, '0' * len(right):
+        fails('AccessDenied', boto.upload_part, **at, UploadId=upload, PartNumber=1, Body=SECRET)
+    check(world.owner.s3('PUT', f'/{bucket}/other?uploadId={right}&partNumber=1', SECRET)[0] == 403)
+    check(world.stranger.s3('PUT', f'/{bucket}/o?uploadId={right}&partNumber=1', SECRET)[0] == 403)
+    boto.upload_part_copy(**at, UploadId=right, PartNumber=2, CopySource=f'{bucket}/source')
+    etag = boto.upload_part(**at, UploadId=right, PartNumber=1, Body=SECRET)['ETag']
+    boto.complete_multipart_upload(**at, UploadId=right, MultipartUpload={'Parts': [{'PartNumber': 1, 'ETag': etag}]})
+    check(boto.get_object(**at)['Body'].read() == SECRET)
+
+
+def test_a_failed_condition_leaves_the_archive_alone(world):
+    swift, s3, wrong = world.owner.swift, world.owner.s3, {'If-Match': '"' + '0' * 32 + '"'}
+    ok(swift('PUT', '/untouched'))
+    ok(swift('PUT', '/archived', None, {'X-History-Location': 'untouched'}))
+    etag = ok(s3('PUT', '/archived/o', SECRET))[1]['etag']
+    check([s3('PUT', '/archived/o', b'new', wrong)[0], s3('DELETE', '/archived/o', None, wrong)[0]] == [412, 412])
+    check(swift('GET', '/untouched')[2] == b'')
+    ok(s3('PUT', '/archived/o', b'new', {'If-Match': etag}))
+    check(len(swift('GET', '/untouched')[2].split()) == 1)
+
+
+def test_a_key_for_one_bucket_reads_its_large_objects(world):
+    bucket, other, swift = new_bucket(world), new_bucket(world), world.owner.swift
+    holder, segment = bucket + '_segments', put_large(world, bucket, 'static')[0]
+    ok(swift('PUT', f'/{bucket}/dynamic', b'', {'X-Object-Manifest': holder + '/static/'}))
+    ok(swift('PUT', f'/{bucket}/foreign?multipart-manifest=put', manifest(put_large(world, other, 'o')[0])))
+    ok(swift('PUT', f'/{bucket}/link', b'', {'X-Symlink-Target': segment[1:]}))
+    iam = service(world.cloud, 'iam', world.owner.keys['access'], world.owner.keys['secret'])
+    iam.create_user(UserName=bucket, Tags=[{'Key': 'bucket', 'Value': bucket}])
+    iam.attach_user_policy(UserName=bucket, PolicyArn='arn:aws:iam::aws:policy/BucketReadOnlyAccess')
+    key = iam.create_access_key(UserName=bucket)['AccessKey']
+    get = client(world.cloud, key['AccessKeyId'], key['SecretAccessKey']).get_object
+    check([get(Bucket=bucket, Key=name)['Body'].read() for name in ('static', 'dynamic')] == [SECRET] * 2)
+    fails('OperationAborted', get, Bucket=bucket, Key='foreign')
+    fails('NoSuchKey', get, Bucket=bucket, Key='link')
+    fails('AccessDenied', get, Bucket=holder, Key=segment.split('/', 2)[2])
+    world.policy(holder, statement('Deny', '*', ['GetObject'], holder))
+    fails('OperationAborted', get, Bucket=bucket, Key='static')
+
+
 def test_a_restored_version_keeps_its_key(world):
     bucket, boto = new_bucket(world), world.owner.boto
     old, new = (world.kms.create_key()['KeyMetadata']['Arn'] for _ in range(2))
@@ -463,7 +525,7 @@ def main():
     report, count = Report(), 0
     with Cloud('--no-compute', '--trusted-proxy', '127.0.0.1') as cloud:
         world = World(cloud)
-        world.kms = kms_client(cloud, world.owner.keys)
+        world.cloud, world.kms = cloud, kms_client(cloud, world.owner.keys)
         for guard in guards():
             with report.test(guard.name):
                 count += try_guard(world, guard)
