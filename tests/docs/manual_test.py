@@ -103,9 +103,19 @@ def test_key_reference_is_current():
     check(run(TOP / 'tools/manual', PROGRAM, 'keys', page, check=True).stdout == page.read_text(), 'run `make manual`')
 
 
+def test_each_promise_names_a_test_on_each_path():
+    section = (TOP / 'docs/design/reliability.md').read_text().split('## Promises against paths')[1].split('\n## ')[0]
+    cells = re.findall(r'\| `(\w+)`: (.*?) (?=\|)', section)
+    check(len(cells) == 6 * 8)
+    for name, case in cells:
+        file, = [*TOP.glob(f'tests/api/*/{name}_test.py'), *TOP.glob(f'tests/web/{name}_test.py')]
+        check(re.search(r"""(['"]|def )""" + re.escape(case), file.read_text()), (name, case))
+
+
 report = Report()
 for test in (test_shell_syntax, test_ringstack_commands, test_make_targets, test_openstack_commands,
-             test_config_examples, test_links, test_command_reference_is_current, test_key_reference_is_current):
+             test_config_examples, test_links, test_command_reference_is_current, test_key_reference_is_current,
+             test_each_promise_names_a_test_on_each_path):
     with report.test('manual: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
         test()
 report.exit()

@@ -281,6 +281,14 @@ class Bucket:
         for key, content in self.current.items():
             check(self.read(key, self.name + '-copy') == content.data, content.what)
 
+    def check_restore_of_replica(self):
+        if self.undo != 'replicated':
+            return
+        newest, = answer(self.model.nova, 'backup', 'list', '--source', self.replica, '--as-of', 'newest')
+        command(self.model.nova, 'backup', 'restore', newest['id'], '--name', self.replica + '-copy')
+        for key in self.current:
+            check(self.read(key, self.replica + '-copy') == self.read(key, self.replica), (str(self), key))
+
     def check_lock(self):
         """Deletes all that can be deleted, also where the segments are."""
         if self.undo != 'lock':
@@ -360,6 +368,7 @@ def run_model():
             cloud.add_target(far, safe)
             cloud.run('protect', 'start', 'far', '--project', 'demo')
         each('backup: a restored copy has the bytes', Bucket.check_restore)
+        each('backup: a replica is restored too', Bucket.check_restore_of_replica)
         each('quota: no path passes it', Bucket.check_quota)
         with report.test('encryption: nothing is in the clear that a bucket covers, or that an answer calls encrypted'):
             for bucket in buckets:
