@@ -8,7 +8,7 @@ from pathlib import Path
 
 from testkit.hosts import TOP, check
 
-PREVIOUS_RELEASE = 'a145e6fa'
+PREVIOUS_RELEASE = '8b7ba77e'
 OWN_VERSION = re.search(r'RINGSTACK_VERSION "(.*)"', Path(TOP, 'base/version.h').read_text())[1]
 
 

@@ -278,7 +278,7 @@ def main():
         if sys.argv[1:] and test.__name__[5:] not in sys.argv:
             continue
         clock = Clock()
-        s3, program = FakeS3(clock.now), older.build(older.PREVIOUS_RELEASE) if test is test_upgrade else None
+        s3, program = FakeS3(clock.now), older.build('a145e6fa') if test is test_upgrade else None
         s3.make('vault')
         with report.test(test.__doc__), faulty_site(clock, s3, program) as site:
             test(site, random.Random(SEED))

@@ -201,7 +201,7 @@ def test_packets(rack, a, b, c):
 
 
 def test_upgrade(rack, a, b, c):
-    """an open alert is not repeated while senders of release 0.4 and of this one take turns"""
+    """an open alert is not repeated while senders of the previous release and of this one take turns"""
     a.command('repair', 'pause')
     one_message('problems', 'repair_paused')
     for program in older.build(older.PREVIOUS_RELEASE), PROGRAM:
