@@ -562,8 +562,8 @@ static void revive_server(const struct server_return *s, Rs__NovaServer *server)
         server->power_state = saved->power_state;
         return;
     }
-    server->wants_power = saved->wants_power;
-    server->vm_state = saved->wants_power ? "active" : "stopped";
+    server->wants_power = disaster_boots(saved);
+    server->vm_state = server->wants_power ? "active" : "stopped";
     server->task_state = "rebuilding";
     server->job = RS__NOVA_JOB__NOVA_EVACUATE;
 }

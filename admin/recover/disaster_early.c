@@ -45,6 +45,11 @@ WAITS static int return_volume(struct returning *server, const char *id)
     return rc ? rc : disaster_write(server, &wanted, NULL);
 }
 
+bool disaster_boots(const Rs__NovaServer *saved)
+{
+    return saved->wants_power && !rest_is_word("paused suspended rescued", slice_str(saved->vm_state));
+}
+
 int disaster_start_early(struct returning *r)
 {
     const Rs__NovaServer *saved = RECORD_UNPACK(&r->arena, rs__nova_server, r->saved);
@@ -53,7 +58,7 @@ int disaster_start_early(struct returning *r)
 
     if (saved == NULL)
         return -ENOMEM;
-    if (!saved->wants_power || r->gives_up)
+    if (!disaster_boots(saved) || r->gives_up)
         return 0;
     int rc = disaster_read(r, "nova/server/", r->id, &rs__nova_server__descriptor, &server, &stored);
     if (rc || server == NULL || server->job || server->fault == NULL ||

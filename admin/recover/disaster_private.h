@@ -36,6 +36,8 @@ WAITS int disaster_settle_backups(struct returning *r);
 
 /* disaster_early.c */
 WAITS int disaster_start_early(struct returning *r); /* A step for servers that only prepares. */
+/* A guest that was paused, suspended or rescued did not serve from its own system, so it stays stopped. */
+bool disaster_boots(const Rs__NovaServer *saved);
 /* Until the server's disks have all their data, or findings. */
 WAITS int disaster_await_fills(struct returning *r);
 /* disaster_disks.c: counts a fill in the recovery's progress. */

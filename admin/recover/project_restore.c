@@ -134,6 +134,8 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
     if (job->n_pending > PARTS_MAX)
         return rest_fail(call, 413, "The restore of a project has at most %d resources. Restore them singly.",
                          PARTS_MAX);
+    if (restore_check_room(call, restore.project_id))
+        return call->status;
     for (; job->n_roles < call->who.role_count; job->n_roles++)
         job->roles[job->n_roles] = call->who.roles[job->n_roles];
     job->token_project = rest_str(call, call->project);

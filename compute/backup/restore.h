@@ -63,6 +63,8 @@ WAITS int restore_plan_point(struct rest_call *call, Rs__RecoveryRestore *restor
 /* Brings back the security groups and routers that the point has saved. Failures count as missing in restore->job. */
 WAITS void restore_project_networking(struct rest_call *call, const char *point_id,
                                       Rs__RecoveryRestore *restore);
+/* Refuses what restore_store() would refuse, for a plan that is about to make networks, groups or flavors. */
+int restore_check_room(struct rest_call *call, const char *project);
 int restore_store(struct rest_call *call, const Rs__RecoveryRestore *restore); /* And answers with it. */
 static inline bool restore_is_running(const Rs__RecoveryRestore *restore)
 {

@@ -143,12 +143,12 @@ static bool is_finished(const struct mirror *mirror, const Rs__RecoveryRestore *
            !(restore->parent_id[0] && point_is_being_restored(mirror, restore->point_id));
 }
 
-/* The oldest finished restore makes room. */
-static int make_room(struct rest_call *call, const char *project)
+/* '*ret_oldest' is the finished restore that must go first, or NULL. */
+static int find_room(struct rest_call *call, const char *project, const struct mirror_record **ret_oldest)
 {
     const struct mirror_record *oldest = NULL;
 
-    rest_gate(call, project);
+    *ret_oldest = NULL;
     if (mirror_count(call->mirror, RESTORE, project) < RESTORES_MAX)
         return 0;
     MIRROR_EACH_BY(r, call->mirror, RESTORE, "project_id", project)
@@ -156,7 +156,27 @@ static int make_room(struct rest_call *call, const char *project)
             oldest = r;
     if (oldest == NULL)
         return rest_fail(call, 413, "A project runs at most %d restores at a time.", RESTORES_MAX);
-    txn_replace(call->txn, oldest, NULL);
+    *ret_oldest = oldest;
+    return 0;
+}
+
+int restore_check_room(struct rest_call *call, const char *project)
+{
+    const struct mirror_record *oldest;
+
+    return find_room(call, project, &oldest);
+}
+
+/* The oldest finished restore makes room. */
+static int make_room(struct rest_call *call, const char *project)
+{
+    const struct mirror_record *oldest;
+
+    rest_gate(call, project);
+    if (find_room(call, project, &oldest))
+        return call->status;
+    if (oldest)
+        txn_replace(call->txn, oldest, NULL);
     return 0;
 }
 
@@ -171,7 +191,7 @@ WAITS static int plan_restored_server(struct rest_call *call, const Rs__Recovery
         return rest_fail(call, attempt_may_pass(rc) ? 503 : 409, "%s",
                          err.text[0] ? err.text : error_text(rc));
     restore->server_id = rest_new_id(call);
-    if (restore_map_flavor(call, document, restore))
+    if (restore_check_room(call, restore->project_id) || restore_map_flavor(call, document, restore))
         return call->status;
     rc = restore_check_server(recovery_of(call), document, restore, &err);
     if (rc == -E_LIMIT || rc == -EINVAL)

@@ -137,17 +137,25 @@ struct network_search {
     const char *project, *field, *value;
     bool named; /* By the caller, who thereby accepts whatever the network reaches. */
     const Rs__RecoveryPort *port;
-    int64_t saved_at;
+    const Rs__RecoveryNetworking *saved;
 };
 
-/* Without a saved reach, only the routers that the original network had by then are known. */
-static bool is_more_open(struct neutron *neutron, const struct network_search *search, const char *network_id)
+/* NULL: the network is no more open than the saved one. Without a saved reach, only the routers that the original
+ * network had by then are known. */
+static const char *explain_opening(struct neutron *neutron, const struct network_search *search,
+                                   const char *network_id)
 {
     Rs__RecoveryReach saved = search->port->reach;
 
     if (saved == REACH(UNKNOWN))
-        saved = saved_network_reach(neutron, search->port->network_id, search->saved_at);
-    return !search->named && saved_network_reach(neutron, network_id, INT64_MAX) > saved;
+        saved = saved_network_reach(neutron, search->port->network_id, search->saved->saved_at);
+    if (search->named)
+        return NULL;
+    if (saved_network_reach(neutron, network_id, INT64_MAX) > saved)
+        return "it is routed further than the original was";
+    if (saved_network_lacks_firewall(neutron, search->saved, search->port, network_id))
+        return "its router lacks the firewall that the original had";
+    return NULL;
 }
 
 /* The ID of the project's one network with this value; "" if there is none, or several. Any project can share a
@@ -185,10 +193,11 @@ WAITS static int find_network(struct rest_call *call, const struct network_searc
         if (!by_id && !text_is(json_text_of(network, "project_id"), project) &&
             !((named || named_mutant("shared-network-joined")) && usable))
             continue;
-        if (is_more_open(recovery_of(call)->nova->options.neutron, search, json_text_of(network, "id")))
-            restore_add_note(call->arena, restore,
-                             "Network %s (%s) was passed over: it is routed further than the original was.",
-                             json_text_of(network, "name"), json_text_of(network, "id"));
+        const char *opening =
+            explain_opening(recovery_of(call)->nova->options.neutron, search, json_text_of(network, "id"));
+        if (opening)
+            restore_add_note(call->arena, restore, "Network %s (%s) was passed over: %s.",
+                             json_text_of(network, "name"), json_text_of(network, "id"), opening);
         else
             *ret_id = matches++ ? "" : rest_str(call, json_text_of(network, "id"));
     }
@@ -327,9 +336,8 @@ int restore_find_network(struct rest_call *call, const Rs__RecoveryDocument *doc
     for (uint32_t i = 0; i < REST_COUNT(lookups); i++) {
         if (i == 0 && !uuid_parse(slice_str(lookups[i][1]), NULL))
             continue;
-        const struct network_search search = {
-            restore->project_id, lookups[i][0], lookups[i][1],
-            wanted != NULL,      port,          document->networking->saved_at};
+        const struct network_search search = {restore->project_id, lookups[i][0], lookups[i][1],
+                                              wanted != NULL,      port,          document->networking};
         if (find_network(call, &search, restore, ret_id))
             return call->status;
         if ((*ret_id)[0] == '\0')

@@ -255,8 +255,8 @@ WAITS static int make_port(struct attempt *a, const Rs__RecoveryRestore *restore
     port.admin_state_up = !planned->down;
     port.vnic_type = "normal";
     port.created_at = recovery_now_us(a->recovery);
-    const struct saved_port_want want = {&port, planned, planned->id, restore->project_id,
-                                         restore->server_id};
+    const struct saved_port_want want = {&port, planned, planned->id, restore->project_id, restore->server_id,
+                                         NULL};
     return saved_port_create(a->services->neutron, &want, a->err);
 }
 

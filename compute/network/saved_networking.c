@@ -31,6 +31,41 @@ Rs__RecoveryReach saved_network_reach(struct neutron *neutron, const char *netwo
     return reach;
 }
 
+static bool was_behind_firewall(const Rs__RecoveryNetworking *saved, const char *network_id)
+{
+    bool routed = false;
+
+    for (size_t i = 0; i < saved->n_routers; i++) {
+        const Rs__RecoveryRouter *router = saved->routers[i];
+
+        for (size_t j = 0; router->router->admin_state_up && j < router->n_interfaces; j++) {
+            if (strcmp(router->interfaces[j]->network_id, network_id) != 0)
+                continue;
+            if (!router->filtered)
+                return false;
+            routed = true;
+        }
+    }
+    return routed;
+}
+
+bool saved_network_lacks_firewall(struct neutron *neutron, const Rs__RecoveryNetworking *saved,
+                                  const Rs__RecoveryPort *port, const char *network_id)
+{
+    const struct mirror *mirror = &neutron->rest.mirror;
+
+    if (!was_behind_firewall(saved, port->network_id))
+        return false;
+    for (const struct mirror_record *r = NULL; (r = mirror_owned(mirror, PORT, network_id, r));) {
+        if (strcmp(PORT_OF(r)->device_owner, ROUTER_INTERFACE) != 0)
+            continue;
+        const struct mirror_record *router = mirror_get(mirror, ROUTER, PORT_OF(r)->device_id);
+        if (router && ROUTER_OF(router)->admin_state_up && !firewall_on_router(mirror, PORT_OF(r)->device_id))
+            return true;
+    }
+    return false;
+}
+
 struct network_view saved_network_view(struct neutron *neutron, const char *network_id, const char *cidr)
 {
     const struct mirror *mirror = &neutron->rest.mirror;

@@ -32,6 +32,9 @@ Rs__RecoveryNetworking *saved_networking_make(struct neutron *neutron,
 
 /* Routers and gateways that came after 'until_us' do not count. */
 Rs__RecoveryReach saved_network_reach(struct neutron *neutron, const char *network_id, int64_t until_us);
+/* Did every router of the saved port's network have a firewall, whereas 'network_id' has a running one without? */
+bool saved_network_lacks_firewall(struct neutron *neutron, const Rs__RecoveryNetworking *saved,
+                                  const Rs__RecoveryPort *port, const char *network_id);
 
 /* Borrowed until the next wait. */
 struct network_view {

@@ -2,6 +2,7 @@
 #include "compute/network/saved_port.h"
 
 #include "base/text.h"
+#include "compute/network/gbp.h"
 #include "compute/network/port.h"
 #include "compute/network/router.h"
 
@@ -25,7 +26,9 @@ int saved_port_fill(struct neutron *neutron, const char *port_id, const char *se
             return -ENOMEM;
         saved->floating_ips[saved->n_floating_ips++] = ip;
     }
-    return 0;
+    const struct mirror_record *target = mirror_by(mirror, GBP_TARGET, "port_id", port_id, NULL);
+    saved->target = target ? record_copy(arena, target->message) : NULL;
+    return target && saved->target == NULL ? -ENOMEM : 0;
 }
 
 static bool is_claimed(const struct mirror *mirror, const char *network_id, const char *address)
@@ -92,6 +95,49 @@ static bool has_planned_groups(const Rs__NeutronPort *port, const Rs__RecoveryPo
     return port->n_security_groups == planned->n_security_groups;
 }
 
+static bool has_pair(const Rs__NeutronPort *port, const Rs__NeutronAddressPair *pair)
+{
+    for (size_t i = 0; i < port->n_address_pairs; i++)
+        if (strcmp(port->address_pairs[i]->ip, pair->ip) == 0 &&
+            strcmp(port->address_pairs[i]->mac, pair->mac) == 0)
+            return true;
+    return false;
+}
+
+/* False: the port has none that the saved one lacked. */
+static bool drop_new_pairs(Rs__NeutronPort *port, const Rs__NeutronPort *saved)
+{
+    size_t count = port->n_address_pairs;
+
+    port->n_address_pairs = 0;
+    for (size_t i = 0; i < count; i++)
+        if (has_pair(saved, port->address_pairs[i]))
+            port->address_pairs[port->n_address_pairs++] = port->address_pairs[i];
+    return port->n_address_pairs < count;
+}
+
+static bool had_floating_ip(const Rs__BinPort *saved, const char *id)
+{
+    for (size_t i = 0; i < saved->n_floating_ips; i++)
+        if (strcmp(saved->floating_ips[i]->id, id) == 0)
+            return true;
+    return false;
+}
+
+/* The project keeps those addresses. */
+static void take_off_new_floating_ips(struct rest_call *call, const struct saved_port_want *want)
+{
+    MIRROR_EACH_BY(r, call->mirror, FLOATING_IP, "port_id", want->id) {
+        Rs__NeutronFloatingIp *ip =
+            had_floating_ip(want->entry, FLOATING_IP_OF(r)->id) ? NULL : rest_copy(call, r);
+
+        if (ip == NULL)
+            continue;
+        ip->port_id = ip->fixed_ip = ip->router_id = "";
+        neutron_save(call, r, &ip->base);
+    }
+}
+
 /* A port that has outlived its server may have been opened since. */
 static int close_port(struct rest_call *call, const struct mirror_record *record)
 {
@@ -101,10 +147,12 @@ static int close_port(struct rest_call *call, const struct mirror_record *record
     bool was_opened =
         want->saved->port_security && (!live->port_security || !has_planned_groups(live, want->planned));
 
-    if (live->device_id[0] || (!was_enabled && !was_opened))
+    if (live->device_id[0])
         return 0;
+    if (want->entry)
+        take_off_new_floating_ips(call, want);
     Rs__NeutronPort *port = rest_copy(call, record);
-    if (port == NULL)
+    if (port == NULL || (!drop_new_pairs(port, want->saved) && !was_enabled && !was_opened))
         return call->status;
     port->admin_state_up &= want->saved->admin_state_up;
     port->port_security |= want->saved->port_security;
@@ -160,6 +208,45 @@ int saved_port_create(struct neutron *neutron, const struct saved_port_want *wan
 {
     return rest_inside(&neutron->rest, &(struct rest_inside){.project = want->project, .arg = want},
                        create_port, err);
+}
+
+/* --- Policy targets. --- */
+
+/* A target that has outlived its port gets the port back. */
+static int create_target(struct rest_call *call)
+{
+    const struct saved_port_want *want = call->inside->arg;
+    const Rs__GbpTarget *saved = want->entry->target;
+    const struct mirror_record *port = mirror_get(call->mirror, PORT, want->id);
+    const struct mirror_record *left = mirror_get(call->mirror, GBP_TARGET, saved->id);
+    const struct mirror_record *same = mirror_by(call->mirror, GBP_TARGET, "port_id", want->id, NULL);
+
+    if (port == NULL || strcmp(PORT_OF(port)->network_id, want->saved->network_id) != 0 ||
+        !texts_have(PORT_OF(port)->security_groups, PORT_OF(port)->n_security_groups,
+                    saved->policy_target_group_id))
+        return rest_fail(call, 409, "The port has left its policy target group.");
+    if (same)
+        return 0;
+    if (left && record_text(left->message, "port_id")[0])
+        return rest_fail(call, 409, "The policy target has another port.");
+    if (!gbp_find(call, GBP_GROUP, saved->policy_target_group_id, "Policy target group", want->project) ||
+        (!left && neutron_claim(call, want->project, "policy_target", 1)))
+        return call->status;
+    Rs__GbpTarget *target = record_copy(call->arena, left ? left->message : &saved->base);
+    if (target == NULL)
+        return rest_no_memory(call);
+    target->port_id = rest_str(call, want->id);
+    target->updated_at = rest_now_us(call);
+    target->revision++;
+    txn_require_same(call->txn, port);
+    txn_set(call->txn, GBP_TARGET, target->id, &target->base);
+    return 0;
+}
+
+int saved_target_regain(struct neutron *neutron, const struct saved_port_want *want)
+{
+    return rest_inside(&neutron->rest, &(struct rest_inside){.project = want->project, .arg = want},
+                       create_target, &(struct error){0});
 }
 
 /* --- Floating IPs. --- */

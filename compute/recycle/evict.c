@@ -281,8 +281,9 @@ static uint64_t helpful_bytes(const struct round *round, const struct mirror_rec
     return sum;
 }
 
-/* Of the projects that have something to give, the one that takes the most space, in the bin and outside. */
-static const char *find_filler(const struct round *round)
+/* Of the projects that have something to give, the one that takes the most space, in the bin and outside.
+ * "": there is none. A project with churn fills the cloud also while a quiet one takes more. */
+static const char *find_filler(const struct round *round, bool of_churn)
 {
     json_t *sums = json_object();
     const char *filler = "";
@@ -293,7 +294,7 @@ static const char *find_filler(const struct round *round)
         const json_t *before = json_object_get(sums, project);
         uint64_t sum = helpful_bytes(round, r);
 
-        if (sum == 0)
+        if (sum == 0 || (of_churn && !is_churn(round->bin, BIN_ENTRY_OF(r))))
             continue;
         sum += before ? (uint64_t)json_integer_value(before) : size_outside_bin(round->bin, project);
         json_object_set_new(sums, project, json_integer((json_int_t)sum));
@@ -310,8 +311,10 @@ static const char *find_filler(const struct round *round)
 static const struct mirror_record *choose_victim(const struct round *round)
 {
     const struct mirror_record *oldest = NULL, *churn = NULL;
-    const char *filler = find_filler(round);
+    const char *filler = find_filler(round, true);
 
+    if (filler[0] == '\0')
+        filler = find_filler(round, false);
     MIRROR_EACH_BY(r, round->bin->mirror, BIN_ENTRY, "project_id", filler) {
         const Rs__BinEntry *entry = BIN_ENTRY_OF(r);
 

@@ -89,6 +89,7 @@ WAITS static int add_disks(struct work *w, Rs__BinEntry *entry)
     return 0;
 }
 
+/* -ENOENT: the port is gone, or is no longer the server's. */
 static int add_port(struct neutron *neutron, struct arena *arena, Rs__BinEntry *entry, const char *port_id)
 {
     Rs__BinPort *saved = record_new(arena, &rs__bin_port__descriptor);
@@ -100,7 +101,7 @@ static int add_port(struct neutron *neutron, struct arena *arena, Rs__BinEntry *
         rc = saved_port_describe(neutron, port_id, arena, saved->description);
     if (rc == 0)
         entry->ports[entry->n_ports++] = saved;
-    return rc == -ENOENT ? 0 : rc;
+    return rc;
 }
 
 /* Ports with huge options must not keep the server from being deleted. The restore names those left out. */
@@ -110,20 +111,31 @@ static void trim_ports(Rs__BinEntry *entry, size_t bytes_max)
         entry->n_ports--;
 }
 
-/* The server's ports as they are now, with their addresses, security groups and routers. */
+/* The server's ports as they are now, with their addresses, security groups and routers. 'earlier' is NULL, or the
+ * entry of a deletion that was interrupted, which has the ports that are gone by now. */
 static int add_networking(struct neutron *neutron, struct arena *arena, Rs__BinEntry *entry,
-                          const Rs__NovaServer *s)
+                          const Rs__NovaServer *s, const Rs__BinEntry *earlier)
 {
     Rs__RecoveryPort **descriptions = arena_array(arena, Rs__RecoveryPort *, s->n_nics + 1);
 
     entry->ports = arena_array(arena, Rs__BinPort *, s->n_nics + 1);
     int rc = entry->ports && descriptions ? 0 : -ENOMEM;
-    for (size_t i = 0; rc == 0 && i < s->n_nics; i++)
-        if (s->nics[i]->state != RS__NOVA_PART_STATE__NOVA_LEAVING)
-            rc = add_port(neutron, arena, entry, s->nics[i]->port_id);
+    for (size_t i = 0; rc == 0 && i < s->n_nics; i++) {
+        if (s->nics[i]->state == RS__NOVA_PART_STATE__NOVA_LEAVING)
+            continue;
+        rc = add_port(neutron, arena, entry, s->nics[i]->port_id);
+        Rs__BinPort *saved = earlier ? bin_find_port(earlier, s->nics[i]->port_id) : NULL;
+        if (rc == -ENOENT && saved) {
+            entry->ports[entry->n_ports++] = saved;
+            entry->networking = earlier->networking;
+        }
+        rc = rc == -ENOENT ? 0 : rc;
+    }
     if (rc)
         return rc;
     trim_ports(entry, PORTS_BYTES_MAX);
+    if (entry->networking)
+        return 0;
     for (size_t i = 0; i < entry->n_ports; i++)
         descriptions[i] = entry->ports[i]->description;
     const struct saved_networking_want want = {s->project_id, descriptions, entry->n_ports, false,
@@ -222,7 +234,7 @@ static int note_deletion(struct rest_call *call, const Rs__NovaServer *s)
         return 0;
     init_entry(&entry, s);
     entry.stopping = is_stopping(s);
-    if (add_networking(services->neutron, call->arena, &entry, s))
+    if (add_networking(services->neutron, call->arena, &entry, s, earlier ? BIN_ENTRY_OF(earlier) : NULL))
         return rest_no_memory(call);
     call->txn->mirror = call->txn->also = mirror;
     bin_put_entry(call->txn, &entry);
@@ -240,7 +252,7 @@ static Rs__BinEntry *draft_entry(struct work *w, const struct mirror_record *ear
         return NULL;
     if (earlier == NULL) {
         init_entry(entry, w->s);
-        if (add_networking(w->nova->options.neutron, w->arena, entry, w->s))
+        if (add_networking(w->nova->options.neutron, w->arena, entry, w->s, NULL))
             return NULL;
     }
     entry->n_disks = 0;

@@ -52,5 +52,6 @@ WAITS void bin_evict_entries(struct recycle_bin *bin);
 
 /* restore.c. 'entry' is a copy to change. 'notes' gets a sentence for each difference. Fails the call. */
 WAITS int bin_restore(struct rest_call *call, Rs__BinEntry *entry, const char *project, json_t *notes);
+Rs__BinPort *bin_find_port(const Rs__BinEntry *entry, const char *id); /* NULL: the entry lacks that port. */
 
 #endif

@@ -136,7 +136,7 @@ WAITS static int plan_ports(struct restoring *r, Rs__RecoveryRestore *plan)
     return document.networking ? restore_map_ports(r->call, &document, plan, RESTORE_BIN_ENTRY) : -ENOMEM;
 }
 
-static const Rs__BinPort *find_saved_port(const Rs__BinEntry *entry, const char *id)
+Rs__BinPort *bin_find_port(const Rs__BinEntry *entry, const char *id)
 {
     for (size_t i = 0; i < entry->n_ports; i++)
         if (text_is(entry->ports[i]->port->id, id))
@@ -163,6 +163,18 @@ static void note_port_changes(struct restoring *r, const Rs__BinPort *saved, con
         ADD_NOTE(r, "Port %s has a new MAC address.", port->port_id);
 }
 
+static void note_floating_ips_taken_off(struct restoring *r, const struct neutron_nic *before,
+                                        const struct neutron_nic *port)
+{
+    for (uint32_t i = 0; text_is(before->port_id, port->port_id) && i < before->addresses; i++) {
+        const char *floating = before->address[i].floating;
+
+        if (floating && floating[0] && !has_address(port, floating))
+            ADD_NOTE(r, "Floating IP %s was taken off port %s, which got it after the deletion.", floating,
+                     port->port_id);
+    }
+}
+
 /* With the caller's roles. A failure is only noted. */
 WAITS static void associate_floating_ip(struct restoring *r, const Rs__NeutronFloatingIp *ip,
                                         const struct neutron_nic *port)
@@ -183,13 +195,14 @@ WAITS static void associate_floating_ip(struct restoring *r, const Rs__NeutronFl
 WAITS static int restore_port(struct restoring *r, Rs__NovaNic *nic, const Rs__RecoveryPort *planned)
 {
     struct neutron *neutron = r->nova->options.neutron;
-    const Rs__BinPort *saved = find_saved_port(r->entry, nic->port_id);
+    const Rs__BinPort *saved = bin_find_port(r->entry, nic->port_id);
     struct neutron_nic port;
     int rc = neutron_nic_get(neutron, nic->port_id, r->call->arena, &port);
 
     assert(saved);
     if (rc && rc != -ENOENT)
         return rc;
+    const struct neutron_nic before = rc ? (struct neutron_nic){.port_id = ""} : port;
     /* A port that the user made has outlived the server, and may have another use by now. */
     if (rc == 0 && ((port.server_id && port.server_id[0] && !text_is(port.server_id, r->entry->id)) ||
                     !text_is(port.project, r->project) || !text_is(port.network_id, planned->network_id))) {
@@ -199,13 +212,18 @@ WAITS static int restore_port(struct restoring *r, Rs__NovaNic *nic, const Rs__R
     nic->network_id = planned->network_id;
     nic->fixed_ip = "";
     nic->state = RS__NOVA_PART_STATE__NOVA_WANTED;
-    rc = saved_port_create(
-        neutron, &(struct saved_port_want){saved->port, planned, nic->port_id, r->project, NULL}, &r->err);
+    const struct saved_port_want want = {saved->port, planned, nic->port_id, r->project, NULL, saved};
+    rc = saved_port_create(neutron, &want, &r->err);
     if (rc == 0)
         rc = neutron_nic_get(neutron, nic->port_id, r->call->arena, &port);
     if (rc)
         return rc;
     note_port_changes(r, saved, &port);
+    note_floating_ips_taken_off(r, &before, &port);
+    if (saved->target &&
+        (!rest_may(r->call, "create_policy_target", POLICY_MEMBER) || saved_target_regain(neutron, &want)))
+        ADD_NOTE(r, "Port %s is no longer a target of policy target group %s.", port.port_id,
+                 saved->target->policy_target_group_id);
     for (size_t i = 0; i < saved->n_floating_ips; i++)
         if (!has_address(&port, saved->floating_ips[i]->address))
             associate_floating_ip(r, saved->floating_ips[i], &port);

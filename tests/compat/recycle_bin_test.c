@@ -59,6 +59,15 @@ static void entry__with_groups_and_routers(void **state)
     rs__bin_entry__free_unpacked(entry, NULL);
 }
 
+static void port__with_a_policy_target(void **state)
+{
+    Rs__BinPort *port = rs__bin_port__unpack(NULL, 5, (const uint8_t *)"\x22\x03\x0a\x01t");
+
+    (void)state;
+    assert_string_equal(port->target->id, "t");
+    rs__bin_port__free_unpacked(port, NULL);
+}
+
 static void document__with_networking(void **state)
 {
     Rs__RecoveryDocument *document =
@@ -80,10 +89,12 @@ static void settings__enabled(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(entry__of_a_volume), cmocka_unit_test(entry__of_a_server),
-        cmocka_unit_test(entry__with_groups_and_routers), cmocka_unit_test(document__with_networking),
-        cmocka_unit_test(settings__enabled)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(entry__of_a_volume),
+                                       cmocka_unit_test(entry__of_a_server),
+                                       cmocka_unit_test(entry__with_groups_and_routers),
+                                       cmocka_unit_test(document__with_networking),
+                                       cmocka_unit_test(port__with_a_policy_target),
+                                       cmocka_unit_test(settings__enabled)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -196,7 +196,7 @@ struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index)
     const struct blob_directory *d = &s->o.directory;
     const struct policy *policy = policy_current(d->policy(d->ctx, index));
     const struct ring *ring = policy && d->device_room ? d->ring(d->ctx, policy->index) : NULL;
-    double weights = 0, rooms = 0, margins = 0;
+    double weights = 0, weights_down = 0, rooms = 0, margins = 0;
     double least = INFINITY; /* The fewest bytes that a short drive lacks for each unit of its weight. */
     uint32_t roomy = 0;
     bool urgent = false;
@@ -209,8 +209,11 @@ struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index)
 
         if (!device || device->weight <= 0)
             continue;
-        if (!d->device_up(d->ctx, (uint16_t)id) || !d->device_room(d->ctx, (uint16_t)id, &room, &total) ||
-            total == 0)
+        if (!d->device_up(d->ctx, (uint16_t)id)) {
+            weights_down += device->weight;
+            continue;
+        }
+        if (!d->device_room(d->ctx, (uint16_t)id, &room, &total) || total == 0)
             return (struct disk_lack){0};
         double margin = margin_of(total);
         weights += device->weight;
@@ -222,12 +225,15 @@ struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index)
         else
             least = fmin(least, (margin - (double)room) / device->weight);
     }
+    bool critical = rooms < margins / 2;
+    /* The drives that are down may return with room, so the others count alone only when writes are about to fail. */
+    if (weights_down > 0 && (!critical || weights_down >= weights))
+        return (struct disk_lack){0};
     double missing =
         fmax(margins - rooms, roomy < policy_fragments(policy) && isfinite(least) ? least * weights : 0);
     if (missing <= 0)
         return (struct disk_lack){0};
-    return (struct disk_lack){(uint64_t)(missing * policy->k / policy_fragments(policy)), urgent,
-                              rooms < margins / 2};
+    return (struct disk_lack){(uint64_t)(missing * policy->k / policy_fragments(policy)), urgent, critical};
 }
 
 uint64_t disk_measure_room(struct disk_service *s, uint16_t policy)

@@ -87,6 +87,38 @@ def test_server():
     return point
 
 
+def test_firewall():
+    def firewall(status, method, path, body=None):
+        return api.ok(status, method, '//v2.0/fwaas/firewall_' + path, body, service='network')
+
+    with report.test('a firewall that is gone and an address group that has grown open nothing'):
+        guarded, subnet = net.network('guarded', '10.4.0.0/24')
+        net.connect(router, subnet)
+        interface, = net.call(200, 'GET', 'port', f'?network_id={guarded}&device_id={router}')['ports']
+        policy = firewall(201, 'POST', 'policies', {'firewall_policy': {}})['firewall_policy']['id']
+        wall = firewall(201, 'POST', 'groups', {'firewall_group': {
+            'ingress_firewall_policy_id': policy, 'ports': [interface['id']]}})['firewall_group']['id']
+        office, group = net.make('address_group', addresses=['10.7.0.0/24']), net.closed_group('office')
+        net.allow(group, 22, remote_address_group_id=office)
+        server = start('guarded', guarded, [group])
+        point, before = back_up(server), net.exposure(server)
+        same, notes = restore(point, 'ACTIVE')
+        check(net.exposure(same) == before and notes == '')
+        for one in server, same:
+            remove(one)
+        firewall(204, 'DELETE', f'groups/{wall}?cascade=true')
+        net.call(200, 'PUT', 'address_group', f'/{office}/add_addresses', {'addresses': ['0.0.0.0/0']})
+        closed = before | {'rules': set(), 'gateways': []}
+        copy, notes = restore(point, 'ACTIVE')
+        check(net.exposure(copy) == closed and 'lacks the firewall' in notes)
+        remove(copy)
+        check('lacks the firewall' in ' '.join(answer(api, 'bin', 'restore', server)['notes']))
+        check(net.exposure(server) == closed)
+        remove(server)
+        command(api, 'backup', 'delete', point['id'])
+        net.connect(router, subnet, 'remove')
+
+
 def test_parts(point):
     root, volumes = cinder.Api(cloud), '//v3/'
     with report.test('no call of the volume or image service deletes a part of a point'):
@@ -153,6 +185,7 @@ with Cloud() as cloud:
     lab.network = lan
     net.connect(router, lan_subnet)
     test_parts(test_server())
+    test_firewall()
     test_project()
     lab.login()
     for left in admin.ok(200, 'GET', '/servers')['servers']:

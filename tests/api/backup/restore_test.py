@@ -12,12 +12,14 @@ from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.fake_s3 import FakeS3
 from testkit.keystone import demo_password, keystone, request
 from testkit.nbd_client import Disk
+from testkit.networking import Networking
 from testkit.protection import DATA_AT, Shop, ProtectedCloud
 from testkit.recovery import answer, command, reaches, stored
 from testkit.restores import contents, delete_bucket, fill, history, names, newest, read, refusal, restore
 from testkit.whole_cloud import CUSTOMER, WEBHOOK
 
 PASSWORD = 'a password for tests'
+RESTORES_MAX = 100
 DOCS = {'a/1': b'one', 'a/2': payload(2, 30001), 'a/b/3': b'three', 'ab': b'beside', 'z ': b'last'}
 FILM = [payload(number, 5000) for number in range(2)]
 report, far = Report(), FakeS3()
@@ -317,6 +319,21 @@ def test_project():
         check(history(shop, restore(api, newest(api, 'ledger-restored'))['name']) == history(shop, 'ledger-restored'))
 
 
+def test_room():
+    with report.test("a project's restore that is refused for too many restores makes no security group"):
+        busy = add_user('busy', 'member', 'busy')
+        Networking(api).make('security_group', name='unmade')
+        answer(api, 'backup', 'create', '--volume', shop.add_volume('grouped'))
+        far.outage = 503, 'SlowDown'
+        running = [admin.ok(202, 'POST', f'/backups/{golden["id"]}/restore',
+                            {'restore': {'to_project': busy.project}})['restore']['id'] for _ in range(RESTORES_MAX)]
+        admin.ok(413, 'POST', '/backups/restore-project', {'restore': {'project': 'demo', 'to_project': 'busy'}})
+        check('unmade' not in str(Networking(busy).own('security_group')))
+        for one in running:
+            admin.ok(202, 'POST', f'/restores/{one}/cancel')
+        far.outage = None
+
+
 def wrong_at_first(spoil):
     """The target answers the first two reads of each object of a backup wrongly."""
     reads, right = collections.Counter(), far.answer
@@ -361,4 +378,5 @@ with tempfile.TemporaryDirectory() as safe, SiteWithGuests() as site:
         golden = newest(api, 'golden')
     for test in test_table, test_refusals, test_copies, test_in_place, test_deleted, test_project, test_damage:
         test()
+    test_room()
 report.exit()

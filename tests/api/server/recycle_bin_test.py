@@ -1,10 +1,13 @@
 #!/usr/bin/env tests/python
 """Deleted volumes and servers come back from the recycle bin, whatever else was deleted with them."""
+import os
+import signal
 from datetime import datetime, timedelta
 from pathlib import Path
 
 from testkit import cinder, guest_vm, small_drives
 from testkit.cloud import Cloud, Report, check, payload, until
+from testkit.compute_hosts import qemu
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 from testkit.networking import Networking
@@ -15,6 +18,7 @@ from testkit.server_lab import ServerLab, missing
 from testkit.server_points import port_of
 
 LINE = 'a line of the console'  # What the guest of one sector says.
+MADE_WITH_SERVER = 'Created by the dashboard for a server'
 LUKS = {'provider': 'luks', 'control_location': 'front-end', 'cipher': 'aes-xts-plain64', 'key_size': 256}
 report = Report()
 
@@ -232,6 +236,21 @@ def test_deleted_together(lab, admin):
         lab.reach(server, 'ACTIVE')
         check(seen() == before and net.show('floatingip', floating)['port_id'] == port)
 
+    with report.test('a deletion that was stuck and is repeated keeps the ports that went meanwhile'):
+        daemon = int(Path(qemu(server)[1], 'libvirtd.pid').read_text())
+        os.kill(daemon, signal.SIGSTOP)
+        try:
+            api.ok(204, 'DELETE', '/servers/' + server)
+            net.delete('port', port)
+            admin.ok(202, 'POST', f'/servers/{server}/action', {'os-resetState': {'state': 'active'}})
+            api.ok(204, 'DELETE', '/servers/' + server)
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+        until('it is in the bin', lambda: server in entries(api))
+        restore(api, server)
+        lab.reach(server, 'ACTIVE')
+        check(seen() == before)
+
     with report.test('a server from the bin is no more open than it was, and a stop that was under way counts'):
         api.ok(202, 'POST', f'/servers/{server}/action', {'os-stop': None})
         lab.delete(server)
@@ -240,6 +259,16 @@ def test_deleted_together(lab, admin):
         check('ssh-restored' in ' '.join(restore(api, server)['notes']))
         lab.reach(server, 'SHUTOFF')
         check(seen() == before)
+
+    with report.test('a port that has outlived its server loses the floating IP and address pairs that it got since'):
+        lab.delete(server)
+        net.change('floatingip', floating, port_id=None)
+        later = net.make('floatingip', floating_network_id=outside, port_id=port)
+        net.change('port', port, allowed_address_pairs=[{'ip_address': '0.0.0.0/0'}])
+        check('was taken off' in ' '.join(restore(api, server)['notes']))
+        lab.reach(server, 'SHUTOFF')
+        check(seen() == before and not net.show('floatingip', later)['port_id'])
+        check(port_of(api, server)['allowed_address_pairs'] == [])
 
     with report.test('a locked server is not deleted, unless by an admin, and comes back locked'):
         lab.act(server, 'lock', 'SHUTOFF')
@@ -250,6 +279,34 @@ def test_deleted_together(lab, admin):
         lab.reach(server, 'SHUTOFF')
         api.ok(409, 'DELETE', '/servers/' + server)
         lab.act(server, 'unlock', 'SHUTOFF')
+        lab.delete(server)
+        erase(admin, server)
+
+
+def test_policy_target(lab, admin):
+    api, net = lab.api, Networking(lab.api)
+
+    def make(kind, **fields):
+        return api.ok(201, 'POST', f'//v2.0/grouppolicy/{kind}s', {kind: fields}, service='network')[kind]
+
+    def targets():
+        found = api.ok(200, 'GET', '//v2.0/grouppolicy/policy_targets', service='network')['policy_targets']
+        return [(one['id'], one['port_id'], one['status']) for one in found]
+
+    with report.test("the dashboard's policy target comes back with its server, and goes with it again"):
+        group = make('policy_target_group')['id']
+        target = make('policy_target', policy_target_group_id=group, description=MADE_WITH_SERVER)
+        server = lab.reach(lab.create(networks=[{'port': target['port_id']}]), 'ACTIVE')['id']
+        before = targets()
+        lab.delete(server)
+        check(targets() == [] and restore(api, server)['notes'] == [] and targets() == before)
+        lab.reach(server, 'ACTIVE')
+        lab.delete(server)
+        check(targets() == [])
+        net.call(404, 'GET', 'port', '/' + target['port_id'])
+        api.ok(204, 'DELETE', '//v2.0/grouppolicy/policy_target_groups/' + group, service='network')
+        check('no longer a target' in ' '.join(restore(api, server)['notes']))
+        lab.reach(server, 'ACTIVE')
         lab.delete(server)
         erase(admin, server)
 
@@ -274,6 +331,7 @@ def main():
         else:
             lab = member_lab(cloud, member)
             test_deleted_together(lab, admin)
+            test_policy_target(lab, admin)
             test_servers(lab, admin, volumes)
     report.exit()
 

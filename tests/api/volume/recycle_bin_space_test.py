@@ -80,6 +80,18 @@ def test_filler(cloud):
             command(admin, 'bin', 'empty', own, innocent, '--yes')
 
 
+def test_churn(cloud):
+    admin, demo, client = Api(cloud), demo_of(cloud), cloud.client()
+    with report.test('a project that creates and deletes in a loop gives before a quiet one that takes more space'):
+        check(all(client.call('PUT', f'/c/{i}', DATA)[0] == 201 for i in range(24)))
+        quiet = delete_a_written_volume(cloud, 8)
+        cinder.Api(cloud).ok(200, 'PUT', '/os-quota-sets/' + demo.project, {'quota_set': {'gigabytes': 1}})
+        volumes = cinder.Api(cloud, 'demo', demo_password(cloud))
+        while 'event=bin.evicted' not in cloud.log():
+            delete_a_written_volume(cloud, 8, volumes)
+        restore(admin, quiet)
+
+
 def test_fast_writer(cloud):
     drive, = dev_drives(cloud, 1)
     with report.test('uploads wait for the space of the bin'):
@@ -95,7 +107,7 @@ def test_fast_writer(cloud):
 def main():
     private_mounts()
     test_foreign_file()
-    for test in test_filler, test_fast_writer:
+    for test in test_filler, test_churn, test_fast_writer:
         cloud = Cloud('--drives', '1')
         with on_small_drives(cloud, dev_drives(cloud, 1), DRIVE_MIB):
             check(cloud.client().call('PUT', '/c')[0] == 201)

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 from testkit.clocks import HOUR_S, NBD, SETTINGS, await_time, shift_all
 from testkit.cloud import Report, check, payload, until
-from testkit.hosts import BASE, enclose
+from testkit.hosts import BASE, enclose, run
 from testkit.nbd_client import Disk
 from testkit.nova import Api
 from testkit.rack import Rack
@@ -88,6 +88,20 @@ def test_space(rack):
         until('the shortage shows', lambda: api_of(b).ok(200, 'GET', '/recycle-bin')['recycle_bin']['space_short'], 30)
 
 
+def test_machine_away(rack):
+    """Last, because a machine that returns takes minutes to free what was erased meanwhile."""
+    a, _, c = rack.machines
+    with report.test('the bin makes room while a machine is away'):
+        for drive in (machine.drives[0] for machine in rack.machines):
+            run('mount', '-o', f'remount,size={DRIVE_MIB + 600 - free_bytes(drive) // MIB}m', drive)
+        until('the room shows', lambda: not api_of(a).ok(200, 'GET', '/recycle-bin')['recycle_bin']['space_short'])
+        entry = delete(a, write_volume(a, 200))
+        check(entry in entries(api_of(a)))
+        c.kill()
+        write_volume(a, 400)
+        check(entry not in entries(api_of(a)))
+
+
 def main():
     enclose()
     with Rack(drives=1, policies='replicated-3', settings=SETTINGS, drive_mib=DRIVE_MIB, logs='recycle-bin') as rack:
@@ -117,6 +131,7 @@ def main():
             until('the older entry expires', lambda: set(entries(api_of(c))) == {volume})
             empty(rack)
         test_space(rack)
+        test_machine_away(rack)
     report.exit()
 
 

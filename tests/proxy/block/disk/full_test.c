@@ -477,6 +477,31 @@ static bool listed_room(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t
     return percent_free[device] != 0;
 }
 
+static uint16_t drives_up;
+
+static bool listed_up(void *ctx, uint16_t device)
+{
+    (void)ctx;
+    return device < drives_up;
+}
+
+static void lacks_with_drives_down(struct disk_cluster *f)
+{
+    const struct blob_directory real = f->service->o.directory;
+    const uint16_t coded = 1;
+
+    f->service->o.directory.device_room = listed_room;
+    f->service->o.directory.device_up = listed_up;
+    drives_up = 4;
+    memcpy(percent_free, (uint64_t[]){9, 9, 9, 9, 0, 0}, sizeof percent_free);
+    assert_int_equal(disk_measure_lack(f->service, coded).bytes, 0);
+    memcpy(percent_free, (uint64_t[]){1, 1, 1, 1, 0, 0}, sizeof percent_free);
+    assert_true(disk_measure_lack(f->service, coded).bytes > 0);
+    drives_up = 2;
+    assert_int_equal(disk_measure_lack(f->service, coded).bytes, 0);
+    f->service->o.directory = real;
+}
+
 static void lacks(struct disk_cluster *f)
 {
     const uint16_t coded = 1;
@@ -515,6 +540,8 @@ int main(void)
         {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
         {"full__blocks_discarded_before_their_segment_is_stored_are_freed", run, NULL, NULL, discarded_draft},
         {"full__a_policy_with_a_silent_drive_lacks_no_room", run, NULL, NULL, lacks},
+        {"full__a_policy_with_a_machine_away_lacks_room_only_near_the_end", run, NULL, NULL,
+         lacks_with_drives_down},
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
