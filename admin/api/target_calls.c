@@ -178,7 +178,7 @@ WAITS static int probe(struct cloud *cloud, const struct target_settings *settin
         else if (rc != -E_CONFLICT) /* The daily check asks again. */
             rc = 0;
     }
-    *ret_warning = rc ? NULL : target_find_versions_warning(client, deadline);
+    *ret_warning = rc ? NULL : target_find_warning(client, deadline);
     target_client_free(client);
     return rc ? -E_CONFLICT : 0; /* The target's 403 or 404 is not this call's. */
 }

@@ -587,6 +587,13 @@ WAITS static int send_with_needed_hashes(struct target_client *client, const str
     return rc;
 }
 
+/* A restore or a deletion waits for an archived object. A bucket's backup sends a damaged one again. */
+static bool is_archive_damage(const struct target_call *call)
+{
+    return task_flow().job == FLOW_JOB_VERIFICATION ||
+           (task_flow().job == FLOW_JOB_BACKUP && slice_starts(call->key, SLICE("bucket-backups/")));
+}
+
 int target_send(struct target_client *client, const struct target_call *call, struct arena *arena,
                 struct target_answer *ret_answer, struct error *err)
 {
@@ -601,8 +608,7 @@ int target_send(struct target_client *client, const struct target_call *call, st
     client->busy = false;
     if (rc == -ENOENT && is_vague_404(call, ret_answer) && !named_mutant("outage-is-damage"))
         rc = -E_UNAVAILABLE;
-    /* Only a verification may call an archived object damaged. A restore or a deletion waits for the object. */
-    if (strcmp(ret_answer->code, TARGET_ARCHIVED_CODE) == 0 && task_flow().job == FLOW_JOB_VERIFICATION)
+    if (strcmp(ret_answer->code, TARGET_ARCHIVED_CODE) == 0 && is_archive_damage(call))
         rc = -E_CORRUPT;
     if (rc == -E_UNAVAILABLE || rc == -E_FORBIDDEN)
         counter_inc(target_failures);

@@ -127,17 +127,25 @@ WAITS static bool keeps_versions(struct target_client *client, int64_t deadline,
     return strcmp(target_answer_header(&answer, "x-amz-delete-marker"), "true") == 0;
 }
 
+#define UNSEEN_RULES                                                                                         \
+    "the bucket's lifecycle rules cannot be read; allow the key s3:GetLifecycleConfiguration, or make "      \
+    "sure that no rule expires or archives backups"
+
 WAITS static const char *find_warning(struct target_client *client, int64_t deadline, struct arena *arena)
 {
     struct target_answer answer;
 
-    if (target_client_record(client)->bucket[0] == '\0' || !keeps_versions(client, deadline, arena))
+    if (target_client_record(client)->bucket[0] == '\0')
         return NULL;
     int rc = target_get_setting(client, "lifecycle", deadline, arena, &answer);
-    if (rc && answer.status != 404)
-        return "the bucket keeps deleted versions, and its lifecycle rules cannot be read; make sure that a "
-               "rule "
-               "expires noncurrent versions, or deleted backups free no space";
+    bool versioned = keeps_versions(client, deadline, arena), unseen = rc && answer.status != 404;
+
+    if (unseen && versioned)
+        return UNSEEN_RULES ", and that one expires noncurrent versions, or deleted backups free no space";
+    if (unseen && answer.status != 501) /* That server has no such rules. */
+        return UNSEEN_RULES;
+    if (!versioned)
+        return NULL;
     if (rc == 0 &&
         target_lifecycle_expires_versions(answer.body, target_client_record(client)->prefix, arena))
         return NULL;
@@ -146,7 +154,7 @@ WAITS static const char *find_warning(struct target_client *client, int64_t dead
            "expires noncurrent versions, for example after 30 days";
 }
 
-const char *target_find_versions_warning(struct target_client *client, int64_t deadline)
+const char *target_find_warning(struct target_client *client, int64_t deadline)
 {
     struct arena arena;
 

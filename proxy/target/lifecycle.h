@@ -12,6 +12,6 @@ bool target_lifecycle_expires_backups(struct slice xml, const char *prefix, stru
 /* The archive class to which it moves any current objects below the prefix; NULL: there is none. Pure. */
 const char *target_lifecycle_archive_class(struct slice xml, const char *prefix, struct arena *arena);
 /* After target_probe(). A constant sentence for the operator; NULL: there is no reason to warn. */
-WAITS const char *target_find_versions_warning(struct target_client *client, int64_t deadline);
+WAITS const char *target_find_warning(struct target_client *client, int64_t deadline);
 
 #endif

@@ -53,6 +53,11 @@ def chunks():
     return sum(len(version.body) > SIZE for version in vault.current('bucket-backups/').values())
 
 
+def series_of(bucket):
+    bodies = {name: one.body for name, one in vault.current().items()}
+    return catalog(Path(safe, 'key').read_bytes(), bodies)[bucket][1].decode()
+
+
 def add_mixed():
     for container in 'one', 'two', 'targets':
         fill(shop, container, {'a': payload(container + 'a', 3000), 'b': payload(container + 'b', 3000)})
@@ -113,6 +118,18 @@ def test_restores():
         for bucket, objects in had.items():
             for name, body in objects.items():
                 check(site.call('GET', f'AUTH_{admin.project}/{bucket}/{name}')[2] == body, (bucket, name))
+    with report.test('a backup sends again what the target has archived, the index too'):
+        archived = list(vault.current(series_of('dumps')).values())
+        for version in archived:
+            version.storage_class = 'DEEP_ARCHIVE'
+        fill(shop, 'dumps', {'note': b'new'})
+        before = newest(api, 'dumps')['id']
+        site.run('protect', 'now', '--detach')
+        until('the bucket has a new backup', lambda: newest(api, 'dumps')['id'] != before, 30)
+        check(read_all(restore(api, newest(api, 'dumps'))['name']) == had['dumps'] | {'note': b'new'})
+        shop.ask('DELETE', '/dumps/note')
+        for version in archived:
+            version.storage_class = 'STANDARD'
     with report.test('segments in their own bucket are sent once'):
         before = chunks()
         fill(shop, 'own', {f'a/{number}': payload(number, SIZE) for number in range(3)})
@@ -136,8 +153,7 @@ def test_races():
         site.run('protect', 'now')
         had['dumps'] = read_all('dumps')
     with report.test("a manifest's backup is whole while that of its segments' container is stuck"):
-        bodies = {name: one.body for name, one in vault.current().items()}
-        stuck = catalog(Path(safe, 'key').read_bytes(), bodies)['dumps_segments'][1].decode()
+        stuck = series_of('dumps_segments')
         far.refuse = lambda method, key, query: method == 'PUT' and stuck in key and (403, 'AccessDenied')
         before, had['dumps'] = newest(api, 'dumps')['id'], {name: upload(name, 'slow', 5) for name in had['dumps']}
         site.run('protect', 'now', '--detach')

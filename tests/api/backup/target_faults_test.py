@@ -290,7 +290,9 @@ def test_archive(site, s3, vault):
         s3.refuse = lambda method, key, query: 'lifecycle' in query and (408, 'RequestTimeout')
         site.run('target', 'check', 'far', status=1)
         check('target_unsafe' in site.warnings(), 'an error has passed for a bucket without rules')
-        vault.lifecycle, s3.refuse = '', None
+        s3.refuse, s3.denied = None, {'lifecycle'}
+        check('no rule expires or archives' in target(site.cloud.data, 'check', 'far').stderr, 'a narrow key')
+        vault.lifecycle, s3.denied = '', set()
         advice.run(NAME='far')
 
     first_part(vault, backup).storage_class = 'DEEP_ARCHIVE'
