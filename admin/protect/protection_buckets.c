@@ -71,20 +71,9 @@ WAITS static int read_mark(struct protection *pr, struct container *c, uint64_t 
     return 0;
 }
 
-/* The name bits of the account's containers that have a newer snapshot than this one, or with 'due' may get one. */
-static uint64_t find_changed(struct protection *pr, const Rs__ProtectedBucket *b, bool due)
+static bool has_newer_snapshot(const Rs__ProtectedBucket *other, const Rs__ProtectedBucket *b)
 {
-    uint64_t bits = 0;
-
-    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", b->project_id) {
-        const Rs__ProtectedBucket *other = PROTECTED_BUCKET_OF(r);
-
-        if (other->service == b->service &&
-            ((due && other->wanted_at) ||
-             (other->n_snapshots && other->snapshots[0]->taken_at > b->current_at)))
-            bits |= bucket_name_bits(pb_slice(other->name));
-    }
-    return bits;
+    return other->n_snapshots && other->snapshots[0]->taken_at > b->current_at;
 }
 
 /* A dynamic large object changes with its segments, which may be in another container. */
@@ -92,7 +81,38 @@ static bool segments_have_changed(struct protection *pr, const Rs__ProtectedBuck
 {
     const Rs__BucketSummary *summary = b->n_snapshots ? b->snapshots[0]->summary : NULL;
 
-    return summary && summary->watched && (summary->watched & find_changed(pr, b, false));
+    if (summary == NULL || summary->watched == 0)
+        return false;
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", b->project_id) {
+        const Rs__ProtectedBucket *other = PROTECTED_BUCKET_OF(r);
+        uint64_t bits = bucket_name_bits(pb_slice(other->name));
+
+        if (other->service == b->service && has_newer_snapshot(other, b) && (summary->watched & bits) == bits)
+            return true;
+    }
+    return false;
+}
+
+/* Tells the saver which of the account's containers have a newer snapshot than this one, or may get one. */
+static int list_changed(struct protection *pr, const Rs__ProtectedBucket *b, bool thorough,
+                        struct arena *arena, struct bucket_saver *saver)
+{
+    size_t room = mirror_count_by(&pr->mirror, PROTECTED_BUCKET, "project_id", b->project_id) + 1;
+    uint64_t *changed = arena_array(arena, uint64_t, room);
+
+    if (changed == NULL)
+        return -ENOMEM;
+    saver->changed = changed;
+    if (thorough)
+        changed[saver->changed_count++] = 0;
+    MIRROR_EACH_BY(r, &pr->mirror, PROTECTED_BUCKET, "project_id", b->project_id) {
+        const Rs__ProtectedBucket *other = PROTECTED_BUCKET_OF(r);
+
+        if (other->service == b->service && (other->wanted_at || has_newer_snapshot(other, b)))
+            changed[saver->changed_count++] = bucket_name_bits(pb_slice(other->name));
+    }
+    assert(saver->changed_count <= room);
+    return 0;
 }
 
 /* A write with an earlier ballot can land late and leave the mark as it is, so each bucket gets a daily backup anyway. */
@@ -550,7 +570,7 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
     const struct bucket_series series = series_of(job, b);
     const Rs__ProtectionPlan *plan = protection_plan(pr, b->project_id);
     bool thorough = (plan && plan->requested_at > b->current_at) || is_older(pr, b->current_at, 1);
-    const struct bucket_saver saver = {
+    struct bucket_saver saver = {
         .left_out = slice_str(slice_is(c->name, STAGING_CONTAINER) ? STAGING_PREFIX : ""),
         .may_cut = may_cut,
         .is_wanted = is_still_covered,
@@ -558,7 +578,6 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
         .others_wait = others_wait,
         .ctx = job,
         .kms = cluster_at_least(pr->cloud, RELEASE_0_6) ? pr->cloud->services->kms : NULL,
-        .changed_bits = thorough ? UINT64_MAX : find_changed(pr, b, true),
         .lists_all = is_older(pr, b->listed_at, LIST_ALL_DAYS) && !bucket_backup_has_draft(b),
         .doubts_target = doubts_target(pr, b)};
     bool daily = is_older(pr, b->locked_at, 1) || b->warning[0];
@@ -572,6 +591,8 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
     if (may_sweep(pr, b))
         sweep(job, &series, b, arena);
     int rc = read_mark(pr, c, &b->mark, err);
+    if (rc == 0)
+        rc = list_changed(pr, b, thorough, arena, &saver);
     if (rc == 0)
         rc = bucket_backup_save(&series, c, &saver, arena, &saved, err);
     if (rc || (rc = add_snapshot(pr, b, &saved, began, arena, err)) != 0)

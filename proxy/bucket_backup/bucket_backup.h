@@ -64,8 +64,9 @@ struct bucket_saver {
     void *ctx;
     /* Opens the manifests of large objects. NULL: a node runs release 0.5, whose backups would forget segments. */
     struct kms *kms;
-    uint64_t
-        changed_bits;   /* Of the names of the account's containers that may have changed since the base. */
+    /* The name bits of each container of the account that may have changed since the base. 0 stands for any. */
+    const uint64_t *changed;
+    size_t changed_count;
     bool lists_all;     /* The change logs are not trusted. */
     bool doubts_target; /* The target may lack anything that the record's snapshots need. */
 };

@@ -81,7 +81,11 @@ WAITS int saving_hold_segments(struct saving *s, const struct stored_version *v,
 /* May segments have changed although their manifests have not? */
 static inline bool saving_rechecks(const struct saving *s, uint64_t watched)
 {
-    return s->saver->kms && (s->saver->lists_all || (watched & s->saver->changed_bits));
+    bool rechecks = s->saver->lists_all;
+
+    for (size_t i = 0; watched && !rechecks && i < s->saver->changed_count; i++)
+        rechecks = (watched & s->saver->changed[i]) == s->saver->changed[i];
+    return s->saver->kms && rechecks;
 }
 
 /* --- save_page.c --- */
