@@ -129,6 +129,16 @@ bool protection_has_bucket_backups(void *protection, const char *project)
 
 /* --- Deleted KMS keys. --- */
 
+struct destruction {
+    struct protection *pr;
+    json_t *keys; /* The name bits of each key that no backup keeps. */
+};
+
+static bool may_use_key(const Rs__BucketSnapshotRef *ref, uint64_t bits)
+{
+    return ref->summary == NULL || (ref->summary->key_bits & bits) == bits;
+}
+
 /* The date of a live bucket's newest snapshot moves on each day, and objects under a deleted key are in all later
  * snapshots until their owner deletes them. Neither may keep the key for ever. */
 static bool series_needs_key(struct protection *pr, const Rs__ProtectedBucket *b, const Rs__KmsKey *key)
@@ -140,7 +150,7 @@ static bool series_needs_key(struct protection *pr, const Rs__ProtectedBucket *b
         const Rs__BucketSnapshotRef *ref = b->snapshots[i];
         int64_t until = i == 0 && !b->gone_at ? deleted_at + KEEP_DAYS_US : ref->keep_until;
 
-        if (ref->taken_at > deleted_at || (ref->summary && (ref->summary->key_bits & bits) != bits))
+        if (ref->taken_at > deleted_at || !may_use_key(ref, bits))
             continue;
         if (b->absent || until == 0 || !keep_until_has_passed(pr->cloud->env, until) ||
             protection_snapshot_is_being_restored(pr, ref))
@@ -151,9 +161,10 @@ static bool series_needs_key(struct protection *pr, const Rs__ProtectedBucket *b
 }
 
 /* A grant lets any project's buckets use the key. Restored records may lack snapshots that the target has. */
-static bool is_key_needed(void *protection, const Rs__KmsKey *key)
+static bool is_key_needed(void *ctx, const Rs__KmsKey *key)
 {
-    struct protection *pr = protection;
+    const struct destruction *destruction = ctx;
+    struct protection *pr = destruction->pr;
     int64_t rolled_back_at = target_rolled_back_at(pr->cloud->services->targets);
 
     if (rolled_back_at && !keep_until_has_passed(pr->cloud->env, rolled_back_at + KEEP_DAYS_US))
@@ -161,10 +172,36 @@ static bool is_key_needed(void *protection, const Rs__KmsKey *key)
     for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after)
         if (series_needs_key(pr, PROTECTED_BUCKET_OF(r), key))
             return true;
-    return false;
+    json_int_t bits = (json_int_t)bucket_name_bits(slice_str(key->id));
+    return json_array_append_new(destruction->keys, json_integer(bits)) != 0;
+}
+
+/* Snapshots from after a key's deletion outlive the key. A check of presence then finds which of them used it. */
+static bool note_lost_keys(struct protection *pr, void *record, const void *keys, struct arena *arena)
+{
+    Rs__ProtectedBucket *b = record;
+
+    (void)arena;
+    for (size_t i = 0; i < b->n_snapshots; i++)
+        for (size_t k = 0; k < json_array_size(keys); k++)
+            if (may_use_key(b->snapshots[i], (uint64_t)json_integer_value(json_array_get(keys, k))))
+                b->loss_seen_at = protection_now_us(pr);
+    return b->id[0];
 }
 
 int protection_destroy_keys(struct protection *pr)
 {
-    return kms_destroy_deleted(pr->cloud->services->kms, is_key_needed, pr);
+    struct destruction destruction = {pr, json_array()};
+    int rc = kms_destroy_deleted(pr->cloud->services->kms, is_key_needed, &destruction);
+    json_t *series = json_array_size(destruction.keys) ? protection_ids(&pr->mirror, "bucket/") : NULL;
+
+    for (size_t i = 0; i < json_array_size(series); i++) {
+        int noted = protection_edit(pr, PROTECTED_BUCKET, json_string_value(json_array_get(series, i)),
+                                    note_lost_keys, destruction.keys);
+
+        rc = rc ? rc : noted;
+    }
+    json_decref(series);
+    json_decref(destruction.keys);
+    return rc;
 }

@@ -194,13 +194,13 @@ WAITS static int check_version(void *ctx, struct bucket_version *version, struct
 WAITS static int note_cause(void *ctx, struct slice name, const char *version, const char *why)
 {
     struct audit *a = ctx;
+    bool has_version = strcmp(version, "null") != 0;
 
-    (void)version;
     if (name.size == 0)
         return 0;
     if (a->cause.code == 0)
-        error_set(&a->cause, -ENODATA, "%.*s: %s", (int)(name.size < NAME_SHOWN ? name.size : NAME_SHOWN),
-                  (const char *)name.data, why);
+        error_set(&a->cause, -ENODATA, "%.*s%s%s: %s", (int)(name.size < NAME_SHOWN ? name.size : NAME_SHOWN),
+                  (const char *)name.data, has_version ? ", version " : "", has_version ? version : "", why);
     return -ENODATA;
 }
 

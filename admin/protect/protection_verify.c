@@ -180,7 +180,7 @@ struct step {
     bool presence;
     const char *failure; /* NULL: every read had a result. */
     struct bucket_verified found;
-    const char **unreadable; /* For each snapshot, at the end of a verification. */
+    const char **unreadable; /* For each snapshot, if the step has looked. */
 };
 
 /* The next backup reads the suspects back, and sends those again that are still damaged. */
@@ -232,6 +232,17 @@ static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const str
         b->wanted_at = now;
 }
 
+/* A snapshot that was made during the step may need the same key as the one that was the newest. */
+static void note_unreadable(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step)
+{
+    for (size_t i = 0, at = 0; step->unreadable && i < b->n_snapshots; i++) {
+        if (find_snapshot(step->read, b->snapshots[i]->id, &at))
+            b->snapshots[i]->unreadable = (char *)step->unreadable[at];
+        else if (step->unreadable[0][0])
+            b->loss_seen_at = protection_now_us(pr);
+    }
+}
+
 /* One that has skipped objects has shown nothing to be whole. */
 static void end_verification(Rs__ProtectedBucket *b)
 {
@@ -270,9 +281,7 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
     note_damage(pr, b, step, arena);
     if (progress->state == BUCKET_MOVED)
         b->check_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
-    for (size_t i = 0, at = 0; step->unreadable && i < b->n_snapshots; i++)
-        if (find_snapshot(step->read, b->snapshots[i]->id, &at))
-            b->snapshots[i]->unreadable = (char *)step->unreadable[at];
+    note_unreadable(pr, b, step);
     if (progress->state == BUCKET_ENDED)
         end_verification(b);
     return true;
@@ -286,6 +295,7 @@ static bool note_presence(struct protection *pr, void *record, const void *arg, 
     const struct bucket_progress *progress = &step->found.progress;
 
     note_damage(pr, b, step, arena);
+    note_unreadable(pr, b, step);
     for (size_t i = 0; b->check_began_at == 0 && i < b->n_snapshots; i++)
         b->snapshots[i]->damage_seen = false;
     b->check_step_bytes = step->found.step_bytes;
@@ -321,7 +331,8 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
                                    pb_slice(b->name)));
     progress_begin(pr->cloud->env, "verification", "bucket %s", protection_bucket_name(arena, b));
     int rc = bucket_backup_verify(&series, check, arena, &step->found, &err);
-    if (rc == 0 && !presence && step->found.progress.state == BUCKET_ENDED &&
+    bool checks_keys = !presence || b->loss_seen_at > b->present_at;
+    if (rc == 0 && checks_keys && step->found.progress.state == BUCKET_ENDED &&
         (rc = protection_find_unreadable(pr, b, arena, &step->unreadable, &err)) != 0)
         step->found.progress.state = BUCKET_STAYED;
     progress_end(0, NULL, 0); /* Health has backup_unverified for failures. */
@@ -361,7 +372,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
                               const Rs__ProtectedBucket *stored)
 {
     bool repaired = b->suspected_at == stored->suspected_at;
-    bool verified = b->check_tried_at != stored->check_tried_at;
+    bool verified = b->check_tried_at != stored->check_tried_at || b->present_at != stored->present_at;
 
     assert(b->n_snapshots > 0);
     b->verified_at = stored->verified_at ? stored->verified_at : b->verified_at;
@@ -375,6 +386,8 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
     b->present_at = stored->present_at;
     b->presence_from = stored->presence_from;
     b->presence_tried_at = stored->presence_tried_at;
+    if (stored->loss_seen_at > b->loss_seen_at)
+        b->loss_seen_at = stored->loss_seen_at;
     for (size_t i = 0; i < b->n_snapshots; i++) {
         size_t at = 0;
         const Rs__BucketSnapshotRef *old = find_snapshot(stored, b->snapshots[i]->id, &at);
@@ -384,6 +397,8 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
         b->snapshots[i]->damage_seen = !whole && old->damage_seen;
         if (old && verified)
             b->snapshots[i]->unreadable = old->unreadable;
+        else if (verified && stored->n_snapshots && stored->snapshots[0]->unreadable[0])
+            b->loss_seen_at = protection_now_us(pr); /* The backup began before that finding. */
     }
     b->suspected_at = stored->suspected_at;
     b->suspected_since = stored->suspected_since;

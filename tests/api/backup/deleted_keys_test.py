@@ -57,7 +57,7 @@ with faulty_site(clock, far) as site:
         owner.ask('PUT', '/films')
         owner.ask('PUT', '/films/large', 'multipart-manifest=put',
                   json.dumps([{'path': '/reels/small'}, {'path': '/reels/small'}]).encode())
-        site.run('target', 'set', 'far', '--all-projects')
+        site.run('target', 'set', 'far', '--all-projects', '--verify-every', '365d')
         site.run('protect', 'start', 'far', '--all')
         saved = {bucket: newest(demo, bucket) for bucket in ('films', *keys)}
     with report.test('no restore goes around a disabled key, and verification names it'):
@@ -128,12 +128,13 @@ with faulty_site(clock, far) as site:
         check(not is_destroyed(keys['quiet']))
         demo = pass_days(20)
         until('the keys that no backup needs are destroyed', lambda: is_destroyed(keys['quiet']), 30)
+        until('health says so', lambda: keys['quiet'] in site.warnings().get('backup_damaged', ''), 30)
+        check(newest(demo, 'quiet')['status'] == 'incomplete')
         check(contents(restore(demo, saved['emptied'])['name']) == BODIES and not is_destroyed(keys['emptied']))
         demo = pass_days(11)
         until('the last key is destroyed', lambda: is_destroyed(keys['emptied']), 30)
         check(contents(copy) == BODIES)
     with report.test('verification, health and restores name a key that is destroyed'):
-        until('a scheduled verification finds it', lambda: keys['quiet'] in site.warnings().get('backup_damaged', ''))
         check(keys['quiet'] in command(demo, 'backup', 'verify', newest(demo, 'quiet')['id'], status=1))
         check(keys['quiet'] in refusal(demo, newest(demo, 'quiet')))
         for name in BODIES:
