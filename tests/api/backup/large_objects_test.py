@@ -179,6 +179,19 @@ def test_races():
         fill(shop, 'parts', {'0': b'gone'})
         site.run('protect', 'now')
         check(site.health('backup_damaged') == [] and read_all(restore(api, newest(api, 'broken'))['name']))
+    with report.test('health names the version, if a noncurrent one lacks segments'):
+        fill(shop, 'parts', {'2': b'gone'})
+        shop.s3.create_bucket(Bucket='history')
+        shop.s3.put_bucket_versioning(Bucket='history', VersioningConfiguration={'Status': 'Enabled'})
+        put_static('/history/film', '/parts/2')
+        version = shop.s3.head_object(Bucket='history', Key='film')['VersionId']
+        shop.s3.put_object(Bucket='history', Key='film', Body=b'plain')
+        shop.s3.delete_object(Bucket='parts', Key='2')
+        site.run('protect', 'now')
+        check('film, version ' + version in str(site.health('backup_damaged')))
+        shop.s3.delete_object(Bucket='history', Key='film', VersionId=version)
+        site.run('protect', 'now')
+        check(site.health('backup_damaged') == [])
 
 
 with tempfile.TemporaryDirectory() as safe:
