@@ -73,6 +73,7 @@ struct attempt {
     bool fills_room; /* Instead of 'body'. */
     bool caller_failed;
     bool throttled;
+    int64_t booked; /* Bytes of the allowance. */
 };
 
 /* --- Clients. --- */
@@ -451,8 +452,18 @@ WAITS static int try_once(struct attempt *a, const struct target_payload *payloa
     return rc;
 }
 
+static int64_t guess_bytes(const struct attempt *a)
+{
+    const struct target_call *call = a->call;
+    uint64_t answer = a->client->link->answer_bytes;
+
+    if (strcmp(call->method, "GET") != 0 || call->key.size == 0)
+        return (int64_t)(call->source ? call->size : call->body.size);
+    return (int64_t)(call->body_max && call->body_max < answer ? call->body_max : answer);
+}
+
 /* A long Retry-After fails the call, so that its job can show why it waits. */
-WAITS static int await_brake(const struct attempt *a, uint64_t ticket, struct error *err)
+WAITS static int await_brake(struct attempt *a, uint64_t ticket, struct error *err)
 {
     const struct target_client *client = a->client;
     bool urgent = a->call->deadline || target_rank_of(task_flow()) == RANK_GUEST;
@@ -461,6 +472,10 @@ WAITS static int await_brake(const struct attempt *a, uint64_t ticket, struct er
         int64_t now = env_now(client->env);
         int64_t delay = target_brake_delay(&client->link->brake, ticket, urgent, now);
 
+        if (delay == 0) {
+            a->booked = urgent ? 0 : guess_bytes(a);
+            delay = target_allowance_book(&client->link->allowance, a->booked, now);
+        }
         if (delay == 0)
             return 0;
         if (delay > TARGET_STALL_S * NS_PER_S || (a->call->deadline && now + delay >= a->call->deadline))
@@ -486,13 +501,21 @@ WAITS static int try_behind_brake(struct attempt *a, const struct target_payload
         return rc;
     }
     rc = try_once(a, payload, ret_again, err);
-    if (rc == 0)
-        target_brake_serve(brake, env_now(client->env));
+    int64_t now = env_now(client->env);
+    if (rc == 0) {
+        target_brake_serve(brake, now);
+        target_allowance_serve(&client->link->allowance, a->booked,
+                               (int64_t)(a->moved.sent_bytes + a->moved.received_bytes), now);
+    }
+    if (rc == 0 && a->moved.received_bytes >= ALLOWANCE_SMALL_BYTES)
+        client->link->answer_bytes = a->moved.received_bytes;
     if (rc && target_answer_throttles(a->answer)) {
         int64_t seconds = target_answer_retry_after(a->answer, env_wall(client->env) / NS_PER_S);
 
-        a->throttled = target_brake_refuse(brake, sent_at, seconds * NS_PER_S, env_now(client->env));
+        a->throttled = target_brake_refuse(brake, sent_at, seconds * NS_PER_S, now);
     }
+    if (a->throttled)
+        target_allowance_refuse(&client->link->allowance, sent_at, brake->paused_until, now);
     target_brake_leave(brake);
     return rc;
 }

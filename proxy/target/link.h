@@ -2,6 +2,7 @@
 #ifndef PROXY_TARGET_LINK_H
 #define PROXY_TARGET_LINK_H
 
+#include "proxy/target/allowance.h"
 #include "proxy/target/brake.h"
 #include "proxy/target/traffic.h"
 #include "base/flow.h"
@@ -34,6 +35,8 @@ struct target_lane {
 struct target_link {
     struct target_pace send, receive;
     struct target_brake brake;
+    struct target_allowance allowance;
+    _Atomic uint64_t answer_bytes; /* Of the last large object or range that was read. */
     struct target_lane lanes[RANKS];
     struct target_unsaved unsaved;
     int64_t doubted_us; /* The time of a listing whose sum is still to be confirmed. On the control loop. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env tests/python
 """Backups and restores of a volume and a bucket at a target that allows 20 MiB a second and refuses the rest.
 
-  tools/isolate tests/bench/throttle_bench.py [MIB]
+  tools/isolate tests/bench/throttle_bench.py [MIB [LIMIT]...]
 
 Prints each job's time and its traffic, as multiples of what its served bytes need. Exits with 1 above 1.5 times."""
 import sys
@@ -10,7 +10,7 @@ import time
 
 from testkit import s3_client
 from testkit.cloud import payload
-from testkit.fake_s3 import Allowance, FakeS3
+from testkit.fake_s3 import Allowance, FakeS3, TokenBucket
 from testkit.keystone import demo_password
 from testkit.nbd_client import Disk
 from testkit.protection import ProtectedCloud, Shop
@@ -18,17 +18,21 @@ from testkit.recovery import answer, command
 
 MIB = 1 << 20
 RATE, SIZE, RATIO_MAX = 20 * MIB, int(sys.argv[1] if sys.argv[1:] else 240) * MIB, 1.5
+LIMITS = {'503': lambda: Allowance(RATE),
+          '429': lambda: Allowance(RATE, 429, None),
+          'small-burst': lambda: TokenBucket(RATE, burst_s=0.25),
+          'charged': lambda: TokenBucket(RATE, charges=True)}
 
 
 def measure(name, far, refusal, job):
-    far.allowance = allowance = Allowance(RATE, *refusal)
+    far.allowance = allowance = LIMITS[refusal]()
     began = time.monotonic()
     job()
     ratio = (time.monotonic() - began) / (SIZE / RATE)
     far.allowance = None
     served = sum(size for _, _, size, is_served in allowance.requests if is_served)
     refused = sum(not is_served for *_, is_served in allowance.requests)
-    print(f'| {refusal[0]}, Retry-After {refusal[1]} | {name} | {ratio:.2f} | {served / SIZE:.2f} | {refused} |',
+    print(f'| {refusal} | {name} | {ratio:.2f} | {served / SIZE:.2f} | {refused} |',
           flush=True)
     return ratio
 
@@ -62,4 +66,4 @@ def run(refusal):
 
 
 print('| Refusal | Job | Time | Bytes served | Refusals |\n| --- | --- | --- | --- | --- |')
-sys.exit(max(ratio for refusal in ((503, 1), (429, None)) for ratio in run(refusal)) > RATIO_MAX)
+sys.exit(max(ratio for refusal in sys.argv[2:] or LIMITS for ratio in run(refusal)) > RATIO_MAX)

@@ -77,6 +77,23 @@ class Allowance:
         return self.status, headers, element('Error', Code='SlowDown') if self.status == 503 else b''
 
 
+class TokenBucket(Allowance):
+    """It saves up the bytes of `burst_s` seconds. With `charges`, a refused upload uses them too."""
+
+    def __init__(self, bytes_per_s, status=503, retry_after=1, burst_s=1, charges=False):
+        super().__init__(bytes_per_s, status, retry_after)
+        self.burst_s, self.charges, self.paid_at = burst_s, charges, time.monotonic()
+
+    def takes(self, name, size):
+        now = time.monotonic()
+        self.paid_at = max(self.paid_at, now - self.burst_s)
+        served = self.paid_at < now
+        if served or (self.charges and name[0] == 'PUT'):
+            self.paid_at += size / self.bytes_per_s
+        self.requests.append((now, name, size, served))
+        return served
+
+
 def iso(seconds):
     return time.strftime('%Y-%m-%dT%H:%M:%S.000Z', time.gmtime(seconds))
 
