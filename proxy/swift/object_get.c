@@ -107,7 +107,8 @@ static bool keeps_segments(const struct call *c, const struct source *s)
 static void reply_stored_headers(struct call *c, const struct source *s, int status)
 {
     const Rs__ObjectMeta *meta = s->object.meta;
-    bool         as_link = c->rq->head && source_follow_asked(c) == FOLLOW_NONE && keeps_segments(c, s);
+    bool         as_link = c->rq->head && source_follow_asked(c) == FOLLOW_NONE && keeps_segments(c, s) &&
+                           !slice_is(http_query(c->rq, "multipart-manifest"), "get");
     bool         download = c->temp && status < 300;   /* A temporary URL says these two itself. */
     struct slice disposition = SLICE_NONE;
 

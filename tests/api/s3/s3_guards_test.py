@@ -387,6 +387,13 @@ def test_segments_stay_while_a_version_needs_them(world):
     check(swift('HEAD', segment)[0] == 404)
 
 
+def test_a_request_for_the_raw_manifest_shows_its_header(world):
+    bucket, swift = new_bucket(world), world.owner.swift
+    ok(swift('PUT', f'/{bucket}/o', b'', {'X-Object-Manifest': 'front/source'}))
+    check([swift('HEAD', f'/{bucket}/o?symlink=get{more}')[1].get('x-object-manifest')
+           for more in ('', '&multipart-manifest=get')] == [None, 'front/source'])
+
+
 def test_a_lock_refuses_what_it_cannot_protect(world):
     bucket, boto = new_bucket(world), world.owner.boto
     ok(put_large(world, bucket, 'early')[1])

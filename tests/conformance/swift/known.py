@@ -417,6 +417,24 @@ def slo_delete(case):
     return False
 
 
+@rule('kept-segments')
+def kept_segments(case):
+    request, (ours, swift) = case.request, case.both()
+    if ours == swift or not (case.world.had_manifest or 'x-object-manifest' in swift.headers):
+        return False
+    hops = case.source() or [((request.account, request.container), {})]
+    keeps = {'x-versions-location', 'x-history-location', 'x-versions-enabled'}
+    if not any(keeps & {*case.world.settings(place)} for place, _ in hops):
+        return False
+    if request.kind == 'delete slo':
+        counts = [int(answer.body['number_deleted']) for answer in case.both() if isinstance(answer.body, dict)]
+        return len(counts) == 2 and counts[0] <= 1 and ours.outcome < 300 and case.diverge()
+    if case.writes or not {'x-object-manifest', 'x-static-large-object'} & {*swift.headers}:
+        return False
+    hidden = request.method == 'HEAD' and request.query.get('symlink') == 'get' and case.drop('x-object-manifest')
+    return ('content-location' not in swift.headers and case.drop('content-location')) or hidden
+
+
 @rule('ranges')
 def ranges(case):
     wanted = case.request.headers.get('Range')
@@ -527,6 +545,8 @@ def quotas(case):
     request = case.request
     if not case.writes or not case.target_setting('x-container-meta-quota-bytes', 'x-container-meta-quota-count'):
         return False
+    if case.ours.outcome == 409 and 'which shares that quota' in str(case.ours.body):
+        return case.excuse()
     if not any(answer.outcome == 413 or re.search('413 Request|status=413', repr(answer)) for answer in case.both()):
         return False
     sized = request.kind == 'put' and request.body and 'Transfer-Encoding' not in request.headers
