@@ -438,7 +438,5 @@ int restore_map_ports(struct rest_call *call, const Rs__RecoveryDocument *docume
 {
     if (map_networks(call, document, restore, scope) || restore_map_groups(call, document, restore, scope))
         return call->status;
-    if (scope == RESTORE_BIN_ENTRY)
-        restore_map_routers(call, document, restore, scope);
     return 0;
 }

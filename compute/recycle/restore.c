@@ -109,6 +109,19 @@ WAITS static int restore_volumes(struct restoring *r, bool only_check)
 
 /* --- Ports. --- */
 
+/* Before the routers, since a new gateway could take a released address. associate_floating_ip() notes a failure. */
+WAITS static void regain_floating_ips(struct restoring *r, const Rs__RecoveryRestore *plan)
+{
+    for (size_t i = 0; i < plan->n_ports; i++) {
+        const Rs__BinPort *saved = bin_find_port(r->entry, plan->ports[i]->tag);
+
+        assert(saved);
+        for (size_t j = 0; j < saved->n_floating_ips; j++)
+            (void)saved_floating_ip_regain(r->nova->options.neutron, saved->floating_ips[j], r->project,
+                                           rest_may(r->call, "create_floatingip", POLICY_MEMBER));
+    }
+}
+
 /* Chooses or makes the networks, security groups and routers. The tag of each port in 'plan' is the ID of the saved port. */
 WAITS static int plan_ports(struct restoring *r, Rs__RecoveryRestore *plan)
 {
@@ -133,7 +146,12 @@ WAITS static int plan_ports(struct restoring *r, Rs__RecoveryRestore *plan)
             ? r->entry->networking
             : document_empty_networking(r->call->arena, r->entry->project_id, r->entry->created_at);
     plan->project_id = (char *)r->project;
-    return document.networking ? restore_map_ports(r->call, &document, plan, RESTORE_BIN_ENTRY) : -ENOMEM;
+    int rc = document.networking ? restore_map_ports(r->call, &document, plan, RESTORE_BIN_ENTRY) : -ENOMEM;
+    if (rc)
+        return rc;
+    regain_floating_ips(r, plan);
+    restore_map_routers(r->call, &document, plan, RESTORE_BIN_ENTRY);
+    return 0;
 }
 
 Rs__BinPort *bin_find_port(const Rs__BinEntry *entry, const char *id)
@@ -183,8 +201,7 @@ WAITS static void associate_floating_ip(struct restoring *r, const Rs__NeutronFl
     json_t *body = json_pack("{s:{s:s, s:s*}}", "floatingip", "port_id", port->port_id, "fixed_ip_address",
                              has_address(port, ip->fixed_ip) ? ip->fixed_ip : NULL);
 
-    if (saved_floating_ip_regain(neutron, ip, r->project,
-                                 rest_may(r->call, "create_floatingip", POLICY_MEMBER)) ||
+    if (saved_floating_ip_regain(neutron, ip, r->project, false) ||
         rest_ask(neutron_rest(neutron), r->call, "PUT",
                  arena_printf(r->call->arena, "/floatingips/%s", ip->id), body, NULL))
         ADD_NOTE(r, "Floating IP %s no longer leads to the server.", ip->address);

@@ -209,7 +209,10 @@ def test_servers(lab, admin, volumes):
 
 def test_deleted_together(lab, admin):
     api, net = lab.api, Networking(lab.api)
-    outside, _ = Networking(admin).network('outside', '198.51.100.0/24', **{'router:external': True})
+    outside = network_thing(admin, 'network', name='outside', **{'router:external': True})
+    # With two addresses, a gateway that is made before the floating IP often takes the address of that.
+    pool = network_thing(admin, 'subnet', network_id=outside, cidr='198.51.100.0/24', ip_version=4, enable_dhcp=False,
+                         allocation_pools=[{'start': '198.51.100.2', 'end': '198.51.100.3'}])
     network, subnet = net.network('office', '10.8.0.0/24')
     router = net.make('router', name='edge', external_gateway_info={'network_id': outside})
     net.connect(router, subnet)
@@ -263,6 +266,7 @@ def test_deleted_together(lab, admin):
     with report.test('a port that has outlived its server loses the floating IP and address pairs that it got since'):
         lab.delete(server)
         net.change('floatingip', floating, port_id=None)
+        Networking(admin).change('subnet', pool, allocation_pools=[{'start': '198.51.100.2', 'end': '198.51.100.9'}])
         later = net.make('floatingip', floating_network_id=outside, port_id=port)
         net.change('port', port, allowed_address_pairs=[{'ip_address': '0.0.0.0/0'}])
         check('was taken off' in ' '.join(restore(api, server)['notes']))
