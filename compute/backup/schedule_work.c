@@ -53,6 +53,15 @@ static bool has_lost_newest(const struct recovery *recovery, const Rs__RecoveryS
     return newest && point_is_damaged(recovery, newest, NULL);
 }
 
+/* After an outage, the run that an operator asks for can end before the missed slot is served. */
+static bool is_overdue(const Rs__RecoverySchedule *s, int64_t now)
+{
+    int64_t extra = s->extra_run_at / 1000000;
+    int64_t began = extra > s->last_slot && extra <= now ? extra : s->last_slot;
+
+    return now - began > s->interval_s + LATE_S;
+}
+
 enum schedule_state schedule_state(const struct recovery *recovery, const Rs__RecoverySchedule *s,
                                    const char **ret_why)
 {
@@ -67,7 +76,7 @@ enum schedule_state schedule_state(const struct recovery *recovery, const Rs__Re
         *ret_why = point->fail_reason;
         return SCHEDULE_LATE;
     }
-    if (now - s->last_slot > s->interval_s + LATE_S) {
+    if (is_overdue(s, now)) {
         *ret_why = point ? "the run before has not finished" : "the run has not begun";
         return SCHEDULE_LATE;
     }
