@@ -624,7 +624,8 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
     b->basis->saved_at = b->saved_at = protection_now_us(pr);
     b->next_at = b->saved_at + APART_S * PROTECTION_SECOND_US + (b->saved_at - began) * APART_SHARE;
     const struct bucket_catalog catalog = catalog_of(job, b);
-    if (daily || b->snapshots[0]->taken_at == began)
+    bool may_lack_copy = saved.resent || saver.doubts_target; /* The target has lost objects, or has moved. */
+    if (daily || may_lack_copy || b->snapshots[0]->taken_at == began)
         rc = bucket_catalog_put(&catalog, b, err);
     return task_cancelled() ? -ECANCELED : rc;
 }
