@@ -39,8 +39,6 @@ def add_bucket(bucket):
 
 def pass_days(days):
     site.pass_time(days * DAY_S)
-    # Until a schedule notices the new time, it is late, and `protect now` fails.
-    until('the schedules have caught up', lambda: 'has not begun' not in site.run('protect', 'status', status=None))
     return nova.demo_of(site.cloud)
 
 
