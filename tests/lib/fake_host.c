@@ -7,6 +7,7 @@
 
 #include "compute/network/agent/gate.h"
 #include "compute/network/fence.h"
+#include "compute/network/launch_port.h"
 #include "compute/network/way_out.h"
 #include "compute/server/hypervisor/guest_pci.h"
 #include "proxy/block/api/lazy_restore.h"
@@ -562,6 +563,14 @@ int neutron_nic_leave(struct neutron *neutron, const struct neutron_nic_guard *g
         drop(p);
     else if (p)
         p->of[0] = p->host[0] = '\0';
+    DONE();
+}
+
+/* The fake world has no dashboard, and so no ports of its launch page. */
+int launch_ports_delete(struct neutron *neutron, const char *server_id, struct error *err)
+{
+    (void)neutron, (void)server_id;
+    CALL("launch_ports_delete");
     DONE();
 }
 
