@@ -257,7 +257,7 @@ static void review_credentials(struct reset *r)
     MIRROR_EACH_BY(at, model, MODEL_CREDENTIAL, "user_id", user) {
         const Rs__IdentityCredential *credential = MIRROR_MESSAGE(at, Rs__IdentityCredential);
 
-        if (strcmp(credential->type, "totp") == 0) /* Without MFA rules, a passcode alone would log in. */
+        if (strcmp(credential->type, "totp") == 0) /* The key may be on a lost device. */
             revoke_or_name(r, at, "totp_credential", "", true);
         else if (credential_is_ec2(credential) &&
                  revoke_or_name(r, at, "ec2_credential", "", r->options.revoke))

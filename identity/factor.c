@@ -48,44 +48,25 @@ int totp_code(struct slice key, int64_t unix_s, uint32_t *ret_code)
     return 0;
 }
 
-bool totp_fits(struct slice blob, int64_t now_s, struct slice passcode)
+int64_t totp_step_of(struct slice blob, int64_t now_s, struct slice passcode)
 {
     uint8_t  key[TOTP_KEY_MAX];
     size_t   size;
-    bool     fits = false;
+    int64_t  step = 0;
     uint32_t code;
     char     text[TOTP_DIGITS + 1];
 
     if (totp_key(blob, key, &size))
-        return false;
-    for (int back = 0; back < 2; back++) {
+        return 0;
+    for (int back = 1; back >= 0; back--) {
         if (totp_code(slice_of(key, size), now_s - back * TOTP_STEP_S, &code))
             continue;
         snprintf(text, sizeof text, "%06u", code % 1000000);
-        fits |= passcode.size == TOTP_DIGITS && CRYPTO_memcmp(passcode.data, text, TOTP_DIGITS) == 0;
+        if (passcode.size == TOTP_DIGITS && CRYPTO_memcmp(passcode.data, text, TOTP_DIGITS) == 0)
+            step = now_s / TOTP_STEP_S - back;
     }
     explicit_bzero(key, sizeof key);
-    return fits;
-}
-
-bool factor_passcode(struct identity *identity, const char *user_id, struct slice passcode)
-{
-    bool         fits = false;
-    struct arena arena;
-    struct slice blob;
-
-    for (const struct mirror_record *o = NULL; (o = mirror_owned(&identity->model, MODEL_CREDENTIAL, user_id, o)) != NULL;) {
-        const Rs__IdentityCredential *credential = MIRROR_MESSAGE(o, Rs__IdentityCredential);
-        if (strcmp(credential->type, "totp") != 0 || credential->inactive)
-            continue;
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        if (credential_open(identity, credential, &arena, &blob) == 0) {
-            fits |= totp_fits(blob, env_wall(identity->env) / NS_PER_S, passcode);
-            explicit_bzero((void *)(uintptr_t)blob.data, blob.size);
-        }
-        arena_done(&arena);
-    }
-    return fits;
+    return step;
 }
 
 /* --- Enough of them. --- */
@@ -110,9 +91,6 @@ bool factor_enough(const Rs__IdentityUser *user, uint8_t methods)
     }
     json_decref(on);
     json_decref(rules);
-    /* The user chose this key as a second factor, so it does not become the only one when an admin lifts the rules. */
-    if (methods == TOKEN_BY_TOTP && option_is(&user->base, OPTION_MFA_SELF_SERVICE))
-        return false;
     return enough;
 }
 

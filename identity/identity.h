@@ -107,7 +107,7 @@ struct identity_login {
     bool         unscoped;         /* Not even the default project. */
     bool         system;           /* Scope to the system. */
     struct slice trust;            /* Scope to what a trust gives. */
-    struct slice passcode;         /* Of the user's TOTP credential: with the password, or instead of it. */
+    struct slice passcode;         /* Of the user's TOTP credential: only with the password. */
     struct slice application, application_name, secret;   /* An application credential, by id or name of the user, instead of both. */
     struct slice address;          /* Of the client, for the limit on guessing. */
 };

@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "identity/external.h"
+#include "identity/passcode.h"
 
 COUNTER(identity_logins, "Tokens issued for a password.");
 COUNTER(identity_logins_failed, "Logins refused.");
@@ -212,6 +213,8 @@ WAITS static int check_password(struct identity *identity, const struct identity
     struct slice            name = guess_name(login, buffer);
     const Rs__IdentityUser *user = user_of(identity, login);
 
+    if (login->passcode.data && !login->password.data)
+        return error_set(err, -E_UNAUTHORIZED, "a one-time code needs the password too");
     int rc = !user && password_may_try(identity->guard, name, login->address) ? ask_directory(identity, login, &user) : 0;
     if (rc == -ENODATA)   /* No password was tried, so nothing counts. Another status would show which names exist. */
         return refuse_password(identity, login, err);
@@ -231,16 +234,14 @@ WAITS static int check_password(struct identity *identity, const struct identity
         text_copy(hash, sizeof hash, user->password_hash);
         token->issued_us = user->tokens_after_us;
     }
-    if (login->password.data || login->passcode.data == NULL) {
-        token->methods |= TOKEN_BY_PASSWORD;
-        bool more = user && strstr(user->options, "multi_factor_auth_rules");
-        rc = user && user->directory_dn[0] ? directory_login(identity, user, login->user_name, login->password, err)
-                                           : password_check_from(identity->guard, login->address, hash, login->password, more);   /* 'user' may be gone afterwards. */
-        explicit_bzero(hash, sizeof hash);
-    }
+    token->methods |= TOKEN_BY_PASSWORD;
+    bool more = user && strstr(user->options, "multi_factor_auth_rules");
+    rc = user && user->directory_dn[0] ? directory_login(identity, user, login->user_name, login->password, err)
+                                       : password_check_from(identity->guard, login->address, hash, login->password, more);   /* 'user' may be gone afterwards. */
+    explicit_bzero(hash, sizeof hash);
     if (rc == 0 && login->passcode.data) {
         token->methods |= TOKEN_BY_TOTP;
-        rc = factor_passcode(identity, token->user_id, login->passcode) ? 0 : -E_UNAUTHORIZED;
+        rc = passcode_spend(identity, token->user_id, login->passcode);
     }
     if (rc == -E_UNAUTHORIZED) {
         password_failed(identity->guard, name, login->address);
@@ -347,6 +348,26 @@ int login_by_federation(struct identity *identity, const char *user_id, char ret
         token.expires_us = user->valid_until_us;
     token.issued_us = check_issue_time(identity, user_id, token.issued_us);
     return issue(identity, &(struct identity_login) { .unscoped = true }, &token, ret_token, ret_context, err);
+}
+
+void login_reply_renewed(struct identity *identity, struct http_request *rq, const char *user_id, uint8_t methods)
+{
+    struct token            token = { .methods = methods };
+    struct identity_context who;
+    struct error            err;
+    char                    text[TOKEN_TEXT_MAX];
+    int64_t                 now_us = env_wall(identity->env) / NS_PER_US;
+
+    text_copy(token.user_id, sizeof token.user_id, user_id);
+    token.expires_us = now_us + (int64_t)TOKEN_LIFETIME_S * 1000000;
+    token.issued_us = check_issue_time(identity, user_id, now_us);
+    http_reply_begin(rq, 204);
+    reply_vary(rq);
+    /* The change is made, also if the user was disabled meanwhile and so gets no token. */
+    if (issue(identity, &(struct identity_login) { .unscoped = true }, &token, text, &who, &err) == 0)
+        http_reply_header(rq, "X-Subject-Token", slice_str(text));
+    explicit_bzero(text, sizeof text);
+    http_reply_empty(rq);
 }
 
 int identity_rescope(struct identity *identity, struct slice text, const struct identity_login *login,

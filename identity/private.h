@@ -179,8 +179,10 @@ enum { TOTP_STEP_S = 30, TOTP_DIGITS = 6, TOTP_KEY_MAX = 128 };
 int totp_code(struct slice key, int64_t unix_s, uint32_t *ret_code);
 /* Base32 with or without padding; -E_SYNTAX. */
 int totp_key(struct slice text, uint8_t ret_key[TOTP_KEY_MAX], size_t *ret_size);
-/* Against the user's credentials of type totp; now or one step ago. */
-bool factor_passcode(struct identity *identity, const char *user_id, struct slice passcode);
+/* The step, now or the one before, at which the key 'blob' in base32 gives the passcode. 0: neither. */
+int64_t totp_step_of(struct slice blob, int64_t now_s, struct slice passcode);
+/* Answers 204 with a new unscoped token, for a caller who has proved 'methods' for a change that ended the user's tokens. */
+void login_reply_renewed(struct identity *identity, struct http_request *rq, const char *user_id, uint8_t methods);
 /* A user option: the TOTP key and the MFA rules are the user's own choice, and not an admin's demand. */
 #define OPTION_MFA_SELF_SERVICE "multi_factor_auth_self_service"
 /* Whether the methods that were used are enough for the user: his option multi_factor_auth_rules. */
@@ -466,9 +468,5 @@ void api_put_name(struct txn *txn, const char *id, const char *kind, const char 
 void iam_drop(struct txn *txn, const struct mirror_record *record);   /* An IAM entity as it is, with its name (iam.c). */
 /* A name or id as a client may choose it: 1 to IDENTITY_NAME_MAX bytes of UTF-8 without control bytes. */
 bool api_valid_name(struct slice name);
-
-/* One-time codes of a key that is not stored yet (factor.c).
- * Whether a login would accept the passcode now. 'blob' is the key in base32. */
-bool totp_fits(struct slice blob, int64_t now_s, struct slice passcode);
 
 #endif

@@ -269,6 +269,8 @@ int remove_user(struct identity *identity, const char *id)
     if (rc == 0)
         rc = sweep(identity, MODEL_FAILURES, key_ends, id);
     if (rc == 0)
+        rc = sweep(identity, MODEL_PASSCODES, key_ends, id);
+    if (rc == 0)
         rc = remove_given(identity, "user_id", id);
     return rc ? rc : remove_orphans(identity);
 }

@@ -15,12 +15,17 @@ static const struct field fields[] = {
     { "project_id", FIELD_NULL | FIELD_FILTER, IDENTITY_ID_MAX - 1 },
 };
 
-/* A token alone must not reach such a key: totp_api.c asks for the password and a code. */
-static bool is_self_service_key(struct identity *identity, const Rs__IdentityCredential *credential)
+static bool is_totp(const Rs__IdentityCredential *credential)
+{
+    return strcmp(credential->type, "totp") == 0;
+}
+
+/* A token alone must not replace the key of a second factor: totp_api.c asks for the password and a code. */
+static bool is_factor_key(struct identity *identity, const Rs__IdentityCredential *credential)
 {
     const Rs__IdentityUser *user = model_user(&identity->model, credential->user_id);
 
-    return user && strcmp(credential->type, "totp") == 0 && option_is(&user->base, OPTION_MFA_SELF_SERVICE);
+    return user && is_totp(credential) && (option_is(&user->base, OPTION_MFA_SELF_SERVICE) || !factor_enough(user, TOKEN_BY_PASSWORD));
 }
 
 static void show(struct identity *identity, const ProtobufCMessage *record, json_t *object)
@@ -29,7 +34,7 @@ static void show(struct identity *identity, const ProtobufCMessage *record, json
     struct arena                  arena;
     struct slice                  blob;
 
-    if (is_self_service_key(identity, credential)) {
+    if (is_totp(credential)) {
         json_object_set_new(object, "blob", json_null());
         return;
     }
@@ -60,7 +65,7 @@ static const char *owner(struct identity *identity, const struct identity_contex
     const Rs__IdentityCredential *credential = (const Rs__IdentityCredential *)record;
 
     (void)who;
-    return credential && !is_self_service_key(identity, credential) ? credential->user_id : NULL;
+    return credential && !is_factor_key(identity, credential) ? credential->user_id : NULL;
 }
 
 /* The blob that the credential will have: the body's, or the one that it has. False: answered. */
@@ -72,6 +77,10 @@ WAITS static bool read_blob(struct change *c, struct slice *ret_blob)
     if (bad || blob.size > CREDENTIAL_BLOB_MAX || (blob.data == NULL && c->old == NULL)) {
         reply_error(c->identity, c->rq, 400, "'blob' is a required property, a text of up to %d bytes",
                     CREDENTIAL_BLOB_MAX);
+        return false;
+    }
+    if (blob.data == NULL && is_totp(OLD(c, Rs__IdentityCredential)) && !is_totp(RECORD(c, Rs__IdentityCredential))) {
+        reply_error(c->identity, c->rq, 400, "The key of a credential of type totp cannot be read, so another 'type' needs a new 'blob'.");
         return false;
     }
     int rc = 0;
@@ -118,7 +127,7 @@ WAITS static bool accept_credential(struct change *c)
     Rs__IdentityCredential *credential = RECORD(c, Rs__IdentityCredential);
     struct slice            blob;
 
-    /* Nobody gives a credential to somebody else, or turns one into a self-service key. */
+    /* Nobody gives a credential to somebody else, or turns one into the key of a second factor. */
     if (c->old && !api_permitted(c->identity, c->rq, c->who, owner(c->identity, c->who, c->record)))
         return false;
     if (model_user(&c->identity->model, credential->user_id) == NULL) {

@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#include "identity/passcode.h"
 #include "identity/resource.h"
 #include "identity/private.h"
 
@@ -20,6 +21,7 @@ struct totp_change {
     const char *user_id;
     bool removes;
     struct slice password, passcode, secret;
+    int64_t step;        /* Of the code that proves a new key. */
     const char *refusal; /* Why the user's record does not allow the change. */
 };
 
@@ -51,60 +53,10 @@ static int store_options(struct arena *arena, Rs__IdentityUser *user, json_t *op
     return user->options ? 0 : -ENOMEM;
 }
 
-static bool has_key(struct identity *identity, const char *user_id)
+int totp_end_self_service(struct arena *arena, Rs__IdentityUser *user, const json_t *given)
 {
-    MIRROR_EACH_BY(at, &identity->model, MODEL_CREDENTIAL, "user_id", user_id) {
-        if (strcmp(MIRROR_MESSAGE(at, Rs__IdentityCredential)->type, "totp") == 0)
-            return true;
-    }
-    return false;
-}
-
-static bool is_totp(const json_t *method)
-{
-    return json_is_string(method) && strcmp(json_string_value(method), "totp") == 0;
-}
-
-static bool rules_name_totp(const json_t *rules)
-{
-    const json_t *rule, *method;
-    size_t i, k;
-
-    json_array_foreach(rules, i, rule) {
-        json_array_foreach(rule, k, method) {
-            if (is_totp(method))
-                return true;
-        }
-    }
-    return false;
-}
-
-static bool rules_allow_totp_alone(const json_t *rules)
-{
-    const json_t *rule;
-    size_t i;
-
-    json_array_foreach(rules, i, rule) {
-        if (json_array_size(rule) == 1 && is_totp(json_array_get(rule, 0)))
-            return true;
-    }
-    return false;
-}
-
-int totp_end_self_service(struct identity *identity, struct arena *arena, Rs__IdentityUser *user,
-                          const json_t *given)
-{
-    const json_t *rules = json_object_get(given, OPTION_RULES);
-
-    if (!rules || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
+    if (!json_object_get(given, OPTION_RULES) || json_object_get(given, OPTION_MFA_SELF_SERVICE) ||
         !option_is(&user->base, OPTION_MFA_SELF_SERVICE))
-        return 0;
-    json_t *enabled = option_get(&user->base, OPTION_ENABLED);
-    bool asks_for_code = rules_name_totp(rules) && !json_is_false(enabled);
-    json_decref(enabled);
-    /* With OPTION_ENABLED the user cannot remove the factor anyway, so the key can keep its protection. */
-    bool mandatory = option_is(&user->base, OPTION_ENABLED) && !rules_allow_totp_alone(rules);
-    if ((!asks_for_code || mandatory) && has_key(identity, user->id))
         return 0;
     json_t *options = json_loads(user->options, 0, NULL);
     json_object_del(options, OPTION_MFA_SELF_SERVICE);
@@ -135,6 +87,7 @@ static int put_key(const struct totp_change *c, struct txn *txn, const Rs__Ident
 
     if (credential_count(c->identity, user->id) >= CREDENTIALS_MAX)
         return -E_LIMIT;
+    passcode_restart(txn, user->id, c->step);
     identity_new_id(c->identity, id);
     credential.id = id;
     credential.user_id = user->id;
@@ -182,7 +135,8 @@ static const char *read_body(struct totp_change *c, const json_t *body)
     explicit_bzero(key, sizeof key);
     if (rc || size < TOTP_KEY_MIN)
         return "'secret' must be a key of 16 to 128 bytes in base32.";
-    if (!totp_fits(c->secret, env_wall(c->identity->env) / NS_PER_S, c->passcode))
+    c->step = totp_step_of(c->secret, env_wall(c->identity->env) / NS_PER_S, c->passcode);
+    if (!c->step)
         return "The one-time code does not match the key. Check the key and the clock of your device.";
     return NULL;
 }
@@ -241,8 +195,10 @@ WAITS static void handle(struct identity *identity, struct http_request *rq, con
                     removes ? " or the one-time code" : "");
     else if (rc)
         reply_code(identity, rq, rc, "user");
-    else
+    else if (removes)
         reply_none(rq);
+    else
+        login_reply_renewed(identity, rq, user_id, TOKEN_BY_PASSWORD | TOKEN_BY_TOTP);
 }
 
 HANDLER(totp_set_up)

@@ -4,11 +4,8 @@
 
 #include "identity/private.h"
 
-/* Drops OPTION_MFA_SELF_SERVICE if the options 'given' by an admin have MFA rules and do not name that option.
- * While the user has a key, the option keeps a code from logging in alone. The option then goes only if the
- * rules allow a code alone, or ask for a code and the user could otherwise remove them. */
-int totp_end_self_service(struct identity *identity, struct arena *arena, Rs__IdentityUser *user,
-                          const json_t *given);
+/* Drops OPTION_MFA_SELF_SERVICE if the options 'given' by an admin have MFA rules and do not name that option. */
+int totp_end_self_service(struct arena *arena, Rs__IdentityUser *user, const json_t *given);
 
 HANDLER(totp_set_up);
 HANDLER(totp_remove);

@@ -70,7 +70,7 @@ WAITS static bool accept_user(struct change *c)
         reply_code(c->identity, c->rq, -ENOMEM, "user");
         return false;
     }
-    if (totp_end_self_service(c->identity, &c->rq->arena, user, json_object_get(c->body, "options"))) {
+    if (totp_end_self_service(&c->rq->arena, user, json_object_get(c->body, "options"))) {
         reply_code(c->identity, c->rq, -ENOMEM, "user");
         return false;
     }
@@ -155,7 +155,7 @@ WAITS static void change_password(struct identity *identity, struct http_request
         reply_code(identity, rq, rc, "password");
         return;
     }
-    reply_none(rq);
+    login_reply_renewed(identity, rq, who->user_id, who->methods);
 }
 
 HANDLER(user_password)

@@ -167,6 +167,18 @@ static void id__of_a_subject(void **state)
     assert_int_equal(TOKEN_BY_FEDERATION, 64);
 }
 
+static void passcodes__with_a_used_step_and_failures(void **state)
+{
+    static const uint8_t sample[] = "\x08\x07\x10\x05\x18\x09";
+    Rs__IdentityPasscodes *codes = rs__identity_passcodes__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_compare(codes->used_step, ==, 7);
+    assert_compare(codes->failures, ==, 5);
+    assert_compare(codes->failed_s, ==, 9);
+    rs__identity_passcodes__free_unpacked(codes, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +191,7 @@ int main(void)
         cmocka_unit_test(logins__with_seen_claims_and_a_hold_for_each_member),
         cmocka_unit_test(membership__that_has_lapsed),
         cmocka_unit_test(id__of_a_subject),
+        cmocka_unit_test(passcodes__with_a_used_step_and_failures),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -287,7 +287,7 @@ static void totp__codes_of_the_rfc(void **state)
     assert_int_equal(totp_key(SLICE(""), key, &size), -E_SYNTAX);
 }
 
-static void totp__alone_and_with_the_password(struct ks *f)
+static void totp__only_with_the_password(struct ks *f)
 {
     const char *user = ks_id(f, "users", "demo");
     uint32_t    code;
@@ -296,17 +296,14 @@ static void totp__alone_and_with_the_password(struct ks *f)
                                "\"blob\":\"GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ\"}}", user)), 201);
     assert_int_equal(totp_code(SLICE("12345678901234567890"), env_wall(f->env) / NS_PER_S, &code), 0);
     const char *totp = PATH("\"totp\":{\"user\":{\"id\":\"%s\",\"passcode\":\"%06u\"}}", user, code);
-    struct ks_answer a = authenticate(f, PATH("\"methods\":[\"totp\"],%s", totp), NULL);
-    assert_int_equal(a.status, 201);
-    assert_string_equal(ks_text(a.json, "token.methods.0"), "totp");
-    json_decref(a.json);
+    ks_assert_error(authenticate(f, PATH("\"methods\":[\"totp\"],%s", totp), NULL), 401, "Unauthorized");
     ks_assert_error(authenticate(f, PATH("\"methods\":[\"totp\"],\"totp\":{\"user\":{\"id\":\"%s\",\"passcode\":\"%06u\"}}", user,
                                          (code + 1) % 1000000), NULL), 401, "Unauthorized");
     assert_int_equal(ks_status(f, f->token, "PATCH", PATH("/v3/users/%s", user),
                                "{\"user\":{\"options\":{\"multi_factor_auth_rules\":[[\"password\",\"totp\"]]}}}"), 200);
     ks_assert_error(authenticate(f, PATH("\"methods\":[\"totp\"],%s", totp), NULL), 401, "Unauthorized");
     ks_assert_error(ks_login(f, "demo", f->demo_password, NULL), 401, "Unauthorized");
-    a = authenticate(f, PATH("\"methods\":[\"password\",\"totp\"],%s,\"password\":{\"user\":{\"id\":\"%s\",\"password\":\"%s\"}}", totp, user,
+    struct ks_answer a = authenticate(f, PATH("\"methods\":[\"password\",\"totp\"],%s,\"password\":{\"user\":{\"id\":\"%s\",\"password\":\"%s\"}}", totp, user,
                              f->demo_password), NULL);
     assert_int_equal(a.status, 201);
     assert_int_equal(json_array_size(ks_at(a.json, "token.methods")), 2);
@@ -416,7 +413,7 @@ int main(void)
         KS_TEST(trust__is_deleted_once_no_token_can_need_it),
         KS_TEST(system__scope_needs_a_role_there),
         cmocka_unit_test(totp__codes_of_the_rfc),
-        KS_TEST(totp__alone_and_with_the_password),
+        KS_TEST(totp__only_with_the_password),
         cmocka_unit_test(oauth__base_string_of_the_rfc),
         KS_TEST(oauth__from_consumer_to_token),
     };

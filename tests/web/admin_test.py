@@ -393,8 +393,12 @@ def password(site):
         'GET', 'identity', '/auth/tokens', None, {'X-Subject-Token': browser.token()})[0] == 200)
 
 
-def passcode(key):
-    digest = hmac.digest(key, struct.pack('>Q', int(time.time()) // 30), hashlib.sha1)
+def step_now():
+    return int(time.time()) // 30
+
+
+def passcode(key, step=None):
+    digest = hmac.digest(key, struct.pack('>Q', step or step_now()), hashlib.sha1)
     code = struct.unpack_from('>I', digest, digest[-1] & 15)[0] & 0x7fffffff
     return f'{code % 1000000:06}'
 
@@ -445,18 +449,22 @@ def own_second_factor(site):
     browser.send()
     browser.sees('does not match the key')
     check(can_log_in(site, name, 'one') and not keys_of(site, user))
-    browser.fill(code=' '.join(passcode(key)))
+    # A code works once. The previous step's code is still good, which saves one wait.
+    site.until('time for a request in this step', lambda: time.time() % 30 < 20)
+    step = step_now()
+    browser.fill(code=' '.join(passcode(key, step - 1)))
     browser.submit()
     browser.find('[data-action="@account.removeFactor"]')
     check(not can_log_in(site, name, 'one'))
 
     browser.press('@account.password')
-    browser.fill(current='one', code=passcode(key), password='two', repeated='two')
+    browser.fill(current='one', code=passcode(key, step), password='two', repeated='two')
     browser.submit()
     browser.press('@account.removeFactor')
-    browser.fill(current='two', code=passcode(abandoned))
+    browser.fill(current='two', code=passcode(key, step))
     browser.send()
     browser.sees('one-time code is wrong')
+    site.until('the next code', lambda: step_now() > step)
     browser.fill(code=passcode(key))
     browser.submit()
     check(can_log_in(site, name, 'two') and not keys_of(site, user))

@@ -39,7 +39,7 @@ export function hasSecondFactor({ options }: User): boolean {
     )
 }
 
-// An admin's help for a user who has lost the device. The keys go first: without the rule, a code alone would log in.
+// An admin's help for a user who has lost the device.
 export async function resetSecondFactor(user: User) {
     const query = new URLSearchParams({ user_id: user.id, type: 'totp' })
     const { credentials } = await get<{ credentials: { id: string }[] }>('identity', `/credentials?${query}`)
@@ -83,11 +83,7 @@ function askSetUp(user: User) {
                 <p class="caution">{t('factor.clients')}</p>
             </>
         ),
-        submit: values => {
-            const totp = { secret, ...proofOf(values) }
-            const setUp = () => call('identity', 'POST', `/users/${user.id}/totp`, { totp })
-            return renewAfter(setUp, totp.password, totp.passcode)
-        },
+        submit: values => renewAfter(`/users/${user.id}/totp`, { totp: { secret, ...proofOf(values) } }),
     })
 }
 

@@ -76,13 +76,13 @@ async function begin(next: Session) {
 
 let renewing = false
 
-// Makes a change that revokes the user's tokens, and logs in again. 'password' and 'passcode' are those that hold afterwards.
-export async function renewAfter(change: () => Promise<unknown>, password: string, passcode: string) {
-    const { user, project } = session.value!
+// Makes a change that revokes the user's tokens, and goes on with the token that its answer brings.
+export async function renewAfter(path: string, json: object, anonymous = false) {
+    const { project } = session.value!
     renewing = true
     try {
-        await change()
-        const identity = byPassword({ id: user.id }, password, passcode)
+        const answer = await ask('identity', 'POST', path, { json, anonymous })
+        const identity = { methods: ['token'], token: { id: answer.headers.get('X-Subject-Token') } }
         await issue(identity, project ? { project: { id: project.id } } : undefined).then(keep, () => signOut(t('sessionEnded')))
     } finally {
         renewing = false
@@ -96,7 +96,7 @@ export function tokenRefused(token: string) {
 
 export async function changePassword(old: string, password: string, passcode: string) {
     const user = { original_password: old, password, ...passcode && { passcode } }
-    await renewAfter(() => call('identity', 'POST', `/users/${session.value!.user.id}/password`, { user }, { anonymous: true }), password, passcode)
+    await renewAfter(`/users/${session.value!.user.id}/password`, { user }, true)
 }
 
 export const projects = async (): Promise<Project[]> => (await call('identity', 'GET', '/auth/projects')).projects

@@ -118,7 +118,7 @@ def test_credential_commands(admin, demo):
         check(shown == made, shown)
         admin.run('credential', 'set', made['id'], '--user', 'demo', '--type', 'totp', '--data', 'another')
         shown = admin.json('credential', 'show', made['id'])
-        check(shown['blob'] == 'another' and shown['type'] == 'totp', shown)
+        check(shown['blob'] is None and shown['type'] == 'totp', shown)
         check([e['ID'] for e in admin.json('credential', 'list', '--type', 'totp', '--user', 'demo')] == [made['id']], 'list')
         admin.run('credential', 'delete', made['id'])
         check(admin.json('credential', 'list', '--type', 'totp') == [], 'deleted')
