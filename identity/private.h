@@ -182,7 +182,7 @@ int totp_key(struct slice text, uint8_t ret_key[TOTP_KEY_MAX], size_t *ret_size)
 /* The step, now or the one before, at which the key 'blob' in base32 gives the passcode. 0: neither. */
 int64_t totp_step_of(struct slice blob, int64_t now_s, struct slice passcode);
 /* Answers 204 with a new unscoped token, for a caller who has proved 'methods' for a change that ended the user's tokens. */
-void login_reply_renewed(struct identity *identity, struct http_request *rq, const char *user_id, uint8_t methods);
+WAITS void login_reply_renewed(struct identity *identity, struct http_request *rq, const char *user_id, uint8_t methods);
 /* A user option: the TOTP key and the MFA rules are the user's own choice, and not an admin's demand. */
 #define OPTION_MFA_SELF_SERVICE "multi_factor_auth_self_service"
 /* Whether the methods that were used are enough for the user: his option multi_factor_auth_rules. */
