@@ -6,6 +6,8 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
+#include "base/record.h"
+#include "proto/identity.pb-c.h"
 
 #define NAME "control-changes"
 #define OLDER ".1"
@@ -21,6 +23,7 @@ const struct recent_kind recent_kinds[] = {
     {"identity/credential/", "credential", true},
     {"identity/application_credential/", "application-credential", true},
     {"identity/grant/", "role-assignment", true},
+    {"identity/member/", "group-membership", true},
     {"identity/iam/", "iam-entity", true},
     {"identity/project/", "project", true},
     {"kms/", "kms-key", true},
@@ -62,6 +65,17 @@ static const char *encoded(struct arena *arena, struct slice bytes)
     return text;
 }
 
+static struct slice noted_value(struct arena *arena, const struct recent_kind *kind,
+                                const struct control_entry *entry)
+{
+    if (!kind->secret)
+        return entry->value.size <= VALUE_BYTES_MAX ? entry->value : SLICE_NONE;
+    if (strcmp(kind->word, "user") != 0 || entry->value.size == 0)
+        return SLICE_NONE;
+    const Rs__IdentityUser *user = RECORD_UNPACK(arena, rs__identity_user, entry->value);
+    return user && !user->enabled ? SLICE(RECENT_DISABLED) : SLICE_NONE;
+}
+
 /* A line begins with its newline and ends with a dot, so one that was cut short harms no other and is recognised. */
 void recent_changes_note(struct cloud *cloud, const struct control_change *change)
 {
@@ -72,10 +86,9 @@ void recent_changes_note(struct cloud *cloud, const struct control_change *chang
         kind++;
     if (!kind->prefix || change->entry.lease)
         return;
-    bool whole = !kind->secret && change->entry.value.size <= VALUE_BYTES_MAX;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     const char *key = encoded(&arena, change->entry.key);
-    const char *value = encoded(&arena, whole ? change->entry.value : SLICE_NONE);
+    const char *value = encoded(&arena, noted_value(&arena, kind, &change->entry));
     const char *line = NULL;
     if (key && value)
         line = arena_printf(&arena, "\n%" PRIu64 " %" PRId64 " %" PRIu64 " %s %s %s .", cloud->cluster_id,

@@ -336,6 +336,59 @@ static const char *name_of(struct editing *e, const struct control_entry *entry,
     return credential ? user_name(e, record_text(credential, "user_id")) : "";
 }
 
+static void disable_user(struct editing *e, const struct control_entry *entry)
+{
+    Rs__IdentityUser *user = RECORD_UNPACK(&e->arena, rs__identity_user, entry->value);
+
+    if (!user)
+        return;
+    user->enabled = false;
+    user->tokens_after_us = env_wall(e->r->env) / NS_PER_US;
+    replace(e, entry->key, &user->base, NULL, NULL);
+}
+
+/* The key that reserves a credential's name, or NULL. */
+static const char *name_key_of(struct editing *e, const struct control_entry *entry)
+{
+    if (slice_starts(entry->key, SLICE("identity/credential/"))) {
+        const Rs__IdentityCredential *key = RECORD_UNPACK(&e->arena, rs__identity_credential, entry->value);
+        return key ? arena_printf(&e->arena, "identity/name/access//%s", key->access_hash) : NULL;
+    }
+    if (!slice_starts(entry->key, SLICE("identity/application_credential/")))
+        return NULL;
+    const Rs__IdentityApplicationCredential *a =
+        RECORD_UNPACK(&e->arena, rs__identity_application_credential, entry->value);
+    return a ? arena_printf(&e->arena, "identity/name/application_credential/%s/%s", a->user_id, a->name)
+             : NULL;
+}
+
+/* Other deleted records come back: data needs its projects and keys, and records refer to users and IAM's entities. */
+static bool only_grants_access(struct slice key)
+{
+    return slice_starts(key, SLICE("identity/credential/")) ||
+           slice_starts(key, SLICE("identity/application_credential/")) ||
+           slice_starts(key, SLICE("identity/grant/")) || slice_starts(key, SLICE("identity/member/"));
+}
+
+/* Ends the access that the hint shows to have ended after the backup. Returns the outcome for the report. */
+static const char *apply_hint(struct editing *e, const struct control_entry *stored,
+                              const struct control_entry *hint)
+{
+    bool deleted = hint->version == 0;
+
+    if (slice_starts(hint->key, SLICE(USERS)) && (deleted || slice_is(hint->value, RECENT_DISABLED)))
+        disable_user(e, stored);
+    if (!deleted)
+        return "reverted";
+    if (!only_grants_access(hint->key))
+        return "came-back";
+    const char *name_key = name_key_of(e, stored);
+    if (name_key)
+        keyset_delete(e->records, slice_str(name_key));
+    keyset_delete(e->records, hint->key);
+    return "left-out";
+}
+
 static void compare_hint(struct editing *e, const struct recent_kind *kind, const struct control_entry *hint)
 {
     const struct control_entry *stored = keyset_find(e->records, hint->key);
@@ -344,11 +397,8 @@ static void compare_hint(struct editing *e, const struct recent_kind *kind, cons
 
     if (!id || (stored ? stored->mod_revision == hint->mod_revision : deleted))
         return;
-    if (stored)
-        note(e,
-             &(struct finding){kind->word, id, name_of(e, stored, id), deleted ? "came-back" : "reverted"});
-    else
-        note(e, &(struct finding){kind->word, id, "", "lost"});
+    const char *name = stored ? name_of(e, stored, id) : "";
+    note(e, &(struct finding){kind->word, id, name, stored ? apply_hint(e, stored, hint) : "lost"});
 }
 
 WAITS static void compare_hints(struct editing *e)

@@ -82,7 +82,7 @@ static void print_users(const struct keyset *records)
     if (count == 0)
         return;
     printf(
-        "users and keys are as they were then, also those that were deleted or disabled since:\n  %u users:",
+        "users and keys are as they were then, unless this machine has noted their end since:\n  %u users:",
         count);
     arena_init(&arena, DUMP_ARENA);
     for (const struct control_entry *e = NULL; shown < NAMES_SHOWN && (e = keyset_next(records, USERS, e));

@@ -104,6 +104,12 @@ def test_reconcile(cloud, key):
         demo.delete('/volumes/' + volume)
     old_snapshot, old_image = demo.snapshot(grown)['id'], images.image(BLOCK)['id']
     user = keystone(cloud, 'POST', '/users', {'user': {'name': 'dismissed'}}, admin.token)[0]['user']['id']
+    absent = keystone(cloud, 'POST', '/users', {'user': {'name': 'absent'}}, admin.token)[0]['user']['id']
+    group = keystone(cloud, 'POST', '/groups', {'group': {'name': 'staff'}}, admin.token)[0]['group']['id']
+    keystone(cloud, 'PUT', f'/groups/{group}/users/{absent}', token=admin.token)
+    leaked = {'credential': {'type': 'ec2', 'user_id': absent, 'project_id': demo.project,
+                             'blob': json.dumps({'access': 'leaked', 'secret': 'secret'})}}
+    key_id = keystone(cloud, 'POST', '/credentials', leaked, admin.token)[0]['credential']['id']
     slow, backups, copy = images.image(), [], Path(cloud.data, 'alerts.json')
     ringstack(cloud, 'alerts', 'set', '--delay', 70)
 
@@ -122,6 +128,9 @@ def test_reconcile(cloud, key):
     demo.delete('/snapshots/' + old_snapshot)
     images.ok(204, 'DELETE', '/v2/images/' + old_image)
     keystone(cloud, 'DELETE', '/users/' + user, token=admin.token)
+    keystone(cloud, 'DELETE', '/credentials/' + key_id, token=admin.token)
+    keystone(cloud, 'DELETE', f'/groups/{group}/users/{absent}', token=admin.token)
+    keystone(cloud, 'PATCH', '/users/' + absent, {'user': {'enabled': False}}, admin.token)
     demo.action('/volumes/' + grown, 'os-extend', {'new_size': 2})
     demo.until('/volumes/' + grown, 'available')
     new, image = demo.volume(name='newer')['id'], images.image(BLOCK, name='fresh')['id']
@@ -138,11 +147,16 @@ def test_reconcile(cloud, key):
     check('the alert settings are as they were then' in said, said)
     cloud.start()
     wanted = {('came-back', 'user', user), ('missing', 'volume', gone), ('missing', 'snapshot', old_snapshot),
-              ('reverted', 'alert-settings', 'cluster'),
+              ('reverted', 'alert-settings', 'cluster'), ('reverted', 'user', absent),
+              ('left-out', 'credential', key_id), ('left-out', 'group-membership', f'{absent}/{group}'),
               ('held', 'bin-entry', reused), ('missing', 'bin-entry', erased),
               ('missing', 'image', old_image), ('resized', 'volume', grown), ('adopted', 'volume', new),
               ('adopted', 'snapshot', snapshot), ('adopted', 'image', image), ('adopted', 'image', slow['id'])}
     check(findings(cloud) == wanted, findings(cloud) ^ wanted)
+    for ended in user, absent:
+        check(not keystone(cloud, 'GET', '/users/' + ended, token=admin.token)[0]['user']['enabled'], ended)
+    check(not keystone(cloud, 'GET', f'/groups/{group}/users', token=admin.token)[0]['users'])
+    keystone(cloud, 'POST', '/credentials', leaked, admin.token)   # It would conflict with a restored key or name.
     check(recycle_bin.entries(bin_admin, '?all_tenants=1')[reused]['expires_at'] is None)
     until_seen('the volumes', lambda: {v['id']: (v['status'],
                                                  v['size']) for v in demo.ok(200, 'GET', '/volumes/detail')['volumes']},
