@@ -67,6 +67,7 @@ static const struct {
 } coarse[] = {
     { "object_store:write", "role:member or role:admin" },
     { "object_store:read", "rule:object_store:write or role:reader" },
+    { "object_store:read_backups", "rule:object_store:write or rule:object_store:reseller" },
     { "object_store:service", "role:service" },
     { "object_store:reseller", "role:ResellerAdmin or (role:admin and project_name:admin and project_domain_id:default)" },
     { "iam:write", "role:member or role:admin" },

@@ -274,7 +274,7 @@ static const struct rest_object import_body = { .open = true };
 static const struct rest_route routes[] = {
     { "image:stage", "PUT", "/images/{id}/stage", POLICY_MEMBER, glance_stage, .status = 204 },
     { "image:import", "POST", "/images/{id}/import", POLICY_MEMBER, import_image, 202, NULL, &import_body, 0, 0 },
-    { "image:get_tasks", "GET", "/images/{id}/tasks", POLICY_READER, show_tasks, .status = 200 },
+    { "image:get_tasks", "GET", "/images/{id}/tasks", POLICY_MEMBER, show_tasks, .status = 200 },
     { "store:delete_copy", "DELETE", "/stores/{store}/{id}", POLICY_MEMBER, delete_copy, .status = 204 },
     { "info:import", "GET", "/info/import", POLICY_ANYBODY, info_import, .status = 200 },
 };

@@ -1,6 +1,7 @@
 /* See guard.h. */
 #include "proxy/s3/guard.h"
 
+#include "base/uuid.h"
 #include "identity/retire.h"
 #include "proxy/s3/call.h"
 #include "proxy/s3/docs.h"
@@ -10,6 +11,32 @@ struct slice s3_project_of(const struct container *container)
     struct slice prefix = SLICE("AUTH_"), account = container->account;
 
     return slice_starts(account, prefix) ? slice_from(account, prefix.size) : account;
+}
+
+/* "volume_ID/ID/" (docs/formats/backup.md), anywhere in the key, because Swift's archive puts its own prefix before it. */
+static bool is_backup_key(struct slice key)
+{
+    const struct slice mark = SLICE("volume_");
+    const uint8_t *at;
+    uint8_t id[UUID_BYTES];
+
+    while (key.size && (at = memmem(key.data, key.size, mark.data, mark.size)) != NULL) {
+        key = slice_from(key, (size_t)(at - key.data) + mark.size);
+        struct slice rest = key;
+        struct slice volume = slice_cut(&rest, '/'), backup = slice_cut(&rest, '/');
+        if (rest.size && uuid_parse(volume, id) && uuid_parse(backup, id))
+            return true;
+    }
+    return false;
+}
+
+bool guard_withholds_backup(struct identity *identity, const struct identity_context *who,
+                            const struct container *container, struct slice key)
+{
+    return who && who->principal == IDENTITY_KEYSTONE && is_backup_key(key) &&
+           slice_is(s3_project_of(container), who->project_id) &&
+           identity_may(identity, who, "object_store:read") &&
+           !identity_may(identity, who, "object_store:read_backups");
 }
 
 bool guard_account_is_closed(struct identity *identity, struct slice account)

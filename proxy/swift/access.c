@@ -263,6 +263,14 @@ int access_container(struct call *c, const struct container *container, struct s
     return policy_admits(c, need, answer.verdict) ? 0 : rc;
 }
 
+static bool withholds_backup(struct call *c, const struct container *container, struct slice key)
+{
+    bool present;
+
+    return !c->temp && !c->internal && !c->synced_us &&
+           guard_withholds_backup(c->swift->identity, identity_of_request(c->swift->identity, c->rq, &present), container, key);
+}
+
 int access_object(struct call *c, const struct container *container, const struct access_need *need, const Rs__ObjectMeta *meta)
 {
     enum policy_verdict verdict = swift_policy(c, container, need, meta).verdict;
@@ -271,6 +279,10 @@ int access_object(struct call *c, const struct container *container, const struc
         return access_denied_by_policy(c, need->action);
     if (c->by_acls && !policy_admits(c, need, verdict))
         return c->by_acls;
+    if (withholds_backup(c, container, need->key)) {
+        c->why = "This object is part of a volume's backup, which the role reader cannot read.";
+        return 403;
+    }
     if (verdict == POLICY_ALLOW || !meta || !swift_object_is_closed(c, container, meta))
         return 0;
     if (!c->known && !c->temp)

@@ -64,8 +64,8 @@ const actions = (): Action<Json>[] => [
         { id: '@images.launch', word: 'launch', when: i => active(i) && has('compute') && i.disk_format !== 'iso', go: i => go('launch', i.id) },
         { id: '@images.install', word: 'installFromIso', when: i => active(i) && has('compute') && i.disk_format === 'iso', go: i => go('launch', i.id) },
         asking('@images.createVolume', 'createVolume', i => volumeForm({ name: nameOf(i), size: imageGib(i), source: 'image', image: i.id }), i => active(i) && has('volume')),
+        { id: '@images.download', word: 'download', when: active, go: i => download('image', `/images/${i.id}/file`) },
     ]),
-    { id: '@images.download', word: 'download', when: active, go: i => download('image', `/images/${i.id}/file`) },
     ...changing(only((i: Json) => isAdmin() || i.owner === session.value?.project?.id, [
         renaming('@images.rename', (i, name) => patch(i, '/name', name)),
         asking('@images.visibility', 'visibility', i => ({ button: 'save', fields: [visibilityField(i.visibility)], submit: v => patch(i, '/visibility', v.visibility) })),

@@ -9,8 +9,9 @@ import urllib.parse
 from testkit import stock
 from testkit.backup_reader import Backup
 from testkit.cinder import Api, fault
-from testkit.cloud import Cloud, Report, check, payload, until
+from testkit.cloud import Client, Cloud, Report, check, payload, until
 from testkit.nbd_client import Disk
+from testkit.personas import Keystone
 
 MIB = 1 << 20
 report = Report()
@@ -278,13 +279,40 @@ def test_clients(cloud, admin, demo):
     demo.delete('/volumes/' + v['id'])
 
 
+def test_reader(cloud, admin, demo):
+    """The role reader reads other objects, but no volume's data and no secret."""
+    session = Keystone(cloud).member_with('reader', 'project', demo.project, 'auditor')
+    as_reader, swift = {'X-Auth-Token': session.token}, cloud.client()
+    as_member, box = {'X-Auth-Token': demo.token}, f'/v1/AUTH_{demo.project}/audited'
+    v = demo.volume()
+    with disk(cloud, v) as d:
+        d.write(0, payload(1, 4096))
+    made = backup(demo, v, container='audited')
+    part = f'volume_{v["id"]}/{made["id"]}/part-000000'
+    for name, header in (('plain', {}), ('link', {'X-Symlink-Target': 'audited/' + part}),
+                         ('joined', {'X-Object-Manifest': 'audited/' + part})):
+        check(swift.raw('PUT', f'{box}/{name}', b'', {**as_member, **header})[0] == 201)
+    check(swift.raw('POST', box, None, {**as_member, 'X-Container-Meta-Temp-URL-Key': 'hidden'})[0] == 204)
+    status, headers, _ = swift.raw('GET', box, None, as_reader)
+    check(status == 200 and 'hidden' not in str(headers) and swift.raw('GET', box + '/plain', None, as_reader)[0] == 200)
+    for name, refusal in (part, 403), ('link', 403), ('joined', 409):
+        check(swift.raw('GET', f'{box}/{name}', None, as_member)[0] == 200)
+        check(swift.raw('GET', f'{box}/{name}', None, as_reader)[0] == refusal)
+    image = demo.action('/volumes/' + v['id'], 'os-volume_upload_image', {'image_name': 'copy'})['os-volume_upload_image']
+    demo.until('/volumes/' + v['id'], 'available')
+    glance = Client(cloud.base + 1)   # Its port is the next after Swift's.
+    for tail, status in ('', 200), ('/file', 403), ('/tasks', 403):
+        check(glance.raw('GET', f'/v2/images/{image["image_id"]}{tail}', None, as_reader)[0] == status)
+    check(Client(cloud.base + 4).raw('GET', f'/v2.1/servers/{v["id"]}/os-server-password', None, as_reader)[0] == 403)
+
+
 def main():
     only = os.environ.get('ONLY', '').split()
     with Cloud() as cloud:
         with open(os.path.join(cloud.data, 'openrc-demo')) as f:
             password = next(line.split('=', 1)[1].strip().strip('"\'') for line in f if 'OS_PASSWORD' in line)
         admin, demo = Api(cloud), Api(cloud, 'demo', password)
-        for test in (test_chain, test_requests, test_another_cluster, test_in_use, test_crash, test_clients):
+        for test in (test_chain, test_requests, test_another_cluster, test_in_use, test_crash, test_clients, test_reader):
             if not only or test.__name__[5:] in only:
                 with report.test(test.__name__[5:]):
                     test(cloud, admin, demo)
