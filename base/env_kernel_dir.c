@@ -61,6 +61,8 @@ int kernel_rename(struct env *env, const char *from, const char *to)
 static void unlink_run(struct dir_job *job)
 {
     job->rc = unlinkat(job->root_fd, job->path, 0) == 0 ? 0 : -errno;
+    if (job->rc == -EISDIR)   /* An empty directory goes too, as in the simulator. */
+        job->rc = unlinkat(job->root_fd, job->path, AT_REMOVEDIR) == 0 ? 0 : -errno;
 }
 
 int kernel_unlink(struct env *env, const char *path)

@@ -152,7 +152,8 @@ static int run_remove(int argc, char **argv)
         return status;
     if (!config_parse_u64(argv[1], &node) || node > UINT32_MAX)
         return cli_usage(&c.command, "'%s' is not a node id", argv[1]);
-    return client_run(&c, "POST", "/cluster/remove", json_pack("{s:I, s:o*}", "node", (json_int_t)node, "force", flag_if_set(force)), NULL);
+    json_t *request = json_pack("{s:I, s:o*}", "node", (json_int_t)node, "force", flag_if_set(force));
+    return cluster_call_removal(&c, "/cluster/remove", request) ? client_failed(&c) : 0;
 }
 
 static int run_set_address(int argc, char **argv)
@@ -188,7 +189,7 @@ static const struct subcommand commands[] = {
     { "add-drive", "add drives to this node", cluster_run_add_drive },
     { "fail-drive", "mark a drive of this node as failed", cluster_run_fail_drive },
     { "clear-errors", "forget the errors of a drive of this node", cluster_run_clear_errors },
-    { "remove-drive", "remove a drained drive", cluster_run_remove_drive },
+    { "remove-drive", "remove and erase a drained drive", cluster_run_remove_drive },
     { "set-class", "set the class of drives", cluster_run_set_class },
     { "bind", "keep a policy or the metadata on one drive class", cluster_run_bind },
     { .name = "Storage policies" },

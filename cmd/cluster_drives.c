@@ -115,12 +115,44 @@ int cluster_run_clear_errors(int argc, char **argv)
     return status >= 0 ? status : client_run(&c, "POST", "/cluster/clear-errors", json_pack("{s:I}", "device", id), NULL);
 }
 
+int cluster_call_removal(struct client *c, const char *path, json_t *request)
+{
+    const json_t *drive;
+    json_t       *report = NULL;
+    size_t        i;
+    int           rc, calls = 0;
+
+    while ((rc = client_call(c, "POST", path, json_incref(request), &report)) == 0 && flag_of(report, "erasing")) {
+        json_decref(report);
+        report = NULL;
+        if (calls++ == 0)
+            puts("erasing; if you interrupt this command, run it again to see the result");
+        fflush(stdout);
+    }
+    json_decref(request);
+    if (rc)
+        return rc;
+    if (!json_object_get(report, "drives"))
+        puts("NOT erased: the running node's release erases no drives; wipe them before they leave your hands");
+    json_array_foreach (json_object_get(report, "drives"), i, drive) {
+        printf("drive %lld at %s is removed ", (long long)number_of(drive, "id"), string_of(drive, "path"));
+        if (flag_of(drive, "erased"))
+            puts("and erased");
+        else
+            printf("but NOT erased: %s; wipe it before it leaves your hands\n", string_of(drive, "why"));
+    }
+    json_decref(report);
+    return 0;
+}
+
 int cluster_run_remove_drive(int argc, char **argv)
 {
-    struct client c = { { "ringstack cluster remove-drive", "Remove a drained drive from the cluster. Its node closes it at the next restart.", "ID", 1, 1, NULL },
+    struct client c = { { "ringstack cluster remove-drive", "Remove a drained drive from the cluster, and erase it if it works. Its node closes it at the next restart.", "ID", 1, 1, NULL },
                         .data_help = "data directory of the drive's node, or of any node if the drive is lost" };
     json_int_t    id = 0;
     int           status = parse_drive(&c, argc, argv, &id);
 
-    return status >= 0 ? status : client_run(&c, "POST", "/cluster/remove-drive", json_pack("{s:I}", "drive", id), NULL);
+    if (status >= 0)
+        return status;
+    return cluster_call_removal(&c, "/cluster/remove-drive", json_pack("{s:I}", "drive", id)) ? client_failed(&c) : 0;
 }

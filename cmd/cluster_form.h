@@ -2,6 +2,8 @@
 #ifndef CMD_CLUSTER_FORM_H
 #define CMD_CLUSTER_FORM_H
 
+#include "cmd/client.h"
+
 int cluster_run_init(int argc, char **argv);
 int cluster_run_join(int argc, char **argv);
 int cluster_run_set_roles(int argc, char **argv);
@@ -12,6 +14,8 @@ int cluster_run_add_drive(int argc, char **argv);      /* cluster_drives.c */
 int cluster_run_fail_drive(int argc, char **argv);
 int cluster_run_clear_errors(int argc, char **argv);
 int cluster_run_remove_drive(int argc, char **argv);
+/* Removes a drive or a node, waits for the erasure, and prints what became of each drive. Takes 'request'. */
+int cluster_call_removal(struct client *c, const char *path, json_t *request);
 int cluster_run_backup(int argc, char **argv);         /* cluster_backup.c */
 int cluster_run_restore(int argc, char **argv);        /* restore.c */
 int cluster_run_adopt(int argc, char **argv);

@@ -72,7 +72,7 @@ static int leave(struct leaving *l, bool now, bool force)
     int                 empty = 0;
 
     for (int looks = 0;; looks++) {
-        int rc = client_call(&l->client, "POST", "/cluster/remove", json_pack("{s:o*}", "force", flag_if_set(force)), NULL);
+        int rc = cluster_call_removal(&l->client, "/cluster/remove", json_pack("{s:o*}", "force", flag_if_set(force)));
         if (now || (rc != -EBUSY && rc != -EAGAIN))
             return rc;
         int failed = look(l);
@@ -101,10 +101,10 @@ int cluster_run_leave(int argc, char **argv)
     struct cli_option  options[] = {
         { "config", CLI_STRING, "FILE", "node configuration, which is renamed to FILE.left (default: " DEFAULT_CONFIG ")", &config, 0, 0 },
         { "now", CLI_BOOL, NULL, "do not drain; fail if the node still holds data", &now, 0, 0 },
-        { "force", CLI_BOOL, NULL, "leave although that strands servers, or leaves no proxy", &force, 0, 0 },
+        { "force", CLI_BOOL, NULL, "leave although that strands servers, leaves no proxy, or an erasure fails", &force, 0, 0 },
         CLI_END
     };
-    struct leaving     l = { .client = { { "ringstack cluster leave", "Drain this node's drives, then remove it from the cluster.", NULL, 0, 0, options },
+    struct leaving     l = { .client = { { "ringstack cluster leave", "Drain and erase this node's drives, then remove it from the cluster.", NULL, 0, 0, options },
                                          .data_help = "data directory of this machine (default: " CLIENT_INSTALLED ")", .data = CLIENT_INSTALLED } };
     char               left[ENV_PATH_MAX];
     json_t            *answer = NULL;

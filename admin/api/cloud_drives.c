@@ -3,6 +3,7 @@
 #include "admin/api/cluster_join.h"
 #include "admin/handlers.h"
 #include "cluster/drive_classes.h"
+#include "cluster/drives/erase.h"
 
 enum { BRING_MS = 60000, LOOK_MS = 20 };
 
@@ -154,28 +155,41 @@ int cluster_add_drive(struct cloud *cloud, const json_t *request, json_t **ret_a
     return rc;
 }
 
+WAITS static int remove_drive(struct cloud *cloud, const Rs__ClusterDevice *drive, json_t *report,
+                              struct error *err)
+{
+    uint16_t id = (uint16_t)drive->id;
+    int rc = cluster_check_unused(cloud, 0, id, err);
+
+    if (rc)
+        return rc == -EBUSY ? -E_CONFLICT : rc; /* No retry helps. */
+    if (drive->node == cloud->plan->node_id)
+        return erase_remove_drive(cloud, id, report, err);
+    if (cloud->detector->up[id])
+        return error_set(err, -E_CONFLICT, "drive %u is in service on node %u; run the command there", id,
+                         drive->node);
+    if (drive->erase)
+        return error_set(err, -E_CONFLICT, "drive %u was removed on node %u; run the command there", id,
+                         drive->node);
+    erase_report_kept(report, id, drive->path, "it is not in service");
+    return members_remove_drive(cloud->control, id, err);
+}
+
 int cluster_remove_drive(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    const struct cloud_plan *plan = cloud->plan;
     json_int_t id = json_integer_value(json_object_get(request, "device"));
-    uint32_t place = 0;
+    const Rs__ClusterDevice *drive = id >= 0 && id < RING_NONE ? cloud->members->drive[id] : NULL;
 
-    (void)ret_answer;
-    while (place < plan->device_count && plan->devices[place].id != id)
-        place++;
-    if (!plan->stored)
+    if (!cloud->plan->stored)
         return error_set(err, -E_CONFLICT,
                          "this cluster has a static configuration; edit its [device] sections, or --drives "
                          "of 'ringstack dev'");
-    if (place == plan->device_count)
+    if (!drive || !(drive->erase || cloud_find_device(cloud, (uint16_t)id)))
         return error_set(err, -ENOENT, "there is no such drive");
-    int rc = cluster_check_unused(cloud, 0, (uint16_t)id, err);
-    if (rc == -EBUSY) /* No retry helps. */
-        return -E_CONFLICT;
-    if (rc == 0 && plan->devices[place].node == plan->node_id)
-        rc = cluster_holds_nothing(cloud, (uint16_t)id, err);
-    else if (rc == 0 && cloud->detector->up[id])
-        rc = error_set(err, -E_CONFLICT, "drive %u is in service on node %u; run the command there",
-                       (unsigned)id, plan->devices[place].node);
-    return rc ? rc : members_remove_drive(cloud->control, (uint16_t)id, err);
+    json_t *report = erase_report_new();
+    int rc = report ? remove_drive(cloud, drive, report, err) : error_set(err, -ENOMEM, "no memory");
+    if (rc == 0)
+        *ret_answer = json_incref(report);
+    json_decref(report);
+    return rc;
 }

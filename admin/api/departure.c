@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/record.h"
+#include "cluster/drives/erase.h"
 #include "cluster/members/cluster_members.h"
 #include "proto/server.pb-c.h"
 
@@ -132,13 +133,65 @@ int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct e
     return rc;
 }
 
+/* cluster_remove() refuses that one, and a refusal should erase nothing. */
+static bool is_only_control_node(const struct cloud *cloud)
+{
+    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
+        const Rs__ClusterNode *record = cloud->plan->nodes[i].record;
+
+        if (record && !record->left && record->id != cloud->plan->node_id && (record->roles & NODE_CONTROL))
+            return false;
+    }
+    return cloud->plan->etcd_own && cloud->plan->control;
+}
+
+static bool is_erasing(const json_t *report)
+{
+    return json_is_true(json_object_get(report, "erasing"));
+}
+
+/* The drives go first: a node that has left cannot start again to finish an erasure. */
+WAITS static int remove_with_drives(struct cloud *cloud, uint32_t node, bool force, json_t *report,
+                                    struct error *err)
+{
+    bool own = node == cloud->plan->node_id;
+    int rc = cluster_check_removal(cloud, node, err);
+
+    if (rc == 0 && own && is_only_control_node(cloud))
+        return error_set(err, -E_CONFLICT, "this is the only control node");
+    for (uint32_t id = 0; id < RING_NONE && rc == 0 && !is_erasing(report); id++) {
+        const Rs__ClusterDevice *drive = cloud->members->drive[id];
+
+        if (!drive || drive->node != node ||
+            (cloud_drive_gone(cloud, (uint16_t)id) && !(own && drive->erase)))
+            continue;
+        if (own)
+            rc = erase_remove_drive(cloud, (uint16_t)id, report, err);
+        else
+            erase_report_kept(report, id, drive->path, "its node is down");
+        if (rc == -E_DEVICE && force)
+            rc = 0;
+    }
+    return rc || is_erasing(report) ? rc : cluster_remove(cloud, node, err);
+}
+
 int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const json_t *named = json_object_get(request, "node");
     json_int_t node = named ? json_integer_value(named) : cloud->plan->node_id;
-    int rc = 0;
+    bool force = json_is_true(json_object_get(request, "force"));
 
-    if (node <= UINT32_MAX && !json_is_true(json_object_get(request, "force")))
-        rc = departure_check(cloud, (uint32_t)node, NODE_CONTROL | NODE_PROXY | NODE_COMPUTE, err);
-    return rc ? rc : cluster_remove(cloud, request, ret_answer, err);
+    if (node <= 0 || node > UINT32_MAX)
+        return error_set(err, -E_SYNTAX, "give a node id");
+    int rc =
+        force ? 0 : departure_check(cloud, (uint32_t)node, NODE_CONTROL | NODE_PROXY | NODE_COMPUTE, err);
+    if (rc)
+        return rc;
+    json_t *report = erase_report_new();
+    rc = report ? remove_with_drives(cloud, (uint32_t)node, force, report, err)
+                : error_set(err, -ENOMEM, "no memory");
+    if (rc == 0)
+        *ret_answer = json_incref(report);
+    json_decref(report);
+    return rc;
 }

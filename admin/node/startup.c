@@ -15,6 +15,7 @@
 #include "cluster/credential_lease.h"
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
+#include "cluster/drives/erase.h"
 #include "cluster/drives/healing.h"
 #include "cluster/drives/layout.h"
 #include "admin/lost.h"
@@ -176,6 +177,7 @@ static const struct part {
     {"caches and event queues", .platform = PLATFORM_OPEN_CACHES},
     {"the drives", .start = cloud_devices_open},
     {"copying the records", .start_quietly = cloud_copy_start},
+    {"erasing removed drives", .start_quietly = erase_resume},
     {"the storage policies", .start_quietly = become_operable},
     {"the services", .platform = PLATFORM_SERVE},
     {"added policies", .start_quietly = offer_policies},

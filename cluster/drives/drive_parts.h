@@ -6,6 +6,15 @@
 #include "cluster/cloud_private.h"
 #include "cluster/drives/stop.h"
 
+/* See erase.c. */
+struct erasure {
+    bool running;
+    bool untold; /* No caller has had the result yet. */
+    uint16_t drive;
+    int rc;
+    struct error failure;
+};
+
 /* See healing.h and recover.h. */
 struct healing {
     struct periodic settings_job, replace_job, count_job;
@@ -19,6 +28,8 @@ struct healing {
     /* A scan of nodes without surveys can take far longer than one call of ok-to-stop. */
     struct stop_inquiry stop_inquiry;
     int64_t stop_inquiry_ms;
+
+    struct erasure erasure;
 };
 
 /* What this node has told of an object ring that moves. */

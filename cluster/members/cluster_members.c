@@ -176,28 +176,29 @@ static bool answers(const struct cloud *cloud, uint32_t node)
     return false;
 }
 
-int cluster_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+int cluster_check_removal(struct cloud *cloud, uint32_t node, struct error *err)
 {
-    const json_t *named = json_object_get(request, "node");
-    json_int_t    node = named ? json_integer_value(named) : cloud->plan->node_id;
-
-    (void)ret_answer;
-    if (node <= 0 || node > UINT32_MAX)
-        return error_set(err, -E_SYNTAX, "give a node id");
     if (!cloud->plan->stored)
         return error_set(err, -E_CONFLICT, "this cluster has a static configuration; edit its [node] sections");
-    if ((uint32_t)node == cloud->plan->control_node && !cloud->plan->etcd.members)
-        return error_set(err, -E_CONFLICT, "node %u holds the control store", (uint32_t)node);
-    int rc = cluster_check_unused(cloud, (uint32_t)node, RING_NONE, err);
-    if (rc == 0 && (uint32_t)node == cloud->plan->node_id)
+    if (node == cloud->plan->control_node && !cloud->plan->etcd.members)
+        return error_set(err, -E_CONFLICT, "node %u holds the control store", node);
+    int rc = cluster_check_unused(cloud, node, RING_NONE, err);
+    if (rc == 0 && node == cloud->plan->node_id)
         rc = cluster_holds_nothing(cloud, RING_NONE, err);
-    else if (rc == 0 && answers(cloud, (uint32_t)node))
-        rc = error_set(err, -E_CONFLICT, "node %u is up; run 'ringstack cluster leave' there", (uint32_t)node);
-    const char *address = cloud_node_address(cloud->plan, (uint32_t)node);
-    const Rs__ClusterNode *record = record_of(cloud->plan, (uint32_t)node);
-    if (rc == 0 && address && cloud->plan->etcd_own && (cloud->plan->control || !record || (record->roles & NODE_CONTROL)))
+    else if (rc == 0 && answers(cloud, node))
+        rc = error_set(err, -E_CONFLICT, "node %u is up; run 'ringstack cluster leave' there", node);
+    return rc;
+}
+
+int cluster_remove(struct cloud *cloud, uint32_t node, struct error *err)
+{
+    const char *address = cloud_node_address(cloud->plan, node);
+    const Rs__ClusterNode *record = record_of(cloud->plan, node);
+    int rc = 0;
+
+    if (address && cloud->plan->etcd_own && (cloud->plan->control || !record || (record->roles & NODE_CONTROL)))
         rc = cluster_etcd_remove(cloud, address, err);
-    return rc ? rc : members_remove(cloud->control, (uint32_t)node, err);
+    return rc ? rc : members_remove(cloud->control, node, err);
 }
 
 /* --- Following. --- */

@@ -63,9 +63,9 @@ WAITS int members_settings(struct control *control, const Rs__ClusterSettings *s
 WAITS int members_token(struct env *env, struct control *control, uint32_t seconds, uint32_t roles, char ret_secret[2 * TOKEN_SECRET_BYTES + 1], struct error *err);
 WAITS int members_check_token(struct env *env, struct control *control, const char *secret, uint32_t roles, struct error *err);   /* -E_UNAUTHORIZED */
 
-/* POST /cluster/remove {"node": N}, without it the one that is asked: a machine that holds nothing of the rings is no member any more.
- * -EBUSY: it does; -EAGAIN: it may soon be gone; -E_CONFLICT: it never can. */
-WAITS int cluster_remove(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
+/* May this machine stop being a member? -EBUSY: the rings use it; -EAGAIN: it soon may; -E_CONFLICT: it never can. */
+WAITS int cluster_check_removal(struct cloud *cloud, uint32_t node, struct error *err);
+WAITS int cluster_remove(struct cloud *cloud, uint32_t node, struct error *err);   /* After that check. */
 /* Do the rings put nothing on this drive; or, with RING_NONE, on any of this node? They are read from the store: those of this process may be
  * older, or not there yet. -EBUSY: they do. */
 WAITS int cluster_check_unused(struct cloud *cloud, uint32_t node, uint16_t device, struct error *err);
