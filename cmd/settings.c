@@ -200,7 +200,7 @@ static const struct setting settings[] = {
     {"nbd-listen", KEY, "address of the [NBD listener](../operations/security.md#nbd-access)", TEXT(P.nbd_listen, "ADDR", NULL),
      .shown = "`127.0.0.1`, or `listen` with `nbd-ca`"},
     {"nbd-credentials", KEY, "require NBD clients on TCP to use the [export name with a credential](../operations/security.md#nbd-access)",
-     SWITCH(nbd_credentials, false), .shown = "`true` in a new cluster without `nbd-ca`", .more = "Set it alike on all proxies"},
+     SWITCH(nbd_credentials, false), .shown = "Without `nbd-ca`: `true` in a new cluster, or if `nbd-listen` is not the loopback", .more = "Set it alike on all proxies"},
     {"nbd-ca", DEV, "require NBD clients on TCP to present a certificate from this CA (PEM)", TEXT(P.nbd_ca, "FILE", NULL), .more = "Requires `tls-cert`"},
 
     {"host-name", KEY, "unique name of this compute host", TEXT(P.host_name, "NAME", NULL), .shown = "the name it joined with, or the machine's",

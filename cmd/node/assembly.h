@@ -135,7 +135,8 @@ WAITS void cloud_drain(struct cloud *cloud);
 
 /* cloud_nbd.c */
 WAITS int cloud_nbd_start(struct cloud *cloud, struct error *err);
-bool cloud_nbd_credentials(const struct cloud *cloud); /* Do clients over TCP need them? */
+bool cloud_nbd_credentials(const struct cloud *cloud);        /* Do clients over TCP need them? */
+bool cloud_nbd_credentials_chosen(const struct cloud *cloud); /* Wherever the server listens? */
 /* For rpc_tcp_options.stream: the disks of a guest on a compute host that is no proxy. The tag is its server's id. */
 void cloud_nbd_stream(void *cloud, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
                       const uint8_t tag[16]);

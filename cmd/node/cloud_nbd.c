@@ -1,7 +1,7 @@
 /* cmd/node/cloud_nbd.c - the NBD server of a proxy: where it listens, and who may come in.
  *
- * Over TCP a client shows a certificate of 'nbd-ca', or a credential in the export's name, or in older clouds nothing. Without a CA the port
- * is therefore open to this machine only, unless the operator says otherwise. A guest gets the disks of its own server and no others. */
+ * Over TCP a client shows a certificate of 'nbd-ca', or a credential in the export's name, or on the loopback of some clouds nothing. Without a CA
+ * the port is open to this machine only, unless the operator says otherwise. A guest gets the disks of its own server and no others. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/un.h>
@@ -9,10 +9,12 @@
 #include "base/attention.h"
 #include "base/log.h"
 #include "cluster/members/access.h"
+#include "cluster/readiness.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
+#include "control/barrier.h"
 
-enum { LOOK_MS = 50, HOST_TEXT_MAX = 256 };
+enum { LOOK_MS = 50, HOST_TEXT_MAX = 256, RECHECK_MS = 1000 };
 
 static int load_tls(struct cloud *cloud, struct nbd_options *options, struct error *err)
 {
@@ -28,11 +30,24 @@ static int load_tls(struct cloud *cloud, struct nbd_options *options, struct err
     return rc;
 }
 
-bool cloud_nbd_credentials(const struct cloud *cloud)
+bool cloud_nbd_credentials_chosen(const struct cloud *cloud)
 {
     if (cloud->plan->nbd_access != NBD_AS_CLUSTER)
         return cloud->plan->nbd_access == NBD_CREDENTIALS;
     return cloud->members->settings && cloud->members->settings->nbd_credentials && !cloud->plan->nbd_ca;
+}
+
+static bool is_loopback(const char *host)
+{
+    return (strncmp(host, "127.", 4) == 0 && !host[strspn(host, "0123456789.")]) || strcmp(host, "::1") == 0 || strcmp(host, "localhost") == 0;
+}
+
+bool cloud_nbd_credentials(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    return cloud_nbd_credentials_chosen(cloud) ||
+           (plan->nbd_access == NBD_AS_CLUSTER && !plan->nbd_ca && plan->nbd_listen && !is_loopback(plan->nbd_listen));
 }
 
 int cloud_nbd_guest(struct cloud *cloud, const struct conn *conn, char ret_server[UUID_TEXT_MAX], struct error *err)
@@ -102,29 +117,66 @@ WAITS static int check_not_taken(struct cloud *cloud, const struct nbd_export *e
     return rc;
 }
 
+static int check_name(struct cloud *cloud, const struct nbd_client *client, struct slice name, bool *ret_read_only, struct error *err)
+{
+    if (client->way != NBD_BY_TCP || cinder_name_holds(cloud->services->cinder, name, client->resumed, ret_read_only))
+        return 0;
+    return error_set(err, -EACCES, "use the export name from the connection info of an attachment that still exists");
+}
+
+static bool is_current(const struct cloud *cloud)
+{
+    return !cloud->barrier || readiness_current(cloud);
+}
+
+/* A name may just have been made or ended through another proxy. Without the control store, what is known here counts. */
+WAITS static void catch_up(struct cloud *cloud)
+{
+    int64_t now = env_now(cloud->env);
+
+    if (cloud->barrier && is_current(cloud))
+        (void)barrier_wait(cloud->barrier, now, now + BARRIER_PATIENCE_MS * NS_PER_MS);
+}
+
 WAITS static int find(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err)
 {
-    struct cloud  *cloud = ctx;
-    const uint8_t *mark = name.size ? memchr(name.data, NBD_CREDENTIAL_MARK, name.size) : NULL;
-    struct slice   id = mark ? slice_of(name.data, (size_t)(mark - name.data)) : name;
+    struct cloud *cloud = ctx;
+    struct slice  credential = name, id = slice_cut(&credential, NBD_CREDENTIAL_MARK);
+    bool          read_only = false;
 
     if (client->way == NBD_BY_HOST || client->guest || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
         return find_for_guest(cloud, client, id, ret, err);
-    if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud) &&
-        !(mark && cinder_credential_holds(cloud->services->cinder, id, slice_from(name, id.size + 1))))
-        return error_set(err, -EACCES, "use the export name from the volume's connection info, which has a credential");
-    int rc = find_disk(cloud, id, ret, err);
-    if (rc == 0 && client->resumed && !ret->multiattach && !ret->read_only)
+    if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud))
+        catch_up(cloud);
+    int rc = check_name(cloud, client, name, &read_only, err);
+    if (rc == 0)
+        rc = find_disk(cloud, id, ret, err);
+    if (rc)
+        return rc;
+    ret->read_only |= read_only;
+    if (client->resumed && !ret->multiattach && !ret->read_only)
         rc = check_not_taken(cloud, ret, err);
     if (rc == 0 && ret->multiattach) {
         char server[UUID_TEXT_MAX];
 
         if (client->way == NBD_BY_TCP)   /* It takes the volume from nobody. */
-            return 0;
+            return check_name(cloud, client, name, &read_only, err);
         if (cloud->services->nova && !client->relayed && cloud_nbd_guest(cloud, client->conn, server, NULL) == 0)   /* A guest that runs as root. */
             return find_for_guest(cloud, client, id, ret, err);
     }
-    return rc == 0 && cloud->services->nova ? nova_disk_turn(cloud->services->nova, ret, err) : rc;
+    if (rc == 0 && cloud->services->nova)
+        rc = nova_disk_turn(cloud->services->nova, ret, err);
+    return rc ? rc : check_name(cloud, client, name, &read_only, err);   /* A detach during the waits has missed this connection. */
+}
+
+/* A user's access can also lapse with time, which proves nothing while the control store is away. */
+static int recheck_names(void *ctx)
+{
+    struct cloud *cloud = ctx;
+
+    if (cloud->services->cinder && is_current(cloud))
+        cinder_end_void_connections(cloud->services->cinder);
+    return 0;
 }
 
 void cloud_nbd_stream(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential, const uint8_t tag[16])
@@ -173,5 +225,7 @@ int cloud_nbd_start(struct cloud *cloud, struct error *err)
     rc = nbd_start(&options, &cloud->services->nbd, err);
     if (rc == 0)
         cinder_set_nbd(cloud->services->cinder, cloud->services->nbd);
+    if (rc == 0 && cloud_nbd_credentials(cloud) && cloud_every(cloud, "nbd.recheck", recheck_names, RECHECK_MS, 0) != 0)
+        return error_set(err, -ENOMEM, "no memory");
     return rc ? rc : cloud_relay_start(cloud, adopt, err);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/upgraded.h"
+#include "cluster/version.h"
 #include "proxy/block/api/backups.h"
 
 /* Where hypervisors find the NBD server, as cloud_nbd.c has it listen; NULL: where clients find this one. */
@@ -18,12 +19,18 @@ static bool all_lock_jobs(void *cloud)
     return upgraded_all_have(cloud, NODE_RESTORES_ALONE);   /* Of the same release. */
 }
 
+static bool all_upgraded(void *cloud)
+{
+    return cluster_at_least(cloud, RELEASE_0_6);
+}
+
 int cloud_volumes_start(struct cloud *cloud, struct error *err)
 {
     struct cinder_options options = {
         .env = cloud->env, .control = cloud->control, .identity = cloud->services->identity, .disks = cloud->services->disks,
         .policies = cloud->plan->policies, .policy_count = cloud->plan->policy_count,
         .objects = cloud->services->objects, .nbd_host = nbd_host(cloud->plan), .nbd_port = cloud_port(cloud->plan, RANK_NBD),
+        .nbd_was_open = !cloud_nbd_credentials_chosen(cloud), .all_upgraded = all_upgraded, .ctx = cloud,
     };
     int rc = cloud_nbd_credentials(cloud) ? cloud_secret(cloud, "cloud/nbd-secret", &options.nbd_secret, err) : 0;
     if (rc == 0)

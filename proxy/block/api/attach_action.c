@@ -26,11 +26,29 @@ static int roll_back(struct rest_call *call, const char *from)
     if (volume == NULL || strcmp(volume->status, from) != 0 || attachment_check(call, volume, NULL))
         return call->status;
     volume->status = attachment_volume_status(call->mirror, volume, NULL);
+    if (volume->n_attachments == 0)
+        connection_end_all(volume);
     return cinder_volume_put(call, record, volume);
 }
 
 static int unreserve(struct rest_call *call) { return roll_back(call, "attaching"); }
 static int roll_detaching(struct rest_call *call) { return roll_back(call, "detaching"); }
+
+static int terminate(struct rest_call *call)
+{
+    const struct mirror_record *record;
+    Rs__CinderVolume           *volume = cinder_volume_copy(call, &record);
+
+    if (volume == NULL)
+        return call->status;
+    if (strcmp(volume->status, "attaching") == 0) {
+        if (attachment_check(call, volume, NULL))
+            return call->status;
+        volume->status = attachment_volume_status(call->mirror, volume, NULL);
+    }
+    connection_end_client(call, volume, json_object_get(call->body, "connector"));
+    return cinder_volume_put(call, record, volume);
+}
 
 static int begin_detaching(struct rest_call *call)
 {
@@ -86,6 +104,7 @@ static int attach(struct rest_call *call)
     a.attachment->host = rest_str(call, host);
     a.attachment->mountpoint = rest_text(call, "mountpoint");
     a.attachment->status = "attached";
+    connection_bind(a.volume, a.attachment);
     a.attachment->attached_at = rest_now_us(call);
     if (a.volume->readonly[0] == '\0')
         a.volume->readonly = "False";
@@ -106,7 +125,11 @@ static int detach(struct rest_call *call)
     a.record = mirror_get(call->mirror, ATTACHMENT, id[0] || !a.volume->n_attachments ? id : a.volume->attachments[0]);
     if (a.record && strcmp(ATTACHMENT_OF(a.record)->volume_id, a.volume->id) != 0)
         return rest_fail(call, 400, "Invalid input received: Mismatched volume and attachment");
+    if (json_object_size(json_object_get(call->body, "connector")))
+        connection_end_client(call, a.volume, json_object_get(call->body, "connector"));
     if (a.record == NULL) {   /* Not attached at all, or no more. */
+        if (a.volume->n_attachments == 0)
+            connection_end_all(a.volume);
         if (rest_is_word("attaching in-use detaching reserved", slice_str(a.volume->status)))
             a.volume->status = attachment_volume_status(call->mirror, a.volume, NULL);
         return cinder_volume_put(call, a.volume_record, a.volume);
@@ -117,14 +140,27 @@ static int detach(struct rest_call *call)
 
 static int initialize(struct rest_call *call)
 {
-    const struct mirror_record *record = rest_find(call, VOLUME, call->param[0], "Volume");
+    const struct cinder        *cinder = cinder_of(call);
+    const struct mirror_record *record;
+    Rs__CinderVolume           *volume = cinder_volume_copy(call, &record);
     const json_t               *connector = json_object_get(call->body, "connector");
+    const char                 *grant = NULL;
 
-    if (record == NULL)
+    if (volume == NULL)
         return call->status;
-    if (strcmp(VOLUME_OF(record)->status, "maintenance") == 0)
+    if (!credential_allowed(cinder, &call->who, volume))
+        return rest_fail(call, 403, "Policy doesn't allow " CINDER_CONNECT_ACTION " to be performed.");
+    if (strcmp(volume->status, "maintenance") == 0)
         return rest_fail(call, 400, "Invalid volume: The volume connection cannot be initialized in maintenance mode.");
-    json_t *info = connection_json(call, VOLUME_OF(record), strcmp(VOLUME_OF(record)->readonly, "True") == 0 ? "ro" : "rw");
+    if (cinder->options.nbd_secret) {
+        if (credential_own_names(cinder))
+            grant = connection_add(call, volume, connector);
+        else
+            volume->shared_name_ended = false;
+        if (call->status || cinder_volume_put(call, record, volume))
+            return call->status;
+    }
+    json_t *info = connection_json(call, volume, grant, strcmp(volume->readonly, "True") == 0 ? "ro" : "rw");
     json_object_set_new(info, "enforce_multipath", json_boolean(json_is_true(json_object_get(connector, "enforce_multipath"))));
     return rest_answer_one(call, "connection_info", info);
 }
@@ -150,7 +186,7 @@ static const struct rest_route routes[] = {
     { "volume:begin_detaching", ACTION, POLICY_MEMBER, begin_detaching, 202, "os-begin_detaching", NULL, 0, 0 },
     { "volume:roll_detaching", ACTION, POLICY_MEMBER, roll_detaching, 202, "os-roll_detaching", NULL, 0, 0 },
     { "volume:initialize_connection", ACTION, POLICY_MEMBER, initialize, 200, "os-initialize_connection", &initialize_body, 0, 0 },
-    { "volume:terminate_connection", ACTION, POLICY_MEMBER, unreserve, 202, "os-terminate_connection", &terminate_body, 0, 0 },
+    { "volume:terminate_connection", ACTION, POLICY_MEMBER, terminate, 202, "os-terminate_connection", &terminate_body, 0, 0 },
     { "volume:force_detach", ACTION, POLICY_ADMIN, detach, 202, "os-force_detach", &force_body, 0, 0 },
 };
 const struct rest_routes cinder_attach_routes = { routes, REST_COUNT(routes) };

@@ -43,6 +43,7 @@ void cinder_volume_detach(struct rest_call *call, Rs__CinderVolume *volume)
     for (size_t i = 0; i < volume->n_attachments; i++)
         txn_drop(call->txn, CONTROL_DELETE, "attachment/%s", volume->attachments[i]);
     volume->n_attachments = 0;
+    connection_end_all(volume);
     while ((r = mirror_owned(call->mirror, TRANSFER, volume->project_id, r)) != NULL)
         if (strcmp(MIRROR_MESSAGE(r, Rs__CinderTransfer)->volume_id, volume->id) == 0)
             txn_replace(call->txn, r, NULL);
@@ -80,6 +81,8 @@ int attachment_add(struct rest_call *call, struct attaching *a, const char *inst
     attachment->mode = rest_str(call, mode);
     attachment->status = "reserved";
     attachment->created_at = rest_now_us(call);
+    attachment->own_name = credential_own_names(cinder_of(call));
+    a->volume->shared_name_ended |= attachment->own_name;
     if (n)
         memcpy(list, a->volume->attachments, n * sizeof *list);
     list[n] = attachment->id;
@@ -122,6 +125,7 @@ int attachment_drop(struct rest_call *call, struct attaching *a)
         if (strcmp(a->volume->attachments[i], a->attachment->id) != 0)
             a->volume->attachments[kept++] = a->volume->attachments[i];
     a->volume->n_attachments = kept;
+    connection_end_attachment(a->volume, a->attachment);
     cinder_status_set_use(a->volume, attachment_volume_status(call->mirror, a->volume, NULL));
     txn_replace(call->txn, a->record, NULL);
     return cinder_volume_put(call, a->volume_record, a->volume);
@@ -139,13 +143,14 @@ static const char *own_host(struct rest_call *call)
 }
 
 /* As libvirt's network disks have it: the export's name, and where its servers are. */
-json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, const char *mode)
+json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, const char *grant, const char *mode)
 {
     const struct cinder_options *options = &cinder_of(call)->options;
+    const char                  *name = credential_allowed(cinder_of(call), &call->who, volume) ? credential_name(call, volume, grant) : NULL;
     char                         port[8];
 
     snprintf(port, sizeof port, "%u", options->nbd_port);
-    return json_pack("{s:s, s:{s:s, s:[s], s:[s], s:s, s:s, s:b, s:b, s:n}}", "driver_volume_type", CINDER_PROTOCOL, "data", "name", connection_name(call, volume),
+    return json_pack("{s:s, s:{s:s*, s:[s], s:[s], s:s, s:s, s:b, s:b, s:n}}", "driver_volume_type", CINDER_PROTOCOL, "data", "name", name,
                      "hosts", options->nbd_host ? options->nbd_host : own_host(call), "ports", port, "volume_id", volume->id,
                      "access_mode", strcmp(mode, "ro") == 0 ? "ro" : "rw", "discard", 1, "encrypted", 0, "qos_specs");
 }

@@ -31,9 +31,25 @@ int attachment_check(struct rest_call *call, const Rs__CinderVolume *volume, con
 /* Both into the transaction. With 'settle' the volume gets the status that follows from its attachments. */
 int attachment_put(struct rest_call *call, struct attaching *a, bool settle);
 int attachment_drop(struct rest_call *call, struct attaching *a);
-/* What a hypervisor needs to reach the volume: {"driver_volume_type": "nbd", "data": {...}}. 'mode': "ro" or anything else. */
-json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, const char *mode);
-const char *connection_name(struct rest_call *call, const Rs__CinderVolume *volume);   /* Of its export: credential.c. */
+/* What a hypervisor needs to reach the volume: {"driver_volume_type": "nbd", "data": {...}}. 'mode': "ro" or anything else.
+ * The export's name is that of 'grant', and is left out unless credential_allowed(). */
+json_t *connection_json(struct rest_call *call, const Rs__CinderVolume *volume, const char *grant, const char *mode);
+
+/* --- NBD names (credential.c). --- */
+bool credential_allowed(const struct cinder *cinder, const struct identity_context *who, const Rs__CinderVolume *volume);
+bool credential_own_names(const struct cinder *cinder);   /* Does every proxy know the names of grants? */
+/* The caller's name for 'grant', which is the ID of an attachment or a connection. NULL gives the volume's shared name. */
+const char *credential_name(struct rest_call *call, const Rs__CinderVolume *volume, const char *grant);
+
+/* --- Connections (connection.c). These change a copy of the volume, which the caller puts. --- */
+/* Its ID. A client that asks again before os-attach gets the same. NULL: the call failed. */
+const char *connection_add(struct rest_call *call, Rs__CinderVolume *volume, const json_t *connector);
+/* Gives the new attachment the waiting connection of its host, or else the newest one. */
+void connection_bind(Rs__CinderVolume *volume, const Rs__CinderAttachment *attachment);
+void connection_end_all(Rs__CinderVolume *volume);
+void connection_end_client(struct rest_call *call, Rs__CinderVolume *volume, const json_t *connector);   /* An empty one: all. */
+/* After the attachment has left the volume's list. The last one takes all connections along. */
+void connection_end_attachment(Rs__CinderVolume *volume, const Rs__CinderAttachment *attachment);
 
 extern const struct rest_routes cinder_attachment_routes, cinder_attach_routes, cinder_transfer_routes;
 

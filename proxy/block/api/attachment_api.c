@@ -28,7 +28,8 @@ static json_t *attachment_json(struct rest_call *call, const Rs__CinderAttachmen
         json_object_set_new(object, "attached_at", json_string(""));
     json_object_set_new(object, "detached_at", json_string(""));
     if (a->connector[0] && volume) {
-        json_t *connection = connection_json(call, volume, a->mode);
+        bool    own_name = a->own_name || (a->held && credential_own_names(cinder_of(call)));
+        json_t *connection = connection_json(call, volume, own_name ? a->id : NULL, a->mode);
         json_object_update(info, json_object_get(connection, "data"));
         json_object_set(info, "driver_volume_type", json_object_get(connection, "driver_volume_type"));
         json_object_set_new(info, "attachment_id", json_string(a->id));
@@ -88,6 +89,8 @@ static int connect(struct rest_call *call, struct attaching *a)
         free(text);
         return rest_fail(call, 400, "Invalid input received: a connector has up to %d bytes.", CONNECTOR_BYTES_MAX);
     }
+    if (strcmp(a->attachment->status, "reserved") == 0)   /* It has given out no name yet. */
+        a->attachment->own_name = credential_own_names(cinder_of(call));
     a->attachment->connector = rest_str(call, text);
     free(text);
     if (strcmp(a->attachment->mode, "null") == 0)

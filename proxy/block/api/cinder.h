@@ -21,6 +21,9 @@ struct cinder_options {
     const char            *nbd_host;       /* Where hypervisors find volumes; NULL: where clients find this service. */
     uint16_t               nbd_port;
     const char            *nbd_secret;     /* For credentials in the names of exports; NULL: names are ids. Borrowed. */
+    bool                   nbd_was_open;   /* Under release 0.5 these settings made names ids. */
+    bool                 (*all_upgraded)(void *ctx);   /* Do all nodes run release 0.6 or later? NULL: yes. */
+    void                  *ctx;
 };
 /* Makes the default volume type when there is none, and starts the agents. */
 WAITS int  cinder_start(const struct cinder_options *options, struct cinder **ret_cinder, struct error *err);
@@ -31,8 +34,10 @@ WAITS void cinder_handle(void *cinder, struct http_request *rq);   /* An http_ha
 /* For the NBD server: exports are volumes, by their ids. -ENOENT; -EBUSY: it is just being made, deleted or reverted. */
 WAITS int cinder_find(void *cinder, struct slice name, struct nbd_export *ret, struct error *err);
 WAITS int cinder_names(void *cinder, struct arena *arena, struct slice **ret_names, uint32_t *ret_count);
-/* Is this what connection info has behind the volume's id? */
-bool cinder_credential_holds(struct cinder *cinder, struct slice volume_id, struct slice credential);
+/* May a client over TCP use this export name now? 'goes_on': it is connected already. */
+bool cinder_name_holds(struct cinder *cinder, struct slice name, bool goes_on, bool *ret_read_only);
+/* Ends the connections whose names no longer hold. A change of a volume does that by itself, but not that of a user. */
+void cinder_end_void_connections(struct cinder *cinder);
 
 /* Where volumes get images, as soon as there is such a service; borrowed until cinder_stop(). */
 void cinder_set_images(struct cinder *cinder, const struct cinder_images *images);

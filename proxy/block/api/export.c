@@ -54,12 +54,29 @@ static void limit_volume(struct cinder *cinder, const struct mirror_record *reco
     nbd_set_limits(cinder->nbd, &disk, &limits);
 }
 
+/* --- Changes reach open connections. --- */
+
+static bool name_holds(void *cinder, struct slice name)
+{
+    return cinder_name_holds(cinder, name, true, &(bool) { false });
+}
+
+void cinder_end_void_connections(struct cinder *cinder)
+{
+    if (cinder->nbd && cinder->options.nbd_secret)
+        nbd_revoke(cinder->nbd, NULL, name_holds, cinder);
+}
+
 static void on_change(void *ctx, const char *key)
 {
     struct cinder              *cinder = ctx;
     struct mirror              *mirror = &cinder->rest.mirror;
     const struct mirror_record *record = key ? mirror_find(mirror, VOLUME, key) : NULL;
 
+    if (record && cinder->options.nbd_secret) {
+        struct disk_id disk = disk_id_of(VOLUME_OF(record)->id);
+        nbd_revoke(cinder->nbd, &disk, name_holds, cinder);
+    }
     if (record)
         limit_volume(cinder, record);
     else if (key == NULL || strncmp(key, "type/", 5) == 0 || strncmp(key, "qos/", 4) == 0)

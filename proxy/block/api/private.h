@@ -30,6 +30,7 @@ enum cinder_kind { VOLUME = BIN_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVIC
 #define CINDER_VENDOR "Ringstack"
 #define CINDER_BACKEND "ringstack"
 #define CINDER_PROTOCOL "nbd"
+#define CINDER_CONNECT_ACTION "volume:connect"   /* To see and to use an NBD name. */
 #define CINDER_SPEC_ENCRYPTED "capabilities:ringstack_encrypted"   /* See encryption_api.c. */
 #define CINDER_NO_COMPRESSION "Invalid input received: encrypted data cannot be compressed, so a type cannot have both."
 

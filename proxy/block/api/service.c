@@ -290,6 +290,7 @@ static const struct rest_routes *const more_routes[] = {
 
 static const struct rest_privilege privileges[] = {
     { "volume_extension:volume_actions:upload_public", POLICY_ADMIN },
+    { CINDER_CONNECT_ACTION, POLICY_MEMBER },
     { 0 }
 };
 

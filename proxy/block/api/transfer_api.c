@@ -163,6 +163,7 @@ static int accept(struct rest_call *call)
         return call->status;
     volume->project_id = rest_str(call, call->project);
     volume->user_id = rest_str(call, call->who.user_id);
+    connection_end_all(volume);
     volume->status = "available";
     cinder_volume_put(call, r, volume);
     txn_replace(call->txn, record, NULL);

@@ -256,7 +256,7 @@ void nbd_request_run(void *request)
 
     if (rc == 0 && command->limited)
         rc = nbd_throttle_wait(&r->connection->shared->throttle, env, command->write, r->held);
-    if (r->connection->gone)
+    if (r->connection->gone || r->connection->revoked)
         rc = -ECANCELED;
     if (rc == 0)
         rc = command->run(r, &err);

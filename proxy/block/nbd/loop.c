@@ -103,7 +103,7 @@ void nbd_connection_return(struct nbd_connection *c)
         conn_attach(c->conn, c->env);
     }
     c->loop = NULL;
-    c->ending = false;
+    c->ending = c->revoked = false;
     if (c->server->stopping) /* The stop may have missed it on its way. */
         conn_shutdown(c->conn);
 }
@@ -137,7 +137,7 @@ struct order {
     struct worker_job job; /* First. */
     struct nbd_loop *loop;
     struct disk_id id;
-    bool reconnect; /* Else new limits. */
+    enum { ORDER_LIMITS, ORDER_RECONNECT, ORDER_REVOKE } kind;
     struct nbd_limits limits;
 };
 
@@ -145,13 +145,13 @@ static void carry_out(const struct order *order)
 {
     struct nbd_disk *disk = disk_find(order->loop, &order->id);
 
-    if (!order->reconnect) {
+    if (order->kind == ORDER_LIMITS) {
         if (disk)
             nbd_throttle_set(&disk->throttle, &order->limits);
         return;
     }
     for (struct nbd_connection *c = LIST_FIRST(&order->loop->connections); c; c = LIST_NEXT(c, in_loop))
-        if (disk && c->shared == disk)
+        if (order->kind == ORDER_REVOKE ? c->revoked : disk && c->shared == disk)
             nbd_connection_end(c);
 }
 
@@ -186,7 +186,8 @@ static void send_order(struct nbd_server *server, struct order order)
         env_post(order.loop->env, &copy->job);
         return;
     }
-    log_warn("nbd.dropped", "why=%s", error_name(-ENOMEM)); /* Its clients connect again, which does both. */
+    log_warn("nbd.dropped", "why=%s",
+             error_name(-ENOMEM)); /* Its clients connect again, which does the same. */
     for (; c; c = next_to(LIST_NEXT(c, in_server), &order.id))
         task_cancel(c->task);
 }
@@ -202,7 +203,22 @@ void nbd_reconnect(struct nbd_server *server, const struct disk_id *id)
     for (struct nbd_connection *c = next_to(LIST_FIRST(&server->connections), id); c;
          c = next_to(LIST_NEXT(c, in_server), id))
         c->ending = true;
-    send_order(server, (struct order){.id = *id, .reconnect = true});
+    send_order(server, (struct order){.id = *id, .kind = ORDER_RECONNECT});
+}
+
+/* The name of a connection does not change while it is at its disk's loop. */
+void nbd_revoke(struct nbd_server *server, const struct disk_id *id,
+                bool (*holds)(void *ctx, struct slice name), void *ctx)
+{
+    for (struct nbd_connection *c = LIST_FIRST(&server->connections); c; c = LIST_NEXT(c, in_server)) {
+        if (!c->loop || c->client.way != NBD_BY_TCP || c->revoked || (id && !same_disk(&c->id, id)) ||
+            holds(ctx, slice_of(c->shake.name.bytes, c->shake.name.size)))
+            continue;
+        char name[NBD_EXPORT_NAME_MAX + 1];
+        log_info("nbd.revoked", "peer=%s export=\"%s\"", c->client.peer, nbd_logged_name(c, name));
+        c->revoked = c->ending = true;
+        send_order(server, (struct order){.id = c->id, .kind = ORDER_REVOKE});
+    }
 }
 
 uint64_t nbd_count_requests(const struct nbd_server *server, const struct disk_id *id)

@@ -76,6 +76,8 @@ uint16_t nbd_port(const struct nbd_server *server);   /* Of TCP; 0: none. */
 void nbd_set_limits(struct nbd_server *server, const struct disk_id *disk, const struct nbd_limits *limits);
 /* Ends the connections to a disk once their requests are answered. Clients that connect anew learn what changed: its size. */
 void nbd_reconnect(struct nbd_server *server, const struct disk_id *disk);
+/* Ends the TCP connections to a disk (NULL: to any) whose export name 'holds' denies. Their requests that have not begun are dropped. */
+void nbd_revoke(struct nbd_server *server, const struct disk_id *disk, bool (*holds)(void *ctx, struct slice name), void *ctx);
 uint32_t nbd_connections(const struct nbd_server *server, const struct disk_id *disk);   /* Open now. */
 WAITS struct nbd_server *nbd_stop(struct nbd_server *server, int64_t deadline);   /* Requests in flight end; accepts NULL. */
 

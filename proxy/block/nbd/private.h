@@ -81,6 +81,7 @@ struct nbd_connection {
     uint32_t               project;    /* Of its export; 0: it has named none. */
     bool                   evicted;
     atomic_bool            ending;     /* It is to read no more requests. */
+    atomic_bool            revoked;    /* Nor to begin any that it has read. */
     atomic_bool            resuming;   /* Its relay has yet to learn the disk's new epoch. */
 
     LIST_ENTRY(nbd_connection) in_loop;
