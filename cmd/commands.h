@@ -17,6 +17,7 @@ int cmd_top(int argc, char **argv);
 int cmd_usage(int argc, char **argv);
 int cmd_login(int argc, char **argv);
 int cmd_project(int argc, char **argv);
+int cmd_user(int argc, char **argv);
 int cmd_target(int argc, char **argv);
 int cmd_protect(int argc, char **argv);
 int cmd_replication(int argc, char **argv);

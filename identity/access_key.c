@@ -10,6 +10,7 @@
 #include "base/attention.h"
 #include "base/counter.h"
 #include "base/log.h"
+#include "identity/bucket_key.h"
 #include "identity/private.h"
 
 COUNTER(identity_keys_checked, "Access keys looked up.");
@@ -144,6 +145,23 @@ const struct mirror_record *credential_of_access(struct identity *identity, stru
                ? object : NULL;
 }
 
+const Rs__IdentityCredential *credential_of_id(struct identity *identity, const char *id)
+{
+    const struct mirror_record *record = id[0] ? mirror_get(&identity->model, MODEL_CREDENTIAL, id) : NULL;
+
+    return record ? MIRROR_MESSAGE(record, Rs__IdentityCredential) : NULL;
+}
+
+int access_key_admit(struct identity *identity, const char *credential_id, struct identity_context *who)
+{
+    const Rs__IdentityCredential *key = credential_of_id(identity, credential_id);
+
+    if (!key || key->inactive || bucket_key_lost_maker(identity, key))
+        return -E_UNAUTHORIZED;
+    text_copy(who->via_id, sizeof who->via_id, credential_id);
+    return 0;
+}
+
 /* Brings an entry, which may be a new one, up to date with the model. */
 static int refresh(struct identity *identity, struct key_cached *c, struct slice access)
 {
@@ -155,7 +173,9 @@ static int refresh(struct identity *identity, struct key_cached *c, struct slice
     if (rc)
         return rc;
     const Rs__IdentityCredential *record = MIRROR_MESSAGE(object, Rs__IdentityCredential);
-    c->code = c->secret_size && !record->inactive ? resolve(identity, record, &c->context) : -E_UNAUTHORIZED;
+    c->code = c->secret_size ? resolve(identity, record, &c->context) : -E_UNAUTHORIZED;
+    if (c->code == 0)
+        c->code = access_key_admit(identity, record->id, &c->context);
     c->generation = identity->model.generation;
     return 0;
 }

@@ -14,6 +14,7 @@
 #include "base/bytes.h"
 #include "base/gcm.h"
 #include "base/hex.h"
+#include "identity/maker.h"
 #include "identity/private.h"
 
 enum { AAD_MAX = 4 * (2 + IDENTITY_NAME_MAX) };
@@ -177,7 +178,7 @@ uint32_t credential_count(struct identity *identity, const char *user_id)
 }
 
 int credential_create_ec2(struct identity *identity, struct arena *arena, const char *user_id, const char *project_id,
-                          struct slice access, struct slice secret)
+                          const struct maker *maker, struct slice access, struct slice secret)
 {
     Rs__IdentityCredential record = RS__IDENTITY_CREDENTIAL__INIT;
     struct txn      *w = arena_new(arena, struct txn);
@@ -199,6 +200,8 @@ int credential_create_ec2(struct identity *identity, struct arena *arena, const 
     record.project_id = (char *)(uintptr_t)project_id;
     record.type = (char *)(uintptr_t)"ec2";
     record.created_s = env_wall(identity->env) / NS_PER_S;
+    record.maker = (char *)(uintptr_t)(maker ? maker->text : "");
+    record.maker_name = (char *)(uintptr_t)(maker ? maker->name : "");
     int rc = credential_seal(identity, &record, blob, arena);
     explicit_bzero((void *)(uintptr_t)blob.data, blob.size);
     if (rc)
@@ -218,7 +221,7 @@ int identity_create_key(struct identity *identity, const char *user_id, const ch
     struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = credential_create_ec2(identity, &arena, user_id, project_id, access_key, secret);
+    int rc = credential_create_ec2(identity, &arena, user_id, project_id, NULL, access_key, secret);
     arena_done(&arena);
     return rc;
 }

@@ -74,20 +74,32 @@ struct iam_key {
     char    access[IDENTITY_ACCESS_MAX + 1];
     int64_t created_s;              /* Unix; 0: not known. */
     bool    active;
+    /* The rest is filled in by lists, in their arena. */
+    const char  *user_id, *account;
+    const char  *maker, *maker_name;   /* maker.h. Empty: not known. */
+    const char  *bucket;               /* NULL: it is no key for one bucket (bucket_key.h). */
+    struct slice bucket_id;            /* Empty: it is not bound. */
+    bool         handed_over, lost_maker;
 };
+struct maker;
 /* Those of a user for the account, sorted; in the arena. */
 int iam_keys(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
              struct iam_key **ret_keys, uint32_t *ret_count);
+/* The keys of IAM users, in all accounts, that this user made. NULL: that anybody made. */
+int iam_keys_made(struct identity *identity, struct arena *arena, const char *maker_id, struct iam_key **ret_keys,
+                  uint32_t *ret_count);
 uint32_t iam_key_count(struct identity *identity, const char *user_id);   /* For whatever account. */
 /* -E_LIMIT: the user has as many as may be. */
 WAITS int iam_key_create(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
-                         struct iam_key *ret_key, char ret_secret[IAM_SECRET_BYTES]);
+                         const struct maker *maker, struct iam_key *ret_key, char ret_secret[IAM_SECRET_BYTES]);
 /* The same with a given id and secret. -E_CONDITION: somebody has that id. */
 WAITS int iam_key_import(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
-                         const char *access, struct slice secret, struct iam_key *ret_key);
-/* -ENOENT: the user has no such key for the account. */
+                         const struct maker *maker, const char *access, struct slice secret, struct iam_key *ret_key);
+/* -ENOENT: the user has no such key for the account. Activation also gives a key the present bucket of its name;
+ * -EPERM: it has lost its maker. */
 WAITS int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                            struct slice access, bool active);
+WAITS int iam_key_hand_over(struct identity *identity, struct arena *arena, const struct iam_key *key);   /* To its project. */
 WAITS int iam_key_delete(struct identity *identity, const char *user_id, const char *account, struct slice access);
 
 /* --- Temporary credentials. --- */

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 
 #include "base/base64.h"
+#include "identity/bucket_key.h"
+#include "identity/maker.h"
 #include "identity/private.h"
 
 void iam_letters(struct identity *identity, char *out, size_t count)
@@ -39,6 +41,24 @@ static bool is_key_of(const Rs__IdentityCredential *record, const char *user_id,
     return credential_is_ec2(record) && strcmp(record->user_id, user_id) == 0 && strcmp(record->project_id, account) == 0;
 }
 
+static int read_origin(struct identity *identity, struct arena *arena, const Rs__IdentityCredential *record, struct iam_key *ret)
+{
+    const Rs__IdentityCredential *copy = (const Rs__IdentityCredential *)record_copy(arena, &record->base);
+    const char                   *bucket = bucket_key_name(identity, record->user_id);
+
+    ret->bucket = bucket ? arena_str(arena, slice_str(bucket)) : NULL;
+    if (!copy || (bucket && !ret->bucket))
+        return -ENOMEM;
+    ret->user_id = copy->user_id;
+    ret->account = copy->project_id;
+    ret->maker = copy->maker;
+    ret->maker_name = copy->maker_name;
+    ret->bucket_id = bucket && strcmp(bucket, copy->bucket) == 0 ? pb_slice(copy->bucket_id) : SLICE_NONE;
+    ret->handed_over = copy->handed_over;
+    ret->lost_maker = bucket_key_lost_maker(identity, record);
+    return 0;
+}
+
 static int read_key(struct identity *identity, struct arena *arena, const Rs__IdentityCredential *record,
                     struct iam_key *ret)
 {
@@ -54,6 +74,7 @@ static int read_key(struct identity *identity, struct arena *arena, const Rs__Id
         ret->created_s = record->created_s;
         ret->active = !record->inactive;
         json_decref(ec2.json);
+        rc = read_origin(identity, arena, record, ret);
     }
     if (blob.size)
         explicit_bzero((void *)(uintptr_t)blob.data, blob.size);
@@ -85,13 +106,40 @@ int iam_keys(struct identity *identity, struct arena *arena, const char *user_id
     return 0;
 }
 
+static bool is_made_by(struct identity *identity, const Rs__IdentityCredential *record, const char *maker_id)
+{
+    return record->maker[0] && (!maker_id || slice_is(maker_user(slice_str(record->maker)), maker_id)) &&
+           iam_get(identity, record->user_id);
+}
+
+int iam_keys_made(struct identity *identity, struct arena *arena, const char *maker_id, struct iam_key **ret_keys,
+                  uint32_t *ret_count)
+{
+    uint32_t count = 0;
+
+    for (const struct mirror_record *o = identity->model.first[MODEL_CREDENTIAL]; o; o = o->after)
+        count += is_made_by(identity, MIRROR_MESSAGE(o, Rs__IdentityCredential), maker_id);
+    struct iam_key *keys = arena_array(arena, struct iam_key, count + 1);
+    int             rc = keys ? 0 : -ENOMEM;
+    count = 0;
+    for (const struct mirror_record *o = identity->model.first[MODEL_CREDENTIAL]; o && rc == 0; o = o->after)
+        if (is_made_by(identity, MIRROR_MESSAGE(o, Rs__IdentityCredential), maker_id))
+            rc = read_key(identity, arena, MIRROR_MESSAGE(o, Rs__IdentityCredential), &keys[count++]);
+    if (rc)
+        return rc;
+    qsort(keys, count, sizeof *keys, by_access);
+    *ret_keys = keys;
+    *ret_count = count;
+    return 0;
+}
+
 uint32_t iam_key_count(struct identity *identity, const char *user_id)
 {
     return credential_count(identity, user_id);
 }
 
 int iam_key_create(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
-                   struct iam_key *ret_key, char ret_secret[IAM_SECRET_BYTES])
+                   const struct maker *maker, struct iam_key *ret_key, char ret_secret[IAM_SECRET_BYTES])
 {
     uint8_t bytes[30];
 
@@ -104,11 +152,11 @@ int iam_key_create(struct identity *identity, struct arena *arena, const char *u
     explicit_bzero(bytes, sizeof bytes);
     ret_key->created_s = env_wall(identity->env) / NS_PER_S;
     ret_key->active = true;
-    return credential_create_ec2(identity, arena, user_id, account, slice_str(ret_key->access), slice_str(ret_secret));
+    return credential_create_ec2(identity, arena, user_id, account, maker, slice_str(ret_key->access), slice_str(ret_secret));
 }
 
 int iam_key_import(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
-                   const char *access, struct slice secret, struct iam_key *ret_key)
+                   const struct maker *maker, const char *access, struct slice secret, struct iam_key *ret_key)
 {
     if (credential_of_access(identity, slice_str(access)))
         return -E_CONDITION;
@@ -116,7 +164,7 @@ int iam_key_import(struct identity *identity, struct arena *arena, const char *u
         return -E_LIMIT;
     *ret_key = (struct iam_key) { .created_s = env_wall(identity->env) / NS_PER_S, .active = true };
     text_copy(ret_key->access, sizeof ret_key->access, access);
-    return credential_create_ec2(identity, arena, user_id, account, slice_str(access), secret);
+    return credential_create_ec2(identity, arena, user_id, account, maker, slice_str(access), secret);
 }
 
 static const struct mirror_record *find_key(struct identity *identity, const char *user_id, const char *account,
@@ -128,8 +176,10 @@ static const struct mirror_record *find_key(struct identity *identity, const cha
     return object && is_key_of(MIRROR_MESSAGE(object, Rs__IdentityCredential), user_id, account) ? object : NULL;
 }
 
-int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
-                     struct slice access, bool active)
+enum key_change { KEY_ACTIVATE, KEY_DEACTIVATE, KEY_HAND_OVER };
+
+WAITS static int change_key(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
+                            struct slice access, enum key_change change)
 {
     int rc = -E_CONDITION;
 
@@ -140,12 +190,32 @@ int iam_key_activate(struct identity *identity, struct arena *arena, const char 
         if (object == NULL)
             return -ENOENT;
         Rs__IdentityCredential record = *MIRROR_MESSAGE(object, Rs__IdentityCredential);
-        record.inactive = !active;
+        if (change == KEY_ACTIVATE && bucket_key_lost_maker(identity, &record))
+            return -EPERM;
+        if (change == KEY_ACTIVATE) {
+            record.bucket = (char *)(uintptr_t)"";
+            record.bucket_id = pb_data(SLICE_NONE);
+        }
+        if (change == KEY_HAND_OVER)
+            record.handed_over = true;
+        else
+            record.inactive = change == KEY_DEACTIVATE;
         txn_begin(&w, &identity->model, arena);
         txn_replace(&w, object, &record.base);
         rc = txn_commit(&w);
     }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
+}
+
+int iam_key_activate(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
+                     struct slice access, bool active)
+{
+    return change_key(identity, arena, user_id, account, access, active ? KEY_ACTIVATE : KEY_DEACTIVATE);
+}
+
+int iam_key_hand_over(struct identity *identity, struct arena *arena, const struct iam_key *key)
+{
+    return change_key(identity, arena, key->user_id, key->account, slice_str(key->access), KEY_HAND_OVER);
 }
 
 int iam_key_delete(struct identity *identity, const char *user_id, const char *account, struct slice access)

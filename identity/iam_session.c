@@ -129,6 +129,8 @@ int iam_session_open(struct identity *identity, struct arena *arena, struct slic
         rc = iam_resolve_user(identity, session->principal, session->account, who);
     else
         rc = resolve_keystone(identity, session, session->principal, session->account, who);
+    if (rc == 0 && session->source_key[0])
+        rc = access_key_admit(identity, session->source_key, who);
     who->session = session;
     *ret_who = who;
     return rc;

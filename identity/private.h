@@ -207,15 +207,19 @@ struct ec2_blob {
     struct slice access, secret;
 };
 int credential_parse_ec2(struct slice blob, struct ec2_blob *ret);
+struct maker;
 /* Creates a credential of type ec2; the errors of identity_create_key(). */
 WAITS int credential_create_ec2(struct identity *identity, struct arena *arena, const char *user_id,
-                                const char *project_id, struct slice access, struct slice secret);
+                                const char *project_id, const struct maker *maker /* or NULL */, struct slice access, struct slice secret);
 uint32_t credential_count(struct identity *identity, const char *user_id);   /* Of a user. */
+const Rs__IdentityCredential *credential_of_id(struct identity *identity, const char *id);   /* NULL: none. */
 /* The record of an access key; NULL. Borrowed until the next wait. */
 const struct mirror_record *credential_of_access(struct identity *identity, struct slice access);
 
 /* --- access_key.c --- */
 struct key_cached;
+/* Enters the key's credential in 'who->via_id'. -E_UNAUTHORIZED: the key is gone, inactive or suspended. */
+int  access_key_admit(struct identity *identity, const char *credential_id, struct identity_context *who);
 void access_key_cache_clear(struct identity_caches *caches);
 
 /* --- ec2_sign.c: signatures of token requests, as Keystone checks them. Pure. --- */

@@ -221,6 +221,7 @@ void activity_note_call(struct cloud *cloud, struct http_request *rq, const json
                                          "/logins/test",
                                          "/targets/check",
                                          "/projects/removal-state",
+                                         "/users/keys",
                                          NULL};
     struct activity *a = cloud->services->activity;
     int status = rc ? error_http(rc) : 200;

@@ -27,6 +27,7 @@
 #include "admin/api/target_calls.h"
 #include "admin/projects/project_calls.h"
 #include "admin/projects/removal_job.h"
+#include "admin/projects/user_keys.h"
 #include "admin/health/traffic.h"
 #include "admin/health/usage.h"
 #include "admin/recover/volume_backups.h"
@@ -74,6 +75,9 @@ const struct admin_call admin_calls[] = {
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
     {ROW("POST", NULL, "/projects/removal-state", ACTION_CLUSTER_REMOVE_PROJECT, removal_call_show),
      .members = {M("project", TEXT, ADMIN_REQUIRED)}},
+    {POST("/users/keys", "/users/keys", user_keys_list), .members = {M("user", TEXT, 0), M("project", TEXT, 0), M("marker", TEXT, 0)}},
+    {POST("/users/hand-over", "/users/hand-over", user_keys_hand_over),
+     .members = {M("user", TEXT, ADMIN_REQUIRED), M("project", TEXT, 0), M("marker", TEXT, 0)}},
     {GET("/top", "/top", top_call)},
     {GET(NULL, NULL, top_call_for_node), AT(NODE, "top"), .members = {M("tenants", FLAG, 0)}},
     {GET(NULL, NULL, top_call_sample), AT(NODE, "top-sample")},

@@ -9,9 +9,10 @@
 
 #define ARN "arn:aws:s3:::"
 /* Documents. No restore inherits the others, such as replication and notifications, which write to other places. */
-#define ALWAYS "cors tagging encryption ownership public-access-block swift-quoted-etags"
+#define ALWAYS "cors tagging encryption ownership public-access-block swift-quoted-etags links-revoked"
 #define ON_REQUEST "acl website lifecycle lifecycle-minimum"
-#define UNNAMED "replication-xml lifecycle-minimum sync-key" /* Parts of other settings. */
+#define UNNAMED                                                                                              \
+    "replication-xml lifecycle-minimum sync-key sync-key_maker links-after" /* Parts of other settings. */
 #define DEFAULT_KMS_KEY                                                                                      \
     "<ServerSideEncryptionConfiguration xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Rule>"            \
     "<ApplyServerSideEncryptionByDefault><SSEAlgorithm>aws:kms</SSEAlgorithm>"                               \
@@ -137,6 +138,13 @@ static int adapt_document(Rs__RecoveryRestore *restore, const char *bucket, Rs__
         restore_add_note(
             arena, restore,
             "The lifecycle rules count from the objects' old times, and may delete them at once.");
+    if (slice_starts(name, SLICE("link-key/"))) {
+        if (!restore->job->all_settings) {
+            restore_add_note(arena, restore, "Left out: the keys of share links.");
+            document->value = pb_data(SLICE_NONE);
+        }
+        return 0;
+    }
     if (rest_is_word(ALWAYS, name) || (restore->job->all_settings && rest_is_word(ON_REQUEST, name)))
         return 0;
     if (!rest_is_word(UNNAMED, name) && (!slice_is(name, "acl") || grants_to_others(document, arena)))

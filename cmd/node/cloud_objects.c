@@ -216,6 +216,7 @@ static int start_control_side(struct cloud *cloud, struct error *err)
                        .compiled = first->s3.compiled,
                        .identity = cloud->services->identity,
                        .kms = cloud->services->kms,
+                       .objects = cloud->services->objects,
                        .oidc_sources = cloud->plan->oidc_sources};
     cloud->services->aws = &aws;
     cloud->services->s3 = &first->s3;

@@ -107,6 +107,6 @@ WAITS void nova_console_handle(void *nova, struct http_request *rq);   /* Of the
 /* Makes a token for a server's console, good for NOVA_CONSOLE_S; its URL is in the arena. 'type': "novnc", "serial". 'host_url': where the client
  * found this service ("http://cloud:8774"). -ENOENT: no server, or it is on no host. */
 enum { NOVA_CONSOLE_S = 600 };
-WAITS int  nova_console_url(struct nova *nova, const char *server_id, const char *type, const char *host_url, struct arena *arena, const char **ret_url, struct error *err);
+WAITS int  nova_console_url(struct nova *nova, const char *server_id, const char *type, const struct identity_context *who, const char *host_url, struct arena *arena, const char **ret_url, struct error *err);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/attention.h"
 #include "base/log.h"
 #include "identity/api/totp_api.h"
+#include "identity/maker.h"
 #include "identity/resource.h"
 
 static const struct field fields[] = {
@@ -99,8 +100,9 @@ WAITS static bool accept_ec2(struct change *c, struct slice blob)
     Rs__IdentityCredential *credential = RECORD(c, Rs__IdentityCredential);
     struct ec2_blob         ec2;
     char                   *hash = arena_alloc(&c->rq->arena, SHA256_TEXT);
+    struct maker           *maker = arena_new(&c->rq->arena, struct maker);
 
-    if (hash == NULL) {
+    if (hash == NULL || maker == NULL) {
         reply_code(c->identity, c->rq, -ENOMEM, "credential");
         return false;
     }
@@ -117,8 +119,12 @@ WAITS static bool accept_ec2(struct change *c, struct slice blob)
     sha256_text(ec2.access, hash);
     json_decref(ec2.json);
     credential->access_hash = hash;
-    if (c->old == NULL)
-        text_copy(c->id, IDENTITY_ID_MAX, hash);
+    if (c->old)
+        return true;
+    text_copy(c->id, IDENTITY_ID_MAX, hash);
+    maker_of(c->identity, c->who, maker);
+    credential->maker = maker->text;
+    credential->maker_name = maker->name;
     return true;
 }
 

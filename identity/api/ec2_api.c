@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "identity/maker.h"
 #include "identity/resource.h"
 
 enum { SIGNED_FOR_S = 15 * 60 };   /* How old a signed request may be; as Keystone's auth_ttl. */
@@ -36,13 +37,15 @@ static json_t *ec2_json(struct identity *identity, const Rs__IdentityCredential 
 
 /* Authenticates, asks the policy with the path's user as owner, and finds that user. False: answered. */
 WAITS static bool user_of_path(struct identity *identity, struct http_request *rq, const struct http_params *params,
-                               const char **ret_user_id)
+                               const char **ret_user_id, struct maker *ret_maker /* or NULL */)
 {
     struct identity_context who;
     const char             *id = api_param(rq, params, 0);
 
     if (!api_allowed(identity, rq, id, &who))
         return false;
+    if (ret_maker)
+        maker_of(identity, &who, ret_maker);
     if (model_user(&identity->model, id) == NULL) {
         resource_missing(identity, rq, "user", id);
         return false;
@@ -56,7 +59,7 @@ HANDLER(ec2_list)
     struct identity *identity = ctx;
     const char      *user_id;
 
-    if (!user_of_path(identity, rq, params, &user_id))
+    if (!user_of_path(identity, rq, params, &user_id, NULL))
         return;
     json_t *array = json_array();
     for (const struct mirror_record *o = identity->model.first[MODEL_CREDENTIAL]; o && !api_list_full(array);
@@ -77,7 +80,7 @@ WAITS static const struct mirror_record *of_path(struct identity *identity, stru
     const char  *user_id;
     struct slice access = params->count > 1 ? params->value[1] : SLICE_NONE;
 
-    if (!user_of_path(identity, rq, params, &user_id))
+    if (!user_of_path(identity, rq, params, &user_id, NULL))
         return NULL;
     const struct mirror_record *object = access.size <= IDENTITY_ACCESS_MAX ? credential_of_access(identity, access) : NULL;
     if (object == NULL || strcmp(MIRROR_MESSAGE(object, Rs__IdentityCredential)->user_id, user_id) != 0) {
@@ -121,8 +124,9 @@ HANDLER(ec2_create)
     char             access[IDENTITY_ID_MAX], secret[IDENTITY_ID_MAX];
     json_t          *root;
     bool             bad = false;
+    struct maker     maker;
 
-    if (!user_of_path(identity, rq, params, &user_id))
+    if (!user_of_path(identity, rq, params, &user_id, &maker))
         return;
     const json_t *body = api_body(identity, rq, NULL, &root);
     if (body == NULL)
@@ -136,7 +140,7 @@ HANDLER(ec2_create)
     }
     identity_new_id(identity, access);   /* 128 bits in hex each, as Keystone's. */
     identity_new_id(identity, secret);
-    int rc = credential_create_ec2(identity, &rq->arena, user_id, project_id, slice_str(access), slice_str(secret));
+    int rc = credential_create_ec2(identity, &rq->arena, user_id, project_id, &maker, slice_str(access), slice_str(secret));
     explicit_bzero(secret, sizeof secret);
     const struct mirror_record *object = rc == 0 ? credential_of_access(identity, slice_str(access)) : NULL;
     json_t *json = object ? ec2_json(identity, MIRROR_MESSAGE(object, Rs__IdentityCredential)) : NULL;

@@ -10,6 +10,7 @@
 struct aws_service;
 struct compiled;
 struct kms;
+struct object_service;
 struct web_keys;
 
 struct aws {
@@ -18,6 +19,7 @@ struct aws {
     struct compiled *compiled;   /* The policy cache; borrowed. */
     struct identity *identity;
     struct kms      *kms;
+    struct object_service *objects;
     const char      *oidc_sources;   /* For web_keys_new(). */
     struct web_keys *web_keys;   /* web_keys.h; made when it is needed, freed by the owner of this struct. */
 };

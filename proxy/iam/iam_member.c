@@ -1,5 +1,7 @@
 /* proxy/iam/iam_member.c - the members of groups, access keys, and what an account has. */
 #include "identity/login_groups.h"
+#include "identity/maker.h"
+#include "proxy/aws/bucket_access.h"
 #include "proxy/iam/iam.h"
 
 /* --- Members. --- */
@@ -142,8 +144,24 @@ static void write_key(struct text *xml, const struct key_owner *owner, const str
     xml_leaf_time(xml, "CreateDate", (uint64_t)key->created_s * 1000000);
 }
 
+/* Our own elements of a listed key, which AWS's clients ignore. */
+static void write_origin(struct aws_call *c, struct text *xml, const struct iam_key *key, const char *suspended_by)
+{
+    struct slice id = maker_user(slice_str(key->maker));
+    const char  *name = maker_name(c->aws->identity, id);
+
+    if (id.size) {
+        xml_leaf(xml, "MakerId", id);
+        xml_leaf(xml, "MakerName", slice_str(name ? name : key->maker_name));
+        xml_leaf_bool(xml, "HandedOver", key->handed_over);
+    }
+    if (suspended_by)
+        xml_leaf(xml, "SuspendedBy", slice_str(suspended_by));
+}
+
 /* Our extension, for keys that come from another store: the request has both parts. -E_LIMIT as iam_key_create(). */
-WAITS static int import_key(struct aws_call *c, const char *user_id, struct iam_key *ret_key, const char **ret_secret)
+WAITS static int import_key(struct aws_call *c, const char *user_id, const struct maker *maker, struct iam_key *ret_key,
+                            const char **ret_secret)
 {
     const char *access;
     int         rc = iam_text(c, "AccessKeyId", IAM_NAME, IDENTITY_ACCESS_MAX, true, &access);
@@ -154,7 +172,7 @@ WAITS static int import_key(struct aws_call *c, const char *user_id, struct iam_
         return rc;
     if (!identity_access_valid(slice_str(access)) || !http_is_value(slice_str(*ret_secret)))
         return aws_error(c, 400, "ValidationError", "AccessKeyId cannot have a comma, nor SecretAccessKey a control character.");
-    rc = iam_key_import(c->aws->identity, c->arena, user_id, c->who->project_id, access, slice_str(*ret_secret), ret_key);
+    rc = iam_key_import(c->aws->identity, c->arena, user_id, c->who->project_id, maker, access, slice_str(*ret_secret), ret_key);
     return rc == -E_CONDITION ? aws_error(c, 409, "EntityAlreadyExists", "The access key %s already exists.", access) : rc;
 }
 
@@ -163,16 +181,18 @@ int iam_create_key(struct aws_call *c)
     struct text      xml = { .limit = AWS_REPLY_MAX };
     struct key_owner owner;
     struct iam_key   key;
+    struct maker     maker;
     char             secret[IAM_SECRET_BYTES];
     const char      *shown = secret;
     int              rc = key_owner(c, &owner);
 
     if (rc)
         return rc;
+    maker_of(c->aws->identity, c->who, &maker);
     if (aws_field(c, "AccessKeyId").data || aws_field(c, "SecretAccessKey").data)
-        rc = import_key(c, owner.id, &key, &shown);
+        rc = import_key(c, owner.id, &maker, &key, &shown);
     else
-        rc = iam_key_create(c->aws->identity, c->arena, owner.id, c->who->project_id, &key, secret);
+        rc = iam_key_create(c->aws->identity, c->arena, owner.id, c->who->project_id, &maker, &key, secret);
     if (rc > 0)
         return rc;
     if (rc == -E_LIMIT)
@@ -202,6 +222,9 @@ WAITS static int change_key(struct aws_call *c, const bool *active)
         return rc;
     rc = active ? iam_key_activate(c->aws->identity, c->arena, owner.id, c->who->project_id, slice_str(access), *active)
                 : iam_key_delete(c->aws->identity, owner.id, c->who->project_id, slice_str(access));
+    if (rc == -EPERM)
+        return aws_error(c, 409, "UnmodifiableEntity", "The key %s is suspended, because its maker is gone. Create another key, or "
+                         "have an administrator hand it to the project.", access);
     if (rc == -ENOENT)
         return aws_error(c, 404, "NoSuchEntity", "The Access Key with id %s cannot be found.", access);
     if (rc)
@@ -238,8 +261,15 @@ int iam_list_keys(struct aws_call *c)
         rc = iam_page_read(c, &page);
     if (rc == 0)
         rc = iam_keys(c->aws->identity, c->arena, owner.id, c->who->project_id, &keys, &count);
-    if (rc)
-        return rc;
+    const char **suspended_by = rc == 0 ? arena_array(c->arena, const char *, count + 1) : NULL;
+    if (!suspended_by)
+        return rc ? rc : -ENOMEM;
+    for (uint32_t i = 0; i < count; i++) {
+        rc = bucket_key_suspension(c->aws->objects, &keys[i], &suspended_by[i], &c->err);
+        if (rc)
+            return rc;
+        keys[i].active &= !suspended_by[i];
+    }
     aws_result_begin(c, &xml);
     xml_open(&xml, "AccessKeyMetadata");
     for (uint32_t i = 0; i < count && !page.more; i++) {
@@ -247,6 +277,7 @@ int iam_list_keys(struct aws_call *c)
             continue;
         xml_open(&xml, "member");
         write_key(&xml, &owner, &keys[i]);
+        write_origin(c, &xml, &keys[i], suspended_by[i]);
         xml_close(&xml, "member");
     }
     xml_close(&xml, "AccessKeyMetadata");

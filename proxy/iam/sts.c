@@ -12,8 +12,10 @@ static int expires(struct aws_call *c, Rs__IamSession *session, uint32_t seconds
 int sts_write_credentials(struct aws_call *c, Rs__IamSession *session, struct text *xml)
 {
     char *token;
-    int   rc = iam_session_seal(c->aws->identity, c->arena, session, &token);
 
+    if (!c->op->anonymous)   /* The session ends with the key that signed for it. */
+        session->source_key = (char *)(uintptr_t)c->who->via_id;
+    int rc = iam_session_seal(c->aws->identity, c->arena, session, &token);
     if (rc == -E_LIMIT)
         return aws_error(c, 400, "PackedPolicyTooLarge", "The policies and tags of the session are too long together.");
     if (rc)

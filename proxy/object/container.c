@@ -2,10 +2,12 @@
  * configuration row, container_delete.c the end. */
 #include <stdlib.h>
 
+#include "base/hlc.h"
 #include "base/counter.h"
 #include "base/text.h"
 #include "proxy/object/guard.h"
 #include "proxy/object/put_private.h"
+#include "proxy/object/links.h"
 #include "proxy/object/service.h"
 #include "proxy/object/stored.h"
 #include "storage/row/row_stats.h"
@@ -160,7 +162,8 @@ WAITS static int row_of(struct object_service *s, struct held *held, struct slic
 }
 
 WAITS static int container_read(struct object_service *s, struct slice account, struct slice name, int64_t deadline,
-                                struct arena *arena, struct container **ret_container, struct error *err)
+                                struct arena *arena, struct container **ret_container, uint64_t *ret_deleted_s,
+                                struct error *err)
 {
     struct held          held;
     struct row_state     row;
@@ -173,8 +176,10 @@ WAITS static int container_read(struct object_service *s, struct slice account, 
         rc = row_of(s, &held, name, deadline, arena, &row, err);
     if (rc)
         return rc;
-    if (!row.exists)
+    if (!row.exists) {
+        *ret_deleted_s = hlc_ms(row.ballot.time) / 1000;
         return error_set(err, -ENOENT, "there is no such container");
+    }
     if (!entry_is(&row, NULL, arena, &entry))
         return error_set(err, -E_CORRUPT, "the container's entry can't be read");
     policy = service_policy_index(s, entry->policy);
@@ -190,8 +195,9 @@ WAITS static int container_read(struct object_service *s, struct slice account, 
     return container_new(s, entry->id.data, &row, ret_container, err);
 }
 
-int container_open(struct object_service *s, struct slice account, struct slice name, bool fresh, int64_t deadline,
-                   struct container **ret_container, struct error *err)
+/* With -ENOENT, '*ret_deleted_s' is when a container of that name was deleted. 0: never, or its tombstone is purged. */
+WAITS static int open_named(struct object_service *s, struct slice account, struct slice name, bool fresh, int64_t deadline,
+                            struct container **ret_container, uint64_t *ret_deleted_s, struct error *err)
 {
     struct container *c = fresh ? NULL : cache_get(s, account, name);
     struct arena      arena;
@@ -204,7 +210,7 @@ int container_open(struct object_service *s, struct slice account, struct slice 
     arena_init(&arena, CONTAINER_ARENA_MAX);
     for (int attempt = 0; attempt < 3; attempt++) {
         arena_reset(&arena);
-        rc = container_read(s, account, name, deadline, &arena, &c, err);
+        rc = container_read(s, account, name, deadline, &arena, &c, ret_deleted_s, err);
         if (rc)
             break;
         if (c->config->state != RS__CONTAINER_CONFIG__STATE__SEALED ||
@@ -219,6 +225,7 @@ int container_open(struct object_service *s, struct slice account, struct slice 
     }
     arena_done(&arena);
     if (rc == 0 && c->config->state == RS__CONTAINER_CONFIG__STATE__DEAD) {
+        *ret_deleted_s = c->config->state_us / 1000000;
         rc = dead_finish(s, account, name, c->shard.id, deadline, err);
         c = container_unref(c);
         counter_inc(container_delete_finished);
@@ -234,6 +241,14 @@ int container_open(struct object_service *s, struct slice account, struct slice 
         cache_put(s, c);
     *ret_container = c;
     return 0;
+}
+
+int container_open(struct object_service *s, struct slice account, struct slice name, bool fresh, int64_t deadline,
+                   struct container **ret_container, struct error *err)
+{
+    uint64_t deleted_s;
+
+    return open_named(s, account, name, fresh, deadline, ret_container, &deleted_s, err);
 }
 
 enum { SEALED_WAIT_MS = 20 };
@@ -284,9 +299,20 @@ WAITS static int create_rows(struct object_service *s, struct creation *n, const
     return entry_update(s, pb_slice(n->config.account), pb_slice(n->config.name), &edit, deadline, err);
 }
 
+static int end_earlier_links(Rs__ContainerConfig *config, uint64_t deleted_s, struct arena *arena, struct error *err)
+{
+    uint64_t           created_s = config->created_us / 1000000;
+    const char        *text = arena_printf(arena, "%ju", (uintmax_t)(deleted_s < created_s ? deleted_s : created_s));
+    struct meta_change document = { LINKS_AFTER_DOCUMENT, slice_str(text) };
+
+    if (!text)
+        return error_set(err, -ENOMEM, "out of memory");
+    return config_apply(config, &(struct config_changes) { .documents = &document, .document_count = 1 }, true, arena, err);
+}
+
 WAITS static int create_new(struct object_service *s, struct slice account, struct slice name,
-                            const struct policy *policy, const struct config_changes *changes, int64_t deadline,
-                            struct error *err)
+                            const struct policy *policy, const struct config_changes *changes, uint64_t deleted_s,
+                            int64_t deadline, struct error *err)
 {
     struct creation n = { .entry = RS__CONTAINER_ENTRY__INIT, .config = RS__CONTAINER_CONFIG__INIT };
     struct arena    arena;
@@ -300,6 +326,8 @@ WAITS static int create_new(struct object_service *s, struct slice account, stru
     n.config.account = pb_data(account);
     n.config.name = pb_data(name);
     rc = config_apply(&n.config, changes, true, &arena, err);
+    if (rc == 0 && deleted_s)
+        rc = end_earlier_links(&n.config, deleted_s, &arena, err);
     if (rc == 0)
         rc = create_rows(s, &n, policy, &arena, deadline, err);
     if (rc == -EEXIST) {
@@ -335,11 +363,12 @@ int container_create(struct object_service *s, struct slice account, struct slic
 
     for (int attempt = 0; attempt < CREATE_ATTEMPTS_MAX; attempt++) {
         struct container *c;
+        uint64_t          deleted_s = 0;
 
-        rc = container_open(s, account, name, attempt > 0, deadline, &c, err);
+        rc = open_named(s, account, name, attempt > 0, deadline, &c, &deleted_s, err);
         if (rc == -ENOENT) {
-            rc = create_new(s, account, name, policy ? policy : object_service_policy(s, SLICE_NONE), changes, deadline,
-                            err);
+            rc = create_new(s, account, name, policy ? policy : object_service_policy(s, SLICE_NONE), changes, deleted_s,
+                            deadline, err);
             if (rc == -EEXIST)
                 continue;
             if (rc == 0)

@@ -1,4 +1,5 @@
 /* proxy/object_job/delete.c - the deletion of one version, with the segments that only it needs, and of a bucket. */
+#include "proxy/aws/bucket_access.h"
 #include "proxy/object/rename.h"
 #include "proxy/object/version.h"
 #include "proxy/object_job/private.h"
@@ -206,7 +207,7 @@ int job_delete_bucket(struct job_step *step)
 
     s3_log_bucket(c, bucket);
     if (rc == 0)
-        rc = container_delete(c->os, bucket->account, bucket->name, s3_deadline(c), &c->err);
+        rc = bucket_delete(c->s3->identity, c->os, bucket, s3_deadline(c), &c->err);
     if (rc == 0)
         s3_log_bucket_deleted(c, bucket);
     return rc == -ENOENT ? 0 : rc;

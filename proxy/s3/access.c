@@ -2,6 +2,7 @@
  *
  * A request is judged in this order, as AWS does:
  *
+ *   key or link has ended for this bucket -----------> no
  *   bucket policy denies ----------------------------> no (but the owner always gets at the policy itself)
  *   bucket policy allows ----------------------------> yes
  *   requester acts as the owner of the bucket -------> yes, but objects of other projects go by their own ACL
@@ -17,10 +18,12 @@
  * takes away what policies and ACLs give to everybody; BucketOwnerEnforced takes away all ACLs. Whether an action on
  * an object is allowed may depend on the object (its owner, ACL, tags), which is only known once it was read: then
  * s3_bucket_open() leaves c->ask_object, and s3_object_allowed() decides. */
+#include "identity/bucket_key.h"
 #include "proxy/aws/account.h"
 #include "proxy/s3/access.h"
 #include "proxy/aws/compiled.h"
 #include "proxy/aws/subject.h"
+#include "proxy/object/links.h"
 #include "proxy/s3/log_call.h"
 #include "proxy/s3/multipart.h"
 
@@ -294,13 +297,46 @@ static bool asks_object(enum s3_action action)
     }
 }
 
+static bool is_signed_before(const struct s3_call *c, struct slice document)
+{
+    uint64_t time_s;
+
+    return document.size && slice_u64(document, &time_s) && c->signed_s < (int64_t)time_s;
+}
+
+/* Why the request's key, link or form no longer opens this bucket. NULL: it may. */
+static const char *explain_end(const struct s3_call *c, const struct container *container, const struct s3_need *need)
+{
+    if (!c->who)
+        return NULL;
+    if (by_policies(c->who) && bucket_key_is_outdated(c->s3->identity, c->who, container->name, slice_of(container->shard.id, SHARD_ID_BYTES)))
+        return "This key is for an earlier bucket of this name.";
+    if ((!c->query_auth && !c->post) || !slice_equal(need->bucket, c->bucket))
+        return NULL;
+    struct slice revoked = container_document(container, LINKS_REVOKED_DOCUMENT);
+    if (c->v2)   /* It has no date. */
+        return revoked.size ? "The links to this bucket were revoked. Sign new ones with Signature Version 4." : NULL;
+    if (is_signed_before(c, revoked))
+        return "The links to this bucket were revoked after this one was signed.";
+    /* A bucket knows only of a recent predecessor. Beyond that, a slow clock cannot explain the date. */
+    if (is_signed_before(c, container_document(container, LINKS_AFTER_DOCUMENT)) ||
+        c->signed_s + S3_SKEW_MAX_S < (int64_t)(container->config->created_us / 1000000))
+        return "This link was signed before the bucket was created.";
+    return NULL;
+}
+
 /* Without knowing the object. */
 static int judge(struct s3_call *c, const struct container *container, const struct s3_need *need)
 {
     bool                of_object = false, tags;
     uint32_t            permission = s3_action_permission(need->action, &of_object);
-    enum policy_verdict verdict = policies_say(c, container, need, NULL, &tags);
+    const char         *ended = explain_end(c, container, need);
 
+    if (ended) {
+        counter_inc(s3_denied);
+        return s3_errorf(c, S3_ACCESS_DENIED, "%s", ended);
+    }
+    enum policy_verdict verdict = policies_say(c, container, need, NULL, &tags);
     c->owner = acts_for(c, s3_project_of(container), need->action);
     c->ask_tags = tags && asks_object(need->action);
     c->ask_object = c->ask_tags;

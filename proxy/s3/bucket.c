@@ -6,6 +6,7 @@
 #include <arpa/inet.h>
 
 #include "identity/iam.h"
+#include "proxy/aws/bucket_access.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/object.h"
 #include "proxy/aws/token.h"
@@ -428,7 +429,7 @@ int s3_delete_bucket(struct s3_call *c, struct container *container, void *arg)
     (void)arg;
     if (!reseller && guard_has_imposed_quota(container->config))
         return s3_errorf(c, S3_ACCESS_DENIED, GUARD_QUOTA_KEEPS_BUCKET);
-    int rc = container_delete(c->os, container->account, container->name, s3_deadline(c), &c->err);
+    int rc = bucket_delete(c->s3->identity, c->os, container, s3_deadline(c), &c->err);
     if (rc == -E_CONFLICT)
         return s3_error(c, S3_BUCKET_NOT_EMPTY);
     if (rc)

@@ -172,6 +172,9 @@ static void reply_kept(struct s3_call *c, const Rs__ObjectMeta *meta)
         struct slice value = overridden(c, i);
         if (!value.data)
             value = s3_kept_header(meta, overrides[i].lower);
+        /* Else a browser guesses, and serves its copy after the link or the file is gone. */
+        if (!value.size && c->query_auth && strcmp(overrides[i].lower, "cache-control") == 0)
+            value = SLICE("no-store");
         if (value.size)
             http_reply_header(c->rq, overrides[i].header, value);
     }

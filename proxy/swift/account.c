@@ -4,6 +4,7 @@
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
+#include "proxy/swift/made_keys.h"
 
 enum { PAGE_ARENA_MAX = 16 * 1024 * 1024, PAGE_TEXT_MAX = 32 * 1024 * 1024 };
 
@@ -210,6 +211,9 @@ int account_post_call(struct call *c)
     }
     changes.meta = meta;
     changes.meta_count = n;
+    rc = made_keys_add_makers(c, &changes);
+    if (rc)
+        return rc;
     rc = account_update(c->os, c->account, &changes, call_deadline(c), c->arena, &c->err);
     etag_forget_account(c);
     if (rc == -E_LIMIT) {

@@ -1,9 +1,11 @@
 /* proxy/swift/container.c - GET, HEAD, PUT, POST and DELETE of containers. */
+#include "proxy/aws/bucket_access.h"
 #include "proxy/object/segments.h"
 #include "proxy/object/version_id.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/etag.h"
 #include "proxy/swift/listing.h"
+#include "proxy/swift/made_keys.h"
 #include "proxy/swift/quota.h"
 #include "proxy/swift/sync.h"
 #include "proxy/swift/versions.h"
@@ -29,6 +31,7 @@ static void container_headers(struct call *c, int status, const struct container
     reply_versioning(c, container);
     reply_quota(c, container);
     reply_sync(c, container);
+    reply_link_key(c, container);
     list_vary(c);
     if (etag_setting(container).size)
         http_reply_header(rq, "X-Container-Rfc-Compliant-Etags", etag_setting(container));
@@ -306,6 +309,8 @@ WAITS static int allowed_changes(struct call *c, struct config_changes *changes)
         rc = container_changes(c, changes);
     if (rc == 0)
         rc = access_settings(c, container, changes);
+    if (rc == 0)
+        rc = link_key_changes(c, container, changes);
     container_unref(container);
     if (rc == 0)
         rc = versions_changes(c, changes);
@@ -326,12 +331,15 @@ int container_put_call(struct call *c)
     struct sync_change sync = { 0 };
     if (rc == 0)
         rc = sync_changes(c, &changes, &sync);
+    if (rc == 0)
+        rc = made_keys_add_makers(c, &changes);
     if (rc)
         return rc;
     rc = container_create(c->os, c->account, c->container, policy, &changes, call_deadline(c), &created, &c->err);
     if (rc)
         return change_refused(c, rc);
     sync_changed(c, &sync);
+    link_keys_changed(c);
     rc = segments_follow_encryption(c->os, c->account, c->container, call_deadline(c), &c->err);
     if (rc)
         return rc;
@@ -347,6 +355,8 @@ int container_post_call(struct call *c)
 
     if (rc == 0)
         rc = sync_changes(c, &changes, &sync);
+    if (rc == 0)
+        rc = made_keys_add_makers(c, &changes);
     if (rc)
         return rc;
     rc = container_open(c->os, c->account, c->container, false, call_deadline(c), &container, &c->err);
@@ -363,9 +373,11 @@ int container_post_call(struct call *c)
         rc = container_update(c->os, container, &changes, call_deadline(c), &c->err);
     }
     container_unref(container);
-    if (rc == 0)
-        sync_changed(c, &sync);
-    return rc ? change_refused(c, rc) : 204;
+    if (rc)
+        return change_refused(c, rc);
+    sync_changed(c, &sync);
+    link_keys_changed(c);
+    return 204;
 }
 
 int swift_delete_container(struct call *c, struct slice name)
@@ -377,8 +389,11 @@ int swift_delete_container(struct call *c, struct slice name)
         rc = container_drop_hidden_markers(c->os, container, call_deadline(c), &c->err);
         rc = rc == -E_STALE ? 0 : rc;   /* Another request is deleting it, or changed it: the deletion tells. */
     }
+    if (rc == 0)
+        rc = container ? bucket_delete(c->swift->identity, c->os, container, call_deadline(c), &c->err)
+                       : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
     container_unref(container);
-    return rc ? rc : container_delete(c->os, c->account, name, call_deadline(c), &c->err);
+    return rc;
 }
 
 int container_delete_call(struct call *c)

@@ -92,8 +92,7 @@ void cors_expose(struct call *c, const char *prefix, Rs__MetaItem *const *items,
     for (size_t i = 0; i < count; i++) {
         struct slice name = pb_slice(items[i]->name);
         bool of_object = c->object.size > 0;
-        if (of_object ? !c->temp || slice_starts(name, SLICE("public-"))
-                      : c->owner || !tempurl_is_key(items[i]))
+        if (of_object ? !c->temp || slice_starts(name, SLICE("public-")) : tempurl_shows(c, items[i]))
             add_exposed(&text, prefix, name);
     }
     text_lit(&text, "\r\n");

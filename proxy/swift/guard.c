@@ -5,6 +5,7 @@
 
 #include "base/hex.h"
 #include "proxy/object/guard.h"
+#include "proxy/swift/made_keys.h"
 #include "proxy/swift/tempurl.h"
 
 struct asking {
@@ -142,7 +143,8 @@ int swift_policy_settings(struct call *c, const struct container *container,
 {
     bool needed[S3_ACTION_COUNT] = {false};
 
-    needed[S3_DO_PUT_BUCKET_ACL] = changes->read_acl || changes->write_acl;
+    needed[S3_DO_PUT_BUCKET_ACL] = changes->read_acl || changes->write_acl ||
+                                   has_header(c, LINK_KEY_HEADER) || has_header(c, REVOKE_LINKS_HEADER);
     needed[S3_DO_PUT_BUCKET_VERSIONING] =
         has_header(c, "X-Versions-") || has_header(c, "X-History-Location") ||
         has_header(c, "X-Remove-Versions-Location") || has_header(c, "X-Remove-History-Location");

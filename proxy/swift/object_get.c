@@ -109,7 +109,7 @@ static void reply_stored_headers(struct call *c, const struct source *s, int sta
     const Rs__ObjectMeta *meta = s->object.meta;
     bool         as_link = c->rq->head && source_follow_asked(c) == FOLLOW_NONE && keeps_segments(c, s) &&
                            !slice_is(http_query(c->rq, "multipart-manifest"), "get");
-    bool         download = c->temp && status < 300;   /* A temporary URL says these two itself. */
+    bool         download = c->temp && status < 300;   /* A temporary URL says these itself. */
     struct slice disposition = SLICE_NONE;
 
     for (size_t i = 0; i < meta->n_headers; i++) {
@@ -118,7 +118,7 @@ static void reply_stored_headers(struct call *c, const struct source *s, int sta
             continue;
         if (download && slice_equal(name, SLICE("content-disposition")))
             disposition = value;
-        else if (!(download && slice_equal(name, SLICE("expires"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
+        else if (!(download && (slice_is(name, "expires") || slice_is(name, "cache-control"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
             reply_header_title(c->rq, name, value);
     }
     if (download)

@@ -168,6 +168,6 @@ void reply_meta(struct http_request *rq, const char *prefix, Rs__MetaItem **item
 void reply_settings(struct call *c, const char *prefix, Rs__MetaItem **items, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if (c->owner || !tempurl_is_key(items[i]))
+        if (tempurl_shows(c, items[i]))
             reply_meta(c->rq, prefix, items + i, 1);
 }

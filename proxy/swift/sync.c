@@ -4,7 +4,9 @@
 #include <ctype.h>
 #include <openssl/crypto.h>
 
+#include "identity/maker.h"
 #include "proxy/swift/account_acl.h"
+#include "proxy/swift/made_keys.h"
 
 #define TO "X-Container-Sync-To"
 #define KEY "X-Container-Sync-Key"
@@ -235,8 +237,11 @@ int sync_check(struct call *c)
 
     if (rc && rc != -ENOENT)
         return rc;
-    bool valid =
-        container && is_plain_request(c) && is_signed(c, container_document(container, SYNC_KEY_DOCUMENT));
+    bool valid = container && is_plain_request(c) &&
+                 is_signed(c, container_document(container, SYNC_KEY_DOCUMENT)) &&
+                 maker_is_present(c->swift->identity,
+                                  made_key_maker(container->config->documents, container->config->n_documents,
+                                                 SYNC_KEY_DOCUMENT));
     container_unref(container);
     if (!valid)
         return refuse(c, 401, "X-Container-Sync-Auth is not valid.");

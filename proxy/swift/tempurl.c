@@ -11,15 +11,17 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "base/http/forwarded.h"
+#include "identity/maker.h"
 #include "proxy/swift/account_acl.h"
+#include "proxy/swift/made_keys.h"
 
-enum { KEYS_MAX = 4, SIGNATURE_MAX = 2 * EVP_MAX_MD_SIZE };
+enum { KEYS_MAX = 4 + 2 * LINK_KEYS_MAX /* Writers at the same moment can pass the limit. */, SIGNATURE_MAX = 2 * EVP_MAX_MD_SIZE };
 
 static const char key_name[] = "temp-url-key";
 
-bool tempurl_is_key(const Rs__MetaItem *item)
+bool tempurl_shows(const struct call *c, const Rs__MetaItem *item)
 {
-    return slice_starts(slice_of(item->name.data, item->name.len), SLICE("temp-url-key"));
+    return !slice_starts(pb_slice(item->name), slice_str(key_name)) || (c->owner && !made_key_name(item).size);
 }
 
 bool tempurl_asked(const struct http_request *rq)
@@ -30,7 +32,7 @@ bool tempurl_asked(const struct http_request *rq)
 /* --- Keys. --- */
 
 struct keys {
-    struct slice key[KEYS_MAX];
+    struct slice key[KEYS_MAX], maker[KEYS_MAX];
     uint32_t     count, of_account;       /* The account's come first. */
 };
 
@@ -38,8 +40,12 @@ static int add_keys(struct keys *keys, Rs__MetaItem *const *meta, size_t count, 
 {
     for (size_t i = 0; i < count && keys->count < KEYS_MAX; i++) {
         struct slice name = slice_of(meta[i]->name.data, meta[i]->name.len);
-        if (!slice_equal(name, slice_str(key_name)) && !slice_equal(name, SLICE("temp-url-key-2")))
+        if (!slice_equal(name, slice_str(key_name)) && !slice_equal(name, SLICE("temp-url-key-2")) && !made_key_is_link_key(name))
             continue;
+        struct slice maker = made_key_maker(meta, count, name);
+        keys->maker[keys->count] = maker.size ? arena_dup(arena, maker) : SLICE_NONE;
+        if (maker.size && !keys->maker[keys->count].data)
+            return -ENOMEM;
         keys->key[keys->count] = arena_dup(arena, slice_of(meta[i]->value.data, meta[i]->value.len));
         if (!keys->key[keys->count++].data)
             return -ENOMEM;
@@ -64,6 +70,8 @@ WAITS static int find_keys(struct call *c, struct keys *keys)
     if (rc)
         return rc == -ENOENT ? 0 : rc;
     rc = add_keys(keys, container->config->meta, container->config->n_meta, c->arena);
+    if (rc == 0)
+        rc = add_keys(keys, container->config->documents, container->config->n_documents, c->arena);
     container_unref(container);
     return rc;
 }
@@ -90,13 +98,15 @@ static const EVP_MD *signature_parse(struct slice text, uint8_t *out)
     return NULL;
 }
 
-static bool is_signed(const struct slice key, const EVP_MD *md, const uint8_t *signature, const char *text)
+/* By key number i, whose maker must still be there. */
+static bool is_signed(struct call *c, const struct keys *keys, uint32_t i, const EVP_MD *md, const uint8_t *signature, const char *text)
 {
+    struct slice key = keys->key[i];
     uint8_t  mac[EVP_MAX_MD_SIZE];
     unsigned size = 0;
 
     return key.size && HMAC(md, key.data, (int)key.size, (const uint8_t *)text, strlen(text), mac, &size) != NULL &&
-           CRYPTO_memcmp(mac, signature, size) == 0;
+           CRYPTO_memcmp(mac, signature, size) == 0 && maker_is_present(c->swift->identity, keys->maker[i]);
 }
 
 /* Which methods may have been signed for this one: who may read or write may look. */
@@ -158,7 +168,7 @@ int tempurl_check_form(struct call *c, const char *text, struct slice signed_as)
     int                         rc = md ? find_keys(c, &keys) : 401;
 
     for (uint32_t i = 0; rc == 0 && i < keys.count; i++)
-        if (is_signed(keys.key[i], md, signature, text)) {
+        if (is_signed(c, &keys, i, md, signature, text)) {
             c->temp = &upload[i < keys.of_account];
             return 0;
         }
@@ -208,7 +218,7 @@ int tempurl_check(struct call *c)
         const char *text = arena_printf(c->arena, "%s%.*s%s%s\n%llu\n%s", range.size ? "ip=" : "", SLICE_ARG(range), range.size ? "\n" : "", *method,
                                         (unsigned long long)expires, path);
         for (uint32_t i = 0; text && i < keys.count; i++) {
-            if (!is_signed(keys.key[i], md, signature, text))
+            if (!is_signed(c, &keys, i, md, signature, text))
                 continue;
             struct tempurl *temp = arena_new(c->arena, struct tempurl);
             if (!temp)
@@ -252,4 +262,6 @@ void tempurl_headers(struct call *c, struct slice object, struct slice stored)
     }
     http_date(c->temp->expires_s, date);
     http_reply_header(c->rq, "Expires", slice_str(date));
+    /* Else a browser serves its copy until then, also after the link or the file is gone. */
+    http_reply_header(c->rq, "Cache-Control", SLICE("no-store"));
 }

@@ -23,7 +23,7 @@ WAITS int tempurl_check_form(struct call *c, const char *text, struct slice sign
 bool tempurl_allows(const struct call *c, const struct container *container, struct slice account, enum access_kind kind);
 /* The headers that say how a browser takes the object. 'stored': its own Content-Disposition. */
 void tempurl_headers(struct call *c, struct slice object, struct slice stored);
-/* Keys of accounts and containers: shown to owners only. */
-bool tempurl_is_key(const Rs__MetaItem *item);
+/* Is this metadata of an account or container shown? Keys are for owners only, and their makers for nobody. */
+bool tempurl_shows(const struct call *c, const Rs__MetaItem *item);
 
 #endif

@@ -3,6 +3,7 @@
 #include "tests/lib/test.h"
 
 #include "identity/external.h"
+#include "identity/maker.h"
 
 static void directory__with_its_last_reading(void **state)
 {
@@ -30,6 +31,24 @@ static void directory__with_its_last_reading(void **state)
     assert_compare(d->synced_us, ==, 5);
     assert_compare(d->next_us, ==, 6);
     rs__identity_directory__free_unpacked(d, NULL);
+}
+
+static void key__with_its_maker_and_bucket(void **state)
+{
+    static const uint8_t sample[] = "\xa2\x01\x05u/p/w\xaa\x01\x01n\xb0\x01\x01\xba\x01\x01k\xc2\x01\x01i";
+    static const uint8_t sealed[] = "\xa2\x01\x01s";
+    Rs__IdentityCredential *key = rs__identity_credential__unpack(NULL, sizeof sample - 1, sample);
+    Rs__IamSession *session = rs__iam_session__unpack(NULL, sizeof sealed - 1, sealed);
+
+    (void)state;
+    assert_true(slice_is(maker_user(slice_str(key->maker)), "u"));
+    assert_string_equal(key->maker_name, "n");
+    assert_true(key->handed_over);
+    assert_string_equal(key->bucket, "k");
+    assert_true(slice_is(pb_slice(key->bucket_id), "i"));
+    assert_string_equal(session->source_key, "s");
+    rs__identity_credential__free_unpacked(key, NULL);
+    rs__iam_session__free_unpacked(session, NULL);
 }
 
 static void provider__with_a_protocol_and_its_mapping(void **state)
@@ -183,6 +202,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(directory__with_its_last_reading),
+        cmocka_unit_test(key__with_its_maker_and_bucket),
         cmocka_unit_test(provider__with_a_protocol_and_its_mapping),
         cmocka_unit_test(shadows__of_a_user_a_group_and_a_membership),
         cmocka_unit_test(role_session__with_its_origin),

@@ -162,6 +162,21 @@ class Samples:
         self.read('aws', 'iam', 'get_role', {'RoleName': 'r'})
         self.read('aws', 's3', 'list_objects_v2', {'Bucket': 'samples'}, (key['AccessKeyId'], key['SecretAccessKey']))
 
+    def made_keys(self):
+        iam, path = self.probes.client('iam'), '/v1/AUTH_%s/keyed' % self.probes.api.project
+        iam.create_user(UserName='keyed', Tags=[{'Key': 'bucket', 'Value': 'keyed'}])
+        iam.attach_user_policy(UserName='keyed', PolicyArn='arn:aws:iam::aws:policy/BucketReadOnlyAccess')
+        iam.create_access_key(UserName='keyed')
+        for method in 'PUT', 'DELETE', 'PUT':   # The first key is for the first bucket.
+            self.probes.call('swift', method, path)
+        self.probes.call('swift', 'POST', path, None, {'X-Container-Revoke-Links': 'true'})
+        self.probes.call('swift', 'POST', path, None, {'X-Container-Link-Key': 'k' * 32, 'X-Container-Sync-Key': 's',
+                                                       'X-Container-Meta-Temp-URL-Key': 't'})
+        key = iam.create_access_key(UserName='keyed')['AccessKey']
+        self.read('swift', path)
+        self.read('aws', 'iam', 'list_access_keys', {'UserName': 'keyed'})
+        self.read('aws', 's3', 'list_objects_v2', {'Bucket': 'keyed'}, (key['AccessKeyId'], key['SecretAccessKey']))
+
     def volumes(self):
         for storage_policy in ('replicated-3', 'ec-4-2'):
             kind = self.create('volume', 'volume_type', '/types', name=storage_policy,

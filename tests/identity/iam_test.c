@@ -191,7 +191,7 @@ static void key__opens_what_its_user_may(struct ks *f)
 
     assert_int_equal(make(f, IAM_USER, "demo", "/", "bob"), 0);
     const char *id = arena_str(&f->arena, slice_str(find(f, IAM_USER, "demo", "bob")->id));
-    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, &key, text), 0);
+    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, NULL, &key, text), 0);
     assert_int_equal(strlen(key.access), 20);
     assert_int_equal(strlen(text), 40);
     assert_int_equal(identity_s3_key(f->identity, slice_str(key.access), &who, &secret), 0);
@@ -202,8 +202,8 @@ static void key__opens_what_its_user_may(struct ks *f)
     assert_int_equal(who->role_count, 0);
     assert_int_equal(login_by_key(f->identity, id, demo, token, &login, NULL), -E_UNAUTHORIZED);   /* No way into Keystone. */
 
-    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, &second, other), 0);
-    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, &second, other), -E_LIMIT);
+    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, NULL, &second, other), 0);
+    assert_int_equal(iam_key_create(f->identity, &f->arena, id, demo, NULL, &second, other), -E_LIMIT);
     assert_int_equal(iam_keys(f->identity, &f->arena, id, demo, &keys, &count), 0);
     assert_int_equal(count, 2);
     assert_true(strcmp(keys[0].access, keys[1].access) < 0 && keys[0].active && keys[0].created_s > 0);
@@ -229,7 +229,7 @@ static void key__is_void_without_its_user(struct ks *f)
 
     assert_int_equal(make(f, IAM_USER, "home", "/", "bob"), 0);
     const char *id = arena_str(&f->arena, slice_str(find(f, IAM_USER, "home", "bob")->id));
-    assert_int_equal(iam_key_create(f->identity, &f->arena, id, home, &key, text), 0);
+    assert_int_equal(iam_key_create(f->identity, &f->arena, id, home, NULL, &key, text), 0);
     const char *path = arena_printf(&f->arena, "/v3/projects/%s", home);
     assert_int_equal(ks_status(f, f->token, "PATCH", path, "{\"project\":{\"enabled\":false}}"), 200);
     assert_int_equal(identity_s3_key(f->identity, slice_str(key.access), &who, &secret), -E_UNAUTHORIZED);

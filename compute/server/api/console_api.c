@@ -49,7 +49,7 @@ WAITS static int open_console(struct rest_call *call, const char *type, const ch
         return rest_fail(call, 409, "Instance %s is not ready", call->param[0]);
     if (!rest_is_word("novnc serial", slice_str(type)))
         return rest_fail(call, 400, "Unavailable console type %.50s.", type);
-    int rc = nova_console_url(nova_of(call), call->param[0], type, rest_host_url(call), call->arena, ret_url, &err);
+    int rc = nova_console_url(nova_of(call), call->param[0], type, &call->who, rest_host_url(call), call->arena, ret_url, &err);
     if (rc)
         return rest_fail(call, rc == -ENOENT ? 409 : 503, "%s", err.text[0] ? err.text : error_text(rc));
     return 0;

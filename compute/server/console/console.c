@@ -1,7 +1,8 @@
 /* compute/server/console/console.c - a guest's screen and serial port in a browser.
  *
  * The API gives out tokens (nova_console_url()); whoever comes with one to the console port gets a WebSocket to the guest's own socket, which only the process
- * of its host can open, and others through that one. Of a token the cloud keeps a hash and when it ends. A connection that stands goes on after that. */
+ * of its host can open, and others through that one. Of a token the cloud keeps a hash and when it ends. A connection that stands goes on after that.
+ * Token and connection end with the user who asked for them. */
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,8 +12,9 @@
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/private.h"
 #include "base/http/websocket.h"
+#include "identity/maker.h"
 
-enum { TOKEN_BYTES = 24, EXPIRED_AT_ONCE = 16, CONNECT_MS = 5000 };
+enum { TOKEN_BYTES = 24, EXPIRED_AT_ONCE = 16, CONNECT_MS = 5000, MAKER_CHECK_MS = 2000 };
 
 static void key_of(struct slice token, char out[2 * 32 + 1])
 {
@@ -51,8 +53,8 @@ static const char *base_url(struct nova *nova, const char *host_url, bool websoc
     return arena_printf(arena, "%s://%.*s:%u", scheme, (int)size, name, nova->options.console_port);
 }
 
-int nova_console_url(struct nova *nova, const char *server_id, const char *type, const char *host_url, struct arena *arena, const char **ret_url,
-                     struct error *err)
+int nova_console_url(struct nova *nova, const char *server_id, const char *type, const struct identity_context *who, const char *host_url,
+                     struct arena *arena, const char **ret_url, struct error *err)
 {
     const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, server_id);
     int64_t                     now_us = env_wall(nova->options.env) / NS_PER_US;
@@ -72,6 +74,9 @@ int nova_console_url(struct nova *nova, const char *server_id, const char *type,
         return error_set(err, -ENOMEM, "no memory");
 
     Rs__NovaConsole console = RS__NOVA_CONSOLE__INIT;
+    struct maker    maker;
+    maker_of(nova->options.identity, who, &maker);
+    console.user_id = maker.text;
     console.server_id = SERVER_OF(record)->id;
     console.type = serial ? "serial" : "novnc";
     console.expires_at = now_us + NOVA_CONSOLE_S * INT64_C(1000000);
@@ -125,7 +130,35 @@ WAITS static int reach(struct nova *nova, const char *server_id, bool serial, st
     return conn_connect(nova->options.env, address, env_now(nova->options.env) + CONNECT_MS * NS_PER_MS, ret, err);
 }
 
-WAITS static void connect_guest(struct nova *nova, const char *server_id, bool serial, struct http_request *rq)
+struct watch {
+    struct identity *identity;
+    struct slice     maker;
+    struct conn     *guest;
+};
+
+WAITS static void watch_maker(void *arg)
+{
+    const struct watch *watch = arg;
+
+    while (maker_is_present(watch->identity, watch->maker))
+        if (task_sleep(MAKER_CHECK_MS * NS_PER_MS))
+            return;
+    conn_shutdown(watch->guest);
+}
+
+WAITS static void relay_guest(struct watch *watch, struct http_request *rq)
+{
+    struct task_group group;
+
+    task_group_init(&group, task_sched());
+    if (task_spawn(task_sched(), &group, "console.maker", watch_maker, watch))
+        refuse(rq, 503, "The node is overloaded: try again.");
+    else if (websocket_relay(rq, watch->guest) != 0)
+        refuse(rq, 400, "This is no WebSocket handshake of version 13.");
+    task_group_close(&group);
+}
+
+WAITS static void connect_guest(struct nova *nova, const char *server_id, bool serial, const char *maker, struct http_request *rq)
 {
     struct conn *guest = NULL;
     struct error err = { 0 };
@@ -137,8 +170,7 @@ WAITS static void connect_guest(struct nova *nova, const char *server_id, bool s
         return;
     }
     log_info("console.opened", "server=%s type=%s", server_id, serial ? "serial" : "vnc");
-    if (websocket_relay(rq, guest) != 0)
-        refuse(rq, 400, "This is no WebSocket handshake of version 13.");
+    relay_guest(&(struct watch) { nova->options.identity, slice_str(maker), guest }, rq);
     conn_free(guest);
 }
 
@@ -146,6 +178,7 @@ void nova_console_handle(void *ctx, struct http_request *rq)
 {
     struct nova *nova = ctx;
     char         key[2 * 32 + 1], id[UUID_TEXT_MAX];
+    struct maker maker;
 
     rq->service = "console";
     rq->action = websocket_asked(rq) ? "console.connect" : "console.page";
@@ -159,10 +192,12 @@ void nova_console_handle(void *ctx, struct http_request *rq)
     key_of(token_of(rq), key);
     const struct mirror_record *record = mirror_get(&nova->rest.mirror, CONSOLE, key);
     const Rs__NovaConsole      *console = record ? MIRROR_MESSAGE(record, Rs__NovaConsole) : NULL;
-    if (console == NULL || console->expires_at < env_wall(nova->options.env) / NS_PER_US) {
+    if (console == NULL || console->expires_at < env_wall(nova->options.env) / NS_PER_US ||
+        !maker_is_present(nova->options.identity, slice_str(console->user_id))) {
         refuse(rq, 403, "The token is wrong, or too old: ask for another one.");
         return;
     }
     snprintf(id, sizeof id, "%s", console->server_id);
-    connect_guest(nova, id, strcmp(console->type, "serial") == 0, rq);
+    snprintf(maker.text, sizeof maker.text, "%s", console->user_id);
+    connect_guest(nova, id, strcmp(console->type, "serial") == 0, maker.text, rq);
 }

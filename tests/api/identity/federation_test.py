@@ -76,6 +76,7 @@ with Cloud('--no-compute') as cloud:
         ends = time.strftime('%Y-%m-%dT%H:%M:%S', time.gmtime(time.time() + 3601))
         check(answer['token']['methods'] == ['openid'] and answer['token']['expires_at'] < ends, answer)
         anns = Holder(cloud, token, 'demo')
+        bucket_key_works = anns.make_bucket_key()
         check(anns.works() == ALL and projects(token) == ['demo'])
         check(federated(cloud, 'corp', provider.opaque_token(ANN, 'cli'))[1]['token']['user']['id'] == anns.user)
         provider.user = ANN
@@ -107,9 +108,9 @@ with Cloud('--no-compute') as cloud:
 
     with report.test('each login replaces what the last one gave'):
         log_in({**ANN, 'groups': ['other']})
-        check(anns.works() == NONE)
+        check(anns.works() == NONE and not bucket_key_works())
         log_in(ANN)
-        check(anns.works() == ALL)
+        check(anns.works() == ALL and bucket_key_works())
         refused('no rule', provider.jwt({'sub': '1'}))  # User info refuses it, so it tells nothing of the groups.
         check(anns.works() == ALL)
         refused('no rule', provider.opaque_token({'sub': '1'}))

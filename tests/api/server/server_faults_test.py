@@ -6,9 +6,12 @@ import glob
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
+import time
+import urllib.parse
 
 from testkit import images
 from testkit.advice import following
@@ -16,6 +19,7 @@ from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.guest_faults import await_new_guest, crashes, daemon_of
 from testkit.hypervisors import client_of
 from testkit.keystone import request
+from testkit.nova import Api
 from testkit.server_lab import SLOW_S, ServerLab, missing
 from testkit.server_shell import Shell
 
@@ -118,6 +122,34 @@ def test_crashes(lab, server):
         f'{own}/history?server={server}&span=week', token=lab.api.token))['series']['memory_used']), SLOW_S)
 
 
+def test_console_maker(lab, server):
+    """a console's URL and its open connection end with the user who asked for them"""
+    def call(status, method, path, body=None):
+        return lab.api.ok(status, method, '/v3' + path, body, service='identity')
+
+    def connect():
+        link = socket.create_connection((url.hostname, url.port), 60)
+        link.sendall((f'GET /?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n'
+                      'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n').encode())
+        with link:
+            return link.makefile('rb')
+
+    user = call(201, 'POST', '/users', {'user': {'name': 'ann', 'password': 'ann'}})['user']['id']
+    role = call(200, 'GET', '/roles?name=member')['roles'][0]['id']
+    call(204, 'PUT', f'/projects/{lab.api.project}/users/{user}/roles/{role}')
+    body = {'remote_console': {'protocol': 'serial', 'type': 'serial'}}
+    made = Api(lab.cloud, 'ann', 'ann', 'admin').ok(200, 'POST', f'/servers/{server}/remote-consoles', body, version='2.60')
+    url = urllib.parse.urlsplit(made['remote_console']['url'])
+    with connect() as stream:
+        check(b' 101 ' in stream.readline())
+        call(204, 'DELETE', '/users/' + user)
+        began = time.monotonic()
+        stream.read()
+        check(time.monotonic() - began < 25, 'only the time-out of a silent client has ended it')
+    with connect() as stream:
+        check(b' 403 ' in stream.readline())
+
+
 def main():
     report = Report()
     if why := missing():
@@ -128,7 +160,8 @@ def main():
         server = lab.create()
         lab.reach(server, 'ACTIVE')
         lab.says(server, 'login:')
-        for case in test_libvirt_client, test_crashes, test_short_stalls, test_libvirtd, test_paused:
+        for case in (test_console_maker, test_libvirt_client, test_crashes, test_short_stalls, test_libvirtd,
+                     test_paused):
             if all(word in case.__name__ for word in sys.argv[1:]):
                 with report.test(case.__doc__):
                     case(lab, server)

@@ -41,6 +41,16 @@ class Holder:
                         self.token)[0]['application_credential']
         self.application = {'id': made['id'], 'secret': made['secret']}
 
+    def make_bucket_key(self):
+        """A function that tells whether the new key for one bucket is accepted."""
+        account, name = aws.service(self.cloud, 'iam', *self.keys), {'UserName': self.keys[0]}
+        account.create_user(**name, Tags=[{'Key': 'bucket', 'Value': 'any'}])
+        account.attach_user_policy(**name, PolicyArn='arn:aws:iam::aws:policy/BucketReadOnlyAccess')
+        key = account.create_access_key(**name)['AccessKey']
+        keys = {'access': key['AccessKeyId'], 'secret': key['SecretAccessKey']}
+        form = {'Content-Type': 'application/x-www-form-urlencoded'}
+        return lambda: aws.post(self.cloud, keys, 'sts', form, 'Action=GetCallerIdentity&Version=2011-06-15')[0] == 200
+
     def works(self):
         """(the token, the key, the application credential)"""
         try:

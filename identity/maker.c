@@ -1,0 +1,89 @@
+/* identity/maker.c - see maker.h. */
+#include "identity/maker.h"
+
+#include <stdio.h>
+
+#include "identity/bucket_key.h"
+#include "identity/private.h"
+
+#define WRITE_ACTION "object_store:write"
+
+static bool copy_id(struct slice text, char id[IDENTITY_ID_MAX])
+{
+    return snprintf(id, IDENTITY_ID_MAX, "%.*s", SLICE_ARG(text)) < IDENTITY_ID_MAX;
+}
+
+const char *maker_name(struct identity *identity, struct slice user_id)
+{
+    char id[IDENTITY_ID_MAX];
+
+    if (!user_id.size || !copy_id(user_id, id))
+        return NULL;
+    const Rs__IdentityUser *user = model_user(&identity->model, id);
+    if (user)
+        return user->name;
+    const Rs__IamEntity *entity = iam_get(identity, id);
+    return entity ? entity->name : NULL;
+}
+
+const char *maker_id_of_name(struct identity *identity, const char *name)
+{
+    struct slice rest = slice_str(name), first = slice_cut(&rest, '/');
+    const char *id = identity_user_id(identity, name);
+    char domain[IDENTITY_NAME_MAX + 1];
+
+    if (id || !rest.size || first.size >= sizeof domain)
+        return id;
+    snprintf(domain, sizeof domain, "%.*s", SLICE_ARG(first));
+    const char *domain_id = identity_domain_id(identity, domain);
+    return domain_id ? model_id_of_name(&identity->model, "user", domain_id, name + first.size + 1) : NULL;
+}
+
+void maker_of(struct identity *identity, const struct identity_context *who, struct maker *ret_maker)
+{
+    const Rs__IdentityCredential *key = bucket_key_of(identity, who);
+    const Rs__IdentityTrust *trust =
+        who->via == IDENTITY_BY_TRUST ? model_trust(identity, who->via_id) : NULL;
+    const char *user = trust ? trust->trustor_user_id : who->user_id, *project = who->project_id;
+
+    if (key) { /* Else a key for one bucket could outlive its maker by making another. */
+        text_copy(ret_maker->text, sizeof ret_maker->text, key->handed_over ? "" : key->maker);
+        text_copy(ret_maker->name, sizeof ret_maker->name, key->handed_over ? "" : key->maker_name);
+        return;
+    }
+    if (who->session && who->session->origin_user[0]) {
+        user = who->session->origin_user;
+        project = who->session->origin_project;
+    }
+    bool writes = who->principal == IDENTITY_KEYSTONE && identity_may(identity, who, WRITE_ACTION);
+    const char *name = maker_name(identity, slice_str(user));
+    snprintf(ret_maker->text, sizeof ret_maker->text, "%s/%s%s", user, project, writes ? "/w" : "");
+    text_copy(ret_maker->name, sizeof ret_maker->name, name ? name : "");
+}
+
+struct slice maker_user(struct slice maker)
+{
+    return slice_cut(&maker, '/');
+}
+
+bool maker_is_present(struct identity *identity, struct slice maker)
+{
+    char user_id[IDENTITY_ID_MAX], project_id[IDENTITY_ID_MAX];
+
+    if (!maker.size)
+        return true;
+    struct identity_context who = {.principal = IDENTITY_KEYSTONE};
+    struct slice user = slice_cut(&maker, '/'), project = slice_cut(&maker, '/');
+    if (!copy_id(user, user_id) || !copy_id(project, project_id))
+        return false;
+    if (iam_get(identity, user_id))
+        return true;
+    if (check_user(identity, user_id, INT64_MAX, &who))
+        return false;
+    if (!project.size)
+        return true;
+    if (check_project(identity, project_id, &who))
+        return false;
+    check_roles(identity, GRANT_PROJECT, project_id, user_id, &who);
+    return who.role_count && (!maker.size || identity_may(identity, &who, WRITE_ACTION));
+}
