@@ -172,7 +172,7 @@ static const struct rest_route routes[] = {
     { P "os-server-counters", "GET", "/servers/{id}/counters", POLICY_READER, counters, .status = 200 },
     { P "compute:server:topology:index", "GET", "/servers/{id}/topology", POLICY_READER, topology, .since = 78 },
     { P "os-admin-password", ACTION, POLICY_MEMBER, set_password, 202, "changePassword", &password_body, 0, 0 },
-    { P "os-server-password:show", "GET", "/servers/{id}/os-server-password", POLICY_READER, get_password, .status = 200 },
+    { P "os-server-password:show", "GET", "/servers/{id}/os-server-password", POLICY_MEMBER, get_password, .status = 200 },
     { P "os-server-password:clear", "DELETE", "/servers/{id}/os-server-password", POLICY_MEMBER, forget_password, .status = 204 },
 };
 const struct rest_routes nova_console_routes = { routes, REST_COUNT(routes) };

@@ -138,6 +138,14 @@ const failQuestion = (drive: Row): Question => ({
     submit: () => change('/drives/fail', { device: drive.id }),
 })
 
+async function removeDrive(drive: Row): Promise<void> {
+    type Removal = { erasing?: boolean; drives?: { erased: boolean }[] } | undefined // A node of 0.5 tells neither.
+    let removal: Removal
+    do removal = await change<Removal>('/drives/remove', { device: drive.id })
+    while (removal?.erasing)
+    if (!removal?.drives?.[0]?.erased) notify(t('ops.notErased', { drive: title(drive) }), true)
+}
+
 const actions: Action<Row>[] = [
     { id: '@drives.replace', word: 'ops.replace', when: d => !isUp(d) && machineUp(d), form: replaceQuestion },
     ringAction('@drives.fill', 'ops.fill', 'ops.fillText', 'add', d => isUp(d) && !!d.share && !wanted(d)),
@@ -150,7 +158,7 @@ const actions: Action<Row>[] = [
         word: 'ops.remove',
         when: d => empty(d) && d.status.joinable,
         sure: true,
-        run: d => change('/drives/remove', { device: d.id }),
+        run: removeDrive,
     },
 ]
 
