@@ -16,6 +16,7 @@ COUNTER(node_keys_forbidden,
 
 WAITS static bool sets_flag(const struct key_change *change);
 WAITS static bool node_leaves(const struct key_change *change);
+WAITS static bool names_own_node(const struct key_change *change);
 WAITS static bool drive_is_own(const struct key_change *change);
 WAITS static bool names_own_drive(const struct key_change *change);
 
@@ -26,6 +27,7 @@ static const struct {
 } checks[KEY_CHECKS] = {
     [KEY_CHECK_FLAG] = {.owns = sets_flag},
     [KEY_CHECK_NODE_LEAVES] = {.owns = node_leaves},
+    [KEY_CHECK_NODE_IN_KEY] = {.owns = names_own_node},
     [KEY_CHECK_DRIVE] = {.owns = drive_is_own},
     [KEY_CHECK_DRIVE_IN_KEY] = {.owns = names_own_drive},
     [KEY_CHECK_HOST_IN_KEY] = {.owns = host_owns_name},
@@ -75,10 +77,14 @@ static bool sets_flag(const struct key_change *change)
     return change->id.size == 0 && slice_equal(change->after, SLICE("1"));
 }
 
+static bool names_own_node(const struct key_change *change)
+{
+    return is_number(change->id, change->node->id);
+}
+
 static bool node_leaves(const struct key_change *change)
 {
-    return is_number(change->id, change->node->id) &&
-           key_only_changes(change, &rs__cluster_node__descriptor, "left");
+    return names_own_node(change) && key_only_changes(change, &rs__cluster_node__descriptor, "left");
 }
 
 static bool holds_slot(const struct cloud_plan *plan, uint32_t node, uint32_t slot)

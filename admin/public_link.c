@@ -1,21 +1,16 @@
 /* admin/public_link.c - see public_link.h. */
 #include "admin/public_link.h"
 
-#include <arpa/inet.h>
 #include <net/if.h>
-#include <netinet/if_ether.h>
-#include <netpacket/packet.h>
-#include <poll.h>
 #include <stdlib.h>
-#include <unistd.h>
 
+#include "admin/arp_probe.h"
 #include "admin/cloud_host.h"
 #include "cluster/public_vote.h"
 #include "compute/network/agent/netlink.h"
 #include "compute/network/neutron.h"
 
 enum { HOST_BITS = 32, LOOPBACK_NET = 127, MULTICAST_NET = 224 };
-enum { PROBES = 3, PROBE_MS = 200, PROBE_FRAMES_MAX = 1000 };
 
 int public_link_check(const char *address, const Rs__ClusterSettings *settings, struct error *err)
 {
@@ -101,42 +96,12 @@ int public_link_usable(const char *address, struct error *err)
     return rc;
 }
 
-/* An ARP probe of RFC 5227, which changes no neighbour's cache. -EADDRINUSE. */
-static int probe(int fd, const struct netlink_link *link, struct ip address)
-{
-    struct sockaddr_ll to = {.sll_family = AF_PACKET,
-                             .sll_protocol = htons(ETH_P_ARP),
-                             .sll_ifindex = link->index,
-                             .sll_halen = ETH_ALEN};
-    uint32_t raw = htonl((uint32_t)address.number);
-    struct ether_arp arp = {
-        .ea_hdr = {htons(ARPHRD_ETHER), htons(ETHERTYPE_IP), ETH_ALEN, sizeof raw, htons(ARPOP_REQUEST)}};
-
-    memset(to.sll_addr, 0xff, ETH_ALEN);
-    memcpy(arp.arp_sha, link->mac, ETH_ALEN);
-    memcpy(arp.arp_tpa, &raw, sizeof raw);
-    if (bind(fd, (struct sockaddr *)&to, sizeof to) != 0 ||
-        sendto(fd, &arp, sizeof arp, 0, (struct sockaddr *)&to, sizeof to) < 0)
-        return -errno;
-    (void)poll(NULL, 0, PROBE_MS);
-    for (int i = 0; i < PROBE_FRAMES_MAX && recv(fd, &arp, sizeof arp, MSG_DONTWAIT) > 0; i++)
-        if (memcmp(arp.arp_spa, &raw, sizeof raw) == 0)
-            return -EADDRINUSE;
-    return 0;
-}
-
 static int find_user(const struct machine_addresses *m, const struct netlink_link *link)
 {
     for (uint32_t i = 0; i < m->count; i++)
         if (ip_equal(m->all[i].address, m->wanted))
             return -EADDRINUSE;
-    int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0), rc = 0;
-    if (fd < 0)
-        return -errno;
-    for (int i = 0; i < PROBES && rc == 0; i++)
-        rc = probe(fd, link, m->wanted);
-    close(fd);
-    return rc;
+    return arp_probe(link, &(struct arp_search){.first = m->wanted, .last = m->wanted}, &(struct ip){0});
 }
 
 int public_link_unused(const char *address, struct error *err)

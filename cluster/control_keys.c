@@ -57,6 +57,7 @@ const struct control_key control_keys[] = {
     {BACKUP_STATUS_PREFIX, .traits = KEY_TRANSIENT},
     {"cluster/backup", .traits = KEY_VOLATILE},
     {"target/usage/", .traits = KEY_VOLATILE},
+    {"target/restore/last", 0, HOSTS_READ}, /* It tells of a rehearsal. */
     {RESTORE_PREFIX, .traits = KEY_TRANSIENT},
     {LAYOUT_RESTORED, .traits = KEY_TRANSIENT},
     {LAYOUT_BEHIND, .traits = KEY_TRANSIENT},
@@ -95,6 +96,8 @@ const struct control_key control_keys[] = {
     {"neutron/claim/secret", .traits = KEY_TRANSIENT}, /* Revisions may repeat after a restore. */
     {"neutron/firewall-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
     {"neutron/host/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
+    {"neutron/machine/", KEY_OF_MACHINES | KEY_VOLATILE, MEMBERS_READ, .writers = NODE_PROXY,
+     OWNED(NODE_MEMBER, NODE_IN_KEY)},
     {"neutron/port/", 0, HOSTS_READ, OWNED(NODE_COMPUTE, PORT)},
     {"neutron/vpn-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, HOST_IN_KEY)},
     {"neutron/lb-report/", KEY_OF_MACHINES, HOSTS_READ, OWNED(NODE_COMPUTE, BALANCER)},

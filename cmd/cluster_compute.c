@@ -1,12 +1,19 @@
 /* cmd/cluster_compute.c - see cluster_compute.h. */
 #include "cmd/cluster_compute.h"
 
+#include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/arp_probe.h"
 #include "base/json.h"
 #include "compute/server/architecture.h"
 #include "compute/server/hypervisor/cpu_info.h"
+
+#define GIVE_RANGE "give the addresses that the cloud may use as --external-range FIRST-LAST"
+
+enum { CARRIER_WAIT_MS = 10000, CARRIER_LOOK_MS = 100 };
 
 static bool has_interface(const struct compute_setup *c)
 {
@@ -54,6 +61,54 @@ int compute_setup_check(struct compute_setup *c, const char *node_address, bool 
     return has_interface(c) ? host_check_external(c->external_interface, NULL, &c->external_mtu, err) : 0;
 }
 
+/* A spare interface is usually down. The node would bring it up too. */
+static int await_carrier(struct netlink *netlink, const char *interface, struct netlink_link *ret)
+{
+    int rc = netlink_link_get(netlink, interface, ret);
+
+    if (rc == 0 && !ret->up)
+        rc = netlink_link_up(netlink, ret->index);
+    for (int ms = 0; rc == 0 && !(ret->up && ret->carrier); ms += CARRIER_LOOK_MS) {
+        if (ms >= CARRIER_WAIT_MS)
+            return -ENETDOWN;
+        (void)poll(NULL, 0, CARRIER_LOOK_MS);
+        rc = netlink_link_get(netlink, interface, ret);
+    }
+    return rc;
+}
+
+/* The default pool is the whole subnet, so it must be the cloud's alone. To leave out only the machines that answer
+ * would hand out the addresses of those that are switched off. */
+static int check_subnet_unshared(const char *interface, const struct neutron_options *external,
+                                 struct error *err)
+{
+    struct arp_search search = {.first = {4, external->subnet.first.number + 1},
+                                .last = {4, prefix_last(external->subnet).number - 1},
+                                .expected = external->gateway};
+    struct netlink *netlink = NULL;
+    struct netlink_address *own = NULL;
+    struct netlink_link link;
+    struct ip used = {0};
+    char text[IP_TEXT_MAX];
+    int rc = netlink_open(&netlink);
+
+    if (rc == 0)
+        rc = netlink_addresses(netlink, &own, &search.own_count);
+    if (rc == 0)
+        rc = await_carrier(netlink, interface, &link);
+    search.own = own;
+    if (rc == 0)
+        rc = arp_probe(&link, &search, &used);
+    free(own);
+    netlink_close(netlink);
+    if (rc == -EADDRINUSE)
+        return error_set(err, -E_CONFLICT, "another machine has %s in the external subnet; " GIVE_RANGE,
+                         ip_text(used, text));
+    return rc ? error_set(err, rc, "cannot look for other machines on %s: %s; " GIVE_RANGE, interface,
+                          rc == -E_LIMIT ? "the subnet is larger than /20" : error_text(rc))
+              : 0;
+}
+
 int compute_setup_settings(const struct compute_setup *c, Rs__ClusterSettings *settings, struct error *err)
 {
     struct neutron_options parsed = {0};
@@ -73,7 +128,10 @@ int compute_setup_settings(const struct compute_setup *c, Rs__ClusterSettings *s
         settings->external_interface = (char *)c->external_interface;
     if (c->cpu_model)
         settings->cpu_model = (char *)c->cpu_model;
-    return host_parse_external(settings, &parsed, err);
+    int rc = host_parse_external(settings, &parsed, err);
+    if (rc || !parsed.external || settings->external_range[0] || !has_interface(c))
+        return rc;
+    return check_subnet_unshared(c->external_interface, &parsed, err);
 }
 
 json_t *compute_setup_request(const struct compute_setup *c)

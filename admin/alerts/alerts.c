@@ -598,6 +598,8 @@ WAITS static int try_change(struct cloud *cloud, edit_fn *edit, const json_t *re
     if (rc == 0)
         rc = edit(settings, request, err);
     if (rc == 0)
+        rc = alert_settings_admit(cloud, settings, err);
+    if (rc == 0)
         rc = alert_settings_write(cloud, settings, revision, err);
     json_decref(settings);
     return rc;

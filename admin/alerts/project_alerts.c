@@ -361,6 +361,8 @@ WAITS static int change(struct cloud *cloud, const json_t *request, struct error
     if (rc == 0)
         rc = check(cloud, own, request, err);
     if (rc == 0)
+        rc = alert_settings_admit(cloud, own, err);
+    if (rc == 0)
         rc = alert_record_write(cloud, key, own, revision);
     json_decref(own);
     return rc;

@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 
+#include "admin/alerts/destinations.h"
 #include "admin/json_record.h"
+#include "admin/rehearsal.h"
 #include "admin/services.h"
 #include "base/base64.h"
 #include "base/json.h"
@@ -118,6 +120,15 @@ static int seal_member(struct cloud *cloud, json_t *object, const char *name, co
     base64_encode(text, sealed.data, sealed.size);
     json_object_del(object, name);
     return json_object_set_new(object, sealed_name, json_string(text)) ? -ENOMEM : 0;
+}
+
+int alert_settings_admit(struct cloud *cloud, const json_t *settings, struct error *err)
+{
+    json_t *destinations = destinations_of(settings);
+    bool silent = destinations && json_object_size(destinations) == 0;
+
+    json_decref(destinations);
+    return silent ? 0 : rehearsal_refuse(cloud, "sends no alerts", err);
 }
 
 int alert_settings_write(struct cloud *cloud, const json_t *settings, uint64_t revision, struct error *err)

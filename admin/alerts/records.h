@@ -19,5 +19,7 @@ WAITS int alert_settings_read(struct cloud *cloud, json_t **ret_settings, uint64
                               struct error *err);
 WAITS int alert_settings_write(struct cloud *cloud, const json_t *settings, uint64_t revision,
                                struct error *err);
+/* Before the operator's or a project's settings are stored. A rehearsal begins without destinations, and gets none. */
+WAITS int alert_settings_admit(struct cloud *cloud, const json_t *settings, struct error *err);
 
 #endif

@@ -1,10 +1,13 @@
 /* admin/api/public_address.c - sets, changes or removes the cluster's public address. */
 #include "admin/handlers.h"
+#include "admin/rehearsal.h"
+#include "admin/services.h"
 #include "admin/settings.h"
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
 #include "admin/public_link.h"
+#include "compute/network/machines.h"
 
 enum { TAKEN_MS = 20000, LOOK_MS = 50 };
 
@@ -31,6 +34,19 @@ static void check_work(void *arg)
     local->rc = public_link_unused(local->address, local->err);
 }
 
+/* A floating IP that leads nowhere answers no probe. */
+static int check_ports(const struct cloud *cloud, const char *address, struct error *err)
+{
+    struct ip ip;
+
+    if (!cloud->services->neutron)
+        return error_set(err, -E_UNAVAILABLE, "the node is still starting");
+    const char *port = ip_parse(address, &ip) ? neutron_port_at(cloud->services->neutron, ip) : NULL;
+    return port
+               ? error_set(err, -E_CONFLICT, "%s belongs to port %s; choose an unused address", address, port)
+               : 0;
+}
+
 WAITS static int check(struct cloud *cloud, const char *address, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -52,6 +68,9 @@ WAITS static int check(struct cloud *cloud, const char *address, struct error *e
             "a node has not answered yet, or runs a release without public addresses; start or upgrade it");
     if (!plan->proxy)
         return error_set(err, -E_CONFLICT, "run this on a proxy, which can check that the address is unused");
+    if ((rc = rehearsal_refuse(cloud, "has no public address", err)) != 0 ||
+        (rc = check_ports(cloud, address, err)) != 0)
+        return rc;
     struct ca_facts facts;
     if (plan->tls_cert && !cloud->certificates->public_ca && !cloud_public_url(plan, RANK_IDENTITY) &&
         !(ca_file_facts(plan->tls_cert, address, &facts) && facts.covers))

@@ -19,6 +19,7 @@
 #include "admin/health/host_calls.h"
 #include "admin/projects/orphans.h"
 #include "compute/backup/recovery.h"
+#include "compute/network/machines.h"
 #include "compute/recycle/recycle_bin.h"
 #include "proxy/block/api/backups.h"
 #include "admin/health/probes.h"
@@ -112,6 +113,7 @@ static void replace_facts(struct health *health, const struct health_facts *fact
     json_decref(health->facts.uncompared);
     json_decref(health->facts.hosts);
     json_decref(health->facts.unreachable);
+    json_decref(health->facts.addresses);
     json_decref(health->facts.orphans);
     json_decref(health->facts.policy_keys);
     free(health->facts.told);
@@ -189,6 +191,8 @@ WAITS static int gather(void *arg)
         /* At one moment, or a server whose host is just being given up would be in neither list. */
         if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
             facts.unreachable = health_reach_gather(cloud, facts.failures);
+        if (cloud->ready && cloud->plan->proxy && cloud->services->neutron)
+            facts.addresses = neutron_address_conflicts(cloud->services->neutron);
         replace_facts(cloud->services->health, &facts);
         return 0;
     }

@@ -8,6 +8,7 @@
 #include "admin/health/health_gc.h"
 #include "admin/health/health_judging.h"
 #include "admin/health/health_logins.h"
+#include "admin/health/health_addresses.h"
 #include "admin/health/health_reach.h"
 #include "admin/health/health_servers.h"
 #include "admin/health/space.h"
@@ -370,6 +371,7 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     check_volume_backups(&j);
     health_servers(facts->hosts, found_elsewhere, &j);
     health_reach(facts->unreachable, found_elsewhere, &j);
+    health_addresses(facts->addresses, found_elsewhere, &j);
     check_policy_file(&j);
     health_logins(cloud->services->identity, found_elsewhere, &j);
     check_policy_keys(&j);

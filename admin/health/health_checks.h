@@ -24,6 +24,7 @@ struct health_facts {
     json_t *stalled_jobs;     /* Of health_take_jobs(); NULL: unknown. */
     json_t *hosts;            /* Of host_call_status(); NULL: unknown. */
     json_t *unreachable;      /* Of health_reach_gather(); NULL: unknown. */
+    json_t *addresses;        /* Of neutron_address_conflicts(); NULL: unknown. */
     json_t *orphans;          /* Of orphans_found(); NULL: unknown. */
     json_t *policy_keys;      /* Of policy_keys_found(); NULL: unknown. */
     json_t *space;            /* Of space_report(); NULL: unknown. */
@@ -116,6 +117,7 @@ enum health_check {
     CHECK_HYPERVISOR_DOWN,
     CHECK_PCI_UNUSABLE,
     CHECK_LINK_DOWN,
+    CHECK_ADDRESS_CONFLICT,
     CHECK_FAILOVER_CAPACITY,
     HEALTH_CHECK_COUNT
 };

@@ -75,6 +75,7 @@ const char *const health_check_names[HEALTH_CHECK_COUNT] = {
     [CHECK_HYPERVISOR_DOWN] = "hypervisor_down",
     [CHECK_PCI_UNUSABLE] = "pci_unusable",
     [CHECK_LINK_DOWN] = "link_down",
+    [CHECK_ADDRESS_CONFLICT] = "address_conflict",
     [CHECK_FAILOVER_CAPACITY] = "failover_capacity",
 };
 const char *const health_level_names[HEALTH_ERROR + 1] = {"OK", "WARN", "ERROR"};

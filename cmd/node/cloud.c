@@ -65,6 +65,8 @@
 #include "base/http/metrics.h"
 #include "admin/projects/buckets.h"
 #include "admin/node/startup.h"
+#include "admin/rehearsal.h"
+#include "cmd/node/cloud_machine.h"
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/s3.h"
 #include "proxy/secret/barbican.h"
@@ -454,7 +456,9 @@ WAITS static int serve(struct cloud *cloud, struct error *err)
 {
     int rc;
 
-    if ((rc = certificates_public(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
+    if ((rc = certificates_public(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0)
+        return rc;
+    if ((rc = rehearsal_drop_public_address(cloud, err)) != 0 || (rc = cloud_machine_start(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
         return rc;
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;

@@ -8,6 +8,7 @@
 #include "cmd/node/assembly.h"
 #include "proxy/replication/replicator.h"
 #include "proxy/s3/notifier.h"
+#include "proxy/target/state.h"
 
 enum { STOP_MS = 2000 }; /* A slower target gets its event again. */
 
@@ -155,6 +156,7 @@ int cloud_events_deliver(struct cloud *cloud, struct error *err)
                                        .webhooks = cloud->plan->webhooks,
                                        .webhook_count = cloud->plan->webhook_count,
                                        .region = cloud->services->s3->region,
+                                       .discards = target_last_restore(cloud->services->targets)->rehearsal,
                                        .supported = all_raise_events,
                                        .ctx = cloud};
     struct replicator_options replication = {.queues = cloud->services->events,

@@ -4,6 +4,7 @@
 
 #include "admin/cloud_host.h"
 #include "cmd/node/assembly.h"
+#include "cmd/node/cloud_machine.h"
 
 /* --- A new cloud's external subnet. --- */
 
@@ -79,5 +80,7 @@ int cloud_networks_start(struct cloud *cloud, struct error *err)
         options = (struct neutron_options) { .env = cloud->env, .control = cloud->control, .records_only = true };
     if (rc == 0)
         rc = neutron_start(&options, &cloud->services->neutron, err);
+    if (rc == 0)
+        rc = cloud_machine_set_site(cloud, err);
     return rc || !cloud->plan->proxy ? rc : cloud_listen(cloud, RANK_NETWORK, neutron_handle, cloud->services->neutron, err);
 }

@@ -128,7 +128,7 @@ bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, cons
 {
     const struct mirror_record *outside = mirror_get(mirror, NETWORK, network_id);
 
-    return outside == NULL || NETWORK_OF(outside)->physical_network[0] == '\0' ||
+    return outside == NULL || NETWORK_OF(outside)->physical_network[0] == '\0' || host_has_feature(host, HOST_REHEARSAL_FEATURE) ||
            texts_have(host->physical_networks, host->n_physical_networks, NETWORK_OF(outside)->physical_network);
 }
 

@@ -9,6 +9,7 @@ enum {
     NETWORK_DEAD_S = 75     /* Without one for so long, a host loses its routers. */
 };
 
+#define HOST_REHEARSAL_FEATURE "rehearsal"   /* It carries every physical network in a tunnel. */
 #define HOST_L3 "L3 agent"
 #define HOST_DHCP "DHCP agent"
 #define HOST_L2 "Linux bridge agent"

@@ -1,6 +1,7 @@
 /* compute/network/ipam.c - see ipam.h. */
 #include "base/text.h"
 #include "compute/network/ipam.h"
+#include "compute/network/router.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,6 +39,29 @@ uint32_t subnet_pools(const Rs__NeutronSubnet *subnet, struct ip_range ret[SUBNE
 
 /* --- One address. --- */
 
+/* A tenant's network may have the same addresses as the machines, since it never meets them. So may any of a rehearsal. */
+static const Rs__NeutronNetwork *physical_network_of(struct rest_call *call, const Rs__NeutronSubnet *subnet)
+{
+    const struct mirror_record *record = mirror_get(call->mirror, NETWORK, subnet->network_id);
+
+    return record && NETWORK_OF(record)->physical_network[0] && !neutron_of(call)->site.rehearsal ? NETWORK_OF(record) : NULL;
+}
+
+static bool is_of_machine(struct rest_call *call, const Rs__NeutronSubnet *subnet, struct ip address)
+{
+    char use[MACHINE_USE_MAX];
+
+    return physical_network_of(call, subnet) && machine_uses_address(neutron_of(call), address, use);
+}
+
+bool subnet_address_is_free(struct rest_call *call, const Rs__NeutronSubnet *subnet, struct ip address)
+{
+    char text[IP_TEXT_MAX], key[MIRROR_KEY_MAX];
+
+    return mirror_key(key, "%s/%s", subnet->network_id, ip_text(address, text)) == 0 && !mirror_get(call->mirror, CLAIM, key) &&
+           !txn_puts(call->txn, "claim/%s", key) && !is_of_machine(call, subnet, address);
+}
+
 struct taker {
     struct rest_call *call;
     Rs__NeutronPort  *port, old;              /* 'old' has the addresses it had; those that it keeps are taken off. */
@@ -63,12 +87,15 @@ static int add(struct taker *t, const Rs__NeutronSubnet *subnet, const char *ip)
     return 0;
 }
 
-/* One that the port has already: by its text, or (NULL) any of the subnet. */
+/* One that the port has already: by its text, or (NULL) any of the subnet that no machine has taken since. */
 static bool keep(struct taker *t, const Rs__NeutronSubnet *subnet, const char *ip)
 {
     for (size_t i = 0; i < t->old.n_fixed_ips; i++) {
         Rs__NeutronFixedIp *fixed = t->old.fixed_ips[i];
         if (strcmp(fixed->subnet_id, subnet->id) != 0 || (ip && strcmp(fixed->ip, ip) != 0))
+            continue;
+        struct ip address;
+        if (!ip && ip_parse(fixed->ip, &address) && is_of_machine(t->call, subnet, address))
             continue;
         t->old.fixed_ips[i] = t->old.fixed_ips[--t->old.n_fixed_ips];
         add(t, subnet, fixed->ip);
@@ -77,9 +104,22 @@ static bool keep(struct taker *t, const Rs__NeutronSubnet *subnet, const char *i
     return false;
 }
 
+/* The gateway of a physical network is a machine out there, unless the network's owner puts a router or an appliance in its place. */
+static bool is_foreign_gateway(const struct taker *t, const Rs__NeutronSubnet *subnet, const char *ip)
+{
+    const Rs__NeutronNetwork *network = strcmp(ip, subnet->gateway_ip) == 0 ? physical_network_of(t->call, subnet) : NULL;
+
+    if (!network || strcmp(t->port->device_owner, ROUTER_INTERFACE) == 0)
+        return false;
+    return network->external || strcmp(t->port->project_id, network->project_id) != 0;
+}
+
+/* Every address that a port gets passes here. */
 static bool take(struct taker *t, const Rs__NeutronSubnet *subnet, struct ip address, char text[IP_TEXT_MAX])
 {
-    return neutron_take(t->call, subnet->id, t->port->id, "%s/%s", subnet->network_id, ip_text(address, text));
+    ip_text(address, text);
+    return subnet_address_is_free(t->call, subnet, address) && !is_foreign_gateway(t, subnet, text) &&
+           neutron_take(t->call, subnet->id, t->port->id, "%s/%s", subnet->network_id, text);
 }
 
 static bool take_nth(struct taker *t, const Rs__NeutronSubnet *subnet, const struct ip_range *pools, uint64_t n, char text[IP_TEXT_MAX])

@@ -31,6 +31,9 @@ struct ip_range {
 enum { SUBNET_POOLS_MAX = 32 };
 uint32_t subnet_pools(const Rs__NeutronSubnet *subnet, struct ip_range ret[SUBNET_POOLS_MAX]);
 
+/* Is the address neither a port's nor one that the cluster itself uses on that network? */
+bool subnet_address_is_free(struct rest_call *call, const Rs__NeutronSubnet *subnet, struct ip address);
+
 /* Replaces the port's addresses by what is wanted; what it has and still may have, it keeps. 'wants' NULL: one of each version that the network
  * has. Addresses that guests make up themselves come along (not for routers). Needs id, network_id, mac, device_owner. Fails with 400, 404 or 409. */
 int port_address(struct rest_call *call, Rs__NeutronPort *port, const struct ip_want *wants, uint32_t count);

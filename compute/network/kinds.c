@@ -13,6 +13,7 @@ const struct mirror_kind neutron_kinds[NEUTRON_KINDS] = {
     [FLOATING_IP] = { "floatingip/", &rs__neutron_floating_ip__descriptor, "project_id", NULL },
     [SECURITY_GROUP] = { "security-group/", &rs__neutron_security_group__descriptor, "project_id", NULL },
     [NETWORK_HOST] = { "host/", &rs__neutron_host__descriptor, NULL, NULL },
+    [MACHINE] = { "machine/", &rs__neutron_machine__descriptor, NULL, NULL },
     [ADDRESS_GROUP] = { "address-group/", &rs__neutron_address_group__descriptor, "project_id", NULL },
     [ADDRESS_SCOPE] = { "address-scope/", &rs__neutron_address_scope__descriptor, "project_id", NULL },
     [QOS_POLICY] = { "qos-policy/", &rs__neutron_qos_policy__descriptor, "project_id", NULL },

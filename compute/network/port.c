@@ -119,15 +119,15 @@ static const char *high_address(struct rest_call *call, const Rs__NeutronSubnet 
 {
     struct ip_range pools[SUBNET_POOLS_MAX];
     uint32_t        count = subnet_pools(subnet, pools);
-    char            text[IP_TEXT_MAX], key[MIRROR_KEY_MAX];
+    char            text[IP_TEXT_MAX];
 
     if (count == 0)
         return NULL;
     const struct ip_range *pool = &pools[count - 1];
     for (uint32_t i = 0; i < HIGH_ADDRESSES_MAX && i <= pool->last.number - pool->first.number; i++) {
-        ip_text((struct ip) { pool->last.version, pool->last.number - i }, text);
-        if (mirror_key(key, "%s/%s", subnet->network_id, text) == 0 && !mirror_get(call->mirror, CLAIM, key) && !txn_puts(call->txn, "claim/%s", key))
-            return rest_str(call, text);
+        struct ip address = { pool->last.version, pool->last.number - i };
+        if (subnet_address_is_free(call, subnet, address))
+            return rest_str(call, ip_text(address, text));
     }
     return NULL;
 }

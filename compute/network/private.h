@@ -5,6 +5,7 @@
 #define COMPUTE_NETWORK_PRIVATE_H
 
 #include "compute/network/fence.h"
+#include "compute/network/machines.h"
 #include "compute/network/neutron.h"
 #include "control/agent.h"
 #include "proto/network.pb-c.h"
@@ -16,6 +17,7 @@ enum neutron_kind {
     FIREWALL_RULE, FIREWALL_POLICY, FIREWALL_GROUP, FIREWALL_REPORT,
     QOS_POLICY, METER_LABEL, SEALED,
     BALANCER, LB_LISTENER, LB_POOL, LB_MEMBER, LB_MONITOR, LB_POLICY, LB_RULE, LB_REPORT,
+    MACHINE,
     NEUTRON_KINDS
 };
 extern const struct mirror_kind neutron_kinds[NEUTRON_KINDS];
@@ -27,6 +29,7 @@ extern const struct mirror_kind neutron_kinds[NEUTRON_KINDS];
 #define FLOATING_IP_OF(record) MIRROR_MESSAGE(record, Rs__NeutronFloatingIp)
 #define SECURITY_GROUP_OF(record) MIRROR_MESSAGE(record, Rs__NeutronSecurityGroup)
 #define NETWORK_HOST_OF(record) MIRROR_MESSAGE(record, Rs__NeutronHost)
+#define MACHINE_OF(record) MIRROR_MESSAGE(record, Rs__NeutronMachine)
 #define ADDRESS_GROUP_OF(record) MIRROR_MESSAGE(record, Rs__NeutronAddressGroup)
 #define ADDRESS_SCOPE_OF(record) MIRROR_MESSAGE(record, Rs__NeutronAddressScope)
 #define RBAC_OF(record) MIRROR_MESSAGE(record, Rs__NeutronRbac)
@@ -56,6 +59,7 @@ struct neutron {
     int64_t                heartbeat;    /* and the last one. */
     host_lease_fn          lease_of;     /* May be NULL. */
     void                  *lease_ctx;
+    struct neutron_site    site;
 };
 static inline struct neutron *neutron_of(const struct rest_call *call) { return call->ctx; }
 

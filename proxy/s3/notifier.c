@@ -140,7 +140,9 @@ WAITS static enum webhook_result attempt(struct job *job, struct conn **conn)
     struct target *t = job->target;
     struct env *env = t->notifier->env;
     char why[EVENT_FAILURE_MAX];
-    enum webhook_result result = webhook_post(t->webhook, env, conn, text_slice(&job->message), why);
+    bool sends = !t->notifier->options.discards;
+    enum webhook_result result =
+        sends ? webhook_post(t->webhook, env, conn, text_slice(&job->message), why) : WEBHOOK_ACCEPTED;
 
     t->batch_results[result] += job->retry;
     if (result != WEBHOOK_ACCEPTED) {
@@ -148,7 +150,8 @@ WAITS static enum webhook_result attempt(struct job *job, struct conn **conn)
         job_free(job);
         return result;
     }
-    counter_inc(s3_events_delivered);
+    if (sends)
+        counter_inc(s3_events_delivered);
     t->failure[0] = 0;
     t->backoff_ms = 0;
     if (env_spawn(env, "s3.notify.erase", erase_delivered, job) != 0)

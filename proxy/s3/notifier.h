@@ -17,6 +17,7 @@ struct notifier_options {
     struct webhook *const *webhooks;
     uint32_t webhook_count; /* At most EVENT_TARGETS_MAX. */
     const char *region;
+    bool discards; /* Events leave their queues unsent, so that no backlog stops writes. */
     /* Whether all nodes raise events. Until then a rule would be silently ignored by some. */
     bool (*supported)(void *ctx);
     void *ctx;

@@ -165,6 +165,8 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"neutron/network/1", "ww-r"},
         {"neutron/port/1", "ww-r"},
         {"neutron/host/a", "ww-r"},
+        {"neutron/machine/99", "wwrr"},
+        {"target/restore/last", "ww-r"},
         {"neutron/firewall-report/1/a", "ww-r"},
         {"neutron/vpn-report/1/a", "ww-r"},
         {"neutron/lb-report/1", "ww-r"},
@@ -454,6 +456,8 @@ static void host__reports_the_status_of_its_part_of_the_networks(struct cloud_mo
         put(HOST, "neutron/port/other", PORT(.host = "a", .device_owner = "compute:nova", .status = "DOWN")));
 
     allowed(put(HOST, "neutron/host/e", ANY));
+    allowed(put(HOST, "neutron/machine/5", ANY));
+    refused(put(HOST, "neutron/machine/1", ANY));
     allowed(put(HOST, "neutron/firewall-report/1/e", ANY));
     allowed(put(HOST, "neutron/vpn-report/1/e", ANY));
     refused(put(HOST, "neutron/vpn-report/e/a", ANY));

@@ -83,7 +83,7 @@ WAITS static int round_once(struct network_agent *a)
 {
     struct want_options options = { .mirror = a->mirror, .host = a->options.host, .netns = a->options.netns, .tunnel_ip = a->options.tunnel_ip,
                                     .physical = a->options.physical, .directory = a->options.directory, .nat = a->options.nat,
-                                    .fenced = a->fenced };
+                                    .fenced = a->fenced, .site = *a->site };
     uint64_t            generation = a->mirror->generation, released = handover_awaited(a->mirror, a->options.host);
     int64_t             from = env_now(a->env);
     struct maker_job    job = { .maker = &a->maker, .want = want_new(&options), .claimed = claim_newest(a->want) };
@@ -142,6 +142,7 @@ WAITS static void await_change(struct network_agent *a, int64_t deadline, bool f
             return;
         for (struct made *m = a->maker.made; m; m = m->next)
             changed |= monitor_poll(m->monitor);
+        changed |= monitor_poll(a->maker.tunnels_monitor);
     }
 }
 
@@ -301,12 +302,14 @@ int network_agent_start(const struct network_agent_options *options, struct netw
     a->options.directory = copy(a, check.path, &failed);
     a->options.netns = copy(a, options->netns, &failed);
     a->options.tunnel_ip = copy(a, options->tunnel_ip, &failed);
-    a->options.physical = copy(a, options->physical, &failed);
+    a->site = &options->neutron->site;
+    /* A rehearsal has the real cloud's addresses. Without interfaces it also sends no probes or claims, and relays no DNS. */
+    a->options.physical = a->site->rehearsal ? NULL : copy(a, options->physical, &failed);
     if (options->netns)
         snprintf(a->path, sizeof a->path, SPACE_DIRECTORY "/%s", options->netns);
     a->maker = (struct maker) { .netns = a->options.netns, .directory = a->options.directory, .keep = options->keep };
     a->listener = (struct mirror_listener) { .changed = on_change, .ctx = a };
-    carriers_init(&a->carriers, options->physical);
+    carriers_init(&a->carriers, a->options.physical);
     credit_init(&a->nftables, 1, 4);
     task_group_init(&a->tasks, a->env->sched);
     rc = failed ? -ENOMEM : task_spawn(a->env->sched, &a->tasks, "network.agent", run, a);

@@ -15,6 +15,7 @@
 #include "compute/network/agent/gate.h"
 #include "compute/network/agent/nat.h"
 #include "compute/network/agent/interest.h"
+#include "compute/network/agent/tunnels.h"
 #include "compute/network/rule.h"
 
 #define MARK_REPLY "0x10000"
@@ -391,6 +392,8 @@ static void put_states(struct want_draft *d)
         if (d->nets[i].here)
             want_text(out, "  iifname \"%s\" ct zone set %u\n", d->nets[i].bridge, d->nets[i].zone);
     want_text(out, " }\n");
+    if (!d->options->netns)
+        tunnel_put_guard(d, out);
     put_resets(d);
     want_text(out, " chain state {\n  type filter hook forward priority 0\n  iifname != \"rsb-*\" accept\n"
                    "  meta mark set meta mark & 0xfff8ffff\n"

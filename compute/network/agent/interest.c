@@ -122,6 +122,7 @@ bool interest_concerns(const struct interest *set, const struct mirror *mirror, 
     case LB_POLICY:
     case LB_RULE:
     case LB_REPORT:
+    case MACHINE: /* The periodic round notices that a host has left. */
         return false;
     case CLAIM:
         return strcmp(key + strlen(mirror->kinds[kind].prefix), CLAIM_SECRET_ID) == 0;

@@ -21,6 +21,7 @@
 #include "compute/network/agent/router_flows.h"
 #include "compute/network/agent/server.h"
 #include "compute/network/agent/space.h"
+#include "compute/network/agent/tunnels.h"
 
 enum { METADATA_PORT = 80 };
 #define DIRECTORY_NOTE "ringstack:"    /* At "lo" of the main namespace in `dev`. */
@@ -153,6 +154,48 @@ static int sync_space(struct maker *maker, struct want_space *space, struct erro
     if (rc && made)
         made->links = 0;
     return rc;
+}
+
+/* --- The table that guards the tunnels, in the machine's namespace. --- */
+
+static int guard_tunnels(struct maker *maker, struct slice rules, struct error *err)
+{
+    bool repaired;
+    int  back, rc = space_enter("", &back);
+
+    if (rc)
+        return rc;
+    if (maker->tunnels_monitor == NULL && (maker->tunnels_monitor = monitor_open_rules()) == NULL)
+        rc = -errno;
+    monitor_take(maker->tunnels_monitor, MONITOR_RULES);
+    if (rc == 0)
+        rc = ruleset_verify(&maker->tunnels, "", &repaired, err);
+    if (rc == 0 && !slice_equal(text_slice(&maker->tunnels.loaded), rules))
+        rc = ruleset_load(&maker->tunnels, "", rules, err);
+    space_leave(back);
+    return rc;
+}
+
+static void forget_tunnels(struct maker *maker)
+{
+    text_done(&maker->tunnels.loaded);
+    maker->tunnels = (struct ruleset) { 0 };
+    maker->tunnels_monitor = monitor_close(maker->tunnels_monitor);
+}
+
+/* Once no tunnel is left. An earlier process that made the main namespace may have made the table too. */
+static void unguard_tunnels(struct maker *maker)
+{
+    char         command[2 * WANT_NAME_MAX + sizeof TUNNEL_TABLE_RESET];
+    struct error err = { 0 };
+    int          back;
+
+    if (!maker->netns || !(maker->tunnels_monitor || (!maker->begun && space_exists(maker->netns))) || space_enter("", &back) != 0)
+        return;
+    snprintf(command, sizeof command, TUNNEL_TABLE_RESET, maker->netns, maker->netns);
+    if (ruleset_run(slice_str(command), &err) == 0)
+        forget_tunnels(maker);
+    space_leave(back);
 }
 
 /* --- Clouds that died, and whose directory is gone: nobody will take over what they left. --- */
@@ -291,6 +334,8 @@ void maker_run(void *arg)
         nat |= wants_nat(s);
         if (s->rc == 0 && s->type == WANT_MAIN && s->links == NULL && s->name[0] && !space_exists(s->name))
             continue;                  /* Nothing is wanted, and nothing was made. */
+        if (s->rc == 0 && s->type == WANT_MAIN && job->want->tunnel_rules.size)   /* No tunnel is made without its guard. */
+            s->rc = guard_tunnels(maker, text_slice(&job->want->tunnel_rules), &err);
         if (s->rc == 0)
             s->rc = sync_space(maker, s, &err);
         if (s->type == WANT_MAIN)
@@ -301,6 +346,8 @@ void maker_run(void *arg)
         }
     }
     drop_spaces(maker, job->want);
+    if (job->want->tunnel_rules.size == 0 && job->want->spaces->rc == 0)
+        unguard_tunnels(maker);
     if (!nat)
         end_nat(maker);
     maker->begun = true;
@@ -334,7 +381,9 @@ void maker_end(void *arg)
         end_nat(maker);
         drop_spaces(maker, NULL);
         drop_main(maker);
+        unguard_tunnels(maker);
     }
+    forget_tunnels(maker);
     while (maker->made) {
         struct made *made = maker->made;
         maker->made = made->next;

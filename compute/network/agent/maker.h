@@ -50,6 +50,8 @@ struct maker {
     bool         main, main_made;      /* The main namespace is wanted though no link is; it is there. */
     bool         begun;                /* A round has run. */
     struct made *made;
+    struct ruleset  tunnels;           /* The table of tunnels.h in the machine's namespace, */
+    struct monitor *tunnels_monitor;   /* and who tells of changes there; NULL while there is no table. */
     struct error odd;                  /* The last link that leads out, and could not be made. */
 };
 

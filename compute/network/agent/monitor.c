@@ -36,10 +36,8 @@ static bool subscribe(struct pollfd *source, int protocol, uint32_t groups)
     return source->fd >= 0 && bind(source->fd, (struct sockaddr *)&address, sizeof address) == 0;
 }
 
-struct monitor *monitor_open(bool bridges)
+struct monitor *monitor_open_rules(void)
 {
-    const uint32_t routing = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE |
-                             GROUP(RTNLGRP_IPV4_NETCONF) | GROUP(RTNLGRP_IPV6_NETCONF);
     struct monitor *m = calloc(1, sizeof *m);
 
     if (!m)
@@ -47,10 +45,20 @@ struct monitor *monitor_open(bool bridges)
     for (int i = 0; i < MONITOR_SOURCES; i++)
         m->source[i] = (struct pollfd){.fd = -1, .events = POLLIN};
     m->space = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
-    if (m->space < 0 ||
+    if (m->space < 0 || !subscribe(&m->source[MONITOR_RULES], NETLINK_NETFILTER, GROUP(NFNLGRP_NFTABLES)))
+        return monitor_close(m);
+    return m;
+}
+
+struct monitor *monitor_open(bool bridges)
+{
+    const uint32_t routing = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE | RTMGRP_IPV6_ROUTE |
+                             GROUP(RTNLGRP_IPV4_NETCONF) | GROUP(RTNLGRP_IPV6_NETCONF);
+    struct monitor *m = monitor_open_rules();
+
+    if (!m ||
         !subscribe(&m->source[MONITOR_LINKS], NETLINK_ROUTE,
                    RTMGRP_LINK | (bridges ? RTMGRP_NEIGH : routing)) ||
-        !subscribe(&m->source[MONITOR_RULES], NETLINK_NETFILTER, GROUP(NFNLGRP_NFTABLES)) ||
         (bridges && !subscribe(&m->source[MONITOR_QUEUES], NETLINK_ROUTE, RTMGRP_TC)))
         return monitor_close(m);
     return m;

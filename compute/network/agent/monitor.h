@@ -14,6 +14,7 @@ struct monitor;
 /* Watches the calling thread's namespace, and keeps it alive. With 'bridges' it follows the forwarding
  * database and traffic control, without it addresses and routes. NULL: see errno. */
 struct monitor *monitor_open(bool bridges);
+struct monitor *monitor_open_rules(void); /* The same for MONITOR_RULES alone. */
 
 /* These accept NULL. */
 struct monitor *monitor_close(struct monitor *monitor);  /* Returns NULL. */

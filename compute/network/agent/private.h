@@ -11,6 +11,7 @@ struct network_agent {
     struct network_agent_options options;   /* Its own copy. */
     struct env                  *env;
     struct mirror               *mirror;
+    const struct neutron_site   *site;
     struct mirror_listener       listener;
     struct maker                 maker;
     struct credit                nftables;  /* Taken for each job that uses nftables, but for the gate's. */

@@ -8,6 +8,7 @@
 #include "compute/network/agent/balancer.h"
 #include "compute/network/agent/gateways.h"
 #include "compute/network/agent/stand_in.h"
+#include "compute/network/host.h"
 #include "compute/network/vpn.h"
 
 enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one transaction. */
@@ -15,7 +16,7 @@ enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one tra
 /* "public=eth1 storage=eth2" without the interfaces. */
 static void put_physical(const struct network_agent *a, struct arena *arena, Rs__NeutronHost *host)
 {
-    const char *p = a->options.physical ? a->options.physical : a->options.netns ? "public=" : "";
+    const char *p = a->options.physical ? a->options.physical : a->options.netns && !a->site->rehearsal ? "public=" : "";
     size_t      count = 0;
 
     for (const char *c = p; *c; c++)
@@ -47,6 +48,8 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
             host->features[host->n_features++] = features[i].name;
     if (host->features && a->options.physical)
         host->features[host->n_features++] = DNS_UPLINK_FEATURE;
+    else if (host->features && a->site->rehearsal)
+        host->features[host->n_features++] = HOST_REHEARSAL_FEATURE;
     host->sealing_key = pb_data(slice_of(a->key.public_key, sizeof a->key.public_key));
     host->features_at = host->seen_at;
 }

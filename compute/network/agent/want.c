@@ -8,6 +8,7 @@
 #include "compute/network/agent/claim.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/nat.h"
+#include "compute/network/agent/tunnels.h"
 
 /* --- Pieces. --- */
 
@@ -331,7 +332,7 @@ static void spread(struct want_draft *d, const struct want_net *net, const char 
                                                    mirror_get(d->options->mirror, NETWORK_HOST, hosts[k]) : NULL;
             struct ip to;
             uint8_t        mac[6];
-            if (host == NULL || !ip_parse(NETWORK_HOST_OF(host)->tunnel_ip, &to))
+            if (host == NULL || !tunnel_address_of(d, NETWORK_HOST_OF(host), &to))
                 continue;
             if (k == 0 && want_mac(port->mac, mac) && !want_port_here(d, port))
                 want_fdb_add(d, vxlan, mac, to);
@@ -426,18 +427,18 @@ static void want_network(struct want_draft *d, struct want_net *net)
     want_name(net->bridge, 'b', network->id);
     if ((link = want_link_add(d, d->main, WANT_BRIDGE, net->bridge)))
         link->mtu = net->mtu;
-    if (strcmp(network->type, "vxlan") == 0 && d->options->tunnel_ip && ip_parse(d->options->tunnel_ip, &local)) {
+    if (strcmp(network->type, "vxlan") != 0 && !d->options->site.rehearsal) {
+        lead_outside(d, net);
+    } else if (d->options->tunnel_ip && ip_parse(d->options->tunnel_ip, &local)) {
         want_name(name, 'x', network->id);
         if ((link = want_link_add(d, d->main, WANT_VXLAN, name)) == NULL)
             return;
         memcpy(link->master, net->bridge, sizeof link->master);
         link->mtu = net->mtu;
-        link->vni = (uint32_t)network->segmentation_id;
+        link->vni = tunnel_vni_of(d, network);
         link->local = local;
         net->uplink = link;
         spread(d, net, name);
-    } else if (strcmp(network->type, "vxlan") != 0) {
-        lead_outside(d, net);
     }
 }
 
@@ -533,7 +534,7 @@ static bool finish(struct want_draft *d)
         hash_space(s, state);
         d->failed |= s->rules.failed || s->conf.failed || s->hosts.failed || s->options.failed || s->names.failed || s->id == NULL;
     }
-    d->failed |= state == NULL;
+    d->failed |= state == NULL || d->want->tunnel_rules.failed;
     XXH3_freeState(state);
     return !d->failed;
 }
@@ -548,6 +549,7 @@ struct want *want_new(const struct want_options *options)
     arena_init(&want->arena, WANT_BYTES_MAX);
     want->last_space = &want->spaces;
     want->last_port = &want->ports;
+    want->tunnel_rules.limit = WANT_TEXT_MAX;
     d.arena = &want->arena;
     d.main = want_space_add(&d, WANT_MAIN, "");
     if (d.main == NULL || !read_records(&d) || !give_zones(&d))
@@ -566,6 +568,7 @@ struct want *want_new(const struct want_options *options)
     want_routers(&d);
     want_balancers(&d);
     want_filters(&d);
+    tunnel_guard_machine(&d);
     interest_finish(&d);
     return finish(&d) ? want : want_free(want);
 }
@@ -581,6 +584,7 @@ struct want *want_free(struct want *want)
         text_done(&s->options);
         text_done(&s->names);
     }
+    text_done(&want->tunnel_rules);
     free(want->interest.hash);
     arena_done(&want->arena);
     free(want);

@@ -125,6 +125,7 @@ struct want {
     struct arena       arena;
     struct want_space *spaces, **last_space;   /* The main one first; NULL: nothing is wanted. */
     struct want_port  *ports, **last_port;
+    struct text        tunnel_rules;        /* Of tunnels.h, for the machine's namespace if the main one is another; empty: none. */
     struct want_firewall *firewalls;        /* See firewall.h. */
     struct want_vpn   *vpns;                   /* See vpn.h. */
     uint32_t           port_count;
@@ -134,6 +135,7 @@ struct want_options {
     const char          *host, *netns, *tunnel_ip, *physical, *directory;   /* As network_agent_options. */
     bool                 nat;
     bool                 fenced;      /* It is cut off: whatever fails over is not to be here. */
+    struct neutron_site  site;
 };
 /* NULL: no memory. */
 struct want *want_new(const struct want_options *options);

@@ -59,6 +59,7 @@ static inline void judge(struct cloud_model *m, const struct health_facts *facts
     json_decref(facts->failures);
     json_decref(facts->hosts);
     json_decref(facts->unreachable);
+    json_decref(facts->addresses);
     json_decref(facts->orphans);
     json_decref(facts->policy_keys);
     json_decref(facts->uncompared);

@@ -238,6 +238,18 @@ static void orphaned_resources(struct cloud_model *m)
           "orphaned_resources WARN", "project 7 does not exist, but has resources (volume: 2, bucket: 1)");
 }
 
+#define CONFLICT(more) FACTS(.addresses = model_json("[{'address': '192.0.2.2', 'port': '7', " more "}]"))
+
+static void address_conflict(struct cloud_model *m)
+{
+    quiet_with(m, FACTS(.addresses = model_json("[]")));
+    judge(m, CONFLICT("'use': 'an address of node 2', 'project': '9'"), "address_conflict ERROR",
+          "192.0.2.2 is an address of node 2, but port 7 of project 9 has it too");
+    judge(m, CONFLICT("'balancer': '8'"), "address_conflict ERROR", "loadbalancer delete --cascade 8");
+    judge(m, CONFLICT("'owner': 'network:router_interface', 'device': '8'"), "address_conflict ERROR",
+          "router remove port 8 7");
+}
+
 #define REPLICATION(...)                                                                                     \
     FACTS(.replication_count = 1, .replication = &(struct event_report){.target = "far", __VA_ARGS__})
 
@@ -796,6 +808,7 @@ int main(void)
         ON_THREE_MACHINES(probe_failing),
         ON_THREE_MACHINES(requests_failing__is_an_error_when_it_goes_on),
         ON_THREE_MACHINES(orphaned_resources),
+        ON_THREE_MACHINES(address_conflict),
         ON_THREE_MACHINES(policy_keys),
         ON_THREE_MACHINES(webhook_behind_and_full),
         ON_THREE_MACHINES(replication_behind),

@@ -4,11 +4,11 @@ import tempfile
 from pathlib import Path
 
 from testkit import s3_client
-from testkit.cloud import TOP, Report, check
+from testkit.cloud import TOP, Report, check, until
 from testkit.fake_s3 import FakeS3
-from testkit.keystone import demo_password
+from testkit.keystone import demo_password, request
 from testkit.protection import Shop, ProtectedCloud
-from testkit.whole_cloud import count_fields, differences
+from testkit.whole_cloud import WEBHOOK, count_fields, differences
 
 report, far, writes = Report(), FakeS3(), []
 vault = far.make('vault')
@@ -42,4 +42,18 @@ with tempfile.TemporaryDirectory() as safe:
             stage.run('cluster', 'backups', '--now')
             check('rehearsal' in stage.run('target', 'check', 'far', status=1))
             check(writes == [])
+        with report.test('a rehearsal discards the notifications of buckets'):
+            s3 = shop.at(stage).s3
+            s3.create_bucket(Bucket='told')
+            s3.put_bucket_notification_configuration(Bucket='told', NotificationConfiguration={'QueueConfigurations': [
+                {'QueueArn': 'arn:aws:sqs:::' + WEBHOOK, 'Events': ['s3:ObjectCreated:Put']}]})
+            s3.put_object(Bucket='told', Key='news', Body=b'')
+
+            def metrics():
+                stage.health('webhook_behind')   # It counts the backlog anew.
+                with request(f'http://127.0.0.1:{stage.base + 12}/metrics') as answer:
+                    return answer.read().decode().splitlines()
+            until('the event has left', lambda: f'ringstack_webhook_backlog{{target="{WEBHOOK}"}} 0' in metrics(), 30)
+            check('ringstack_s3_events_failed_total 0' in metrics())
+            check('ringstack_s3_events_queued_total 0' not in metrics())
 report.exit()

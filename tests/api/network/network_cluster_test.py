@@ -105,7 +105,7 @@ def everything(site):
         a('sh', '-c', ''.join(f'ping -c1 -W1 {m.ip} & ' for m in machines) + 'wait')
         known = re.findall(r'(\S+) dev eth0 lladdr', a('ip', 'neigh').stdout)
         check(b.ip in known and not {m.ip for m in machines} & set(known), known)
-        check(sh(one.space, 'nft list ruleset; ip link show type bridge') == '')
+        check(sh(one.space, 'nft list tables; ip link show type bridge') == f'table inet {one.taps()}-tunnels\n')
 
     router = neutron.create('router')
     move_router(neutron, router, old)
