@@ -342,6 +342,9 @@ static int judge(struct s3_call *c, const struct container *container, const str
     c->ask_object = c->ask_tags;
     if (c->owner && about_policy(need->action) && !by_policies(c->who) && writes(c))
         return 0;
+    if ((need->action == S3_DO_GET_OBJECT || need->action == S3_DO_GET_OBJECT_VERSION) &&
+        guard_withholds_backup(c->s3->identity, c->who, container, need->key))
+        return denied(c);
     if (verdict == POLICY_DENY && !c->ask_tags)
         return denied(c);
     if (c->ask_tags || verdict == POLICY_ALLOW)

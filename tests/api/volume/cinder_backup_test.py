@@ -6,7 +6,7 @@ import os
 import time
 import urllib.parse
 
-from testkit import stock
+from testkit import s3_client, stock
 from testkit.backup_reader import Backup
 from testkit.cinder import Api, fault
 from testkit.cloud import Client, Cloud, Report, check, payload, until
@@ -298,6 +298,10 @@ def test_reader(cloud, admin, demo):
     for name, refusal in (part, 403), ('link', 403), ('joined', 409):
         check(swift.raw('GET', f'{box}/{name}', None, as_member)[0] == 200)
         check(swift.raw('GET', f'{box}/{name}', None, as_reader)[0] == refusal)
+    key = Keystone(cloud).ok(201, 'POST', f'/v3/users/{session.user}/credentials/OS-EC2', {'tenant_id': demo.project})['credential']
+    s3 = s3_client.client(cloud, key['access'], key['secret'])
+    check(s3.get_object(Bucket='audited', Key='plain')['Body'].read() == b'')
+    s3_client.fails('AccessDenied', s3.get_object, Bucket='audited', Key=part)
     image = demo.action('/volumes/' + v['id'], 'os-volume_upload_image', {'image_name': 'copy'})['os-volume_upload_image']
     demo.until('/volumes/' + v['id'], 'available')
     glance = Client(cloud.base + 1)   # Its port is the next after Swift's.
