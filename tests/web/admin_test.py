@@ -13,7 +13,9 @@ from keystoneauth1 import loading, session
 from openstack.config import OpenStackConfig
 
 from harness import Api, awkward, check, main
+from testkit.cloud import Client
 from testkit.keystone import password_auth
+from testkit.swift_features import Swift, temp_url
 
 GIB = 1 << 30
 
@@ -64,9 +66,18 @@ def users(site):
     browser.click(renamed)
     browser.row_says('member', 'demo')
     browser.audit('user')
+    ann = Api(site.cloud.base + 11).log_in(renamed, awkward('two'), 'demo')
+    bucket = Swift(Client(site.cloud.base), ann.token)
+    bucket.path = f'/v1/AUTH_{ann.project}/shared'
+    bucket.put('', headers={'X-Container-Link-Key': 'k' * 32})
+    bucket.put('/o')
     browser.act(None, '@users.delete')
-    browser.confirm(renamed, f'Role member of {renamed} on demo')
+    browser.sees('These are suspended')
+    browser.fill(handOver=True)
+    browser.sees('These keep working')
+    browser.confirm(renamed, f'Role member of {renamed} on demo', 'Share links (demo/shared)')
     browser.find('h1', 'Users')
+    check(bucket.client.raw('GET', bucket.path + temp_url(bucket, 'GET', '/o', 'k' * 32))[0] == 200)
     check(not site.api.named('identity', '/users', renamed))
 
 

@@ -540,7 +540,12 @@ def bucket_policy(site):
     choose_files(browser, '@objects.upload', site.file('by s3', b'data'))
     browser.act('keep/by s3', '@objects.download')
     check(site.downloaded('by s3') == b'data' and box.names() == ['keep/by s3', 'keep/this'])
+    url = share(browser, 'keep/this')
+    check('X-Amz-Signature' in url and fetch(site, url)[1]['Cache-Control'] == 'no-store')
     follow(browser, 'Settings')
+    browser.press('@container.revokeLinks')
+    browser.confirm('guarded')
+    check(fetch(site, url)[0] == 403)
     browser.press('@container.deletePolicy')
     browser.confirm('guarded')
     check(box.s3('GET', '?policy')[0] == 404)
@@ -562,6 +567,7 @@ def self_service(site):
     browser.sees('Copy the secret key now')
     browser.press('@dialog.close')
     browser.row_says('uploader', 'read and write')
+    browser.row_says('uploader', site.user('member')[0])
     browser.audit('container-keys')
     policy = {'Version': '2012-10-17', 'Statement': [{'Effect': 'Allow', 'Action': 's3:GetObject', 'Resource': '*'}]}
     more = {'Action': 'PutUserPolicy', 'UserName': 'uploader', 'PolicyName': 'more',

@@ -7,8 +7,9 @@ import { isAdmin, session } from '../base/session'
 import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import type { Field } from '../ui/form'
+import { notify } from '../ui/notices'
 import { Button, Head } from '../ui/parts'
-import { type Action, Table } from '../ui/table'
+import { type Action, runAll, Table } from '../ui/table'
 import { Detail, Enabled, removeAndLeave } from './detail'
 import { grant, grantNames, Grants } from './grants'
 import { Memberships } from './groups'
@@ -27,6 +28,7 @@ import {
     update,
     useAll,
 } from './identity'
+import { handOver, previewMadeKeys } from './made-keys'
 import { checkedPassword, passwordFields } from './password'
 
 const isOther = (user: Labelled<'user'>): boolean => user.id !== session.value!.user.id
@@ -80,6 +82,30 @@ async function belongings(user: Labelled<'user'>): Promise<string[]> {
         ...credentials.map(key => titled('account.s3Key', key.access)),
         t('admin.otherCredentials', { name: user.label }),
     ]
+}
+
+function askDelete(users: Labelled<'user'>[]) {
+    const ids = users.map(user => user.id),
+        preview = previewMadeKeys(ids)
+    const title = titled(
+        'delete',
+        users.length > 3 ? t('things', { count: users.length }) : users.map(labelOf).join(', '),
+    )
+    ask({
+        title,
+        text: t('made.deleteText'),
+        removes: async () =>
+            (await Promise.all(users.map(async user => [user.label, ...(await belongings(user))]))).flat(),
+        fields: [{ name: 'handOver', word: 'made.handOver', kind: 'check' }],
+        preview: values => preview(!!values.handOver),
+        button: 'delete',
+        danger: true,
+        submit: async values => {
+            if (values.handOver) await handOver(ids)
+            await runAll(user => removeAndLeave('user', user), users, labelOf)
+            notify(title)
+        },
+    })
 }
 
 const actions: Action<Labelled<'user'>>[] = [
@@ -137,9 +163,7 @@ const actions: Action<Labelled<'user'>>[] = [
         id: '@users.delete',
         word: 'delete',
         when: isOther,
-        sure: true,
-        removes: belongings,
-        run: user => removeAndLeave('user', user),
+        together: askDelete,
     },
 ]
 

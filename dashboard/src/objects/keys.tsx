@@ -16,16 +16,32 @@ interface BucketKey {
     user: string
     writes: boolean
     created: string
+    keys: Element[]
 }
 
 const pathOf = (bucket: string): string => `/bucket-keys/${encodeURIComponent(bucket)}/`
 
 async function listKeys(bucket: string, signal: AbortSignal): Promise<BucketKey[]> {
-    return (await iamList('ListUsers', { PathPrefix: pathOf(bucket) }, 'member', signal)).map(user => ({
-        user: textOf(user, 'UserName'),
-        writes: textOf(user, 'Path') === pathOf(bucket) + 'write/',
-        created: textOf(user, 'CreateDate'),
-    }))
+    const users = await iamList('ListUsers', { PathPrefix: pathOf(bucket) }, 'member', signal)
+    return Promise.all(
+        users.map(async user => ({
+            user: textOf(user, 'UserName'),
+            writes: textOf(user, 'Path') === pathOf(bucket) + 'write/',
+            created: textOf(user, 'CreateDate'),
+            keys: await iamList('ListAccessKeys', { UserName: textOf(user, 'UserName') }, 'member', signal),
+        })),
+    )
+}
+
+function makerOf(key: Element): string {
+    const name = textOf(key, 'MakerName')
+    return textOf(key, 'HandedOver') === 'true' ? t('bucketKeyHandedOver', { name }) : name
+}
+
+function stateOf(key: Element): string {
+    const cause = textOf(key, 'SuspendedBy')
+    if (cause) return t(cause === 'maker' ? 'bucketKeyLostMaker' : 'bucketKeyLostBucket')
+    return t(textOf(key, 'Status') === 'Active' ? 'bucketKeyActive' : 'bucketKeyInactive')
 }
 
 // IAM deletes only a user who has nothing. All of that is read first, and the keys go first: a stop opens nothing.
@@ -93,6 +109,8 @@ export function BucketKeys({ container }: { container: string }) {
                 columns={[
                     { word: 'name', value: key => key.user },
                     { word: 'bucketKeyAccess', value: key => t(key.writes ? 'bucketKeyWrites' : 'bucketKeyReads') },
+                    { word: 'bucketKeyMaker', value: ({ keys }) => keys.map(makerOf).join(', ') },
+                    { word: 'state', value: ({ keys }) => keys.map(stateOf).join(', ') },
                     { word: 'created', value: key => when(key.created), minor: true },
                 ]}
             >

@@ -232,8 +232,10 @@ export class S3Store implements ObjectStore {
         }))
     }
 
-    share(name: string, sharing: Sharing): Promise<string> {
-        return presign(this.path(name), sharing)
+    // A revocation goes by the link's date, so that must be the server's.
+    async share(name: string, sharing: Sharing): Promise<string> {
+        const date = (await this.head(name)).get('Date')
+        return presign(this.path(name), sharing, date ? new Date(date) : new Date())
     }
 
     // The first page.

@@ -87,18 +87,17 @@ function Readers({ store }: { store: SwiftStore }) {
                     question={{ text: t('makePublicText'), danger: true, submit: setPublic(true) }}
                 />
             )}
-            {store.hasLinks && (
-                <Setting
-                    action="@container.revokeLinks"
-                    word="revokeLinks"
-                    container={container}
-                    question={{
-                        removes: [t('allLinksOf', { name: container })],
-                        danger: true,
-                        submit: () => store.revokeLinks(),
-                    }}
-                />
-            )}
+            <Setting
+                action="@container.revokeLinks"
+                word="revokeLinks"
+                container={container}
+                question={{
+                    removes: [t('allLinksOf', { name: container })],
+                    text: t('revokeLinksText'),
+                    danger: true,
+                    submit: () => store.revokeLinks(),
+                }}
+            />
         </section>
     )
 }

@@ -41,9 +41,9 @@ async function accessKey(): Promise<Ec2Credential> {
     )
 }
 
-export async function presign(objectPath: string, { seconds, inline }: Sharing): Promise<string> {
+export async function presign(objectPath: string, { seconds, inline }: Sharing, now: Date): Promise<string> {
     const [{ host, origin }, { access, secret }] = await Promise.all([objectEndpoint(), accessKey()])
-    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, ''),
+    const time = now.toISOString().replace(/[-:]|\.\d+/g, ''),
         scope = [time.slice(0, 8), ...SCOPE],
         path = strict(objectPath)
     const query = Object.entries({
@@ -53,6 +53,7 @@ export async function presign(objectPath: string, { seconds, inline }: Sharing):
         'X-Amz-Date': time,
         'X-Amz-Expires': seconds,
         'X-Amz-SignedHeaders': 'host',
+        'response-cache-control': 'no-store',
         'response-content-disposition': inline ? 'inline' : 'attachment',
     })
         .map(([name, value]) => `${name}=${strict(encodeURIComponent(value))}`)

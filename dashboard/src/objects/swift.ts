@@ -26,7 +26,7 @@ const ITSELF = '?multipart-manifest=get&symlink=get'
 const SWIFT_ONLY = ['x-static-large-object', 'x-object-manifest', 'x-symlink-target', 'x-delete-at']
 // Only a manifest has the first. A multipart upload is a static large object too, but has no segments.
 const DATA_ELSEWHERE = ['x-manifest-etag', 'x-object-manifest', 'x-symlink-target']
-const LINK_KEY = 'X-Container-Meta-Temp-URL-Key'
+const LINK_KEY = 'X-Container-Link-Key'
 
 export const swift = (method: string, path: string, options?: Options): Promise<Response> =>
     ask('object-store', method, path, options)
@@ -161,16 +161,19 @@ export class SwiftStore implements ObjectStore {
         const head = await this.head(name)
         // A container's key does not reach other containers, where segments and link targets may be.
         if (DATA_ELSEWHERE.some(header => head.has(header))) return this.s3.share(name, sharing)
-        let key = (await swift('HEAD', this.root)).headers.get(LINK_KEY)
-        if (!key) await swift('POST', this.root, { headers: { [LINK_KEY]: (key = randomKey()) } })
-        return temporaryUrl(this.path(name), key, sharing)
+        const key = await this.linkKey()
+        return key ? temporaryUrl(this.path(name), key, sharing) : this.s3.share(name, sharing)
     }
 
-    get hasLinks(): boolean {
-        return this.headers.has(LINK_KEY)
+    // The user's own key, so that the links end with the user. None if the container has no room for another.
+    private async linkKey(): Promise<string | undefined> {
+        const own = (await swift('HEAD', this.root)).headers.get(LINK_KEY)
+        if (own) return own
+        const key = randomKey()
+        return (await swift('POST', this.root, { headers: { [LINK_KEY]: key } }).catch(allow(409))) ? key : undefined
     }
 
     async revokeLinks(): Promise<void> {
-        await swift('POST', this.root, { headers: { [LINK_KEY.replace('X-', 'X-Remove-')]: 'x' } })
+        await swift('POST', this.root, { headers: { 'X-Container-Revoke-Links': 'true' } })
     }
 }

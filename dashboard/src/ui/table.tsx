@@ -166,7 +166,7 @@ export function Table<T>({ name, live, id, title, columns, actions = [], href, e
 }
 
 // Tries every row, a few at a time. The error names the first that failed.
-async function runAll<T>(run: (row: T) => Promise<unknown>, rows: T[], title: (row: T) => string) {
+export async function runAll<T>(run: (row: T) => Promise<unknown>, rows: T[], title: (row: T) => string) {
     const waiting = rows.values(), failed: [T, Error][] = []
     await Promise.all(Array.from({ length: AT_ONCE }, async () => {
         for (const row of waiting) await run(row).catch(error => failed.push([row, error]))
