@@ -42,8 +42,12 @@ bool guard_withholds_backup(struct identity *identity, const struct identity_con
 bool guard_account_is_closed(struct identity *identity, struct slice account)
 {
     struct slice prefix = slice_cut(&account, '_');
+    struct identity_project project;
 
-    return (slice_is(prefix, "AUTH") || slice_is(prefix, "SERVICE")) && retire_was_deleted(identity, account);
+    if (!slice_is(prefix, "AUTH") && !slice_is(prefix, "SERVICE"))
+        return false;
+    return identity_project(identity, account, &project) == 0 ? !project.enabled
+                                                              : retire_was_deleted(identity, account);
 }
 
 /* AWS has two names for them, and Ceph's gateway a third. */

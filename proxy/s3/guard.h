@@ -46,7 +46,7 @@ bool guard_object_is_closed(const struct container *container, const Rs__ObjectM
 bool guard_withholds_backup(struct identity *identity, const struct identity_context *who,
                             const struct container *container, struct slice key);
 
-/* Nothing that a deleted project has granted or signed counts, since nobody is left who could take it back. */
+/* Nothing that a disabled or deleted project has granted or signed counts, since no member could take it back. */
 bool guard_account_is_closed(struct identity *identity, struct slice account);
 
 /* The ID of the project that owns the container. */

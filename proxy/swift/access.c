@@ -128,7 +128,7 @@ WAITS static int access_by_account_acl(struct call *c, struct slice account, enu
     return level >= needed ? 0 : 403;
 }
 
-/* Only a reseller admin gets into the account of a deleted project, and only by his token. */
+/* Only a reseller admin gets into the account of a disabled or deleted project, and only by his token. */
 static int check_open(struct call *c, struct slice account)
 {
     bool signed_by_key = c->temp || c->synced_us;

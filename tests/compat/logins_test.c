@@ -4,6 +4,7 @@
 
 #include "identity/external.h"
 #include "identity/maker.h"
+#include "proto/cinder_use.pb-c.h"
 
 static void directory__with_its_last_reading(void **state)
 {
@@ -49,6 +50,16 @@ static void key__with_its_maker_and_bucket(void **state)
     assert_string_equal(session->source_key, "s");
     rs__identity_credential__free_unpacked(key, NULL);
     rs__iam_session__free_unpacked(session, NULL);
+}
+
+static void transfer__with_its_maker(void **state)
+{
+    static const uint8_t sample[] = "\x62\x03u/p";
+    Rs__CinderTransfer *transfer = rs__cinder_transfer__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_true(slice_is(maker_user(slice_str(transfer->maker)), "u"));
+    rs__cinder_transfer__free_unpacked(transfer, NULL);
 }
 
 static void provider__with_a_protocol_and_its_mapping(void **state)
@@ -203,6 +214,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(directory__with_its_last_reading),
         cmocka_unit_test(key__with_its_maker_and_bucket),
+        cmocka_unit_test(transfer__with_its_maker),
         cmocka_unit_test(provider__with_a_protocol_and_its_mapping),
         cmocka_unit_test(shadows__of_a_user_a_group_and_a_membership),
         cmocka_unit_test(role_session__with_its_origin),

@@ -6,6 +6,7 @@
 #include <openssl/hmac.h>
 
 #include "base/hex.h"
+#include "identity/maker.h"
 #include "proxy/block/api/attachment.h"
 
 #define TRANSFER_OF(record) MIRROR_MESSAGE(record, Rs__CinderTransfer)
@@ -75,6 +76,7 @@ static int create(struct rest_call *call)
     const struct mirror_record *record = rest_find(call, VOLUME, rest_text(call, "volume_id"), "Volume"), *r = NULL;
     Rs__CinderVolume           *volume = record ? rest_copy(call, record) : NULL;
     Rs__CinderTransfer          transfer = RS__CINDER_TRANSFER__INIT;
+    struct maker                maker;
 
     if (volume == NULL)
         return call->status;
@@ -91,6 +93,8 @@ static int create(struct rest_call *call)
         return rest_no_memory(call);
     transfer.id = rest_new_id(call);
     transfer.project_id = rest_str(call, volume->project_id);
+    maker_of(call->rest->identity, &call->who, &maker);
+    transfer.maker = rest_str(call, maker.text);
     transfer.volume_id = volume->id;
     transfer.name = rest_text(call, "name");
     transfer.created_at = rest_now_us(call);
@@ -149,6 +153,8 @@ static int accept(struct rest_call *call)
     const Rs__CinderTransfer *transfer = TRANSFER_OF(record);
     if (!hash_key(transfer->salt, key, hash) || transfer->hash.len != HASH_BYTES || CRYPTO_memcmp(hash, transfer->hash.data, HASH_BYTES) != 0)
         return rest_fail(call, 400, "Invalid auth key: Attempt to transfer %s with invalid auth key.", transfer->id);
+    if (!maker_is_present(call->rest->identity, slice_str(transfer->maker)))
+        return rest_fail(call, 403, "The user who offered transfer %s has left the project. A member must offer the volume again.", transfer->id);
     r = mirror_get(call->mirror, VOLUME, transfer->volume_id);
     Rs__CinderVolume *volume = r ? rest_copy(call, r) : NULL;
     if (volume == NULL)

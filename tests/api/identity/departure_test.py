@@ -18,6 +18,7 @@ from keystoneauth1.token_endpoint import Token
 from testkit.aws import S3_FULL, policy, service
 from testkit.cloud import PROGRAM, Client, Cloud, Report, check, until
 from testkit.keystone import Session, keystone, password_auth, request
+from testkit.nova import Api
 from testkit.replication import add_realm
 from testkit.s3_client import client, fails
 from testkit.swift_features import Swift, sign, temp_url
@@ -372,6 +373,22 @@ def test_sessions():
     check(working(grants) == set())
 
 
+def test_volume_transfer():
+    """the key of a volume's transfer stops with the member who offered the volume"""
+    def call(api, status, method, path, body=None):
+        return api.ok(status, method, f'/v3/{api.project}{path}', body, service='volume')
+
+    fay = Member('fay')
+    giver, taker = Api(cloud, 'fay', 'fay', 'team'), Api(cloud)
+    volume = call(giver, 202, 'POST', '/volumes', {'volume': {'size': 1}})['volume']['id']
+    until('the volume is made', lambda: call(giver, 200, 'GET', '/volumes/' + volume)['volume']['status'] == 'available')
+    transfer = call(giver, 202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': volume}})['transfer']
+    for change, status in ('DELETE', 403), ('PUT', 202):
+        by_admin(change, fay.grant)
+        call(taker, status, 'POST', f'/os-volume-transfer/{transfer["id"]}/accept',
+             {'accept': {'auth_key': transfer['auth_key']}})
+
+
 def test_disabled_project():
     """a disabled project's public buckets and links are closed until it is enabled"""
     eve = Member('eve', 'closing')
@@ -392,7 +409,8 @@ with Cloud() as cloud:
     projects = {name: create('project', name=name) for name in ('team', 'closing')}
     outsider, bob = create('user', name='outsider', password='outsider'), Member('bob')
     add_realm(cloud, 'self', cloud.base + 1, REALM_KEY, '--all-projects')
-    for case in (test_deletion, test_suspension, test_makers, test_new_bucket, test_revocation, test_sessions):
+    for case in (test_deletion, test_suspension, test_makers, test_new_bucket, test_revocation, test_sessions,
+                 test_volume_transfer, test_disabled_project):
         with report.test(case.__doc__):
             case()
 report.exit()
