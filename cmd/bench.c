@@ -372,18 +372,26 @@ static void on_signal(void *arg)
     b->stop = true;   /* What is in flight is finished and counted. */
 }
 
+/* NULL: the server is not verified. */
+static const char *choose_ca(const struct bench_options *o)
+{
+    const char *named = getenv(o->s3_key ? "AWS_CA_BUNDLE" : "OS_CACERT");
+
+    if (o->ca || o->insecure)
+        return o->ca;
+    return named && *named ? named : "/etc/ssl/certs/ca-certificates.crt";
+}
+
 WAITS static int prepare(struct bench *b, struct error *err)
 {
     struct rng         rng;
-    struct tls_options tls = { .ca_file = b->options.ca };
+    struct tls_options tls = { .ca_file = choose_ca(&b->options) };
     bool               secure = (b->options.url && strncasecmp(b->options.url, "https", 5) == 0) ||
                   (b->options.auth_url && strncasecmp(b->options.auth_url, "https", 5) == 0);
     int                rc = secure ? tls_new_client(&tls, &b->tls, err) : 0;
 
     if (rc)
         return rc;
-    if (secure && !b->options.ca)
-        fprintf(stderr, "ringstack bench: warning: without --ca, the server's certificate is not verified\n");
     b->pool = malloc(BENCH_POOL_BYTES);
     if (!b->pool)
         return error_set(err, -ENOMEM, "out of memory");
@@ -498,7 +506,8 @@ int cmd_bench(int argc, char **argv)
         { "s3-secret", CLI_STRING, "SECRET", "S3 secret key", &o->s3_secret, 0, 0 },
         { "region", CLI_STRING, "NAME", "S3 region to sign for (default: us-east-1)", &o->region, 0, 0 },
         { "header", CLI_LIST, "LINE", "add 'Name: value' to every request (repeatable)", &o->headers, 0, 0 },
-        { "ca", CLI_STRING, "FILE", "verify the HTTPS server against this CA (PEM) (default: no verification)", &o->ca, 0, 0 },
+        { "ca", CLI_STRING, "FILE", "verify the HTTPS server against this CA (PEM) (default: $AWS_CA_BUNDLE for S3, $OS_CACERT for Swift, or the system's)", &o->ca, 0, 0 },
+        { "insecure", CLI_BOOL, NULL, "without --ca: do not verify the HTTPS server", &o->insecure, 0, 0 },
         { "op", CLI_STRING, "OP", "operation: put, get, head, delete, list or mixed", &o->op, 0, 0 },
         { "size", CLI_STRING, "BYTES", "object size, such as 64K or 16M (default: 4K)", &o->size_text, 0, 0 },
         { "concurrency", CLI_U64, "N", "number of parallel requests (default: 16)", &o->concurrency, 1, BENCH_CONCURRENCY_MAX },

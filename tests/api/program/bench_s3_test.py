@@ -5,7 +5,7 @@ import os
 import re
 import subprocess
 
-from testkit.cloud import Cloud, Report, check, make_ca
+from testkit.cloud import Cloud, Report, check
 
 report = Report()
 with Cloud() as cloud:
@@ -31,10 +31,4 @@ with Cloud() as cloud:
     with report.test('a wrong secret and Swift options fail'):
         check(bench('get', '--sequential', secret='wrong', status=1)['status'] == {'403': 20})
         check('for Swift' in bench('list', '--count', '1', status=2))
-    with report.test('HTTPS without --ca warns that the server is not verified'):
-        make_ca(cloud.data, 'ca')
-        # The port speaks plain HTTP: the warning must come before any credential is sent.
-        https = '--url', 'https://127.0.0.1:%d/load' % (cloud.base + 1), '--timeout', '5'
-        check('not verified' in bench('put', *https, status=1))
-        check('not verified' not in bench('put', *https, '--ca', cloud.data + '/ca.pem', status=1))
 report.exit()
