@@ -7,6 +7,7 @@ import { t } from '../base/words'
 import { ask } from '../ui/dialog'
 import { notify, perform, Trouble } from '../ui/notices'
 import { Button, Copy, Facts, Head } from '../ui/parts'
+import { Authority } from './authority'
 import { ApplicationCredentials, S3Keys } from './credentials'
 import { saveCloudsYaml, saveOpenrc } from './files'
 import { codeField, currentPasswordField, hasSecondFactor, ownUser, passcodeOf, SecondFactor } from './second-factor'
@@ -74,6 +75,7 @@ export function Account() {
                                 onClick={() => perform(() => saveCloudsYaml())}
                             />
                         </p>
+                        <Authority service="auth" />
                     </section>
                     <S3Keys />
                     <ApplicationCredentials />

@@ -12,6 +12,7 @@ import { List } from '../ui/list'
 import { perform, Trouble } from '../ui/notices'
 import { Button, Copy, Facts } from '../ui/parts'
 import type { Action } from '../ui/table'
+import { Authority } from './authority'
 import { connection, s3Environment, saveCloudsYaml, saveOpenrc } from './files'
 
 const keysPath = (): string => `/users/${session.value!.user.id}/credentials/OS-EC2`
@@ -38,6 +39,7 @@ async function showKey(key: Ec2Credential) {
                     onClick={() => saveText('s3.env', s3Environment(to, key))}
                 />
             </p>
+            <Authority service="s3" />
         </div>,
     )
 }
@@ -113,6 +115,7 @@ function showCredential(credential: NewApplicationCredential) {
                     onClick={() => perform(() => saveCloudsYaml(credential))}
                 />
             </p>
+            <Authority service="auth" />
         </div>,
     )
 }

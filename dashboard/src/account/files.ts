@@ -9,10 +9,26 @@ export interface Connection extends Pick<ProjectToken, 'user' | 'project'> {
     authUrl: string
     s3Url: string
     region: string
+    authCa?: Ca
+    s3Ca?: Ca
+}
+// The cloud's own CA.
+interface Ca {
+    file: string
+    pem: string
 }
 export interface Secret {
     id: string
     secret: string
+}
+
+// Undefined: a client of this URL needs none.
+async function caOf(url: string): Promise<Ca | undefined> {
+    if (!url.startsWith('https:')) return undefined
+    const host = new URL(url).hostname.replace(/[[\]]/g, '')
+    const answer = await fetch('/ca.pem?host=' + encodeURIComponent(host))
+    if (answer.status !== 200) return undefined
+    return { file: `ca-${host.replace(/[^\w.-]/g, '-')}.pem`, pem: await answer.text() }
 }
 
 export async function connection(): Promise<Connection> {
@@ -22,9 +38,13 @@ export async function connection(): Promise<Connection> {
     const endpoint = (type: string): Endpoint | undefined =>
         token.catalog.find(s => s.type === type)?.endpoints.find(e => e.interface === 'public')
     const identity = endpoint('identity')!
+    const s3Url = endpoint('s3')?.url ?? ''
+    const [authCa, s3Ca] = await Promise.all([caOf(identity.url), caOf(s3Url)])
     return {
         authUrl: identity.url,
-        s3Url: endpoint('s3')?.url ?? '',
+        s3Url,
+        authCa,
+        s3Ca,
         region: identity.region_id,
         user: token.user,
         project: token.project,
@@ -61,6 +81,15 @@ const exports = (values: Record<string, string>): string =>
         .map(([name, value]) => `export ${name}=${shellQuote(value)}\n`)
         .join('')
 
+const CA_FOLDER = '.config/ringstack'
+
+// Saves the CA on the client's machine, and names it.
+const trust = (variable: string, ca?: Ca): string =>
+    ca
+        ? `export ${variable}="$HOME/${CA_FOLDER}/${ca.file}"\nmkdir -p "$HOME/${CA_FOLDER}"\n` +
+          `grep -qsF ${shellQuote(ca.pem.split('\n')[1])} "$${variable}" || printf %s ${shellQuote(ca.pem)} >"$${variable}"\n`
+        : ''
+
 // Those of another openrc would get in the way.
 const UNSET =
     'unset OS_CLOUD OS_TOKEN OS_USERNAME OS_USER_ID OS_PASSWORD OS_USER_DOMAIN_NAME OS_USER_DOMAIN_ID OS_PROJECT_NAME OS_PROJECT_ID \\\n' +
@@ -77,6 +106,7 @@ export function openrc(to: Connection, credential?: Secret): string {
         exports(
             Object.fromEntries(Object.entries(settings).map(([name, value]) => ['OS_' + name.toUpperCase(), value])),
         ) +
+        trust('OS_CACERT', to.authCa) +
         (credential ? '' : ASK_PASSWORD)
     )
 }
@@ -93,6 +123,12 @@ export function cloudsYaml(to: Connection, credential?: Secret): string {
         `    auth_type: ${type}`,
         '    identity_api_version: 3',
         `    region_name: ${yamlText(to.region)}`,
+        ...(to.authCa
+            ? [
+                  '    # Download this file from the dashboard, and correct the path if you put it elsewhere.',
+                  `    cacert: ${yamlText(`~/${CA_FOLDER}/${to.authCa.file}`)}`,
+              ]
+            : []),
         '    auth:',
         ...Object.entries(auth).map(([name, value]) => `      ${name}: ${yamlText(value)}`),
         '',
@@ -110,4 +146,4 @@ export const s3Environment = (to: Connection, key: Ec2Credential): string =>
         AWS_SECRET_ACCESS_KEY: key.secret,
         AWS_ENDPOINT_URL: to.s3Url,
         AWS_DEFAULT_REGION: 'us-east-1',
-    })
+    }) + trust('AWS_CA_BUNDLE', to.s3Ca)

@@ -1,4 +1,5 @@
 // S3 keys that reach one bucket. Each is an IAM user whose path names the bucket, with a built-in policy.
+import { Authority } from '../account/authority'
 import { connection } from '../account/files'
 import { when } from '../base/format'
 import { useLive } from '../base/live'
@@ -87,6 +88,7 @@ async function createKey(bucket: string, UserName: string, writes: boolean): Pro
                     ['account.secretKey', <Copy text={first(key, 'SecretAccessKey')} />],
                 ]}
             />
+            <Authority service="s3" />
         </div>,
     )
 }
