@@ -1,9 +1,11 @@
 """Requests to the old store and the new one, and the list of what was not carried over."""
 import concurrent.futures
+import functools
 import hashlib
 import hmac
 import os
 import re
+import ssl
 import sys
 import time
 import urllib.error
@@ -46,10 +48,20 @@ def for_each(step: Callable[[Any], object], items: Iterable[Any]) -> None:
         list(pool.map(step, items))
 
 
+@functools.cache
+def trust() -> ssl.SSLContext:
+    """The old store and the new one may have different authorities, so those of s3.env and openrc add to the system's."""
+    context = ssl.create_default_context()
+    for name in 'AWS_CA_BUNDLE', 'OS_CACERT':
+        if os.environ.get(name):
+            context.load_verify_locations(os.environ[name])
+    return context
+
+
 def fetch(method: str, url: str, headers: Headers, body: bytes | None = None) -> tuple[Headers, bytes]:
     try:
         with urllib.request.urlopen(urllib.request.Request(url, body, headers, method=method),
-                                    timeout=TIMEOUT_S) as answer:
+                                    timeout=TIMEOUT_S, context=trust()) as answer:
             return {name.lower(): value for name, value in answer.headers.items()}, answer.read()
     except urllib.error.HTTPError as error:
         raise Refused(error.code, error.read()) from None
