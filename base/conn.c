@@ -12,6 +12,7 @@
 #include "base/attention.h"
 #include "base/conn_bulk.h"
 #include "base/conn_private.h"
+#include "base/conn_shared.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
 #include "base/log.h"
@@ -512,6 +513,16 @@ bool conn_peer_closed(struct conn *conn)
 void conn_peer(const struct conn *conn, char *ret_text, size_t capacity)
 {
     address_format(&conn->peer, ret_text, capacity);
+}
+
+bool conn_has_loopback_peer(const struct conn *conn)
+{
+    const struct in6_addr *v6 = &((const struct sockaddr_in6 *)&conn->peer)->sin6_addr;
+
+    if (conn->peer.ss_family == AF_INET)
+        return ntohl(((const struct sockaddr_in *)&conn->peer)->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+    return conn->peer.ss_family == AF_INET6 &&
+           (IN6_IS_ADDR_LOOPBACK(v6) || (IN6_IS_ADDR_V4MAPPED(v6) && v6->s6_addr[12] == IN_LOOPBACKNET));
 }
 
 bool conn_peer_process(const struct conn *conn, pid_t *ret_pid, uid_t *ret_uid)

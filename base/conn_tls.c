@@ -13,10 +13,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <xxhash.h>
 
 #include "base/attention.h"
 #include "base/conn_private.h"
+#include "base/conn_shared.h"
 #include "base/log.h"
 #include "base/conn.h"
 
@@ -26,7 +28,7 @@ enum { MEMBER_WRITE_BYTES = 17 * (RECORD_BYTES + 256) };   /* A fragment of 256 
 
 struct tls {
     pthread_mutex_t lock;                /* Of the contexts and stamps: connections begin on any loop. */
-    SSL_CTX *ctx;
+    SSL_CTX *ctx;                        /* NULL while its certificate is awaited. */
     bool     server;
     struct tls_options options;          /* Its texts are owned. */
     uint64_t stamp;                      /* Of the files, when they were last tried. */
@@ -203,7 +205,7 @@ static bool keep_name(const char **name)
     return !*name || (*name = strdup(*name)) != NULL;
 }
 
-static int tls_new(const struct tls_options *options, bool server, struct tls **ret_tls, struct error *err)
+static int tls_new(const struct tls_options *options, bool server, bool awaited, struct tls **ret_tls, struct error *err)
 {
     if (server && (!options->cert_file || !options->key_file))
         return error_set(err, -EINVAL, "a TLS server needs a certificate and a key");
@@ -218,7 +220,9 @@ static int tls_new(const struct tls_options *options, bool server, struct tls **
     bool kept = keep_name(&tls->options.cert_file);
     kept &= keep_name(&tls->options.key_file);
     kept &= keep_name(&tls->options.ca_file);
-    int rc = kept ? make_context(tls, &tls->options, &tls->ctx, err) : error_set(err, -ENOMEM, "no memory for TLS settings");
+    int rc = kept ? 0 : error_set(err, -ENOMEM, "no memory for TLS settings");
+    if (rc == 0 && !(awaited && access(options->cert_file, F_OK) != 0))
+        rc = make_context(tls, &tls->options, &tls->ctx, err);
     if (rc != 0) {
         tls_free(tls);
         return rc;
@@ -229,12 +233,17 @@ static int tls_new(const struct tls_options *options, bool server, struct tls **
 
 int tls_new_server(const struct tls_options *options, struct tls **ret_tls, struct error *err)
 {
-    return tls_new(options, true, ret_tls, err);
+    return tls_new(options, true, false, ret_tls, err);
+}
+
+int tls_new_awaiting_server(const struct tls_options *options, struct tls **ret_tls, struct error *err)
+{
+    return tls_new(options, true, true, ret_tls, err);
 }
 
 int tls_new_client(const struct tls_options *options, struct tls **ret_tls, struct error *err)
 {
-    return tls_new(options, false, ret_tls, err);
+    return tls_new(options, false, false, ret_tls, err);
 }
 
 struct tls *tls_free(struct tls *tls)
@@ -326,6 +335,15 @@ static int set_peer_name(SSL *ssl, const char *name)
     return SSL_set_tlsext_host_name(ssl, name) == 1 && SSL_set1_host(ssl, name) == 1 ? 0 : -EINVAL;
 }
 
+int conn_await_greeting(struct conn *conn, int64_t deadline, bool *ret_tls)
+{
+    uint8_t first = 0;
+    int     rc = conn_wait_readable(conn, deadline);
+
+    *ret_tls = rc == 0 && recv(conn->pfd.fd, &first, 1, MSG_PEEK) == 1 && first == SSL3_RT_HANDSHAKE;
+    return rc;
+}
+
 int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t deadline)
 {
     assert(!conn->ssl);
@@ -333,7 +351,7 @@ int conn_start_tls(struct conn *conn, struct tls *tls, const char *name, int64_t
         return -E_CLOSED;
     pthread_mutex_lock(&tls->lock);
     reload_if_changed(tls);
-    struct tls_call call = { .ssl = SSL_new(tls->ctx) };
+    struct tls_call call = { .ssl = tls->ctx ? SSL_new(tls->ctx) : NULL };
     pthread_mutex_unlock(&tls->lock);
     if (!call.ssl || SSL_set_fd(call.ssl, conn->pfd.fd) != 1) {
         SSL_free(call.ssl);

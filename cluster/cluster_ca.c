@@ -203,12 +203,18 @@ static bool alternative_name(const char *address, char out[300])
 {
     unsigned char bytes[16];
     bool          ip = inet_pton(AF_INET, address, bytes) == 1 || inet_pton(AF_INET6, address, bytes) == 1;
-    size_t        size = strlen(address);
+    const char   *name = strncmp(address, "*.", 2) == 0 ? address + 2 : address;
+    size_t        size = strlen(name);
 
-    if (!ip && (size == 0 || size > 253 || strspn(address, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-") != size))
+    if (!ip && (size == 0 || size > 253 || strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-") != size))
         return false;
     snprintf(out, 300, "%s:%s", ip ? "IP" : "DNS", address);
     return true;
+}
+
+bool ca_name_good(const char *name)
+{
+    return alternative_name(name, (char[300]) { 0 });
 }
 
 static bool add_unit(X509 *cert, const char *text)
@@ -230,7 +236,9 @@ static bool add_units(X509 *cert, const struct ca_subject *subject)
     return good;
 }
 
-static int alternative_names(const struct ca_subject *subject, char out[900], struct error *err)
+enum { NAMES_TEXT_MAX = (3 + CA_MORE_NAMES_MAX) * 300 };
+
+static int alternative_names(const struct ca_subject *subject, char out[NAMES_TEXT_MAX], struct error *err)
 {
     const char *bad = alternative_name(subject->address, out) ? NULL : subject->address;
 
@@ -246,6 +254,12 @@ static int alternative_names(const struct ca_subject *subject, char out[900], st
         out[size] = ',';
         bad = alternative_name(subject->shared_address, out + size + 1) ? NULL : subject->shared_address;
     }
+    for (int i = 0; !bad && subject->more_names && i < CA_MORE_NAMES_MAX && subject->more_names[i]; i++) {
+        size_t size = strlen(out);
+
+        if (alternative_name(subject->more_names[i], out + size + 1))
+            out[size] = ',';
+    }
     return bad ? error_set(err, -E_SYNTAX, "'%.100s' is neither an address nor a host name", bad) : 0;
 }
 
@@ -256,7 +270,7 @@ int ca_sign(const char *ca_key, const char *ca_cert, const char *request_text, c
     X509_REQ *request = read_request(request_text);
     EVP_PKEY *theirs = request ? X509_REQ_get_pubkey(request) : NULL, *key = read_key(ca_key);
     X509     *issuer = read_cert(ca_cert), *cert = NULL;
-    char      names[900], *text = NULL;
+    char      names[NAMES_TEXT_MAX], *text = NULL;
     int       rc = alternative_names(subject, names, err);
 
     if (!theirs || X509_REQ_verify(request, theirs) != 1)
@@ -429,6 +443,26 @@ bool ca_file_facts(const char *path, const char *address, struct ca_facts *ret)
     BIO_free(bio);
     ERR_clear_error();
     return good;
+}
+
+static X509 *read_cert_file(const char *path)
+{
+    BIO  *bio = BIO_new_file(path, "r");
+    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
+
+    BIO_free(bio);
+    return cert;
+}
+
+bool ca_file_may_have_signed(const char *ca_path, const char *path)
+{
+    X509 *ca = read_cert_file(ca_path), *cert = read_cert_file(path);
+    bool  may = !ca || !cert || X509_verify(cert, X509_get0_pubkey(ca)) == 1;
+
+    X509_free(ca);
+    X509_free(cert);
+    ERR_clear_error();
+    return may;
 }
 
 int64_t ca_file_expiry(const char *path)

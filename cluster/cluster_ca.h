@@ -15,7 +15,8 @@ enum {
     CA_PEM_MAX = 16 * 1024,          /* Bytes of any PEM text here, */
     CA_LIST_MAX = 64 * 1024 * 1024,  /* but a revocation list: it has room for ten certificates of each node id. */
     CA_FINGERPRINT_BYTES = 32,       /* SHA-256 of the certificate. */
-    CA_NAME_MAX = 64
+    CA_NAME_MAX = 64,
+    CA_MORE_NAMES_MAX = 32
 };
 
 /* Both in PEM, to free(). */
@@ -34,11 +35,14 @@ enum ca_usage {
 struct ca_subject {
     const char   *address, *other_address;   /* "10.0.0.1", "::1" or a name; the second may be NULL. */
     const char   *shared_address;            /* A third, or NULL. */
+    const char *const *more_names;           /* Up to a NULL; may be NULL. Those that are not good are left out. */
     uint32_t      node, roles;               /* Node 0: it names neither. */
     enum ca_usage usage;
     int64_t       issued_s, expires_s;       /* Since 1970. */
     const char   *serial;                    /* Of ca_new_serial(). */
 };
+/* May it stand in a certificate? */
+bool ca_name_good(const char *name);
 int ca_new_serial(char ret[TLS_SERIAL_MAX], struct error *err);
 /* The certificate for a request. What else the request wants counts for nothing. -E_SYNTAX: no request, or one whose maker has not its key. */
 int ca_sign(const char *ca_key, const char *ca_cert, const char *request, const struct ca_subject *subject, char **ret_cert, struct error *err);
@@ -53,6 +57,9 @@ struct ca_facts {
 };
 /* Of the first certificate in a PEM file. 'address' may be NULL. False: it cannot be read. */
 bool ca_file_facts(const char *path, const char *address, struct ca_facts *ret);
+
+/* False only if both files can be read, and the CA has not signed the first certificate of the other. */
+bool ca_file_may_have_signed(const char *ca_path, const char *path);
 
 /* A list that calls back the certificates with these serial numbers, in PEM, to free(); signed by the key of 'cert'. */
 int ca_list(const char *key, const char *cert, const char (*serials)[TLS_SERIAL_MAX], uint32_t count, char **ret_list, struct error *err);

@@ -27,6 +27,7 @@ const struct control_key control_keys[] = {
     {"cluster/", KEY_ON_DRIVES | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ},
     {"cluster/credentials", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/large-changes", 0, MEMBERS_READ, OWNED(NODE_MEMBER, FLAG)},
+    {"cluster/plain-http", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/settings", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {CLUSTER_VERSION_KEY, 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"upgraded/", .traits = KEY_OF_MACHINES},

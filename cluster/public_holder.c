@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "base/http/plain.h"
 #include "base/log.h"
 #include "cluster/cloud_private.h"
 
@@ -94,7 +95,8 @@ static bool may_claim(const struct public_holder *c)
     if (!vote->opened) /* A successor hears no claims until its predecessor is gone. */
         return false;
     if (!c->address[0] || !readiness_ready(cloud) ||
-        (cloud->certificates->public_ca && strcmp(cloud->certificates->address, c->address) != 0))
+        (cloud->certificates->public_ca && !http_plain_serves_all() &&
+         strcmp(cloud->certificates->address, c->address) != 0))
         return false;
     uint32_t holder = public_vote_holder(cloud);
     if (holder && holder != cloud->plan->node_id)

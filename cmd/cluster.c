@@ -175,6 +175,7 @@ static const struct subcommand commands[] = {
     { "remove", "remove a lost node", run_remove },
     { "set-roles", "change the roles of this node", cluster_run_set_roles },
     { "set-address", "set the public address that moves between proxies", run_set_address },
+    { "plain-http", "show who uses the APIs without TLS, and end that", cluster_run_plain_http },
     { .name = "Planned work" },
     { "ok-to-stop", "tell whether a node can stop safely", cluster_run_ok_to_stop },
     { "maintenance", "suspend the automatic rebuild during planned downtime", cluster_run_maintenance },

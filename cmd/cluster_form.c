@@ -20,6 +20,7 @@
 
 #include "base/conn.h"
 #include "base/env_kernel.h"
+#include "base/http/plain.h"
 #include "base/text.h"
 #include "cmd/client.h"
 #include "cmd/cluster_classes.h"
@@ -280,6 +281,9 @@ static int make_authority(const struct forming *f, uint8_t fingerprint[CA_FINGER
     if (rc == 0)
         rc = ca_fingerprint(ca, fingerprint, err);
     const char *const files[][2] = { { "ca-key.pem", ca_key }, { "ca.pem", ca }, { "node-key.pem", key }, { "node.pem", cert } };
+    char stale[ENV_PATH_MAX];
+    snprintf(stale, sizeof stale, "%.900s/tls/public.pem", f->data);
+    unlink(stale);   /* The CA of `ringstack dev` has signed it. */
     for (int i = 0; i < 4 && rc == 0; i++)
         rc = write_tls(f, files[i][0], files[i][1], err);
     free(ca_key);
@@ -305,7 +309,7 @@ int cluster_run_init(int argc, char **argv)
     static struct forming f = { .data = DEFAULT_DATA, .config = DEFAULT_CONFIG, .region = 1, .zone = 1, .weight = BY_SIZE, .compute.reserved_memory_mib = CLOUD_RESERVE_AUTO };
     struct seed           seed = { .classes = "", .etcd = "own", .settings = RS__CLUSTER_SETTINGS__INIT };
     uint64_t              mtu = 0;
-    bool                  https = false;
+    bool                  https = false, plain = false;
     const char           *roles = "control storage proxy", *join_listen = NULL;
     struct cli_option     options[] = {
         FORMING_OPTIONS(&f),
@@ -319,7 +323,8 @@ int cluster_run_init(int argc, char **argv)
         { "s3-class", CLI_WORDS, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },
         { "machines", CLI_U64, "N", "wait for N machines with drives before building the first rings (default: 1)", &seed.machines, 1, 256 },
         { "public-address", CLI_STRING, "IP", "unused IPv4 address in the proxies' subnet, which moves between them and is given to clients", &seed.settings.public_address, 0, 0 },
-        { "https", CLI_BOOL, NULL, "serve all public APIs over HTTPS, with certificates from the cluster's CA unless a node has tls-cert", &https, 0, 0 },
+        { "plain-http", CLI_BOOL, NULL, "serve the APIs without TLS, for a reverse proxy or a lab (default: HTTPS, with certificates from the cluster's CA)", &plain, 0, 0 },
+        { "https", CLI_BOOL, NULL, "refuse plain HTTP also on the loopback", &https, 0, 0 },
         { "join-listen", CLI_STRING, "HOST:PORT", "listen address for join requests (default: the port after that of --address)", &join_listen, 0, 0 },
         { "etcd", CLI_STRING, "URL ...", "control store: URLs of an external etcd, 'own' (control nodes run etcd) or 'none' (embedded, not replicated) (default: own)", &seed.etcd, 0, 0 },
         { "etcd-ca", CLI_STRING, "FILE", "CA certificate for an external etcd (PEM); the three files need the same paths on every node", &seed.tls.ca_file, 0, 0 },
@@ -346,7 +351,12 @@ int cluster_run_init(int argc, char **argv)
     if (join_listen && !member_address_good(join_listen))
         return cli_usage(&command, "--join-listen %s is not HOST:PORT", join_listen);
     seed.settings.physical_mtu = (uint32_t)mtu;
-    seed.settings.https = https;
+    if (https && plain)
+        return cli_usage(&command, "--https cannot be combined with --plain-http");
+    seed.settings.https = !plain;
+    seed.plain_http = http_plain_names[https ? HTTP_PLAIN_REFUSED : HTTP_PLAIN_LOOPBACK];
+    if (plain)
+        seed.plain_http = http_plain_names[HTTP_PLAIN_ALLOWED];
     seed.data = f.data;
     seed.drive_count = f.drives.count;
     seed.by_size = f.weight == BY_SIZE;

@@ -9,7 +9,7 @@
 
 #include "base/log.h"
 #include "cluster/dev_plan.h"
-#include "cmd/node/assembly.h"
+#include "cmd/node/cloud_https.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
@@ -65,6 +65,7 @@ int cmd_dev(int argc, char **argv)
     const char *password = getenv("RINGSTACK_ADMIN_PASSWORD");
     static struct cli_list webhooks;
     char        log[ENV_PATH_MAX];
+    bool               plain_http = false;
     struct cli_option options[] = {
         { "drives", CLI_U64, "N", "number of drives, as directories in the data directory (default: as before, or 6); drives added later also need 'ringstack ring add'", &storage.drives, 1, DEV_DRIVES_MAX },
         { "drive", CLI_LIST, "PATH", "mount point of a drive, empty at first, instead of --drives; may be repeated", &storage.mounts, 0, 0 },
@@ -76,6 +77,7 @@ int cmd_dev(int argc, char **argv)
         { "compute", CLI_BOOL, NULL, "run servers on this machine if possible (default: yes on x86-64; --no-compute)", &plan->compute, 0, 0 },
         { "private-network", CLI_BOOL, NULL, "give a new cloud the network 'private' and a router (default: yes; --no-private-network)", &plan->private_network, 0, 0 },
         { "nat", CLI_BOOL, NULL, "give guests outbound NAT and DNS through this machine; undone on exit", &plan->nat, 0, 0 },
+        { "plain-http", CLI_BOOL, NULL, "with --listen: serve other machines without TLS, from now on (default: HTTPS, with a CA of its own)", &plain_http, 0, 0 },
         { "log-to-file", CLI_BOOL, NULL, "log to " DATA_LOG " in the data directory; stderr then gets only warnings and errors", &plan->log_to_file, 0, 0 },
         CLI_END
     };
@@ -90,6 +92,8 @@ int cmd_dev(int argc, char **argv)
         return status;
     if (!COMPUTE_SUPPORTED && (plan->compute || plan->nat))
         return cli_usage(&command, COMPUTE_UNSUPPORTED_WHY "; leave out --%s", plan->compute ? "compute" : "nat");
+    if (plain_http && plan->tls_cert)
+        return cli_usage(&command, "--plain-http cannot be combined with --tls-cert");
     if (plan->nat && !plan->compute)
         return cli_usage(&command, "--nat cannot be combined with --no-compute");
     if (storage.drives && storage.mounts.count)
@@ -102,6 +106,8 @@ int cmd_dev(int argc, char **argv)
     if (cloud_preset_read(plan, &err) != 0)
         return cli_usage(&command, "%s", err.text);
 
+    if (plain_http)
+        cloud_https_allow_plain();
     umask(077);
     if (take_directory(plan->data) < 0)
         return 1;

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/hex.h"
+#include "base/http/plain.h"
 #include "base/text.h"
 #include "identity/identity.h"
 #include "base/ports.h"
@@ -126,6 +127,14 @@ static void choose_host(const struct identity *identity, const struct http_reque
     }
 }
 
+/* Where both are served, a client stays with the scheme that it came by. */
+static bool names_https(const struct identity *identity, const struct http_request *rq)
+{
+    if (rq && rq->conn && (conn_is_tls(rq->conn) || identity->echoes_host))
+        return conn_is_tls(rq->conn);
+    return identity->tls && !http_plain_is_usual();
+}
+
 static void url_of(struct identity *identity, const struct http_request *rq, const struct service *service, char *out, size_t capacity)
 {
     char host[sizeof identity->public_host];
@@ -139,7 +148,7 @@ static void url_of(struct identity *identity, const struct http_request *rq, con
         snprintf(out, capacity, "%s", given);
         return;
     }
-    snprintf(out, capacity, "%s://%s%s%s:%u", identity->tls ? "https" : "http", v6 ? "[" : "",
+    snprintf(out, capacity, "%s://%s%s%s:%u", names_https(identity, rq) ? "https" : "http", v6 ? "[" : "",
              host, v6 ? "]" : "", port);
 }
 

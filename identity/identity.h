@@ -64,7 +64,7 @@ typedef int (*policy_declare_fn)(struct policy_set *set, struct error *err);
 
 struct identity_options {
     const char *admin_password;   /* Used when the admin is first created; NULL: random. */
-    const char *demo_password;    /* Likewise. */
+    const char *demo_password;    /* Likewise; "": there is no user or project demo. */
     const char *public_host;      /* Of catalog URLs: "127.0.0.1". */
     const char *(*public_url)(const void *ctx, unsigned rank);   /* Overrides them where it gives one. May be NULL. */
     const void *public_url_ctx;

@@ -285,7 +285,7 @@ WAITS static int fill_first(struct first *f, const char *admin_password, const c
     explicit_bzero(secret, sizeof secret);
 
     int rc = add_account(f, "admin", f->admin_role, admin_password, true);
-    return rc ? rc : add_account(f, "demo", f->member_role, demo_password, false);
+    return rc || !demo_password[0] ? rc : add_account(f, "demo", f->member_role, demo_password, false);
 }
 
 int setup_manager_role(struct identity *identity, struct error *err)

@@ -19,6 +19,7 @@
 #include "admin/api/departure.h"
 #include "admin/api/login_calls.h"
 #include "admin/api/node_calls.h"
+#include "admin/api/plain_http.h"
 #include "admin/recover/disaster.h"
 #include "admin/protect/protection.h"
 #include "admin/control_backup/reconcile.h"
@@ -92,6 +93,9 @@ const struct admin_call admin_calls[] = {
     {POST("/cluster/roles", NULL, cluster_set_roles),
      .members = {M("roles", TEXT, ADMIN_REQUIRED), M("token", TEXT, 0), M("check", FLAG, 0), M("force", FLAG, 0)}},
     {POST("/cluster/public-address", "/public-address", cluster_set_public_address), .members = {M("address", TEXT, ADMIN_REQUIRED)}},
+    {GET("/cluster/plain-http", NULL, plain_http_show)},
+    {POST("/cluster/plain-http", NULL, plain_http_change), .members = {M("allow", FLAG, ADMIN_REQUIRED)}},
+    {GET(NULL, NULL, plain_http_show_own), AT(NODE, "plain-http")},
     {POST("/cluster/add-policy", NULL, cluster_add_policy), .members = {M("name", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/raise-metadata", NULL, growth_raise_metadata), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},
     {POST("/cluster/set-default", NULL, growth_set_default), .members = {M("policy", TEXT, ADMIN_REQUIRED)}},

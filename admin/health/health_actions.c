@@ -22,6 +22,11 @@ static const struct action {
     [ATTENTION_TLS_FILES] = {"tls_files", "cannot load the new certificate ", ", and serves the previous one",
                              "put a matching certificate and key in place; the next connection loads them",
                              MINUTE_S, 0},
+    [ATTENTION_PLAIN_HTTP] =
+        {"plain_http", "takes passwords, tokens and data over plain HTTP", "",
+         "move the clients that 'ringstack cluster plain-http' lists to HTTPS, then run "
+         "'ringstack cluster plain-http end'; behind a reverse proxy, give 'keep' instead",
+         0, 0},
     [ATTENTION_ACCEPT] = {"accept", "cannot accept connections", "",
                           "raise LimitNOFILE of the service and restart it, or free memory there", 10,
                           ATTENTION_GAP_S},

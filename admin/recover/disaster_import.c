@@ -18,13 +18,7 @@
 
 #define HOLD_KEY "ring-import" /* Every member may read the keys that begin with "ring". */
 
-enum {
-    LOOK_MS = 500,
-    ASK_MS = 5000,
-    BATCH_OPS = 100,
-    BATCH_BYTES = 256 * 1024,
-    FIRST_USERS = 2 /* admin and demo. */
-};
+enum { LOOK_MS = 500, ASK_MS = 5000, BATCH_OPS = 100, BATCH_BYTES = 256 * 1024 };
 
 struct disaster_hold {
     bool wanted;  /* HOLD_KEY exists. */
@@ -283,7 +277,8 @@ WAITS static int require_no_buckets(struct cloud *cloud, struct arena *arena, st
 
 WAITS static int require_empty(struct cloud *cloud, struct arena *arena, struct error *err)
 {
-    static const struct {
+    uint32_t first_users = identity_user_id(cloud->services->identity, "demo") ? 2 : 1;
+    const struct {
         const char *from, *to, *what;
         uint32_t allowed;
     } kinds[] = {{"nova/server/", "nova/server0", "servers", 0},
@@ -291,7 +286,7 @@ WAITS static int require_empty(struct cloud *cloud, struct arena *arena, struct 
                  {"cinder/backup/", "cinder/backup0", "volume backups", 0},
                  {"glance/image/", "glance/image0", "images", 0},
                  {"barbican/secret/", "barbican/secret0", "secrets", 0},
-                 {"identity/user/", "identity/user0", "users of its own", FIRST_USERS}};
+                 {"identity/user/", "identity/user0", "users of its own", first_users}};
 
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         struct control_entry *entries;

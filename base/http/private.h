@@ -114,6 +114,7 @@ struct http_server {
     struct listener *floating;   /* http_server_listen_floating() */
     struct task *floating_task;
     bool     listening, stopping;
+    bool     shares_port;        /* plain.h */
     bool     cut_off;            /* Its stop has waited long enough. */
     uint32_t quiet_ms;           /* While it stops: how long a connection may wait for another request. */
     int64_t  quiet_at;           /* When those that were idle at the stop have waited so long. */
@@ -158,6 +159,9 @@ void http_connection_unlink(struct http_connection *c);
 void http_connection_cut(struct http_connection *c);
 void http_server_take(struct http_server *server, struct conn *conn);   /* Counted in its 'load' already. */
 void http_server_dispatch(struct http_server *home, struct conn *conn);
+
+/* plain.c: serves or refuses a request that came without TLS to a server that shares its port. */
+WAITS void http_plain_serve(struct http_server *server, struct http_request *rq);
 
 /* --- Numbers (stats.c). --- */
 struct http_stats *http_stats_of(const char *server_name);

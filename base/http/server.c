@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/budget.h"
+#include "base/conn_shared.h"
 #include "base/failures.h"
 #include "base/flow_usage.h"
 #include "base/http/admission.h"
@@ -293,7 +294,10 @@ WAITS static void run_handler(struct http_connection *c)
     c->paid = 0;
     http_stats_requests(1);
     c->handling = true;
-    http_server_serve(server, rq);
+    if (server->shares_port && !conn_is_tls(c->conn))
+        http_plain_serve(server, rq);
+    else
+        http_server_serve(server, rq);
     c->handling = false;
     if (c->transferring)
         budget_end_transfer(c->transfer_project);
@@ -413,7 +417,11 @@ WAITS static void converse(struct http_connection *c)
     if (server->options.tls) {
         c->idle = true;
         c->idle_since = env_now(server->env);
-        int rc = conn_start_tls(c->conn, server->options.tls, NULL, http_deadline(c, server->limits.header_timeout_ms));
+        int64_t deadline = http_deadline(c, server->limits.header_timeout_ms);
+        bool    secure = true;
+        int     rc = server->shares_port ? conn_await_greeting(c->conn, deadline, &secure) : 0;
+        if (rc == 0 && secure)
+            rc = conn_start_tls(c->conn, server->options.tls, NULL, deadline);
         c->idle = false;
         if (rc) {
             log_debug("http.tls", "server=%s rc=%s", server->name, error_name(rc));

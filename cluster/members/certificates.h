@@ -6,6 +6,13 @@
 #include "cluster/cluster_ca.h"
 #include "proto/cluster.pb-c.h"
 
+/* Has a name of base/http/plain.h: docs/formats/members.md. */
+#define PLAIN_HTTP_KEY "cluster/plain-http"
+
+enum {
+    PUBLIC_NAMES_MAX = 5120
+}; /* Bytes of NodeCertify.public_name: an address, then names, with spaces between. */
+
 struct cloud;
 struct cloud_plan;
 
@@ -32,7 +39,11 @@ int certificates_follow(struct cloud *cloud);
 /* Gets this node a certificate with other roles, which its record then has too. The texts may be NULL. */
 WAITS int certificates_change(struct cloud *cloud, uint32_t roles, const char *token,
                               const char *compute_name, struct error *err);
-/* Where the cluster has HTTPS and the configuration no certificate: waits for one, and puts it into the plan. */
-WAITS int certificates_public(struct cloud *cloud, struct error *err);
+/* For a proxy without a certificate in its configuration: puts one of the cluster's CA into the plan. Unless it is
+ * 'needed', its file may appear later. */
+WAITS int certificates_public(struct cloud *cloud, bool needed, struct error *err);
+/* Is a client of this host shown a certificate of the cloud's own CA? An s3-host may have another one, by ACME or at a
+ * reverse proxy, so the answer for it is no. */
+bool certificates_needs_ca(const struct cloud *cloud, const char *host);
 
 #endif

@@ -94,7 +94,14 @@ static int sign_public(const struct cloud *cloud, const Rs__ClusterNode *record,
 {
     char host[TOKEN_ADDRESS_MAX], serial[TLS_SERIAL_MAX];
     struct validity validity = certificates_validity(cloud);
-    struct ca_subject subject = {.address = ask->public_name,
+    const char *names[1 + CA_MORE_NAMES_MAX + 1] = {0};
+    char text[PUBLIC_NAMES_MAX], *rest = text;
+
+    snprintf(text, sizeof text, "%s", ask->public_name);
+    for (int i = 0; i <= CA_MORE_NAMES_MAX; i++)
+        names[i] = strsep(&rest, " ");
+    struct ca_subject subject = {.address = names[0],
+                                 .more_names = names + 1,
                                  .issued_s = validity.issued_s,
                                  .expires_s = validity.expires_s,
                                  .other_address = host,
@@ -103,9 +110,8 @@ static int sign_public(const struct cloud *cloud, const Rs__ClusterNode *record,
                                  .usage = CA_SERVER,
                                  .serial = serial};
 
-    if (!(record->roles & NODE_PROXY) || !cloud->members->settings || !cloud->members->settings->https)
-        return error_set(err, -E_FORBIDDEN,
-                         "public certificates are for the proxies of a cluster with --https");
+    if (!(record->roles & NODE_PROXY))
+        return error_set(err, -E_FORBIDDEN, "public certificates are for proxies");
     member_host(record->address, host);
     int rc = ca_new_serial(serial, err);
     return rc ? rc : sign(cloud->plan, ask->request, &subject, ret_cert, err);

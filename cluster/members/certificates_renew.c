@@ -1,5 +1,7 @@
 /* cluster/members/certificates_renew.c - a node keeps its own certificates current. TLS reads the new files by itself. */
+#include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/log_event.h"
@@ -12,6 +14,7 @@
 #include "cluster/member_text.h"
 #include "cluster/ring_file.h"
 #include "cluster/members/access.h"
+#include "cluster/version.h"
 
 enum { LOOK_MS = 1000, SETTLE_MS = 3000, RETRY_MS = 200, ASK_MS = 30000, EXPIRY_LOOKS = 10 };
 enum { REVIVE_AFTER_LOOKS = 10, AHEAD_MAX_S = 3600 };
@@ -243,15 +246,54 @@ static bool note_public_address(struct cloud *cloud)
     return true;
 }
 
+/* Appends each s3-host, and a wildcard for its buckets. False: the present certificate lacks one. Release 0.5 signs for
+ * one name only. */
+static bool add_s3_hosts(const struct cloud *cloud, char names[PUBLIC_NAMES_MAX])
+{
+    const struct cloud_plan *plan = cloud->plan;
+    bool covered = true;
+
+    for (uint32_t i = 0; i < plan->s3_host_count && cluster_at_least(cloud, RELEASE_0_6); i++) {
+        const char *host = plan->s3_hosts[i];
+        size_t size = strlen(names);
+        struct ca_facts facts;
+
+        if (!ca_name_good(host))
+            continue;
+        snprintf(names + size, PUBLIC_NAMES_MAX - size, " %s *.%s", host, host);
+        covered = covered && ca_file_facts(plan->tls_cert, host, &facts) && facts.covers;
+    }
+    return covered;
+}
+
+bool certificates_needs_ca(const struct cloud *cloud, const char *host)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    size_t size = strlen(host);
+    struct ca_facts facts;
+    struct ip ip;
+
+    for (uint32_t i = 0; i < plan->s3_host_count && !ip_parse(host, &ip); i++) {
+        size_t tail = strlen(plan->s3_hosts[i]);
+
+        if (size >= tail && strcasecmp(host + size - tail, plan->s3_hosts[i]) == 0)
+            return false;
+    }
+    return cloud->certificates->public_ca && ca_file_facts(plan->tls_cert, host, &facts) && facts.covers;
+}
+
 WAITS static int renew_public(struct cloud *cloud, bool knows_time, struct error *err)
 {
     const struct cloud_plan *plan = cloud->plan;
     Rs__NodeCertify ask = RS__NODE_CERTIFY__INIT;
-    char host[TOKEN_ADDRESS_MAX];
+    char host[TOKEN_ADDRESS_MAX], names[PUBLIC_NAMES_MAX];
+    const char *own = public_name(plan, host);
     struct ca_facts facts;
 
-    ask.public_name = (char *)public_name(plan, host);
-    if (note_public_address(cloud) && ca_file_facts(plan->tls_cert, ask.public_name, &facts) &&
+    snprintf(names, sizeof names, "%s", own);
+    ask.public_name = names;
+    bool has_hosts = add_s3_hosts(cloud, names);
+    if (note_public_address(cloud) && has_hosts && ca_file_facts(plan->tls_cert, own, &facts) &&
         facts.covers && !(knows_time && is_old(cloud, &facts)))
         return 0;
     int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);
@@ -276,19 +318,21 @@ static int make_public_key(const struct cloud_plan *plan, struct error *err)
     return rc;
 }
 
-int certificates_public(struct cloud *cloud, struct error *err)
+int certificates_public(struct cloud *cloud, bool needed, struct error *err)
 {
     struct cloud_plan *plan = cloud->growing;
 
-    if (!plan->proxy || plan->tls_cert || !cloud->members->settings || !cloud->members->settings->https)
+    assert(plan->proxy && !plan->tls_cert);
+    if (!cloud->members->settings || !plan->rpc_ca)
         return 0;
     plan->tls_cert = arena_printf(&cloud->arena, "%s/tls/public.pem", plan->data);
     plan->tls_key = arena_printf(&cloud->arena, "%s/tls/public-key.pem", plan->data);
     if (!plan->tls_cert || !plan->tls_key)
         return error_set(err, -ENOMEM, "no memory");
+    cloud->certificates->public_ca = needed ? NULL : plan->rpc_ca;
     int rc = make_public_key(plan, err);
     bool knows_time = cluster_clock_voted(cloud) || !cluster_clock_leap_days(cloud);
-    while (rc == 0 && try_another(rc = renew_public(cloud, knows_time, err)) &&
+    while (rc == 0 && needed && try_another(rc = renew_public(cloud, knows_time, err)) &&
            access(plan->tls_cert, F_OK) != 0) {
         log_info("cloud.waiting", "for=certificate why=\"%s\"", err->text);
         rc = task_sleep(LOOK_MS * NS_PER_MS);
@@ -330,7 +374,11 @@ WAITS static int look(struct cloud *cloud, uint32_t looks, struct error *err)
         if (rc == 0)
             rc = task_sleep(SETTLE_MS * NS_PER_MS); /* For the record to come by its watch. */
     }
-    return rc == 0 && cloud->certificates->public_ca ? renew_public(cloud, knows_time, err) : rc;
+    if (rc || !cloud->certificates->public_ca || !plan->stored)
+        return rc;
+    /* Release 0.5 issues these only in a cluster that was formed with HTTPS. */
+    bool issued = cloud->members->settings->https || cluster_at_least(cloud, RELEASE_0_6);
+    return issued ? renew_public(cloud, knows_time, err) : 0;
 }
 
 WAITS static int follow(void *arg)

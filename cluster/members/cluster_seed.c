@@ -17,6 +17,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/dev_plan.h"
 #include "cluster/file_system.h"
+#include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
@@ -323,6 +324,8 @@ WAITS static void fill(struct env *env, struct seeding *s)
     s->seed->settings.nbd_credentials = s->rc == 0 && !s->dev.policies;   /* Clients of a cloud that was here before go on as they did. */
     if (s->rc == 0)
         s->rc = write_settings(s);
+    if (s->rc == 0 && (s->rc = control_put(s->control, SLICE(PLAIN_HTTP_KEY), slice_str(s->seed->plain_http), NULL)) != 0)
+        store_error(s, s->rc);
     if (s->rc == 0)
         s->rc = carry_drives(s, &carried);
     if (s->rc == 0)

@@ -14,6 +14,7 @@ struct seed {
     const char        *policies, *standard, *classes;   /* The first two: NULL if not given. */
     char               serial[TLS_SERIAL_MAX];   /* Of the node's certificate. */
     const char        *compute_name;
+    const char        *plain_http;            /* The value of PLAIN_HTTP_KEY. */
     Rs__ClusterSettings settings;             /* Those of compute hosts; the rest is filled from here. */
     uint64_t           machines;              /* 0: not given. */
     uint32_t           region, zone, weight;

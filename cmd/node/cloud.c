@@ -18,7 +18,9 @@
 
 #include "base/budget.h"
 #include "base/env_kernel.h"
+#include "base/conn_shared.h"
 #include "base/heir.h"
+#include "base/http/plain.h"
 #include "base/log.h"
 #include "base/log_event.h"
 #include "base/machine.h"
@@ -30,6 +32,7 @@
 #include "cmd/node/cloud_budget.h"
 #include "cmd/node/cloud_data.h"
 #include "cmd/node/cloud_events.h"
+#include "cmd/node/cloud_https.h"
 #include "cmd/node/cloud_lease.h"
 #include "cmd/node/cloud_preset.h"
 #include "cmd/node/cloud_relay.h"
@@ -196,7 +199,7 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
     struct identity_options options = {
         .policy = slice_of(rules, rules_size), .actions = cloud_declare_actions, .password_rules = plan->password_rules,
         .admin_password = cloud->process->admin_password ? cloud->process->admin_password : plan->admin_password,
-        .demo_password = cloud->process->demo_password,
+        .demo_password = plan->stored ? "" : cloud->process->demo_password,
         .public_host = cloud_public_host(cloud), .port_base = plan->port_base, .tls = plan->tls_cert != NULL,
         .public_url = public_url, .public_url_ctx = plan,
     };
@@ -212,6 +215,8 @@ WAITS static int start_identity(struct cloud *cloud, struct error *err)
         cloud_credentials_readdress(cloud);
     else if (rc == 0 && plan->credentials && !plan->stored)
         cloud_credentials_follow_own_host(cloud);
+    if (rc == 0)
+        rc = cloud_https_follow(cloud);
     return rc ? rc : cloud_credentials_follow(cloud);
 }
 
@@ -225,7 +230,10 @@ struct http_server *cloud_server_new(struct cloud *cloud, struct env *env, const
     own.public_url = cloud_public_url(cloud->plan, rank);
     own.gate = cloud_gate_of(cloud, rank);
     own.gate_ctx = cloud;
-    return http_server_new(env, &own, handler, ctx);
+    struct http_server *server = http_server_new(env, &own, handler, ctx);
+    if (server && rank != RANK_METRICS && (own.tls || cloud_is_exposed(cloud)))
+        http_server_share_port(server);
+    return server;
 }
 
 int cloud_server_listen(struct cloud *cloud, unsigned rank, struct error *err)
@@ -299,7 +307,7 @@ static int load_public_tls(struct cloud *cloud, struct error *err)
 {
     struct tls_options tls = { .cert_file = cloud->plan->tls_cert, .key_file = cloud->plan->tls_key };
     const char        *named = arena_printf(&cloud->arena, "%s/" ACME_FILE, cloud->plan->data);
-    int                rc = tls_new_server(&tls, &cloud->process->tls, err);
+    int                rc = (cloud->certificates->public_ca ? tls_new_awaiting_server : tls_new_server)(&tls, &cloud->process->tls, err);
 
     if (rc == 0 && (!named || tls_add_named(cloud->process->tls, named) != 0))
         return error_set(err, -ENOMEM, "no memory");
@@ -456,7 +464,7 @@ WAITS static int serve(struct cloud *cloud, struct error *err)
 {
     int rc;
 
-    if ((rc = certificates_public(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0)
+    if ((rc = cloud_https_start(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0)
         return rc;
     if ((rc = rehearsal_drop_public_address(cloud, err)) != 0 || (rc = cloud_machine_start(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
         return rc;
@@ -487,7 +495,7 @@ static const node_step machine_steps[PLATFORM_STEPS] = {
 static void announce(const struct cloud *cloud)
 {
     const struct cloud_plan *plan = cloud->plan;
-    const char              *scheme = plan->tls_cert ? "https" : "http";
+    const char              *scheme = cloud_scheme(cloud);
 
     if (plan->proxy) {
         for (const struct service_port *s = service_ports; s < service_ports + RANKS; s++)
@@ -505,8 +513,10 @@ static void announce(const struct cloud *cloud)
     if (plan->log_to_file)
         printf("log        %s/" DATA_LOG "   (warnings and errors also appear here)\n", plan->data);
     if (plan->credentials) {
-        printf("credentials: %s/openrc (admin), %s/openrc-demo (demo), %s/clouds.yaml, %s/s3.env\n", plan->data, plan->data,
-               plan->data, plan->data);
+        printf("credentials: %s/openrc (admin), ", plan->data);
+        if (!plan->stored)
+            printf("%s/openrc-demo (demo), ", plan->data);
+        printf("%s/clouds.yaml, %s/s3.env\n", plan->data, plan->data);
         printf("try:  . %s/openrc && swift upload first /etc/os-release && swift list first\n", plan->data);
     }
     printf("ringstack: ready\n");

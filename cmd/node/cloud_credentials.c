@@ -13,15 +13,15 @@
 #include "base/attention.h"
 #include "base/log.h"
 #include "admin/control_backup/reconcile.h"
-#include "cmd/node/assembly.h"
-#include "cluster/cluster_ca.h"
+#include "cmd/node/cloud_https.h"
+#include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/ring_file.h"
 #include "identity/admin_reset.h"
 
 enum { OPENRC_MAX = 4096, PASSWORD_LETTERS = 24, TURN_MS = 200 };
 
-static const struct slice made_key = { (const uint8_t *)"cloud/credentials", 17 };
+static const struct slice made_key = { (const uint8_t *)CREDENTIALS_MADE_KEY, sizeof CREDENTIALS_MADE_KEY - 1 };
 static const struct slice made_s3_key = { (const uint8_t *)"cloud/s3-access-key", 19 };
 
 /* A value in single quotes for a shell file. */
@@ -71,23 +71,61 @@ static const char *yaml_quote(struct arena *arena, const char *text)
 static bool has_foreign_name(struct cloud *cloud, unsigned rank)
 {
     const char     *url = cloud_public_url(cloud->plan, rank), *start = url ? strstr(url, "://") : NULL;
-    struct ca_facts facts;
     struct in_addr  address;
 
-    if (!start || !cloud->plan->tls_cert)
+    if (!start || !cloud->certificates->public_ca)
         return false;
     start += strlen("://");
     const char *host = arena_str(&cloud->arena, slice_of(start, strcspn(start, ":/")));
-    return host && host[0] != '[' && inet_pton(AF_INET, host, &address) != 1 &&
-           ca_file_facts(cloud->plan->tls_cert, host, &facts) && !facts.covers;
+    return host && host[0] != '[' && inet_pton(AF_INET, host, &address) != 1 && !certificates_needs_ca(cloud, host);
 }
 
-/* The line that makes a client trust only the cluster's own CA, where that has signed for the public APIs. */
+/* Must the clients of this service trust the cloud's own CA? */
+static bool needs_authority(struct cloud *cloud, unsigned rank)
+{
+    return cloud->certificates->public_ca && !has_foreign_name(cloud, rank);
+}
+
+/* The line that makes a client trust only the cloud's own CA; "" if there is none. */
 static const char *trust_line(struct cloud *cloud, const char *start, const char *(*quote)(struct arena *, const char *))
 {
-    const char *line = cloud->certificates->public_ca ? arena_printf(&cloud->arena, "%s%s\n", start, quote(&cloud->arena, cloud->certificates->public_ca)) : NULL;
+    const char *path = cloud->certificates->public_ca ? cloud->certificates->public_ca : cloud->plan->rpc_ca;
+    const char *line = path ? arena_printf(&cloud->arena, "%s%s\n", start, quote(&cloud->arena, path)) : NULL;
 
     return line ? line : "";
+}
+
+/* That line for a shell file, and one that brings the CA along to a machine that lacks it, or has another one at that path.
+ * Programs also read these files line by line, so the second is one line, and nothing in it looks like an assignment. */
+static const char *shell_trust(struct cloud *cloud, const char *variable)
+{
+    struct arena *a = &cloud->arena;
+    const char   *start = arena_printf(a, "export %s=", variable), *lines = NULL;
+    char         *pem = NULL;
+    uint8_t       print[CA_FINGERPRINT_BYTES];
+    struct error  err;
+
+    if (start && certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0 && ca_fingerprint(pem, print, &err) == 0) {
+        const char *body = pem + strcspn(pem, "\n") + 1;   /* Its first line has the random serial number. */
+        const char *has = arena_printf(a, "grep -qsF '%.*s' \"$%s\"", (int)strcspn(body, "\n"), body, variable);
+
+        for (char *at = pem; (at = strchr(at, '\n')) != NULL;)
+            *at = ',';
+        lines = !has ? NULL : arena_printf(a,
+                             "%s# On a machine that is no node of this cloud, the next line saves the cloud's CA below ~/.config.\n"
+                             "[ \"${%s-}\" != %s ] || %s || { unset %s; : \"${%s:=$HOME/.config/ringstack/ca-%02x%02x%02x%02x.pem}\"; export %s; "
+                             "mkdir -p \"$HOME/.config/ringstack\"; %s || printf %%s '%s' | tr , '\\n' >\"$%s\"; }\n",
+                             trust_line(cloud, start, shell_quote), variable, shell_quote(a, cloud->certificates->public_ca), has, variable,
+                             variable, print[0], print[1], print[2], print[3], variable, has, pem, variable);
+    }
+    free(pem);
+    return lines ? lines : "";
+}
+
+/* Does a file with this URL get the lines of the CA? */
+static bool names_authority(struct cloud *cloud, const char *url, unsigned rank)
+{
+    return slice_starts(slice_str(url), SLICE("https:")) && needs_authority(cloud, rank);
 }
 
 /* As the catalog has it. NULL: no memory. */
@@ -98,7 +136,7 @@ static const char *service_url(struct cloud *cloud, unsigned rank, const char *p
 
     if (given)
         return arena_printf(&cloud->arena, "%s%s", given, path);
-    return arena_printf(&cloud->arena, "%s://%s%s%s:%u%s", cloud->plan->tls_cert ? "https" : "http", v6 ? "[" : "", host, v6 ? "]" : "",
+    return arena_printf(&cloud->arena, "%s://%s%s%s:%u%s", cloud_scheme(cloud), v6 ? "[" : "", host, v6 ? "]" : "",
                         cloud_port(cloud->plan, rank), path);
 }
 
@@ -112,7 +150,8 @@ WAITS static int write_user(struct cloud *cloud, const char *file, const char *u
                                               "export OS_USERNAME=%s\nexport OS_PASSWORD=%s\nexport OS_PROJECT_NAME=%s\n"
                                               "export OS_USER_DOMAIN_NAME=Default\nexport OS_PROJECT_DOMAIN_NAME=Default\n"
                                               "export OS_REGION_NAME=RegionOne\nexport OS_AUTH_TYPE=password\n%s",
-                                      user, file, url, user, shell_quote(a, password), project, trust_line(cloud, "export OS_CACERT=", shell_quote));
+                                      user, file, url, user, shell_quote(a, password), project,
+                                      names_authority(cloud, url, RANK_IDENTITY) ? shell_trust(cloud, "OS_CACERT") : "");
 
     return text ? cloud_write_file(cloud, file, text, err) : error_set(err, -ENOMEM, "no memory");
 }
@@ -170,19 +209,24 @@ static char *random_password(struct cloud *cloud)
     return out;
 }
 
+#define YAML_VERSION_LINE "    identity_api_version: 3\n"
+
+/* NULL: no memory. */
+static const char *yaml_cloud(struct cloud *cloud, const char *name, const char *user, const char *password, const char *url)
+{
+    return arena_printf(&cloud->arena,
+                        "  %s:\n    region_name: RegionOne\n" YAML_VERSION_LINE "%s    auth:\n"
+                        "      auth_url: %s\n      username: %s\n      password: %s\n      project_name: %s\n"
+                        "      user_domain_name: Default\n      project_domain_name: Default\n",
+                        name, names_authority(cloud, url, RANK_IDENTITY) ? trust_line(cloud, "    cacert: ", yaml_quote) : "", url, user,
+                        yaml_quote(&cloud->arena, password), user);
+}
+
 WAITS static int write_clouds(struct cloud *cloud, const char *url, struct error *err)
 {
-    struct arena *a = &cloud->arena;
-    const char   *ca = trust_line(cloud, "    cacert: ", yaml_quote);
-    char         *text = arena_printf(a,
-                                      "clouds:\n"
-                                              "  ringstack:\n    region_name: RegionOne\n    identity_api_version: 3\n%s    auth:\n"
-                                              "      auth_url: %s\n      username: admin\n      password: %s\n      project_name: admin\n"
-                                              "      user_domain_name: Default\n      project_domain_name: Default\n"
-                                              "  ringstack-demo:\n    region_name: RegionOne\n    identity_api_version: 3\n%s    auth:\n"
-                                              "      auth_url: %s\n      username: demo\n      password: %s\n      project_name: demo\n"
-                                              "      user_domain_name: Default\n      project_domain_name: Default\n",
-                                      ca, url, yaml_quote(a, cloud->process->admin_password), ca, url, yaml_quote(a, cloud->process->demo_password));
+    const char *admin = yaml_cloud(cloud, "ringstack", "admin", cloud->process->admin_password, url);
+    const char *demo = cloud->plan->stored ? "" : yaml_cloud(cloud, "ringstack-demo", "demo", cloud->process->demo_password, url);
+    const char *text = admin && demo ? arena_printf(&cloud->arena, "clouds:\n%s%s", admin, demo) : NULL;
 
     return text ? cloud_write_file(cloud, "clouds.yaml", text, err) : error_set(err, -ENOMEM, "no memory");
 }
@@ -246,7 +290,7 @@ WAITS int cloud_credentials_prepare(struct cloud *cloud, struct error *err)
     if (!cloud->process->admin_password || !cloud->process->demo_password || !url)
         return error_set(err, -ENOMEM, "no memory");
     rc = write_user(cloud, "openrc", "admin", "admin", cloud->process->admin_password, url, err);
-    if (rc == 0)
+    if (rc == 0 && !plan->stored)
         rc = write_user(cloud, "openrc-demo", "demo", "demo", cloud->process->demo_password, url, err);
     if (rc == 0)
         rc = write_clouds(cloud, url, err);
@@ -328,7 +372,7 @@ WAITS static int write_s3_env(struct cloud *cloud, struct slice access, struct s
                                     "export AWS_ENDPOINT_URL=%s\nexport AWS_DEFAULT_REGION=%s\n%s",
                                     shell_word(a, access), shell_word(a, secret), url,
                                     shell_word(a, slice_str(plan->s3_region ? plan->s3_region : CLOUD_REGION)),
-                                    has_foreign_name(cloud, RANK_OBJECT) ? "" : trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
+                                    names_authority(cloud, url, RANK_OBJECT) ? shell_trust(cloud, "AWS_CA_BUNDLE") : "");
 
     return text ? cloud_write_file(cloud, "s3.env", text, err) : error_set(err, -ENOMEM, "no memory");
 }
@@ -418,39 +462,93 @@ WAITS static void replace_text(struct cloud *cloud, const char *name, const char
         log_warn("cloud.credentials_stale", "file=\"%s\" why=\"%s\"", path, text ? err.text : "no memory");
 }
 
-/* Replaces what follows 'start' on a line, if it is the same as on the first such line. The line 'trust' is a comment while the URL has
- * a name that would fail with it. */
-WAITS static void readdress(struct cloud *cloud, const char *name, const char *start, unsigned rank, const char *trust)
+static const struct credential_file {
+    const char *name;
+    const char *url_start;   /* Precedes the URL on its line. */
+    unsigned    rank;
+    const char *variable;    /* That names the CA; NULL in YAML. */
+} credential_files[] = {
+    { "openrc", "export OS_AUTH_URL=", RANK_IDENTITY, "OS_CACERT" },
+    { "openrc-demo", "export OS_AUTH_URL=", RANK_IDENTITY, "OS_CACERT" },
+    { "clouds.yaml", "auth_url: ", RANK_IDENTITY, NULL },
+    { "s3.env", "export AWS_ENDPOINT_URL=", RANK_OBJECT, "AWS_CA_BUNDLE" },
+};
+enum { CREDENTIAL_FILES = sizeof credential_files / sizeof credential_files[0] };
+
+/* For a file that was written for plain HTTP. */
+WAITS static void add_trust(struct cloud *cloud, const struct credential_file *file, const char *url, const char *line)
 {
     struct arena *a = &cloud->arena;
-    const char   *old = read_value(cloud, name, start), *url = service_url(cloud, rank, rank == RANK_IDENTITY ? "/v3" : "");
 
-    if (!old || !url)
+    if (!file->variable) {
+        replace_text(cloud, file->name, YAML_VERSION_LINE "    auth:\n", arena_printf(a, YAML_VERSION_LINE "%s    auth:\n", line));
         return;
-    replace_text(cloud, name, arena_printf(a, "%s%s\n", start, old), arena_printf(a, "%s%s\n", start, url));
-    if (!trust[0])
+    }
+    const char *anchor = arena_printf(a, "%s%s\n", file->url_start, url);
+    if (anchor)
+        replace_text(cloud, file->name, anchor, arena_printf(a, "%s%s", anchor, shell_trust(cloud, file->variable)));
+}
+
+/* The line that names the cloud's CA is a comment while a client would fail with it. */
+WAITS static void retrust(struct cloud *cloud, const struct credential_file *file)
+{
+    const struct cloud_plan *plan = cloud->plan;
+    struct arena            *a = &cloud->arena;
+    const char              *start = file->variable ? arena_printf(a, "export %s=", file->variable) : "    cacert: ";
+    const char              *url = read_value(cloud, file->name, file->url_start);
+
+    if (!start || !url || !plan->tls_cert || !slice_starts(slice_str(url), SLICE("https:")))
         return;
-    const char *on = arena_printf(a, "\n%s", trust), *off = arena_printf(a, "\n# Not for public-url: %s", trust);
-    if (has_foreign_name(cloud, rank))
-        replace_text(cloud, name, on, off);
+    const char *line = trust_line(cloud, start, file->variable ? shell_quote : yaml_quote);
+    if (!line[0])
+        return;
+    const char *on = arena_printf(a, "\n%s", line), *off = arena_printf(a, "\n# Not for public-url: %s", line);
+    bool        replaced = !cloud->certificates->public_ca && !ca_file_may_have_signed(plan->rpc_ca, plan->tls_cert);
+    if (replaced || has_foreign_name(cloud, file->rank))
+        replace_text(cloud, file->name, on, off);
     else
-        replace_text(cloud, name, off, on);
+        replace_text(cloud, file->name, off, on);
+}
+
+/* Replaces the URL on each line that has the same as the first such line. */
+WAITS static void readdress(struct cloud *cloud, const struct credential_file *file)
+{
+    struct arena *a = &cloud->arena;
+    const char   *old = read_value(cloud, file->name, file->url_start);
+    const char   *url = service_url(cloud, file->rank, file->rank == RANK_IDENTITY ? "/v3" : "");
+    const char   *start = file->variable ? arena_printf(a, "export %s=", file->variable) : "    cacert: ";
+
+    if (!old || !url || !start)
+        return;
+    replace_text(cloud, file->name, arena_printf(a, "%s%s\n", file->url_start, old), arena_printf(a, "%s%s\n", file->url_start, url));
+    if (names_authority(cloud, url, file->rank) && !read_value(cloud, file->name, start))
+        add_trust(cloud, file, url, trust_line(cloud, start, yaml_quote));
+    retrust(cloud, file);
 }
 
 void cloud_credentials_readdress(struct cloud *cloud)
 {
-    const char *trust = trust_line(cloud, "export OS_CACERT=", shell_quote);
+    for (size_t i = 0; i < CREDENTIAL_FILES; i++)
+        readdress(cloud, &credential_files[i]);
+}
 
-    readdress(cloud, "openrc", "export OS_AUTH_URL=", RANK_IDENTITY, trust);
-    readdress(cloud, "openrc-demo", "export OS_AUTH_URL=", RANK_IDENTITY, trust);
-    readdress(cloud, "clouds.yaml", "auth_url: ", RANK_IDENTITY, trust_line(cloud, "    cacert: ", yaml_quote));
-    readdress(cloud, "s3.env", "export AWS_ENDPOINT_URL=", RANK_OBJECT, trust_line(cloud, "export AWS_CA_BUNDLE=", shell_quote));
+void cloud_credentials_secure(struct cloud *cloud)
+{
+    if (strcmp(cloud_scheme(cloud), "https") != 0)
+        return;
+    for (const struct credential_file *file = credential_files; file < credential_files + CREDENTIAL_FILES; file++) {
+        const char *url = read_value(cloud, file->name, file->url_start);
+
+        if (url && slice_starts(slice_str(url), SLICE("http:")))
+            readdress(cloud, file);
+        else
+            retrust(cloud, file);
+    }
 }
 
 /* A machine's address can change between two starts. Any host but the last one that was written is the operator's choice, and stays. */
 void cloud_credentials_follow_own_host(struct cloud *cloud)
 {
-    static const char *const files[] = { "openrc", "openrc-demo", "clouds.yaml", "s3.env" };
     struct arena *a = &cloud->arena;
     const char   *host = cloud_own_host(cloud);
 
@@ -461,8 +559,8 @@ void cloud_credentials_follow_own_host(struct cloud *cloud)
         last = strchr(cloud->plan->listen, ':') ? "[::]" : "0.0.0.0";
     if (!note || strcmp(last, host) == 0)
         return;
-    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++)
-        replace_text(cloud, files[i], arena_printf(a, "://%s:", last), arena_printf(a, "://%s:", host));
+    for (size_t i = 0; i < CREDENTIAL_FILES; i++)
+        replace_text(cloud, credential_files[i].name, arena_printf(a, "://%s:", last), arena_printf(a, "://%s:", host));
     (void)cloud_write_file(cloud, "own-address", note, &(struct error) { 0 });   /* Or the next start tries again. */
 }
 

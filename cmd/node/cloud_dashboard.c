@@ -1,13 +1,17 @@
 /* cmd/node/cloud_dashboard.c - the dashboard of a process with the proxy role: web pages, and a way from there to the services. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "admin/api/operator.h"
-#include "cmd/node/assembly.h"
+#include "cluster/members/certificates.h"
+#include "cmd/node/cloud_https.h"
 #include "proxy/web/web.h"
 
 /* Made by dashboard/build. */
 extern const struct web_file web_files[];
 extern const uint32_t        web_file_count;
+
+#define CA_PATH "/ca.pem"
 
 static struct web web;
 
@@ -20,7 +24,36 @@ void cloud_console_page(void *ctx, struct http_request *rq)
 
 bool cloud_dashboard_has_path(struct slice path)
 {
-    return web_has_path(&web, path);
+    return web_has_path(&web, path) || slice_is(path, CA_PATH);
+}
+
+/* With ?host=, only if a client of that host needs the CA. */
+WAITS static void send_authority(const struct cloud *cloud, struct http_request *rq)
+{
+    struct slice    asked = http_query(rq, "host");
+    const char     *host = asked.size ? arena_str(&rq->arena, asked) : NULL;
+    struct error    err;
+    char           *pem = NULL;
+
+    rq->service = "dashboard";
+    bool needed = cloud->certificates->public_ca && (!host || certificates_needs_ca(cloud, host));
+    if (!needed) {
+        http_reply_begin(rq, host ? 204 : 404);
+        http_reply_empty(rq);
+    } else if (certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0) {
+        http_reply_begin(rq, 200);
+        http_reply_header(rq, "Cache-Control", SLICE("no-cache"));
+        http_reply_body(rq, "application/x-pem-file", slice_str(pem));
+    }
+    free(pem);
+}
+
+WAITS static void handle(void *cloud, struct http_request *rq)
+{
+    if (slice_is(rq->path, CA_PATH) && (rq->head || slice_is(rq->method, "GET")))
+        send_authority(cloud, rq);
+    else
+        web_handle(&web, rq);
 }
 
 int cloud_dashboard_start(struct cloud *cloud, struct error *err)
@@ -39,7 +72,7 @@ int cloud_dashboard_start(struct cloud *cloud, struct error *err)
     for (unsigned rank = 0; rank < RANKS; rank++)
         if (service_ports[rank].api)
             web.services[web.service_count++] = (struct web_service) { service_ports[rank].api, &cloud->process->http[rank], rank == RANK_METRICS };
-    return cloud_listen(cloud, RANK_DASHBOARD, web_handle, &web, err);
+    return cloud_listen(cloud, RANK_DASHBOARD, handle, cloud, err);
 }
 
 void cloud_dashboard_announce(const struct cloud *cloud)
@@ -48,7 +81,7 @@ void cloud_dashboard_announce(const struct cloud *cloud)
         printf("dashboard  not included: npm was missing when this program was built\n");
         return;
     }
-    printf("dashboard  %s://%s:%u/\n", cloud->process->tls ? "https" : "http", cloud_own_host(cloud), cloud_port(cloud->plan, RANK_DASHBOARD));
+    printf("dashboard  %s://%s:%u/\n", cloud_scheme(cloud), cloud_own_host(cloud), cloud_port(cloud->plan, RANK_DASHBOARD));
     if (cloud->plan->credentials)
         printf("           log in as admin; the password is OS_PASSWORD in %s/openrc\n", cloud->plan->data);
     else

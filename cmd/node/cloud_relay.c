@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/conn_shared.h"
 #include "base/conn_pass.h"
 #include "base/counter.h"
 #include "base/daemon.h"
@@ -103,7 +104,7 @@ int cloud_relay_main(int argc, char **argv)
     if (argc > 4) {
         struct tls_options tls = {.cert_file = argv[3], .key_file = argv[4], .ca_file = argv[5]};
 
-        if (tls_new_server(&tls, &options.tls, &err))
+        if (tls_new_awaiting_server(&tls, &options.tls, &err))
             return 1;
     }
     pid_t pid = fork(); /* The node's successor would not reap it. */

@@ -6,6 +6,7 @@
 
 #include "admin/acme/acme.h"
 #include "base/http/http.h"
+#include "base/http/plain.h"
 #include "base/text.h"
 #include "cmd/node/assembly.h"
 #include "proxy/aws/auth.h"
@@ -125,10 +126,14 @@ WAITS static void route_plain_request(void *arg, struct http_request *rq)
         if (http_reply_begun(rq))
             return;
     }
-    if (!loop->cloud->plan->tls_cert || cloud_objects_host_is_website(loop, rq))
+    if (cloud_objects_host_is_website(loop, rq)) {
         route_request(loop, rq);
-    else
+    } else if (!loop->cloud->plan->tls_cert || http_plain_is_usual()) {
+        route_request(loop, rq);
+        http_plain_count(rq);
+    } else {
         redirect_to_https(loop, rq);
+    }
 }
 
 static void format_address(const char *ip, uint16_t port, char ret[CONN_ADDRESS_MAX])

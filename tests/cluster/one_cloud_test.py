@@ -34,7 +34,7 @@ def agreement(rack: Rack, token: str, account: str) -> None:
     with report.test('the catalog and credential files have the public address'):
         catalog = call(b.address, KEYSTONE, 'GET', '/v3/auth/catalog', token)[1]['catalog']
         check({e['url'].split(':')[1] for service in catalog for e in service['endpoints']} == {'//' + PUBLIC}, catalog)
-        for name in 'openrc', 'openrc-demo', 'clouds.yaml', 's3.env':
+        for name in 'openrc', 'clouds.yaml', 's3.env':
             text, = [path.read_text() for m in rack.machines if (path := Path(m.data, name)).exists()]
             check(text.count('http://') == text.count('http://%s:' % PUBLIC) > 0, name)
     with report.test('an address that a neighbour has is refused'):

@@ -292,6 +292,8 @@ class Trial:
                   'machine %d does not run the new program' % machine.node)
             self.await_answer('maintenance does not end', lambda: machine.command(
                 'cluster', 'maintenance', 'off', '--node', machine.node, status=None).returncode)
+        self.await_answer('plain HTTP cannot be kept', lambda: self.rack.machines[0].command(
+            'cluster', 'plain-http', 'keep', status=None).returncode)
         self.traffic.read_back(self.rack.machines, 'after the upgrade')
         for at, kind, name, node, error in list(self.traffic.failures):
             # A restart closes NBD connections, and their clients connect again.

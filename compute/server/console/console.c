@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/http/plain.h"
 #include "base/hex.h"
 #include "base/log.h"
 #include "compute/server/hypervisor/hypervisor.h"
@@ -43,14 +44,14 @@ static void drop_expired(struct txn *txn, struct mirror *mirror, int64_t now_us)
 static const char *base_url(struct nova *nova, const char *host_url, bool websocket, struct arena *arena)
 {
     const char *name = strstr(host_url, "://");
-    const char *scheme = websocket ? (nova->options.tls ? "wss" : "ws") : nova->options.tls ? "https" : "http";
+    bool        secure = nova->options.tls && (!http_plain_is_usual() || slice_starts(slice_str(host_url), SLICE("https:")));
 
     if (nova->options.console_url)
         return arena_printf(arena, "%s%s", websocket ? "ws" : "http", nova->options.console_url + strlen("http"));
     name = name ? name + 3 : host_url;
     const char *colon = strrchr(name, ':'), *bracket = strrchr(name, ']');
     size_t      size = colon && (bracket == NULL || colon > bracket) ? (size_t)(colon - name) : strlen(name);
-    return arena_printf(arena, "%s://%.*s:%u", scheme, (int)size, name, nova->options.console_port);
+    return arena_printf(arena, "%s%s://%.*s:%u", websocket ? "ws" : "http", secure ? "s" : "", (int)size, name, nova->options.console_port);
 }
 
 int nova_console_url(struct nova *nova, const char *server_id, const char *type, const struct identity_context *who, const char *host_url,

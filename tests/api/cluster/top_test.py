@@ -14,7 +14,7 @@ import urllib.request
 
 from testkit import cinder, glance, s3_client
 from testkit.cloud import PROGRAM, Client, Report, check, counter, payload, until, until_seen
-from testkit.keystone import demo_password, keystone
+from testkit.keystone import add_demo, demo_password, keystone
 from testkit.lab import Lab, all_in_service, on
 from testkit.members import start, wait
 from testkit.nbd_client import Disk
@@ -188,6 +188,7 @@ def main():
         lab.password = a.password()
         all_in_service(a, 3)
         all_in_service(storage, 3)
+        add_demo(a, lab.password)
         test_figures(lab, a, b, storage)
         test_command(lab, a, storage)
     report.exit()

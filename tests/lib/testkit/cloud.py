@@ -57,6 +57,14 @@ def free_base():
     raise RuntimeError('no free ports')
 
 
+def plain_http(program=PROGRAM, options=()):
+    """The options of `cluster init` for a test whose clients reach other machines without TLS, unless it asks for HTTPS."""
+    if '--https' in options:
+        return []
+    usage = subprocess.run([program, 'cluster', 'init', '--help'], capture_output=True, text=True, check=True).stdout
+    return ['--plain-http'] if '--plain-http' in usage else []
+
+
 class Process:
     """One ringstack process; output goes to a file in its directory."""
 

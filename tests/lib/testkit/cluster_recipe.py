@@ -13,5 +13,5 @@ def replaced(commands, old, new):
 
 
 def init(options):
-    """With the drills' gateway, and with `options` in place of HTTPS and the public address."""
-    return replaced(replaced(INIT, '--https --public-address "$ADDRESS"', options), '192.0.2.254', '192.0.2.1')
+    """With the drills' gateway, and with `options` in place of the public address."""
+    return replaced(replaced(INIT, '--public-address "$ADDRESS"', options), '192.0.2.254', '192.0.2.1')

@@ -62,6 +62,17 @@ def dynamic_credentials(cloud, rounds, measure):
             call('delete project', 'DELETE', '/projects/' + project, 204)
 
 
+def add_demo(cloud, password=PASSWORD):
+    """Gives a cluster the user and project demo of `ringstack dev`. 'password' is the admin's."""
+    token, secret = Session(cloud, password=password).token, 'password-of-demo'
+    project = keystone(cloud, 'POST', '/projects', {'project': {'name': 'demo'}}, token)[0]['project']['id']
+    user = keystone(cloud, 'POST', '/users', {'user': {'name': 'demo', 'password': secret}}, token)[0]['user']['id']
+    member = keystone(cloud, 'GET', '/roles?name=member', token=token)[0]['roles'][0]['id']
+    keystone(cloud, 'PUT', f'/projects/{project}/users/{user}/roles/{member}', token=token)
+    with open(os.path.join(cloud.data, 'openrc-demo'), 'w') as f:
+        f.write(f'export OS_PASSWORD={secret}\n')
+
+
 def demo_password(cloud):
     with open(os.path.join(cloud.data, 'openrc-demo')) as f:
         return next(line.split('=', 1)[1].strip().strip('"\'') for line in f if 'OS_PASSWORD=' in line)

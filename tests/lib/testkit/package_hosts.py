@@ -62,6 +62,8 @@ class PackageHost(NetworkHost):
         return done.stdout
 
     def form(self, *args):
+        if args[0] == 'init' and '--plain-http' in self.shell('ringstack cluster init --help'):
+            args += ('--plain-http',)
         done = self.run('ringstack', 'cluster', *args, '--json', f'--port-base={BASE}', f'--drive={self.home}/drive')
         check(done.returncode == 0, done.stderr)
         return json.loads(done.stdout)

@@ -23,7 +23,7 @@ import subprocess
 import tempfile
 import threading
 
-from testkit.cloud import PASSWORD, PROGRAM, TOP, Client, check, counter, until
+from testkit.cloud import PASSWORD, PROGRAM, TOP, Client, check, counter, plain_http, until
 from testkit.hosts import BASE, DRIVE_MIB, FAULTS, ROOM, Cluster, Host, address, make_bridge, run
 from testkit.undo import on_failure
 
@@ -242,7 +242,7 @@ class Rack:
                 sign = 'has all changes, and a vote' if 'control' in self.roles_of(machine) else ''
             else:
                 done = machine.command('cluster', 'init', '--machines', len(self.machines), '--policies', self.policies,
-                                       *options, *self.init)
+                                       *options, *self.init, *plain_http(machine.process.program, self.init))
                 self.made = json.loads(done.stdout)
                 token, sign = self.made['token'], 'event=cloud.waiting for=machines'
             machine.configure({'admin-password-file': ROOM + '/password', **settings})

@@ -1,69 +1,54 @@
-"""Who answers for an address, as the switch of a network_lab.Switch sees it."""
-import collections
-import concurrent.futures
+"""Records what crosses interfaces of the test's own network namespace."""
 import contextlib
-import itertools
-import re
+import mmap
 import socket
+import struct
+import tempfile
 import threading
-import time
 
-from testkit.cloud import check, until
+from testkit.cloud import check
 
-ETH_P_ALL = 3
-
-
-@contextlib.contextmanager
-def in_background(*steps):
-    """Repeats each step, in a thread of its own."""
-    over = threading.Event()
-
-    def repeat(step):
-        while not over.is_set():
-            step()
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        jobs = [pool.submit(repeat, step) for step in steps]
-        try:
-            yield
-        finally:
-            over.set()
-        for job in jobs:
-            job.result()
+ETH_P_ALL, SOL_PACKET, PACKET_STATISTICS, SO_RCVBUFFORCE = 3, 263, 6, 33
+BUFFER_BYTES, FRAME_MAX = 256 << 20, 1 << 17
 
 
-class Wire:
-    """Sends numbered ARP requests, and notes on which hosts' links they are answered."""
+class Recorder(contextlib.ExitStack):
+    def __init__(self, *interfaces):
+        super().__init__()
+        self.over, self.taps = threading.Event(), []
+        for interface in interfaces:
+            tap = self.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
+            tap.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BUFFER_BYTES)
+            tap.bind((interface, ETH_P_ALL))
+            tap.settimeout(0.2)
+            file = self.enter_context(tempfile.TemporaryFile())
+            thread = threading.Thread(target=self.record, args=(tap, file), daemon=True)
+            thread.start()
+            self.taps.append((tap, file, thread))
+        self.callback(self.over.set)
 
-    def __init__(self, bridges):
-        self.bridges, self.serials = bridges, itertools.count()
-        self.owners = {address: [] for address in bridges}   # With an entry for each change.
-        self.answers = collections.defaultdict(set)
-        self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
-        self.socket.settimeout(0.1)
+    def record(self, tap, file):
+        """Ends with the first frame or pause after stop() that leaves the queue empty."""
+        with contextlib.suppress(BlockingIOError):
+            while True:
+                if self.over.is_set():
+                    tap.setblocking(False)
+                with contextlib.suppress(TimeoutError):
+                    file.write(tap.recv(FRAME_MAX))
 
-    def ask(self):
-        time.sleep(0.1)
-        head = bytes.fromhex('ffffffffffff 020000000001 0806 0001080006040001 0201')
-        for address, bridge in self.bridges.items():
-            # With the sender's address 0.0.0.0, nobody learns the number as a MAC address.
-            self.socket.sendto(head + next(self.serials).to_bytes(4, 'big') + bytes(10) + socket.inet_aton(address),
-                               (bridge, 0))
+    def stop(self):
+        """Returns the number of bytes. Fails if the kernel has dropped a frame."""
+        self.over.set()
+        for tap, file, thread in self.taps:
+            thread.join()
+            file.flush()
+            _, dropped = struct.unpack('II', tap.getsockopt(SOL_PACKET, PACKET_STATISTICS, 8))
+            check(dropped == 0)
+        return sum(file.tell() for _, file, _ in self.taps)
 
-    def listen(self):
-        with contextlib.suppress(TimeoutError):
-            frame, (link, _, kind, *_) = self.socket.recvfrom(64)
-            if frame[12:14] != b'\x08\x06' or kind == socket.PACKET_OUTGOING or not re.fullmatch('[io][123]', link):
-                return
-            address, host = socket.inet_ntoa(frame[28:32]), 'host' + link[1]
-            if frame[32:34] == b'\x02\x01':
-                self.answers[address, frame[34:38]].add(host)
-            if address in self.owners and self.owners[address][-1:] != [host]:
-                self.owners[address].append(host)
-
-    @contextlib.contextmanager
-    def watch(self):
-        with self.socket, in_background(self.ask, self.listen):
-            until('all addresses answer', lambda: all(self.owners.values()))
-            yield self.owners
-        shared = {address for (address, _), hosts in self.answers.items() if len(hosts) > 1}
-        check(not shared, f'two hosts answered for {shared}')
+    def has(self, text):
+        for _, file, _ in self.taps:
+            with mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as frames:
+                if frames.find(text.encode()) >= 0:
+                    return True
+        return False

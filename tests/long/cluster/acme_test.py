@@ -105,12 +105,11 @@ def mistakes(a):
         until('all serve a new one', lambda: shared(rack.machines) not in (old, None, False), 30)
     with report.test('credential files with the name do not insist on the CA of the cluster'):
         def trusting():
-            files = {'openrc': '\nexport OS_CACERT=', 'openrc-demo': '\nexport OS_CACERT=',
-                     'clouds.yaml': '\n    cacert: ', 's3.env': '\nexport AWS_CA_BUNDLE='}
+            files = {'openrc': '\nexport OS_CACERT=', 'clouds.yaml': '\n    cacert: ', 's3.env': '\nexport AWS_CA_BUNDLE='}
             return sum(Path(a.data, name).read_text().count(line) for name, line in files.items())
-        check(trusting() == 5)
+        check(trusting() == 3)
         config = Path(a.dir, 'conf').read_text()
-        for settings, lines in ({'public-url': 'https://' + NAME}, 0), ({}, 5):
+        for settings, lines in ({'public-url': 'https://' + NAME}, 0), ({}, 3):
             a.kill()
             Path(a.dir, 'conf').write_text(config)
             a.configure(settings)

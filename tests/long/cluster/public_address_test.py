@@ -24,7 +24,7 @@ def login(rack: Rack, host: str = PUBLIC) -> Client:
 
 
 def files(rack: Rack) -> str:
-    names = 'openrc', 'openrc-demo', 'clouds.yaml', 's3.env'
+    names = 'openrc', 'clouds.yaml', 's3.env'
     return ''.join(path.read_text() for m in rack.machines for name in names if (path := Path(m.data, name)).exists())
 
 
@@ -38,7 +38,7 @@ def setting(rack: Rack) -> None:
         for address in FIRST, PUBLIC:
             check(address + ', on node' in b.command('cluster', 'set-address', address).stdout)
             check(login(rack, address).call('PUT', '/c')[0] in (201, 202))
-            until('the files have it', lambda: files(rack).count('https://%s:' % address) == 5, 30)
+            until('the files have it', lambda: files(rack).count('https://%s:' % address) == 3, 30)
         check(not holders(rack, FIRST))
 
 

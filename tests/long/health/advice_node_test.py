@@ -15,6 +15,7 @@ from testkit.directory import PASSWORD as READER_PASSWORD
 from testkit.faulty_site import Clock
 from testkit.full_hosts import reload
 from testkit.hosts import FAULTS
+from testkit.keystone import add_demo
 from testkit.lab import Lab
 from testkit.openid import login_command
 from testkit.personas import Keystone
@@ -32,6 +33,7 @@ def form(lab, name, *options, **env):
     configure(node, f'admin-password-file = {lab.top}/password', 'gc-grace = 1')
     node.process.env = {'LD_PRELOAD': FAULTS, 'RINGSTACK_FAULTS': node.clock.file.name, **env}
     node.process.start()
+    add_demo(node)
     return node
 
 

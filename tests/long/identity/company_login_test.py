@@ -14,7 +14,7 @@ from selenium.webdriver.common.by import By
 
 from testkit.cloud import TOP, Report, check, free_base, until
 from testkit.directory import BASE, Directory, group, person
-from testkit.keystone import keystone, password_auth
+from testkit.keystone import add_demo, keystone, password_auth
 from testkit.lab import Lab
 from testkit.logins import Holder
 from testkit.openid import login_command
@@ -61,6 +61,7 @@ check(os.path.isdir(MODULES), 'run tools/install-deps web oidc')
 with Lab() as lab:
     a, b, c = machines = [lab.machine(name, 512, 512) for name in 'abc']
     lab.form(machines, roles='control storage proxy')
+    add_demo(a, lab.password)
     dashboard = f'http://127.0.0.1:{b.base + 11}/'
     with real_provider(dashboard) as issuer, chromium() as browser:
         with report.test('a browser logs in at the provider', essential=True):

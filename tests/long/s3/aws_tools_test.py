@@ -24,7 +24,8 @@ class Tools:
         self.dir = Path(cloud.dir, s3.project)
         shutil.copytree(STACK, self.dir)
         provider, = pages.blocks(pages.section(Path(TOP, 'docs/operations/automation.md'), 'The AWS provider'), 'hcl')
-        (self.dir / 'provider.tf').write_text(provider.replace(':8080', f':{cloud.base + 1}'))
+        (self.dir / 'provider.tf').write_text(
+            provider.replace('https:', 'http:').replace(':8080', f':{cloud.base + 1}'))
         (self.dir / 'tofurc').write_text(
             f'provider_installation {{\n  filesystem_mirror {{ path = "{PREFIX}/plugins" }}\n}}\n')
         (self.dir / 'hosts').write_text(

@@ -91,7 +91,7 @@ class Drill:
         self.host.run('cat >ringstack.deb; dpkg -i ringstack.deb', (self.host.built / 'ringstack.deb').read_bytes())
         self.host.run(f'''mkdir /srv/drive0
             ringstack cluster init --address {ADDRESS}:6200 --etcd none --policies replicated-1 --drive /srv/drive0 \
-                --roles "control storage proxy compute" --external-interface none
+                --roles "control storage proxy compute" --external-interface none --plain-http
             systemctl enable --now --no-block ringstack''')
         self.host.await_log('ringstack: ready')
         self.work = Workload(self.site, self.host.run('. /var/lib/ringstack/openrc; echo "$OS_PASSWORD"'))

@@ -33,8 +33,8 @@ def printed(page: str, heading: str, index: int = 0, language: str = 'sh') -> st
     return str(pages.blocks(pages.section(f'{TOP}/docs/operations/{page}.md', heading), language)[index])
 
 
-def init_alone(interface: str) -> str:
-    commands = cluster_recipe.init('--drive /srv/drive1 --drive /srv/drive2')
+def init_alone(interface: str, options: str) -> str:
+    commands = cluster_recipe.init('--drive /srv/drive1 --drive /srv/drive2 ' + options)
     return str(commands.replace('eth1', interface).replace('--machines 3', ''))
 
 
@@ -93,7 +93,7 @@ class Compute(Drill):
     def form(self) -> None:
         """an earlier package forms a cloud"""
         self.install(self.earlier_package())
-        self.host.run(init_alone(EXTERNAL_INTERFACE))
+        self.host.run(init_alone(EXTERNAL_INTERFACE, '' if self.codename == 'bookworm' else '--plain-http'))
         self.host.await_log('ringstack: ready')
         self.work = Workload(self.site, self.host.run(f'. {DATA}/openrc; echo "$OS_PASSWORD"'))
 
@@ -271,7 +271,7 @@ class Bond(Drill):
         self.host.run('apt-get install -y ifenslave; cat >/etc/network/interfaces',
                       f'auto lo\niface lo inet loopback\n\n{bonds}'.encode())
         self.host.reboot()
-        self.host.run(init_alone('bond1'))
+        self.host.run(init_alone('bond1', '--plain-http'))
         self.host.await_log('ringstack: ready')
         self.work = Workload(self.site, self.host.run(f'. {DATA}/openrc; echo "$OS_PASSWORD"'))
         public = self.work.neutron('networks?name=public')['networks'][0]['id']

@@ -297,6 +297,8 @@ def main():
         with report.test('upgraded__health_asks_for_a_recovery_key'):
             check('recovery_key_missing' in [found['name'] for found in rack.machines[0].health()['checks']])
             rack.machines[0].command('cluster', 'recovery-key', 'create')
+        until('plain HTTP is kept',
+              lambda: not rack.machines[0].command('cluster', 'plain-http', 'keep', status=None).returncode)
         with report.test('upgraded__replaced_and_removed_drives_have_no_metrics'):
             with urllib.request.urlopen(f'http://{rack.machines[0].address}:{BASE + METRICS_RANK}/metrics') as answer:
                 up = re.findall(rb'^ringstack_device_up{.*} (.)$', answer.read(), re.M)
