@@ -50,7 +50,7 @@ def for_each(step: Callable[[Any], object], items: Iterable[Any]) -> None:
 
 @functools.cache
 def trust() -> ssl.SSLContext:
-    """The old store and the new one may have different authorities, so those of s3.env and openrc add to the system's."""
+    """The two stores may have different authorities, so those of s3.env and openrc add to the system's."""
     context = ssl.create_default_context()
     for name in 'AWS_CA_BUNDLE', 'OS_CACERT':
         if os.environ.get(name):

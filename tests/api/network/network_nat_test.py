@@ -40,7 +40,8 @@ def everything(site):
     own_resolver = ['unshare', '--mount', '--propagation=unchanged', 'sh', '-ec',
                     'mount --make-private "$(findmnt -fno TARGET -T "$(realpath /etc/resolv.conf)")"; '
                     'mount --bind "$0" /etc/resolv.conf; exec "$@"', f.name]
-    machine.start('dev', '--nat', '--plain-http', '--data', machine.data, '--listen', machine.ip, '--port-base', str(BASE),
+    machine.start('dev', '--nat', '--plain-http', '--data', machine.data, '--listen', machine.ip,
+                  '--port-base', str(BASE),
                   before=own_resolver)
     neutron = Neutron(machine)
     guest = site.guest(neutron, machine, neutron.network('private'))

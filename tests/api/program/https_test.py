@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""HTTPS is the default beyond loopback, clients get the CA, and `cluster plain-http` ends HTTP in a cloud that has it."""
+"""HTTPS is the default beyond loopback, clients get the CA, and `cluster plain-http` ends plain HTTP."""
 import contextlib
 import http.client
 import json
@@ -66,7 +66,8 @@ def files_have_https(node):
     ca = node.data + '/tls/ca.pem'
     texts = {name: Path(node.data, name).read_text() for name in ('openrc', 'clouds.yaml', 's3.env')}
     lines = f"\nexport OS_CACERT='{ca}'\n", f'\n    cacert: "{ca}"\n', f"\nexport AWS_CA_BUNDLE='{ca}'\n"
-    return all(line in text and 'https://' in text and 'http://' not in text for text, line in zip(texts.values(), lines))
+    return all(line in text and 'https://' in text and 'http://' not in text
+               for text, line in zip(texts.values(), lines))
 
 
 def warns(node):

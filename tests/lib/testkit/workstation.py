@@ -23,7 +23,8 @@ CLIENTS = {
     'openstack with an image': '''openstack image create --disk-format raw --file marked marked
         openstack image save --file back marked''',
     'swift': 'swift upload by-swift marked; swift download --output back by-swift marked',
-    'cinder': 'cinder create --name by-cinder --metadata "mark=$MARK" -- 1; cinder show by-cinder | grep "$MARK"; cp marked back',
+    'cinder': '''cinder create --name by-cinder --metadata "mark=$MARK" -- 1
+        cinder show by-cinder | grep "$MARK"; cp marked back''',
     'aws with SSE-C': AWS + '''aws s3 mb s3://by-aws
         aws s3 cp --sse-c --sse-c-key "$CUSTOMER_KEY" marked s3://by-aws/marked
         aws s3 cp --sse-c --sse-c-key "$CUSTOMER_KEY" s3://by-aws/marked back''',
@@ -93,7 +94,8 @@ class Workstation(Shell):
         provider, = pages.blocks(pages.section(OPERATIONS / 'automation.md', 'The AWS provider'), 'hcl')
         shutil.copytree(Path(TOP, 'tests/long/s3/aws_stack'), self.home / 'aws')
         (self.home / 'aws/provider.tf').write_text(provider)
-        self.run(f'cd aws; for step in init "apply -auto-approve" "destroy -auto-approve"; do {PREFIX}/bin/tofu $step; done')
+        for step in 'init', 'apply -auto-approve', 'destroy -auto-approve':
+            self.run(f'cd aws; {PREFIX}/bin/tofu {step}')
 
     def use_kubernetes_page(self):
         """Returns the secret of the application credential."""

@@ -105,7 +105,8 @@ def mistakes(a):
         until('all serve a new one', lambda: shared(rack.machines) not in (old, None, False), 30)
     with report.test('credential files with the name do not insist on the CA of the cluster'):
         def trusting():
-            files = {'openrc': '\nexport OS_CACERT=', 'clouds.yaml': '\n    cacert: ', 's3.env': '\nexport AWS_CA_BUNDLE='}
+            files = {'openrc': '\nexport OS_CACERT=', 'clouds.yaml': '\n    cacert: ',
+                     's3.env': '\nexport AWS_CA_BUNDLE='}
             return sum(Path(a.data, name).read_text().count(line) for name, line in files.items())
         check(trusting() == 3)
         config = Path(a.dir, 'conf').read_text()

@@ -72,7 +72,8 @@ def name_s3_host(machines, station):
     """As docs/operations/automation.md says."""
     for machine in machines:
         machine.starts = len(machine.logged('ringstack: ready'))
-        machine.shell(r"sed -i '/^\[self\]/a s3-host = cloud.example' /etc/ringstack/node.conf; kill -USR2 " + machine.node)
+        machine.shell(r"sed -i '/^\[self\]/a s3-host = cloud.example' /etc/ringstack/node.conf")
+        machine.shell('kill -USR2 ' + machine.node)
         until('it has reloaded', machine.is_ready, SLOW_S)
         until('it has the name', lambda: 'DNS:*.cloud.example' in machine.shell(
             'openssl x509 -noout -ext subjectAltName -in /var/lib/ringstack/tls/public.pem'))
@@ -96,7 +97,8 @@ def use_clients(machines):
             station.use(client)
     with report.test('a volume takes marked blocks by NBD'):
         volume, = station.output('openstack volume create --size 1 -f value -c id marked')
-        until('it is available', lambda: station.output('openstack volume show -f value -c status marked') == ['available'])
+        until('it is available',
+              lambda: station.output('openstack volume show -f value -c status marked') == ['available'])
         first.shell(f'nbdcopy --flush {station.home}/marked "nbd+unix:///{volume}?socket=/var/lib/ringstack/nbd.sock"')
     with report.test('a console has a secure URL'):
         for kind, scheme in ('novnc', 'https://'), ('serial', 'wss://'):

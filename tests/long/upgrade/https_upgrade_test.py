@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""A cluster of 0.5 with plain HTTP keeps its clients through a rolling upgrade, serves HTTPS too, and then ends HTTP."""
+"""A cluster of 0.5 with plain HTTP keeps its clients through a rolling upgrade, serves HTTPS too, and ends HTTP."""
 import http.client
 import json
 import ssl
