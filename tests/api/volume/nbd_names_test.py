@@ -5,7 +5,7 @@ import json
 import tempfile
 
 from testkit.cinder import Api
-from testkit.cloud import Report, check, until
+from testkit.cloud import Report, check
 from testkit.keystone import keystone
 from testkit.members import Machine, run, start, wait
 from testkit.nbd_client import Disk
@@ -137,7 +137,8 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.Ex
     with report.test('a transfer ends the names, also if the volume comes back'):
         def transfer(giver, taker):
             made = giver.ok(202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': volume}})['transfer']
-            taker.ok(202, 'POST', f'/os-volume-transfer/{made["id"]}/accept', {'accept': {'auth_key': made['auth_key']}})
+            body = {'accept': {'auth_key': made['auth_key']}}
+            taker.ok(202, 'POST', f'/os-volume-transfer/{made["id"]}/accept', body)
         with ending(initialize(ann, path)):
             transfer(ann, stranger)
         transfer(stranger, ann)
@@ -155,8 +156,9 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.Ex
         acted = attach_by_actions(path, 'acted')
         with Disk(second.base + 9, looking) as stays:
             check(fails(lambda: stays.write(0, BLOCK)))
+            last = ann.until(path, 'in-use')['attachments'][2]['attachment_id']
             with ending(acted):
-                ann.action(path, 'os-detach', {'attachment_id': ann.until(path, 'in-use')['attachments'][2]['attachment_id']})
+                ann.action(path, 'os-detach', {'attachment_id': last})
             check(opens(name, second) and stays.read(0, 512) == BLOCK)
     with report.test('no log has a secret'):
         check('event=nbd.revoked' in second.log())
