@@ -15,10 +15,10 @@ static const char *const temp_url_keys[] = {"temp-url-key", "temp-url-key-2", NU
 
 static struct slice cut_maker_suffix(struct slice name)
 {
+    if (!name.data || name.size <= strlen(MAKER))
+        return SLICE_NONE;
     size_t size = name.size - strlen(MAKER);
-
-    return name.size > strlen(MAKER) && slice_is(slice_from(name, size), MAKER) ? slice_of(name.data, size)
-                                                                                : SLICE_NONE;
+    return slice_is(slice_from(name, size), MAKER) ? slice_of(name.data, size) : SLICE_NONE;
 }
 
 struct slice made_key_name(const Rs__MetaItem *item)

@@ -65,7 +65,8 @@ def opens(attempt):
         answer = attempt()
         status = answer[0] if isinstance(answer, tuple) and isinstance(answer[0], int) else 200
     except botocore.exceptions.ClientError as e:
-        status = 403 if e.response['Error']['Code'] == 'InvalidToken' else e.response['ResponseMetadata']['HTTPStatusCode']
+        void = e.response['Error']['Code'] == 'InvalidToken'
+        status = 403 if void else e.response['ResponseMetadata']['HTTPStatusCode']
     except (urllib.error.HTTPError, keystoneauth1.exceptions.HttpError) as e:
         status = getattr(e, 'http_status', None) or e.code
         status = 401 if status == 404 else status   # Keystone's answer for a trust that is gone.
@@ -381,7 +382,7 @@ def test_volume_transfer():
     fay = Member('fay')
     giver, taker = Api(cloud, 'fay', 'fay', 'team'), Api(cloud)
     volume = call(giver, 202, 'POST', '/volumes', {'volume': {'size': 1}})['volume']['id']
-    until('the volume is made', lambda: call(giver, 200, 'GET', '/volumes/' + volume)['volume']['status'] == 'available')
+    until('it is made', lambda: call(giver, 200, 'GET', '/volumes/' + volume)['volume']['status'] == 'available')
     transfer = call(giver, 202, 'POST', '/os-volume-transfer', {'transfer': {'volume_id': volume}})['transfer']
     for change, status in ('DELETE', 403), ('PUT', 202):
         by_admin(change, fay.grant)
@@ -395,7 +396,8 @@ def test_disabled_project():
     eve.make_bucket('eve')
     eve.s3.put_object_acl(Bucket='eve', Key='o', ACL='public-read')
     eve.swift(204, 'POST', '/eve', {'X-Container-Read': '.r:*'})
-    grants = {'S3': lambda: fetch('/eve/o'), 'Swift': lambda: fetch(eve.swift.path + '/eve/o'), 'link': eve.share('eve')}
+    grants = {'S3': lambda: fetch('/eve/o'), 'Swift': lambda: fetch(eve.swift.path + '/eve/o'),
+              'link': eve.share('eve')}
     command('hand-over', 'eve')
     for enabled in False, True:
         by_admin('PATCH', '/projects/' + eve.project, {'project': {'enabled': enabled}})

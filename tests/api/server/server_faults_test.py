@@ -129,7 +129,8 @@ def test_console_maker(lab, server):
 
     def connect():
         link = socket.create_connection((url.hostname, url.port), 60)
-        link.sendall((f'GET /?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n'
+        link.sendall((f'GET /?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\nConnection: Upgrade\r\n'
+                      'Upgrade: websocket\r\n'
                       'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n').encode())
         with link:
             return link.makefile('rb')
@@ -138,7 +139,8 @@ def test_console_maker(lab, server):
     role = call(200, 'GET', '/roles?name=member')['roles'][0]['id']
     call(204, 'PUT', f'/projects/{lab.api.project}/users/{user}/roles/{role}')
     body = {'remote_console': {'protocol': 'serial', 'type': 'serial'}}
-    made = Api(lab.cloud, 'ann', 'ann', 'admin').ok(200, 'POST', f'/servers/{server}/remote-consoles', body, version='2.60')
+    ann = Api(lab.cloud, 'ann', 'ann', 'admin')
+    made = ann.ok(200, 'POST', f'/servers/{server}/remote-consoles', body, version='2.60')
     url = urllib.parse.urlsplit(made['remote_console']['url'])
     with connect() as stream:
         check(b' 101 ' in stream.readline())
