@@ -90,6 +90,13 @@ class Workstation(Shell):
     def use(self, client):
         self.run(f'rm -f back\n{CLIENTS[client]}\ncmp marked back')
 
+    def account_number(self):
+        """As OpenTofu's AWS provider is told it."""
+        return self.output('''python3 -c 'import boto3, botocore.config, os
+config = botocore.config.Config(user_agent="terraform-provider-aws/6")
+sts = boto3.client("sts", endpoint_url=os.environ["AWS_ENDPOINT_URL"], config=config)
+print(sts.get_caller_identity()["Account"])' ''')[0]
+
     def use_terraform_page(self):
         provider, = pages.blocks(pages.section(OPERATIONS / 'automation.md', 'The AWS provider'), 'hcl')
         shutil.copytree(Path(TOP, 'tests/long/s3/aws_stack'), self.home / 'aws')

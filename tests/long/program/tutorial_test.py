@@ -22,7 +22,7 @@ from testkit.network_lab import Switch
 from testkit.package_hosts import UNIT, PackageHost
 from testkit.server_lab import SLOW_S
 from testkit.wire import Recorder
-from testkit.workstation import AWS, CLIENTS, CUSTOMER_KEY, MARK, Workstation
+from testkit.workstation import CLIENTS, CUSTOMER_KEY, MARK, Workstation
 
 COMMANDS_MAX = 20
 HERE, ADDRESS, NAME = '10.9.0.254', '10.9.0.100', 'cloud.example.com'
@@ -79,7 +79,7 @@ def name_s3_host(machines, station):
             'openssl x509 -noout -ext subjectAltName -in /var/lib/ringstack/tls/public.pem'))
     until('the address answers', lambda: subprocess.run(['curl', '-sk', f'https://{ADDRESS}:8080/'],
                                                         capture_output=True).returncode == 0)
-    number, = station.output(AWS + 'aws sts get-caller-identity --query Account --output text')
+    number = station.account_number()
     with open('/etc/hosts', 'a') as names:
         names.write(f'{ADDRESS} cloud.example {number}.cloud.example\n')
 
