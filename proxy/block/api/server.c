@@ -174,6 +174,7 @@ int cinder_attach(struct cinder *cinder, const struct cinder_attach *want, struc
 int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const struct cinder_attach *wants, uint32_t count)
 {
     struct mirror *theirs = call->txn->mirror, *ours = &cinder->rest.mirror;
+    void          *their_ctx = call->ctx;
 
     if (call->status)
         return call->status;
@@ -185,7 +186,9 @@ int cinder_attach_with(struct cinder *cinder, struct rest_call *call, const stru
         const struct rest_inside inside = { .arg = &wants[i], .id = wants[i].id };
         call->inside = &inside;
         call->mirror = call->txn->mirror = ours;
+        call->ctx = cinder;
         int rc = attach(call);
+        call->ctx = their_ctx;
         call->mirror = call->txn->mirror = theirs;
         call->inside = NULL;
         if (rc)
