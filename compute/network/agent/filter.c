@@ -313,6 +313,8 @@ static void put_judges(struct want_draft *d, const Rs__NeutronPort *port, const 
         if (tracks(d, port))
             want_text(out, "  meta mark & " MARK_RELATED " != 0 accept\n  meta mark & " MARK_INVALID " != 0 drop\n");
         want_text(out, "%s", always[in]);
+        if (in && tunnel_is_narrow(d, port->network_id))   /* The kernel says so itself, and conntrack does not relate that. */
+            want_text(out, "  iifname \"rsx-*\" icmp type 3 icmp code 4 accept\n  iifname \"rsx-*\" icmpv6 type 2 accept\n");
         if (tracks(d, port))
             put_jumps(d, port, "meta mark & " MARK_REPLY " != 0 ", in ? "re" : "ri");
         if (tracks(d, port) && !in)   /* The usual rule for all egress would keep every stream going. */

@@ -21,6 +21,13 @@ uint32_t tunnel_vni_of(const struct want_draft *d, const Rs__NeutronNetwork *net
     return vni;
 }
 
+bool tunnel_is_narrow(const struct want_draft *d, const char *network_id)
+{
+    const struct want_net *net = want_net_of(d, network_id);
+
+    return net && net->uplink && net->uplink->kind == WANT_VXLAN && net->network->physical_network[0];
+}
+
 bool tunnel_address_of(const struct want_draft *d, const Rs__NeutronHost *host, struct ip *ret)
 {
     return ip_parse(host->tunnel_ip, ret) &&

@@ -13,6 +13,8 @@
 
 /* A physical network has one only in a rehearsal. */
 uint32_t tunnel_vni_of(const struct want_draft *draft, const Rs__NeutronNetwork *network);
+/* May the network's largest packets be too big for its tunnel? A physical network's MTU leaves no room for one. */
+bool tunnel_is_narrow(const struct want_draft *draft, const char *network_id);
 /* False: the host has none, or has left the cluster. */
 bool tunnel_address_of(const struct want_draft *draft, const Rs__NeutronHost *host, struct ip *ret);
 

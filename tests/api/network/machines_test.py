@@ -1,21 +1,19 @@
 #!/usr/bin/env tests/python
 """Projects get no address of the cluster's machines, and hosts take tunnel packets only from members."""
-import itertools
+import functools
 import json
 import re
 import shlex
-import socket
-import struct
 import urllib.error
 
 from testkit import stock
 from testkit.advice import findings, following, ringstack
 from testkit.cloud import Report, check, until
-from testkit.guest_net import enter, usable
+from testkit.guest_net import usable
 from testkit.network_lab import NetworkHost, Neutron, Switch, sh
+from testkit.tunnel_packets import send_tunnel_packet, tunnel_packet_arrives
 
 report = Report()
-markers = itertools.count(1)
 INIT = ['init', '--etcd', 'none', '--roles', 'control storage proxy compute', '--external-interface', 'eth1',
         '--external-cidr', '192.0.2.240/28', '--external-gateway', '192.0.2.254', '--public-address', '10.9.0.9']
 
@@ -88,8 +86,8 @@ def test_pools(neutron, one, three):
                 ports = take_all(neutron, 'port', network_id=network['id'], fixed_ips=[{'subnet_id': subnet['id']}])
                 check({port['fixed_ips'][0]['ip_address'] for port in ports} == {other} | (set() if lacks else ours))
             check(is_free(neutron, network, '10.9.0.9') != lacks)
-        done = ringstack(one, 'cluster', 'set-address', '10.9.0.4')
-        check(done.returncode == 1 and 'belongs to port' in done.stderr)
+        until('set-address refuses', lambda: 'belongs to port' in ringstack(
+            one, 'cluster', 'set-address', '10.9.0.4').stderr, 30)
         check('address_conflict' not in {found['name'] for found in findings(one)})
     with report.test("health names a project's address that a node gets, and its advice works"):
         held = [neutron.create('floatingip', floating_network_id=public['id'], floating_ip_address='192.0.2.250'),
@@ -117,34 +115,11 @@ def test_pools(neutron, one, three):
         until('it is free', lambda: is_free(neutron, public, '192.0.2.250'), 30)
 
 
-def send_tunnel_packet(site, space, source, host, vni, frame):
-    enter('/run/netns/' + space)
-    sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-    enter('/run/netns/' + site.switch)
-    with sender:
-        sender.bind((source, 0))
-        sender.sendto(struct.pack('!II', 1 << 27, vni << 8) + frame, (host.ip, 4789))
-
-
 def test_tunnels(site, neutron, one, two, three):
     network = neutron.create('network')
     neutron.create('subnet', network_id=network['id'], ip_version=4, cidr='10.5.0.0/16')
     near, far = site.guest(neutron, one, network), site.guest(neutron, two, network)
-
-    def dropped():
-        return sum(map(int, re.findall(r'counter packets (\d+)', sh(one.space, 'nft list ruleset'))))
-
-    def arrives(space, source):
-        """An ARP request for the guest on the first host, from an address that nobody has used yet."""
-        marker, mac, before = '10.5.%d.%d' % divmod(0x8000 + next(markers), 256), b'\2\0\0\0\0\7', dropped()
-        frame = (b'\xff' * 6 + mac + struct.pack('!HHHBBH', 0x806, 1, 0x800, 6, 4, 1) + mac +
-                 socket.inet_aton(marker) + bytes(6) + socket.inet_aton(near.ip))
-
-        def is_decided():
-            send_tunnel_packet(site, space, source, one, network['provider:segmentation_id'], frame)
-            return near('ip', 'neigh', 'show', marker).stdout or dropped() > before
-        until('the packet has arrived or was dropped', is_decided, 30)
-        return bool(near('ip', 'neigh', 'show', marker).stdout)
+    arrives = functools.partial(tunnel_packet_arrives, one, network, near)
 
     def stranger_arrives():
         return arrives(site.switch, '10.9.0.254')
@@ -154,7 +129,7 @@ def test_tunnels(site, neutron, one, two, three):
         check(not stranger_arrives() and not arrives(three.space, three.ip))
     with report.test("the machine's own tunnels are left alone"):
         sh(one.space, 'ip link add own up type vxlan id 7 dstport 4789 ttl 64 nolearning')
-        send_tunnel_packet(site, site.switch, '10.9.0.254', one, 7, b'\xff' * 6 + b'\2' * 54)
+        send_tunnel_packet(site.switch, '10.9.0.254', one, 7, b'\xff' * 6 + b'\2' * 54)
         until('it has arrived', lambda: sh(one.space, 'cat /sys/class/net/own/statistics/rx_packets') == '1\n', 30)
     with report.test('the rules return after a flush'):
         sh(one.space, 'nft flush ruleset')

@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 from testkit.cloud import Report, check, until
+from testkit.failover_lab import move_router
 from testkit.guest_net import Guest, run, usable
 from testkit.network_lab import NetworkHost, Neutron, Switch, namespaces, sh
 
@@ -76,14 +77,6 @@ def repairs(machine, space, *damages):
             sh(space, damage)
             until('not counted', lambda: machine.metric(REPAIRS) > count, 30)
             until('not restored', lambda: state(space) == before, 30)
-
-
-def move_router(neutron, router, machine):
-    path = f'routers/{router["id"]}/l3-agents'
-    for agent in neutron(path)['agents']:
-        neutron.delete(f'agents/{agent["id"]}/l3-routers/{router["id"]}')
-    agent, = neutron(f'agents?agent_type=L3%20agent&host={machine.host}')['agents']
-    neutron(f'agents/{agent["id"]}/l3-routers', 'POST', {'router_id': router['id']})
 
 
 def reachable(address):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from testkit.advice import ringstack
 from testkit.cloud import Report, check, until
-from testkit.failover_lab import EXTERNAL, Routed, reachable
+from testkit.failover_lab import EXTERNAL, Routed, move_router, reachable
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.guest_net import usable
 from testkit.network_lab import NetworkHost, Neutron, Switch, sh
@@ -77,6 +77,7 @@ def everything(site):
     run(one, *rehearse)
     neutron = Neutron(one)
     public = neutron.network('public')
+    move_router(neutron, living.router, one)
     inside = site.guest_at(neutron, one, living.network, living.guest.port)
     port = neutron.create('port', network_id=public['id'], device_owner='compute:nova', **{'binding:host_id': two.host})
     outside = site.guest_at(neutron, two, public, port, dhcp=False)
@@ -84,7 +85,7 @@ def everything(site):
 
     def is_shut_in():
         until('a guest on the other host reaches the floating IP', lambda: outside.ping(living.address), 30)
-        until('large packets pass', lambda: ' 0% ' in outside('ping', '-c1', '-W1', '-s1472', living.address).stdout, 10)
+        until('large packets pass', lambda: outside('ping', '-c1', '-W1', '-s1472', living.address).returncode == 0, 10)
         check(not inside.ping('192.0.2.254', wait=1) and not outside.ping('192.0.2.254', wait=1))
         check(all(reachable(living.address) for _ in range(20)))
         check([heard(listener) for listener in listeners] == [[], []])

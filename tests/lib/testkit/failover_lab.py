@@ -14,6 +14,14 @@ def reachable(address):
     return run('ping', '-c1', '-W0.2', address).returncode == 0
 
 
+def move_router(neutron, router, machine):
+    path = f'routers/{router["id"]}/l3-agents'
+    for agent in neutron(path)['agents']:
+        neutron.delete(f'agents/{agent["id"]}/l3-routers/{router["id"]}')
+    agent, = neutron(f'agents?agent_type=L3%20agent&host={machine.host}')['agents']
+    neutron(f'agents/{agent["id"]}/l3-routers', 'POST', {'router_id': router['id']})
+
+
 def form(site, etcd, *roles):
     """One machine for each of `roles`, the first with the drives."""
     machines = [NetworkHost(site, number + 1) for number in range(len(roles))]
