@@ -96,6 +96,8 @@ static const struct action {
     [ATTENTION_RESERVE] = {"reserve", "keeps too little memory from its servers", "",
                            "raise 'reserved-memory' or lower 'memory' in node.conf, and restart the node", 0,
                            0},
+    [ATTENTION_ERASURE] = {"erasure", "could not erase the removed drive ", "",
+                           "repeat its removal on that node, or wipe the disk", 0, HOUR_S},
     [ATTENTION_FROZEN_GUEST] = {"frozen_guest", "could not thaw the file systems of server ",
                                 " after a snapshot",
                                 "run 'fsfreeze --unfreeze' in the guest, or 'openstack server reboot --hard'",

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/attention.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "cluster/drives/drive_parts.h"
@@ -136,6 +137,9 @@ WAITS static int erase_drive(struct cloud *cloud, uint16_t id, struct error *err
     else
         rc = erase_recorded(cloud, record, err);
     arena_done(&arena);
+    char subject[sizeof "65535"];
+    snprintf(subject, sizeof subject, "%u", id);
+    attention_note(ATTENTION_ERASURE, subject, rc, err->text);
     if (rc && rc != -ECANCELED)
         log_error("device.not_erased", "device=%u why=\"%s\"", id, err->text);
     return rc;
