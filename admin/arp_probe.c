@@ -27,11 +27,13 @@ static bool is_sought(const struct arp_search *search, struct ip address)
     for (uint32_t i = 0; i < search->own_count; i++)
         if (ip_equal(search->own[i].address, address))
             return false;
-    return address.number >= search->first.number && address.number <= search->last.number &&
-           !ip_equal(address, search->expected);
+    for (uint32_t i = 0; i < search->known_count; i++)
+        if (ip_equal(search->known[i], address))
+            return false;
+    return address.number >= search->first.number && address.number <= search->last.number;
 }
 
-static int read_answers(int fd, int wait_ms, const struct arp_search *search, struct ip *ret_used)
+static int read_answers(int fd, int wait_ms, struct arp_search *search, struct ip *ret_used)
 {
     struct ether_arp arp = {0};
     uint32_t raw;
@@ -40,13 +42,16 @@ static int read_answers(int fd, int wait_ms, const struct arp_search *search, st
     for (int i = 0; i < FRAMES_MAX && recv(fd, &arp, sizeof arp, MSG_DONTWAIT) > 0; i++) {
         memcpy(&raw, arp.arp_spa, sizeof raw);
         *ret_used = (struct ip){4, ntohl(raw)};
-        if (is_sought(search, *ret_used))
+        if (!is_sought(search, *ret_used))
+            continue;
+        if (search->known_count == search->known_max)
             return -EADDRINUSE;
+        search->known[search->known_count++] = *ret_used;
     }
     return 0;
 }
 
-int arp_probe(const struct netlink_link *link, const struct arp_search *search, struct ip *ret_used)
+int arp_probe(const struct netlink_link *link, struct arp_search *search, struct ip *ret_used)
 {
     const struct sockaddr_ll to = {.sll_family = AF_PACKET,
                                    .sll_protocol = htons(ETH_P_ARP),

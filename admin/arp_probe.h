@@ -12,9 +12,10 @@ struct arp_search {
     struct ip first, last;
     const struct netlink_address *own; /* Of this machine, which may have a second interface on the link. */
     uint32_t own_count;
-    struct ip expected; /* Its answer does not count. Version 0: none. */
+    struct ip *known; /* Their answers do not count. An address that answers is added while there is room. */
+    uint32_t known_count, known_max;
 };
-/* -EADDRINUSE: '*ret_used' has answered. -E_LIMIT: too many addresses. */
-int arp_probe(const struct netlink_link *link, const struct arp_search *search, struct ip *ret_used);
+/* -EADDRINUSE: '*ret_used' has answered, and 'known' is full. -E_LIMIT: too many addresses. */
+int arp_probe(const struct netlink_link *link, struct arp_search *search, struct ip *ret_used);
 
 #endif

@@ -14,6 +14,8 @@
 #define GIVE_RANGE "give the addresses that the cloud may use as --external-range FIRST-LAST"
 
 enum { CARRIER_WAIT_MS = 10000, CARRIER_LOOK_MS = 100 };
+/* So many may be the cloud's own future machines. More mean a shared subnet, whose machines may be switched off. */
+enum { NEIGHBOURS_MAX = 8 };
 
 static bool has_interface(const struct compute_setup *c)
 {
@@ -77,39 +79,87 @@ static int await_carrier(struct netlink *netlink, const char *interface, struct 
     return rc;
 }
 
-/* The default pool is the whole subnet, so it must be the cloud's alone. To leave out only the machines that answer
- * would hand out the addresses of those that are switched off. */
-static int check_subnet_unshared(const char *interface, const struct neutron_options *external,
-                                 struct error *err)
+static int probe_subnet(const char *interface, struct arp_search *search, struct error *err)
 {
-    struct arp_search search = {.first = {4, external->subnet.first.number + 1},
-                                .last = {4, prefix_last(external->subnet).number - 1},
-                                .expected = external->gateway};
     struct netlink *netlink = NULL;
     struct netlink_address *own = NULL;
     struct netlink_link link;
     struct ip used = {0};
-    char text[IP_TEXT_MAX];
     int rc = netlink_open(&netlink);
 
     if (rc == 0)
-        rc = netlink_addresses(netlink, &own, &search.own_count);
+        rc = netlink_addresses(netlink, &own, &search->own_count);
     if (rc == 0)
         rc = await_carrier(netlink, interface, &link);
-    search.own = own;
+    search->own = own;
     if (rc == 0)
-        rc = arp_probe(&link, &search, &used);
+        rc = arp_probe(&link, search, &used);
+    search->own = NULL;
     free(own);
     netlink_close(netlink);
     if (rc == -EADDRINUSE)
-        return error_set(err, -E_CONFLICT, "another machine has %s in the external subnet; " GIVE_RANGE,
-                         ip_text(used, text));
-    return rc ? error_set(err, rc, "cannot look for other machines on %s: %s; " GIVE_RANGE, interface,
-                          rc == -E_LIMIT ? "the subnet is larger than /20" : error_text(rc))
-              : 0;
+        return error_set(err, -E_CONFLICT, "more than %d other machines use the external subnet; " GIVE_RANGE,
+                         NEIGHBOURS_MAX);
+    if (rc)
+        return error_set(err, rc, "cannot look for other machines on %s: %s; " GIVE_RANGE, interface,
+                         error_text(rc));
+    return 0;
 }
 
-int compute_setup_settings(const struct compute_setup *c, Rs__ClusterSettings *settings, struct error *err)
+static bool is_known(const struct arp_search *search, uint32_t address)
+{
+    for (uint32_t i = 0; i < search->known_count; i++)
+        if (search->known[i].number == address)
+            return true;
+    return false;
+}
+
+/* Writes the longest run of searched addresses that has no known one. */
+static int write_free_range(const struct arp_search *search, char *range, size_t size, struct error *err)
+{
+    uint32_t last = 0, longest = 0, run = 0;
+    char first_text[IP_TEXT_MAX], last_text[IP_TEXT_MAX];
+
+    for (uint32_t address = (uint32_t)search->first.number; address <= search->last.number; address++) {
+        run = is_known(search, address) ? 0 : run + 1;
+        if (run <= longest)
+            continue;
+        longest = run;
+        last = address;
+    }
+    if (longest == 0)
+        return error_set(err, -E_CONFLICT, "every address of the external subnet is in use");
+    snprintf(range, size, "%s-%s", ip_text((struct ip){4, last - longest + 1}, first_text),
+             ip_text((struct ip){4, last}, last_text));
+    return 0;
+}
+
+/* Without a range the pool is the whole subnet. That is safe only if all of it was probed, and nobody answered. */
+static int choose_range(struct compute_setup *c, const struct neutron_options *external,
+                        Rs__ClusterSettings *settings, struct error *err)
+{
+    struct ip known[1 + NEIGHBOURS_MAX] = {external->gateway};
+    struct arp_search search = {.first = {4, external->subnet.first.number + 1},
+                                .last = {4, prefix_last(external->subnet).number - 1},
+                                .known = known,
+                                .known_count = 1,
+                                .known_max = 1 + NEIGHBOURS_MAX};
+    bool whole = search.last.number - search.first.number < ARP_PROBE_ADDRESSES_MAX;
+
+    if (!whole)
+        search.last.number = search.first.number + ARP_PROBE_ADDRESSES_MAX - 1;
+    int rc = probe_subnet(c->external_interface, &search, err);
+    if (rc || (whole && search.known_count == 1))
+        return rc;
+    settings->external_range = c->chosen_range;
+    rc = write_free_range(&search, c->chosen_range, sizeof c->chosen_range, err);
+    if (rc == 0)
+        fprintf(stderr, "floating IPs and routers get %s, where no other machine has answered\n",
+                c->chosen_range);
+    return rc;
+}
+
+int compute_setup_settings(struct compute_setup *c, Rs__ClusterSettings *settings, struct error *err)
 {
     struct neutron_options parsed = {0};
 
@@ -131,7 +181,7 @@ int compute_setup_settings(const struct compute_setup *c, Rs__ClusterSettings *s
     int rc = host_parse_external(settings, &parsed, err);
     if (rc || !parsed.external || settings->external_range[0] || !has_interface(c))
         return rc;
-    return check_subnet_unshared(c->external_interface, &parsed, err);
+    return choose_range(c, &parsed, settings, err);
 }
 
 json_t *compute_setup_request(const struct compute_setup *c)

@@ -14,6 +14,7 @@ struct compute_setup {
     bool enabled;
     uint32_t tunnel_mtu, external_mtu; /* 0: unknown. */
     char machine_name[HOST_WORD_MAX + 1];
+    char chosen_range[2 * IP_TEXT_MAX]; /* By compute_setup_settings(), in place of --external-range. */
 };
 
 /* clang-format off */
@@ -27,9 +28,8 @@ struct compute_setup {
 
 /* Checks the options against this machine. 'first': for init, where some are also the cluster's defaults. */
 int compute_setup_check(struct compute_setup *setup, const char *node_address, bool first, struct error *err);
-/* init: checks and completes the cluster's settings. */
-int compute_setup_settings(const struct compute_setup *setup, Rs__ClusterSettings *settings,
-                           struct error *err);
+/* init: checks and completes the cluster's settings, which then borrow from 'setup'. */
+int compute_setup_settings(struct compute_setup *setup, Rs__ClusterSettings *settings, struct error *err);
 /* join: the member "compute" of the request (NULL: none), and of the answer, which 'setup' then borrows. */
 json_t *compute_setup_request(const struct compute_setup *setup);
 void compute_setup_inherit(struct compute_setup *setup, const json_t *defaults);

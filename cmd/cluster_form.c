@@ -317,7 +317,7 @@ int cluster_run_init(int argc, char **argv)
         { "mtu", CLI_U64, "BYTES", "physical MTU between compute hosts, such as 9000 for jumbo frames (default: 1500)", &mtu, NEUTRON_PHYSICAL_MTU_MIN, NEUTRON_PHYSICAL_MTU_MAX },
         { "external-cidr", CLI_STRING, "CIDR", "create the external network 'public' with this IPv4 subnet", &seed.settings.external_cidr, 0, 0 },
         { "external-gateway", CLI_STRING, "IP", "upstream router of the external subnet (default: its first address)", &seed.settings.external_gateway, 0, 0 },
-        { "external-range", CLI_STRING, "FIRST-LAST", "addresses for floating IPs and routers (default: the rest of the external subnet, if no other machine uses it)", &seed.settings.external_range, 0, 0 },
+        { "external-range", CLI_STRING, "FIRST-LAST", "addresses for floating IPs and routers (default: a part of the external subnet where no machine answers)", &seed.settings.external_range, 0, 0 },
         { "policies", CLI_STRING, "NAMES", "storage policies, separated by spaces (default: replicated-3)", &seed.policies, 0, 0 },
         { "default-policy", CLI_STRING, "NAME", "storage policy of new containers (default: the first)", &seed.standard, 0, 0 },
         { "s3-class", CLI_WORDS, "CLASS=POLICY ...", "map S3 storage classes to storage policies", &seed.classes, 0, 0 },

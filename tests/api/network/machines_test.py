@@ -2,8 +2,10 @@
 """Projects get no address of the cluster's machines, and hosts take tunnel packets only from members."""
 import functools
 import json
+import os
 import re
 import shlex
+import shutil
 import urllib.error
 
 from testkit import stock
@@ -25,9 +27,16 @@ def form(site):
                   'ip addr add 192.0.2.241/28 dev eth1; ip addr add 2001:db8::1/64 dev eth1 nodad')
     init = INIT + [f'--drive={site.dir}/drive{i}' for i in range(3)]
     sh(three.space, 'ip link set eth1 up; ip addr add 192.0.2.243/28 dev eth1')
-    with report.test('a subnet that other machines use needs a range'):
+    with report.test('a subnet with few other machines gets a range without them, and a shared one needs a range'):
+        done = two.cluster(*INIT, *(f'--drive={site.dir}/trial{i}' for i in range(3)))
+        check(done.returncode == 0 and ' 192.0.2.244-192.0.2.253,' in done.stderr, done.stderr)
+        shutil.rmtree(two.data)
+        os.unlink(two.config)
+        crowd = [f'192.0.2.{n}/28 dev eth1' for n in range(245, 253)]
+        sh(three.space, '; '.join('ip addr add ' + address for address in crowd))
         done = one.cluster(*init)
-        check(done.returncode == 1 and '192.0.2.243' in done.stderr and '--external-range' in done.stderr)
+        check(done.returncode == 1 and '--external-range' in done.stderr, done.stderr)
+        sh(three.space, '; '.join('ip addr del ' + address for address in crowd))
     sh(three.space, 'ip link set eth1 down')
     token = one.form(*init)['token']
     one.start()
