@@ -42,7 +42,7 @@ int check_project(struct identity *identity, const char *project_id, struct iden
     return 0;
 }
 
-static int resolve_scope(struct identity *identity, const struct token *token, struct identity_context *ret)
+int check_scope(struct identity *identity, const struct token *token, struct identity_context *ret)
 {
     if (token->scope == TOKEN_PROJECT) {
         int rc = check_project(identity, token->scope_id, ret);
@@ -61,17 +61,34 @@ static int resolve_scope(struct identity *identity, const struct token *token, s
     return token->scope == TOKEN_UNSCOPED || ret->role_count ? 0 : -E_UNAUTHORIZED;
 }
 
-int check_user(struct identity *identity, const char *id, int64_t issued_us, struct identity_context *ret)
+static int admit_user(struct identity *identity, const Rs__IdentityUser *user, int64_t at_us, struct identity_context *ret)
 {
-    const Rs__IdentityUser *user = model_user(&identity->model, id);
-
-    if (user == NULL || !user->enabled || !domain_enabled(identity, user->domain_id) || issued_us < user->tokens_after_us ||
-        external_valid_until(identity, user) <= env_wall(identity->env) / NS_PER_US)
+    if (!user->enabled || !domain_enabled(identity, user->domain_id) || external_valid_until(identity, user) <= at_us)
         return -E_UNAUTHORIZED;
     text_copy(ret->user_id, sizeof ret->user_id, user->id);
     text_copy(ret->user_name, sizeof ret->user_name, user->name);
     text_copy(ret->user_domain_id, sizeof ret->user_domain_id, user->domain_id);
     return 0;
+}
+
+int check_user(struct identity *identity, const char *id, int64_t issued_us, struct identity_context *ret)
+{
+    const Rs__IdentityUser *user = model_user(&identity->model, id);
+
+    if (user == NULL || issued_us < user->tokens_after_us)
+        return -E_UNAUTHORIZED;
+    return admit_user(identity, user, env_wall(identity->env) / NS_PER_US, ret);
+}
+
+int check_maker(struct identity *identity, const char *id, bool outlasts_login, struct identity_context *ret)
+{
+    const Rs__IdentityUser *user = model_user(&identity->model, id);
+
+    if (user == NULL)
+        return -E_UNAUTHORIZED;
+    /* A provider never says that a user has left, so there the end of the login has to count. */
+    bool lapses = user->provider_id[0] && !outlasts_login;
+    return admit_user(identity, user, lapses ? env_wall(identity->env) / NS_PER_US : 0, ret);
 }
 
 int64_t check_issue_time(struct identity *identity, const char *user_id, int64_t issued_us)
@@ -114,7 +131,7 @@ int check_resolve(struct identity *identity, const struct token *token, struct i
     ret->issued_s = token->issued_us / 1000000;
     ret->expires_s = token->expires_us / 1000000;
     ret->methods = token->methods;
-    return token->via ? delegate_resolve(identity, token, ret) : resolve_scope(identity, token, ret);
+    return token->via ? delegate_resolve(identity, token, ret) : check_scope(identity, token, ret);
 }
 
 /* --- The cache. --- */

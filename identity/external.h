@@ -22,7 +22,7 @@ void external_init(struct identity *identity);
 const Rs__IdentityDirectory *model_directory(struct identity *identity, const char *domain_id);
 const Rs__IdentityProvider *model_provider(struct identity *identity, const char *id);
 bool external_user(const Rs__IdentityUser *user);
-/* Unix microseconds; INT64_MAX for a local user. Any loop. */
+/* Unix microseconds; INT64_MAX for a local user, and 0 if the source has ended the access. Any loop. */
 int64_t external_valid_until(struct identity *identity, const Rs__IdentityUser *user);
 /* The same source and subject always give the same ID. */
 void external_id(const char *source, struct slice subject, char ret_id[IDENTITY_ID_MAX]);

@@ -24,11 +24,10 @@ void holder_format(struct identity *identity, const struct identity_context *who
         snprintf(out, HOLDER_TEXT_MAX, "%s%cp%s", user, SCOPE_MARK, who->project_id);
 }
 
-int holder_resolve(struct identity *identity, struct slice text, const char *home,
+int holder_resolve(struct identity *identity, struct slice text, const char *home, bool goes_on,
                    struct identity_context *ret)
 {
-    /* As for an access key, a new password changes nothing. */
-    struct token token = {.scope = TOKEN_PROJECT, .issued_us = INT64_MAX, .expires_us = INT64_MAX};
+    struct token token = {.scope = TOKEN_PROJECT};
     struct slice user = slice_cut(&text, SCOPE_MARK);
     struct slice scope = text.size ? slice_from(text, 1) : slice_str(home);
 
@@ -40,5 +39,7 @@ int holder_resolve(struct identity *identity, struct slice text, const char *hom
         token.scope = TOKEN_DOMAIN;
     snprintf(token.user_id, sizeof token.user_id, "%.*s", SLICE_ARG(user));
     snprintf(token.scope_id, sizeof token.scope_id, "%.*s", SLICE_ARG(scope));
-    return check_resolve(identity, &token, ret);
+    memset(ret, 0, sizeof *ret);
+    int rc = check_maker(identity, token.user_id, goes_on, ret);
+    return rc ? rc : check_scope(identity, &token, ret);
 }

@@ -78,7 +78,7 @@ bool maker_is_present(struct identity *identity, struct slice maker)
         return false;
     if (iam_get(identity, user_id))
         return true;
-    if (check_user(identity, user_id, INT64_MAX, &who))
+    if (check_maker(identity, user_id, false, &who))
         return false;
     if (!project.size)
         return true;

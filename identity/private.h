@@ -118,6 +118,11 @@ int64_t check_issue_time(struct identity *identity, const char *user_id, int64_t
 /* The user's 'tokens_after_us' that ends every token issued so far. */
 int64_t check_revoke_time(struct identity *identity, const Rs__IdentityUser *user);
 int  check_user(struct identity *identity, const char *id, int64_t issued_us, struct identity_context *ret);
+/* As check_user(), for what a user has made for others to depend on. A silent directory ends nothing, nor does a new password.
+ * With 'outlasts_login', neither does the expiry of a login at a provider. */
+int  check_maker(struct identity *identity, const char *id, bool outlasts_login, struct identity_context *ret);
+/* The token's scope, and its user's roles there. -E_UNAUTHORIZED: the scope is gone or disabled, or no role is left. */
+int  check_scope(struct identity *identity, const struct token *token, struct identity_context *ret);
 /* A token that is asked about, not used: also those that are good for some requests only. */
 int  check_subject(struct identity *identity, struct slice token, struct identity_context *ret);
 struct identity_caches *identity_caches(struct identity *identity);   /* The calling loop's; NULL: no memory. */

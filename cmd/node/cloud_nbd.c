@@ -169,7 +169,7 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
     return rc ? rc : check_name(cloud, client, name, &read_only, err);   /* A detach during the waits has missed this connection. */
 }
 
-/* A user's access can also lapse with time, which proves nothing while the control store is away. */
+/* A name also ends without a change of its volume: with its user's access, or with the upgrade of the last node. */
 static int recheck_names(void *ctx)
 {
     struct cloud *cloud = ctx;

@@ -3,6 +3,9 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "identity/holder.h"
+#include "identity/maker.h"
+#include "identity/private.h"
 #include "tests/lib/keystone.h"
 #include "tests/lib/test.h"
 
@@ -58,6 +61,36 @@ static void name__is_unique_without_case(struct ks *f)
     assert_string_equal(find(f, IAM_USER, "demo", "eve")->name, "EVE");
     assert_string_equal(find(f, IAM_USER, "demo", "eve")->id, id);
     assert_int_equal(make(f, IAM_USER, "demo", "/", "bob"), 0);
+}
+
+static void federate(struct ks *f, const char *user_id, int64_t valid_until_us)
+{
+    Rs__IdentityProvider provider = RS__IDENTITY_PROVIDER__INIT;
+    Rs__IdentityUser     user = *model_user(&f->identity->model, user_id);
+    struct txn           txn;
+
+    provider.id = user.provider_id = arena_str(&f->arena, SLICE("corp"));
+    provider.enabled = true;
+    user.valid_until_us = valid_until_us;
+    txn_begin(&txn, &f->identity->model, &f->arena);
+    txn_set(&txn, MODEL_PROVIDER, provider.id, &provider.base);
+    txn_set(&txn, MODEL_USER, user_id, &user.base);
+    assert_int_equal(txn_commit(&txn), 0);
+}
+
+static void holder__goes_on_after_an_expired_login(struct ks *f)
+{
+    const char             *user = arena_str(&f->arena, slice_str(ks_id(f, "users", "demo")));
+    const char             *home = arena_str(&f->arena, slice_str(ks_id(f, "projects", "demo")));
+    struct identity_context who;
+
+    federate(f, user, 1);
+    assert_int_equal(holder_resolve(f->identity, slice_str(user), home, true, &who), 0);
+    assert_true(identity_has_role(&who, "member"));
+    assert_int_equal(holder_resolve(f->identity, slice_str(user), home, false, &who), -E_UNAUTHORIZED);
+    assert_false(maker_is_present(f->identity, slice_str(user)));
+    federate(f, user, 0);   /* The mapping has refused a login. */
+    assert_int_equal(holder_resolve(f->identity, slice_str(user), home, true, &who), -E_UNAUTHORIZED);
 }
 
 static void edit__needs_what_it_relies_on(struct ks *f)
@@ -312,6 +345,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         KS_TEST(name__is_unique_without_case),
+        KS_TEST(holder__goes_on_after_an_expired_login),
         KS_TEST(edit__needs_what_it_relies_on),
         KS_TEST(account__has_so_much_room),
         KS_TEST(arn__leads_to_its_entity),

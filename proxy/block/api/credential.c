@@ -138,7 +138,7 @@ bool cinder_name_holds(struct cinder *cinder, struct slice name, bool goes_on, b
         return shared_name_holds(cinder, volume, credential, goes_on);
     const char *attachment = find_grant(cinder, volume, credential);
     if (!attachment || holder_resolve(cinder->options.identity, slice_from(credential, MAC_DIGITS),
-                                      volume->project_id, &who) != 0)
+                                      volume->project_id, goes_on, &who) != 0)
         return false;
     record = mirror_get(&cinder->rest.mirror, ATTACHMENT, attachment);
     *ret_read_only = record && strcmp(ATTACHMENT_OF(record)->mode, "ro") == 0;

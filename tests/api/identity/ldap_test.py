@@ -182,7 +182,7 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         until('all is refused', lambda: anns.works() == NONE, 60)
         check(json.loads(login_command(cloud.data, 'list', '--json').stdout)['directories'][0]['locked_out'])
         until('health names it', lambda: 'directory of domain corp' in health(cloud), 60)
-        check(Session(cloud).token)
+        check(Session(cloud).token and bucket_key_works())
         ldap.process.send_signal(signal.SIGCONT)
         until('all is back', lambda: anns.works() == ALL, 60)
 
@@ -193,6 +193,6 @@ with Cloud('--no-compute') as cloud, Directory(cloud.dir) as ldap:
         check(log_in('ann', 'ann secret') and anns.works() == ALL)
         check('give --force to lock out' in login_command(cloud.data, 'remove', 'corp').stderr)
         check(login_command(cloud.data, 'remove', '--force', 'corp').returncode == 0)
-        check(anns.works() == NONE and status_of(log_in, 'ann', 'ann secret') == 401)
+        check(anns.works() == NONE and status_of(log_in, 'ann', 'ann secret') == 401 and not bucket_key_works())
         refused(login_command(cloud.data, 'remove', 'corp'), 'no login')
 report.exit()
