@@ -14,7 +14,7 @@ struct slice s3_project_of(const struct container *container)
 }
 
 /* "volume_ID/ID/" (docs/formats/backup.md), anywhere in the key, because Swift's archive puts its own prefix before it. */
-static bool is_backup_key(struct slice key)
+bool guard_is_backup_key(struct slice key)
 {
     const struct slice mark = SLICE("volume_");
     const uint8_t *at;
@@ -33,7 +33,7 @@ static bool is_backup_key(struct slice key)
 bool guard_withholds_backup(struct identity *identity, const struct identity_context *who,
                             const struct container *container, struct slice key)
 {
-    return who && who->principal == IDENTITY_KEYSTONE && is_backup_key(key) &&
+    return who && who->principal == IDENTITY_KEYSTONE && guard_is_backup_key(key) &&
            slice_is(s3_project_of(container), who->project_id) &&
            identity_may(identity, who, "object_store:read") &&
            !identity_may(identity, who, "object_store:read_backups");

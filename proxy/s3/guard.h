@@ -42,6 +42,7 @@ struct policy_request *guard_request(const struct guard_question *question, bool
 bool guard_object_is_closed(const struct container *container, const Rs__ObjectMeta *meta,
                             struct slice project);
 
+bool guard_is_backup_key(struct slice key);
 /* The objects of a volume's backup are that volume's data, which a project's readers may not have. 'who' may be NULL. */
 bool guard_withholds_backup(struct identity *identity, const struct identity_context *who,
                             const struct container *container, struct slice key);

@@ -267,7 +267,8 @@ static bool withholds_backup(struct call *c, const struct container *container, 
 {
     bool present;
 
-    return !c->temp && !c->internal && !c->synced_us &&
+    /* The key comes first, which spares other objects a second check of the token. */
+    return !c->temp && !c->internal && !c->synced_us && guard_is_backup_key(key) &&
            guard_withholds_backup(c->swift->identity, identity_of_request(c->swift->identity, c->rq, &present), container, key);
 }
 
