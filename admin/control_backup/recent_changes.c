@@ -65,11 +65,27 @@ static const char *encoded(struct arena *arena, struct slice bytes)
     return text;
 }
 
+/* The fields that end a key, without its secret. Empty: it has none of them. */
+static struct slice pack_key_limits(struct arena *arena, struct slice value)
+{
+    const Rs__IdentityCredential *key = RECORD_UNPACK(arena, rs__identity_credential, value);
+    Rs__IdentityCredential limits = RS__IDENTITY_CREDENTIAL__INIT;
+
+    if (!key)
+        return SLICE_NONE;
+    limits.inactive = key->inactive;
+    limits.bucket = key->bucket;
+    limits.bucket_id = key->bucket_id;
+    return record_pack(arena, &limits.base);
+}
+
 static struct slice noted_value(struct arena *arena, const struct recent_kind *kind,
                                 const struct control_entry *entry)
 {
     if (!kind->secret)
         return entry->value.size <= VALUE_BYTES_MAX ? entry->value : SLICE_NONE;
+    if (strcmp(kind->word, "credential") == 0 && entry->value.size)
+        return pack_key_limits(arena, entry->value);
     if (strcmp(kind->word, "user") != 0 || entry->value.size == 0)
         return SLICE_NONE;
     const Rs__IdentityUser *user = RECORD_UNPACK(arena, rs__identity_user, entry->value);

@@ -9,7 +9,7 @@
 #include "cluster/cloud_private.h"
 #include "control/keyset.h"
 
-/* Kinds of records, by prefix. Of those with a secret only the key is noted. Ends with a NULL prefix. */
+/* Kinds of records, by prefix. Of those with a secret, only the key and what ends access are noted. Ends with a NULL prefix. */
 struct recent_kind {
     const char *prefix, *word;
     bool secret;

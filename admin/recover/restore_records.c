@@ -347,6 +347,22 @@ static void disable_user(struct editing *e, const struct control_entry *entry)
     replace(e, entry->key, &user->base, NULL, NULL);
 }
 
+/* Buckets are not restored with the records, so a key stays bound to its deleted bucket. */
+static void limit_key(struct editing *e, const struct control_entry *entry, struct slice noted)
+{
+    Rs__IdentityCredential *key = RECORD_UNPACK(&e->arena, rs__identity_credential, entry->value);
+    const Rs__IdentityCredential *limits = RECORD_UNPACK(&e->arena, rs__identity_credential, noted);
+
+    if (!key || !limits)
+        return;
+    key->inactive |= limits->inactive;
+    if (limits->bucket[0]) {
+        key->bucket = limits->bucket;
+        key->bucket_id = limits->bucket_id;
+    }
+    replace(e, entry->key, &key->base, NULL, NULL);
+}
+
 /* The key that reserves a credential's name, or NULL. */
 static const char *name_key_of(struct editing *e, const struct control_entry *entry)
 {
@@ -378,6 +394,8 @@ static const char *apply_hint(struct editing *e, const struct control_entry *sto
 
     if (slice_starts(hint->key, SLICE(USERS)) && (deleted || slice_is(hint->value, RECENT_DISABLED)))
         disable_user(e, stored);
+    if (slice_starts(hint->key, SLICE("identity/credential/")) && hint->value.size)
+        limit_key(e, stored, hint->value);
     if (!deleted)
         return "reverted";
     if (!only_grants_access(hint->key))
@@ -401,15 +419,31 @@ static void compare_hint(struct editing *e, const struct recent_kind *kind, cons
     note(e, &(struct finding){kind->word, id, name, stored ? apply_hint(e, stored, hint) : "lost"});
 }
 
+/* No API deletes a user and a project in one revision. That is a wipe of the store, and undoing it is what the
+ * restore is for. Returns the revision, or 0. */
+static uint64_t find_wipe(const struct keyset *hints)
+{
+    KEYSET_EACH(project, hints, "identity/project/") {
+        if (project->version)
+            continue;
+        KEYSET_EACH(user, hints, USERS) {
+            if (!user->version && user->mod_revision == project->mod_revision)
+                return user->mod_revision;
+        }
+    }
+    return 0;
+}
+
 WAITS static void compare_hints(struct editing *e)
 {
     const struct restore *r = e->r;
     struct keyset hints = {0};
 
     recent_changes_load(r->env, r->data, r->restored.cluster, r->restored.time_us, &hints);
+    uint64_t wipe = find_wipe(&hints);
     for (const struct recent_kind *kind = recent_kinds; kind->prefix; kind++) {
         KEYSET_EACH(hint, &hints, kind->prefix) {
-            if (kind->secret)
+            if (kind->secret && hint->mod_revision != wipe)
                 compare_hint(e, kind, hint);
             arena_reset(&e->arena);
         }

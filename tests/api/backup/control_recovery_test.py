@@ -11,12 +11,12 @@ import time
 import urllib.request
 from pathlib import Path
 
-from testkit import glance, nova, recovery, recycle_bin
+from testkit import aws, glance, nova, recovery, recycle_bin
 from testkit.cinder import Api
 from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, payload, until, until_seen
 from testkit.keystone import demo_password, keystone
 from testkit.nbd_client import Disk
-from testkit.s3_client import client, clients, kms_client
+from testkit.s3_client import client, clients, fails, kms_client
 from testkit.targets import add_target, endpoint_of
 
 BLOCK = payload('block', 4096)
@@ -203,6 +203,37 @@ def test_without_hints(cloud, key, backup, volume):
         check(disk.read(0, len(BLOCK)) == BLOCK)
 
 
+def test_ended_keys(cloud):
+    """One key is deactivated after the backup, and another loses its bucket. Then the store is wiped."""
+    s3, keys = clients(cloud)[0], {}
+    iam, admin = aws.service(cloud, 'iam', s3.keys['access'], s3.keys['secret']), Api(cloud)
+    for name in 'inactive', 'outdated', 'untouched':
+        s3.create_bucket(Bucket=name)
+        iam.create_user(UserName=name, Tags=[{'Key': 'bucket', 'Value': name}])
+        iam.attach_user_policy(UserName=name, PolicyArn='arn:aws:iam::aws:policy/BucketReadOnlyAccess')
+        key = iam.create_access_key(UserName=name)['AccessKey']
+        keys[name] = key['AccessKeyId'], key['SecretAccessKey']
+    dump(cloud)
+    iam.update_access_key(UserName='inactive', AccessKeyId=keys['inactive'][0], Status='Inactive')
+    s3.delete_bucket(Bucket='outdated')
+    s3.create_bucket(Bucket='outdated')
+    last = keystone(cloud, 'POST', '/users', {'user': {'name': 'last'}}, admin.token)[0]['user']['id']
+    notes = Path(cloud.data, 'control-changes')
+    until('the changes are noted', lambda: base64.b64encode(b'identity/user/' + last.encode()) in notes.read_bytes())
+    lose_store(cloud)
+    cluster, time_us, revision = notes.read_text().splitlines()[-1].split()[:3]
+    with notes.open('a') as wipe:
+        for key in f'identity/project/{admin.project}', f'identity/user/{admin.user}':
+            wipe.write(f'\n{cluster} {time_us} {int(revision) + 1} delete {base64.b64encode(key.encode()).decode()}  .')
+    ringstack(cloud, 'cluster', 'restore', cloud.dir + '/dump')
+    cloud.start()
+    findings(cloud)
+    check(Api(cloud).user == admin.user)
+    client(cloud, *keys.pop('untouched')).list_objects_v2(Bucket='untouched')
+    for name, key in keys.items():
+        fails(403, client(cloud, *key).list_objects_v2, Bucket=name)
+
+
 def test_wrong_store(cloud, key):
     config = Path(cloud.dir, 'node.conf')
     cluster = on_drives(cloud)[0].name.split('-')[0]
@@ -359,6 +390,8 @@ def main():
             backup, volume = test_reconcile(cloud, key)
         with report.test('control_recovery.a_volume_of_nobody_goes_to_the_admin', essential=True):
             test_without_hints(cloud, key, backup, volume)
+        with report.test('control_recovery.ended_keys_stay_ended_and_a_wipe_is_undone', essential=True):
+            test_ended_keys(cloud)
         with report.test('control_recovery.the_wrong_store_is_refused', essential=True):
             test_wrong_store(cloud, key)
         with Cloud('--no-compute', '--drives', '4') as vault, Cloud(*NEW_OPTIONS) as new:
