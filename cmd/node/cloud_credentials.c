@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/attention.h"
 #include "base/log.h"
@@ -86,39 +87,64 @@ static bool needs_authority(struct cloud *cloud, unsigned rank)
     return cloud->certificates->public_ca && !has_foreign_name(cloud, rank);
 }
 
+/* Of the cloud's own CA, also while the APIs have no certificate of it. NULL: there is none. */
+static const char *authority_path(struct cloud *cloud)
+{
+    char data[PATH_MAX];
+
+    if (cloud->certificates->public_ca)
+        return cloud->certificates->public_ca;
+    if (cloud->plan->rpc_ca || !realpath(cloud->plan->data, data))
+        return cloud->plan->rpc_ca;
+    const char *of_dev = arena_printf(&cloud->arena, "%s/tls/ca.pem", data);
+    return of_dev && access(of_dev, F_OK) == 0 ? of_dev : NULL;
+}
+
 /* The line that makes a client trust only the cloud's own CA; "" if there is none. */
 static const char *trust_line(struct cloud *cloud, const char *start, const char *(*quote)(struct arena *, const char *))
 {
-    const char *path = cloud->certificates->public_ca ? cloud->certificates->public_ca : cloud->plan->rpc_ca;
+    const char *path = authority_path(cloud);
     const char *line = path ? arena_printf(&cloud->arena, "%s%s\n", start, quote(&cloud->arena, path)) : NULL;
 
     return line ? line : "";
 }
 
-/* That line for a shell file, and one that brings the CA along to a machine that lacks it, or has another one at that path.
- * Programs also read these files line by line, so the second is one line, and nothing in it looks like an assignment. */
-static const char *shell_trust(struct cloud *cloud, const char *variable)
+#define CARRY_START "[ \"${%s-}\" != "
+
+/* A line of shell that brings the CA along to a machine that lacks it, or has another one at that path. Programs also read
+ * these files line by line, so nothing in it looks like an assignment. NULL: the CA cannot be read. */
+static const char *carry_line(struct cloud *cloud, const char *variable)
 {
     struct arena *a = &cloud->arena;
-    const char   *start = arena_printf(a, "export %s=", variable), *lines = NULL;
+    const char   *line = NULL;
     char         *pem = NULL;
     uint8_t       print[CA_FINGERPRINT_BYTES];
     struct error  err;
 
-    if (start && certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0 && ca_fingerprint(pem, print, &err) == 0) {
+    if (certificates_read(cloud->plan, "ca.pem", &pem, &err) == 0 && ca_fingerprint(pem, print, &err) == 0) {
         const char *body = pem + strcspn(pem, "\n") + 1;   /* Its first line has the random serial number. */
         const char *has = arena_printf(a, "grep -qsF '%.*s' \"$%s\"", (int)strcspn(body, "\n"), body, variable);
 
         for (char *at = pem; (at = strchr(at, '\n')) != NULL;)
             *at = ',';
-        lines = !has ? NULL : arena_printf(a,
-                             "%s# On a machine that is no node of this cloud, the next line saves the cloud's CA below ~/.config.\n"
-                             "[ \"${%s-}\" != %s ] || %s || { unset %s; : \"${%s:=$HOME/.config/ringstack/ca-%02x%02x%02x%02x.pem}\"; export %s; "
-                             "mkdir -p \"$HOME/.config/ringstack\"; %s || printf %%s '%s' | tr , '\\n' >\"$%s\"; }\n",
-                             trust_line(cloud, start, shell_quote), variable, shell_quote(a, cloud->certificates->public_ca), has, variable,
+        line = !has ? NULL : arena_printf(a,
+                             CARRY_START "%s ] || %s || { unset %s; : \"${%s:=$HOME/.config/ringstack/ca-%02x%02x%02x%02x.pem}\"; export %s; "
+                             "mkdir -p \"$HOME/.config/ringstack\"; %s || printf %%s '%s' | tr , '\\n' >\"$%s\"; }",
+                             variable, shell_quote(a, cloud->certificates->public_ca), has, variable,
                              variable, print[0], print[1], print[2], print[3], variable, has, pem, variable);
     }
     free(pem);
+    return line;
+}
+
+/* Both lines, for a shell file. */
+static const char *shell_trust(struct cloud *cloud, const char *variable)
+{
+    const char *start = arena_printf(&cloud->arena, "export %s=", variable), *carry = carry_line(cloud, variable), *lines = NULL;
+
+    if (start && carry)
+        lines = arena_printf(&cloud->arena, "%s# On a machine that is no node of this cloud, the next line saves the cloud's CA below ~/.config.\n%s\n",
+                             trust_line(cloud, start, shell_quote), carry);
     return lines ? lines : "";
 }
 
@@ -440,26 +466,34 @@ WAITS int cloud_credentials_s3(struct cloud *cloud, struct error *err)
 
 /* --- Another address. --- */
 
+/* NULL: the file cannot be read. */
+WAITS static const char *read_text(struct cloud *cloud, const char *name)
+{
+    const char *path = arena_printf(&cloud->arena, "%s/%s", cloud->plan->data, name);
+    uint8_t    *bytes;
+    size_t      size;
+
+    if (!path || ring_file_read(path, &bytes, &size, &(struct error) { 0 }) != 0)
+        return NULL;
+    const char *text = arena_str(&cloud->arena, slice_of(bytes, size));
+    free(bytes);
+    return text;
+}
+
 /* The rest stays: the file has the only copy of a password, and may have been added to. NULL texts change nothing. */
 WAITS static void replace_text(struct cloud *cloud, const char *name, const char *old, const char *new)
 {
     struct arena *a = &cloud->arena;
-    const char   *path = arena_printf(a, "%s/%s", cloud->plan->data, name);
     struct error  err = { 0 };
-    uint8_t      *bytes;
-    size_t        size;
+    const char   *rest = old && new && strcmp(old, new) != 0 ? read_text(cloud, name) : NULL, *text = "";
 
-    if (!old || !new || !path || strcmp(old, new) == 0 || ring_file_read(path, &bytes, &size, &err) != 0)
-        return;
-    const char *rest = arena_str(a, slice_of(bytes, size)), *text = rest ? "" : NULL;
-    free(bytes);
-    if (rest && !strstr(rest, old))
+    if (!rest || !strstr(rest, old))
         return;
     for (const char *at; text && (at = strstr(rest, old)) != NULL; rest = at + strlen(old))
         text = arena_printf(a, "%s%.*s%s", text, (int)(at - rest), rest, new);
     text = text ? arena_printf(a, "%s%s", text, rest) : NULL;
     if (!text || cloud_write_file(cloud, name, text, &err) != 0)
-        log_warn("cloud.credentials_stale", "file=\"%s\" why=\"%s\"", path, text ? err.text : "no memory");
+        log_warn("cloud.credentials_stale", "file=\"%s/%s\" why=\"%s\"", cloud->plan->data, name, text ? err.text : "no memory");
 }
 
 static const struct credential_file {
@@ -475,6 +509,21 @@ static const struct credential_file {
 };
 enum { CREDENTIAL_FILES = sizeof credential_files / sizeof credential_files[0] };
 
+/* What precedes the CA's path on its line. */
+static const char *trust_start(struct cloud *cloud, const struct credential_file *file)
+{
+    return file->variable ? arena_printf(&cloud->arena, "export %s=", file->variable) : "    cacert: ";
+}
+
+/* After 'before' at the start of a line. NULL: the cloud has no CA. */
+static const char *trust_line_of(struct cloud *cloud, const struct credential_file *file, const char *before)
+{
+    const char *start = trust_start(cloud, file);
+    const char *line = start ? trust_line(cloud, start, file->variable ? shell_quote : yaml_quote) : "";
+
+    return line[0] ? arena_printf(&cloud->arena, "\n%s%s", before, line) : NULL;
+}
+
 /* For a file that was written for plain HTTP. */
 WAITS static void add_trust(struct cloud *cloud, const struct credential_file *file, const char *url, const char *line)
 {
@@ -489,25 +538,43 @@ WAITS static void add_trust(struct cloud *cloud, const struct credential_file *f
         replace_text(cloud, file->name, anchor, arena_printf(a, "%s%s", anchor, shell_trust(cloud, file->variable)));
 }
 
+/* `cluster init` replaces the CA of `dev`, and a file that still carried the old one would trust only that. */
+WAITS static void renew_carried(struct cloud *cloud, const struct credential_file *file)
+{
+    if (!file->variable || !cloud->certificates->public_ca)
+        return;
+    const char *start = arena_printf(&cloud->arena, CARRY_START, file->variable), *text = read_text(cloud, file->name);
+    const char *old = start && text ? strstr(text, start) : NULL;
+
+    if (old)
+        replace_text(cloud, file->name, arena_str(&cloud->arena, slice_of(old, strcspn(old, "\n"))), carry_line(cloud, file->variable));
+}
+
+/* A `dev` has no certificate once it is back on the loopback. */
+static bool is_dev_without_certificate(const struct cloud_plan *plan)
+{
+    return plan->cluster_id == 0 && !plan->tls_cert;
+}
+
 /* The line that names the cloud's CA is a comment while a client would fail with it. */
 WAITS static void retrust(struct cloud *cloud, const struct credential_file *file)
 {
     const struct cloud_plan *plan = cloud->plan;
-    struct arena            *a = &cloud->arena;
-    const char              *start = file->variable ? arena_printf(a, "export %s=", file->variable) : "    cacert: ";
     const char              *url = read_value(cloud, file->name, file->url_start);
+    const char              *on = trust_line_of(cloud, file, ""), *off = trust_line_of(cloud, file, "# Not for public-url: ");
 
-    if (!start || !url || !plan->tls_cert || !slice_starts(slice_str(url), SLICE("https:")))
+    if (is_dev_without_certificate(plan)) {
+        replace_text(cloud, file->name, on, off);
         return;
-    const char *line = trust_line(cloud, start, file->variable ? shell_quote : yaml_quote);
-    if (!line[0])
+    }
+    if (!on || !url || !plan->tls_cert || !slice_starts(slice_str(url), SLICE("https:")))
         return;
-    const char *on = arena_printf(a, "\n%s", line), *off = arena_printf(a, "\n# Not for public-url: %s", line);
-    bool        replaced = !cloud->certificates->public_ca && !ca_file_may_have_signed(plan->rpc_ca, plan->tls_cert);
+    bool replaced = !cloud->certificates->public_ca && !ca_file_may_have_signed(authority_path(cloud), plan->tls_cert);
     if (replaced || has_foreign_name(cloud, file->rank))
         replace_text(cloud, file->name, on, off);
     else
         replace_text(cloud, file->name, off, on);
+    renew_carried(cloud, file);
 }
 
 /* Replaces the URL on each line that has the same as the first such line. */
@@ -516,7 +583,7 @@ WAITS static void readdress(struct cloud *cloud, const struct credential_file *f
     struct arena *a = &cloud->arena;
     const char   *old = read_value(cloud, file->name, file->url_start);
     const char   *url = service_url(cloud, file->rank, file->rank == RANK_IDENTITY ? "/v3" : "");
-    const char   *start = file->variable ? arena_printf(a, "export %s=", file->variable) : "    cacert: ";
+    const char   *start = trust_start(cloud, file);
 
     if (!old || !url || !start)
         return;
@@ -532,14 +599,25 @@ void cloud_credentials_readdress(struct cloud *cloud)
         readdress(cloud, &credential_files[i]);
 }
 
+/* Does the file ask for plain HTTP where HTTPS is the rule, or for a certificate that is no longer served? */
+WAITS static bool has_former_scheme(struct cloud *cloud, const struct credential_file *file)
+{
+    const char *url = read_value(cloud, file->name, file->url_start);
+
+    if (!url)
+        return false;
+    if (slice_starts(slice_str(url), SLICE("http:")))
+        return strcmp(cloud_scheme(cloud), "https") == 0;
+    if (!is_dev_without_certificate(cloud->plan))
+        return false;
+    const char *line = trust_line_of(cloud, file, ""), *text = read_text(cloud, file->name);
+    return line && text && strstr(text, line);
+}
+
 void cloud_credentials_secure(struct cloud *cloud)
 {
-    if (strcmp(cloud_scheme(cloud), "https") != 0)
-        return;
     for (const struct credential_file *file = credential_files; file < credential_files + CREDENTIAL_FILES; file++) {
-        const char *url = read_value(cloud, file->name, file->url_start);
-
-        if (url && slice_starts(slice_str(url), SLICE("http:")))
+        if (has_former_scheme(cloud, file))
             readdress(cloud, file);
         else
             retrust(cloud, file);

@@ -17,8 +17,8 @@ WAITS int cloud_https_follow(struct cloud *cloud);
 /* Of the URLs that clients are given: "https" or "http". */
 const char *cloud_scheme(const struct cloud *cloud);
 
-/* cloud_credentials.c: moves the credential files to HTTPS where that has become the rule, and lets them name the CA
- * only where it has signed. */
+/* cloud_credentials.c: moves the credential files to HTTPS where that has become the rule, and back where the CA's
+ * certificate has gone. They name the CA only where it has signed. */
 WAITS void cloud_credentials_secure(struct cloud *cloud);
 
 /* dev_certificate.c: issues DATA/tls/public.pem, and first the CA if there is none. */

@@ -70,6 +70,17 @@ def files_have_https(node):
                for text, line in zip(texts.values(), lines))
 
 
+def files_name_no_ca(node):
+    lines = ('openrc', 'export OS_CACERT'), ('clouds.yaml', '    cacert'), ('s3.env', 'export AWS_CA')
+    return all('\n' + line not in Path(node.data, name).read_text() for name, line in lines)
+
+
+def restart(dev, *options):
+    dev.process.stop()
+    dev.process.args = ['dev', '--data', dev.data, '--port-base', str(dev.base), '--no-compute', *options]
+    dev.start()
+
+
 def warns(node):
     return any('plain HTTP' in finding['cause'] for finding in findings(node))
 
@@ -131,13 +142,10 @@ def test_default(stack):
         until('it is issued', lambda: covers('s3.example.com') and covers('photos.s3.example.com'), 30)
         check(not covers('example.com'))
     with report.test("an own certificate takes the cluster's CA out of the credential files"):
-        openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=own',
-                '-keyout', 'own-key.pem', '-out', 'own.pem', cwd=top)
         node.process.stop()
         configure(node, f'tls-cert = {top}/own.pem', f'tls-key = {top}/own-key.pem')
         node.process.start()
-        for name, line in ('openrc', 'export OS_CACERT'), ('clouds.yaml', '    cacert'), ('s3.env', 'export AWS_CA'):
-            check('\n' + line not in Path(node.data, name).read_text(), name)
+        check(files_name_no_ca(node))
         on(node, 'cluster', 'plain-http', 'keep')
         check(is_refused(call(node, KEYSTONE, False, '/v3')))
 
@@ -184,13 +192,38 @@ def test_end(stack):
         check(log_in(first, False)[1] == {'http'})
 
 
-def test_dev():
+def test_dev(stack):
+    dev = stack.enter_context(Cloud('--listen', '0.0.0.0', '--no-compute', '--drives', '1'))
     with report.test('dev beyond loopback has HTTPS, and plain HTTP only for the loopback'):
-        with Cloud('--listen', '0.0.0.0', '--no-compute', '--drives', '1') as dev:
-            check(is_refused(call(dev, OBJECTS, False, '/')) and files_have_https(dev) and not warns(dev))
-            for host in HERE, OTHER, 'localhost':
-                check(log_in(dev, True, host=host)[1] == {'https'})
-            check(log_in(dev, False, host='127.0.0.1')[1] == {'http'})
+        check(is_refused(call(dev, OBJECTS, False, '/')) and files_have_https(dev) and not warns(dev))
+        for host in HERE, OTHER, 'localhost':
+            check(log_in(dev, True, host=host)[1] == {'https'})
+        check(log_in(dev, False, host='127.0.0.1')[1] == {'http'})
+    with report.test("an own certificate takes dev's CA out of the credential files, until it goes"):
+        restart(dev, '--listen', HERE, '--tls-cert', top + '/own.pem', '--tls-key', top + '/own-key.pem')
+        check(files_name_no_ca(dev))
+        restart(dev, '--listen', '0.0.0.0')
+        check(files_have_https(dev))
+    with report.test('the files follow dev back to the loopback, and out again'):
+        restart(dev)
+        check(sourced(dev.data + '/openrc', 'OS_AUTH_URL') == [f'http://127.0.0.1:{dev.base}/v3'])
+        check(files_name_no_ca(dev))
+        restart(dev, '--listen', HERE)
+        check(files_have_https(dev))
+    with report.test("the files of a dev that became a cluster carry the cluster's CA"):
+        dev.process.stop()
+        node = Machine(top, 'grown')
+        node.data, node.base, node.drives = dev.data, dev.base, []
+        node.init('--etcd', 'none', '--listen', HERE)
+        stack.callback(node.process.stop)
+        node.process.start()
+        for name, variable in ('openrc', 'OS_CACERT'), ('s3.env', 'AWS_CA_BUNDLE'):
+            trusted, = sourced(f'{node.data}/{name}', variable, home=tempfile.mkdtemp(dir=top))
+            check(Path(trusted).read_text() == Path(node.data, 'tls/ca.pem').read_text(), name)
+        check(log_in(node, True)[1] == {'https'})
+
+
+def test_upgraded():
     with report.test('a cloud of 0.5 keeps its clients, and health warns until HTTP is ended'):
         old = Cloud('--listen', HERE, '--no-compute')
         with tarfile.open(TOP + '/tests/compat/8b7ba77e.tar.xz') as archive:
@@ -212,8 +245,10 @@ for address in HERE, OTHER:
     run(*f'ip addr add {address}/24 dev uplink'.split())
 with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top:
     top = os.path.realpath(top)
-    for test in test_default, test_end:
+    openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=own',
+            '-keyout', 'own-key.pem', '-out', 'own.pem', cwd=top)
+    for test in test_default, test_end, test_dev:
         with contextlib.ExitStack() as nodes:
             test(nodes)
-    test_dev()
+    test_upgraded()
 report.exit()
