@@ -14,7 +14,7 @@
 #include "cmd/node/cloud_relay.h"
 #include "control/barrier.h"
 
-enum { LOOK_MS = 50, HOST_TEXT_MAX = 256, RECHECK_MS = 1000 };
+enum { LOOK_MS = 50, HOST_TEXT_MAX = 256, RECHECK_MS = 1000, CATCH_UP_MS = 10000 };
 
 static int load_tls(struct cloud *cloud, struct nbd_options *options, struct error *err)
 {
@@ -129,13 +129,22 @@ static bool is_current(const struct cloud *cloud)
     return !cloud->barrier || readiness_current(cloud);
 }
 
-/* A name may just have been made or ended through another proxy. Without the control store, what is known here counts. */
-WAITS static void catch_up(struct cloud *cloud)
+/* A name may just have been made or ended through another proxy. What is known here counts only while the control store is
+ * down for all proxies: else an ended name could take the volume from its next attachment. */
+WAITS static int catch_up(struct cloud *cloud, struct error *err)
 {
-    int64_t now = env_now(cloud->env);
+    const struct readiness *r = cloud->readiness;
+    int64_t                 since = env_now(cloud->env), deadline = since + CATCH_UP_MS * NS_PER_MS;
+    int                     rc = -ETIMEDOUT;
 
-    if (cloud->barrier && is_current(cloud))
-        (void)barrier_wait(cloud->barrier, now, now + BARRIER_PATIENCE_MS * NS_PER_MS);
+    if (!cloud->barrier)
+        return 0;
+    while (rc == -ETIMEDOUT && !r->behind && env_now(cloud->env) < deadline) {
+        if (r->outage > barrier_passed(cloud->barrier))
+            return 0;
+        rc = barrier_wait(cloud->barrier, since, env_now(cloud->env) + BARRIER_PATIENCE_MS * NS_PER_MS);
+    }
+    return rc ? error_set(err, -EAGAIN, "this proxy does not reach the control store; use another") : 0;
 }
 
 WAITS static int find(void *ctx, const struct nbd_client *client, struct slice name, struct nbd_export *ret, struct error *err)
@@ -146,9 +155,9 @@ WAITS static int find(void *ctx, const struct nbd_client *client, struct slice n
 
     if (client->way == NBD_BY_HOST || client->guest || (client->way == NBD_BY_SOCKET && !conn_is_own(client->conn)))
         return find_for_guest(cloud, client, id, ret, err);
-    if (client->way == NBD_BY_TCP && cloud_nbd_credentials(cloud))
-        catch_up(cloud);
-    int rc = check_name(cloud, client, name, &read_only, err);
+    int rc = client->way == NBD_BY_TCP && !client->resumed && cloud_nbd_credentials(cloud) ? catch_up(cloud, err) : 0;
+    if (rc == 0)
+        rc = check_name(cloud, client, name, &read_only, err);
     if (rc == 0)
         rc = find_disk(cloud, id, ret, err);
     if (rc)

@@ -3,14 +3,17 @@
 without the control store."""
 import signal
 import time
+import types
 from typing import Callable
 
 import boto3
 import botocore.client
 import botocore.exceptions
 
+from testkit.cinder import Api
 from testkit.cloud import Report, check, until
-from testkit.hosts import BASE, enclose
+from testkit.hosts import BASE, address, enclose
+from testkit.nbd_client import Disk
 from testkit.one_cloud import KEYSTONE, OBJECTS, call, is_ready, isolated, signal_store, without_store
 from testkit.rack import RackMachine, Rack
 
@@ -121,11 +124,48 @@ def second_faults(rack: Rack, kept: Credentials) -> None:
                 signal_store(rack, then)
 
 
+def nbd_names(rack: Rack, kept: Credentials) -> None:
+    a, _, c = rack.machines
+    api = Api(types.SimpleNamespace(public_address=a.address, base=BASE))
+    path = '/volumes/' + api.volume()['id']
+
+    def connect(host: str) -> str:
+        answer = api.action(path, 'os-initialize_connection', {'connector': {'host': host}}, 200)
+        return answer['connection_info']['data']['name']
+
+    def opens(name: str) -> bool:
+        try:
+            with Disk(BASE + 9, name, c.address):
+                return True
+        except EOFError:
+            return False
+
+    ended, name = connect('old'), connect('new')
+    with report.test('a proxy that has lost the store takes no NBD name that ended meanwhile'):
+        check(opens(ended))
+        with without_store(c):
+            api.action(path, 'os-terminate_connection', {'connector': {'host': 'old'}})
+            check(not opens(ended))
+            until('it is unready', lambda: not is_ready(c))
+            check(not opens(ended))
+        settle(rack, kept)
+        check(opens(name) and not opens(ended))
+    with report.test('NBD names work from the first moment of an outage of the store'):
+        signal_store(rack, signal.SIGSTOP)
+        try:
+            check(opens(name) and not opens(ended))
+        finally:
+            signal_store(rack, signal.SIGCONT)
+        settle(rack, kept)
+
+
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', logs='revocation') as rack:
+    settings = [{'nbd-listen': address(node)} for node in (1, 2, 3)]
+    with Rack(drives=1, policies='replicated-3', settings=settings, logs='revocation') as rack:
         kept = Credentials(rack.machines[0])
         settle(rack, kept)
+        nbd_names(rack, kept)
         stalls(rack, kept)
         second_faults(rack, kept)
         if report.failed:
