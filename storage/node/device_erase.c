@@ -10,7 +10,7 @@ enum {
     PASSES_MAX = 8 /* Over a folder. A compaction of the index that was under way may still add files. */
 };
 
-/* The names of a drive's files, in which '#' stands for a number. */
+/* The names of a drive's files, in which '#' stands for a number, and '%' for a hexadecimal one. */
 static const struct folder {
     const char *name, *files;
 } folders[] = {
@@ -19,13 +19,23 @@ static const struct folder {
     {"volumes", "#.vol"},
     {"index", "#.sst #.blob #.log #.parity #.dbtmp parity.new write-test CURRENT IDENTITY LOCK LOG LOG.old.# "
               "MANIFEST-# OPTIONS-# OPTIONS-#.dbtmp"},
+    {"control-backups", "%-#T#Z-% %-#T#Z-%.part"},
     {".", "ballast control-copy control-copy.new device.id.new"},
 };
+
+static size_t match_symbol(char symbol, const char *name)
+{
+    if (symbol == '#')
+        return strspn(name, "0123456789");
+    if (symbol == '%')
+        return strspn(name, "0123456789abcdef");
+    return *name == symbol;
+}
 
 static bool fits(struct slice pattern, const char *name)
 {
     for (size_t i = 0; i < pattern.size; i++) {
-        size_t matched = pattern.data[i] == '#' ? strspn(name, "0123456789") : *name == (char)pattern.data[i];
+        size_t matched = match_symbol((char)pattern.data[i], name);
 
         if (matched == 0)
             return false;

@@ -55,6 +55,9 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.Ex
     with report.test('a drained drive is erased, and its data is still served', essential=True):
         drive, path = next((i, d) for i, d in enumerate(node.drives) if any('/disks/' in f for f in marked(d)))
         os.link(path + '/disks/journal-000000', top + '/same-blocks')
+        check(command('cluster', 'backups', '--now').returncode == 0)
+        backup = next(Path(path, 'control-backups').glob('*[0-9a-f]'))
+        Path(f'{backup}.part').write_bytes(MARK)
         check('is in the rings' in remove(drive, 1) and marked(path))
         check(command('ring', 'remove', str(drive)).returncode == 0 and command('ring', 'apply').returncode == 0)
 
