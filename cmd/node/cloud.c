@@ -460,13 +460,24 @@ WAITS static int open_caches(struct cloud *cloud, struct error *err)
     return rc ? rc : cloud_events_open(cloud, err);
 }
 
+/* The credential files would else go on naming that address, which may be the real cloud's. */
+WAITS static int drop_address_of_rehearsal(struct cloud *cloud, struct error *err)
+{
+    bool had = cloud->address->ip[0] != '\0';
+    int  rc = rehearsal_drop_public_address(cloud, err);
+
+    if (rc == 0 && had && !cloud->address->ip[0])
+        cloud_credentials_readdress(cloud);
+    return rc;
+}
+
 WAITS static int serve(struct cloud *cloud, struct error *err)
 {
     int rc;
 
     if ((rc = cloud_https_start(cloud, err)) != 0 || (rc = disaster_hold(cloud, err)) != 0)
         return rc;
-    if ((rc = rehearsal_drop_public_address(cloud, err)) != 0 || (rc = cloud_machine_start(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
+    if ((rc = drop_address_of_rehearsal(cloud, err)) != 0 || (rc = cloud_machine_start(cloud, err)) != 0 || (rc = start_proxy(cloud, err)) != 0)
         return rc;
     if (cloud->plan->compute && !cloud->plan->proxy && (rc = cloud_hypervisor_start(cloud, err)) != 0)
         return rc;

@@ -99,6 +99,8 @@ def everything(site):
     with report.test('it has no public address and no alerts, and gets none'):
         check(not reachable(PUBLIC_ADDRESS))
         check(json.loads(run(one, 'cluster', 'status', '--json'))['public_address'] is None)
+        for name in 'openrc', 'clouds.yaml', 's3.env':
+            check(f'://{one.ip}:' in Path(one.data, name).read_text(), name)
         for words in (('cluster', 'set-address', PUBLIC_ADDRESS),
                       ('alerts', 'add', 'team', '--webhook', 'http://10.9.0.254:9/')):
             done = ringstack(one, *words)
