@@ -137,7 +137,8 @@ int cluster_call_removal(struct client *c, const char *path, json_t *request)
     json_array_foreach (json_object_get(report, "drives"), i, drive) {
         printf("drive %lld at %s is removed ", (long long)number_of(drive, "id"), string_of(drive, "path"));
         if (flag_of(drive, "erased"))
-            puts("and erased");
+            puts("and erased: its files are overwritten; data that the drain had moved away can remain in free blocks, "
+                 "so wipe the whole disk before it leaves your hands");
         else
             printf("but NOT erased: %s; wipe it before it leaves your hands\n", string_of(drive, "why"));
     }
