@@ -12,6 +12,7 @@ for name in 'scenario', 'scenario_seeds':
         program = f'build/san-address-undefined/tests/tools/sim/{name}_test'
         subprocess.run(['make', '-j2', 'SAN=address,undefined', program], cwd=TOP, check=True,
                        env={key: value for key, value in os.environ.items() if key not in outer_make})
-        done = subprocess.run([program], cwd=TOP, capture_output=True, text=True)
-        check(done.returncode == 0 and 'PASSED' in done.stderr, done.stdout[-2000:] + done.stderr[-4000:])
+        done = subprocess.run([program], cwd=TOP, capture_output=True, text=True,
+                              env=dict(os.environ, CMOCKA_MESSAGE_OUTPUT='TAP'))
+        check(done.returncode == 0 and '\nok 1 ' in done.stdout, done.stdout[-2000:] + done.stderr[-4000:])
 report.exit()
