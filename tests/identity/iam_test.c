@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/log.h"
-#include "identity/holder.h"
 #include "identity/maker.h"
 #include "identity/private.h"
 #include "tests/lib/keystone.h"

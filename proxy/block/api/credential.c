@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/hex.h"
-#include "identity/holder.h"
+#include "identity/maker.h"
 #include "proxy/block/api/attachment.h"
 
 enum {
