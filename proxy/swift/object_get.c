@@ -118,11 +118,13 @@ static void reply_stored_headers(struct call *c, const struct source *s, int sta
             continue;
         if (download && slice_equal(name, SLICE("content-disposition")))
             disposition = value;
-        else if (!(download && (slice_is(name, "expires") || slice_is(name, "cache-control"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
+        else if (!(c->temp && (slice_is(name, "expires") || slice_is(name, "cache-control"))) && !slice_equal(name, SLICE("x-symlink-target-slo-etag")))
             reply_header_title(c->rq, name, value);
     }
     if (download)
         tempurl_headers(c, c->object, disposition);
+    if (c->temp)   /* Else a browser serves its copy after the link or the file is gone. A 304 would renew that copy. */
+        http_reply_header(c->rq, "Cache-Control", SLICE("no-store"));
 }
 
 /* Where else the same can be read: at the target of a symlink, or under its version ID. */

@@ -262,6 +262,4 @@ void tempurl_headers(struct call *c, struct slice object, struct slice stored)
     }
     http_date(c->temp->expires_s, date);
     http_reply_header(c->rq, "Expires", slice_str(date));
-    /* Else a browser serves its copy until then, also after the link or the file is gone. */
-    http_reply_header(c->rq, "Cache-Control", SLICE("no-store"));
 }

@@ -349,6 +349,10 @@ def test_revocation():
     check(fetch(presign(bob.s3, 'revoked', ResponseCacheControl='max-age=9'))[1]['cache-control'] == 'max-age=9')
     bob.s3.put_object(Bucket='revoked', Key='o', CacheControl='max-age=999')
     check(grants['share link']()[1]['cache-control'] == 'no-store')
+    link = bob.swift.path + temp_url(bob.swift, 'GET', '/revoked/o', 'k')
+    for condition, status in ({'If-None-Match': '*'}, 304), ({'If-Match': 'other'}, 412):
+        answer = fetch(link, headers=condition)
+        check((answer[0], answer[1]['cache-control']) == (status, 'no-store'))
     form = bob.s3.generate_presigned_post('revoked', 'posted')
     grants['form'] = lambda: post_form(form['url'], form['fields'])
     bob.swift(400, 'POST', '/revoked', {'X-Container-Revoke-Links': 'no'})
