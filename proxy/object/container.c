@@ -299,10 +299,20 @@ WAITS static int create_rows(struct object_service *s, struct creation *n, const
     return entry_update(s, pb_slice(n->config.account), pb_slice(n->config.name), &edit, deadline, err);
 }
 
+/* A link's date has whole seconds. It tells two containers of one name apart only if they share no second. */
+WAITS static int await_next_second(struct object_service *s, uint64_t deleted_s)
+{
+    int64_t wall = env_wall(s->options.env);
+
+    if (deleted_s == 0 || (uint64_t)(wall / NS_PER_S) > deleted_s)
+        return 0;
+    return task_sleep(NS_PER_S - wall % NS_PER_S + NS_PER_MS);   /* Once: the deleter's clock may be far ahead. */
+}
+
 static int end_earlier_links(Rs__ContainerConfig *config, uint64_t deleted_s, struct arena *arena, struct error *err)
 {
     uint64_t           created_s = config->created_us / 1000000;
-    const char        *text = arena_printf(arena, "%ju", (uintmax_t)(deleted_s < created_s ? deleted_s : created_s));
+    const char        *text = arena_printf(arena, "%ju", (uintmax_t)(deleted_s < created_s ? deleted_s + 1 : created_s));
     struct meta_change document = { LINKS_AFTER_DOCUMENT, slice_str(text) };
 
     if (!text)
@@ -316,8 +326,10 @@ WAITS static int create_new(struct object_service *s, struct slice account, stru
 {
     struct creation n = { .entry = RS__CONTAINER_ENTRY__INIT, .config = RS__CONTAINER_CONFIG__INIT };
     struct arena    arena;
-    int             rc;
+    int             rc = await_next_second(s, deleted_s);
 
+    if (rc)
+        return error_set(err, rc, "%s", error_text(rc));
     arena_init(&arena, CONTAINER_ARENA_MAX);
     env_random(s->options.env, n.id, sizeof n.id);
     n.entry.id = pb_data(slice_of(n.id, sizeof n.id));

@@ -8,6 +8,6 @@
 #include "base/slice.h"
 
 #define LINKS_REVOKED_DOCUMENT SLICE("links-revoked")
-#define LINKS_AFTER_DOCUMENT SLICE("links-after") /* When the previous bucket of this name was deleted. */
+#define LINKS_AFTER_DOCUMENT SLICE("links-after") /* The second after the previous bucket's deletion. */
 
 #endif

@@ -326,11 +326,14 @@ def test_new_bucket():
                   'share link': bob.share(name), 'presigned URL': lambda: fetch(link)}
         fails('BucketNotEmpty', bob.s3.delete_bucket, Bucket=name)
         check(working(grants) == set(grants) and bob.listed_key(name)['Status'] == 'Active')
-        await_next_second()
+        await_next_second()   # So that the signing, the deletion and the creation begin in one second.
+        link, form = presign(bob.s3, name), bob.s3.generate_presigned_post(name, 'posted')
+        grants['form'] = lambda: post_form(form['url'], form['fields'])
         delete(name)
         bob.make_bucket(name)
+        check(fetch(presign(bob.s3, name))[0] == 200)
         check(working(grants) == set() and bob.listed_key(name)['SuspendedBy'] == 'bucket')
-        check(fetch(presign(bob.s3, name))[0] == 200 and opens(reader(name, *bob.make_key(name))))
+        check(opens(reader(name, *bob.make_key(name))))
         bob.iam.update_access_key(UserName=name, AccessKeyId=keys[0], Status='Active')
         check(opens(grants['key']))
 
