@@ -556,13 +556,17 @@ static bool is_dev_without_certificate(const struct cloud_plan *plan)
     return plan->cluster_id == 0 && !plan->tls_cert;
 }
 
+#define UNUSED_CA_COMMENT "# Unused, since this URL has no certificate of this CA: "
+#define UNUSED_CA_COMMENT_0_5 "# Not for public-url: "
+
 /* The line that names the cloud's CA is a comment while a client would fail with it. */
 WAITS static void retrust(struct cloud *cloud, const struct credential_file *file)
 {
     const struct cloud_plan *plan = cloud->plan;
     const char              *url = read_value(cloud, file->name, file->url_start);
-    const char              *on = trust_line_of(cloud, file, ""), *off = trust_line_of(cloud, file, "# Not for public-url: ");
+    const char              *on = trust_line_of(cloud, file, ""), *off = trust_line_of(cloud, file, UNUSED_CA_COMMENT);
 
+    replace_text(cloud, file->name, trust_line_of(cloud, file, UNUSED_CA_COMMENT_0_5), off);
     if (is_dev_without_certificate(plan)) {
         replace_text(cloud, file->name, on, off);
         return;

@@ -201,7 +201,9 @@ def test_dev(stack):
         check(log_in(dev, False, host='127.0.0.1')[1] == {'http'})
     with report.test("an own certificate takes dev's CA out of the credential files, until it goes"):
         restart(dev, '--listen', HERE, '--tls-cert', top + '/own.pem', '--tls-key', top + '/own-key.pem')
-        check(files_name_no_ca(dev))
+        openrc, comment = Path(dev.data, 'openrc'), '# Unused, since this URL has no certificate of this CA: '
+        check(files_name_no_ca(dev) and comment + 'export OS_CACERT' in openrc.read_text())
+        openrc.write_text(openrc.read_text().replace(comment, '# Not for public-url: '))   # As release 0.5 wrote.
         restart(dev, '--listen', '0.0.0.0')
         check(files_have_https(dev))
     with report.test('the files follow dev back to the loopback, and out again'):
