@@ -4,9 +4,8 @@
 
 #include "admin/call.h"
 #include "base/http/http.h"
+#include "cluster/members/certificates.h"
 
-/* In a proxy's data directory: the key and the chain. */
-#define ACME_FILE "acme.pem"
 #define ACME_CHALLENGE_PATH "/.well-known/acme-challenge/"
 
 enum { ACME_ORDER_S_MAX = 30 * 60 }; /* Some DNS providers take many minutes to publish a record. */

@@ -8,6 +8,8 @@
 
 /* Has a name of base/http/plain.h: docs/formats/members.md. */
 #define PLAIN_HTTP_KEY "cluster/plain-http"
+/* In a proxy's data directory: the key and the chain from ACME. */
+#define ACME_FILE "acme.pem"
 
 enum {
     PUBLIC_NAMES_MAX = 5120

@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/attention.h"
 #include "base/log_event.h"
 #include "base/record.h"
 #include "cluster/members/certificates.h"
@@ -344,6 +345,56 @@ int certificates_public(struct cloud *cloud, bool needed, struct error *err)
     return 0;
 }
 
+/* --- An operator's certificate for the public APIs. --- */
+
+/* The host that the catalog gives clients of this service to verify. False: there is none. */
+static bool find_verified_host(const struct cloud *cloud, unsigned rank, char host[CLOUD_URL_MAX])
+{
+    const char *url = cloud_public_url(cloud->plan, rank);
+
+    if (!url)
+        return service_ports[rank].public_url && snprintf(host, CLOUD_URL_MAX, "%s", cloud->address->ip) > 0;
+    /* A reverse proxy shows clients its own certificate. */
+    if (cloud->plan->proxies.count || !slice_starts(slice_str(url), SLICE("https://")))
+        return false;
+    const char *start = url + strlen("https://");
+    bool bracketed = start[0] == '[';
+    start += bracketed;
+    snprintf(host, CLOUD_URL_MAX, "%.*s", (int)strcspn(start, bracketed ? "]" : ":"), start);
+    return true;
+}
+
+/* A file that cannot be read is not served, and has a finding of its own. */
+static bool is_uncovered(const struct cloud_plan *plan, const char *host)
+{
+    char acme[ENV_PATH_MAX];
+    struct ca_facts facts;
+
+    (void)ca_file_facts(plan->tls_cert, host, &facts); /* It also fails for a subject that no node may have. */
+    if (!facts.expires_s || facts.covers)
+        return false;
+    snprintf(acme, sizeof acme, "%s/" ACME_FILE, plan->data);
+    (void)ca_file_facts(acme, host, &facts);
+    return !facts.covers;
+}
+
+static void check_public_hosts(const struct cloud *cloud)
+{
+    char host[CLOUD_URL_MAX], checked[CLOUD_URL_MAX] = "";
+    struct error err = {0};
+    int rc = 0;
+
+    for (unsigned rank = 0; rank < RANKS && rc == 0; rank++) {
+        if (!find_verified_host(cloud, rank, host) || strcmp(host, checked) == 0)
+            continue;
+        if (is_uncovered(cloud->plan, host))
+            rc = error_set(&err, -E_CONFLICT, "tls-cert does not cover %.150s, the %s", host,
+                           cloud_public_url(cloud->plan, rank) ? "host of public-url" : "public address");
+        memcpy(checked, host, sizeof checked);
+    }
+    attention_note(ATTENTION_TLS_NAME, "", rc, err.text);
+}
+
 /* --- The task. --- */
 
 WAITS static int revive_if_void(struct cloud *cloud, struct error *err)
@@ -392,6 +443,8 @@ WAITS static int follow(void *arg)
     if (rc && rc != own->logged && rc != -EAGAIN && rc != -ECANCELED && cloud->members->known)
         log_warn("certificate.not_renewed", "code=%s why=\"%s\"", error_name(rc), err.text);
     own->logged = rc;
+    if (cloud->plan->proxy && cloud->plan->tls_cert && !own->public_ca)
+        check_public_hosts(cloud);
     if (looks % EXPIRY_LOOKS == 0)
         cluster_note_expiry(cloud);
     return rc;

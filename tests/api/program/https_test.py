@@ -20,7 +20,7 @@ from testkit.lab import on
 from testkit.members import Machine, start, wait
 from testkit.members import run as cluster
 
-HERE, OTHER = '10.66.0.2', '10.66.0.3'
+HERE, OTHER, PUBLIC = '10.66.0.2', '10.66.0.3', '10.66.0.9'
 KEYSTONE, OBJECTS, METADATA, CONSOLES, DASHBOARD, METRICS = 0, 1, 8, 10, 11, 12
 PUBLIC_RANKS = *range(METADATA + 1), CONSOLES, DASHBOARD
 
@@ -148,6 +148,26 @@ def test_default(stack):
         check(files_name_no_ca(node))
         on(node, 'cluster', 'plain-http', 'keep')
         check(is_refused(call(node, KEYSTONE, False, '/v3')))
+    with report.test('health names a public address or URL that a renewed certificate lacks'):
+        def renew(names):
+            openssl('req', '-x509', '-key', 'own-key.pem', '-subj', '/CN=own', '-addext', 'subjectAltName=' + names,
+                    '-out', 'renewed.pem', cwd=top)
+            os.rename(top + '/renewed.pem', top + '/own.pem')
+
+        def lose_and_regain(kind, host):
+            check(not any('does not cover' in finding['cause'] for finding in findings(node)))
+            renew('DNS:other.example.com')
+            with following(node, action_needed='replace tls-cert') as advice:
+                check('does not cover ' + host in advice.found['action_needed']['cause'])
+                renew(f'{kind}:{host}')
+        renew(f'IP:{PUBLIC}')
+        on(node, 'cluster', 'set-address', PUBLIC)
+        lose_and_regain('IP', PUBLIC)
+        node.process.stop()
+        renew('DNS:cloud.example.com')
+        configure(node, 'public-url = https://cloud.example.com')
+        node.process.start()
+        lose_and_regain('DNS', 'cloud.example.com')
 
 
 def test_end(stack):
