@@ -82,6 +82,33 @@ const char *drive_detect_blocking(const char *directory)
     return medium == MEDIUM_HDD ? "hdd" : "";
 }
 
+static bool is_encrypted(const char *directory, int layer)
+{
+    char path[PATH_MAX], kind[sizeof "CRYPT-"] = "";
+
+    if (layer > LAYERS_MAX || (size_t)snprintf(path, sizeof path, "%s/dm/uuid", directory) >= sizeof path)
+        return false;
+    FILE *file = fopen(path, "re");
+    bool found = file && fgets(kind, sizeof kind, file) && strcmp(kind, "CRYPT-") == 0;
+    if (file)
+        fclose(file);
+    snprintf(path, sizeof path, "%s/slaves", directory);
+    DIR *below = opendir(path);
+    if (!below)
+        return found;
+    for (const struct dirent *entry; !found && (entry = readdir(below));)
+        found = entry->d_name[0] != '.' &&
+                (size_t)snprintf(path, sizeof path, "%s/slaves/%s", directory, entry->d_name) < sizeof path &&
+                is_encrypted(path, layer + 1);
+    closedir(below);
+    return found;
+}
+
+bool drive_is_encrypted_blocking(const char *directory)
+{
+    return is_encrypted(directory, 0);
+}
+
 /* The block device of a mount, or 0. Files on Btrfs have a device number that belongs to none. */
 static dev_t mount_source(uint64_t mount)
 {

@@ -10,6 +10,8 @@
 WAITS const char *drive_detect(struct env *env, const char *path);
 /* The same of a block device, by its directory in sysfs. */
 const char *drive_detect_blocking(const char *directory);
+/* Is there dm-crypt at or below that block device? */
+bool drive_is_encrypted_blocking(const char *directory);
 /* The block device of the file system with this path; 0: it has none. Blocks. */
 dev_t drive_block_device(const char *path);
 

@@ -51,9 +51,10 @@ enum {
 struct etcd_access {
     struct control *
         store; /* The control store, if it is etcd and asked directly; or what gateway.c serves to this node. */
-    pid_t pid;                                            /* This node's member; 0: none. */
-    bool votes;                                           /* That member is no learner any more. */
-    uint64_t revoked_digest;                              /* Of the revocation list that was written last. */
+    pid_t pid;               /* This node's member; 0: none. */
+    bool votes;              /* That member is no learner any more. */
+    bool retired;            /* The node has left, so that member never starts again. */
+    uint64_t revoked_digest; /* Of the revocation list that was written last. */
     char recalled[ETCD_LIST_MAX], members[ETCD_LIST_MAX]; /* URLs: from the file, and from the records. */
     char gateways[GATEWAYS_TEXT_MAX];                     /* As last written. */
     struct periodic defragment;

@@ -115,19 +115,36 @@ int cluster_run_clear_errors(int argc, char **argv)
     return status >= 0 ? status : client_run(&c, "POST", "/cluster/clear-errors", json_pack("{s:I}", "device", id), NULL);
 }
 
+/* Prints the progress if it differs from '*shown', which sums it up. */
+static void print_erasing(const json_t *report, json_int_t *shown)
+{
+    const json_t *drive;
+    json_int_t    sum = 0;
+    size_t        i;
+
+    json_array_foreach (json_object_get(report, "drives"), i, drive)
+        sum += json_object_get(drive, "percent") ? number_of(drive, "percent") : 100;
+    if (*shown < 0)
+        puts("erasing; that goes on if you interrupt this command, and running it again shows the result");
+    json_array_foreach (json_object_get(report, "drives"), i, drive)
+        if (sum != *shown && json_object_get(drive, "percent"))
+            printf("drive %lld: %lld%% done\n", (long long)number_of(drive, "id"), (long long)number_of(drive, "percent"));
+    *shown = sum;
+    fflush(stdout);
+}
+
 int cluster_call_removal(struct client *c, const char *path, json_t *request)
 {
     const json_t *drive;
     json_t       *report = NULL;
     size_t        i;
-    int           rc, calls = 0;
+    json_int_t    shown = -1;
+    int           rc;
 
     while ((rc = client_call(c, "POST", path, json_incref(request), &report)) == 0 && flag_of(report, "erasing")) {
+        print_erasing(report, &shown);
         json_decref(report);
         report = NULL;
-        if (calls++ == 0)
-            puts("erasing; if you interrupt this command, run it again to see the result");
-        fflush(stdout);
     }
     json_decref(request);
     if (rc)
@@ -136,12 +153,19 @@ int cluster_call_removal(struct client *c, const char *path, json_t *request)
         puts("NOT erased: the running node's release erases no drives; wipe them before they leave your hands");
     json_array_foreach (json_object_get(report, "drives"), i, drive) {
         printf("drive %lld at %s is removed ", (long long)number_of(drive, "id"), string_of(drive, "path"));
-        if (flag_of(drive, "erased"))
-            puts("and erased: its files are overwritten; data that the drain had moved away can remain in free blocks, "
-                 "so wipe the whole disk before it leaves your hands");
+        if (json_object_get(drive, "free_space_kept"))
+            printf("and erased, but NOT its free space, where old data can remain: %s; wipe the disk before it leaves your hands\n",
+                   string_of(drive, "free_space_kept"));
+        else if (flag_of(drive, "erased"))
+            puts("and erased, with its free space");
         else
             printf("but NOT erased: %s; wipe it before it leaves your hands\n", string_of(drive, "why"));
     }
+    const json_t *secrets = json_object_get(report, "secrets");
+    if (flag_of(secrets, "erased"))
+        puts("this node's copy of the control store and of the cluster's keys is erased; credential files, logs and servers' files stay");
+    else if (secrets)
+        printf("the secrets in this node's data directory are NOT all erased: %s\n", string_of(secrets, "why"));
     json_decref(report);
     return 0;
 }

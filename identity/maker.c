@@ -127,5 +127,6 @@ int holder_resolve(struct identity *identity, struct slice text, const char *hom
         scope = TOKEN_SYSTEM;
     if (slice_starts(text, SLICE("d")))
         scope = TOKEN_DOMAIN;
-    return check_access(identity, user, scope, text.size ? slice_from(text, 1) : slice_str(home), goes_on, ret);
+    return check_access(identity, user, scope, text.size ? slice_from(text, 1) : slice_str(home), goes_on,
+                        ret);
 }

@@ -190,6 +190,6 @@ int cluster_remove_drive(struct cloud *cloud, const json_t *request, json_t **re
     int rc = report ? remove_drive(cloud, drive, report, err) : error_set(err, -ENOMEM, "no memory");
     if (rc == 0)
         *ret_answer = json_incref(report);
-    json_decref(report);
+    erase_report_end(cloud, report, rc);
     return rc;
 }

@@ -5,10 +5,14 @@
 
 #include <stdio.h>
 
+#include "admin/json_file.h"
 #include "base/record.h"
 #include "cluster/drives/erase.h"
+#include "cluster/members/certificates.h"
+#include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
 #include "proto/server.pb-c.h"
+#include "storage/node/device_erase.h"
 
 enum { SERVERS_PAGE = 64 };
 
@@ -133,21 +137,39 @@ int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct e
     return rc;
 }
 
-/* cluster_remove() refuses that one, and a refusal should erase nothing. */
-static bool is_only_control_node(const struct cloud *cloud)
+static bool has_other_control_node(const struct cloud *cloud)
 {
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const Rs__ClusterNode *record = cloud->plan->nodes[i].record;
 
         if (record && !record->left && record->id != cloud->plan->node_id && (record->roles & NODE_CONTROL))
-            return false;
+            return true;
     }
-    return cloud->plan->etcd_own && cloud->plan->control;
+    return false;
 }
 
-static bool is_erasing(const json_t *report)
+/* Of a node that has left: its copy of the control store, and the secrets that its revocation does not end.
+ * The credential files stay, since they may have the only copy of the admin's password. */
+WAITS static void erase_secrets(struct cloud *cloud, json_t *report)
 {
-    return json_is_true(json_object_get(report, "erasing"));
+    static const char *const secrets[][2] = {{"tls", "ca-key.pem"},  {"tls", "public-key.pem"}, {".", "etcd"},
+                                             {".", ACME_FILE},       {".", "acme.json"},        {".", "acme"},
+                                             {".", ALERT_COPY_FILE}, {".", "metadata.secret"}};
+    char folder[ENV_PATH_MAX];
+    struct error err = {0};
+
+    cloud->etcd->retired = true;
+    cluster_etcd_stop(cloud);
+    /* Without another control node, this may be the only key of the CA. */
+    for (size_t i = has_other_control_node(cloud) ? 0 : 1; i < sizeof secrets / sizeof secrets[0]; i++) {
+        snprintf(folder, sizeof folder, "%s/%s", cloud->plan->data, secrets[i][0]);
+        (void)device_erase_tree(cloud->env, folder, secrets[i][1], &err);
+    }
+    if (!err.text[0] && certificates_can_issue(cloud->plan))
+        error_set(&err, -E_CONFLICT, "no other node has the key of the cluster's CA, tls/ca-key.pem");
+    json_object_set_new(
+        report, "secrets",
+        json_pack("{s:b, s:s*}", "erased", !err.text[0], "why", err.text[0] ? err.text : NULL));
 }
 
 /* The drives go first: a node that has left cannot start again to finish an erasure. */
@@ -157,9 +179,10 @@ WAITS static int remove_with_drives(struct cloud *cloud, uint32_t node, bool for
     bool own = node == cloud->plan->node_id;
     int rc = cluster_check_removal(cloud, node, err);
 
-    if (rc == 0 && own && is_only_control_node(cloud))
+    /* cluster_remove() refuses that one, and a refusal should erase nothing. */
+    if (rc == 0 && own && cloud->plan->etcd_own && cloud->plan->control && !has_other_control_node(cloud))
         return error_set(err, -E_CONFLICT, "this is the only control node");
-    for (uint32_t id = 0; id < RING_NONE && rc == 0 && !is_erasing(report); id++) {
+    for (uint32_t id = 0; id < RING_NONE && rc == 0; id++) {
         const Rs__ClusterDevice *drive = cloud->members->drive[id];
 
         if (!drive || drive->node != node ||
@@ -172,7 +195,12 @@ WAITS static int remove_with_drives(struct cloud *cloud, uint32_t node, bool for
         if (rc == -E_DEVICE && force)
             rc = 0;
     }
-    return rc || is_erasing(report) ? rc : cluster_remove(cloud, node, err);
+    if (rc || erase_report_goes_on(report))
+        return rc;
+    rc = cluster_remove(cloud, node, err);
+    if (rc == 0 && own)
+        erase_secrets(cloud, report);
+    return rc;
 }
 
 int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -192,6 +220,6 @@ int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answ
                 : error_set(err, -ENOMEM, "no memory");
     if (rc == 0)
         *ret_answer = json_incref(report);
-    json_decref(report);
+    erase_report_end(cloud, report, rc);
     return rc;
 }

@@ -8,7 +8,8 @@
  * which nothing overrides. */
 WAITS int departure_check(struct cloud *cloud, uint32_t node, uint32_t roles, struct error *err);
 /* POST /cluster/remove {"node": N}, without it the one that is asked: cluster_remove(), after that check unless the request has "force".
- * Answers with the report of cluster/drives/erase.h. While that says "erasing", the node is still a member. */
+ * Answers with the report of cluster/drives/erase.h. While that says "erasing", the node is still a member.
+ * A node that has left erases its secrets, and adds "secrets": {"erased", "why"}. */
 WAITS int departure_call(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err);
 
 #endif

@@ -22,10 +22,11 @@ static const struct action {
     [ATTENTION_TLS_FILES] = {"tls_files", "cannot load the new certificate ", ", and serves the previous one",
                              "put a matching certificate and key in place; the next connection loads them",
                              MINUTE_S, 0},
-    [ATTENTION_TLS_NAME] = {"tls_name", "serves a certificate that its clients refuse", "",
-                            "replace tls-cert with one that covers it, or correct public-url; behind a reverse "
-                            "proxy that has its own certificate, set trusted-proxy",
-                            0, 0},
+    [ATTENTION_TLS_NAME] =
+        {"tls_name", "serves a certificate that its clients refuse", "",
+         "replace tls-cert with one that covers it, or correct public-url; behind a reverse "
+         "proxy that has its own certificate, set trusted-proxy",
+         0, 0},
     [ATTENTION_PLAIN_HTTP] =
         {"plain_http", "takes passwords, tokens and data over plain HTTP", "",
          "move the clients that 'ringstack cluster plain-http' lists to HTTPS, then run "

@@ -6,14 +6,7 @@
 #include "cluster/cloud_private.h"
 #include "cluster/drives/stop.h"
 
-/* See erase.c. */
-struct erasure {
-    bool running;
-    bool untold; /* No caller has had the result yet. */
-    uint16_t drive;
-    int rc;
-    struct error failure;
-};
+struct erasure; /* See erase.c. */
 
 /* See healing.h and recover.h. */
 struct healing {
@@ -29,7 +22,7 @@ struct healing {
     struct stop_inquiry stop_inquiry;
     int64_t stop_inquiry_ms;
 
-    struct erasure erasure;
+    struct erasure *erasures; /* A list in the cloud's memory, with one for each drive that was asked for. */
 };
 
 /* What this node has told of an object ring that moves. */

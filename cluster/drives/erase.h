@@ -9,8 +9,12 @@
 
 #include "cluster/cluster.h"
 
-/* The report of a removal: {"drives": [{"id", "path", "erased", "why"}], "erasing": false}. NULL: no memory. */
+/* The report of a removal: {"drives": [{"id", "path", "erased", "why", "percent", "free_space_kept"}], "erasing": false}.
+ * NULL: no memory. */
 json_t *erase_report_new(void);
+bool erase_report_goes_on(const json_t *report);
+/* Drops the report of a call that ends with 'rc'. Once a failed erasure was told for good, the next call tries it again. */
+void erase_report_end(struct cloud *cloud, json_t *report, int rc);
 void erase_report_kept(json_t *report, uint32_t id, const char *path, const char *why);
 
 /* Removes a drive of this node, which no ring uses, and adds it to the report. If that then says "erasing", the erasure

@@ -370,7 +370,8 @@ static bool is_uncovered(const struct cloud_plan *plan, const char *host)
     char acme[ENV_PATH_MAX];
     struct ca_facts facts;
 
-    (void)ca_file_facts(plan->tls_cert, host, &facts); /* It also fails for a subject that no node may have. */
+    (void)ca_file_facts(plan->tls_cert, host,
+                        &facts); /* It also fails for a subject that no node may have. */
     if (!facts.expires_s || facts.covers)
         return false;
     snprintf(acme, sizeof acme, "%s/" ACME_FILE, plan->data);

@@ -116,7 +116,7 @@ WAITS static void update_list(struct cloud *cloud)
         if (id != cloud->plan->node_id)
             list_node(l, access_record(cloud, id));
     uint64_t digest = l ? XXH3_64bits(l->serials, l->count * sizeof *l->serials) : 0;
-    if (l && digest != cloud->etcd->revoked_digest) {
+    if (l && !cloud->etcd->retired && digest != cloud->etcd->revoked_digest) {
         l->data = cloud->plan->data;
         if (env_work(cloud->env, WORK_IO, list_job, l) == 0 && l->rc == 0)
             cloud->etcd->revoked_digest = digest;
@@ -474,10 +474,10 @@ WAITS static int tend(void *arg)
     struct look      l = { .pid = cloud->etcd->pid };
     struct error     err = { 0 };
 
-    if (!has_seat(cloud->plan))
+    if (!has_seat(cloud->plan) || cloud->etcd->retired)
         return PERIODIC_END;
     snprintf(l.name, sizeof l.name, "--name=node%u", seat.node);
-    if (env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping)
+    if (env_work(cloud->env, WORK_IO, look, &l) != 0 || cloud->stopping || cloud->etcd->retired)
         return 0;
     if (!l.runs) {
         log_error("control.etcd_ended", "why=\"it is started again; its log is %s/etcd/log.1\"", seat.data);

@@ -7,6 +7,7 @@
 
 enum {
     STEP_BYTES = 1024 * 1024,
+    TREE_DEPTH_MAX = 8,
     PASSES_MAX = 8 /* Over a folder. A compaction of the index that was under way may still add files. */
 };
 
@@ -153,6 +154,36 @@ WAITS static int erase_folder(struct env *env, const char *directory, const stru
     if (!top)
         (void)env_unlink(env, path); /* It stays if it has other files, or is a mount point. */
     return 0;
+}
+
+/* 'name' NULL: all entries. */
+WAITS static int erase_entries(struct env *env, const char *folder, const char *name, int depth,
+                               struct error *err)
+{
+    struct env_entry *entries = NULL;
+    char path[ENV_PATH_MAX];
+    uint32_t count = 0;
+    int rc = depth > TREE_DEPTH_MAX ? -E_LIMIT : env_list(env, folder, &entries, &count);
+
+    if (rc)
+        return rc == -ENOENT ? 0 : error_set(err, rc, "%.150s: %s", folder, error_text(rc));
+    for (uint32_t i = 0; i < count && rc == 0; i++) {
+        if (name && strcmp(entries[i].name, name) != 0)
+            continue;
+        if (!entries[i].directory)
+            rc = erase_file(env, folder, &entries[i], err);
+        else if ((size_t)snprintf(path, sizeof path, "%s/%s", folder, entries[i].name) >= sizeof path)
+            rc = error_set(err, -ENAMETOOLONG, "a path in %.150s is too long", folder);
+        else if ((rc = erase_entries(env, path, NULL, depth + 1, err)) == 0)
+            (void)env_unlink(env, path); /* It stays if it is a mount point. */
+    }
+    free(entries);
+    return rc;
+}
+
+int device_erase_tree(struct env *env, const char *folder, const char *name, struct error *err)
+{
+    return erase_entries(env, folder, name, 0, err);
 }
 
 void device_retire(struct device *device)

@@ -11,5 +11,7 @@ WAITS void device_retire(struct device *device);
 WAITS int device_erase(struct env *env, const char *directory, struct error *err);
 /* Deletes device.id. Without other files, the directory can then become a new drive. */
 WAITS int device_erase_identity(struct env *env, const char *directory, struct error *err);
+/* Overwrites and deletes the entry 'name' of a folder, with all below it. It follows no link. 0 also if there is none. */
+WAITS int device_erase_tree(struct env *env, const char *folder, const char *name, struct error *err);
 
 #endif

@@ -82,8 +82,9 @@ static void records__keep_their_meaning(void **state)
     assert_string_equal(volume->connections[0]->client, "h");
     assert_string_equal(volume->connections[0]->attachment_id, "a");
     const Rs__ClusterDevice *drive =
-        RECORD_UNPACK(&arena, rs__cluster_device, SLICE("\050\001\110\001\120\001"));
+        RECORD_UNPACK(&arena, rs__cluster_device, SLICE("\050\001\110\001\120\001\132\001w"));
     assert_true(drive->left && drive->erase && drive->erased);
+    assert_string_equal(drive->free_space_kept, "w");
     arena_done(&arena);
 }
 

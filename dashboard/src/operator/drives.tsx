@@ -139,11 +139,15 @@ const failQuestion = (drive: Row): Question => ({
 })
 
 async function removeDrive(drive: Row): Promise<void> {
-    type Removal = { erasing?: boolean; drives?: { erased: boolean }[] } | undefined // A node of 0.5 tells neither.
+    type Removed = { erased: boolean; free_space_kept?: string }
+    type Removal = { erasing?: boolean; drives?: Removed[] } | undefined // A node of 0.5 tells neither.
     let removal: Removal
     do removal = await change<Removal>('/drives/remove', { device: drive.id })
     while (removal?.erasing)
-    if (!removal?.drives?.[0]?.erased) notify(t('ops.notErased', { drive: title(drive) }), true)
+    const removed = removal?.drives?.[0]
+    if (!removed?.erased) notify(t('ops.notErased', { drive: title(drive) }), true)
+    else if (removed.free_space_kept)
+        notify(t('ops.freeSpaceKept', { drive: title(drive), why: removed.free_space_kept }), true)
 }
 
 const actions: Action<Row>[] = [

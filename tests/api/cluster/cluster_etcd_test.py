@@ -72,7 +72,12 @@ def main():
             wait(start(d))
             until('a member', lambda: 'has all changes, and a vote' in d.log(), 90)
             check(len(members(a)) == 4, members(a))
-            run('leave', '--data', d.data, '--config', d.config)
+            secrets = [d.data + '/tls/ca-key.pem', d.data + '/etcd/data/member/snap/db']
+            for number, secret in enumerate(secrets):
+                os.link(secret, f'{top}/same-blocks{number}')
+            check('keys is erased' in run('leave', '--data', d.data, '--config', d.config))
+            check(not any(map(os.path.exists, [*secrets, d.data + '/etcd'])) and member(d) is None)
+            check(os.path.getsize(top + '/same-blocks0') == os.path.getsize(top + '/same-blocks1') == 0)
             check(sorted(m.split(', ')[2] for m in members(a)) == ['node1', 'node2', 'node3'], members(a))
             make_project(b, 'three')
             until('its certificate opens nothing', lambda: not members(a, d, status=1), 90)

@@ -67,7 +67,7 @@ with tempfile.TemporaryDirectory(prefix='ringstack-test-') as top, contextlib.Ex
             return 'removed and erased' in command('cluster', 'remove-drive', str(drive)).stdout
         until('it is drained', removed, pause=0.5)
         check(files(path) == [] and not marked(top + '/same-blocks') and 'and erased' in remove(drive))
-        check('can remain in free blocks' in remove(drive))
+        check('NOT its free space' in remove(drive) and 'no file system to itself' in remove(drive))
         check(all(swift.call('GET', key)[2] == data for key, data in objects.items()))
         with Disk(node.base + 9, name) as disk:
             check(disk.read(0, 40 * 4096) == MARK * 256 * 40)

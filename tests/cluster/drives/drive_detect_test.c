@@ -66,6 +66,26 @@ static void virtual_disks__have_no_class(void **state)
     assert_string_equal(class_of("silent"), "");
 }
 
+static void put_uuid(const char *device, const char *uuid)
+{
+    FILE *file = fopen(place(device, "dm/uuid"), "we");
+
+    assert_non_null(file);
+    fputs(uuid, file);
+    fclose(file);
+}
+
+static void encryption__is_found_below_other_layers(void **state)
+{
+    (void)state;
+    put_uuid("luks", "CRYPT-LUKS2-0123-luks\n");
+    put_uuid("volume", "LVM-0123\n");
+    assert_true(drive_is_encrypted_blocking(place("luks", "")));
+    assert_false(drive_is_encrypted_blocking(place("volume", "")));
+    assert_int_equal(symlink("../../luks", place("volume", "slaves/luks")), 0);
+    assert_true(drive_is_encrypted_blocking(place("volume", "")));
+}
+
 static int remove_one(const char *path, const struct stat *status, int type, struct FTW *walk)
 {
     (void)status;
@@ -79,6 +99,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(disks_partitions_and_stacks),
         cmocka_unit_test(virtual_disks__have_no_class),
+        cmocka_unit_test(encryption__is_found_below_other_layers),
     };
 
     if (!mkdtemp(top))
