@@ -82,9 +82,11 @@ PROTOS   = $(wildcard proto/*.proto)
 GEN_C    = $(PROTOS:proto/%.proto=$(B)/gen/proto/%.pb-c.c)
 GEN_H    = $(GEN_C:.c=.h)
 PAGES_C  = build/dashboard/files.c
+REFERENCE = build/reference/commands.md
 ROOM_C  := $(foreach r,$(filter-out cmd,$(ROOMS)),$(shell find $(r) -name '*.c' 2>/dev/null))
 CMD_C   := $(wildcard cmd/*.c cmd/backup/*.c cmd/node/*.c)
 CMD_O    = $(CMD_C:%.c=$(B)/obj/%.o) $(PAGES_C:%.c=$(B)/obj/%.o)
+NO_PAGES_O = $(CMD_C:%.c=$(B)/obj/%.o) $(B)/obj/dashboard/no_pages.o
 LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(LLHTTP_O)
 LIB      = $(B)/libringstack.a
 TESTLIB_O = $(patsubst %.c,$(B)/obj/%.o,$(filter-out tests/lib/replay_main.c tests/lib/fake_%.c,$(wildcard tests/lib/*.c)))
@@ -147,7 +149,7 @@ QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: quick quick-tests soak container test-long test-release list-long manual lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long test-release list-long lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: $(if $(CROSS),$(B),bin)/ringstack $(B)/compile_commands.json
@@ -354,11 +356,6 @@ bench:
 	$(Q)$(MAKE) --no-print-directory -j$(J) all
 	$(Q)tools/bench $(ARGS)
 
-## manual: regenerate docs/reference/commands.md, and the [self] section of configuration.md
-manual: all
-	$(Q)tools/manual bin/ringstack markdown >docs/reference/commands.md
-	$(Q)tools/manual bin/ringstack keys docs/reference/configuration.md >$(B)/configuration.md && cp $(B)/configuration.md docs/reference/
-
 ## lint: folder order and house rules (tools/tidy), linters (tools/lint), the dashboard's types and format, clang's warnings
 lint: lint-quick
 	$(Q)$(MAKE) --no-print-directory lint-slow
@@ -416,9 +413,20 @@ $(B)/obj/mutants/%.o: %.c | $(GEN_H)
 # again as soon as there is npm. With INSTALL=1 npm is installed, while the C is being compiled. The same goes for the manual and MkDocs.
 PAGES_LACK = $(shell grep -s 'count = 0' $(PAGES_C) && command -v npm; \
     grep -qs '"/manual/index.html"' $(PAGES_C) || { [ -n '$(INSTALL)' ] && echo install; command -v npm >/dev/null && command -v mkdocs; })
-$(PAGES_C): $(shell find dashboard docs -path dashboard/node_modules -prune -o -type f -print) $(if $(PAGES_LACK),again)
+$(PAGES_C): $(REFERENCE) $(shell find dashboard docs -path dashboard/node_modules -prune -o -type f -print) $(if $(PAGES_LACK),again)
 	$(Q)INSTALL=$(INSTALL) dashboard/build $@
 again:
+
+# The manual is in the program and shows the program's --help. So a program without pages prints that text first, and only on this machine's
+# architecture. All kinds of build share the result, which therefore depends on the sources and not on one kind's objects.
+$(REFERENCE): $(CMD_C) $(wildcard cmd/*.h cmd/*/*.h) base/cli.c base/version.h tools/manual tools/commands.py \
+              docs/reference/commands.md docs/reference/configuration.md | $(if $(CROSS),,$(NO_PAGES_O) $(LIB))
+ifneq ($(CROSS),)
+	$(Q)$(MAKE) --no-print-directory ARCH=$(NATIVE) B=build $@
+else
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $(B)/ringstack-no-pages $(NO_PAGES_O) $(LIB) $(LDLIBS)
+	$(Q)tools/manual $(B)/ringstack-no-pages pages $(@D) && rm $(B)/ringstack-no-pages
+endif
 
 $(LIB): $(LIB_O)
 	$(Q)rm -f $@ && $(CROSS)ar rcs $@ $(LIB_O)

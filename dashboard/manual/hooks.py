@@ -33,8 +33,10 @@ def loosen_lists(markdown: str) -> str:
 
 
 def on_page_markdown(markdown: str, page: Any, config: Any, **_: Any) -> str:
-    """A link to a file outside the manual becomes text."""
+    """A page that tools/manual has completed replaces its source. A link to a file outside the manual becomes text."""
     folder, top = Path(page.file.abs_src_path).parent, Path(config['docs_dir']).resolve()
+    if folder.name == 'reference' and (completed := top.parent / 'build' / page.file.src_path).exists():
+        markdown = completed.read_text()
 
     def inside(link: re.Match[str]) -> str:
         return link[0] if (folder / link[2]).resolve().is_relative_to(top) else link[1]

@@ -9,10 +9,11 @@ ROOMS = 'admin base cluster cmd compute control identity proxy ring storage'.spl
 
 report = Report()
 with report.test(__doc__):
-    commands = set(re.findall(r'^#+ ringstack (\S+) (\S+)', Path(TOP, 'docs/reference/commands.md').read_text(), re.M))
+    reference = Path(TOP, 'build/reference/commands.md').read_text()
+    commands = set(re.findall(r'^#+ ringstack (\S+) (\S+)', reference, re.M))
     groups = {group for group, _ in commands}
     advised = {words for room in ROOMS for path in Path(TOP, room).rglob('*.c')
                for words in re.findall(r"'ringstack ([a-z-]+) ([a-z][a-z-]*)[ ']", path.read_text())}
-    check(len(advised) > 20)
+    check(len(advised) > 20 and len(groups) > 10)
     check({words for words in advised if words[0] in groups} - commands == set())
 report.exit()

@@ -93,16 +93,6 @@ def test_links():
     check(not broken, '\n'.join(broken))
 
 
-def test_command_reference_is_current():
-    generated = run(TOP / 'tools/manual', PROGRAM, 'markdown', check=True).stdout
-    check(generated == (TOP / 'docs/reference/commands.md').read_text(), 'run `make manual`')
-
-
-def test_key_reference_is_current():
-    page = TOP / 'docs/reference/configuration.md'
-    check(run(TOP / 'tools/manual', PROGRAM, 'keys', page, check=True).stdout == page.read_text(), 'run `make manual`')
-
-
 def test_each_promise_names_a_test_on_each_path():
     section = (TOP / 'docs/design/reliability.md').read_text().split('## Promises against paths')[1].split('\n## ')[0]
     cells = re.findall(r'\| `(\w+)`: (.*?) (?=\|)', section)
@@ -114,8 +104,7 @@ def test_each_promise_names_a_test_on_each_path():
 
 report = Report()
 for test in (test_shell_syntax, test_ringstack_commands, test_make_targets, test_openstack_commands,
-             test_config_examples, test_links, test_command_reference_is_current, test_key_reference_is_current,
-             test_each_promise_names_a_test_on_each_path):
+             test_config_examples, test_links, test_each_promise_names_a_test_on_each_path):
     with report.test('manual: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
         test()
 report.exit()

@@ -3,10 +3,11 @@
 import functools
 import html
 import re
+import subprocess
 from pathlib import Path
 
 from testkit import pages
-from testkit.cloud import TOP, Report, check
+from testkit.cloud import PROGRAM, TOP, Report, check
 
 DOCS, SITE = Path(TOP, 'docs'), Path(TOP, 'build/dashboard/site/manual')
 built = {path: path.read_text() for path in SITE.rglob('*.html')}
@@ -28,6 +29,12 @@ with report.test('site: every page is there', essential=True):
     wanted = {SITE / str(page.relative_to(DOCS).with_suffix('.html')).replace('README', 'index')
               for page in pages.below(DOCS)}
     check(wanted == set(built), 'run `tools/install-deps dashboard` and `make`')
+with report.test('site: the reference has the commands and keys that the program prints'):
+    for page, arguments, pattern, form in (('commands', ['--help'], r'^  ([a-z-]+)  ', 'id="ringstack-%s"'),
+                                           ('configuration', ['node', '--help-keys'], r'^\| `(.*?)`', '<code>%s<')):
+        names = re.findall(pattern, subprocess.check_output([PROGRAM, *arguments], text=True), re.M)
+        missing = [name for name in names if form % name not in built[SITE / f'reference/{page}.html']]
+        check(len(names) > 10 and not missing, missing)
 with report.test('site: its links lead somewhere'):
     broken = {f'{page}: {link}' for page, text in built.items()
               for link in re.findall(r' (?:href|src)="(?!https?:|mailto:)([^"]*)"', text.partition('<nav ')[0])
