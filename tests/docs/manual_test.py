@@ -1,6 +1,7 @@
 #!/usr/bin/env tests/python
 """The manual agrees with the program: its commands and config examples parse, and its links lead somewhere."""
 import configparser
+import fnmatch
 import re
 import shlex
 import subprocess
@@ -93,6 +94,15 @@ def test_links():
     check(not broken, '\n'.join(broken))
 
 
+def test_readmes_name_files_that_exist():
+    tracked = run('git', 'ls-files', cwd=TOP, check=True).stdout.split()
+    sources = ['/' + name for name in tracked if name.endswith(('.c', '.h'))]
+    named = [(readme, name) for readme in fnmatch.filter(tracked, '*/README.md')
+             for name in re.findall(r'`(?:\.\./)*([\w/*-]+\.(?:[ch]|\[ch\]))`', (TOP / readme).read_text())]
+    gone = [(readme, name) for readme, name in named if not fnmatch.filter(sources, '*/' + name)]
+    check(len(named) > 500 and not gone, gone)
+
+
 def test_each_promise_names_a_test_on_each_path():
     section = (TOP / 'docs/design/reliability.md').read_text().split('## Promises against paths')[1].split('\n## ')[0]
     cells = re.findall(r'\| `(\w+)`: (.*?) (?=\|)', section)
@@ -104,7 +114,8 @@ def test_each_promise_names_a_test_on_each_path():
 
 report = Report()
 for test in (test_shell_syntax, test_ringstack_commands, test_make_targets, test_openstack_commands,
-             test_config_examples, test_links, test_each_promise_names_a_test_on_each_path):
+             test_config_examples, test_links, test_readmes_name_files_that_exist,
+             test_each_promise_names_a_test_on_each_path):
     with report.test('manual: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
         test()
 report.exit()
