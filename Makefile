@@ -410,7 +410,7 @@ $(B)/obj/mutants/%.o: %.c | $(GEN_H)
 	$(Q)mkdir -p $(@D) && $(CCACHE) $(CC) $(CPPFLAGS_ALL) -DRINGSTACK_MUTANTS $(CFLAGS) -MMD -MP -c -o $@ $<
 
 # The dashboard is built once, whatever the C is built for. Without npm there is an empty one, and the program says so; that is tried
-# again as soon as there is npm. With INSTALL=1 npm is installed, while the C is being compiled. The same goes for the manual and MkDocs.
+# again as soon as there is npm. With INSTALL=1 npm is installed first. The same goes for the manual and MkDocs.
 PAGES_LACK = $(shell grep -s 'count = 0' $(PAGES_C) && command -v npm; \
     grep -qs '"/manual/index.html"' $(PAGES_C) || { [ -n '$(INSTALL)' ] && echo install; command -v npm >/dev/null && command -v mkdocs; })
 $(PAGES_C): $(REFERENCE) $(shell find dashboard docs -path dashboard/node_modules -prune -o -type f -print) $(if $(PAGES_LACK),again)
@@ -419,13 +419,15 @@ again:
 
 # The manual is in the program and shows the program's --help. So a program without pages prints that text first, and only on this machine's
 # architecture. All kinds of build share the result, which therefore depends on the sources and not on one kind's objects.
-$(REFERENCE): $(CMD_C) $(wildcard cmd/*.h cmd/*/*.h) base/cli.c base/version.h tools/manual tools/commands.py \
+# The headers of cmd/settings.c hold the keys' defaults and ranges. LeakSanitizer fails where ptrace is forbidden, as in some containers.
+$(REFERENCE): $(CMD_C) $(wildcard cmd/*.h cmd/*/*.h) base/cli.c base/cli.h base/version.h tools/manual tools/commands.py \
+              $(shell sed -n 's/^.include "\(.*\)"/\1/p' cmd/settings.c) \
               docs/reference/commands.md docs/reference/configuration.md | $(if $(CROSS),,$(NO_PAGES_O) $(LIB))
 ifneq ($(CROSS),)
-	$(Q)$(MAKE) --no-print-directory ARCH=$(NATIVE) B=build $@
+	$(Q)$(MAKE) --no-print-directory ARCH=$(NATIVE) B=build SAN= $@
 else
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $(B)/ringstack-no-pages $(NO_PAGES_O) $(LIB) $(LDLIBS)
-	$(Q)tools/manual $(B)/ringstack-no-pages pages $(@D) && rm $(B)/ringstack-no-pages
+	$(Q)ASAN_OPTIONS=detect_leaks=0 tools/manual $(B)/ringstack-no-pages pages $(@D) && rm $(B)/ringstack-no-pages
 endif
 
 $(LIB): $(LIB_O)
