@@ -411,8 +411,9 @@ $(B)/obj/mutants/%.o: %.c | $(GEN_H)
 
 # The dashboard is built once, whatever the C is built for. Without npm there is an empty one, and the program says so; that is tried
 # again as soon as there is npm. With INSTALL=1 npm is installed first. The same goes for the manual and MkDocs.
-PAGES_LACK = $(shell grep -s 'count = 0' $(PAGES_C) && command -v npm; \
-    grep -qs '"/manual/index.html"' $(PAGES_C) || { [ -n '$(INSTALL)' ] && echo install; command -v npm >/dev/null && command -v mkdocs; })
+# make discards the output of a shell that ends with 127, as `command -v` can, hence the `true`.
+PAGES_LACK = $(shell grep -qs 'count = 0' $(PAGES_C) && command -v npm; \
+    grep -qs '"/manual/index.html"' $(PAGES_C) || { [ -n '$(INSTALL)' ] && echo install; command -v npm >/dev/null && command -v mkdocs; }; true)
 $(PAGES_C): $(REFERENCE) $(shell find dashboard docs -path dashboard/node_modules -prune -o -type f -print) $(if $(PAGES_LACK),again)
 	$(Q)INSTALL=$(INSTALL) dashboard/build $@
 again:
