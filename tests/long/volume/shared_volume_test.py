@@ -48,6 +48,7 @@ with Switch() as site:
             host.install(PROGRAM)
             reload(host.process)
             settle(hosts)
+        name = export_name(api, volume)   # The old release's name has no attachment, so the upgrade has ended it.
         a, b = attach(one), attach(two)
         check(a.read(512, 4096) == last)
     with report.test('all see writes and trims, and the writer stays', essential=True):
