@@ -84,7 +84,7 @@ GEN_H    = $(GEN_C:.c=.h)
 PAGES_C  = build/dashboard/files.c
 REFERENCE = build/reference/commands.md
 ROOM_C  := $(foreach r,$(filter-out cmd,$(ROOMS)),$(shell find $(r) -name '*.c' 2>/dev/null))
-CMD_C   := $(wildcard cmd/*.c cmd/backup/*.c cmd/node/*.c)
+CMD_C   := $(wildcard cmd/*.c cmd/*/*.c)
 CMD_O    = $(CMD_C:%.c=$(B)/obj/%.o) $(PAGES_C:%.c=$(B)/obj/%.o)
 NO_PAGES_O = $(CMD_C:%.c=$(B)/obj/%.o) $(B)/obj/dashboard/no_pages.o
 LIB_O    = $(ROOM_C:%.c=$(B)/obj/%.o) $(GEN_C:$(B)/gen/%.c=$(B)/obj/gen/%.o) $(LLHTTP_O)
@@ -225,7 +225,7 @@ sanitized: $(B)/ringstack
 test-threads:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=thread $(B)/san-thread/loops_test
 	$(Q)$(RUN_TESTS) --log $(B)/logs/san $(B)/san-thread/loops_test
-$(B)/loops_test: $(B)/obj/tests/base/loops_test.o $(patsubst %.c,$(B)/obj/%.o,$(wildcard base/*.c))
+$(B)/loops_test: $(B)/obj/tests/base/loops_test.o $(patsubst %.c,$(B)/obj/%.o,$(wildcard base/*.c base/schedule/*.c))
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
 # The clients have their own mounts: a mount namespace that another test makes meanwhile would keep their FUSE mounts alive.
@@ -472,7 +472,7 @@ $(B)/tests/compute/server/hypervisor/unknown_state_test: TEST_LD += -Wl,--wrap=v
 $(B)/tests/proxy/s3/lifecycle_work_test: TEST_LD += -Wl,--wrap=object_move
 $(B)/tests/compute/server/hypervisor/watch_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=guest_list,--wrap=virt_call,--wrap=virt_take_news,--wrap=virt_runs
 $(B)/tests/compute/server/hypervisor/detach_test: TEST_LD += -Wl,--wrap=guest_call,--wrap=virt_call,--wrap=guest_look,--wrap=link_wait
-$(B)/tests/admin/protect/series_edit_test: TEST_LD += -Wl,--wrap=txn_commit,--wrap=series_job_fence,--wrap=job_lock_held_until
+$(B)/tests/admin/backup/protect/series_edit_test: TEST_LD += -Wl,--wrap=txn_commit,--wrap=series_job_fence,--wrap=job_lock_held_until
 $(B)/tests/compat/alert_records_test: TEST_LD += -Wl,--wrap=health_report,--wrap=mail_send,--wrap=webhook_send
 $(B)/tests/proxy/block/disk/map_class_test: TEST_LD += -Wl,--wrap=segment_store_chunks,--wrap=bundles_rewrite
 $(B)/tests/proxy/object/move_retry_test: TEST_LD += -Wl,--wrap=version_edit,--wrap=body_open_stored,--wrap=resume_await_retry

@@ -2,7 +2,7 @@
 #include "admin/disk_owners.h"
 
 #include "admin/services.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/server.pb-c.h"

@@ -6,7 +6,7 @@
 #include "base/record.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/version.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/state.h"
 
 int rehearsal_read(struct cloud *cloud, bool *ret_is, struct error *err)
 {

@@ -45,7 +45,7 @@ uint64_t budget_window(uint64_t bytes);
 bool budget_exhausted(void);
 
 /* Keeps memory for the transfers of other projects when one project's clients hold all buffers.
- * Any thread. Projects are keys as in base/flow.h. */
+ * Any thread. Projects are keys as in base/schedule/flow.h. */
 
 /* Counts a transfer that waits for its client, and so may hold its buffers for long. */
 void budget_begin_transfer(uint32_t project);

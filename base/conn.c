@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/attention.h"
-#include "base/conn_bulk.h"
+#include "base/schedule/conn_bulk.h"
 #include "base/conn_private.h"
 #include "base/conn_shared.h"
 #include "base/conn_tcp.h"

@@ -6,7 +6,7 @@
 #include <sys/ioctl.h>
 
 #include "base/budget.h"
-#include "base/conn_bulk.h"
+#include "base/schedule/conn_bulk.h"
 #include "base/conn_private.h"
 
 /* Each large send is a trip to a worker thread, so a plain socket is offered more than one step. */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/env_kernel_private.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 
 /* The result of 'call', made in a slot of the drive's queue. */
 #define QUEUED(queue, kind, call) QUEUED_BYTES(queue, kind, 0, call)

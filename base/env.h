@@ -98,7 +98,7 @@ struct env {
     struct task_group     group;     /* Every task of this node. */
     uint32_t              node_id;   /* Unique in the cluster; part of ballots and ids. */
     bool                  dead;
-    struct io_queue      *queues;    /* One for each drive: base/io_queue.h. */
+    struct io_queue      *queues;    /* One for each drive: base/schedule/io_queue.h. */
     uint32_t              queue_count;
     struct flow_usage    *usage;     /* What each flow used on this loop; NULL: nobody counts. */
 };

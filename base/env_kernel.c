@@ -21,7 +21,7 @@
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/env_kernel_private.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/json_memory.h"
 #include "base/log.h"
 #include "base/machine.h"

@@ -14,7 +14,7 @@
 #include "base/buf.h"
 #include "base/counter.h"
 #include "base/env_kernel_private.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 
 COUNTER(file_read_cached, "Reads answered from the page cache without a worker.");
 COUNTER(file_direct_refused, "Files opened through the page cache because the file system refuses O_DIRECT.");

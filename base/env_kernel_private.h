@@ -5,7 +5,7 @@
 #include <uv.h>
 
 #include "base/env.h"
-#include "base/fair_credit.h"
+#include "base/schedule/fair_credit.h"
 #include "base/poller.h"
 #include "base/spin.h"
 #include "base/uring.h"

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 
 static bool uses_grid;
 

@@ -32,7 +32,7 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/env.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 
 enum {
     RPC_HEAD_MAX = 1024 * 1024,           /* Packed head, bytes: a page of a listing. */

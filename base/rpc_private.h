@@ -2,7 +2,7 @@
 #ifndef BASE_RPC_PRIVATE_H
 #define BASE_RPC_PRIVATE_H
 
-#include "base/fair_queue.h"
+#include "base/schedule/fair_queue.h"
 #include "base/rpc.h"
 #include "base/rpc_quota.h"
 

@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdbool.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 
 enum { RPC_QUOTA_GROUPS = 32 }; /* Projects are counted in so many groups, by their keys. */
 

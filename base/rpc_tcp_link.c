@@ -8,11 +8,11 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/conn_bulk.h"
+#include "base/schedule/conn_bulk.h"
 #include "base/conn_paced.h"
 #include "base/conn_tcp.h"
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/rpc_order.h"
 #include "base/rpc_tcp_private.h"

@@ -57,7 +57,7 @@ void sched_set_tasks_max(struct sched *sched, uint32_t tasks_max);
 
 /* A group names tasks that are cancelled together: those of a node, of a
  * server, of a request. Tasks inherit their spawner's group, trace id and
- * flow (base/flow.h). The group must outlive its tasks. */
+ * flow (base/schedule/flow.h). The group must outlive its tasks. */
 struct task_group {
     struct sched *sched;
     struct task  *first;     /* Intrusive list; owned by task.c. */

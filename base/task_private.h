@@ -2,7 +2,7 @@
 #ifndef BASE_TASK_PRIVATE_H
 #define BASE_TASK_PRIVATE_H
 
-#include "base/fair_queue.h"
+#include "base/schedule/fair_queue.h"
 #include "base/loops.h"
 #include "base/sanitize.h"
 #include "base/task.h"

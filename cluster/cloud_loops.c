@@ -3,7 +3,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
-#include "base/flow_report.h"
+#include "base/schedule/flow_report.h"
 #include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
 

@@ -44,17 +44,17 @@ struct node_view {
     uint32_t features;               /* Bits, enum node_feature; of its last answer. */
 };
 enum node_feature { NODE_PIECES = 1 /* storage/row/row_pieces.h */, NODE_RINGS_GROW = 2 /* Their part power. */,
-                    NODE_RESTORES_ALONE = 1 << 30 /* admin/recover/kinds.h */,
+                    NODE_RESTORES_ALONE = 1 << 30 /* admin/backup/recover/kinds.h */,
                     NODE_MARKS_OUT = 32 /* rebuild.h */, NODE_ADDS_POLICIES = 64, NODE_LONG_HISTORY = 1 << 12 /* members/census.c */,
                     NODE_NAMES_ROLES = 1024 /* access.h */, NODE_LARGE_CHANGES = 16384 /* control/large_txn.h */,
                     NODE_VOTES_ADDRESS = 1 << 9 /* public_vote.h */, NODE_EXPIRES_USERS = 1 << 23 /* identity/external.h */,
                     NODE_KEEPS_CUTS = 1 << 29 /* storage/row/row_cut.h */,
-                    NODE_KEEPS_REVISION = 1 << 18 /* credential_lease.h */, NODE_SHARES_DISKS = 1 << 19 /* proxy/block/disk/shared.h */,
+                    NODE_KEEPS_REVISION = 1 << 18 /* credential_lease.h */, NODE_SHARES_DISKS = 1 << 19 /* proxy/block/disk/shared/shared.h */,
                     NODE_REPLICATES = 1 << 22 /* proxy/object/replication.h */, NODE_RECYCLES = 1 << 15 /* compute/recycle */,
                     NODE_TELLS_HEALTH = 1 << 27 /* proto/health.proto */, NODE_KNOWS_CLASSES = 1 << 24 /* drive_classes.h */,
                     NODE_RAISES_EVENTS = 131072 /* proxy/object/event.h */, NODE_CHANGES_POLICIES = 1 << 25 /* admin/policies/growth.h */,
                     NODE_SHARES_BLOBS = 1 << 20 /* storage/blob/blob_share.h */, NODE_SPREADS_HIDDEN = 1 << 21 /* Rows, over pieces. */,
-                    NODE_READS_BUNDLES = 1 << 28 /* proxy/block/disk/bundle.h */ };
+                    NODE_READS_BUNDLES = 1 << 28 /* proxy/block/disk/bundle/bundle.h */ };
 enum { NODE_FEATURES = NODE_KEEPS_CUTS | NODE_VOTES_ADDRESS | NODE_EXPIRES_USERS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS |
                        NODE_LONG_HISTORY | NODE_PIECES | NODE_RINGS_GROW | NODE_MARKS_OUT | NODE_ADDS_POLICIES | NODE_NAMES_ROLES | NODE_LARGE_CHANGES |
                        NODE_TELLS_HEALTH | NODE_RAISES_EVENTS | NODE_SHARES_BLOBS | NODE_SPREADS_HIDDEN | NODE_KNOWS_CLASSES |

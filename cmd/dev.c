@@ -14,7 +14,7 @@
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/cloud_preset.h"
 #include "cmd/node/cloud_recovery.h"
-#include "cmd/cluster_classes.h"
+#include "cmd/cluster/cluster_classes.h"
 #include "cmd/commands.h"
 #include "cmd/dev_storage.h"
 #include "cmd/settings.h"

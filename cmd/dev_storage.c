@@ -13,7 +13,7 @@
 #include "cluster/member_text.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/policy_fit.h"
-#include "cmd/cluster_classes.h"
+#include "cmd/cluster/cluster_classes.h"
 #include "cmd/cluster_form.h"
 #include "cmd/node/assembly.h"
 #include "storage/device/policy.h"

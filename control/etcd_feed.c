@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/counter.h"
 
 COUNTER(control_watch_streams, "Connections to etcd for a watch that was behind the changes in memory.");

@@ -8,7 +8,7 @@
 
 #include <string.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/counter.h"
 #include "base/periodic.h"
 #include "control/store.h"

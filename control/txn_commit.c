@@ -5,7 +5,7 @@
  * first waiter is in flight again before the second one looks, and each is redone about once. */
 #include "control/txn.h"
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 
 enum {
     YIELD_ONE_IN = 8, /* Writers of a queue that leave a gap for other processes, */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/forwarded.h"
 #include "base/text.h"

@@ -10,7 +10,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
-#include "base/fair_share.h"
+#include "base/schedule/fair_share.h"
 
 COUNTER(identity_password_checks, "Passwords checked.");
 COUNTER(identity_password_known, "Passwords that were right a moment ago, and not hashed again.");

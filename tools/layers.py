@@ -17,22 +17,29 @@ ORDER = '''
     storage/device storage/row storage/blob storage/disk_log storage/node storage/gc storage/repair
     control cluster cluster/members cluster/drives
     identity identity/api
-    proxy/rest proxy/web proxy/object proxy/aws proxy/target proxy/iam proxy/kms proxy/secret
+    proxy/rest proxy/web proxy/object proxy/aws proxy/backup/target proxy/iam proxy/kms proxy/secret
     proxy/replication proxy/s3 proxy/swift proxy/object_job
-    proxy/block/disk proxy/block/nbd proxy/block/backup proxy/block/api proxy/bucket_backup
+    proxy/block/disk proxy/block/nbd proxy/backup/volume proxy/block/api proxy/backup/bucket
     compute/image compute/network compute/network/balancer compute/network/agent compute/placement
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
     compute/server/api compute/backup compute/recycle compute/import
     admin admin/acme
-    admin/control_backup admin/protect admin/recover admin/policies admin/projects admin/health admin/alerts
+    admin/backup/control admin/backup/protect admin/backup/recover admin/policies admin/projects admin/health admin/alerts
     admin/activity admin/history admin/top admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()
 STATELESS = ('cluster/', 'admin/')
 WRITABLE = re.compile(r'\.t?(data|bss)(?!\.rel\.ro)')
 RANK = {folder: rank for rank, folder in enumerate(ORDER)}
-# These subfolders are parts of their parents, which list their commands and routes.
-RANK |= {folder: RANK[os.path.dirname(folder)] for folder in ('cmd/backup', 'compute/backup/files')}
+# These subfolders group files of their parents. Each and its parent may use one another.
+PARTS = '''
+    base/schedule
+    proxy/block/disk/bundle proxy/block/disk/lazy proxy/block/disk/scan proxy/block/disk/shared
+    compute/network/firewall compute/network/gbp compute/network/saved compute/network/trace compute/network/vpn
+    compute/backup/files
+    cmd/backup cmd/cluster cmd/doctor
+'''.split()
+RANK |= {folder: RANK[os.path.dirname(folder)] for folder in PARTS}
 ROOTS = list(dict.fromkeys(folder if folder.startswith('tools/') else folder.split('/')[0] for folder in ORDER))
 
 

@@ -8,7 +8,7 @@
 #include "proto/cinder_backup.pb-c.h"
 #include "proto/recovery.pb-c.h"
 #include "proxy/block/api/backup_progress.h"
-#include "proxy/block/backup/format.h"
+#include "proxy/backup/volume/format.h"
 
 enum { RUNNING_MAX = 2000, GIB_SHIFT = 30 };
 

@@ -3,8 +3,8 @@
 
 #include "base/json.h"
 #include "admin/api/cluster_join.h"
-#include "admin/control_backup/control_backups.h"
-#include "admin/protect/protection.h"
+#include "admin/backup/control/control_backups.h"
+#include "admin/backup/protect/protection.h"
 #include "admin/handlers.h"
 #include "admin/proxy_call.h"
 #include "cluster/member_text.h"

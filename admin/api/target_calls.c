@@ -2,15 +2,15 @@
 #include "admin/api/target_calls.h"
 
 #include "base/json.h"
-#include "admin/protect/protection.h"
+#include "admin/backup/protect/protection.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
-#include "proxy/target/client.h"
-#include "proxy/target/hazard.h"
-#include "proxy/target/lifecycle.h"
-#include "proxy/target/state.h"
-#include "proxy/target/usage.h"
-#include "proxy/target/verification.h"
+#include "proxy/backup/target/client.h"
+#include "proxy/backup/target/hazard.h"
+#include "proxy/backup/target/lifecycle.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/usage.h"
+#include "proxy/backup/target/verification.h"
 
 enum { PROBE_MS = 20000 };
 

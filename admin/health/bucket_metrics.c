@@ -4,7 +4,7 @@
  * share one report, and the proxy rests between reports in proportion to their cost. */
 #include "admin/projects/buckets.h"
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/http/forwarded.h"
 #include "base/log.h"
 #include "admin/services.h"

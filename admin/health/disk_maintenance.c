@@ -7,12 +7,12 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "admin/disk_owners.h"
 #include "admin/node_ask.h"
-#include "admin/control_backup/reconcile.h"
+#include "admin/backup/control/reconcile.h"
 #include "admin/policies/map_policy.h"
 #include "admin/services.h"
 #include "cluster/upgraded.h"

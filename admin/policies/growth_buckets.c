@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/record.h"
 #include "admin/services.h"

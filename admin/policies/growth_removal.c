@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/json.h"
 #include "base/log_event.h"
 #include "admin/json_record.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "admin/services.h"
 #include "proxy/s3/lifecycle_work.h"

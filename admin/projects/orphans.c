@@ -3,13 +3,13 @@
 
 #include <xxhash.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "admin/projects/project_calls.h"
 #include "admin/projects/project_records.h"
 #include "admin/services.h"
 #include "identity/retire.h"
-#include "proxy/target/target.h"
+#include "proxy/backup/target/target.h"
 
 enum {
     TICK_MS = 2000,   /* Between looks at the list of projects. A change of it starts a search, */

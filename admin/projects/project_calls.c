@@ -8,7 +8,7 @@
 #include "admin/policies/growth.h"
 #include "admin/projects/orphans.h"
 #include "admin/projects/project_buckets.h"
-#include "admin/protect/protection.h"
+#include "admin/backup/protect/protection.h"
 #include "admin/services.h"
 #include "admin/proxy_call.h"
 #include "identity/retire.h"

@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "base/flow_report.h"
+#include "base/schedule/flow_report.h"
 
 enum top_list { TOP_PROJECTS, TOP_VOLUMES, TOP_BUCKETS, TOP_IMAGES, TOP_JOBS, TOP_LISTS };
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "base/counter.h"
-#include "base/fair_share.h"
-#include "base/flow.h"
+#include "base/schedule/fair_share.h"
+#include "base/schedule/flow.h"
 #include "base/http/private.h"
 
 COUNTER(http_connections_evicted, "Connections without a request that a full server closed for a new one.");

@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/conn_bulk.h"
-#include "base/flow.h"
+#include "base/schedule/conn_bulk.h"
+#include "base/schedule/flow.h"
 #include "base/http/private.h"
 
 int64_t http_deadline(struct http_connection *c, uint32_t ms)

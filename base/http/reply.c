@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #include "base/conn_paced.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/http/private.h"
 #include "base/http/http.h"
 

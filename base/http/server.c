@@ -13,7 +13,7 @@
 #include "base/budget.h"
 #include "base/conn_shared.h"
 #include "base/failures.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/forwarded.h"
 #include "base/hex.h"

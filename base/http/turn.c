@@ -7,7 +7,7 @@
 
 #include "base/counter.h"
 #include "base/env.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 
 COUNTER(http_turn_waits, "Requests, and pieces of long ones, that waited for their tenant's turn.");
 COUNTER(http_turn_refused, "Requests refused since their tenant had more than its share in progress, or waited too long.");

@@ -35,7 +35,7 @@ struct turn_rate {
 
 struct turn_ledger *turn_ledger_new(void);   /* To free(); NULL: no memory. */
 
-enum turn_lane { TURN_SMALL, TURN_TRANSFER, TURN_LANES };   /* By the class of the task (base/flow.h). */
+enum turn_lane { TURN_SMALL, TURN_TRANSFER, TURN_LANES };   /* By the class of the task (base/schedule/flow.h). */
 
 struct turn_line;
 struct tenant;

@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log_event.h"
 #include "base/uuid.h"
 #include "cluster/drives/drives.h"

@@ -1,7 +1,7 @@
 /* cluster/drives/drive_parts.c - see drive_parts.h. */
 #include "cluster/drives/drive_parts.h"
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 
 int drive_parts_init(struct cloud *cloud)
 {

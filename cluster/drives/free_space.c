@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "base/buf.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/text.h"
 #include "cluster/drive_detect.h"
 

@@ -5,7 +5,7 @@
 #include "base/json.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
-#include "cmd/cluster_volume_backup.h"
+#include "cmd/backup/cluster_volume_backup.h"
 #include "cmd/commands.h"
 #include "cmd/backup/client.h"
 #include "cmd/backup/recovery_key_file.h"

@@ -1,6 +1,6 @@
 /* cmd/backup/cluster_recover.c - `ringstack cluster recover`: brings a lost cloud back on a new cluster.
  *
- * The cluster keeps the state (admin/recover/disaster.h). The command looks at it, does what needs the recovery key or
+ * The cluster keeps the state (admin/backup/recover/disaster.h). The command looks at it, does what needs the recovery key or
  * the target's, and otherwise shows the progress; so it can be repeated at any time. */
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -9,11 +9,11 @@
 
 #include "base/env_kernel.h"
 #include "base/json.h"
-#include "admin/recover/disaster.h"
+#include "admin/backup/recover/disaster.h"
 #include "cluster/ring_file.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
-#include "cmd/cluster_volume_backup.h"
+#include "cmd/backup/cluster_volume_backup.h"
 #include "cmd/backup/cluster_restore.h"
 
 enum {

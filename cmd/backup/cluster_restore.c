@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/record.h"
 #include "admin/api/target_calls.h"
-#include "admin/control_backup/reconcile.h"
+#include "admin/backup/control/reconcile.h"
 #include "cluster/cloud.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"

@@ -2,8 +2,8 @@
 #ifndef CMD_BACKUP_CLUSTER_RESTORE_H
 #define CMD_BACKUP_CLUSTER_RESTORE_H
 
-#include "admin/recover/restore.h"
-#include "cmd/target.h"
+#include "admin/backup/recover/restore.h"
+#include "cmd/backup/target.h"
 
 struct restore_options {
     const char *key_file, *as_of;

@@ -8,7 +8,7 @@
 #include "cmd/commands.h"
 #include "cmd/backup/cluster_restore.h"
 #include "cmd/request.h"
-#include "cmd/schedule_options.h"
+#include "cmd/backup/schedule_options.h"
 #include "cmd/text_table.h"
 
 enum {

@@ -2,7 +2,7 @@
 #include "cmd/client.h"
 #include "cmd/commands.h"
 #include "cmd/backup/client.h"
-#include "cmd/schedule_options.h"
+#include "cmd/backup/schedule_options.h"
 
 json_t *schedule_options_add(json_t *fields, const struct schedule_options *s)
 {

@@ -13,7 +13,7 @@
 
 #include "base/attention.h"
 #include "base/log.h"
-#include "admin/control_backup/reconcile.h"
+#include "admin/backup/control/reconcile.h"
 #include "cmd/node/cloud_https.h"
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_members.h"

@@ -8,7 +8,7 @@
 #include "cmd/node/assembly.h"
 #include "proxy/replication/replicator.h"
 #include "proxy/s3/notifier.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/state.h"
 
 enum { STOP_MS = 2000 }; /* A slower target gets its event again. */
 

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log.h"
 #include "cmd/node/assembly.h"
 #include "cluster/members/cluster_etcd.h"

@@ -22,7 +22,7 @@
 #include "base/heir.h"
 #include "base/log.h"
 #include "base/rpc_tcp.h"
-#include "admin/recover/disaster.h"
+#include "admin/backup/recover/disaster.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_web_ports.h"
 #include "cmd/node/cloud_relay.h"
@@ -31,7 +31,7 @@
 #include "admin/policy_use.h"
 #include "admin/segments_needed.h"
 #include "cluster/members/access.h"
-#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared/shared.h"
 
 #define TWIN_VARIABLE  "RINGSTACK_TWIN"    /* The id to call under. */
 #define READY_VARIABLE "RINGSTACK_READY"   /* The descriptor on which the one before waits for a byte. */

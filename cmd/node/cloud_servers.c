@@ -1,5 +1,5 @@
 /* cmd/node/cloud_servers.c - the server service of a process with the proxy role. */
-#include "admin/recover/backups_api.h"
+#include "admin/backup/recover/backups_api.h"
 #include "admin/health/usage.h"
 #include "cluster/members/access.h"
 #include "cluster/version.h"

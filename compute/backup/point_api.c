@@ -1,7 +1,7 @@
 /* /recovery-points. */
 #include "base/text.h"
 #include "compute/backup/private.h"
-#include "proxy/target/target.h"
+#include "proxy/backup/target/target.h"
 
 static const struct rest_field fields[] = {
     {.name = "id", REST_TEXT, REST_SORT},

@@ -1,4 +1,4 @@
-/* The keep-until dates of protected points (proxy/target/keep_until.h).
+/* The keep-until dates of protected points (proxy/backup/target/keep_until.h).
  *
  * A point's backups have its date too, because the volume service deletes their bytes and checks the date there. */
 #include "base/loops.h"
@@ -8,8 +8,8 @@
 #include "control/mirror.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/backups.h"
-#include "proxy/target/keep_until.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/keep_until.h"
+#include "proxy/backup/target/state.h"
 
 #define GRACE_US (PROTECTION_KEEP_DELETED_DAYS * PROTECTION_DAY_US)
 

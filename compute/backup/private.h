@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "compute/backup/calendar.h"
 #include "compute/backup/restore.h"
-#include "compute/network/saved_networking.h"
+#include "compute/network/saved/saved_networking.h"
 #include "compute/server/server.h"
 #include "proto/recovery.pb-c.h"
 

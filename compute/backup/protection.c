@@ -7,7 +7,7 @@
 #include "compute/backup/retention.h"
 #include "control/mirror.h"
 #include "proto/cinder.pb-c.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/state.h"
 
 #define RETRY_US (INT64_C(600) * 1000000) /* After a run that left the source without a backup. */
 

@@ -7,7 +7,7 @@
 #include "base/counter.h"
 #include "base/log_event.h"
 #include "compute/backup/private.h"
-#include "compute/network/saved_port.h"
+#include "compute/network/saved/saved_port.h"
 #include "compute/server/machine.h"
 #include "proxy/block/api/bin.h"
 #include "proxy/block/api/lazy_restore.h"

@@ -1,7 +1,7 @@
 /* /backup-schedules. */
 #include "compute/backup/private.h"
 #include "compute/backup/retention.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/state.h"
 
 #define KEEP(rule)                                                                                           \
     {                                                                                                        \

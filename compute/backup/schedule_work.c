@@ -7,8 +7,8 @@
 #include "base/log_event.h"
 #include "compute/backup/private.h"
 #include "compute/backup/retention.h"
-#include "proxy/target/keep_until.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/keep_until.h"
+#include "proxy/backup/target/state.h"
 
 COUNTER(schedule_runs, "Runs that backup and snapshot schedules began at their time.");
 COUNTER(schedule_slots_missed,

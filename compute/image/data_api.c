@@ -5,8 +5,8 @@
  *       '---- it failed ----'
  *
  * The record names the disk before there is one, and the process that writes to it: so a crash leaves nothing behind (store.c). */
-#include "base/fair_share.h"
-#include "base/flow_usage.h"
+#include "base/schedule/fair_share.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "compute/image/checksums.h"
 #include "compute/image/decode.h"

@@ -5,7 +5,7 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
 #include "compute/image/checksums.h"

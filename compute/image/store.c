@@ -1,5 +1,5 @@
 /* compute/image/store.c - stores are storage policies; disks that are no image's any more are deleted by an agent. */
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/progress.h"
 #include "compute/image/import.h"

@@ -10,7 +10,7 @@
 
 #include "base/child.h"
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
 #include "base/resume.h"

@@ -1,7 +1,7 @@
 /* compute/image/volume.c - images and volumes, which are both disks: what the volume service asks (proxy/block/api/images.h). */
 #include <stdio.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "compute/image/private.h"
 #include "compute/image/qcow2.h"
 #include "proxy/block/disk/reclaim.h"

@@ -1,9 +1,9 @@
 /* compute/network/agent_api.c - /agents: OpenStack shows a host as an L3, a DHCP and an L2 agent. They follow from the records of hosts, and what
  * admins say of them is kept there. Which networks and routers they have; and the availability zones. */
 #include "base/text.h"
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 #include "compute/network/host.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 static const struct rest_field fields[] = {
     { .name = "id", REST_TEXT, REST_FILTER | REST_SORT }, { .name = "agent_type", REST_TEXT, REST_FILTER | REST_SORT },

@@ -5,11 +5,11 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "compute/network/fence.h"
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 #include "compute/network/gateway_report.h"
 #include "compute/network/handover.h"
 #include "compute/network/starter.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
 {

@@ -1,5 +1,5 @@
 /* compute/network/kinds.c - where the records of the network service are: shared by requests and agents. */
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 #include "proto/group_policy.pb-c.h"
 #include "proto/balancer.pb-c.h"
 #include "proto/vpn.pb-c.h"

@@ -1,8 +1,8 @@
 /* compute/network/network.c - networks. Most are tunnels (VXLAN); admins make those that lead to physical ones. */
-#include "compute/network/gbp.h"
+#include "compute/network/gbp/gbp.h"
 #include "compute/network/starter.h"
 #include "compute/network/subnet.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 enum { VNI_MAX = (1 << 24) - 1, VLAN_MAX = 4094, TRIES = 32, MTU_MIN = 68 };
 

@@ -1,7 +1,7 @@
 /* compute/network/router.c - see router.h. */
 #include "compute/network/router.h"
 
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 const struct mirror_record *router_port(const struct mirror *mirror, const char *router_id, const struct mirror_record *port)
 {

@@ -1,10 +1,10 @@
 /* compute/network/router_api.c - /routers: their gateway, their interfaces, which are ports, and extra routes. */
 #include "compute/network/crud.h"
-#include "compute/network/gbp.h"
+#include "compute/network/gbp/gbp.h"
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
 #include "compute/network/router.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 /* --- What clients see. --- */
 

@@ -4,13 +4,13 @@
 
 #include "base/text.h"
 #include "compute/network/claim_secret.h"
-#include "compute/network/firewall.h"
-#include "compute/network/gbp.h"
+#include "compute/network/firewall/firewall.h"
+#include "compute/network/gbp/gbp.h"
 #include "compute/network/host.h"
 #include "compute/network/sealed.h"
 #include "compute/network/starter.h"
-#include "compute/network/trace.h"
-#include "compute/network/vpn.h"
+#include "compute/network/trace/trace.h"
+#include "compute/network/vpn/vpn.h"
 
 /* --- Quotas: limits of a new cloud, and what is counted. --- */
 

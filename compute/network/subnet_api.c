@@ -1,7 +1,7 @@
 /* compute/network/subnet_api.c - /subnets. */
-#include "compute/network/gbp.h"
+#include "compute/network/gbp/gbp.h"
 #include "compute/network/subnet.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 static const struct rest_field fields[] = {
     NEUTRON_FIELDS,

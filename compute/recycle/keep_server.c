@@ -1,6 +1,6 @@
 /* The way of a server into the bin: steps of its deletion, which run on a proxy and can be repeated. */
 #include "compute/recycle/private.h"
-#include "compute/network/saved_port.h"
+#include "compute/network/saved/saved_port.h"
 #include "compute/server/life/life.h"
 
 enum { GIB_SHIFT = 30, ENTRY_BYTES_MAX = CONTROL_VALUE_MAX - 1024, PORTS_BYTES_MAX = CONTROL_VALUE_MAX / 2 };

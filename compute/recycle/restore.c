@@ -3,7 +3,7 @@
  * A server comes back in three steps: its volumes, its ports, and then its record in exchange for the entry. A restore
  * that stops in between leaves ordinary volumes and ports, which the next restore takes. */
 #include "compute/recycle/private.h"
-#include "compute/network/saved_port.h"
+#include "compute/network/saved/saved_port.h"
 #include "compute/server/machine.h"
 
 enum { VOLUME_WAIT_MS = 20 * 1000 }; /* For a volume that is on its way into the bin. */

@@ -3,7 +3,7 @@
  * An entry is marked first, in a transaction that excludes a restore. Its disks go next, and its record last. */
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/loops.h"
 #include "base/progress.h"
 #include "compute/recycle/private.h"

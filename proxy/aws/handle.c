@@ -2,7 +2,7 @@
 #include <strings.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/subject.h"
 #include "base/log.h"
 #include "proxy/aws/call.h"

@@ -1,7 +1,7 @@
 /* proxy/aws/subject.c - see subject.h. */
 #include "proxy/aws/subject.h"
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/http.h"
 #include "base/http/subject.h"
 #include "proxy/object/bucket_flow.h"

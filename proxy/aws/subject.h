@@ -8,7 +8,7 @@ struct env;
 struct http_request;
 
 void subject_set_account(struct http_request *rq, struct slice account);
-/* Makes the bucket the subject of the request's flow (base/flow_usage.h). */
+/* Makes the bucket the subject of the request's flow (base/schedule/flow_usage.h). */
 void subject_charge_bucket(struct env *env, struct slice account, struct slice bucket);
 
 #endif

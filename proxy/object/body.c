@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "base/budget.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/object/seal.h"
 #include "proxy/object/share.h"
 #include "proxy/object/version.h"

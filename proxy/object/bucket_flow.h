@@ -2,7 +2,7 @@
 #ifndef PROXY_OBJECT_BUCKET_FLOW_H
 #define PROXY_OBJECT_BUCKET_FLOW_H
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 
 /* Empty for an account of no project. */
 static inline struct slice account_project_id(struct slice account)

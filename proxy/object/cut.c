@@ -1,7 +1,7 @@
 /* proxy/object/cut.c - see cut.h. */
 #include "proxy/object/cut.h"
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_cut.h"

@@ -1,5 +1,5 @@
 /* proxy/object/migration.c - see migration.h. */
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/object/bucket_flow.h"
 #include "base/progress.h"
 #include "proxy/object/migration.h"

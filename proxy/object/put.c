@@ -10,7 +10,7 @@
  * Dropped before COMPLETE the blob writer asks the devices to forget; after it,
  * bytes that no row names are for garbage collection. */
 #include "base/budget.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/object/put_private.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/object/service.h"
 #include "storage/row/row_stats.h"
 

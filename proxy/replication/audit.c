@@ -8,8 +8,8 @@
 #include "identity/identity.h"
 #include "proxy/replication/replicator.h"
 #include "proxy/replication/look.h"
-#include "proxy/target/target.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/target.h"
+#include "proxy/backup/target/state.h"
 
 enum {
     AUDIT_DAYS = 21, /* Unless the target has a period. */

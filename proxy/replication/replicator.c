@@ -12,7 +12,7 @@
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "proxy/object/bucket_flow.h"
 #include "proxy/object/event.h"

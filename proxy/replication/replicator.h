@@ -7,7 +7,7 @@
 
 #include "base/json.h"
 #include "proxy/object/replication.h"
-#include "proxy/target/client.h"
+#include "proxy/backup/target/client.h"
 
 /* "VERSION MICROSECONDS" on a request: it brings that version of that time, or an edit made at that time.
  * Ringstack honours it; other S3 servers ignore it. */

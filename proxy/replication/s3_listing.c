@@ -5,7 +5,7 @@
 #include "base/counter.h"
 #include "base/hex.h"
 #include "proxy/replication/look.h"
-#include "proxy/target/versions.h"
+#include "proxy/backup/target/versions.h"
 
 COUNTER(replication_listed, "Versions whose copies a comparison found in their destination's listing.");
 

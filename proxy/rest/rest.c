@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/log.h"

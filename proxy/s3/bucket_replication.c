@@ -3,7 +3,7 @@
 #include "proxy/replication/replicator.h"
 #include "proxy/s3/config.h"
 #include "proxy/s3/replication.h"
-#include "proxy/target/target.h"
+#include "proxy/backup/target/target.h"
 
 #define SHOWN_DOCUMENT SLICE("replication-xml")
 

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "proxy/object/bucket_flow.h"
 #include "base/progress.h"

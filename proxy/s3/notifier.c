@@ -9,7 +9,7 @@
 
 #include "base/backoff.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/http/forwarded.h"
 #include "base/log.h"
 #include "proxy/s3/notify.h"

@@ -2,7 +2,7 @@
 #include <openssl/evp.h>
 #include <string.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "identity/iam.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/body.h"

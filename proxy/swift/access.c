@@ -5,7 +5,7 @@
  * the container's and the account's lists. A bucket policy's Deny overrides all that, and its Allow adds reading, listing and writing
  * of objects (guard.h).
  * Who may not learns nothing about existence: 401 without a valid token, else 403. */
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/aws/subject.h"
 #include "proxy/object/guard.h"
 #include "proxy/swift/account_acl.h"

@@ -1,6 +1,6 @@
 /* proxy/swift/handle.c - from a path and a method to the function that answers. */
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/log.h"
 #include "proxy/aws/subject.h"

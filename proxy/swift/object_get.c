@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "base/mutant.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/hex.h"
 #include "base/http/failure.h"
 #include "proxy/object/event.h"

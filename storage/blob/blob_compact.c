@@ -14,7 +14,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/progress.h"
 #include "storage/blob/blob_store_private.h"

@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/blob/blob_store_private.h"
 
 #define POSITION_MASK ((UINT64_C(1) << 40) - 1)

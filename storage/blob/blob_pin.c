@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/record.h"
 #include "storage/blob/blob_private.h"
 #include "storage/blob/blob_room.h"

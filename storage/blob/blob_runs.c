@@ -2,7 +2,7 @@
 #include <assert.h>
 
 #include "base/budget.h"
-#include "base/fair_share.h"
+#include "base/schedule/fair_share.h"
 #include "storage/blob/blob_store_private.h"
 
 enum { TICK_MS = 1000, SHARE_RATIO = 4 };

@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log.h"
 #include "storage/blob/blob_resume.h"
 #include "storage/blob/blob_store_private.h"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "storage/blob/volume_files.h"
 
 COUNTER(volume_records, "Chunks written to volume files.");

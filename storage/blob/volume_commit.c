@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "storage/blob/volume.h"
 
 COUNTER(volume_commits, "Synced writes to volume files, each of one or more chunks.");

@@ -17,7 +17,7 @@
 #include <string.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/device/journal_private.h"
 
 COUNTER(journal_appends, "Synced appends to journals.");

@@ -22,7 +22,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log.h"
 #include "storage/device/kv_rocks.h"
 #include "storage/device/kv_rocks_private.h"

@@ -6,7 +6,7 @@
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "storage/device/kv.h"
 
 enum { APART_BYTES = 1024 }; /* Values from this size on go into blob files. */

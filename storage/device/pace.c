@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 
 COUNTER(pace_hedges, "Requests that were sent to another device because an answer was late.");

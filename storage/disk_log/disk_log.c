@@ -9,8 +9,8 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
-#include "base/io_queue.h"
+#include "base/schedule/flow_usage.h"
+#include "base/schedule/io_queue.h"
 #include "storage/disk_log/disk_log_private.h"
 #include "storage/disk_log/disk_log_share.h"
 #include "storage/device/journal_format.h"

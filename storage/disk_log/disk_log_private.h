@@ -3,7 +3,7 @@
 #ifndef STORAGE_DISK_LOG_PRIVATE_H
 #define STORAGE_DISK_LOG_PRIVATE_H
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/disk_log/disk_record.h"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 
 enum {
     BUSY_BYTES = 16 * 1024, /* A project with less in a commit has no use for an equal share. */

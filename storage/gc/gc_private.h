@@ -2,7 +2,7 @@
 #ifndef STORAGE_GC_PRIVATE_H
 #define STORAGE_GC_PRIVATE_H
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/blob/blob_delete.h"
 #include "storage/gc/gc.h"
 #include "storage/row/row_client_private.h"

@@ -4,7 +4,7 @@
 
 #include <xxhash.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/record.h"
 #include "proto/bulk.pb-c.h"
 #include "storage/blob/blob_store.h"

@@ -11,9 +11,9 @@
 #include <xxhash.h>
 
 #include "base/budget.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/hex.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log.h"
 #include "base/progress.h"
 #include "storage/blob/blob_store.h"

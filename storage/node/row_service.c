@@ -1,6 +1,6 @@
 /* storage/node/row_service.c - the row methods of a node: requests are checked here,
  * judged by the row store of the device that they name. */
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include <xxhash.h>
 
 #include "base/record.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/loops.h"
 #include "proto/blob.pb-c.h"
 #include "storage/blob/blob_store.h"

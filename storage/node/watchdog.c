@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 #include "base/counter.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/log_event.h"
 #include "storage/device/kv_rocks.h"
 

@@ -4,7 +4,7 @@
 #ifndef STORAGE_MEND_PRIVATE_H
 #define STORAGE_MEND_PRIVATE_H
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/estimate.h"
 #include "proto/blob.pb-c.h"
 #include "storage/repair/mend.h"

@@ -6,7 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/estimate.h"
 #include "base/log.h"
 #include "base/progress.h"

@@ -2,7 +2,7 @@
 #include "storage/row/row_cut.h"
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/row/row_bulk.h"
 #include "storage/row/row_pieces.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/progress.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_move_private.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "storage/device/mutant.h"
 

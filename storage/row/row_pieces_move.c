@@ -5,7 +5,7 @@
  * or write there by an older one. Whoever copies when another has opened the range already is refused by those who know, and where nobody
  * knows yet, nothing was written either. */
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_pieces.h"
 

@@ -4,7 +4,7 @@
 #ifndef STORAGE_ROW_STORE_PRIVATE_H
 #define STORAGE_ROW_STORE_PRIVATE_H
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/row/row_cache.h"
 #include "storage/row/row_change_log.h"
 #include "storage/row/row_damage.h"

@@ -1,5 +1,5 @@
 /* Periodic jobs, on virtual time. */
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/periodic.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"

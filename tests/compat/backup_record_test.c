@@ -6,7 +6,7 @@
 #include "base/hex.h"
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
-#include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/backup/bucket/bucket_backup.h"
 
 static void record__keeps_its_checks_and_lock(void **state)
 {

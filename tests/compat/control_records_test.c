@@ -3,9 +3,9 @@
 
 #include "base/env_kernel.h"
 #include "base/json.h"
-#include "admin/control_backup/control_backups.h"
+#include "admin/backup/control/control_backups.h"
 #include "admin/services.h"
-#include "admin/control_backup/reconcile.h"
+#include "admin/backup/control/reconcile.h"
 #include "cluster/drives/layout.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/record.h"
-#include "proxy/block/disk/bundle.h"
+#include "proxy/block/disk/bundle/bundle.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 

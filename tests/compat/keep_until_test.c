@@ -4,7 +4,7 @@
 #include "control/sealed_dump.h"
 #include "proto/recovery.pb-c.h"
 #include "proxy/block/api/backup_private.h"
-#include "proxy/bucket_backup/bucket_backup.h"
+#include "proxy/backup/bucket/bucket_backup.h"
 
 static void records__keep_their_dates(void **state)
 {

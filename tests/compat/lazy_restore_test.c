@@ -1,5 +1,5 @@
 /* The head of a lazy disk, the records of its restore, and its filler's RPC, as release 0.5 has them. */
-#include "admin/recover/disaster_private.h"
+#include "admin/backup/recover/disaster_private.h"
 #include "base/slice.h"
 #include "compute/server/image_wait.h"
 #include "proto/cinder.pb-c.h"

@@ -4,8 +4,8 @@
 
 #include "base/env_kernel.h"
 #include "proxy/object/crypt_keys.h"
-#include "proxy/target/state.h"
-#include "proxy/target/traffic.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/traffic.h"
 #include "tests/lib/test.h"
 #include "tests/lib/tree.h"
 

@@ -2,7 +2,7 @@
 #include "tools/sim/disks_scan.h"
 
 #include "base/counter.h"
-#include "proxy/block/disk/scan.h"
+#include "proxy/block/disk/scan/scan.h"
 
 COUNTER(sim_scans_compared,
         "Simulator: scans of virtual disks that were compared with a scan of everything.");

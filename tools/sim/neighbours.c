@@ -4,7 +4,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "base/fair_queue.h"
+#include "base/schedule/fair_queue.h"
 #include "storage/blob/blob_store.h"
 
 enum work { WORK_UPLOADS, WORK_COPY, WORK_SCRUB, WORK_REBUILD, WORKS };

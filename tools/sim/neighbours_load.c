@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "storage/repair/mend.h"
 #include "storage/repair/scrub.h"
 #include "tools/sim/objects_workload.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/fair_queue.h"
+#include "base/schedule/fair_queue.h"
 #include "base/mutant.h"
 #include "base/rpc_order.h"
 

@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "compute/network/agent/interest.h"
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 #include "compute/network/host.h"
 #include "compute/network/name_servers.h"
 #include "compute/network/router.h"

@@ -11,7 +11,7 @@
 #include "base/record.h"
 #include "compute/network/agent/interest.h"
 #include "compute/network/agent/private.h"
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 #include "compute/network/rule.h"
 
 #define TABLE "table inet rs_firewall"

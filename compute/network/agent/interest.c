@@ -5,7 +5,7 @@
 #include <xxhash.h>
 
 #include "compute/network/claim_secret.h"
-#include "compute/network/firewall.h"
+#include "compute/network/firewall/firewall.h"
 
 /* IDs are kept as hashes: a collision costs one needless round. */
 static void add_hash(struct want_draft *d, uint64_t hash)

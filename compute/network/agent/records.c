@@ -9,7 +9,7 @@
 #include "compute/network/agent/gateways.h"
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/host.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 enum { REPORTS_MAX = 64, ARENA_BYTES = 16 * 1024 * 1024 };   /* Ports in one transaction. */
 

@@ -4,7 +4,7 @@
 #define COMPUTE_NETWORK_AGENT_VPN_H
 
 #include "compute/network/agent/want.h"
-#include "compute/network/vpn.h"
+#include "compute/network/vpn/vpn.h"
 
 #define VPN_TUN "ipsec0" /* The device of strongSwan's user-space ESP. */
 

@@ -3,7 +3,7 @@
  * A root disk is a clone of the disk in the image (compute/image/volume.c), so it takes no time and no space whatever its size. */
 #include <stdio.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/mutant.h"
 #include "compute/server/life/lease.h"

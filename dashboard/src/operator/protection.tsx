@@ -16,7 +16,7 @@ import type { Action } from '../ui/table'
 import { change, durationText } from './cluster'
 import { listTargets } from './targets'
 
-const GAPS_SHOWN = 1000 // As in admin/protect/protection_calls.c.
+const GAPS_SHOWN = 1000 // As in admin/backup/protect/protection_calls.c.
 
 interface Plan extends Partial<Record<Keep, number>> {
     project_id: string | null // null: all projects.

@@ -6,8 +6,8 @@
 #include "identity/aws_signature.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/kms/wrap.h"
-#include "proxy/target/target.h"
-#include "proxy/target/pool.h"
+#include "proxy/backup/target/target.h"
+#include "proxy/backup/target/pool.h"
 
 /* --- Keys. --- */
 

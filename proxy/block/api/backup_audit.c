@@ -2,17 +2,17 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/mutant.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
-#include "proxy/target/state.h"
-#include "proxy/target/usage.h"
-#include "proxy/target/verification.h"
-#include "proxy/target/pool.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/usage.h"
+#include "proxy/backup/target/verification.h"
+#include "proxy/backup/target/pool.h"
 
 enum {
     TICK_MS = 1000,

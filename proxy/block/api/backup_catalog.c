@@ -9,8 +9,8 @@
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
-#include "proxy/target/state.h"
-#include "proxy/target/pool.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/pool.h"
 
 enum { READS_AT_ONCE = 4, AUDIT_ARENA = 64 * 1024 * 1024, ENTRY_ARENA = 4 * 1024 * 1024, PAGE_FULL = 1 };
 

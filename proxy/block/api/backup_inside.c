@@ -1,12 +1,12 @@
 /* proxy/block/api/backup_inside.c - backups for other services of the cloud; see backups.h. */
 #include <assert.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
-#include "proxy/target/keep_until.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/keep_until.h"
+#include "proxy/backup/target/state.h"
 
 _Static_assert((int)CINDER_DOCUMENT_MAX == (int)BACKUP_DOCUMENT_MAX,
                "the interface states the format's limit");

@@ -6,14 +6,14 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "proxy/block/api/backup_private.h"
-#include "proxy/block/backup/presence.h"
-#include "proxy/target/state.h"
-#include "proxy/target/usage.h"
-#include "proxy/target/verification.h"
+#include "proxy/backup/volume/presence.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/usage.h"
+#include "proxy/backup/target/verification.h"
 
 COUNTER(backup_presence_checks,
         "Volume backups whose objects were all found at their target, with the right sizes.");

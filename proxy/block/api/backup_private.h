@@ -11,8 +11,8 @@
 
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/private.h"
-#include "proxy/block/backup/backup.h"
-#include "proxy/target/turn.h"
+#include "proxy/backup/volume/backup.h"
+#include "proxy/backup/target/turn.h"
 
 #define BACKUP_OF(record) MIRROR_MESSAGE(record, Rs__CinderBackup)
 #define BACKUP_CONTAINER "volumebackups"     /* Unless the client names another one. */

@@ -7,9 +7,9 @@
 #include "control/recovery_key.h"
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
-#include "proxy/target/keep_until.h"
-#include "proxy/target/pool.h"
-#include "proxy/target/state.h"
+#include "proxy/backup/target/keep_until.h"
+#include "proxy/backup/target/pool.h"
+#include "proxy/backup/target/state.h"
 
 enum { DOCUMENT_ARENA = 2 * BACKUP_DOCUMENT_MAX };
 

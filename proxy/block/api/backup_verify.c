@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log_event.h"
 #include "base/loops.h"
 #include "base/mutant.h"
@@ -16,12 +16,12 @@
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/message.h"
-#include "proxy/block/backup/format.h"
-#include "proxy/target/state.h"
-#include "proxy/target/transfer.h"
-#include "proxy/target/usage.h"
-#include "proxy/target/verification.h"
-#include "proxy/target/verify_queue.h"
+#include "proxy/backup/volume/format.h"
+#include "proxy/backup/target/state.h"
+#include "proxy/backup/target/transfer.h"
+#include "proxy/backup/target/usage.h"
+#include "proxy/backup/target/verification.h"
+#include "proxy/backup/target/verify_queue.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");

@@ -4,9 +4,9 @@
  * the next one need only read what changed since; it goes with that next one, with the backup or with the volume. A full backup keeps
  * none: who never makes incremental ones pays nothing for them. backup_sealed.c makes and deletes the sealed ones.
  *
- * Every job can be begun again (proxy/block/backup/backup.h). Progress is written into the record now and then, and on that occasion it
+ * Every job can be begun again (proxy/backup/volume/backup.h). Progress is written into the record now and then, and on that occasion it
  * shows whether the job is still wanted. */
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log_event.h"
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
@@ -14,7 +14,7 @@
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/api/lazy_wait.h"
 #include "proxy/block/api/message.h"
-#include "proxy/target/pool.h"
+#include "proxy/backup/target/pool.h"
 
 enum {
     TRIES_MAX = 20,                /* About a quarter of an hour. */

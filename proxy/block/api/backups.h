@@ -67,7 +67,7 @@ int cinder_backup_next_grouped(struct cinder *cinder, const void **cursor, struc
                                struct cinder_backup *ret);
 
 /* Starts the deletion, also of one that is being made. 0 also when it is gone. -EAGAIN: it is being restored.
- * -EINVAL: its keep-until date (proxy/target/keep_until.h) has not passed. */
+ * -EINVAL: its keep-until date (proxy/backup/target/keep_until.h) has not passed. */
 WAITS int cinder_backup_drop(struct cinder *cinder, const char *id, struct error *err);
 /* The same whatever its date. Only for `ringstack protect erase`. */
 WAITS int cinder_backup_erase(struct cinder *cinder, const char *id, struct error *err);

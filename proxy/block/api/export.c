@@ -2,7 +2,7 @@
  *
  * The limits are the QoS specs of the volume's type, with the names that Nova gives them. Whatever an admin changes about them counts at
  * once, for open connections as well. */
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/text.h"
 #include "proxy/block/api/private.h"
 

@@ -3,15 +3,15 @@
  * After damage it goes on with the rest of the backup, but the pending range keeps beginning at the damaged part. */
 #include <assert.h>
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/progress.h"
 #include "base/task_each.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
-#include "proxy/block/backup/format.h"
-#include "proxy/block/backup/restore_room.h"
+#include "proxy/backup/volume/format.h"
+#include "proxy/backup/volume/restore_room.h"
 #include "proxy/block/disk/usage.h"
-#include "proxy/target/transfer.h"
+#include "proxy/backup/target/transfer.h"
 
 enum {
     NOTE_MS = 3000,

@@ -4,7 +4,7 @@
 
 #include "proxy/block/api/backup_private.h"
 #include "proxy/block/api/lazy_restore.h"
-#include "proxy/block/disk/lazy.h"
+#include "proxy/block/disk/lazy/lazy.h"
 
 #define LAZY_OF(record) MIRROR_MESSAGE(record, Rs__CinderLazyRestore)
 

@@ -2,9 +2,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/block/api/lazy_private.h"
-#include "proxy/target/pool.h"
+#include "proxy/backup/target/pool.h"
 
 enum {
     SOURCES_KEPT = 64 /* Beyond it, a source lives only while it has users. */,

@@ -1,7 +1,7 @@
 /* proxy/block/api/lazy_volume.c - the agent that gives the new volume of a lazy restore its disk.
  *
  * A volume that cannot be lazy goes to the backup's own job, which restores it whole or says why not. */
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/block/disk/pinned.h"
 

@@ -1,7 +1,7 @@
 /* See overwrite.h. */
 #include "proxy/block/api/overwrite.h"
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/uuid.h"
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"

@@ -3,7 +3,7 @@
 #define PROXY_BLOCK_API_OVERWRITE_H
 
 #include "proxy/block/api/cinder.h"
-#include "proxy/block/backup/backup.h"
+#include "proxy/backup/volume/backup.h"
 
 /* Gives a volume the status "restoring-backup", in which nobody can connect to it or change it. It keeps its attachments.
  * 'holder' is a request ID. -ENOENT. -EAGAIN: the volume is busy. -EINVAL: it is in error, or is being deleted. */

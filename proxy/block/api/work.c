@@ -5,7 +5,7 @@
  * job itself: "delete it") is kept: results go into the record as it is then, and only if it still wants them. */
 #include "proxy/block/api/private.h"
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/log_event.h"
 #include "base/progress.h"
 #include "proxy/block/api/group.h"

@@ -11,10 +11,10 @@
 
 #include "base/backoff.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "base/progress.h"
-#include "proxy/block/disk/scan.h"
+#include "proxy/block/disk/scan/scan.h"
 #include "storage/device/mutant.h"
 
 COUNTER(disk_writes_throttled, "Writes to virtual disks that waited for the cleaner to keep up.");

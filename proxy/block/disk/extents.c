@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "proxy/block/disk/disk.h"
-#include "proxy/block/disk/lazy_writer.h"
-#include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/lazy/lazy_writer.h"
+#include "proxy/block/disk/shared/shared_io.h"
 
 struct extents {
     struct disk_extent *extent;

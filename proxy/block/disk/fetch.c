@@ -1,6 +1,6 @@
 /* proxy/block/disk/fetch.c - bytes of segments: from one device at first, and, when they are not what they must be, by all means. */
 #include "base/counter.h"
-#include "proxy/block/disk/bundle.h"
+#include "proxy/block/disk/bundle/bundle.h"
 #include "proxy/block/disk/forward.h"
 #include "base/hash.h"
 #include "storage/blob/blob_delay.h"

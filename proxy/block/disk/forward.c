@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/hash.h"
-#include "proxy/block/disk/bundle.h"
+#include "proxy/block/disk/bundle/bundle.h"
 
 enum { CACHE_SLOTS = 65536, ANCESTORS_MAX = 65536 };
 

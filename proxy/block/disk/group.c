@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/bundle.h"
+#include "proxy/block/disk/bundle/bundle.h"
 #include "proxy/block/disk/private.h"
 
 COUNTER(disk_groups, "Groups of segments that virtual disks began.");

@@ -1,7 +1,7 @@
 /* proxy/block/disk/head.c - the row that says what a disk is, and its changes. */
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/block/disk/private.h"
 
 enum { HEAD_ARENA_BYTES = 1024 * 1024, RETRY_MS = 50 };

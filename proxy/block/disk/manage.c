@@ -2,12 +2,12 @@
  * nobody has, done here after opening it. */
 #include <stdlib.h>
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
-#include "proxy/block/disk/lazy_writer.h"
+#include "proxy/block/disk/lazy/lazy_writer.h"
 #include "proxy/block/disk/reclaim.h"
-#include "proxy/block/disk/shared.h"
-#include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/shared/shared.h"
+#include "proxy/block/disk/shared/shared_io.h"
 #include "storage/device/mutant.h"
 
 enum { SNAPSHOT_TRIES = 3, RECLAIM_PROBE_MS = 10 * 1000, OPENING_LOOK_MS = 20, REACH_TRIES = 5 };

@@ -5,7 +5,7 @@
  * segments go beside the data. A pass over the map brings them back later. */
 #include "proxy/block/disk/map_class.h"
 
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/usage.h"
 #include "ring/class.h"

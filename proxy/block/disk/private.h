@@ -6,7 +6,7 @@
 #ifndef PROXY_BLOCK_PRIVATE_H
 #define PROXY_BLOCK_PRIVATE_H
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/loops.h"
 #include "proto/disk.pb-c.h"
 #include "proxy/block/disk/cache.h"
@@ -15,7 +15,7 @@
 #include "proxy/block/disk/fetch.h"
 #include "proxy/block/disk/flights.h"
 #include "proxy/block/disk/frames.h"
-#include "proxy/block/disk/lazy.h"
+#include "proxy/block/disk/lazy/lazy.h"
 #include "proxy/block/disk/map_class.h"
 #include "proxy/block/disk/nodes.h"
 #include "proxy/block/disk/table.h"

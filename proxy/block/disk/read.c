@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/lazy_writer.h"
-#include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/lazy/lazy_writer.h"
+#include "proxy/block/disk/shared/shared_io.h"
 
 COUNTER(disk_reads, "Reads of virtual disks.");
 COUNTER(disk_read_bytes, "Bytes read from virtual disks.");

@@ -7,7 +7,7 @@
 
 #include "base/counter.h"
 #include "base/mutant.h"
-#include "proxy/block/disk/scan.h"
+#include "proxy/block/disk/scan/scan.h"
 #include "storage/blob/blob_outage.h"
 
 COUNTER(disk_segments_cleared, "Segments and bundles of virtual disks that the cleaner freed.");

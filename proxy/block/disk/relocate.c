@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/counter.h"
-#include "proxy/block/disk/bundle.h"
+#include "proxy/block/disk/bundle/bundle.h"
 #include "proxy/block/disk/forward.h"
 
 COUNTER(disk_segments_relocated,

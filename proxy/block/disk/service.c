@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "base/uuid.h"
 #include "proxy/block/disk/gather.h"
-#include "proxy/block/disk/lazy_writer.h"
-#include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/lazy/lazy_writer.h"
+#include "proxy/block/disk/shared/shared_io.h"
 
 enum {
     CLOSE_MS = 30 * 1000,

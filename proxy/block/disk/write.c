@@ -3,8 +3,8 @@
  * Blocks are copied into a draft, where their final place is, and are acknowledged when the batch with them is on all journals. Parts
  * of blocks are read, changed and written whole; meanwhile nobody else writes these blocks. */
 #include "base/counter.h"
-#include "proxy/block/disk/lazy_writer.h"
-#include "proxy/block/disk/shared_io.h"
+#include "proxy/block/disk/lazy/lazy_writer.h"
+#include "proxy/block/disk/shared/shared_io.h"
 #include "proxy/block/disk/table_memory.h"
 #include "storage/device/mutant.h"
 

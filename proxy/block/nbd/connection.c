@@ -14,7 +14,7 @@
 #include "base/budget.h"
 #include "base/conn_pass.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "base/log.h"
 #include "proxy/block/disk/missing.h"
 #include "proxy/block/nbd/private.h"

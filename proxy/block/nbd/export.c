@@ -2,7 +2,7 @@
 #include "base/bytes.h"
 #include "base/log.h"
 #include "proxy/block/nbd/nbd.h"
-#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared/shared.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"
 

@@ -9,7 +9,7 @@
 #include <sys/queue.h>
 
 #include "base/arena.h"
-#include "base/fair_credit.h"
+#include "base/schedule/fair_credit.h"
 #include "base/loops.h"
 #include "proxy/block/nbd/input.h"
 #include "proxy/block/nbd/limits.h"

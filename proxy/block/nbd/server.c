@@ -5,7 +5,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
-#include "base/fair_share.h"
+#include "base/schedule/fair_share.h"
 #include "base/log.h"
 #include "proxy/block/nbd/private.h"
 #include "proxy/block/nbd/relay.h"

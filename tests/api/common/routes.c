@@ -1,7 +1,7 @@
 /* Prints the route tables of all OpenStack services as JSON, for route_matrix_test.py. */
 #include <stdio.h>
 
-#include "admin/recover/backups_api.h"
+#include "admin/backup/recover/backups_api.h"
 #include "admin/cloud_actions.h"
 #include "proxy/rest/rest.h"
 

@@ -5,7 +5,7 @@
 
 #include "tests/base/http/client.h"
 
-#include "base/flow_usage.h"
+#include "base/schedule/flow_usage.h"
 #include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/http/http.h"

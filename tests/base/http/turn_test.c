@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/env_kernel.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "tests/lib/test.h"
 
 enum { REQUESTS_MAX = 64 };

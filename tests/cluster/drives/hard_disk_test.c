@@ -3,7 +3,7 @@
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "storage/node/watchdog.h"
 #include "tests/lib/cloud_model.h"
 

@@ -5,7 +5,7 @@
 
 #include "base/budget.h"
 #include "base/counter.h"
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "base/task_each.h"
 #include "storage/blob/blob_store_private.h"
 #include "tests/storage/blob/blob_world.h"

@@ -1,7 +1,7 @@
 /* Which of the queued batches a commit takes. */
 #include "tests/lib/test.h"
 
-#include "base/io_queue.h"
+#include "base/schedule/io_queue.h"
 #include "storage/disk_log/disk_log_share.h"
 
 enum { KIB = 1024, COMMITS = 400, DISKS = 3 };

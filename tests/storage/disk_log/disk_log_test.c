@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/counter.h"
-#include "base/flow.h"
+#include "base/schedule/flow.h"
 #include "proto/storage.pb-c.h"
 #include "storage/disk_log/disk_log.h"
 #include "tests/storage/env_posix.h"

@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/log.h"
-#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared/shared.h"
 #include "tools/sim/disks.h"
 #include "tools/sim/meter.h"
 

@@ -4,8 +4,8 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
-#include "proxy/block/backup/format.h"
-#include "proxy/block/backup/seal.h"
+#include "proxy/backup/volume/format.h"
+#include "proxy/backup/volume/seal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

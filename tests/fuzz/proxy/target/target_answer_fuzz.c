@@ -1,9 +1,9 @@
-/* tests/fuzz/proxy/target/target_answer_fuzz.c - what a target answers: headers, error documents and listings. */
+/* tests/fuzz/proxy/backup/target/target_answer_fuzz.c - what a target answers: headers, error documents and listings. */
 #include <assert.h>
 
 #include "proxy/aws/xml.h"
-#include "proxy/target/lifecycle.h"
-#include "proxy/target/private.h"
+#include "proxy/backup/target/lifecycle.h"
+#include "proxy/backup/target/private.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

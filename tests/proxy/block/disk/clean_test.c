@@ -3,7 +3,7 @@
 
 #include "base/counter.h"
 #include "base/progress.h"
-#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared/shared.h"
 #include "proxy/block/disk/usage.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"

@@ -1,6 +1,6 @@
 /* Maps in another storage policy than their data. */
 #include "proxy/block/disk/map_class.h"
-#include "proxy/block/disk/scan.h"
+#include "proxy/block/disk/scan/scan.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
 #include "tests/lib/test.h"

@@ -10,7 +10,7 @@
 #include <sys/mman.h>
 
 #include "proxy/block/disk/missing.h"
-#include "proxy/block/disk/shared.h"
+#include "proxy/block/disk/shared/shared.h"
 
 enum { DOUBLE_DISKS_MAX = 4, DOUBLE_PIECE_BYTES = 1024 * 1024 };
 

@@ -1,0 +1,24 @@
+/* base/schedule/conn_buffers.h - keeps a nearby client's socket buffers to a fraction of a second of its transfer.
+ *
+ * Many connections with large buffers keep a slow link full for seconds, and no queue or pacer of ours has a say
+ * meanwhile. */
+#ifndef BASE_SCHEDULE_CONN_BUFFERS_H
+#define BASE_SCHEDULE_CONN_BUFFERS_H
+
+#include "base/conn.h"
+
+/* Begins as zeros. */
+struct conn_buffers {
+    double recent_bytes; /* Decays. */
+    int64_t updated_at;
+    int unsent_max, unread_max; /* As last applied. */
+};
+
+void conn_buffers_note_bytes(struct conn_buffers *buffers, int64_t now,
+                             size_t bytes); /* In either direction. */
+void conn_buffers_fit_send(struct conn_buffers *buffers, struct conn *conn, bool link_shared);
+/* 'crowded': the project has many uploads, so that no buffer grows ahead of its rate. */
+void conn_buffers_fit_receive(struct conn_buffers *buffers, struct conn *conn, uint32_t round_trip_ms,
+                              bool crowded);
+
+#endif

@@ -1,0 +1,293 @@
+/* cmd/cluster/cluster_stop.c - see cluster_stop.h. The node that is asked may still run an older release than this command. */
+#include "cmd/cluster/cluster_stop.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/daemon.h"
+#include "cluster/drives/stop.h"
+
+enum {
+    RETRY_MS = 1000, /* After a no. */
+    TELL_MS = 10000  /* A wait says so often what it waits for. */
+};
+
+struct asking {
+    struct client *client;
+    const struct stop_options *options;
+    bool accept_down; /* A node that is down already needs no check. */
+    bool may_defer;   /* A scan is left to the node, which remembers it after this command has ended, ... */
+    bool deferred;    /* ... and one is needed. */
+    bool old_node;    /* The node that is asked makes no inquiries. */
+    struct stop_inquiry inquiry;
+    enum stop_verdict verdict;
+    json_t *obstacles;
+    int64_t deadline_ms, told_ms;
+};
+
+static void pause_ms(int64_t ms)
+{
+    nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
+}
+
+static int fetch_obstacles(struct asking *a)
+{
+    json_t *status = NULL;
+    int rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
+                         stop_inquiry_request(&a->inquiry, daemon_now_ms()), &a->obstacles);
+
+    a->old_node = rc == -ENOSYS;
+    if (!a->old_node)
+        return rc;
+    rc = client_call(a->client, "GET", "/cluster/status", NULL, &status);
+    if (rc == 0)
+        rc = stop_obstacles_of_status(status, a->inquiry.node, &a->obstacles, &a->client->err);
+    json_decref(status);
+    return rc;
+}
+
+static int judge(struct asking *a)
+{
+    json_t *repair = NULL;
+    int rc = 0;
+
+    if (a->accept_down && flag_of(a->obstacles, "down")) {
+        a->verdict = STOP_YES;
+        return 0;
+    }
+    if (stop_inquiry_needs_repair(a->obstacles))
+        client_call(a->client, "GET", "/healing/status", NULL, &repair);
+    a->verdict = stop_inquiry_judge(&a->inquiry, a->obstacles, repair, daemon_now_ms());
+    a->deferred = a->verdict == STOP_SCAN && a->may_defer && !a->old_node;
+    if (a->verdict == STOP_SCAN && !a->deferred)
+        rc = client_call(a->client, "POST", "/healing/set", stop_scan_request(), NULL);
+    json_decref(repair);
+    return rc;
+}
+
+/* What cannot be found out is a no. Fails only for a node that does not exist. */
+static int ask_once(struct asking *a)
+{
+    json_decref(a->obstacles);
+    a->obstacles = NULL;
+
+    int rc = fetch_obstacles(a);
+    if (rc == -ENOENT)
+        return rc;
+    if (rc == 0)
+        rc = judge(a);
+    if (rc == 0)
+        return 0;
+    if (!a->obstacles)
+        a->obstacles = stop_obstacles_new(a->inquiry.node);
+    stop_note(a->obstacles, "causes", "%s", a->client->err.text);
+    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
+    a->verdict = STOP_NO;
+    return 0;
+}
+
+/* All that stands against a stop, to json_decref(). */
+static json_t *causes_of(const struct asking *a)
+{
+    json_t *causes = json_array();
+
+    if (a->verdict == STOP_YES)
+        return causes;
+    if (a->verdict == STOP_NEVER)
+        json_array_extend(causes, json_object_get(a->obstacles, "outage"));
+    json_array_extend(causes, json_object_get(a->obstacles, "causes"));
+    if (a->verdict >= STOP_CHECKING)
+        json_array_extend(causes, json_object_get(a->obstacles, "checking"));
+    return causes;
+}
+
+static void print_lines(FILE *out, const char *before, const json_t *lines)
+{
+    for (size_t i = 0; i < json_array_size(lines); i++)
+        fprintf(out, "%s%s\n", before, json_string_value(json_array_get(lines, i)));
+}
+
+static void tell_wait(struct asking *a)
+{
+    if (daemon_now_ms() - a->told_ms < TELL_MS)
+        return;
+    json_t *causes = causes_of(a);
+    print_lines(stderr, "waiting: ", causes);
+    json_decref(causes);
+    a->told_ms = daemon_now_ms();
+}
+
+static int inquire(struct asking *a)
+{
+    int rc;
+
+    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
+    while ((rc = ask_once(a)) == 0 && !a->deferred && daemon_now_ms() < a->deadline_ms) {
+        if (a->verdict < STOP_CHECKING && !(a->verdict == STOP_NO && a->options->wait))
+            break;
+        if (a->options->wait)
+            tell_wait(a);
+        pause_ms(a->verdict == STOP_NO ? RETRY_MS : STOP_POLL_MS);
+    }
+    stop_inquiry_reset(&a->inquiry, 0);
+    return rc;
+}
+
+static struct asking asking_of(struct client *client, const struct stop_options *options)
+{
+    int64_t wait_ms = (int64_t)(options->timeout_s ? options->timeout_s : STOP_TIMEOUT_S) * 1000;
+
+    return (struct asking){
+        .client = client,
+        .options = options,
+        .inquiry = {.node = (uint32_t)options->node, .allow_outage = options->allow_outage},
+        .deadline_ms = daemon_now_ms() + (options->wait ? wait_ms : STOP_ANSWER_MS),
+        .told_ms = daemon_now_ms() - TELL_MS};
+}
+
+static void print_verdict(FILE *out, const struct asking *a)
+{
+    json_int_t node = number_of(a->obstacles, "node");
+    json_t *causes = causes_of(a);
+    char name[32] = "this node";
+
+    if (node)
+        snprintf(name, sizeof name, "node %lld", node);
+    if (a->verdict == STOP_YES) {
+        fprintf(out, "yes: %s can stop\n", name);
+        print_lines(out, "WARNING: outage: ", json_object_get(a->obstacles, "outage"));
+    } else {
+        fprintf(out, "no: %s %s\n", name,
+                a->verdict == STOP_NEVER ? "cannot stop without an outage" : "must not stop now");
+        print_lines(out, "  ", causes);
+    }
+    if (a->verdict == STOP_NEVER)
+        fputs("Waiting does not help. Accept the outage with --allow-outage.\n", out);
+    if (a->verdict >= STOP_CHECKING && !a->options->wait)
+        fputs("The check takes longer. Run it with --wait.\n", out);
+    json_decref(causes);
+}
+
+static void print_verdict_json(const struct asking *a)
+{
+    json_t *node = json_object_get(a->obstacles, "node");
+    json_t *answer = json_pack("{s:O?, s:b, s:o, s:O?}", "node", json_integer_value(node) ? node : NULL, "ok",
+                               a->verdict == STOP_YES, "causes", causes_of(a), "outage",
+                               json_object_get(a->obstacles, "outage"));
+
+    print_json(answer);
+    json_decref(answer);
+}
+
+int cluster_run_ok_to_stop(int argc, char **argv)
+{
+    struct stop_options o = {0};
+    const struct cli_option options[] = {
+        {"node", CLI_U64, "N", "the node to stop (default: the local one)", &o.node, 1, UINT32_MAX},
+        {"wait", CLI_BOOL, NULL, "wait until the answer is yes", &o.wait, 0, 0},
+        {"timeout", CLI_SECONDS, "TIME", "limit of --wait (default: 1h)", &o.timeout_s, 1,
+         STOP_TIMEOUT_MAX_S},
+        {"allow-outage", CLI_BOOL, NULL, "accept an outage that no wait avoids, as on a single machine",
+         &o.allow_outage, 0, 0},
+        CLI_END};
+    struct client c = {{"ringstack cluster ok-to-stop",
+                        "Tell whether a node can stop with all data readable and etcd in "
+                        "quorum. Exits with 0 for yes and 1 for no.",
+                        NULL, 0, 0, options},
+                       .has_json = true};
+    int nodes = 0;
+
+    for (int i = 1; i < argc; i++)
+        nodes += strncmp(argv[i], "--node", strlen("--node")) == 0;
+    if (nodes > 1) /* A yes for the last would be taken for a yes for all. */
+        return cli_usage(&c.command, "--node may be given once: stop one node at a time");
+    int status = client_parse(&c, argc, argv);
+
+    if (status >= 0)
+        return status;
+    if (o.timeout_s && !o.wait)
+        return cli_usage(&c.command, "--timeout needs --wait");
+
+    struct asking a = asking_of(&c, &o);
+    if (inquire(&a) != 0)
+        return cli_usage(&c.command, "%s", c.err.text);
+    if (c.json)
+        print_verdict_json(&a);
+    else
+        print_verdict(stdout, &a);
+    json_decref(a.obstacles);
+    return a.verdict != STOP_YES;
+}
+
+/* --- Maintenance. --- */
+
+static json_t *maintenance_request(const struct asking *a, bool on)
+{
+    return json_pack("{s:b, s:I, s:O}", "on", on, "node", (json_int_t)a->options->node, "checked_with",
+                     json_object_get(a->obstacles, "maintenance"));
+}
+
+/* Release 0.2 takes any number of nodes into maintenance, so whoever then sees an unexpected one steps back. */
+static bool is_overtaken(const struct asking *a, const json_t *answer)
+{
+    const json_t *now = json_object_get(answer, "maintenance");
+
+    if (flag_of(answer, "checked"))
+        return false;
+    for (size_t i = 0; i < json_array_size(now); i++) {
+        json_int_t node = json_integer_value(json_array_get(now, i));
+
+        if (node != 0 && node != (json_int_t)a->options->node &&
+            !stop_lists(json_object_get(a->obstacles, "maintenance"), node))
+            return true;
+    }
+    return false;
+}
+
+static int take_turn(struct asking *a, json_t **ret_answer)
+{
+    json_t *answer = NULL;
+    int rc = client_call(a->client, "POST", "/rebuild/maintenance", maintenance_request(a, true), &answer);
+
+    if (rc)
+        return rc;
+    if (!is_overtaken(a, answer)) {
+        json_object_del(answer, "checked");
+        *ret_answer = answer;
+        return 0;
+    }
+    json_decref(answer);
+    rc = client_call(a->client, "POST", "/rebuild/maintenance", maintenance_request(a, false), NULL);
+    return rc ? rc : error_set(&a->client->err, -E_CONFLICT, "another node went into maintenance meanwhile");
+}
+
+json_t *cluster_begin_maintenance(struct client *client, const struct stop_options *options)
+{
+    struct asking a = asking_of(client, options);
+    json_t *answer = NULL;
+    int rc;
+
+    a.accept_down = true;
+    a.may_defer = !options->wait;
+    while ((rc = inquire(&a)) == 0 && a.verdict == STOP_YES && (rc = take_turn(&a, &answer)) == -E_CONFLICT &&
+           options->wait && daemon_now_ms() < a.deadline_ms)
+        pause_ms((int64_t)(options->node % 8) *
+                 STOP_POLL_MS); /* Two that both stepped back do not meet again. */
+    if (a.deferred)
+        rc = client_call(client, "POST", "/rebuild/maintenance",
+                         json_pack("{s:b, s:I}", "on", true, "node", (json_int_t)options->node), &answer);
+    if (rc) {
+        client_failed(client);
+        if (a.deferred && rc == -E_CONFLICT)
+            fprintf(stderr, "%s: refused; try again, use --wait, or --force to begin regardless\n",
+                    client->command.name);
+    } else if (a.verdict == STOP_YES || a.deferred) {
+        print_lines(stderr, "WARNING: outage: ", json_object_get(a.obstacles, "outage"));
+    } else {
+        print_verdict(stderr, &a);
+        fprintf(stderr, "%s: refused; use --wait, or --force to begin regardless\n", client->command.name);
+    }
+    json_decref(a.obstacles);
+    return answer;
+}

@@ -1,0 +1,176 @@
+/* The filters on a traced packet's way: port security, security groups with their contracts, and firewalls. */
+#include "compute/network/firewall/firewall.h"
+#include "compute/network/rule.h"
+#include "compute/network/trace/trace.h"
+
+enum {
+    ECHO_REQUEST = 8,
+    ECHO_REQUEST_V6 = 128,
+    DHCP_SERVER = 67,
+    DHCP_CLIENT = 68,
+    DHCP6_CLIENT = 546,
+    DHCP6_SERVER = 547
+};
+
+static bool covers(const char *text, struct ip address)
+{
+    struct prefix prefix;
+
+    return prefix_or_ip_parse(text, &prefix) && prefix_has(prefix, address);
+}
+
+bool trace_port_has(const Rs__NeutronPort *port, struct ip address, bool pairs)
+{
+    for (size_t i = 0; i < port->n_fixed_ips; i++)
+        if (covers(port->fixed_ips[i]->ip, address))
+            return true;
+    for (size_t i = 0; pairs && i < port->n_address_pairs; i++)
+        if (covers(port->address_pairs[i]->ip, address))
+            return true;
+    return false;
+}
+
+/* --- Security groups. --- */
+
+static bool is_remote(const struct mirror *mirror, const Rs__NeutronRule *rule, struct ip address)
+{
+    if (rule->remote_group_id[0]) {
+        MIRROR_EACH_BY(member, mirror, PORT, "security_groups", rule->remote_group_id)
+            if (trace_port_has(PORT_OF(member), address, true))
+                return true;
+        return false;
+    }
+    if (rule->remote_address_group_id[0]) {
+        const struct mirror_record *group = mirror_get(mirror, ADDRESS_GROUP, rule->remote_address_group_id);
+        for (size_t i = 0; group && i < ADDRESS_GROUP_OF(group)->n_addresses; i++)
+            if (covers(ADDRESS_GROUP_OF(group)->addresses[i], address))
+                return true;
+        return false;
+    }
+    return !rule->remote_ip_prefix[0] || covers(rule->remote_ip_prefix, address);
+}
+
+static bool rule_allows(const struct trace *t, const Rs__NeutronRule *rule, bool ingress)
+{
+    const struct trace_packet *p = &t->packet;
+    int version = strcmp(rule->ethertype, "IPv6") == 0 ? 6 : 4, protocol = rule_protocol(rule->protocol);
+
+    if (version == 6 && protocol == RULE_ICMP)
+        protocol = RULE_ICMPV6;
+    if ((strcmp(rule->direction, "ingress") == 0) != ingress || version != p->source.version ||
+        (protocol != RULE_ANY && protocol != p->protocol))
+        return false;
+    if ((protocol == RULE_ICMP || protocol == RULE_ICMPV6) &&
+        ((rule->has_min && rule->port_min != (version == 4 ? ECHO_REQUEST : ECHO_REQUEST_V6)) ||
+         (rule->has_max && rule->port_max != 0)))
+        return false;
+    if (rule_has_ports(protocol) && ((rule->has_min && p->destination_port < rule->port_min) ||
+                                     (rule->has_max && p->destination_port > rule->port_max)))
+        return false;
+    return is_remote(t->call->mirror, rule, ingress ? p->source : p->destination);
+}
+
+static bool allowed_by(struct trace *t, const Rs__NeutronPort *port, const Rs__NeutronRule *rule,
+                       const char *group)
+{
+    if (!trace_visible(t, SECURITY_GROUP, group))
+        return trace_step(t, "security_group", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
+                          "Another project's security group allows %s.", rule->direction);
+    json_t *ids = json_pack("{s:s, s:s, s:s}", "port_id", port->id, "security_group_id", group,
+                            "security_group_rule_id", rule->id);
+    if (!rule->policy_rule_set_id[0])
+        return trace_step(t, "security_group", TRACE_PASS, ids, "A rule allows %s.", rule->direction);
+    json_object_set_new(ids, "policy_rule_set_id", json_string(rule->policy_rule_set_id));
+    json_object_set_new(ids, "policy_rule_id", json_string(rule->policy_rule_id));
+    return trace_step(t, "contract", TRACE_PASS, ids, "A contract between the two groups allows it.");
+}
+
+static bool is_udp(const struct trace_packet *p, int from, int to)
+{
+    return p->protocol == RULE_UDP && p->source_port == from && p->destination_port == to;
+}
+
+static bool check_sender(struct trace *t, const Rs__NeutronPort *port)
+{
+    const struct trace_packet *p = &t->packet;
+    json_t *ids = json_pack("{s:s}", "port_id", port->id);
+
+    if (!trace_port_has(port, p->source, true))
+        return trace_step(t, "port_security", TRACE_DROP, ids,
+                          "The source is neither a fixed IP nor an allowed address pair of the port.");
+    if (p->source.version == 4 ? is_udp(p, DHCP_SERVER, DHCP_CLIENT) : is_udp(p, DHCP6_SERVER, DHCP6_CLIENT))
+        return trace_step(t, "port_security", TRACE_DROP, ids, "The port may not act as a DHCP server.");
+    return trace_step(t, "port_security", TRACE_PASS, ids, "The port may use the source address.");
+}
+
+bool trace_port_filters(struct trace *t, const Rs__NeutronPort *port, bool ingress)
+{
+    const struct trace_packet *p = &t->packet;
+    const char *policy_group = NULL;
+
+    if (!port->port_security)
+        return trace_step(t, "port_security", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
+                          "Port security is off.");
+    if (!ingress && !check_sender(t, port))
+        return false;
+    if (ingress ? is_udp(p, DHCP_SERVER, DHCP_CLIENT) || is_udp(p, DHCP6_SERVER, DHCP6_CLIENT)
+                : is_udp(p, DHCP_CLIENT, DHCP_SERVER) || is_udp(p, DHCP6_CLIENT, DHCP6_SERVER))
+        return trace_step(t, "security_group", TRACE_PASS, json_pack("{s:s}", "port_id", port->id),
+                          "DHCP is always allowed.");
+    for (size_t g = 0; g < port->n_security_groups; g++) {
+        const char *id = port->security_groups[g];
+        const struct mirror_record *group = mirror_get(t->call->mirror, SECURITY_GROUP, id);
+        for (size_t i = 0; group && i < SECURITY_GROUP_OF(group)->n_rules; i++)
+            if (rule_allows(t, SECURITY_GROUP_OF(group)->rules[i], ingress))
+                return allowed_by(t, port, SECURITY_GROUP_OF(group)->rules[i], id);
+        if (trace_visible(t, GBP_GROUP, id))
+            policy_group = id;
+    }
+    json_t *ids = json_pack("{s:s, s:s*}", "port_id", port->id, "policy_target_group_id", policy_group);
+    if (policy_group)
+        return trace_step(t, "contract", TRACE_DROP, ids,
+                          "No contract of the policy target group allows it.");
+    return trace_step(t, "security_group", TRACE_DROP, ids,
+                      "No rule of the port's security groups allows %s.", ingress ? "ingress" : "egress");
+}
+
+/* --- Firewalls. --- */
+
+static bool in_range(struct port_range range, int port)
+{
+    return port >= range.first && port <= range.last;
+}
+
+static bool firewall_matches(const struct firewall_match *m, const struct trace_packet *p)
+{
+    return (m->protocol == RULE_ANY || m->protocol == p->protocol) && prefix_has(m->source, p->source) &&
+           prefix_has(m->destination, p->destination) && in_range(m->source_ports, p->source_port) &&
+           in_range(m->destination_ports, p->destination_port);
+}
+
+bool trace_firewall(struct trace *t, const Rs__NeutronPort *port, bool ingress)
+{
+    const Rs__FirewallGroup *group = firewall_of_port(t->call->mirror, port->id);
+    const char *way = ingress ? "ingress" : "egress";
+    const Rs__FirewallRule *rule;
+    struct firewall_match match;
+
+    if (!group)
+        return true;
+    const char *policy = ingress ? group->ingress_firewall_policy_id : group->egress_firewall_policy_id;
+    json_t *ids = json_pack("{s:s, s:s*, s:s*}", "port_id", port->id, "firewall_group_id",
+                            trace_visible(t, FIREWALL_GROUP, group->id), "firewall_policy_id",
+                            trace_visible(t, FIREWALL_POLICY, policy));
+    if (!group->admin_state_up)
+        return trace_step(t, "firewall", TRACE_DROP, ids, "The firewall group is administratively down.");
+    for (size_t i = 0; (rule = firewall_rule_at(t->call->mirror, policy, i)) != NULL; i++) {
+        if (!rule->enabled || !firewall_match_parse(rule, &match) || !firewall_matches(&match, &t->packet))
+            continue;
+        if (trace_visible(t, FIREWALL_RULE, rule->id))
+            json_object_set_new(ids, "firewall_rule_id", json_string(rule->id));
+        enum trace_verdict verdict = strcmp(rule->action, "reject") == 0 ? TRACE_REJECT : TRACE_DROP;
+        return trace_step(t, "firewall", strcmp(rule->action, "allow") == 0 ? TRACE_PASS : verdict, ids,
+                          "Rule %zu of the %s policy says %s.", i + 1, way, rule->action);
+    }
+    return trace_step(t, "firewall", TRACE_DROP, ids, "No %s rule of the firewall matches.", way);
+}
