@@ -46,7 +46,6 @@ void segments_needed_init(struct cloud *cloud, struct rpc *rpc)
 struct proxies {
     uint32_t node[PROXIES_ASKED];
     uint32_t count;
-    bool older; /* One is up that does not know the call. */
 };
 
 /* This node first. */
@@ -64,10 +63,7 @@ WAITS static struct proxies find_proxies(struct cloud *cloud)
 
         if (plan->nodes[i].id == plan->node_id || !view->up || !(view->roles & NODE_PROXY))
             continue;
-        if (view->features & NODE_TELLS_HEALTH)
-            proxies.node[proxies.count++] = plan->nodes[i].id;
-        else
-            proxies.older = true;
+        proxies.node[proxies.count++] = plan->nodes[i].id;
     }
     task_visit_end(&visit);
     return proxies;
@@ -104,7 +100,7 @@ WAITS static int ask(struct rpc *rpc, uint32_t node, struct disk_question *quest
 WAITS int segments_needed(struct cloud_loop *loop, struct disk_question *question, int64_t deadline)
 {
     struct proxies proxies = find_proxies(loop->cloud);
-    int rc = proxies.older ? -ENOSYS : -E_UNAVAILABLE;
+    int rc = -E_UNAVAILABLE;
 
     for (uint32_t i = 0; i < proxies.count && rc && rc != -ECANCELED; i++)
         rc = ask(loop->rpc, proxies.node[i], question, deadline);

@@ -11,7 +11,6 @@ void hlc_init(struct hlc *hlc, struct env *env)
     hlc->env = env;
     hlc->last = 0;
     hlc->era = 0;
-    hlc->fences = false;
 }
 
 uint64_t hlc_reserve(struct hlc *hlc, uint32_t count)

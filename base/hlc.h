@@ -17,7 +17,6 @@ struct hlc {
     struct env *env;
     _Atomic uint64_t last;
     _Atomic uint32_t era; /* Counts the times it went back. What has to differ from all before must not rest on the time alone. */
-    _Atomic bool     fences; /* A node of an earlier release is a member: ballots that are ahead are refused here as they are there. */
 };
 
 void     hlc_init(struct hlc *hlc, struct env *env);

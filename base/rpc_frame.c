@@ -12,7 +12,6 @@
 static const uint8_t magic[3] = { 'R', 'S', 'R' };
 enum { VERSION = 1, CHECKED_BYTES = RPC_FRAME_HEADER_BYTES - 8 };
 
-/* Releases up to 0.4 fill these bytes with the trace, and ignore what follows its NUL. */
 enum { TRACE_BYTES = 48, FLOW_BYTES = TASK_TRACE_MAX - TRACE_BYTES };
 
 static void put_trace_and_flow(struct bytes_writer *w, const struct rpc_header *header)
@@ -31,8 +30,6 @@ static struct flow flow_after_trace(struct slice trace)
     struct bytes_reader r;
     struct flow         flow = FLOW_SYSTEM;
 
-    if (trace.data[TRACE_BYTES - 1] != 0)
-        return flow;
     bytes_reader_init(&r, slice_of(trace.data + TRACE_BYTES, FLOW_BYTES));
     flow.subject = bytes_u64le(&r);
     flow.project = bytes_u32le(&r);
@@ -111,7 +108,7 @@ int rpc_header_unpack(struct slice bytes, struct rpc_header *ret_header)
     h.flow = flow_after_trace(trace);
     /* The trace goes into log lines: nothing but visible characters. */
     memcpy(h.trace, trace.data, sizeof h.trace);
-    h.trace[sizeof h.trace - 1] = 0;
+    h.trace[TRACE_BYTES - 1] = 0;
     for (char *c = h.trace; *c; c++)
         if (*c <= ' ' || *c > '~')
             *c = '?';

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "base/attention.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
 #include "base/conn_probe.h"
@@ -24,9 +25,8 @@ enum {
     HELLO_LANE = 2,                /* And then its number. */
     HELLO_PAIR_AT = 40,            /* Not in that of a stream. */
     HELLO_BULK_AT = 48,
-    VERSION_FIRST = 1,
-    VERSION_LANES = 2,
-    VERSION_PAIRS = 3
+    VERSION_OF_STREAMS = 1,        /* A stream carries only NBD, and its relay may outlive several upgrades. */
+    VERSION_OF_0_5 = 3             /* From 0.6 on, a hello's versions are the numbers of releases. */
 };
 static const char hello_magic[8] = "RSHELLO";
 
@@ -139,26 +139,39 @@ static int transport_send(void *ctx, uint32_t node, const struct rpc_frame *fram
 
 /* What the other side has said and shown. */
 struct hello {
-    uint32_t              node, lane;
-    bool                  stream, takes_lanes, takes_pairs, bulk;
+    uint32_t              node, lane, release;
+    bool                  stream, bulk;
     uint64_t              pair_id;
     uint8_t               tag[RPC_STREAM_TAG_BYTES];
     struct rpc_credential credential;
 };
 
-/* What a connection is opened for. All zeros in the hello that answers. */
+/* What a connection is opened for. The hello that answers has only 'stream'. */
 struct purpose {
-    const uint8_t *tag;   /* Of a stream; NULL: for frames. */
+    bool           stream;
+    const uint8_t *tag;   /* Of a stream. */
     uint64_t       pair_id;
     bool           bulk;
 };
 
-/* An older node would take a lane or a bulk connection for the main connection. */
 static uint32_t lowest_version(const struct rpc_tcp *tcp, struct purpose purpose)
 {
-    if (purpose.bulk)
-        return VERSION_PAIRS;
-    return tcp->lane ? VERSION_LANES : VERSION_FIRST;
+    uint32_t oldest = release_oldest(tcp_cluster_version(tcp));
+
+    if (purpose.stream)
+        return VERSION_OF_STREAMS;
+    return oldest == RELEASE_0_5 ? VERSION_OF_0_5 : oldest;
+}
+
+static int admit_release(const struct rpc_tcp *tcp, const struct hello *hello, struct error *err)
+{
+    char who[32], subject[16];
+
+    snprintf(subject, sizeof subject, "%u", hello->node);
+    snprintf(who, sizeof who, "node %u", hello->node);
+    int rc = release_admit(tcp_cluster_version(tcp), hello->release, who, err);
+    attention_note(ATTENTION_OLD_RELEASE, subject, rc, rc ? err->text : "");
+    return rc;
 }
 
 static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t expected, struct purpose purpose, int64_t deadline)
@@ -170,7 +183,7 @@ static WAITS int hello_write(struct rpc_tcp *tcp, struct conn *conn, uint32_t ex
     bytes_writer_init(&w, bytes, sizeof bytes);
     bytes_put(&w, hello_magic, sizeof hello_magic);
     bytes_put_u32le(&w, lowest_version(tcp, purpose));
-    bytes_put_u32le(&w, VERSION_PAIRS);
+    bytes_put_u32le(&w, RELEASE_OWN);
     bytes_put_u64le(&w, tcp->cluster_id);
     bytes_put_u32le(&w, rpc_node(tcp->rpc));
     bytes_put_u32le(&w, expected);
@@ -205,7 +218,7 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
     if (memcmp(bytes, hello_magic, sizeof hello_magic) != 0 ||
         get_u64le(bytes + HELLO_BYTES - 8) != XXH3_64bits(bytes, HELLO_BYTES - 8))
         return -E_CORRUPT;
-    if (get_u32le(bytes + 8) > VERSION_PAIRS || get_u32le(bytes + 12) < VERSION_FIRST)
+    if (get_u32le(bytes + 8) > RELEASE_OWN)
         return -E_TOO_NEW;
     node = get_u32le(bytes + 24);
     expected = get_u32le(bytes + 28);
@@ -214,10 +227,9 @@ static WAITS int hello_read(struct rpc_tcp *tcp, struct conn *conn, int64_t dead
         return -E_FORBIDDEN;
     *ret = (struct hello) { .node = node, .stream = get_u32le(bytes + HELLO_KIND_AT) == HELLO_STREAM };
     memcpy(ret->tag, bytes + HELLO_KIND_AT + 4, sizeof ret->tag);
-    ret->takes_lanes = get_u32le(bytes + 12) >= VERSION_LANES;
+    ret->release = get_u32le(bytes + 12) == VERSION_OF_0_5 ? RELEASE_0_5 : get_u32le(bytes + 12);
     ret->lane = get_u32le(bytes + HELLO_KIND_AT) == HELLO_LANE ? get_u32le(ret->tag) : 0;
-    ret->takes_pairs = get_u32le(bytes + 12) >= VERSION_PAIRS;
-    if (ret->takes_pairs && !ret->stream) {
+    if (!ret->stream) {
         ret->pair_id = get_u64le(bytes + HELLO_PAIR_AT);
         ret->bulk = get_u32le(bytes + HELLO_BULK_AT) != 0;
     }
@@ -247,9 +259,13 @@ static WAITS int peer_connect(struct tcp_peer *peer, struct purpose purpose, str
         rc = hello_read(tcp, conn, deadline, hello);
     if (rc == 0 && hello->node != peer->node)
         rc = -E_FORBIDDEN;
+    if (rc < 0)
+        error_set(err, rc, "%s", error_text(rc));
+    else if (!purpose.stream)
+        rc = admit_release(tcp, hello, err);
     if (rc < 0) {
         conn_free(conn);
-        return error_set(err, rc, "%s", error_text(rc));
+        return rc;
     }
     *ret_conn = conn;
     return 0;
@@ -258,29 +274,26 @@ static WAITS int peer_connect(struct tcp_peer *peer, struct purpose purpose, str
 static WAITS int connect_pair(struct tcp_peer *peer, struct tcp_pair *ret_pair, struct error *err)
 {
     struct purpose  purpose = { .pair_id = env_random64(peer->tcp->env) | 1 };
-    struct tcp_pair pair = { 0 };
+    struct tcp_pair pair = { .id = purpose.pair_id };
     struct hello    hello = { 0 };
     int             rc = peer_connect(peer, purpose, &hello, &pair.conn, err);
 
     if (rc < 0)
         return rc;
-    peer->takes_lanes = hello.takes_lanes;
     pair.credential = hello.credential;
-    if (hello.takes_pairs) {
-        purpose.bulk = true;
-        rc = peer_connect(peer, purpose, &hello, &pair.bulk_conn, err);
-        if (rc < 0) {
-            conn_free(pair.conn);
-            return rc;
-        }
-        pair.id = purpose.pair_id;
-        pair.bulk_credential = hello.credential;
+    pair.release = hello.release;
+    purpose.bulk = true;
+    rc = peer_connect(peer, purpose, &hello, &pair.bulk_conn, err);
+    if (rc < 0) {
+        conn_free(pair.conn);
+        return rc;
     }
+    pair.bulk_credential = hello.credential;
     *ret_pair = pair;
     return 0;
 }
 
-/* Asks the control loop whether the node is there and takes lanes, and for its address. */
+/* Asks the control loop whether the node is there, and for its address. */
 static WAITS bool lane_possible(struct tcp_peer *peer)
 {
     struct rpc_tcp   *first = peer->tcp->first;
@@ -289,7 +302,7 @@ static WAITS bool lane_possible(struct tcp_peer *peer)
 
     task_visit(&visit, first->env);
     const struct tcp_peer *known = peer_find(first, peer->node, 0);
-    if (known && known->made && known->takes_lanes)
+    if (known && known->made)
         memcpy(address, known->address, sizeof address);
     task_visit_end(&visit);
     memcpy(peer->address, address, sizeof address);
@@ -353,7 +366,7 @@ static WAITS void serve_accepted(struct tcp_peer *peer, struct conn *conn, const
     if (hello->bulk)
         tcp_link_join(peer->accepted, hello->pair_id, conn, &hello->credential);
     else
-        tcp_link_run(peer, &(struct tcp_pair) { .id = hello->pair_id, .conn = conn, .credential = hello->credential }, false);
+        tcp_link_run(peer, &(struct tcp_pair) { .id = hello->pair_id, .release = hello->release, .conn = conn, .credential = hello->credential }, false);
 }
 
 static WAITS void lane_task(void *arg)
@@ -399,6 +412,7 @@ static WAITS void accepted_task(void *arg)
     struct tcp_peer *peer = NULL;
     struct tcp_task  self;
     struct hello     hello = { 0 };
+    struct error     err = { 0 };
     int              rc = 0;
 
     free(arg);
@@ -411,8 +425,10 @@ static WAITS void accepted_task(void *arg)
         rc = conn_start_tls(a.conn, tcp->options.server_tls, NULL, deadline);
     if (rc == 0)
         rc = hello_read(tcp, a.conn, deadline, &hello);
-    if (rc == 0)
-        rc = hello_write(tcp, a.conn, hello.node, (struct purpose) { 0 }, deadline);
+    if (rc == 0)   /* Also to a node that is too old, so that its own log says why it is refused. */
+        rc = hello_write(tcp, a.conn, hello.node, (struct purpose) { .stream = hello.stream }, deadline);
+    if (rc == 0 && !hello.stream)
+        rc = admit_release(tcp, &hello, &err);
     if (rc == 0 && !hello.stream && !hello.lane)
         rc = peer_get(tcp, hello.node, 0, &peer);
     tcp->greeting--;
@@ -427,7 +443,7 @@ static WAITS void accepted_task(void *arg)
 
         conn_peer(a.conn, from, sizeof from);
         if (rc != -ECANCELED && rc != -E_CLOSED)
-            log_warn("rpc.refused", "peer=%s code=%s", from, error_name(rc));
+            log_warn("rpc.refused", "peer=%s code=%s why=\"%s\"", from, error_name(rc), err.text[0] ? err.text : error_text(rc));
         conn_free(a.conn);
     }
     tcp_task_leave(tcp, &self);
@@ -538,6 +554,14 @@ bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node)
     return peer && (peer->made || peer->accepted);
 }
 
+bool rpc_tcp_has_older_peer(const struct rpc_tcp *tcp)
+{
+    for (uint32_t i = 0; i < tcp->peers_count; i++)
+        if ((tcp->peers[i]->made || tcp->peers[i]->accepted) && tcp->peers[i]->release < RELEASE_OWN)
+            return true;
+    return false;
+}
+
 int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn, struct error *err)
 {
     struct tcp_peer *peer = peer_find(tcp, node, 0);
@@ -545,7 +569,7 @@ int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STR
 
     if (!peer || !peer->has_address)
         return error_set(err, -E_UNAVAILABLE, "the address of node %u is not known", node);
-    return peer_connect(peer, (struct purpose) { .tag = tag }, &hello, ret_conn, err);
+    return peer_connect(peer, (struct purpose) { .stream = true, .tag = tag }, &hello, ret_conn, err);
 }
 
 int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, uint32_t node, const char *address,
@@ -556,7 +580,7 @@ int rpc_tcp_stream_alone(struct rpc *rpc, uint64_t cluster_id, struct tls *tls, 
     struct hello    hello;
 
     snprintf(peer.address, sizeof peer.address, "%s", address);
-    return peer_connect(&peer, (struct purpose) { .tag = tag }, &hello, ret_conn, err);
+    return peer_connect(&peer, (struct purpose) { .stream = true, .tag = tag }, &hello, ret_conn, err);
 }
 
 struct rpc_tcp *rpc_tcp_close(struct rpc_tcp *tcp)

@@ -44,6 +44,8 @@ struct rpc_tcp_options {
     void (*stream)(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
                    const uint8_t tag[RPC_STREAM_TAG_BYTES]);
     void *ctx;
+    /* Borrowed. Peers of a release that this version does not admit (base/release.h) are refused. NULL: none is stored. */
+    const _Atomic uint32_t *cluster_version;
 };
 
 /* Sets itself as the transport of 'rpc' and starts listening. */
@@ -56,7 +58,8 @@ uint16_t rpc_tcp_port(const struct rpc_tcp *tcp);   /* 0 when it does not listen
 /* From now on connects to the node, "IP:PORT". -EEXIST, -E_LIMIT, -ENOMEM, -ECANCELED. */
 int rpc_tcp_add_peer(struct rpc_tcp *tcp, uint32_t node, const char *address);
 bool rpc_tcp_connected(const struct rpc_tcp *tcp, uint32_t node);
-/* Only to a peer that is known to take streams. The connection is the caller's. */
+bool rpc_tcp_has_older_peer(const struct rpc_tcp *tcp);   /* Is a node of the previous release connected? */
+/* The connection is the caller's. */
 WAITS int rpc_tcp_stream(struct rpc_tcp *tcp, uint32_t node, const uint8_t tag[RPC_STREAM_TAG_BYTES], struct conn **ret_conn,
                          struct error *err);
 /* The same from a process that has no transport: it speaks for the node of 'rpc', and leaves that node's connections alone. */

@@ -46,10 +46,10 @@ struct out_frame {
 struct link {
     struct rpc_tcp *tcp;
     struct conn *conn; /* NULL while a bulk link waits for its connection. */
-    struct link *twin; /* The other link of the pair. NULL once closed, and with a peer of release 0.4. */
+    struct link *twin; /* The other link of the pair. NULL once closed. */
     uint64_t pair_id;
     struct rpc_credential credential;
-    uint32_t node;
+    uint32_t node, release;
     uint32_t refs;
     bool closed, bulk;
     int bulk_error; /* Why the twin broke, for the log. */
@@ -77,6 +77,7 @@ static struct link *link_new(const struct tcp_peer *peer, uint64_t pair_id, bool
                           .pair_id = pair_id,
                           .credential.lane = peer->lane,
                           .node = peer->node,
+                          .release = peer->release,
                           .refs = 1,
                           .bulk = bulk};
     link->input = malloc(READ_BYTES);
@@ -157,8 +158,7 @@ static int queue_frame(struct link *link, const struct rpc_frame *frame)
         buf_ref(out->parts[i].buf);
     }
     put_u64le(out->tail, frame->tail);
-    fair_queue_push(&link->queue, &out->turn, link->twin && !link->bulk ? out->flow : rpc_frame_turn(frame),
-                    out->bytes);
+    fair_queue_push(&link->queue, &out->turn, link->bulk ? rpc_frame_turn(frame) : out->flow, out->bytes);
     rpc_quota_take(&link->frames, out->flow, 1);
     rpc_quota_take(&link->bytes, out->flow, out->bytes);
     waitq_wake_one(&link->writer);
@@ -384,6 +384,8 @@ static WAITS int read_frame(struct link *link)
     struct rpc_header about;
     int rc = read_exact(link, header, sizeof header);
 
+    if (rc == 0 && link->release < tcp_cluster_version(link->tcp))
+        rc = -E_CONFLICT; /* The peer said hello before this node had read the cluster's version. */
     if (rc == 0)
         rc = rpc_header_unpack(slice_of(header, sizeof header), &about);
     if (rc == 0)
@@ -459,7 +461,7 @@ static void start_link(struct link *link, struct conn *conn, const struct rpc_cr
     spawn_or_shut(link, "rpc-write", writer_task);
     if (link->bulk)
         spawn_or_shut(link, "rpc-read", bulk_reader_task);
-    else if (link->twin)
+    else
         conn_raise_priority(conn);
 }
 
@@ -475,11 +477,13 @@ void tcp_link_join(struct link *link, uint64_t pair_id, struct conn *conn,
 WAITS int tcp_link_run(struct tcp_peer *peer, const struct tcp_pair *pair, bool made)
 {
     struct rpc_tcp *tcp = peer->tcp;
+
+    peer->release = pair->release;
     struct link *link = link_new(peer, pair->id, false), **place = made ? &peer->made : &peer->accepted;
-    struct link *bulk = pair->id ? link_new(peer, pair->id, true) : NULL;
+    struct link *bulk = link_new(peer, pair->id, true);
     bool lane = peer->lane || tcp->lane; /* The node's main connections tell of its coming and going. */
 
-    if (!link || (pair->id && !bulk)) {
+    if (!link || !bulk) {
         link_unref(link);
         link_unref(bulk);
         conn_free(pair->conn);
@@ -487,8 +491,7 @@ WAITS int tcp_link_run(struct tcp_peer *peer, const struct tcp_pair *pair, bool 
         return -ENOMEM;
     }
     link->twin = bulk;
-    if (bulk)
-        bulk->twin = link;
+    bulk->twin = link;
     start_link(link, pair->conn, &pair->credential);
     if (pair->bulk_conn)
         tcp_link_join(link, pair->id, pair->bulk_conn, &pair->bulk_credential);

@@ -3,6 +3,7 @@
 #define BASE_RPC_TCP_PRIVATE_H
 
 #include "base/loops.h"
+#include "base/release.h"
 #include "base/rpc_private.h"
 #include "base/rpc_tcp.h"
 
@@ -10,7 +11,8 @@ struct link;
 
 /* The two connections of a pair, before they carry frames. The second one is for bulk frames. */
 struct tcp_pair {
-    uint64_t id; /* In both hellos. 0: the peer's release has one connection for all frames. */
+    uint64_t id;      /* In both hellos. */
+    uint32_t release; /* Of the peer. */
     struct conn *conn;
     struct conn *bulk_conn; /* NULL at the accepting side, which gets it by tcp_link_join(). */
     struct rpc_credential credential, bulk_credential;
@@ -20,7 +22,7 @@ struct tcp_peer {
     struct rpc_tcp *tcp;
     uint32_t node, lane; /* Not 0: a lane that the node opened. */
     bool has_address, complained;
-    bool takes_lanes; /* As its last hello said. */
+    uint32_t release; /* As its last hello said. */
     char address[CONN_ADDRESS_MAX];
     struct link *made, *accepted;
 };
@@ -54,6 +56,11 @@ struct rpc_tcp {
 static inline int64_t tcp_in_ms(struct rpc_tcp *tcp, int64_t ms)
 {
     return env_now(tcp->env) + ms * NS_PER_MS;
+}
+
+static inline uint32_t tcp_cluster_version(const struct rpc_tcp *tcp)
+{
+    return tcp->options.cluster_version ? *tcp->options.cluster_version : 0;
 }
 
 int tcp_spawn(struct rpc_tcp *tcp, const char *name, task_fn fn, void *arg);

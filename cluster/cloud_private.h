@@ -190,7 +190,6 @@ bool cloud_ring_at(const struct cloud *cloud, uint32_t number, struct named_ring
 /* As rings list it; its name is made in 'name'. */
 enum { DEVICE_NAME_BYTES = 16 };
 struct ring_device cloud_ring_device(const struct cloud_device *device, char name[DEVICE_NAME_BYTES]);
-uint8_t cloud_part_power_max(unsigned replicas);   /* Of a ring that fits one transaction while all its partitions move. */
 enum { CLOUD_PART_POWER_MAX = 20 };                /* Of one that is stored in pieces. */
 
 /* Records of the control store below a prefix: each as it is, then each change, for as long as the process runs. */

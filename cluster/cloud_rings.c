@@ -43,7 +43,7 @@ static int add_devices(const struct cloud_plan *plan, struct builder *builder, s
 
 /* The steward writes a ring and its builder in one transaction, whole if they fit. Both have two bytes for each replica, and the devices; the builder has four more for
  * each partition, the ring six for each that moves (docs/formats/ring.md). */
-uint8_t cloud_part_power_max(unsigned replicas)
+static uint8_t cloud_part_power_max(unsigned replicas)
 {
     uint8_t power = RING_PART_POWER_MAX;
 

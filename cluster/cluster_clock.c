@@ -78,7 +78,7 @@ static void vote(struct cloud *cloud, bool may_guess)
     struct clock_sample *others = cloud->clock->others;
     const struct cloud_plan *plan = cloud->plan;
     uint32_t count = 0, heard = 0;
-    bool trusted = false, fences = false;
+    bool trusted = false;
 
     assert(task_sched() == cloud->env->sched);
     for (uint32_t i = 0; i < plan->node_count; i++) {
@@ -87,10 +87,8 @@ static void vote(struct cloud *cloud, bool may_guess)
         } else if (!cluster_left(plan, plan->nodes[i].id)) {
             others[count++] = cloud->clock->sample[i];
             heard += cloud->clock->sample[i].taken != 0;
-            fences = fences || cloud->clock->earlier_release[i];
         }
     }
-    cloud->hlc.fences = fences;
     if (!may_guess && heard == 0 && count > 0)
         return;
     int64_t step_ms =
@@ -185,9 +183,6 @@ void cluster_clock_hear(struct cloud *cloud, uint32_t place, const Rs__NodeStatu
     cloud->clock->sample[place] = (struct clock_sample){0};
     if (!status)
         return;
-    cloud->clock->earlier_release[place] = !status->has_cluster_time;
-    if (cloud->clock->earlier_release[place])
-        cloud->hlc.fences = true;
     if (status->wall_ns > TIME_MAX_NS || status->cluster_ns > TIME_MAX_NS)
         return;
     cloud->clock->sample[place] =

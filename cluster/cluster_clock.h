@@ -15,7 +15,6 @@ struct cloud;
 struct cluster_clock {
     struct cluster_time time;
     struct clock_sample sample[CLOUD_NODES_MAX]; /* By place in the plan. */
-    bool earlier_release[CLOUD_NODES_MAX];
     struct clock_sample others[CLOUD_NODES_MAX]; /* Of the vote at hand. */
     int64_t asking_since;                        /* env_now() when the members became known. */
     int64_t kept_s, kept_peak;

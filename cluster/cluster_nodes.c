@@ -35,6 +35,9 @@ const char *cloud_device_failure(const struct cloud *cloud, uint32_t place)
 }
 
 /* This node's devices that are not in service, with the reason. */
+/* A node of 0.5 uses each of its features only if all others report the feature's bit. */
+enum { FEATURES_OF_0_5 = 0x7bfed663 };
+
 static int add_out(struct cloud *cloud, struct arena *arena, Rs__NodeStatusReply *reply)
 {
     const struct cloud_plan *plan = cloud->plan;
@@ -97,7 +100,7 @@ WAITS static int handle_status(void *ctx, const struct rpc_request *request, str
     status->current = readiness_current(cloud);
     status->certificate_expires_s = cloud->detector->certificate.expires_s;
     status->certificate_file = cloud->detector->certificate.file;
-    status->features = NODE_FEATURES;
+    status->features = FEATURES_OF_0_5;
     status->data_free_bytes = cloud->detector->data_free;
     status->data_total_bytes = cloud->detector->data_total;
     if (!status->version || add_out(cloud, &reply->arena, status) != 0 || add_file_systems(cloud, &reply->arena, status) != 0)
@@ -116,19 +119,6 @@ struct node_view cluster_own_view(const struct cloud *cloud)
     own.data_total = cloud->detector->data_total;
     snprintf(own.commit, sizeof own.commit, "%s", release_own().commit);
     return own;
-}
-
-bool cluster_all_have(const struct cloud *cloud, enum node_feature feature)
-{
-    const struct cloud_plan *plan = cloud->plan;
-    bool                     all = true;
-
-    for (uint32_t i = 0; i < plan->node_count; i++) {
-        const struct cloud_node *node = &plan->nodes[i];
-        if (node->id != plan->node_id && !(node->record && node->record->left))
-            all = all && (cloud->detector->view[i].features & feature);
-    }
-    return all;
 }
 
 uint32_t cluster_first_proxy(const struct cloud *cloud)
@@ -214,15 +204,11 @@ static void take(struct cloud *cloud, uint32_t place, const Rs__NodeStatusReply 
 {
     struct node_view *v = &cloud->detector->view[place];
 
-    snprintf(v->version, sizeof v->version, "%s", release_of(reply).version);
-    snprintf(v->commit, sizeof v->commit, "%s", release_of(reply).commit);
+    snprintf(v->version, sizeof v->version, "%s", reply->version);
+    snprintf(v->commit, sizeof v->commit, "%s", reply->commit);
     snprintf(v->certificate.file, sizeof v->certificate.file, "%s", reply->certificate_file);
     v->certificate.expires_s = reply->certificate_expires_s;
     v->roles = reply->roles;
-    if (v->features != reply->features) {
-        task_exclusive();
-        v->features = reply->features;
-    }
     v->ready = reply->ready;
     v->data_free = reply->data_free_bytes;
     v->data_total = reply->data_total_bytes;

@@ -6,7 +6,6 @@
 
 #include "cluster/cluster.h"
 #include "cluster/drive_classes.h"
-#include "cluster/version.h"
 #include "control/large_txn.h"
 #include "control/large_value.h"
 
@@ -29,8 +28,7 @@ const struct control_key control_keys[] = {
     {"cluster/large-changes", 0, MEMBERS_READ, OWNED(NODE_MEMBER, FLAG)},
     {"cluster/plain-http", 0, MEMBERS_READ, .writers = NODE_PROXY},
     {"cluster/settings", 0, MEMBERS_READ, .writers = NODE_PROXY},
-    {CLUSTER_VERSION_KEY, 0, MEMBERS_READ, .writers = NODE_PROXY},
-    {"upgraded/", .traits = KEY_OF_MACHINES},
+    {"upgraded/", .traits = KEY_OF_MACHINES}, /* Only nodes of 0.5 use this and "cluster/large-changes". */
     {"cluster/node/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, NODE_LEAVES)},
     {"cluster/device/", 0, MEMBERS_READ, OWNED(NODE_MEMBER, DRIVE)},
     {"device/", KEY_ON_DRIVES | KEY_OF_MACHINES | KEY_OF_LAYOUT, MEMBERS_READ,

@@ -69,7 +69,6 @@ WAITS static bool exchange(struct cloud *cloud)
     }
     rpc_fan_open(&fan, cloud->rpc, env_now(cloud->env) + ASK_MS * NS_PER_MS);
     for (uint32_t i = 0; i < plan->node_count; i++) {
-        const struct node_view *view = &cloud->detector->view[i];
         uint32_t node = plan->nodes[i].id;
 
         if (!readiness_has_drives(plan, node))
@@ -77,8 +76,6 @@ WAITS static bool exchange(struct cloud *cloud)
         voters++;
         if (node == plan->node_id)
             answers++;
-        else if (view->heard && !(view->features & NODE_KEEPS_REVISION))
-            answers += view->up; /* Or objects would need the control store during an upgrade. */
         else
             rpc_fan_send(&fan, 0, node, METHOD_CREDENTIAL_REVISION, 0, message);
     }

@@ -1,6 +1,6 @@
 /* cluster/detector.h - the failure detector's state: what this process knows of the other nodes and their drives.
  *
- * The control loop changes it (cluster_nodes.c). Data loops read only the atomic members and the nodes' features. */
+ * The control loop changes it (cluster_nodes.c). Data loops read only the atomic members. */
 #ifndef CLUSTER_DETECTOR_H
 #define CLUSTER_DETECTOR_H
 

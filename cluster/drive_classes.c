@@ -95,9 +95,6 @@ int drive_classes_init(const struct cloud *cloud, struct error *err)
 {
     struct arena arena;
 
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cloud->detector->view[i].roles && !(cloud->detector->view[i].features & NODE_KNOWS_CLASSES))
-            return 0;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = bind_if_new(cloud, &arena, err);
     arena_done(&arena);

@@ -23,11 +23,8 @@ struct member_table {
     uint16_t last_in_slot[RING_NONE + 1]; /* By cloud_slot(): the newest replacement; 0: none. */
     uint32_t departures;                  /* Of members in the plan. */
     uint32_t machines;                    /* The first rings wait for so many. */
-    _Atomic bool all_upgraded;            /* Every node was seen with NODE_LARGE_CHANGES, by any process. */
-    _Atomic uint32_t features_seen;       /* On every node, by any proxy: upgraded.h. */
-    uint32_t stored_version;              /* Of the cluster, as last read: version.h. */
-    _Atomic uint32_t usable_version; /* The same, or less while a member is known to run an older release. */
-    char host[HOST_NAME_MAX + 1];    /* This machine's name. */
+    _Atomic uint32_t version;             /* Of the cluster: version.h. */
+    char host[HOST_NAME_MAX + 1];         /* This machine's name. */
 };
 
 /* See members/certificates.h. */

@@ -4,92 +4,100 @@
 #include <stdio.h>
 
 #include "base/log.h"
-#include "base/version.h"
+#include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
 #include "proto/cluster.pb-c.h"
 
-enum { LOOK_MS = 1000, MINORS_PER_MAJOR = 100 };
+enum { LOOK_MS = 1000 };
 
-/* Of a text such as "0.6.0". 0: it is no version. */
-static uint32_t parse_version(const char *text)
-{
-    struct slice rest = slice_str(text);
-    uint64_t major, minor;
-
-    if (!slice_u64(slice_cut(&rest, '.'), &major) || !slice_u64(slice_cut(&rest, '.'), &minor))
-        return 0;
-    return (uint32_t)(major * MINORS_PER_MAJOR + minor);
-}
-
-/* The oldest release among this node and the members. A member that was never heard counts as 'of_unheard'. */
-static uint32_t oldest_member(const struct cloud *cloud, uint32_t of_unheard)
+/* Has this process heard every member run this release? A static configuration may leave a proxy out of the other
+ * nodes' files, so whoever is connected counts too. */
+static bool all_run_own_release(const struct cloud *cloud)
 {
     const struct cloud_plan *plan = cloud->plan;
-    uint32_t oldest = parse_version(RINGSTACK_VERSION);
 
     for (uint32_t i = 0; i < plan->node_count; i++) {
-        const struct cloud_node *node = &plan->nodes[i];
-        const char *heard = cloud->detector->view[i].version;
-        uint32_t version = heard[0] ? parse_version(heard) : of_unheard;
+        uint32_t id = plan->nodes[i].id;
 
-        if (node->id != plan->node_id && !(node->record && node->record->left) && version < oldest)
-            oldest = version;
+        if (id != plan->node_id && !cluster_left(plan, id) &&
+            release_parse(cloud->detector->view[i].version) < RELEASE_OWN)
+            return false;
     }
-    return oldest;
+    return !cloud->tcp || !rpc_tcp_has_older_peer(cloud->tcp);
 }
 
-/* Control nodes and proxies raise the stored version; the other roles only read it. */
-WAITS static int read_and_raise(struct cloud *cloud)
+/* A static configuration may have no control node. A reloaded proxy has an ID of its own, and must not shut out
+ * the process that it replaces, which may still be answering requests. */
+static bool may_raise(const struct cloud *cloud)
+{
+    const struct cloud_plan *plan = cloud->plan;
+
+    return plan->control || (!plan->stored && cloud->env->node_id == plan->node_id);
+}
+
+/* '*ret_revision' is 0 if no version is stored. */
+WAITS static int read_version(struct cloud *cloud, uint64_t *ret_revision)
 {
     struct control_entry entry = {0};
     struct arena arena;
     uint64_t stored = 0;
-    char text[16];
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     int rc = control_get(cloud->control, SLICE(CLUSTER_VERSION_KEY), &arena, &entry);
-    if (rc == 0 && !slice_u64(entry.value, &stored))
-        rc = -E_SYNTAX;
+    if (rc == 0 && (!slice_u64(entry.value, &stored) || stored > UINT32_MAX))
+        rc = -E_CORRUPT;
     arena_done(&arena);
     if (rc && rc != -ENOENT)
         return rc;
-    cloud->members->stored_version = (uint32_t)stored;
-    uint32_t reached = oldest_member(cloud, 0);
-    if (reached <= stored || !(cloud->plan->control || cloud->plan->proxy))
-        return 0;
-    snprintf(text, sizeof text, "%u", reached);
-    const struct control_compare unchanged = {
-        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(CLUSTER_VERSION_KEY), .revision = entry.mod_revision};
-    const struct control_op put = {.kind = CONTROL_PUT, .key = unchanged.key, .value = slice_str(text)};
-    rc = control_txn(cloud->control, &unchanged, 1, &put, 1, NULL, NULL);
-    if (rc)
-        return rc;
-    log_info("cloud.version", "version=%u.%u", reached / MINORS_PER_MAJOR, reached % MINORS_PER_MAJOR);
-    cloud->members->stored_version = reached;
+    if (stored > cloud->members->version)
+        cloud->members->version = (uint32_t)stored;
+    *ret_revision = entry.mod_revision;
     return 0;
 }
 
-/* A member that an operator has put back to an older release holds the cluster back while this node knows of it. */
+WAITS static void raise_version(struct cloud *cloud, uint64_t revision)
+{
+    char text[16];
+
+    if (cluster_at_least(cloud, RELEASE_OWN) || !may_raise(cloud) || !all_run_own_release(cloud))
+        return;
+    snprintf(text, sizeof text, "%d", RELEASE_OWN);
+    const struct control_compare unchanged = {
+        .kind = CONTROL_IF_MOD_REVISION, .key = SLICE(CLUSTER_VERSION_KEY), .revision = revision};
+    const struct control_op put = {.kind = CONTROL_PUT, .key = unchanged.key, .value = slice_str(text)};
+    if (control_txn(cloud->control, &unchanged, 1, &put, 1, NULL, NULL) != 0)
+        return; /* The next look tries again. */
+    log_info("cloud.version", "version=" RELEASE_FORMAT, RELEASE_ARGS(RELEASE_OWN));
+    cloud->members->version = RELEASE_OWN;
+}
+
 WAITS static int follow_version(void *arg)
 {
     struct cloud *cloud = arg;
-    struct member_table *members = cloud->members;
+    uint64_t revision;
 
     assert(cloud_on_control_loop(cloud));
-    if (members->stored_version < parse_version(RINGSTACK_VERSION))
-        (void)read_and_raise(cloud); /* The next look repeats a failure. */
-    uint32_t oldest = oldest_member(cloud, members->stored_version);
-    members->usable_version = oldest < members->stored_version ? oldest : members->stored_version;
-    return 0;
+    if (read_version(cloud, &revision) == 0)
+        raise_version(cloud, revision);
+    return cluster_at_least(cloud, RELEASE_OWN) ? PERIODIC_END : 0;
 }
 
-int cluster_version_start(struct cloud *cloud)
+int cluster_version_start(struct cloud *cloud, struct error *err)
 {
-    follow_version(cloud);
-    return cloud_every(cloud, "cluster.version", follow_version, LOOK_MS, 0);
+    uint64_t revision;
+    int rc = read_version(cloud, &revision);
+
+    if (rc)
+        return error_set(err, rc, "cannot read the cluster's version: %s", error_text(rc));
+    rc = release_admit(cloud->members->version, RELEASE_OWN, "this node", err);
+    if (rc)
+        return rc;
+    raise_version(cloud, revision);
+    rc = cloud_every(cloud, "cluster.version", follow_version, LOOK_MS, 0);
+    return rc ? error_set(err, rc, "no memory") : 0;
 }
 
-bool cluster_at_least(const struct cloud *cloud, enum cluster_version release)
+bool cluster_at_least(const struct cloud *cloud, enum release_number release)
 {
-    return cloud->members->usable_version >= (uint32_t)release;
+    return cloud->members->version >= (uint32_t)release;
 }

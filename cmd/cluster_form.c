@@ -18,6 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/version.h"
 #include "base/conn.h"
 #include "base/env_kernel.h"
 #include "base/http/plain.h"
@@ -455,10 +456,10 @@ static json_t *make_request(const struct forming *f, const struct join_token *to
         json_array_append_new(classes, f->drive_class[i] ? json_string(f->drive_class[i]) : json_null());
         json_array_append_new(sizes, json_integer(statvfs(f->drive[i], &space) == 0 ? (json_int_t)(space.f_blocks * space.f_frsize) : 0));
     }
-    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o, s:b, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
+    return json_pack("{s:b, s:s, s:s, s:s, s:s, s:s, s:i, s:i, s:o*, s:o, s:o, s:o, s:b, s:s, s:o*}", "named", 1, "token", token->secret, "request", csr, "address", f->own, "roles", roles, "host",
                      f->host ? f->host : "", "region", (int)f->region, "zone", (int)f->zone, "weight",
                      f->weight == BY_SIZE ? NULL : json_integer((json_int_t)f->weight), "drives", drives, "sizes", sizes,
-                     "classes", classes, "long_history", 1, "compute", compute_setup_request(&f->compute));
+                     "classes", classes, "long_history", 1, "version", RINGSTACK_VERSION, "compute", compute_setup_request(&f->compute));
 }
 
 static int ask_to_join(const struct forming *f, const struct join_token *token, const char *roles, json_t **ret_answer, struct error *err)

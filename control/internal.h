@@ -74,8 +74,6 @@ struct control {
     struct task              *closer;
     struct task              *patient;  /* control_set_patient() */
     struct control_poller    *pollers;  /* control_poll() */
-    bool                    (*allows_large)(void *ctx);   /* control_gate_large() */
-    void                     *allows_large_ctx;
     struct control_service   *service;  /* NULL: it is not served to other nodes. */
     struct marker_writer     *writer;   /* NULL: it has no markers. */
     struct control_watch     *watches;

@@ -26,17 +26,6 @@ enum {
 };
 static_assert(LOG_BYTES_MAX / LOG_PIECE_BYTES + 2 <= CONTROL_DELETE_MAX, "one prefix delete removes a log");
 
-void control_gate_large(struct control *control, bool (*allowed)(void *ctx), void *ctx)
-{
-    control->allows_large = allowed;
-    control->allows_large_ctx = ctx;
-}
-
-bool control_allows_large(const struct control *control)
-{
-    return control->allows_large == NULL || control->allows_large(control->allows_large_ctx);
-}
-
 /* --- Steps. --- */
 
 /* A change as its owner, or whoever took it over, knows it. */
@@ -480,8 +469,7 @@ WAITS static int commit_once(struct control *control, const struct large_txn *tx
     } else if (rc == 0) {
         rc = commit_plain(&w, txn, ret_revision, ret_failed);
         if (rc == -E_LIMIT)
-            rc =
-                control_allows_large(control) ? commit_staged(&w, txn, ret_revision, ret_failed) : -E_TOO_NEW;
+            rc = commit_staged(&w, txn, ret_revision, ret_failed);
     }
     arena_done(&w.arena);
     return rc;
@@ -534,7 +522,7 @@ int large_txn_reserve(struct control *control, const char *scope, struct large_r
                       uint64_t *ret_revision)
 {
     const int64_t deadline = env_now(control->env) + LARGE_TXN_WAIT_MS * NS_PER_MS;
-    int rc = control_allows_large(control) ? 0 : -E_TOO_NEW;
+    int rc = 0;
 
     while (rc == 0) {
         rc = reserve_once(control, scope, ret, ret_revision);

@@ -46,8 +46,7 @@ struct large_txn {
 };
 
 /* As control_txn(), and a prefix delete may meet any number of keys. After 0 the change is durable, and
- * a mirror that has reached '*ret_revision' has all of it. -E_TOO_NEW: it is large, and that is not
- * allowed yet. -E_OVERLOAD: a scope stayed locked. */
+ * a mirror that has reached '*ret_revision' has all of it. -E_OVERLOAD: a scope stayed locked. */
 WAITS int large_txn_commit(struct control *control, const struct large_txn *txn, uint64_t *ret_revision,
                            uint32_t *ret_failed);
 
@@ -61,10 +60,5 @@ WAITS void large_txn_release(struct control *control, const char *scope,
 
 /* Ends the change that locks the scope, if its lock is still of this revision. */
 WAITS int large_txn_recover(struct control *control, const char *scope, uint64_t lock_revision);
-
-/* Programs that know neither locks nor values in pieces (large_value.h) must be gone before either is
- * written. Without a callback both are allowed. */
-void control_gate_large(struct control *control, bool (*allowed)(void *ctx), void *ctx);
-bool control_allows_large(const struct control *control);
 
 #endif

@@ -217,8 +217,6 @@ int large_value_txn(struct control *control, const struct control_compare *compa
 {
     struct rewrite r = {.control = control};
 
-    if (!control_allows_large(control))
-        return control_txn(control, compares, compare_count, ops, op_count, NULL, NULL);
     const bool split = may_split && control_check_txn(compares, compare_count, ops, op_count) == -E_LIMIT;
     arena_init(&r.arena, ARENA_LIMIT_DEFAULT);
     r.compares = arena_array(&r.arena, struct control_compare, compare_count + 2 * op_count + 1);

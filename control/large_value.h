@@ -13,7 +13,7 @@ enum { LARGE_VALUE_MAX = 96 * 1024 * 1024 };
 #define LARGE_VALUE_PIECES "ring-piece/" /* The key of the value follows. */
 
 /* As control_txn() for puts and deletes of distinct keys. What fits is stored whole, as every release can
- * read it. Otherwise the large values go in pieces, if 'may_split' and control_allows_large(); if not,
+ * read it. Otherwise the large values go in pieces, if 'may_split'; if not,
  * -E_LIMIT. -E_CONDITION also when somebody else writes one of those at the same time. */
 WAITS int large_value_txn(struct control *control, const struct control_compare *compares,
                           uint32_t compare_count, const struct control_op *ops, uint32_t op_count,

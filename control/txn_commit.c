@@ -147,11 +147,6 @@ WAITS static int send_to_store(struct txn *txn)
     uint32_t failed = 0;
 
     int rc = large_txn_commit(txn->mirror->control, &large, &revision, &failed);
-    if (rc == -E_TOO_NEW) {
-        txn->limit = "The request changes more than one transaction of the control store holds (128 records, "
-                     "768 KiB). That is possible once every node of the cluster has been upgraded.";
-        return -E_LIMIT;
-    }
     if (rc == -E_CONDITION) {
         const struct control_compare *compare = &txn->compare[failed];
         int behind =

@@ -20,7 +20,6 @@
 #include "base/log_event.h"
 #include "cluster/public_holder.h"
 #include "cluster/ring_file.h"
-#include "cluster/upgraded.h"
 #include "control/store.h"
 #include "identity/identity.h"
 
@@ -402,9 +401,6 @@ WAITS static int try_to_ask(struct cloud *cloud, const json_t *settings, struct 
     acme_note_ask(state, settings, (int64_t)(env_random64(cloud->env) >> 12) + 1, cloud_wall_s(cloud));
     if (!was_on && !settings)
         rc = error_set(err, -E_CONFLICT, "ACME is off; see 'ringstack acme set --help'");
-    else if (!was_on && !upgraded_all_have(cloud, NODE_READS_BUNDLES))
-        rc = error_set(err, -E_CONFLICT,
-                       "a node has not answered yet, or runs release 0.3; start or upgrade it");
     else
         rc = save(cloud, state, &same);
     json_decref(state);
@@ -430,13 +426,6 @@ int acme_call_set(struct cloud *cloud, const json_t *request, json_t **ret_answe
     (void)ret_answer;
     if (rc)
         return rc;
-    /* Release 0.4 would order the first name alone. Several names came in the same release as this feature. */
-    bool is_plain =
-        !json_array_size(json_object_get(request, "more_names")) && json_text_of(request, "name")[0] != '*';
-    if (!is_plain && cloud->services->acme && !upgraded_all_have(cloud, NODE_RESTORES_ALONE))
-        return error_set(
-            err, -E_CONFLICT,
-            "several names and wildcards need release 0.5 on every node; start or upgrade the others");
     return ask(cloud, request, err);
 }
 

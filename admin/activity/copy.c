@@ -42,8 +42,7 @@ int activity_call_lines(struct cloud *cloud, const json_t *request, json_t **ret
     return rc ? error_set(err, rc, "the activity log: %s", error_text(rc)) : 0;
 }
 
-/* In the order of IDs, in which the last comes before the first. 0: there is no other proxy. Release 0.3 has no
- * activity log, and lacks that feature. */
+/* In the order of IDs, in which the last comes before the first. 0: there is no other proxy. */
 static uint32_t proxy_before(const struct cloud *cloud)
 {
     uint32_t own = cloud->plan->node_id, before = 0;
@@ -52,8 +51,7 @@ static uint32_t proxy_before(const struct cloud *cloud)
         const struct node_view *view = &cloud->detector->view[i];
         uint32_t id = cloud->plan->nodes[i].id;
 
-        if (id != own && view->up && (view->roles & NODE_PROXY) && (view->features & NODE_READS_BUNDLES) &&
-            (!before || own - id < own - before))
+        if (id != own && view->up && (view->roles & NODE_PROXY) && (!before || own - id < own - before))
             before = id;
     }
     return before;

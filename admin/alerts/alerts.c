@@ -69,8 +69,9 @@ static void replace(json_t **old, json_t *next)
  * destinations. Each lacks the feature that stands for the next release here. */
 static bool is_first(const struct cloud *cloud, const char *channel, uint32_t turn)
 {
-    uint32_t own = cloud->plan->node_id,
-             feature = destination_is_basic(channel) ? NODE_READS_BUNDLES : NODE_RECYCLES;
+    uint32_t own = cloud->plan->node_id;
+
+    (void)channel;
 
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const struct node_view *view = &cloud->detector->view[i];
@@ -78,7 +79,7 @@ static bool is_first(const struct cloud *cloud, const char *channel, uint32_t tu
 
         /* The IDs below the turn wrap around to the end. */
         if (id != own && view->up && view->ready && (view->roles & NODE_PROXY) &&
-            (view->features & feature) && (id - turn < own - turn || !cloud->ready))
+            (id - turn < own - turn || !cloud->ready))
             return false;
     }
     return true;

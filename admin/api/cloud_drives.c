@@ -89,7 +89,6 @@ WAITS static int record_drives(struct cloud *cloud, const struct new_member *all
     uint64_t sizes[MEMBER_DRIVES_MAX], left;
     int rc = drive_class ? drive_class_check(drive_class, err) : 0;
 
-    fresh.cloud = cloud;
     fresh.by_size = all->by_size;
     fresh.weight_per_byte = cluster_weight_per_byte(cloud);
     for (uint32_t i = 0; i < all->drive_count && rc == 0; i++) {

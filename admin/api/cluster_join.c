@@ -19,6 +19,7 @@
 #include "admin/api/operator.h"
 #include "admin/services.h"
 #include "cluster/members/access.h"
+#include "cluster/version.h"
 #include "identity/token.h"
 
 enum { PLACE_MAX = 65535 };
@@ -113,7 +114,6 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
         return rc;
     *ret = (struct new_member) { .node = RS__CLUSTER_NODE__INIT, .drives = j->drives, .drive_count = (uint32_t)json_array_size(drives),
                                  .weight = (uint32_t)j->weight };
-    ret->earlier_release = !json_is_true(json_object_get(request, "long_history"));
     ret->by_size = !json_object_get(request, "weight");
     for (uint32_t i = 0; i < ret->drive_count; i++) {
         json_int_t size = json_integer_value(json_array_get(json_object_get(request, "sizes"), i));
@@ -129,7 +129,7 @@ static int read_joining(const json_t *request, struct joining *j, struct new_mem
     return member_roles(j->roles, &ret->node.roles, err);
 }
 
-/* What a compute host says of itself; older versions say nothing. */
+/* What a compute host says of itself. */
 static int read_compute(const struct cloud *cloud, const json_t *request, struct new_member *member, struct error *err)
 {
     const json_t *compute = json_object_get(request, "compute");
@@ -164,15 +164,22 @@ static json_t *compute_defaults(struct cloud *cloud, const json_t *request, cons
                      "unlike_cpu", join_find_unlike_cpu(cloud, json_object_get(request, "compute"), cloud->members->settings->cpu_model));
 }
 
-/* While some node runs release 3adf6de, a new one gets a certificate that it can verify. */
 static int choose_naming(const struct cloud *cloud, Rs__ClusterNode *node, struct error *err)
 {
     if (!cloud->members->known)
         return error_set(err, -E_UNAVAILABLE, "this node is still starting; try again");
-    node->named = access_may_name(cloud);
+    node->named = true;
     node->etcd_serials = &node->serial;
-    node->n_etcd_serials = node->named && (node->roles & NODE_CONTROL);
+    node->n_etcd_serials = (node->roles & NODE_CONTROL) != 0;
     return 0;
+}
+
+/* A request without a version is of 0.5 at the latest. The hello tells a still older node. */
+static int check_release(const struct cloud *cloud, const json_t *request, struct error *err)
+{
+    const char *version = json_string_value(json_object_get(request, "version"));
+
+    return release_admit(cloud->members->version, version ? release_parse(version) : RELEASE_0_5, "the joining machine", err);
 }
 
 /* Whoever replaces a node removes it, so the token has to grant that node's roles too. */
@@ -183,15 +190,6 @@ WAITS static int check_grant(struct cloud *cloud, const char *secret, uint32_t w
     return members_check_token(cloud->env, cloud->control, secret, wanted | (replaced ? replaced->roles : 0), err);
 }
 
-/* As the rebalance coordinator, a node of an older release would move the data off its class. */
-WAITS static int check_knows_classes(struct cloud *cloud, const json_t *request, struct error *err)
-{
-    bool matter = false;
-    int  rc = json_object_get(request, "classes") ? 0 : cloud_classes_matter(cloud, &matter, err);
-
-    return matter ? error_set(err, -E_CONFLICT, "this cluster uses drive classes, which that version of ringstack lacks; upgrade it first") : rc;
-}
-
 /* With the control role it has a member of etcd, too. 'dead': the node whose place it takes, or 0. */
 WAITS static int add_member(struct cloud *cloud, struct new_member *member, uint32_t dead, bool force, struct error *err)
 {
@@ -200,7 +198,6 @@ WAITS static int add_member(struct cloud *cloud, struct new_member *member, uint
 
     if (control && !cloud->plan->etcd_own)
         return error_set(err, -E_CONFLICT, "this cluster can have only one control node; more need 'cluster init --etcd own'");
-    member->cloud = cloud;
     member->weight_per_byte = cluster_weight_per_byte(cloud);
     int rc = dead ? cluster_replace_begin(cloud, dead, member, force, err) : 0;
     if (rc == 0)
@@ -225,7 +222,7 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     if (rc == 0)
         rc = choose_naming(cloud, &member.node, err);
     if (rc == 0)
-        rc = check_knows_classes(cloud, request, err);
+        rc = check_release(cloud, request, err);
     if (rc == 0)
         rc = read_compute(cloud, request, &member, err);
     member.node.serial = serial;
@@ -237,8 +234,6 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     cert = NULL;
     if (rc)
         return rc;
-    if (member.node.named && !json_is_true(json_object_get(request, "named")))
-        return error_set(err, -E_CONFLICT, "this cluster's certificates name roles, which that version of ringstack cannot use; upgrade it first");
     member_host(j.address, host);
     if (!*j.host)
         member.node.host = host;
@@ -340,8 +335,6 @@ int cluster_token(struct cloud *cloud, const json_t *request, json_t **ret_answe
     if (seconds < 1 || seconds > TOKEN_TTL_MAX_S)
         return error_set(err, -E_LIMIT, "a token's lifetime must be 1 to %d seconds", TOKEN_TTL_MAX_S);
     int rc = granted ? member_roles(granted, &bits, err) : 0;
-    if (rc == 0 && bits != NODE_ANY && !access_may_name(cloud))
-        rc = error_set(err, -E_CONFLICT, "a token can be limited to roles only once every node is upgraded");
     if (rc == 0)
         rc = certificates_read(cloud->plan, "ca.pem", &cert, err);
     if (rc)

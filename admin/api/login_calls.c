@@ -4,7 +4,6 @@
 #include "base/json.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
-#include "cluster/upgraded.h"
 #include "identity/logins.h"
 
 static int describe(struct cloud *cloud, int rc, json_t **ret_answer, struct error *err)
@@ -15,22 +14,6 @@ static int describe(struct cloud *cloud, int rc, json_t **ret_answer, struct err
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 
-/* An older proxy would take such users for local ones, whose time never runs out. */
-WAITS static int begin_setup(struct cloud *cloud, const json_t *request, struct error *err)
-{
-    int rc = proxy_call_begin(cloud, err);
-
-    if (rc == 0 && !upgraded_all_have(cloud, NODE_EXPIRES_USERS))
-        return error_set(
-            err, -E_CONFLICT,
-            "a node has not answered yet, or runs a release without company logins; start or upgrade it");
-    /* A proxy of 0.3 refuses such keys, and its readings drop the primary groups, with their Denys. */
-    if (rc == 0 && json_text_of(request, "s3_project")[0] && !upgraded_all_have(cloud, NODE_READS_BUNDLES))
-        return error_set(err, -E_CONFLICT,
-                         "--s3-project needs release 0.4 on every node; finish the upgrade first");
-    return rc;
-}
-
 int login_call_list(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     (void)request;
@@ -39,7 +22,7 @@ int login_call_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
 
 int login_call_ldap(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = begin_setup(cloud, request, err);
+    int rc = proxy_call_begin(cloud, err);
 
     return describe(cloud, rc ? rc : logins_set_ldap(cloud->services->identity, request, err), ret_answer,
                     err);
@@ -48,7 +31,7 @@ int login_call_ldap(struct cloud *cloud, const json_t *request, json_t **ret_ans
 int login_call_oidc(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const char *no_dashboard = NULL;
-    int rc = begin_setup(cloud, request, err);
+    int rc = proxy_call_begin(cloud, err);
 
     if (rc == 0)
         rc = logins_set_oidc(cloud->services->identity, request, &no_dashboard, err);

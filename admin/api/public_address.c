@@ -62,10 +62,6 @@ WAITS static int check(struct cloud *cloud, const char *address, struct error *e
             return error_set(err, -E_CONFLICT, "%s is the address of node %u; choose an unused one", address,
                              plan->nodes[i].id);
     }
-    if (!cluster_all_have(cloud, NODE_VOTES_ADDRESS))
-        return error_set(
-            err, -E_CONFLICT,
-            "a node has not answered yet, or runs a release without public addresses; start or upgrade it");
     if (!plan->proxy)
         return error_set(err, -E_CONFLICT, "run this on a proxy, which can check that the address is unused");
     if ((rc = rehearsal_refuse(cloud, "has no public address", err)) != 0 ||

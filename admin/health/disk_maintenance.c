@@ -15,7 +15,6 @@
 #include "admin/backup/control/reconcile.h"
 #include "admin/policies/map_policy.h"
 #include "admin/services.h"
-#include "cluster/upgraded.h"
 #include "proxy/block/disk/usage.h"
 
 GAUGE(disk_needed_bytes, "Bytes that virtual disks, snapshots and clones can read. One proxy reports them.");
@@ -133,8 +132,7 @@ WAITS static int64_t run_pass(struct disk_maintenance *m)
     json_decref(m->waiting);
     m->waiting = pass.waiting;
     pass.totals.outage = outage_room_estimate(&cloud->directory, pass.by_policy);
-    /* No disk is scanned before every node is upgraded. */
-    if (pass.totals.known && !cloud->stopping && cluster_all_have(cloud, NODE_READS_BUNDLES))
+    if (pass.totals.known && !cloud->stopping)
         publish(m, pass.totals);
 
     /* A pass that met an outage was slow for another reason than its size. */
@@ -163,10 +161,8 @@ WAITS static int tick(void *arg)
     struct disk_maintenance *m = arg;
     struct cloud *cloud = m->cloud;
 
-    if (cluster_all_have(cloud, NODE_READS_BUNDLES))
-        disk_service_allow_bundles(cloud->services->disks);
-    if (upgraded_all_have(cloud, NODE_KEEPS_CUTS)) /* Patches came with the same release. */
-        disk_service_allow_patches(cloud->services->disks);
+    disk_service_allow_bundles(cloud->services->disks);
+    disk_service_allow_patches(cloud->services->disks);
     if (!cloud->ready || !is_pass_due(m))
         return 0;
     if (cluster_first_proxy(cloud) != cloud->plan->node_id) {

@@ -70,12 +70,10 @@ static void check_node(const struct judging *j, uint32_t place)
         int64_t offset_ms = llabs(view.offset_ns) / NS_PER_MS;
         int64_t own_ns = env_machine_time(j->cloud->env) - env_wall(j->cloud->env);
         uint32_t wrong = llabs(own_ns) > llabs(own_ns + view.offset_ns) ? j->plan->node_id : node->id;
-        /* Nodes of earlier releases go by their machines' clocks. */
-        bool refuses = j->cloud->hlc.fences && offset_ms >= HLC_AHEAD_MAX_MS;
 
         snprintf(fix, sizeof fix,
                  "run 'timedatectl set-ntp true' on both; node %u is further from cluster time", wrong);
-        found(j, CHECK_CLOCK_SKEW, refuses ? HEALTH_ERROR : HEALTH_WARN, subject_node(wrong), fix,
+        found(j, CHECK_CLOCK_SKEW, HEALTH_WARN, subject_node(wrong), fix,
               "the clocks of nodes %u and %u are %lld ms apart", j->plan->node_id, node->id,
               (long long)offset_ms);
     }

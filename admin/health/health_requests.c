@@ -88,7 +88,7 @@ static bool is_asked(const struct cloud *cloud, uint32_t place)
 
     if (cloud->plan->nodes[place].id == cloud->plan->node_id)
         return true;
-    if (!view->up || !(view->features & NODE_TELLS_HEALTH))
+    if (!view->up || !view->roles)
         return false;
     return cloud->plan->proxy || cloud->plan->control || (view->roles & (NODE_PROXY | NODE_STORAGE));
 }

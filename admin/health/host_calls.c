@@ -2,7 +2,6 @@
 #include "admin/health/host_calls.h"
 
 #include "admin/services.h"
-#include "cluster/upgraded.h"
 #include "compute/server/hosts_admin.h"
 
 static int require_nova(const struct cloud *cloud, struct error *err)
@@ -93,11 +92,6 @@ int host_call_pci_offer(struct cloud *cloud, const json_t *request, json_t **ret
 
     if (rc)
         return rc;
-    /* An older scheduler would not count the devices. They came in the same release as bundles. */
-    if (!upgraded_all_have(cloud, NODE_READS_BUNDLES))
-        return error_set(
-            err, -E_CONFLICT,
-            "a node runs an older release, or has not answered yet; upgrade or start that node first");
     rc = nova_pci_offer(cloud->services->nova, json_text_of(request, "name"),
                         json_text_of(request, "address"), err);
     return rc ? rc : host_call_pci(cloud, NULL, ret_answer, err);

@@ -79,7 +79,7 @@ WAITS static int reach_store(struct cloud *cloud, struct error *err)
 static int bear_with_store(struct cloud *cloud)
 {
     control_set_patient(cloud->control, true);
-    return cluster_large_start(cloud);
+    return 0;
 }
 
 /* As the configuration says, or the record of this member, or its drives. 0: nobody does. */
@@ -168,8 +168,8 @@ static const struct part {
     {"the admin socket", .platform = PLATFORM_ADMIT},
     {"the drives' copy of the records", .start = layout_await},
     {"the members", .start = cluster_members_load},
-    {"large transactions", .start_quietly = bear_with_store},
-    {"the cluster's version", .start_quietly = cluster_version_start},
+    {"patience with the control store", .start_quietly = bear_with_store},
+    {"the cluster's version", .start = cluster_version_start},
     {"the failure detector", .start_quietly = start_clock},
     {"the rings", .start = cloud_rings_load},
     {"the drives' places", .start = roster_place_drives},

@@ -62,15 +62,15 @@ WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const 
     return gc_blob_named(((struct cloud_loop *)ctx)->gc, blob, owner, ret_named);
 }
 
-/* A node of an older version would look for all rows in one place. Among three nodes, each has a replica of every piece anyway. */
+/* Among three nodes, each has a replica of every piece anyway. */
 static struct gc_piece_limits gc_piece_limits(void *ctx)
 {
     const struct cloud *cloud = ((struct cloud_loop *)ctx)->cloud;
 
     return (struct gc_piece_limits){
-        .rows = cluster_all_have(cloud, NODE_PIECES) ? cloud->plan->shard_rows : 0,
+        .rows = cloud->plan->shard_rows,
         .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0,
-        .hidden = cluster_all_have(cloud, NODE_SPREADS_HIDDEN)};
+        .hidden = true};
 }
 
 static bool is_ring_limited(void *ctx)

@@ -234,10 +234,6 @@ static int check_request(const struct cloud *cloud, const char *name, struct pol
                                  ? "policy %s was removed or is being removed, and cannot be added again"
                                  : "the cluster already has policy %s",
                              ret_policy->name);
-    if (!cluster_all_have(cloud, NODE_ADDS_POLICIES) ||
-        (ret_policy->deprecated && !cluster_all_have(cloud, NODE_KEEPS_CUTS)))
-        return error_set(err, -E_CONFLICT,
-                         "a node has not answered yet, or runs a version that cannot add policies");
     return 0;
 }
 

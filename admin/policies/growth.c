@@ -28,15 +28,6 @@ const struct policy *growth_policy(const struct cloud *cloud, const json_t *requ
     return NULL;
 }
 
-int growth_check_releases(const struct cloud *cloud, struct error *err)
-{
-    if (cluster_all_have(cloud, NODE_CHANGES_POLICIES))
-        return 0;
-    return error_set(err, -E_CONFLICT,
-                     "a node has not answered yet, or runs a release that cannot change policies or metadata "
-                     "replicas; start or upgrade it");
-}
-
 /* --- Metadata. --- */
 
 static int raise_replicas(void *ctx, struct builder *builder, struct error *err)
@@ -70,9 +61,7 @@ int growth_raise_metadata(struct cloud *cloud, const json_t *request, json_t **r
     if (!policy)
         return -ENOENT;
     unsigned replicas = policy_row_replicas(policy);
-    int rc = growth_check_releases(cloud, err);
-    if (rc == 0)
-        rc = raise_rings(cloud, replicas, NULL, err);
+    int rc = raise_rings(cloud, replicas, NULL, err);
     if (rc)
         return rc;
     json_t *raised = json_array();
@@ -112,11 +101,8 @@ int growth_set_default(struct cloud *cloud, const json_t *request, json_t **ret_
         return error_set(err, -E_CONFLICT,
                          "this cluster has a static configuration; edit 'default-policy' there, or restart "
                          "'ringstack dev' with --policy");
-    int rc = growth_check_releases(cloud, err);
-    if (rc)
-        return rc;
     arena_init(&arena, MEMBERS_ARENA);
-    rc = store_default(cloud, policy, &arena, err);
+    int rc = store_default(cloud, policy, &arena, err);
     arena_done(&arena);
 
     int64_t deadline = env_now(cloud->env) + FOLLOW_MS * NS_PER_MS;

@@ -11,7 +11,6 @@
 /* The request's member names a policy of the cluster. NULL: it does not, and 'err' has -ENOENT. */
 const struct policy *growth_policy(const struct cloud *cloud, const json_t *request, const char *member,
                                    struct error *err);
-int growth_check_releases(const struct cloud *cloud, struct error *err);
 /* Rows stay on the index ring of 'rows', which must be as safe as the status says that 'to' is. */
 int growth_check_metadata(struct cloud *cloud, const struct policy *rows, const struct policy *to,
                           struct error *err);

@@ -202,8 +202,6 @@ int growth_migrate(struct cloud *cloud, const json_t *request, json_t **ret_answ
     struct slice bucket = text_of(request, "bucket");
     int rc = proxy_call_check(cloud, err);
 
-    if (rc == 0)
-        rc = growth_check_releases(cloud, err);
     if (rc)
         return rc;
     m.to = growth_policy(cloud, request, "policy", err);

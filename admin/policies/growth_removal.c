@@ -344,8 +344,7 @@ static int check_cluster(const struct cloud *cloud, const struct policy *policy,
         if (plan->classes[i].policy == policy)
             return error_set(err, -E_CONFLICT, "storage class %s uses %s", plan->classes[i].name,
                              policy->name);
-    int rc = growth_check_releases(cloud, err);
-    return rc ? rc : proxy_call_check(cloud, err);
+    return proxy_call_check(cloud, err);
 }
 
 static bool is_under_way(const struct cloud_plan *plan, const json_t *request)

@@ -11,7 +11,6 @@
 #include "base/log.h"
 #include "cluster/drive_classes.h"
 #include "cluster/members/cluster_members.h"
-#include "cluster/upgraded.h"
 #include "proxy/block/disk/map_class.h"
 
 static bool has_policy(const struct cloud_plan *plan, const char *name)
@@ -62,8 +61,7 @@ void map_policy_provide(struct cloud *cloud, uint16_t index)
         snprintf(name, sizeof name, "ec-1-%u" MAP_POLICY_SUFFIX, data->m);
     else
         snprintf(name, sizeof name, "replicated-%u" MAP_POLICY_SUFFIX, policy_fragments(data));
-    /* Release 0.4, the last without that feature, cannot parse the name. */
-    if (!cloud->plan->stored || has_policy(cloud->plan, name) || !upgraded_all_have(cloud, NODE_KEEPS_CUTS) ||
+    if (!cloud->plan->stored || has_policy(cloud->plan, name) ||
         !disk_maps_lack_policy(cloud->services->disks, index))
         return;
     arena_init(&arena, MEMBERS_ARENA);

@@ -136,29 +136,6 @@ int class_call_status(struct cloud *cloud, const json_t *request, json_t **ret_a
 
 /* --- Whether a change is safe. --- */
 
-/* An older coordinator would move the data back. */
-static int check_releases(const struct cloud *cloud, bool force, struct error *err)
-{
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
-        const struct node_view *view = &cloud->detector->view[i];
-        uint32_t id = cloud->plan->nodes[i].id;
-
-        if (id == cloud->plan->node_id || cluster_left(cloud->plan, id) ||
-            (view->features & NODE_KNOWS_CLASSES))
-            continue;
-        if (view->up || view->roles)
-            return error_set(err, -E_CONFLICT,
-                             "node %u runs a release without drive classes; upgrade it first", id);
-        if (!force)
-            return error_set(
-                err, -E_CONFLICT,
-                "node %u has not answered, and may run a release without drive classes; start it, "
-                "or give --force",
-                id);
-    }
-    return 0;
-}
-
 /* Where a ring ends up under one version of the record. */
 struct trial {
     struct class_rule rule;
@@ -260,10 +237,7 @@ WAITS static int try_change(struct cloud *cloud, edit_fn edit, const json_t *req
 {
     bool force = json_is_true(json_object_get(request, "force"));
     struct drive_classes classes;
-    int rc = check_releases(cloud, force, err);
-
-    if (rc == 0)
-        rc = drive_classes_read(cloud, arena, &classes, err);
+    int rc = drive_classes_read(cloud, arena, &classes, err);
     if (rc == 0)
         rc = edit(&classes, request, err);
     if (rc == 0 && !force)

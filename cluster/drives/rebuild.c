@@ -104,18 +104,6 @@ static enum drive_state state_by_id(const struct watcher *w, uint16_t id)
 
 /* --- Whether a ring allows it. --- */
 
-/* An older coordinator would move the data back to the drives that are down. */
-static int check_versions(const struct cloud *cloud, struct error *err)
-{
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
-        const struct node_view *view = &cloud->detector->view[i];
-
-        if (view->up && (view->roles & NODE_STORAGE) && !(view->features & NODE_MARKS_OUT))
-            return error_set(err, -E_CONFLICT, "node %u runs an older version", cloud->plan->nodes[i].id);
-    }
-    return 0;
-}
-
 /* One ring's marks, as they should be now. */
 struct review {
     const struct named_ring *named;
@@ -140,9 +128,7 @@ WAITS static int check_ring(const struct watcher *w, struct review *r, struct er
     for (uint32_t i = 0; i < r->kept + r->overdue; i++)
         drives[r->out[i]].out = true;
     steward_default_overload(r->builder);
-    int rc = check_versions(w->cloud, err);
-    if (rc == 0)
-        rc = outage_check(&outage, r->builder, err);
+    int rc = outage_check(&outage, r->builder, err);
     free(drives);
     return rc;
 }

@@ -537,18 +537,13 @@ WAITS int ring_call_grow(struct cloud *cloud, const json_t *request, json_t **re
     (void)ret_answer;
     if (power < 1 || power > RING_PART_POWER_MAX)
         return error_set(err, -E_SYNTAX, "'part_power' is 1 to %d", RING_PART_POWER_MAX);
-    if (!cluster_all_have(cloud, NODE_RINGS_GROW))
-        return error_set(err, -E_CONFLICT, "a node has not answered yet, or runs a version whose rings can't grow");
     rc = plans_read(cloud, request, &plans, err);
     for (uint32_t i = 0; rc == 0 && i < plans->count; i++) {
         struct plan *p = &plans->at[i];
-        bool         large = control_allows_large(cloud->control);
-        uint8_t      most = large ? CLOUD_PART_POWER_MAX : cloud_part_power_max(ring_width(p->ring));
 
         p->changed = power != builder_options(p->builder)->part_power;
-        rc = power > most ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %u%s", p->name, most,
-                                      large ? "" : " until every node is upgraded")
-                          : builder_set_part_power(p->builder, (uint8_t)power, err);
+        rc = power > CLOUD_PART_POWER_MAX ? error_set(err, -E_LIMIT, "ring %s fits the control store up to part power %d", p->name, CLOUD_PART_POWER_MAX)
+                                          : builder_set_part_power(p->builder, (uint8_t)power, err);
     }
     rc = rc ? rc : save(cloud, plans, SAVE_DRAFT, err);
     plans_free(plans);

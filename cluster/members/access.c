@@ -61,14 +61,6 @@ const Rs__ClusterNode *access_caller(const struct cloud *cloud, uint32_t rpc_id)
     return access_record(cloud, cloud_node_of(rpc_id));
 }
 
-bool access_may_name(const struct cloud *cloud)
-{
-    for (uint32_t id = 1; id <= cloud->members->last_node; id++)
-        if (cloud->members->node[id] && cloud->members->node[id]->named)
-            return true;
-    return cloud->members->known && cluster_all_have(cloud, NODE_NAMES_ROLES);
-}
-
 /* The node that was given this certificate without a name; NULL: an operator made it. */
 static const Rs__ClusterNode *holder_of(const struct cloud *cloud, const char *serial)
 {
@@ -210,6 +202,7 @@ static int guard(void *ctx, struct rpc_request *request, struct error *err)
 void access_guard(struct cloud *cloud, struct rpc *rpc, access_stream stream, struct rpc_tcp_options *options)
 {
     options->ctx = cloud;
+    options->cluster_version = &cloud->members->version;
     if (!cloud->plan->stored || !cloud->plan->rpc_ca)
         return;
     options->admit = admit;

@@ -20,9 +20,6 @@ const Rs__ClusterNode *access_record(const struct cloud *cloud, uint32_t node);
 /* Of the node that calls under this id. */
 const Rs__ClusterNode *access_caller(const struct cloud *cloud, uint32_t rpc_id);
 
-/* Can every node verify certificates that name roles? Those of release 3adf6de cannot. */
-bool access_may_name(const struct cloud *cloud);
-
 typedef void (*access_stream)(void *cloud, struct conn *conn, uint32_t node,
                               const struct rpc_credential *credential, const uint8_t tag[16]);
 /* Makes an end of RPC check its peers. 'options' are for its transport, and get 'stream' only where peers are checked. */

@@ -4,9 +4,6 @@
 #include "base/record.h"
 #include "cluster/cloud_private.h"
 
-/* What releases without NODE_LONG_HISTORY can load, including the members that left. */
-enum { SHORT_HISTORY_NODES = 256, SHORT_HISTORY_DRIVES = 1024 };
-
 struct listing {
     struct control_entry *entries;
     uint32_t count;
@@ -26,14 +23,6 @@ WAITS static int list(struct control *control, const char *prefix, struct arena 
     return rc;
 }
 
-static bool has_long_history(const struct cloud *cloud, uint32_t node)
-{
-    if (!cloud || node == cloud->plan->node_id)
-        return true;
-    const struct node_view *view = cloud_node_view(cloud, node);
-    return view && (view->features & NODE_LONG_HISTORY);
-}
-
 WAITS static int count_nodes(struct control *control, const struct admission *a, struct arena *arena,
                              struct census *census)
 {
@@ -49,8 +38,6 @@ WAITS static int count_nodes(struct control *control, const struct admission *a,
         if (node->left || node->id == a->dead)
             continue;
         census->nodes++;
-        if (!has_long_history(a->cloud, node->id))
-            census->earlier = node->id;
         if (a->node && strcmp(node->address, a->node->address) == 0)
             census->there = node->id;
         if (a->node && node->compute_name[0] && strcmp(node->compute_name, a->node->compute_name) == 0)
@@ -81,20 +68,7 @@ WAITS static int count_drives(struct control *control, const struct admission *a
     }
     for (uint32_t slot = 1; slot <= RING_NONE; slot++)
         census->devices += last[slot] && !last[slot]->left && last[slot]->node != a->dead;
-    census->device_history = all.count;
     return list(control, "device/", arena, &all, &census->device_next); /* Of a cloud that grew into this. */
-}
-
-/* The members of a static configuration have no records. */
-static void count_configured(const struct cloud *cloud, struct census *census)
-{
-    const struct cloud_plan *plan = cloud->plan;
-
-    for (uint32_t i = 0; i < plan->node_count; i++)
-        if (!has_long_history(cloud, plan->nodes[i].id))
-            census->earlier = plan->nodes[i].id;
-    for (uint32_t i = 0; i < plan->device_count; i++)
-        census->device_history += !cloud->members->drive[plan->devices[i].id];
 }
 
 static int check_room(const struct admission *a, const struct census *census, struct error *err)
@@ -117,31 +91,6 @@ static int check_room(const struct admission *a, const struct census *census, st
     return 0;
 }
 
-static bool is_long(uint32_t nodes, uint32_t drives)
-{
-    return nodes > SHORT_HISTORY_NODES || drives > SHORT_HISTORY_DRIVES;
-}
-
-/* A history that is long already proves that all nodes were upgraded, so one that is down holds nothing up. */
-static int check_releases(const struct admission *a, const struct census *census, struct error *err)
-{
-    uint32_t nodes = census->node_next - 1;
-
-    if (!is_long(nodes + (a->node != NULL), census->device_history + a->drives))
-        return 0;
-    if (a->earlier_release)
-        return error_set(err, -E_CONFLICT,
-                         "that version of ringstack allows only %d nodes and %d drives, including removed "
-                         "ones; upgrade it first",
-                         SHORT_HISTORY_NODES, SHORT_HISTORY_DRIVES);
-    if (census->earlier && !is_long(nodes, census->device_history))
-        return error_set(err, -E_CONFLICT,
-                         "node %u has not answered, or runs a release that allows only %d nodes and %d "
-                         "drives, including removed ones; start, upgrade or remove it first",
-                         census->earlier, SHORT_HISTORY_NODES, SHORT_HISTORY_DRIVES);
-    return 0;
-}
-
 int census_admit(struct control *control, const struct admission *admission, struct arena *arena,
                  struct census *ret, struct error *err)
 {
@@ -151,8 +100,5 @@ int census_admit(struct control *control, const struct admission *admission, str
         rc = count_drives(control, admission, arena, ret);
     if (rc)
         return cloud_store_error(err, rc);
-    if (admission->cloud && !admission->cloud->plan->stored)
-        count_configured(admission->cloud, ret);
-    rc = check_room(admission, ret, err);
-    return rc ? rc : check_releases(admission, ret, err);
+    return check_room(admission, ret, err);
 }

@@ -6,9 +6,7 @@
 
 /* A change of the members. */
 struct admission {
-    const struct cloud *cloud;   /* NULL: no node runs yet. */
     const Rs__ClusterNode *node; /* That joins; NULL: none. */
-    bool earlier_release;        /* That node lacks NODE_LONG_HISTORY. */
     uint32_t dead;               /* A node that is removed first, with its drives; 0: none. */
     uint32_t drives;             /* New ones. */
     bool replaces_drive;         /* The new one does. */
@@ -18,14 +16,12 @@ struct admission {
 struct census {
     uint32_t node_next, device_next; /* The first ids that were never used. */
     uint32_t nodes, devices;         /* Present ones. */
-    uint32_t device_history;         /* Also those that left. */
     /* Present nodes, or 0: */
     uint32_t there;    /* It has the address of the joining one. */
     uint32_t namesake; /* It has its compute name. */
-    uint32_t earlier;  /* It is not known to have NODE_LONG_HISTORY. */
 };
 
-/* -E_LIMIT: there is no room; -E_CONFLICT: a node of an earlier release could not follow. */
+/* -E_LIMIT: there is no room. */
 WAITS int census_admit(struct control *control, const struct admission *admission, struct arena *arena,
                        struct census *ret, struct error *err);
 

@@ -216,8 +216,6 @@ WAITS static int certify(struct cloud *cloud, const struct rpc_request *request,
         return error_set(err, -E_FORBIDDEN, "node %u was removed from the cluster", record->id);
     if (ask->public_name[0])
         return sign_public(cloud, record, ask, ret_cert, err);
-    if (!record->named && !access_may_name(cloud))
-        return error_set(err, -EAGAIN, "not every node is upgraded yet");
     rc = change_roles(cloud, request, record, err);
     if (rc == 0 && ask->compute_name[0] && strcmp(ask->compute_name, record->compute_name) != 0) {
         rc = check_name(cloud, record->id, ask->compute_name, arena, err);

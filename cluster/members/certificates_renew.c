@@ -162,7 +162,7 @@ static bool own_is_due(const struct cloud *cloud, bool knows_time)
     if (!ca_file_facts(cloud->plan->rpc_cert, NULL, &facts) || (record && record->left))
         return false;
     if (!facts.credential.node)
-        return !record || access_may_name(cloud);
+        return true;
     return (knows_time && is_old(cloud, &facts)) ||
            (record && strcmp(record->serial, facts.credential.serial) != 0);
 }

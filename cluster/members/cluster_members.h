@@ -37,8 +37,6 @@ struct new_member {
     uint64_t            sizes[MEMBER_DRIVES_MAX];   /* In bytes; 0: unknown. */
     const char         *classes[MEMBER_DRIVES_MAX]; /* NULL: to be detected. */
     double              weight_per_byte;            /* Of the cluster; 0: the largest of these drives gets MEMBER_WEIGHT. */
-    const struct cloud *cloud;      /* That admits it; NULL: no node runs yet. */
-    bool                earlier_release;            /* It lacks NODE_LONG_HISTORY. */
     bool                may_rename; /* A compute name that is taken gets the node's id appended, */
     char                renamed[MEMBER_KEY_MAX];   /* here; "": it was free. */
 };

@@ -17,7 +17,7 @@ static int record_error(struct error *err, int rc) { return error_set(err, rc, "
 
 WAITS static int admit(struct control *control, const struct new_member *m, uint32_t dead, struct arena *arena, struct census *ret, struct error *err)
 {
-    struct admission admission = { .cloud = m->cloud, .node = m->node.id ? NULL : &m->node, .earlier_release = m->earlier_release, .dead = dead,
+    struct admission admission = { .node = m->node.id ? NULL : &m->node, .dead = dead,
                                    .drives = m->drive_count };
 
     return census_admit(control, &admission, arena, ret, err);
@@ -107,7 +107,7 @@ WAITS static int try_replace(struct cloud *cloud, const struct cloud_device *old
     struct control_op      ops[2];
     struct census          census;
     char                   key[MEMBER_KEY_MAX], identity[MEMBER_KEY_MAX];
-    struct admission       admission = { .cloud = cloud, .drives = 1, .replaces_drive = true, .lowest_drive_id = from };
+    struct admission       admission = { .drives = 1, .replaces_drive = true, .lowest_drive_id = from };
     int                    rc = census_admit(cloud->control, &admission, arena, &census, err);
 
     if (rc)

@@ -56,7 +56,6 @@
 #include "admin/projects/removal_job.h"
 #include "cluster/readiness.h"
 #include "cluster/ring_file.h"
-#include "cluster/upgraded.h"
 #include "admin/health/traffic.h"
 #include "cluster/members/access.h"
 #include "compute/backup/recovery.h"
@@ -320,9 +319,7 @@ WAITS static int start_proxy(struct cloud *cloud, struct error *err)
 
     if (!plan->proxy)
         return 0;
-    int rc = upgraded_start(cloud);
-    if (rc == 0 && plan->node_count > 1)   /* Elsewhere devices may still be starting; here they are open, or lost. */
-        rc = cloud_devices_wait(cloud);
+    int rc = plan->node_count > 1 ? cloud_devices_wait(cloud) : 0;   /* Elsewhere devices may still be starting; here they are open, or lost. */
     if (rc == 0)
         rc = cloud_gate_start(cloud, err);
     if (rc == 0)

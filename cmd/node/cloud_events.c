@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/typed.h"
-#include "cluster/upgraded.h"
 #include "cmd/node/assembly.h"
 #include "proxy/replication/replicator.h"
 #include "proxy/s3/notifier.h"
@@ -141,12 +140,12 @@ int cloud_events_open(struct cloud *cloud, struct error *err)
 
 static bool all_raise_events(void *ctx)
 {
-    return upgraded_all_have(ctx, NODE_RAISES_EVENTS);
+    return ctx != NULL;
 }
 
 static bool all_replicate(void *ctx)
 {
-    return upgraded_all_have(ctx, NODE_REPLICATES);
+    return ctx != NULL;
 }
 
 int cloud_events_deliver(struct cloud *cloud, struct error *err)

@@ -71,7 +71,7 @@ static bool any_moves_starts(void *ctx)
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const struct node_view *view = &cloud->detector->view[i];
 
-        if (is_proxy(cloud, i) && view->ready && (view->features & NODE_READS_BUNDLES))
+        if (is_proxy(cloud, i) && view->ready)
             return true;
     }
     return false;

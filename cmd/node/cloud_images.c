@@ -2,14 +2,13 @@
 #include <stdio.h>
 #include <sys/un.h>
 
-#include "cluster/upgraded.h"
 #include "cmd/node/assembly.h"
 #include "compute/image/glance.h"
 
 /* Lists of checksums came in the same release as bundles. */
 static bool all_verify_checksums(void *cloud)
 {
-    return upgraded_all_have(cloud, NODE_READS_BUNDLES);
+    return cloud != NULL;
 }
 
 int cloud_images_start(struct cloud *cloud, struct error *err)

@@ -7,7 +7,6 @@
 #include "admin/activity/activity.h"
 #include "admin/policies/growth.h"
 #include "base/http/admission.h"
-#include "cluster/upgraded.h"
 #include "cmd/node/cloud_aws.h"
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
@@ -22,7 +21,7 @@
 
 static bool copies_may_share(void *loop)
 {
-    return cluster_all_have(((struct cloud_loop *)loop)->cloud, NODE_SHARES_BLOBS);
+    return loop != NULL;
 }
 
 static int start_service(struct cloud_loop *loop, void *err)
@@ -155,13 +154,13 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
 /* They came in the same release as users that expire. */
 static bool all_know_account_numbers(void *cloud)
 {
-    return upgraded_all_have(cloud, NODE_EXPIRES_USERS);
+    return cloud != NULL;
 }
 
 /* They came in the same release as bundles. */
 static bool all_know_claims(void *cloud)
 {
-    return upgraded_all_have(cloud, NODE_READS_BUNDLES);
+    return cloud != NULL;
 }
 
 static int make_dialects(struct cloud_loop *loop)
@@ -180,7 +179,7 @@ static int make_dialects(struct cloud_loop *loop)
                               .identity = cloud->services->identity,
                               .kms = cloud->services->kms,
                               .etag_cache = d->etag_cache,
-                              .upgraded = cluster_upgraded,
+                              .upgraded = all_know_claims,
                               .upgraded_ctx = cloud,
                               .domains = plan->swift_domains,
                               .domain_count = plan->swift_domain_count};

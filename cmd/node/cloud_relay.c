@@ -312,10 +312,9 @@ WAITS static void offer_detour(const struct cloud *cloud)
         const struct node_view *view = &cloud->detector->view[i];
         uint32_t node = plan->nodes[i].id;
 
-        /* Without the feature it would take shared volumes for itself. */
-        if (node != plan->node_id && view->up && (view->features & NODE_SHARES_DISKS) &&
-            plan->nodes[i].record && (plan->nodes[i].record->roles & NODE_PROXY) &&
-            !plan->nodes[i].record->left && COPY(d.proxies[d.count].address, plan->nodes[i].address))
+        if (node != plan->node_id && view->up && plan->nodes[i].record &&
+            (plan->nodes[i].record->roles & NODE_PROXY) && !plan->nodes[i].record->left &&
+            COPY(d.proxies[d.count].address, plan->nodes[i].address))
             d.proxies[d.count++].node = node;
     }
     if (d.count && COPY(d.cert, plan->rpc_cert) && COPY(d.key, plan->rpc_key) && COPY(d.ca, plan->rpc_ca))

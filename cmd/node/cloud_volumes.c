@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "cluster/upgraded.h"
 #include "cluster/version.h"
 #include "proxy/block/api/backups.h"
 
@@ -16,7 +15,7 @@ static const char *nbd_host(const struct cloud_plan *plan)
 
 static bool all_lock_jobs(void *cloud)
 {
-    return upgraded_all_have(cloud, NODE_RESTORES_ALONE);   /* Of the same release. */
+    return cloud != NULL;   /* Of the same release. */
 }
 
 static bool all_upgraded(void *cloud)

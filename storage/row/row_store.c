@@ -555,7 +555,7 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         return rc;
     /* No clock may decide: replicas whose clocks differ would split the vote. Writers outbid a ballot that is ahead. */
     bool ahead = hlc_observe(store->device->hlc, op->ballot.time) != 0;
-    if (op->ballot.time >= HLC_MAX || (ahead && (store->device->hlc->fences || mutant(MUTANT_BALLOT_FENCED)))) {
+    if (op->ballot.time >= HLC_MAX || (ahead && mutant(MUTANT_BALLOT_FENCED))) {
         counter_inc(row_fenced);
         return -E_FENCED;
     }

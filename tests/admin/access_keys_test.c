@@ -137,7 +137,7 @@ static void roles__have_their_rights_on_records_of_others(struct cloud_model *m)
         {"cluster/credentials", "wwrr"},
         {"cluster/settings", "wwrr"},
         {"cluster/large-changes", "wrrr"},
-        {"cluster/version", "wwrr"},
+        {"cluster/version", "wrrr"},
         {"cluster/plain-http", "wwrr"},
         {"cluster/node/1", "wrrr"},
         {"cluster/device/0", "wrrr"},

@@ -21,7 +21,7 @@ static void status__of_a_proxy_that_reaches_the_store(void **state)
     assert_compare(status->roles, ==, NODE_PROXY);
     assert_true(status->ready);
     assert_true(status->current);
-    assert_int_equal(status->features, NODE_VOTES_ADDRESS | NODE_KEEPS_REVISION | NODE_SHARES_DISKS);
+    assert_int_equal(status->features, 0xc0200);
     rs__node_status_reply__free_unpacked(status, NULL);
 }
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/attention.h"
 #include "base/bytes.h"
 #include "base/env_kernel.h"
 #include "base/hex.h"
@@ -30,8 +31,17 @@ static const char hello_bulk[] = "525348454c4c4f00030000000300000034120000000000
 static const char hello_bulk_of_other_pair[] =
     "525348454c4c4f00030000000300000034120000000000000200000001000000"
     "000000000000000079000000000000000100000000000000c40e089918ed652a";
-static const char hello_answer[] = "525348454c4c4f00010000000300000034120000000000000100000002000000"
-                                   "000000000000000000000000000000000000000000000000bb2ef823db61919e";
+static const char hello_of_0_6[] = "525348454c4c4f00030000000600000034120000000000000200000001000000"
+                                   "0000000000000000770000000000000000000000000000004e19fa500e3c0b8c";
+static const char hello_stream_of_0_4[] = "525348454c4c4f00010000000200000034120000000000000200000001000000"
+                                          "0100000055555555555555555555555555555555000000004d35ce7bbc223d21";
+static const char hello_answer[] = "525348454c4c4f00030000000600000034120000000000000100000002000000"
+                                   "000000000000000000000000000000000000000000000000b1cda28bd0c8b09f";
+static const char hello_answer_at_0_6[] = "525348454c4c4f00060000000600000034120000000000000100000002000000"
+                                          "000000000000000000000000000000000000000000000000a240e8d4eab2cd1e";
+static const char hello_answer_to_stream[] =
+    "525348454c4c4f00010000000600000034120000000000000100000002000000"
+    "000000000000000000000000000000000000000000000000dcd67ebcae4b8d0c";
 static const char header_with_flow[] = "5253520101000300000000000000000000000000020000003412000000000000"
                                        "05000000000000000600000000000000e8030000010000007478310000000000"
                                        "0000000000000000000000000000000000000000000000000000000000000000"
@@ -44,11 +54,6 @@ static const char ping_link_shared[] = "5253520103000000000000000000000000000000
                                        "0100000000000000000000000000000000000000010000000000000000000000"
                                        "0000000000000000000000000000000000000000000000000000000000000000"
                                        "00000000000000000000000000000000000000000000000011d6fc02a95e9542";
-static const char header_with_long_trace[] =
-    "5253520101000300000000000000000000000000020000003412000000000000"
-    "05000000000000000600000000000000e8030000010000007474747474747474"
-    "7474747474747474747474747474747474747474747474747474747474747474"
-    "747474747474747474747474747474747474747474747400ad647cc369971724";
 
 static struct {
     struct env *env;
@@ -56,6 +61,8 @@ static struct {
     struct rpc_tcp *tcp;
     struct rpc_fan fan;
     struct conn *first, *bulk;
+    _Atomic uint32_t cluster_version;
+    uint32_t streams;
     void (*body)(void);
 } t;
 
@@ -97,16 +104,6 @@ static void header__carries_the_flags(void **state)
     assert_false(unpack_sample(header_with_flow, bytes).flow.demoted);
 }
 
-static void header__long_trace_of_0_4_is_no_flow(void **state)
-{
-    uint8_t bytes[RPC_FRAME_HEADER_BYTES];
-    struct rpc_header header = unpack_sample(header_with_long_trace, bytes);
-
-    (void)state;
-    assert_int_equal(strlen(header.trace), 63);
-    assert_false(header.flow.subject || header.flow.project || header.flow.flow_class || header.flow.job);
-}
-
 static void add_payload(struct rpc_message *message, uint32_t bytes)
 {
     struct buf *buf = buf_new(bytes);
@@ -138,7 +135,7 @@ WAITS static bool receive(struct conn *conn, uint8_t *to, size_t size)
     return true;
 }
 
-WAITS static struct conn *greet(const char *hello)
+WAITS static struct conn *exchange_hellos(const char *hello, const char *answer)
 {
     uint8_t bytes[HELLO_BYTES];
     char text[2 * HELLO_BYTES + 1];
@@ -150,8 +147,13 @@ WAITS static struct conn *greet(const char *hello)
     assert_int_equal(conn_write(conn, &(struct iovec){bytes, sizeof bytes}, 1, t.fan.deadline), 0);
     assert_true(receive(conn, bytes, sizeof bytes));
     hex_encode(text, bytes, sizeof bytes);
-    assert_string_equal(text, hello_answer);
+    assert_string_equal(text, answer);
     return conn;
+}
+
+WAITS static struct conn *greet(const char *hello)
+{
+    return exchange_hellos(hello, t.cluster_version ? hello_answer_at_0_6 : hello_answer);
 }
 
 /* Frames are told apart by their epochs. 0: the connection was closed. */
@@ -264,15 +266,60 @@ WAITS static void queue__drops_expired_requests(void)
     rpc_fan_close(&brief);
 }
 
-WAITS static void peer_of_0_4__gets_all_on_one_connection_by_class(void)
+WAITS static void expect_refusal(const char *hello, const char *words)
 {
-    t.first = greet(hello_of_0_4);
-    call(&t.fan, 1, FLOW_BULK, 1, LARGE);
-    call(&t.fan, 2, FLOW_INTERACTIVE, 1, 4096);
-    call(&t.fan, 3, FLOW_BULK, 1, 100);
-    assert_int_equal(next_epoch(t.first), 2);
-    assert_int_equal(next_epoch(t.first), 3);
-    assert_int_equal(next_epoch(t.first), 1);
+    struct attention raised[ATTENTION_SUBJECTS_MAX];
+
+    attention_clear(ATTENTION_OLD_RELEASE, "2");
+    t.first = greet(hello);
+    assert_int_equal(next_epoch(t.first), 0);
+    t.first = conn_free(t.first);
+    attention_list(ATTENTION_OLD_RELEASE, raised);
+    assert_true(raised[0].last_s && strstr(raised[0].detail, words));
+}
+
+WAITS static void hello__of_0_4_is_refused(void)
+{
+    expect_refusal(hello_of_0_4,
+                   "node 2 runs release 0.4 or earlier, which cannot work beside 0.6; stop all");
+}
+
+WAITS static void hello__of_0_5_is_refused_once_the_cluster_has_reached_0_6(void)
+{
+    t.cluster_version = 6;
+    expect_refusal(hello_first, "node 2 runs release 0.5, but the cluster has reached 0.6; install 0.6");
+    t.first = greet(hello_of_0_6);
+    fetch(4096);
+    assert_int_equal(next_epoch(t.first), 4096);
+    assert_false(rpc_tcp_has_older_peer(t.tcp));
+}
+
+WAITS static void peer_of_0_5__is_dropped_when_the_version_becomes_known(void)
+{
+    t.first = greet(hello_first);
+    fetch(4096);
+    assert_int_equal(next_epoch(t.first), 4096);
+    assert_true(rpc_tcp_has_older_peer(t.tcp));
+    t.cluster_version = 6;
+    fetch(4096);
+    assert_int_equal(next_epoch(t.first), 0);
+}
+
+WAITS static void stream__of_an_old_relay_is_served(void)
+{
+    t.cluster_version = 6;
+    t.first = exchange_hellos(hello_stream_of_0_4, hello_answer_to_stream);
+    assert_int_equal(next_epoch(t.first), 0);
+    assert_int_equal(t.streams, 1);
+}
+
+static void count_stream(void *ctx, struct conn *conn, uint32_t node, const struct rpc_credential *credential,
+                         const uint8_t tag[RPC_STREAM_TAG_BYTES])
+{
+    (void)ctx;
+    (void)credential;
+    t.streams += node == 2 && tag[0] == 0x55;
+    conn_free(conn);
 }
 
 WAITS static void run_node(struct env *env, void *arg)
@@ -281,8 +328,10 @@ WAITS static void run_node(struct env *env, void *arg)
     t.env = env;
     t.rpc = rpc_new(env, CLUSTER);
     rpc_register(t.rpc, METHOD_FETCH, "fetch", NULL, NULL, on_fetch, NULL);
-    assert_int_equal(
-        rpc_tcp_new(t.rpc, CLUSTER, &(struct rpc_tcp_options){.listen = "127.0.0.1:0"}, &t.tcp, NULL), 0);
+    t.cluster_version = 0;
+    const struct rpc_tcp_options options = {
+        .listen = "127.0.0.1:0", .stream = count_stream, .cluster_version = &t.cluster_version};
+    assert_int_equal(rpc_tcp_new(t.rpc, CLUSTER, &options, &t.tcp, NULL), 0);
     rpc_fan_open(&t.fan, t.rpc, env_now(env) + WAIT_S * NS_PER_S);
     t.body();
     rpc_fan_close(&t.fan);
@@ -315,12 +364,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(header__carries_the_flow),
         cmocka_unit_test(header__carries_the_flags),
-        cmocka_unit_test(header__long_trace_of_0_4_is_no_flow),
         ON_NODE(pair__small_frames_pass_unread_bulk_frames),
         ON_NODE(pair__large_reply_waits_for_its_own_bulk_connection),
         ON_NODE(pair__breaks_as_one),
         ON_NODE(queue__drops_expired_requests),
-        ON_NODE(peer_of_0_4__gets_all_on_one_connection_by_class),
+        ON_NODE(hello__of_0_4_is_refused),
+        ON_NODE(hello__of_0_5_is_refused_once_the_cluster_has_reached_0_6),
+        ON_NODE(peer_of_0_5__is_dropped_when_the_version_becomes_known),
+        ON_NODE(stream__of_an_old_relay_is_served),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -31,7 +31,7 @@ WAITS static void assert_stored(struct cloud_model *m, const char *text)
 static void version__rises_once_all_members_were_heard(struct cloud_model *m)
 {
     assert_false(is_upgraded_with(m, ""));
-    assert_int_equal(cluster_version_start(&m->cloud), 0);
+    assert_int_equal(cluster_version_start(&m->cloud, NULL), 0);
     assert_false(is_upgraded_with(m, ""));
     assert_false(is_upgraded_with(m, "0.5.0"));
     assert_false(is_upgraded_with(m, ""));
@@ -44,17 +44,33 @@ static void sample__answers_at_the_start_for_a_member_that_is_down(struct cloud_
 {
     assert_int_equal(control_put(m->cloud.control, KEY, SLICE("6"), NULL), 0);
     m->cloud.detector->view[2].version[0] = '\0';
-    assert_int_equal(cluster_version_start(&m->cloud), 0);
+    assert_int_equal(cluster_version_start(&m->cloud, NULL), 0);
     assert_true(cluster_at_least(&m->cloud, RELEASE_0_6));
 }
 
 static void version__never_falls(struct cloud_model *m)
 {
-    assert_int_equal(control_put(m->cloud.control, KEY, SLICE("102"), NULL), 0);
-    assert_int_equal(cluster_version_start(&m->cloud), 0);
+    assert_int_equal(cluster_version_start(&m->cloud, NULL), 0);
     assert_true(is_upgraded_with(m, RINGSTACK_VERSION));
-    assert_false(is_upgraded_with(m, "0.5.0"));
+    assert_true(is_upgraded_with(m, "0.5.0"));
+    assert_stored(m, "6");
+}
+
+static void start__is_refused_in_a_cluster_of_a_later_release(struct cloud_model *m)
+{
+    struct error err;
+
+    assert_int_equal(control_put(m->cloud.control, KEY, SLICE("102"), NULL), 0);
+    assert_int_equal(cluster_version_start(&m->cloud, &err), -E_CONFLICT);
+    assert_string_equal(err.text,
+                        "this node runs release 0.6, but the cluster has reached 1.2; install 1.2 there");
     assert_stored(m, "102");
+}
+
+static void own_release__is_that_of_the_program(void **state)
+{
+    (void)state;
+    assert_int_equal(release_parse(RINGSTACK_VERSION), RELEASE_OWN);
 }
 
 int main(void)
@@ -63,6 +79,8 @@ int main(void)
         CLOUD_MODEL_TEST(version__rises_once_all_members_were_heard, "abc"),
         CLOUD_MODEL_TEST(sample__answers_at_the_start_for_a_member_that_is_down, "abc"),
         CLOUD_MODEL_TEST(version__never_falls, "abc"),
+        CLOUD_MODEL_TEST(start__is_refused_in_a_cluster_of_a_later_release, "abc"),
+        cmocka_unit_test(own_release__is_that_of_the_program),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

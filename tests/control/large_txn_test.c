@@ -352,12 +352,6 @@ static void reservation__is_used_released_or_lost(struct control_face *f)
 
 /* --- Limits. --- */
 
-static bool never(void *ctx)
-{
-    (void)ctx;
-    return false;
-}
-
 static void limits__are_named(struct control_face *f)
 {
     char *big = arena_alloc(&f->arena, CONTROL_VALUE_MAX + 1);
@@ -370,16 +364,6 @@ static void limits__are_named(struct control_face *f)
     put_thing(&txn, "big", 0, big);
     assert_int_equal(txn_commit(&txn), -E_LIMIT);
     assert_non_null(strstr(txn.limit, "512 KiB"));
-
-    control_gate_large(f->control, never, NULL);
-    txn_begin(&txn, &copy.mirror, &f->arena);
-    put_things(&txn, "new", 300);
-    assert_int_equal(txn_commit(&txn), -E_LIMIT);
-    assert_non_null(strstr(txn.limit, "upgraded"));
-    txn_begin(&txn, &copy.mirror, &f->arena);
-    put_things(&txn, "new", 127);
-    assert_int_equal(txn_commit(&txn), 0);
-    assert_int_equal(count_keys(f, "test/"), 127);
     copy_close(&copy);
 }
 

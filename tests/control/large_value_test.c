@@ -143,31 +143,12 @@ static void reader__of_a_replaced_value_gets_the_newer(struct control_face *f)
     assert_int_equal(large_value_get(f->control, KEY, &f->arena, &entry), -E_CORRUPT);
 }
 
-static bool never(void *ctx)
-{
-    (void)ctx;
-    return false;
-}
-
-static void old_nodes__get_only_what_they_can_read(struct control_face *f)
-{
-    const struct slice fits = noise(f, CONTROL_VALUE_MAX);
-    struct control_entry entry;
-
-    assert_int_equal(put(f->control, fits), 0);
-    control_gate_large(f->control, never, NULL);
-    assert_int_equal(put(f->control, noise(f, CONTROL_VALUE_MAX + 1)), -E_LIMIT);
-    assert_int_equal(control_get(f->control, KEY, &f->arena, &entry), 0);
-    assert_true(slice_equal(entry.value, fits));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CONTROL_FACE_TESTS(ring__of_ten_thousand_drives_comes_back),
         CONTROL_FACE_TESTS(crash__at_every_step_leaves_the_old_or_the_new),
         CONTROL_FACE_TEST(reader__of_a_replaced_value_gets_the_newer, CONTROL_FACE_EMBEDDED),
-        CONTROL_FACE_TEST(old_nodes__get_only_what_they_can_read, CONTROL_FACE_EMBEDDED),
     };
 
     log_set_level(LOG_ERROR);

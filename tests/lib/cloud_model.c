@@ -117,11 +117,8 @@ static void add_node(struct cloud_model *m)
     access_note(&m->cloud, &node->record);
     m->plan.nodes[id - 1] = (struct cloud_node){.id = id, .address = node->host, .record = &node->record};
     m->cloud.detector->started_ms = started_ms;
-    m->cloud.detector->view[id - 1] = (struct node_view){.up = true,
-                                                         .roles = node->record.roles,
-                                                         .started_ms = started_ms,
-                                                         .version = RINGSTACK_VERSION,
-                                                         .features = NODE_FEATURES};
+    m->cloud.detector->view[id - 1] = (struct node_view){
+        .up = true, .roles = node->record.roles, .started_ms = started_ms, .version = RINGSTACK_VERSION};
 }
 
 static void form(struct cloud_model *m, const char *layout)

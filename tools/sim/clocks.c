@@ -221,17 +221,19 @@ void clocks_disks_step(struct run *run, struct life *life, uint32_t client)
 
 /* --- What an earlier release left. --- */
 
-static void fence_all(struct cluster *cluster, bool fences)
+static void cut_off(struct cluster *cluster, uint32_t node, bool cut)
 {
     for (uint32_t id = 1; id <= cluster->options.nodes; id++)
-        cluster->node[id].life->hlc.fences = fences;
+        if (id != node)
+            cluster->net.cut[node][id] = cluster->net.cut[id][node] = cut;
 }
 
 int clocks_leave_failed_writes(struct run *run, struct life *life)
 {
     struct cluster *cluster = &run->cluster;
+    struct life *other = cluster->node[life->node->id % cluster->options.nodes + 1].life;
 
-    fence_all(cluster, true);
+    cut_off(cluster, life->node->id, true);
     cluster_set_clock(cluster, life->node->id, 3600 * NS_PER_S, 0);
     for (uint32_t key = 0; key < run->scenario->keys; key++)
         if (rows_write_unrecorded(run, life, key) != -E_UNSURE)
@@ -239,8 +241,7 @@ int clocks_leave_failed_writes(struct run *run, struct life *life)
     task_sleep(NS_PER_S);
     cluster_set_clock(cluster, life->node->id, 0, 0);
     for (uint32_t key = 0; key < run->scenario->keys; key++)
-        rows_write(run, life, key);
-    task_sleep(NS_PER_S / 10); /* No frame that was sent under the wrong clock outlives an upgrade. */
-    fence_all(cluster, false);
+        rows_write(run, other, key);
+    cut_off(cluster, life->node->id, false);
     return 0;
 }

@@ -6,7 +6,6 @@
 #include "admin/proxy_call.h"
 #include "base/log.h"
 #include "base/loops.h"
-#include "cluster/upgraded.h"
 #include "proxy/backup/target/client.h"
 #include "proxy/backup/target/usage.h"
 
@@ -95,11 +94,10 @@ WAITS static bool is_cut_off(struct cloud *cloud)
     return cut_off && !task_cancelled();
 }
 
-/* A recovery's work does not stop with the agents, and release 0.4 would not wait for the locks of jobs. */
+/* A recovery's work does not stop with the agents. */
 static bool may_hand_over(struct protection *pr)
 {
-    return pr->cloud->ready && pr->cloud->plan->node_count > 1 && !protection_is_paused(pr) &&
-           upgraded_all_have(pr->cloud, NODE_RESTORES_ALONE);
+    return pr->cloud->ready && pr->cloud->plan->node_count > 1 && !protection_is_paused(pr);
 }
 
 WAITS static int hand_over_if_cut_off(void *arg)

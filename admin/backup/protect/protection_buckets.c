@@ -7,7 +7,6 @@
 #include "admin/backup/control/control_backups.h"
 #include "admin/backup/protect/protection_private.h"
 #include "base/progress.h"
-#include "cluster/upgraded.h"
 #include "control/recovery_key.h"
 #include "cluster/version.h"
 #include "proxy/backup/bucket/catalog.h"
@@ -506,9 +505,8 @@ WAITS static void sweep(struct series_job *job, const struct bucket_series *seri
 
 static bool may_cut(void *ctx)
 {
-    const struct series_job *job = ctx;
-
-    return upgraded_all_have(job->pr->cloud, NODE_KEEPS_CUTS);
+    (void)ctx;
+    return true;
 }
 
 static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)

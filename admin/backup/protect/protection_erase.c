@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "admin/backup/protect/protection_private.h"
 #include "admin/proxy_call.h"
-#include "cluster/upgraded.h"
 #include "proxy/block/api/backups.h"
 
 #define ERASURE_OF(record) MIRROR_MESSAGE(record, Rs__ProtectionErasure)
@@ -247,8 +246,6 @@ WAITS static int erase_selected(struct selection *s, struct error *err)
     if (protection_is_paused(s->pr))
         return error_set(err, -E_CONFLICT,
                          "this cloud is being recovered or is a rehearsal, and erases nothing");
-    if (!upgraded_all_have(s->pr->cloud, NODE_RESTORES_ALONE)) /* Release 0.4 ignores the marks. */
-        return error_set(err, -E_CONFLICT, "backups can be erased only once every node is upgraded");
     int rc = check_targets(s, err);
     if (rc)
         return rc;

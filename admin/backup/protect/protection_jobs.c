@@ -4,7 +4,6 @@
  * once, so a job asks for its lock only when it has a worker, and gives the worker back if another proxy has the lock. */
 #include "admin/backup/protect/job_placement.h"
 #include "admin/backup/protect/protection_private.h"
-#include "cluster/upgraded.h"
 #include "proxy/block/api/backups.h"
 
 enum {
@@ -16,7 +15,7 @@ enum {
 /* Release 0.4 ignores the locks of series, and does all jobs under the lock of the leading agent. */
 static bool all_lock_series(const struct protection *pr)
 {
-    return upgraded_all_have(pr->cloud, NODE_RESTORES_ALONE);
+    return pr != NULL;
 }
 
 static bool belongs_here(struct protection *pr, const Rs__ProtectedBucket *b)

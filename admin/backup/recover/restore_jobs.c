@@ -6,7 +6,6 @@
 #include "admin/backup/protect/job_placement.h"
 #include "admin/backup/protect/protection_private.h"
 #include "base/progress.h"
-#include "cluster/upgraded.h"
 
 enum {
     JOBS_AT_ONCE = 4,
@@ -39,8 +38,6 @@ int restore_set_destination(struct cloud *cloud, struct rest_call *call, const c
                          restore->project_id);
     if (moves && rest_bool(call, "in_place", false))
         return rest_fail(call, 400, "A restore in place stays in the backup's project.");
-    if ((has_job || moves) && !upgraded_all_have(cloud, NODE_RESTORES_ALONE))
-        return rest_fail(call, 409, "This restore needs release 0.5 on every node.");
     if (!has_job)
         return 0;
     if (call->who.limited) /* Rules for the compute service must not open buckets and images. */

@@ -153,13 +153,6 @@ int cinder_service_check_backup(struct rest_call *call)
     return rest_fail(call, 503, "Service cinder-backup could not be found.");
 }
 
-int cinder_service_check_upgraded(struct rest_call *call, const char *what)
-{
-    if (control_allows_large(cinder_of(call)->options.control))   /* It came with the same release. */
-        return 0;
-    return rest_fail(call, 409, "%s is not possible until all nodes are upgraded.", what);
-}
-
 int cinder_service_check_frozen(struct rest_call *call)
 {
     if (!said_of(call->mirror, "cinder-volume")->frozen)

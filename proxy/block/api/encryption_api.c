@@ -160,7 +160,7 @@ static int create(struct rest_call *call)
     Rs__CinderType *type = unused_type(call, "create", &record);
     Rs__CinderEncryption encryption = RS__CINDER_ENCRYPTION__INIT;
 
-    if (type == NULL || cinder_service_check_upgraded(call, "Encryption"))
+    if (type == NULL)
         return call->status;
     if (!rest_has(call, "provider") || !rest_has(call, "control_location"))
         return rest_fail(call, 400, "'%s' is a required property",

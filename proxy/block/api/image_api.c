@@ -190,8 +190,6 @@ WAITS static int upload(struct rest_call *call)
     bool qcow2 = strcmp(disk, "qcow2") == 0;
     if (disk[0] && strcmp(disk, "raw") != 0 && !qcow2)
         return rest_fail(call, 501, "A volume cannot be uploaded as %s. Use raw or qcow2.", disk);
-    if (qcow2 && cinder_service_check_upgraded(call, "An upload as qcow2"))
-        return call->status;
     if (cinder_volume_encrypted(v) && (qcow2 || (container[0] && strcmp(container, "bare") != 0)))
         return rest_fail(call, 400, "An encrypted volume uploaded as an image must use 'raw' disk_format and 'bare' container_format.");
     if (strcmp(visibility, "public") == 0 && !rest_privileged(call, "volume_extension:volume_actions:upload_public"))

@@ -250,8 +250,6 @@ WAITS int cinder_discover(struct rest_call *call, bool top);
 /* Does an admin let new volumes be made, and volumes be changed? The second fails with 400. */
 bool cinder_service_takes_volumes(const struct mirror *mirror);
 int  cinder_service_check_frozen(struct rest_call *call);
-/* Fails with 409 while nodes of release 3adf6de, which cannot do 'what', may be in the cluster. */
-int  cinder_service_check_upgraded(struct rest_call *call, const char *what);
 int  cinder_service_check_backup(struct rest_call *call);   /* Fails with 503. */
 
 /* What lists can be filtered by, for those who ask (/resource_filters). */

@@ -44,8 +44,6 @@ static int begin_migration(struct rest_call *call, Rs__CinderVolume *volume, con
         return rest_fail(call, 400,
                          "Invalid input received: the new type stores data differently, so the retype needs "
                          "migration_policy 'on-demand'.");
-    if (cinder_service_check_upgraded(call, "A migration"))
-        return call->status;
     if (cinder_snapshot_of(call->mirror, volume->id, NULL))
         return rest_fail(call, 400, "Invalid volume: Volume must not have snapshots to be migrated.");
 

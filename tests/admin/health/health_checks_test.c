@@ -407,17 +407,10 @@ static void single_copy(struct cloud_model *m)
     assert_int_equal(cloud_set_policies(&m->plan, "replicated-1 replicated-3", NULL, NULL), 0);
     expect(m, "single_copy WARN", "set-default replicated-3");
 
-    json_t *request = model_json("{'policy': 'replicated-3'}"), *answer = NULL;
-    m->cloud.detector->view[1].features = NODE_FEATURES & ~NODE_CHANGES_POLICIES;
-    assert_int_equal(growth_set_default(&m->cloud, request, &answer, &err), -E_CONFLICT);
-    assert_int_equal(growth_raise_metadata(&m->cloud, request, &answer, &err), -E_CONFLICT);
-    assert_non_null(strstr(err.text, "upgrade"));
-    json_decref(request);
-
     m->plan.policies[0].is_default = false;
     m->plan.policies[1].is_default = true;
     expect(m, "single_copy WARN", "remove-policy replicated-1 --move-to replicated-3");
-    request = model_json("{'policy': 'replicated-1'}");
+    json_t *request = model_json("{'policy': 'replicated-1'}"), *answer = NULL;
     assert_int_equal(growth_remove_policy(&m->cloud, request, &answer, &err), -E_CONFLICT);
     assert_non_null(strstr(err.text, "upgrade"));
     json_decref(request);
@@ -650,11 +643,6 @@ static void clock_skew(struct cloud_model *m)
     expect(m, "clock_skew WARN", "node 2 is further from cluster time");
     m->node[1].env.wall_ahead = 60 * NS_PER_S;
     expect(m, "clock_skew WARN", "node 1 is further from cluster time");
-
-    m->cloud.hlc.fences = true; /* Some node runs a release without cluster time. */
-    expect(m, "clock_skew ERROR", "60000 ms");
-    other->offset_ns += NS_PER_MS;
-    expect(m, "clock_skew WARN", "59999 ms");
 }
 
 static void clock_skew__of_a_clock_that_lost_its_date(struct cloud_model *m)

@@ -257,16 +257,11 @@ static void hard_disks__go_by_the_class_and_then_by_the_kernel(struct cloud_mode
     arena_done(&arena);
 }
 
-static void refused__while_a_node_may_be_older(struct cloud_model *m)
+static void bind__does_not_need_a_node_that_was_never_heard(struct cloud_model *m)
 {
-    const char *forced = "{'subject': 'metadata', 'class': 'ssd', 'force': true}";
-
     detect(&m->cloud, "shhshhshh");
-    m->cloud.detector->view[2].features &= ~(uint32_t)NODE_KNOWS_CLASSES;
-    call(&m->cloud, class_call_bind, forced, "node 3 runs a release without drive classes");
     m->cloud.detector->view[2] = (struct node_view){0};
-    call(&m->cloud, class_call_bind, ADOPT, "node 3 has not answered");
-    call(&m->cloud, class_call_bind, forced, NULL);
+    call(&m->cloud, class_call_bind, ADOPT, NULL);
 }
 
 /* Of the index ring, 'later_s' after every drive has reported this. */
@@ -316,7 +311,7 @@ int main(void)
         CLOUD_MODEL_TEST(refused__without_room_for_what_would_move, LAYOUT),
         CLOUD_MODEL_TEST(room__for_metadata_is_judged_by_the_indexes, LAYOUT),
         CLOUD_MODEL_TEST(hard_disks__go_by_the_class_and_then_by_the_kernel, LAYOUT),
-        CLOUD_MODEL_TEST(refused__while_a_node_may_be_older, LAYOUT),
+        CLOUD_MODEL_TEST(bind__does_not_need_a_node_that_was_never_heard, LAYOUT),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -171,29 +171,6 @@ static void coordinator__alone_decides(struct cloud_model *m)
 
 /* --- Why not. --- */
 
-static void held_back__by_a_storage_node_of_an_older_version(struct cloud_model *m)
-{
-    watch(&m->cloud);
-    m->cloud.detector->view[1].features &= ~(uint32_t)NODE_MARKS_OUT;
-    m->cloud.detector->up[7] = false;
-    model_pass(OVERDUE_S);
-    expect_held_back(&m->cloud, "[7]", "node 2 runs an older version");
-    m->cloud.detector->view[1].roles = NODE_PROXY; /* It cannot become the coordinator. */
-    model_pass(REVIEW_S);
-    expect_out(&m->cloud, "[7]");
-    finish(&m->cloud);
-}
-
-static void held_back__not_by_an_older_node_that_is_down(struct cloud_model *m)
-{
-    watch(&m->cloud);
-    m->cloud.detector->view[3].features = 0;
-    model_set_node_up(m, 4, false);
-    model_pass(OVERDUE_S);
-    expect_out(&m->cloud, "[6,7]");
-    finish(&m->cloud);
-}
-
 static void held_back__by_too_many_drives_down(struct cloud_model *m)
 {
     watch(&m->cloud);
@@ -276,8 +253,6 @@ int main(void)
         CLOUD_MODEL_TEST(maintenance__of_all_nodes_puts_the_delay_off, "aabbccdd"),
         CLOUD_MODEL_TEST(maintenance__of_one_node_covers_no_other, "aabbccdd"),
         CLOUD_MODEL_TEST(coordinator__alone_decides, "aabbccdd"),
-        CLOUD_MODEL_TEST(held_back__by_a_storage_node_of_an_older_version, "aabbccdd"),
-        CLOUD_MODEL_TEST(held_back__not_by_an_older_node_that_is_down, "aabbccdd"),
         CLOUD_MODEL_TEST(held_back__by_too_many_drives_down, "aabbccdd"),
         CLOUD_MODEL_TEST(held_back__on_three_machines_by_one_but_not_by_a_drive, "aabbcc"),
         CLOUD_MODEL_TEST(held_back__by_too_few_drives, "abc"),

@@ -57,14 +57,11 @@ WAITS static void store_history(struct cloud_model *m, uint32_t nodes, uint32_t 
 }
 
 /* Drives for that node; with 0, for a new one. */
-static struct new_member member_of(struct cloud_model *m, uint32_t node, uint32_t drives)
+static struct new_member member_of(uint32_t node, uint32_t drives)
 {
     static const char *const paths[] = {"/a", "/b", "/c"};
-    struct new_member member = {.node = RS__CLUSTER_NODE__INIT,
-                                .cloud = &m->cloud,
-                                .drives = paths,
-                                .drive_count = drives,
-                                .weight = 100};
+    struct new_member member = {
+        .node = RS__CLUSTER_NODE__INIT, .drives = paths, .drive_count = drives, .weight = 100};
 
     member.node.id = node;
     member.node.address = member.node.host = "new";
@@ -73,7 +70,7 @@ static struct new_member member_of(struct cloud_model *m, uint32_t node, uint32_
 
 WAITS static int add(struct cloud_model *m, uint32_t node, uint32_t drives)
 {
-    struct new_member member = member_of(m, node, drives);
+    struct new_member member = member_of(node, drives);
 
     return members_add(m->cloud.control, &member, &err);
 }
@@ -102,7 +99,7 @@ static void drives__a_full_cluster_replaces_but_does_not_add(struct cloud_model 
 
 static void nodes__a_full_cluster_takes_one_when_one_left(struct cloud_model *m)
 {
-    struct new_member member = member_of(m, 0, 0);
+    struct new_member member = member_of(0, 0);
 
     store_history(m, PRESENT_NODES_MAX, DRIVES, false);
     store(&m->cloud, "node", 300, node_record(&m->cloud, 300, true));
@@ -116,7 +113,7 @@ static void nodes__a_full_cluster_takes_one_when_one_left(struct cloud_model *m)
 
 static void replace_node__a_refusal_removes_nothing(struct cloud_model *m)
 {
-    struct new_member member = member_of(m, 0, 3);
+    struct new_member member = member_of(0, 3);
     bool left;
 
     m->plan.etcd_own = false;
@@ -154,24 +151,6 @@ static void ids__do_not_wrap(struct cloud_model *m)
     assert_int_equal(add(m, 0, 1), 0);
     refused(add(m, 0, 0), -E_LIMIT, "65535 node ids");
     refused(replace_drive(m), -E_LIMIT, "65534 drive ids");
-}
-
-static void earlier_release__gets_no_more_records_than_it_can_load(struct cloud_model *m)
-{
-    struct new_member earlier = member_of(m, 0, 0);
-
-    store_history(m, 256, 1023, true);
-    m->cloud.detector->view[1].features = NODE_FEATURES & ~NODE_LONG_HISTORY;
-    assert_int_equal(replace_drive(m), 0);
-    refused(replace_drive(m), -E_CONFLICT, "node 2 ");
-    refused(add(m, 1, 1), -E_CONFLICT, "node 2 ");
-    refused(add(m, 0, 0), -E_CONFLICT, "node 2 ");
-    m->cloud.detector->view[1].features = NODE_FEATURES;
-    assert_int_equal(replace_drive(m), 0);
-    m->cloud.detector->view[1].features = 0; /* Down since this process began. */
-    assert_int_equal(replace_drive(m), 0);
-    earlier.earlier_release = true;
-    refused(members_add(m->cloud.control, &earlier, &err), -E_CONFLICT, "upgrade it first");
 }
 
 static uint16_t note_drive(struct cloud *cloud, uint32_t id, uint32_t slot)
@@ -259,9 +238,9 @@ static void running__a_node_inherits_nothing_with_a_place(struct cloud_model *m)
 
         assert_int_equal(roster_take_node(cloud, node_record(cloud, id, false), &joined, &err), 0);
         assert_true(joined && cluster_is_member(&m->plan, id));
-        assert_false(cluster_all_have(cloud, NODE_LONG_HISTORY));
+        assert_string_equal(cloud_node_view(cloud, id)->version, ""); /* Not that of its place's last node. */
         for (uint32_t i = 0; i < m->plan.node_count; i++)
-            cloud->detector->view[i].features = NODE_FEATURES;
+            snprintf(cloud->detector->view[i].version, NODE_VERSION_MAX, "0.6.0");
         assert_int_equal(access_roles(cloud, id, &own, &roles, &err), 0);
         assert_int_equal(access_roles(cloud, id, &first, &roles, &err), id == first.node ? 0 : -E_FORBIDDEN);
         assert_int_equal(roster_take_node(cloud, node_record(cloud, id, true), &joined, &err), 0);
@@ -302,7 +281,6 @@ int main(void)
         CLOUD_MODEL_TEST(remove_node__with_more_drive_records_than_a_transaction_holds, LAYOUT),
         CLOUD_MODEL_TEST(tokens__expired_ones_go_and_valid_ones_stay, LAYOUT),
         CLOUD_MODEL_TEST(ids__do_not_wrap, LAYOUT),
-        CLOUD_MODEL_TEST(earlier_release__gets_no_more_records_than_it_can_load, LAYOUT),
         CLOUD_MODEL_TEST(start__places_the_present_drive_and_the_one_in_the_rings, LAYOUT),
         CLOUD_MODEL_TEST(running__a_drive_inherits_nothing_with_a_place, LAYOUT),
         CLOUD_MODEL_TEST(running__a_replaced_drive_is_out_of_service, LAYOUT),

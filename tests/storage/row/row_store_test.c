@@ -83,13 +83,7 @@ static void rules(struct row_cluster *c, void *arg)
     assert_int_equal(accept(c, "a", p, "three", 0, false), 0);
     row_cluster_reopen(c->device[0]);
     assert_string_equal(data_of(c, "a"), "three");
-    /* Beside nodes of an earlier release a wild clock does not get in. */
-    c->hlc.fences = true;
-    assert_int_equal(accept(c, "a", now(c, HLC_AHEAD_MAX_MS + 10000), "far", 0, false), -E_FENCED);
-    assert_int_equal(other(c, ROW_OP_PREPARE, "a", now(c, HLC_AHEAD_MAX_MS + 10000), NULL), -E_FENCED);
-    assert_int_equal(accept(c, "a", now(c, HLC_AHEAD_MAX_MS - 10000), "near", 0, false), 0);
-    /* Otherwise no clock decides, and the replica's own does not follow. */
-    c->hlc.fences = false;
+    /* No clock decides, and the replica's own does not follow. */
     assert_int_equal(accept(c, "a", now(c, 100 * HLC_AHEAD_MAX_MS), "far", 0, false), 0);
     assert_int_equal(other(c, ROW_OP_PREPARE, "a", now(c, 200 * HLC_AHEAD_MAX_MS), NULL), 0);
     assert_false(hlc_is_ahead(c->env, hlc_next(&c->hlc)));
