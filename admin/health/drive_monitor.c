@@ -14,6 +14,7 @@
 #include "base/attention.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/timer_override.h"
 
 #define SYSFS "/sys"
 enum { COUNT_EVERY_MS = 1000, RETRY_MS = 5000, SMART_EVERY_S = 600, SMART_TIMEOUT_S = 60, KEY_MAX = 32 };
@@ -392,16 +393,12 @@ int drive_monitor_clear_errors(struct cloud *cloud, const json_t *request, json_
 
 int drive_monitor_start(struct cloud *cloud)
 {
-    const char *for_tests = getenv("RINGSTACK_SMART_S");
-    uint64_t seconds = SMART_EVERY_S;
     struct drive_monitor *monitor = cloud_alloc(cloud, sizeof *monitor);
 
     if (!monitor)
         return -ENOMEM;
-    if (for_tests && (!slice_u64(slice_str(for_tests), &seconds) || seconds > SMART_EVERY_S))
-        seconds = SMART_EVERY_S;
     monitor->cloud = cloud;
-    monitor->smart_every_s = (int64_t)seconds;
+    monitor->smart_every_s = timer_override_s("smart", SMART_EVERY_S);
     cloud->services->drive_monitor = monitor;
     int rc = cloud_job(cloud, &monitor->count_job, "drive.reports", update_reports, monitor, COUNT_EVERY_MS,
                        RUN_AT_ONCE);

@@ -1,25 +1,16 @@
 /* admin/health/health_jobs.c - see health_jobs.h. */
 #include "admin/health/health_jobs.h"
 
-#include <stdlib.h>
-
 #include "admin/health/health_judging.h"
 #include "base/json.h"
 #include "base/printable.h"
 #include "base/progress.h"
 #include "base/record.h"
 #include "base/text.h"
+#include "base/timer_override.h"
 #include "cluster/cloud_private.h"
 
 enum { NAMED_MAX = 100 /* For each node. */ };
-
-static uint32_t stalled_after_s(void)
-{
-    const char *for_tests = getenv("RINGSTACK_STALLED_S");
-    uint64_t seconds;
-
-    return for_tests && slice_u64(slice_str(for_tests), &seconds) ? (uint32_t)seconds : PROGRESS_STALLED_S;
-}
 
 /* Names and errors hold text of users and targets, and may have been cut within a character. */
 static char *make_printable(char *text)
@@ -36,7 +27,8 @@ int health_tell_jobs(const struct rpc_request *request, struct arena *arena, Rs_
     reply->stalled = arena_array(arena, Rs__StalledJob *, NAMED_MAX);
     if (!jobs || !reply->stalled)
         return -ENOMEM;
-    uint32_t count = progress_list_stalled(rpc_env(request->rpc), stalled_after_s(), jobs, NAMED_MAX);
+    uint32_t stalled_after_s = timer_override_s("stalled", PROGRESS_STALLED_S);
+    uint32_t count = progress_list_stalled(rpc_env(request->rpc), stalled_after_s, jobs, NAMED_MAX);
     for (uint32_t i = 0; i < count; i++) {
         Rs__StalledJob *told = record_new(arena, &rs__stalled_job__descriptor);
 

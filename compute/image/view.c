@@ -15,6 +15,7 @@
 #include "base/progress.h"
 #include "base/resume.h"
 #include "base/text.h"
+#include "base/timer_override.h"
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 #include "compute/image/slices.h"
@@ -133,10 +134,7 @@ struct watchdog {
 
 static uint64_t idle_limit_s(void)
 {
-    const char *for_tests = getenv("RINGSTACK_UNPACK_IDLE_S");
-    uint64_t    seconds;
-
-    return for_tests && slice_u64(slice_str(for_tests), &seconds) ? seconds : VIEW_IDLE_S;
+    return timer_override_s("unpack-idle", VIEW_IDLE_S);
 }
 
 /* Counts looks instead of time, so that a pause of this process is not held against the child. */

@@ -1,8 +1,7 @@
 /* A volume's status. While work holds the volume, the status names that work. Afterwards it follows from the
  * attachments, which may have changed meanwhile. docs/formats/volume-status.md has the stored fields. */
-#include <stdlib.h>
-
 #include "base/text.h"
+#include "base/timer_override.h"
 #include "proxy/block/api/attachment.h"
 #include "proxy/block/api/message.h"
 #include "proxy/block/api/servers.h"
@@ -92,12 +91,9 @@ static bool is_unsettled(void *ctx, const struct mirror_record *record)
 
 static bool is_overdue(struct rest_call *call, const Rs__CinderVolume *v)
 {
-    const char *for_tests = getenv("RINGSTACK_EXTEND_WAIT_S");
-    uint64_t limit_s;
+    int64_t limit_s = timer_override_s("extend-wait", EXTEND_WAIT_S);
 
-    if (!for_tests || !slice_u64(slice_str(for_tests), &limit_s))
-        limit_s = EXTEND_WAIT_S;
-    return (rest_now_us(call) - v->updated_at) / (NS_PER_S / NS_PER_US) >= (int64_t)limit_s;
+    return (rest_now_us(call) - v->updated_at) / (NS_PER_S / NS_PER_US) >= limit_s;
 }
 
 static int settle_volume(struct rest_call *call)

@@ -8,7 +8,7 @@ from testkit.cloud import Nodes, Report, check, payload
 from testkit.fake_s3 import KEYS, FakeS3
 from testkit.target_backups import TargetLab
 
-os.environ['RINGSTACK_STALLED_S'] = '2'
+os.environ['RINGSTACK_TIMERS'] = 'stalled=2'
 report, s3 = Report(), FakeS3()
 s3.make('vault')
 with Nodes() as cloud, report.test('a storage node names the backup and its error until the target is back'):

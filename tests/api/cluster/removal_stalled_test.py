@@ -21,7 +21,7 @@ def identity(method, path, body=None):
     return keystone(cloud, method, path, body, admin.token)[0]
 
 
-os.environ['RINGSTACK_STALLED_S'] = '0'
+os.environ['RINGSTACK_TIMERS'] = 'stalled=0'
 report = Report()
 with Nodes() as cloud:
     cloud.data = os.path.join(cloud.dir, 'node1')

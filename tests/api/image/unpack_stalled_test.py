@@ -39,7 +39,7 @@ def run_briefly(pid):
     os.kill(pid, signal.SIGSTOP)
 
 
-os.environ.update(RINGSTACK_STALLED_S='2', RINGSTACK_UNPACK_IDLE_S=str(IDLE_S))
+os.environ['RINGSTACK_TIMERS'] = f'stalled=2,unpack-idle={IDLE_S}'
 report = Report()
 with Cloud('--no-compute') as cloud:
     raw, packed = Path(cloud.dir, 'raw'), Path(cloud.dir, 'packed')

@@ -175,7 +175,7 @@ def test_expansion_behind_detaches():
 
 def test_overdue_expansion():
     """An expansion that waits too long shows error_extending and the old size, until the guest is told"""
-    cloud.process.env = {'RINGSTACK_EXTEND_WAIT_S': '1'}
+    cloud.process.env = {'RINGSTACK_TIMERS': 'extend-wait=1'}
     lab.restart()
     lab.admin, lab.api = lab.api, demo_of(cloud)
     volume = lab.new_volume()

@@ -233,7 +233,7 @@ def main():
     MOCK.mkdir()
     (MOCK / 'smartctl').write_text(SMARTCTL)
     (MOCK / 'smartctl').chmod(0o755)
-    os.environ.update(PATH=f"{MOCK}:{os.environ['PATH']}", RINGSTACK_SMART_S='2')
+    os.environ.update(PATH=f"{MOCK}:{os.environ['PATH']}", RINGSTACK_TIMERS='smart=2')
     rack = Rack(policies='replicated-3', uring=False, logs='dying_drive')
     for directory in '/sys/block', '/sys/dev/block':
         run('mount', '-t', 'tmpfs', 'none', directory)
