@@ -106,24 +106,26 @@ CLUSTER  = tests/cluster/remove_policy_test.py tests/cluster/ok_to_stop_test.py 
 ROUTES   = $(B)/tests/api/common/routes
 FAULTS   = $(B)/tests/cluster/faults.so
 PAGES   := $(sort $(wildcard tests/dashboard/*_test.*))
-# Those that wait longest start first.
-WEB     := tests/web/servers_test.py tests/web/networks_test.py tests/web/admin_test.py tests/web/objects_test.py tests/web/operator_test.py
-WEB     += $(filter-out $(WEB),$(sort $(wildcard tests/web/*_test.py)))
+WEB     := $(sort $(wildcard tests/web/*_test.py)) tests/web/gate.py
 T       ?=
 N       ?= 200
 J       ?= 2
+ASAN     = $(B)/san-address-undefined
 # Tests at a time: they wait for a third of theirs, for disks and time-outs.
 TEST_J  ?= $(shell expr $(J) \* 3 / 2)
 SUDO     = $(if $(filter 0,$(shell id -u)),,sudo --preserve-env=MIRROR,http_proxy,https_proxy)
 # Tests run as root in a network namespace with no route out. With ISOLATE= they run as the caller, and those that need root fail or skip.
 ISOLATE ?= tools/isolate
-RUN_TESTS = mkdir -p $(B)/logs/san && B=$(B) $(ISOLATE) tools/run-tests
+RUN_TESTS = mkdir -p $(B)/logs && B=$(B) $(ISOLATE) tools/run-tests --log $(B)/logs
 WITH     = $(foreach p,$(2),$(if $(findstring $(1),$(p)),$(p)))
 PICK     = $(filter-out $(if $(NOT),$(call WITH,$(NOT),$(1))),$(if $(T),$(call WITH,$(T),$(1)),$(1)))
 EVERY_TEST = $(PROJECT) $(API) $(TESTS) $(PAGES) $(REPLAY) $(CLUSTER)
 SLOW_UNIT  = $(foreach t,control/etcd control/large_txn control/marker control/store proxy/block/disk/disk proxy/block/disk/pressure \
              storage/device/kv_repair storage/repair/catch_up storage/repair/mend storage/repair/return tools/sim/scenario_seeds,$(B)/tests/$(t)_test)
 MAIN_TESTS = $(addprefix tests/,$(shell grep '^[a-z]' tests/main.txt)) $(filter-out $(SLOW_UNIT),$(TESTS)) $(PAGES) $(REPLAY)
+# For .ci/run, which builds the sanitized programs meanwhile. It runs those of the simulator at a low priority, since they only compute.
+CI_TESTS   = $(EVERY_TEST) $(WEB) tests/clients/clients_test.py $(addprefix san:,$(API_SAN) $(B)/san-thread/loops_test) \
+             $(patsubst $(B)/%,san:$(ASAN)/%,$(filter-out $(B)/tests/tools/sim/%,$(TESTS) $(REPLAY)))
 NEED_GUEST = $(B)/tests/compute/server/hypervisor/guest_test $(foreach d,image program server,tests/api/$(d)/%) \
              tests/api/storage/object_cache_test.py tests/api/volume/nbd_relay_test.py
 ifneq ($(CROSS),)
@@ -142,14 +144,15 @@ NEED_ROOT  = $(NEED_GUEST) $(foreach t,agent dns_relay ruleset,$(B)/tests/comput
 GUEST_FOR  = $(if $(filter $(NEED_GUEST),$(1)),build/guest/guest.qcow2)
 # Runs these programs. It asks for root only if one of them needs it.
 RUN_THESE  = mkdir -p $(B)/logs && B=$(B) $(if $(or $(if $(SUDO),,root),$(filter $(NEED_ROOT),$(1))),$(ISOLATE)) \
-             tools/run-tests --jobs $(TEST_J) $(if $(TEST_S),--timeout $(TEST_S)) $(if $(CROSS),--emulator tools/arm64/run) --log $(B)/logs $(1)
+             tools/run-tests --jobs $(TEST_J) $(if $(TEST_S),--timeout $(TEST_S)) $(if $(CROSS),--emulator tools/arm64/run) \
+             --log $(B)/logs --sanitized $(ASAN) $(1)
 AFFECTED   = tools/affected $(if $(FROM),--from $(FROM))
 # `make quick` starts no unit tests of other folders beyond this time.
 QUICK_S ?= 120
 
 .SECONDARY:
 .DELETE_ON_ERROR:
-.PHONY: quick quick-tests soak container test-long test-release list-long lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
+.PHONY: quick quick-tests soak container test-long long-programs previous-release test-release list-long lint-quick lint-slow lint-compile print-cflags image test-images stock-hosts all run test test-all test-repeat test-unit test-api test-api-san test-threads sanitized test-clients test-cluster test-web conformance-s3 conformance-swift conformance-tempest programs lint fmt bench deb sim sim-mutants backup-mutants model fuzz fuzzers check again clean help deps-build deps-test
 
 ## all: build bin/ringstack (installs nothing)
 all: $(if $(CROSS),$(B),bin)/ringstack $(B)/compile_commands.json
@@ -174,7 +177,7 @@ quick-tests: $(call GUEST_FOR,$(PICKED))
 
 ## test: install what is missing, build, run the main tests of every service (T=pattern picks, also from test-all; SAN=address or undefined)
 ## test-all: the tests that `make test` leaves out, apart from the long drills
-test: THESE = $(if $(T),$(call PICK,$(EVERY_TEST)),$(call PICK,$(sort $(MAIN_TESTS))))
+test: THESE = $(call PICK,$(if $(WHOLE_CI),$(CI_TESTS),$(if $(T),$(EVERY_TEST),$(sort $(MAIN_TESTS)))))
 test-all: THESE = $(call PICK,$(filter-out $(MAIN_TESTS),$(EVERY_TEST)))
 test test-all: deps-build deps-test
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 $(call GUEST_FOR,$(THESE)) all programs
@@ -188,15 +191,21 @@ test-repeat: deps-build deps-test
 
 ## test-long: drills that take minutes each: three hosts from the package, UEFI, the golden path (T=pattern picks)
 ARM64_DRILL = $(call PICK,tests/long/program/arm64_test.py)
-test-long: deps-build deps-test
+# tools/test-release makes long-programs once, and then runs drills side by side with BUILT=1. So a lock guards what two drills build.
+ONE_BUILDS = mkdir -p build && flock build/$(1).lock $(MAKE) --no-print-directory T=
+test-long: $(if $(BUILT),,long-programs)
+	$(Q)$(if $(ARM64_DRILL),tools/install-deps arm64 && $(MAKE) --no-print-directory -j$(J) ARCH=arm64 B=build/arm64 deb build/arm64/tests/long/program/arm64_vectors)
+	$(Q)$(if $(call PICK,tests/long/server/stock_host_test.py tests/long/server/pci_passthrough_test.py),$(call ONE_BUILDS,stock) stock-hosts)
+	$(Q)$(if $(call PICK,tests/long/server/machine_import_test.py tests/long/server/machine_import_boot_test.py),$(call ONE_BUILDS,installed) build/guest/installed.raw)
+	$(Q)$(if $(call PICK,tests/long/health/monitoring_test.py),tools/install-deps web)
+	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/server/stock_host_test.py),10800,3600) $(call PICK,$(LONG))
+	$(Q)$(if $(ARM64_DRILL),$(MAKE) --no-print-directory ARCH=arm64 B=build/arm64 test-unit T=)
+long-programs: deps-build deps-test
+	$(Q)dashboard/install
 	$(Q)$(MAKE) --no-print-directory -j$(J) INSTALL=1 $(if $(filter-out $(ARM64_DRILL),$(call PICK,$(LONG))),test-images) all $(FAULTS) $(ROUTES) \
 	  $(B)/tests/proxy/block/nbd/loan_test $(B)/tests/long/program/arm64_vectors T=
-	$(Q)$(if $(ARM64_DRILL),tools/install-deps arm64 && $(MAKE) --no-print-directory -j$(J) ARCH=arm64 B=build/arm64 deb build/arm64/tests/long/program/arm64_vectors)
-	$(Q)$(if $(call PICK,tests/long/server/stock_host_test.py tests/long/server/pci_passthrough_test.py),$(MAKE) --no-print-directory stock-hosts T=)
-	$(Q)$(if $(call PICK,tests/long/server/machine_import_test.py tests/long/server/machine_import_boot_test.py),$(MAKE) --no-print-directory build/guest/installed.raw T=)
-	$(Q)$(if $(call PICK,tests/long/health/monitoring_test.py),tools/install-deps web && dashboard/install)
-	$(Q)$(RUN_TESTS) --timeout $(if $(call PICK,tests/long/server/stock_host_test.py),10800,3600) --log $(B)/logs $(call PICK,$(LONG))
-	$(Q)$(if $(ARM64_DRILL),$(MAKE) --no-print-directory ARCH=arm64 B=build/arm64 test-unit T=)
+previous-release: all
+	$(Q)$(ISOLATE) tests/python -c 'from testkit import older; older.build(older.PREVIOUS_RELEASE)'
 
 ## test-release: every long drill and the conformance suites, with a table of the results; resumes (ARGS=--help)
 test-release:
@@ -218,22 +227,21 @@ test-api: all $(call GUEST_FOR,$(call PICK,$(API))) $(ROUTES) $(FAULTS)
 API_SAN  = $(foreach t,swift/swift_rest swift/swift_features swift/swift_combined volume/cinder volume/cinder_backup image/glance image/glance_import storage/drives cluster/nodes_tls storage/crash storage/degraded s3/s3_boto s3/s3_config s3/s3_multipart s3/s3_encryption identity/iam identity/sts network/neutron cluster/cluster_form,tests/api/$(t)_test.py)
 test-api-san:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=address,undefined sanitized
-	$(Q)export RINGSTACK=$(CURDIR)/$(B)/san-address-undefined/ringstack; $(RUN_TESTS) --jobs $(TEST_J) --log $(B)/logs/san $(call PICK,$(API_SAN))
+	$(Q)$(RUN_TESTS) --jobs $(TEST_J) --sanitized $(ASAN) $(addprefix san:,$(call PICK,$(API_SAN)))
 sanitized: $(B)/ringstack
 
 ## test-threads: what the event loops share, under ThreadSanitizer
 test-threads:
 	$(Q)$(MAKE) --no-print-directory -j$(J) SAN=thread $(B)/san-thread/loops_test
-	$(Q)$(RUN_TESTS) --log $(B)/logs/san $(B)/san-thread/loops_test
+	$(Q)$(RUN_TESTS) $(B)/san-thread/loops_test
 $(B)/loops_test: $(B)/obj/tests/base/loops_test.o $(patsubst %.c,$(B)/obj/%.o,$(wildcard base/*.c base/schedule/*.c))
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
-# The clients have their own mounts: a mount namespace that another test makes meanwhile would keep their FUSE mounts alive.
 ## test-clients: stock S3, Swift and NBD clients, and a Linux guest, do real work (CLIENTS='aws restic ...' picks)
 test-clients: deps-build
 	$(Q)tools/install-deps clients guest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
-	$(Q)$(ISOLATE) $(if $(ISOLATE),unshare --mount) tests/clients/clients_test.py $(CLIENTS)
+	$(Q)$(ISOLATE) tests/clients/clients_test.py $(CLIENTS)
 
 ## test-cluster: ten hosts in network namespaces under load, and all that can happen to them, an upgrade last (T='kill_proxy cut_zone' picks)
 test-cluster: deps-build deps-test
@@ -254,8 +262,7 @@ test-web: deps-build
 	$(Q)$(MAKE) --no-print-directory -j$(J) all build/guest/guest.qcow2
 	$(Q)dashboard/check
 	$(Q)$(ISOLATE) rm -rf build/web-records
-	$(Q)$(RUN_TESTS) --jobs 3 --log $(B)/logs $(WEB)
-	$(Q)$(RUN_TESTS) --log $(B)/logs tests/web/gate.py
+	$(Q)$(RUN_TESTS) --jobs 3 $(WEB)
 
 ## conformance-swift: the same random requests to a fresh cloud and to OpenStack Swift (ARGS='--requests N --proxies 3')
 conformance-swift: deps-build
@@ -274,7 +281,7 @@ conformance-s3: deps-build
 conformance-tempest: deps-build
 	$(Q)tools/install-deps tempest
 	$(Q)$(MAKE) --no-print-directory -j$(J) all T=
-	$(Q)$(ISOLATE) tests/conformance/tempest/run $(if $(GUEST),--guest $(GUEST)) $(if $(HOSTS),--hosts $(HOSTS)) -- $(T)
+	$(Q)$(ISOLATE) tests/conformance/tempest/run $(if $(GUEST),--guest $(GUEST)) $(if $(HOSTS),--hosts $(HOSTS)) $(ARGS) -- $(T)
 
 ## image: a Debian 12 cloud image, build/guest/debian.qcow2, made from Debian's packages
 image: build/guest/debian.qcow2
@@ -291,11 +298,11 @@ build/guest/guest.qcow2: tests/guest/build-guest $(wildcard tests/guest/files/*)
 	$(Q)mkdir -p $(@D) && $(SUDO) tests/guest/build-guest --both $(@D)
 
 ## stock-hosts: disks of ordinary Debian servers and the packages for them, in build/stock (STOCK=bookworm or trixie picks)
-stock-hosts: all
-	$(Q)set -e; for codename in $(or $(STOCK),bookworm trixie); do out=build/stock/$$codename; mkdir -p $$out; \
-	  $(SUDO) env J=$(J) tests/guest/build-package $$codename $$out; \
-	  [ $$codename != bookworm ] || $(SUDO) env J=$(J) tests/guest/build-package $$codename $$out 016bfd92; \
-	  $(SUDO) tests/guest/build-server $$codename $$out $$out/ringstack.deb; done
+stock-hosts: $(foreach codename,$(or $(STOCK),bookworm trixie),build/stock/$(codename)/built)
+build/stock/%/built: bin/ringstack tests/guest/build-package tests/guest/build-server $(wildcard tools/deb/*)
+	$(Q)mkdir -p $(@D) && $(SUDO) env J=$(J) tests/guest/build-package $* $(@D)
+	$(Q)[ $* != bookworm ] || $(SUDO) env J=$(J) tests/guest/build-package $* $(@D) 016bfd92
+	$(Q)$(SUDO) tests/guest/build-server $* $(@D) $(@D)/ringstack.deb && touch $@
 
 programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS) $(ROUTES)
 

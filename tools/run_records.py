@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import TypedDict
 
 SLOWEST = Path(__file__).resolve().parent.parent / 'tests/slowest.txt'
-# Guesses for a program that has not run on this machine.
-SLOWEST_S, SCRIPT_S, COMPILED_S = 120.0, 30.0, 2.0
+# Guesses for a program that has not run on this machine, and is not among the slowest.
+SCRIPT_S, COMPILED_S = 15.0, 2.0
+SANITIZED = 'san:'   # Precedes a program that runs under sanitizers.
 # What the scripts of a test folder check, besides the program.
 SUBJECTS = {'docs': ['docs', 'README.md'], 'dashboard': ['dashboard'], 'program': ['tools'],
             'tools': ['tools', 'Makefile', 'tests/affected.txt', 'tests/main.txt', 'tests/python']}
@@ -22,7 +23,15 @@ class Record(TypedDict):
 
 
 def name_of(program: str) -> str:
+    if program.startswith(SANITIZED):
+        return 'san/' + name_of(program.removeprefix(SANITIZED))
     return re.sub(r'^.*?tests/', '', program)
+
+
+def read_table(path: Path) -> dict[str, list[float]]:
+    """Each line of the file has a name and numbers."""
+    rows = [line.partition('#')[0].split() for line in path.read_text().splitlines()]
+    return {name: list(map(float, numbers)) for name, *numbers in filter(None, rows)}
 
 
 def is_script(program: str) -> bool:
@@ -62,7 +71,7 @@ class Records:
     def __init__(self, folder: str | None) -> None:
         self.path = Path(folder, 'runs.json') if folder else None
         self.by_name = self.load()
-        self.slowest = set(SLOWEST.read_text().splitlines())
+        self.slowest = read_table(SLOWEST)
 
     def load(self) -> dict[str, Record]:
         try:
@@ -76,7 +85,9 @@ class Records:
         if name in self.by_name:
             return self.by_name[name]['seconds']
         if name in self.slowest:
-            return SLOWEST_S
+            return self.slowest[name][0]
+        if program.startswith(SANITIZED):
+            return self.seconds(program.removeprefix(SANITIZED))
         return SCRIPT_S if is_script(program) else COMPILED_S
 
     def has_passed(self, program: str) -> bool:

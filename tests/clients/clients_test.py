@@ -14,7 +14,7 @@ import subprocess
 import sys
 
 import nbd_work
-from testkit import guest_work
+from testkit import guest_work, private_mounts
 from testkit.cloud import Cloud, Report, check, payload
 
 report = Report()
@@ -395,6 +395,8 @@ def installed(program):
 
 
 def main():
+    if os.geteuid() == 0:   # A mount namespace that another test makes would keep a shared FUSE mount alive.
+        private_mounts.enter(report, 'stock clients')
     names = sys.argv[1:] or [name for name in CLIENTS if name != 'boot-time']
     with Cloud() as cloud:
         for name in names:

@@ -93,7 +93,7 @@ with report.test('affected: the tables name files and tests that exist'):
             for prefix in prefixes:
                 check(any(Path(TOP).glob(f'tests/{prefix}*')), prefix)
     for line in Path(TOP, 'tests/slowest.txt').read_text().splitlines():
-        check(line.startswith('#') or any(Path(TOP).glob(f'tests/{line}*')), line)
+        check(line[0] == '#' or any(Path(TOP).glob('tests/' + line.split()[0].removeprefix('san/') + '*')), line)
 with report.test('affected: some change picks each Python test of make test'):
     rows = [line.split() for line in Path(TOP, 'tests/affected.txt').read_text().splitlines() if line[0] != '#']
     prefixes = tuple(prefix for row in rows for prefix in row[1:])

@@ -1,5 +1,6 @@
 #!/usr/bin/env tests/python
 """tools/run-tests shows its progress and counts honestly, and a failed case does not fail the next."""
+import fcntl
 import os
 import re
 import subprocess
@@ -55,21 +56,52 @@ def test_progress(folder):
     check(run.returncode == 0 and lines[-1] == '2 passed, 0 failed, 0 skipped\n', lines)
 
 
+def marks(folder, name, after=(), meets=None):
+    """A program that must start after those of 'after' have ended, and runs until 'meets' has begun."""
+    Path(folder, 'tests').mkdir(exist_ok=True)
+    stem = Path(name).stem
+    return program(folder, name, f'''
+        with report.test('in its turn'):
+            check(all(os.path.exists('{folder}/ended-' + other) for other in {after}))
+            open('{folder}/began-{stem}', 'w').close()
+            until('the other runs', lambda: os.path.exists('{folder}/began-{meets or stem}'), 60)
+            open('{folder}/ended-{stem}', 'w').close()''')
+
+
 def test_cluster_order(folder):
-    """small clusters run two at a time after the other programs, and ten hosts alone after them"""
-    def marks(name, after, meets):
-        return program(folder, name, f'''
-            with report.test('in its turn'):
-                check(all(os.path.exists('{folder}/ended-' + other) for other in {after}))
-                open('{folder}/began-{Path(name).stem}', 'w').close()
-                until('the other runs', lambda: os.path.exists('{folder}/began-{meets}'), 60)
-                open('{folder}/ended-{Path(name).stem}', 'w').close()''')
-    Path(folder, 'tests').mkdir()
-    programs = [marks('cluster/cluster_test.py', ['a', 'b'], 'cluster_test'), marks('cluster/a.py', ['plain'], 'b'),
-                marks('cluster/b.py', ['plain'], 'a'), marks('plain', [], 'plain')]
+    """ten hosts run alone, small clusters two at a time, and other programs as soon as one of those has ended"""
+    programs = [marks(folder, 'plain', ['cluster_test', 'a']), marks(folder, 'cluster/a.py', ['cluster_test'], 'b'),
+                marks(folder, 'cluster/b.py', ['cluster_test'], 'plain'), marks(folder, 'cluster/cluster_test.py')]
     with runner(folder, '--jobs', '4', *programs) as run:
         text = run.stdout.read()
     check(text.endswith('4 passed, 0 failed, 0 skipped\n'), text)
+
+
+def test_web_gate(folder):
+    """the gate of the browser tests waits for them, and other programs do not"""
+    programs = [marks(folder, 'web/gate.py', ['page_test']), marks(folder, 'web/page_test.py', meets='second'),
+                marks(folder, 'first'), marks(folder, 'second')]
+    with runner(folder, '--jobs', '4', *programs) as run:
+        text = run.stdout.read()
+    check(text.endswith('4 passed, 0 failed, 0 skipped\n'), text)
+
+
+def test_sanitized(folder):
+    """a sanitized run waits for its build and gets the sanitized server, and the plain run does not"""
+    both = program(folder, 'both', f'''
+        with report.test('a'):
+            check(os.path.exists('{folder}/built') == (os.environ.get('RINGSTACK') == '{folder}/asan/ringstack'))''')
+    lines = []
+    with open(folder + '/asan.lock', 'w') as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        with runner(folder, '--progress', '0.1', '--sanitized', folder + '/asan', f'san:{both}', both) as run:
+            for line in run.stdout:
+                lines.append(line)
+                if 'running: the sanitizer build' in line:
+                    Path(folder, 'built').touch()
+                    lock.close()
+    check(re.findall(r'^ok +(\S+)', ''.join(lines), re.M) == ['both', 'san/both'], lines)
+    check(Path(folder, 'built').exists() and lines[-1] == '2 passed, 0 failed, 0 skipped\n', lines)
 
 
 def test_silent_failure(folder):
