@@ -301,7 +301,7 @@ build/guest/guest.qcow2: tests/guest/build-guest $(wildcard tests/guest/files/*)
 stock-hosts: $(foreach codename,$(or $(STOCK),bookworm trixie),build/stock/$(codename)/built)
 build/stock/%/built: bin/ringstack tests/guest/build-package tests/guest/build-server $(wildcard tools/deb/*)
 	$(Q)mkdir -p $(@D) && $(SUDO) env J=$(J) tests/guest/build-package $* $(@D)
-	$(Q)[ $* != bookworm ] || $(SUDO) env J=$(J) tests/guest/build-package $* $(@D) 016bfd92
+	$(Q)[ $* != bookworm ] || $(SUDO) env J=$(J) tests/guest/build-package $* $(@D) 8b7ba77e
 	$(Q)$(SUDO) tests/guest/build-server $* $(@D) $(@D)/ringstack.deb && touch $@
 
 programs: $(call PICK,$(TESTS) $(REPLAY)) $(FAULTS) $(ROUTES)
