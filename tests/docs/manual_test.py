@@ -88,6 +88,13 @@ def test_config_examples():
         check(result.returncode == 0, text + result.stdout)
 
 
+def test_metrics():
+    result = run(TOP / 'tools/manual', 'metrics')
+    check(result.returncode == 0, result.stdout)
+    check('*Metrics:*' not in result.stdout)
+    check('| `ringstack_nbd_requests_total` | NBD requests answered |' in result.stdout)
+
+
 def test_links():
     tracked = run('git', 'ls-files', '*.md', cwd=TOP, check=True).stdout.split()
     broken = pages.broken_links([TOP / name for name in tracked])
@@ -114,7 +121,7 @@ def test_each_promise_names_a_test_on_each_path():
 
 report = Report()
 for test in (test_shell_syntax, test_ringstack_commands, test_make_targets, test_openstack_commands,
-             test_config_examples, test_links, test_readmes_name_files_that_exist,
+             test_config_examples, test_metrics, test_links, test_readmes_name_files_that_exist,
              test_each_promise_names_a_test_on_each_path):
     with report.test('manual: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
         test()
