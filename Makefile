@@ -430,7 +430,7 @@ again:
 # The headers of cmd/settings.c hold the keys' defaults and ranges. LeakSanitizer fails where ptrace is forbidden, as in some containers.
 $(REFERENCE): $(CMD_C) $(wildcard cmd/*.h cmd/*/*.h) base/cli.c base/cli.h base/version.h tools/manual tools/commands.py \
               $(shell sed -n 's/^.include "\(.*\)"/\1/p' cmd/settings.c) \
-              docs/reference/commands.md docs/reference/configuration.md | $(if $(CROSS),,$(NO_PAGES_O) $(LIB))
+              docs/reference/commands.md docs/reference/configuration.md docs/reference/metrics.md | $(if $(CROSS),,$(NO_PAGES_O) $(LIB))
 ifneq ($(CROSS),)
 	$(Q)$(MAKE) --no-print-directory ARCH=$(NATIVE) B=build SAN= $@
 else
