@@ -18,15 +18,13 @@ if echo "$2 $3:$(grep -cx "$2 $3" calls)" | grep -qxf failing; then
     exit 1
 fi
 case "$2 $3" in
-"status --json") [ -e release-0.1 ] && echo '{"rings": []}' || echo '{"rings": [], "policies": []}' ;;
 status*) printf 'cluster c, seen by node 2\n\nNODE ADDRESS STATE SINCE VERSION CLOCK ROLES\n'
-    echo "1 a:1 up 0 0.2 +0.1 ms control storage proxy"
-    echo "2 b:1 up $(wc -l <reloads) 0.2 - $(cat roles)"
+    echo "1 a:1 up 0 0.5 +0.1 ms control storage proxy"
+    echo "2 b:1 up $(wc -l <reloads) 0.5 - $(cat roles)"
     [ ! -e reloading ] || mv reloading reloads ;;
 "maintenance on") grep -q 'storage\|proxy\|control' roles && [ ! -e refuse ] && touch maintenance ;;
 "maintenance off") rm -f maintenance ;;
-maintenance*) [ ! -e release-0.1 ] || exit 1
-    [ ! -e maintenance ] || echo 'MAINTENANCE of node 2; end it' ;;
+maintenance*) [ ! -e maintenance ] || echo 'MAINTENANCE of node 2; end it' ;;
 ok-to-stop*) [ ! -e refuse ] ;;
 *) exit 2 ;;
 esac
@@ -76,15 +74,20 @@ with report.test('deb_restart__a_refusal_claims_no_later_maintenance'), machine(
     (m / 'refuse').unlink()
     (m / 'maintenance').touch()
     expect(restart(m), True, ['reserved'], True)
-with report.test('deb_restart__release_0_1_has_no_maintenance'), machine() as m:
-    (m / 'release-0.1').touch()
-    expect(restart(m), True, ['plain'], False)
+with report.test('deb_preinst__refuses_to_replace_a_running_node_before_0_5'), machine() as m:
+    (m / 'run/systemd/system').mkdir(parents=True)
+    for old, running, refused in (('0.4.0+20260901', True, True), ('0.1.0', True, True),
+                                  ('0.4.0+20260901', False, False), ('0.5.0+20261201', True, False)):
+        (m / 'systemctl').write_text('#!/bin/sh\nexit %d\n' % (0 if running else 3))
+        done = subprocess.run([TOP + '/tools/deb/preinst', 'upgrade', old], stderr=subprocess.PIPE, text=True,
+                              env=dict(os.environ, PATH='%s:%s' % (m, os.environ['PATH']), DPKG_ROOT=str(m)))
+        expect((done.returncode != 0, 'upgrade through 0.5' in done.stderr), refused, refused)
 with report.test('deb_restart__a_failed_call_skips_no_turn'):
-    for calls in ('maintenance --data:.*', 'status --json:.*', 'status --data:[2-9]'):
+    for calls in ('maintenance --data:.*', 'status --data:[2-9]'):
         with machine() as m:
             (m / 'failing').write_text(calls)
             expect(restart(m), False, [], False)
-    for calls in ('maintenance --data:1', 'status --json:1', 'status --data:2'):
+    for calls in ('maintenance --data:1', 'status --data:2'):
         with machine() as m:
             (m / 'failing').write_text(calls)
             expect(restart(m), True, ['reserved'], False)

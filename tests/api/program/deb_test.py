@@ -31,7 +31,7 @@ def main():
             depends = run('dpkg-deb', '--field', package, 'Depends')
             check(re.search(r'\blibuv1 ', depends) and re.search(r'\blibc6 ', depends), depends)
             check(run('dpkg-deb', '--field', package, 'Recommends').startswith('ca-certificates, '), 'what hosts of servers need')
-            for name in ('postinst', 'prerm', 'postrm'):
+            for name in ('preinst', 'postinst', 'prerm', 'postrm'):
                 run('sh', '-n', top + '/control/' + name)
         with report.test('deb__builds_on_debian_13_and_recommends_its_firmware_tool'):
             with open(top + '/os-release', 'w') as f:
