@@ -225,7 +225,7 @@ WAITS static int plan_join(struct gc *gc, const struct piece *p, struct plan *pl
     rc = rc ? rc : stats_of(gc, p, p->id, &own);   /* Readers may prefer the other replicas. */
     if (rc)
         return rc;
-    left.count += p->limits.hidden ? left.uncounted : 0;
+    left.count += left.uncounted;
     if (left.count + p->count > p->limits.rows / 2 || (neighbour->keep && left.count + p->count > neighbour->keep) ||
         (p->limits.requests_s && (uint64_t)left.requests_s + own.requests_s > p->limits.requests_s / 4))
         return -ENOENT;
@@ -237,13 +237,27 @@ WAITS static int plan_join(struct gc *gc, const struct piece *p, struct plan *pl
     return rc;
 }
 
+/* The first replica that is in service splits a piece. If two take themselves for that one, the configuration lets one move pass. */
+static bool is_first_in_service(const struct gc *gc, const struct piece *p)
+{
+    struct shard    place = p->root;
+    struct ring_set set;
+
+    memcpy(place.id, p->id, SHARD_ID_BYTES);
+    ring_lookup(place.ring, shard_partition(&place), &set);
+    for (uint8_t i = 0; i < p->slot; i++)
+        if (gc_device_up(gc, set.device[i]))
+            return false;
+    return true;
+}
+
 /* -ENOENT: it is well as it is, or another replica's business. */
 WAITS static int plan_any(struct gc *gc, const struct piece *p, struct plan *plan)
 {
     uint64_t keep = p->division ? p->division->map->pieces[p->at]->keep : 0;
 
     if (p->count > (keep ? keep : p->limits.rows))
-        return p->slot == 0 ? plan_split(gc, p, keep, plan) : -ENOENT;
+        return is_first_in_service(gc, p) ? plan_split(gc, p, keep, plan) : -ENOENT;
     if (is_busy(gc, p))
         return plan_relief(gc, p, plan);
     return p->slot == 0 && p->at > 0 && p->count <= p->limits.rows / 8 ? plan_join(gc, p, plan) : -ENOENT;
