@@ -391,12 +391,11 @@ WAITS static int check_rows(struct page *page, struct batch *batch, const struct
 static bool is_serving(void *ctx, uint16_t id)
 {
     const struct page *page = ctx;
-    const struct blob_directory *own = &page->loop->cloud->directory;
 
     for (size_t i = 0; i < page->request->n_serving; i++)
         if (page->request->serving[i] == id)
             return true;
-    return page->request->n_serving == 0 && own->device_up(own->ctx, id);
+    return false;
 }
 
 /* Is the shard this drive's to check? Then references its ring. */
@@ -601,9 +600,7 @@ static uint32_t first_unseen(const struct cloud *cloud, const Rs__LostList *requ
 /* Probes skip the drives that this node has out of service, and would report their fragments as missing. */
 WAITS static int catch_up_view(struct cloud *cloud, const Rs__LostList *request, struct error *err)
 {
-    bool is_first_without_list = request->n_serving == 0 && request->from.len == 0;
-
-    if (is_first_without_list || first_unseen(cloud, request) != RING_NONE)
+    if (first_unseen(cloud, request) != RING_NONE)
         drive_poll_absent(cloud, DRIVE_POLL_MS);
     uint32_t unseen = first_unseen(cloud, request);
     if (unseen != RING_NONE)

@@ -189,9 +189,7 @@ WAITS int lost_list(struct cloud *cloud, const json_t *request, json_t **ret_ans
                   device->id, device->node, why.text);
     else
         error_set(err, rc, "drive %u of node %u: %.160s", device->id, device->node,
-                  rc == -ENOSYS ? "upgrade that node first"
-                  : why.text[0] ? why.text
-                                : error_text(rc));
+                  why.text[0] ? why.text : error_text(rc));
     rpc_message_unref(message);
     rpc_message_unref(reply);
     return rc;

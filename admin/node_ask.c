@@ -112,7 +112,6 @@ WAITS static int call_node(struct cloud *cloud, json_int_t node, uint16_t method
         rc = take_json(reply, ret_answer, err);
     rpc_message_unref(reply);
     rpc_message_unref(message);
-    /* An older node's guard does not know the method either. */
     if (rc == -ENOSYS || rc == -E_FORBIDDEN)
         return error_set(err, -E_CONFLICT,
                          "node %lld does not take this call; upgrade it, or run the command there", node);

@@ -11,10 +11,10 @@ struct cloud_loop;
 
 void segments_needed_init(struct cloud *cloud, struct rpc *rpc); /* For each end; the control loop serves. */
 
-/* disk_needs(), from any loop of any storage node. -ENOSYS: only proxies of an older release run. */
+/* disk_needs(), from any loop of any storage node. */
 WAITS int segments_needed(struct cloud_loop *loop, struct disk_question *question, int64_t deadline);
 
-/* For mend_options.current: would the loss of this blob lose acknowledged data? -ENOSYS: as above. */
+/* For mend_options.current: would the loss of this blob lose acknowledged data? */
 WAITS int blob_needed(void *loop, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner,
                       bool *ret_needed);
 

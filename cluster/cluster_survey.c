@@ -12,9 +12,8 @@
 enum {
     ASK_MS = 3000,
     POLL_MS = 200,
-    PATIENCE_MS = 4000,   /* After a change, a refresh waits so long for the drives' new surveys. */
-    KEEP_MS = 20000,      /* A complete survey outlasts so long a node that is late with its answer. */
-    OLD_SETTLE_MS = 10000 /* After a change, a node without surveys has begun to count by then. */
+    PATIENCE_MS = 4000, /* After a change, a refresh waits so long for the drives' new surveys. */
+    KEEP_MS = 20000     /* A complete survey outlasts so long a node that is late with its answer. */
 };
 #define MIX UINT64_C(0x9E3779B97F4A7C15)
 
@@ -100,13 +99,6 @@ static const char *take_reply(const struct cloud *cloud, const struct rpc_reply 
     if (reply->code || !reply->message || !reply->message->head)
         return "does not report on its drives";
 
-    const Rs__HealingStatusReply *r = (const Rs__HealingStatusReply *)reply->message->head;
-    if (reply->message->payload_bytes == 0) {
-        all->old_release = true;
-        all->old_degraded += r->blobs_degraded;
-        all->old_endangered += r->blobs_endangered;
-        return NULL;
-    }
     const Rs__Survey *survey =
         cluster_survey_unpack(reply->message, &rs__survey__descriptor, &reply->message->arena);
     if (!survey)
@@ -127,7 +119,7 @@ WAITS void cluster_survey_take(struct cloud *cloud, int64_t since, struct cluste
     struct rpc_fan fan;
     uint32_t open = 0;
 
-    *ret = (struct cluster_survey){.old_release = false};
+    *ret = (struct cluster_survey){0};
     survey_init(&ret->found);
     int64_t age_ms = (env_now(cloud->env) - since) / NS_PER_MS;
     request.max_age_ms = age_ms > 0 ? (uint64_t)age_ms : 1; /* An empty payload would ask for nothing. */
@@ -164,9 +156,6 @@ static void keep(const struct cloud *cloud, int64_t since, struct cluster_survey
 {
     int64_t now = env_now(cloud->env);
 
-    if (survey->old_release && !survey->incomplete[0] && now - since < OLD_SETTLE_MS * NS_PER_MS)
-        snprintf(survey->incomplete, sizeof survey->incomplete,
-                 "nodes of an older release are still counting");
     if (survey->incomplete[0] && cloud->survey->last_since == since && !cloud->survey->last.incomplete[0] &&
         now - cloud->survey->last_at < KEEP_MS * NS_PER_MS) {
         survey_merge(&cloud->survey->last.found, &survey->found);
@@ -206,15 +195,9 @@ struct stored_tolerance cluster_survey_tolerance(const struct cloud *cloud, cons
     t.verified = !survey->incomplete[0];
     t.unverified = t.verified ? NULL : survey->incomplete;
     t.unreadable = found->unreadable;
-    for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++) {
-        uint32_t most = found->tolerates[kind];
-
-        /* An older node says of a degraded blob only whether it has a drive to spare. */
-        if (survey->old_degraded && most > 0)
-            most = kind == RING_DRIVE && !survey->old_endangered;
-        if (most < t.most[kind])
-            t.most[kind] = most;
-    }
+    for (enum ring_domain kind = RING_REGION; kind < RING_DOMAINS; kind++)
+        if (found->tolerates[kind] < t.most[kind])
+            t.most[kind] = found->tolerates[kind];
     return t;
 }
 

@@ -14,9 +14,6 @@ enum { SURVEY_WHY_MAX = 160, SURVEY_CAUSE_MAX = 320 };
 struct cluster_survey {
     struct survey found;
     char incomplete[SURVEY_WHY_MAX]; /* Why there may be worse; "": every drive in service has reported. */
-    /* Nodes of releases without surveys only count blobs, of all policies together. */
-    bool old_release;
-    uint64_t old_degraded, old_endangered;
 };
 
 /* What health and status show between two refreshes. */

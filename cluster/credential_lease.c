@@ -16,7 +16,7 @@ COUNTER(credential_quorum_rounds,
 enum {
     ASK_MS = 1000,
     RETRY_MS = 50,
-    BEHIND_MS = 9000 /* Rings and the changes of earlier releases are not announced. */
+    BEHIND_MS = 9000 /* Rings are not announced. */
 };
 
 static void hear(struct cloud *cloud, const ProtobufCMessage *message)

@@ -8,7 +8,6 @@
 #include "cluster/cloud_private.h"
 #include "cluster/cluster_survey.h"
 
-enum { SAME_FREE_BYTES = 64 << 20 /* Two looks at one busy file system differ by less. */ };
 enum { INDEX_RINGS_MAX = POLICIES_MAX + 1 };
 
 static bool drive_up(void *ctx, uint16_t id)
@@ -67,12 +66,6 @@ static bool shares_file_system(const struct cloud *cloud, uint32_t place)
 
     for (uint32_t i = 0; own && i < cloud->plan->device_count; i++)
         if (i != place && cloud->detector->room[i].file_system == own)
-            return true;
-    /* Older nodes don't tell, so equal sizes have to. */
-    for (uint32_t i = 0; !own && i < cloud->plan->device_count; i++)
-        if (i != place && cloud->detector->room[i].total_bytes == cloud->detector->room[place].total_bytes &&
-            llabs((long long)(cloud->detector->room[i].free_bytes -
-                              cloud->detector->room[place].free_bytes)) < SAME_FREE_BYTES)
             return true;
     return false;
 }

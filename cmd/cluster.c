@@ -64,8 +64,6 @@ static void print_nodes(const json_t *nodes)
             snprintf(roles + strlen(roles), sizeof roles - strlen(roles), "%s%s", j ? " " : "", json_string_value(role));
         const char *release = or_dash(string_of(node, "version")), *commit = string_of(node, "commit");
         char        version[80];
-        if (!*commit && !strcmp(release, "0.1.0"))   /* The node that was asked is too old to tell them apart. */
-            release = "0.1 or 0.2";
         snprintf(version, sizeof version, *commit ? "%s+%s" : "%s", release, commit);
         printf("%-5" JSON_INTEGER_FORMAT " %-23s %-9s %-21s %-15s %-11s %s\n", number_of(node, "id"), or_dash(string_of(node, "address")),
                !up ? "DOWN" : flag_of(node, "ready") ? "up" : "starting", or_dash(string_of(node, "since")), version, clock,

@@ -218,12 +218,12 @@ void backup_print_summary(const char *word, const struct dump_summary *s)
            s->records, (double)s->bytes / MIB);
 }
 
-/* The backup is good even if this fails. A node of an older release does not know the call. */
+/* The backup is good even if this fails. */
 static void note_backup(struct client *c)
 {
     int rc = client_call(c, "POST", "/cluster/backup-written", NULL, NULL);
 
-    if (rc != 0 && rc != -ENOSYS)
+    if (rc != 0)
         fprintf(stderr, "%s: warning: 'ringstack health' will not know of this backup: %s\n", c->command.name, c->err.text);
 }
 

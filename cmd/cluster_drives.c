@@ -64,8 +64,6 @@ int cluster_run_add_drive(int argc, char **argv)
     json_t *paths = json_array();
     int     rc = read_paths(c.operands, argv + 1, paths, &c.err);
     if (rc == 0)
-        rc = drive_class_supported(&c, drive_class);
-    if (rc == 0)
         rc = client_call(&c, "POST", "/cluster/add-drive",
                          json_pack("{s:O, s:s*, s:o*}", "paths", paths, "class", drive_class,
                                    "weight", weight == UINT64_MAX ? NULL : json_integer((json_int_t)weight)), &answer);
@@ -97,8 +95,6 @@ int cluster_run_fail_drive(int argc, char **argv)
     if (status >= 0)
         return status;
     int rc = client_call(&c, "POST", "/cluster/fail-drive", json_pack("{s:I}", "device", id), NULL);
-    if (rc == -ENOSYS)
-        error_set(&c.err, rc, "the running node's release does not support this command; upgrade and restart it, or use the dashboard");
     if (rc)
         return client_failed(&c);
     printf("drive %lld is out of service; mount an empty drive at its path, then run 'ringstack repair replace%s %lld'\n", id, client_data_option(&c), id);

@@ -437,8 +437,6 @@ static int fetch_authority(const struct forming *f, const struct join_token *tok
         rc = cert ? ca_fingerprint(cert, fingerprint, err) : error_set(err, -E_SYNTAX, "%s is not a Ringstack node", token->address);
     if (rc == 0 && memcmp(fingerprint, token->fingerprint, sizeof fingerprint))
         rc = error_set(err, -E_FORBIDDEN, "the node at %s does not belong to the cluster that issued the token", token->address);
-    if (rc == 0 && f->classes.count && !flag_of(answer, "drive_classes"))
-        rc = error_set(err, -ENOSYS, "the node at %s runs a version without --drive-class; upgrade it", token->address);
     if (rc == 0)
         rc = write_tls(f, "ca.pem", cert, err);
     json_decref(answer);
@@ -504,7 +502,7 @@ static int inherit(struct forming *f, const struct join_token *token, const char
     json_decref(request);
     tls_free(tls);
     if (rc)
-        return rc == -ENOSYS ? error_set(err, rc, "the node at %s runs a version without --replace; upgrade it", token->address) : rc;
+        return rc;
     *io_roles = *io_roles ? *io_roles : json_string_value(json_object_get(dead, "roles"));
     f->host = f->host ? f->host : json_string_value(json_object_get(dead, "host"));
     f->region = f->region ? f->region : (uint64_t)json_integer_value(json_object_get(dead, "region"));
@@ -600,8 +598,6 @@ int cluster_run_token(int argc, char **argv)
     if (status >= 0)
         return status;
     int rc = client_call(&c, "POST", "/cluster/token", json_pack("{s:I, s:s*}", "seconds", (json_int_t)seconds, "roles", roles), &answer);
-    if (rc == 0 && roles && !json_object_get(answer, "roles"))
-        rc = error_set(&c.err, -ENOSYS, "the running node's release does not support --roles; upgrade and restart it");
     if (rc == 0 && c.json)
         print_json(answer);
     else if (rc == 0)

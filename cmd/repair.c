@@ -174,8 +174,6 @@ int cmd_repair(int argc, char **argv)
     if (!strcmp(verb, "replace")) {
         if (parse_device(value) < 0)
             return cli_usage(&c.command, "'replace' takes the id of the failed drive, from 'ringstack cluster status'");
-        if (drive_class_supported(&c, drive_class) != 0)
-            return client_failed(&c);
         return client_run(&c, "POST", "/healing/replace",
                           json_pack("{s:I, s:s*, s:o*}", "device", parse_device(value), "class", drive_class, "force", flag_if_set(force)), print_replaced);
     }

@@ -34,7 +34,7 @@ struct marked_txn {
     int64_t deadline; /* It is not sent again after that: its caller has given up. 0: none. */
 };
 
-/* What a backend offers. -ENOTSUP: nothing was sent, as the gateway is of an earlier release. */
+/* What a backend offers. -ENOTSUP: nothing was sent, as the gateway takes no markers. */
 struct marker_ops {
     /* One that lasts MARKER_LEASE_S from now. */
     WAITS int (*lease)(struct control *control, uint64_t *ret_lease);

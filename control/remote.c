@@ -359,7 +359,7 @@ WAITS static int remote_txn(struct control *control, const struct control_compar
 
 /* --- Changing with a marker. --- */
 
-/* A gateway of release 0.2 would run the transaction and leave the marker out. With 0, r->asked is one that does not. */
+/* An embedded store takes no markers. With 0, r->asked is a gateway that does. */
 WAITS static int find_marking_node(struct remote *r)
 {
     choose_node(r, false);
@@ -389,10 +389,8 @@ WAITS static int call_marked(struct remote *r, int method, struct rpc_message *r
     bool sent;
     int  rc = call(r, method, rq, env_now(r->base.env) + (patience_ms + GATEWAY_GRACE_MS) * NS_PER_MS, NULL, ret_reply, &sent);
 
-    if (rc == -E_STALE || rc == -ENOSYS)
+    if (rc == -E_STALE)
         r->incarnation = 0;
-    if (rc == -ENOSYS)   /* Another call has moved on to a gateway of release 0.2. */
-        return -E_UNAVAILABLE;
     if ((rc == 0 || rc == -E_CONDITION) && (*ret_reply == NULL || (*ret_reply)->head == NULL))
         rc = -E_CORRUPT;
     return change_outcome(rc, sent);
@@ -458,7 +456,7 @@ WAITS static int marker_settle(struct control *control, struct marker *marker, u
     if (rc == 0) {
         marker->revision = ((const Rs__ControlMarkerReply *)reply->head)->revision;
         *ret_applied = ((const Rs__ControlMarkerReply *)reply->head)->applied;
-    } else if (rc == -ENOTSUP || (rc == -E_UNSURE && reply)) {   /* Too old, or cut off from the other members. */
+    } else if (rc == -ENOTSUP || (rc == -E_UNSURE && reply)) {   /* Without markers, or cut off from the other members. */
         choose_node(r, true);
     }
     rpc_message_unref(rq);

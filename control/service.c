@@ -504,7 +504,7 @@ WAITS static int on_watch(void *ctx, const struct rpc_request *request, struct r
             rc = view(service, request, head->commits[i]->changes[k]->key, &head->commits[i]->changes[k]->value, &reply->arena);
     if (rc)
         head->n_commits = 0;
-    return rc == -ECANCELED ? -E_CLOSED : rc;   /* A client of release 3adf6de would stop watching for good. */
+    return rc == -ECANCELED ? -E_CLOSED : rc;   /* A client ends its watch for good at -ECANCELED. */
 }
 
 static void serve(struct control *control, struct rpc *rpc, bool embedded, uint64_t incarnation)

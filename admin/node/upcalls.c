@@ -69,8 +69,7 @@ static struct gc_piece_limits gc_piece_limits(void *ctx)
 
     return (struct gc_piece_limits){
         .rows = cloud->plan->shard_rows,
-        .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0,
-        .hidden = true};
+        .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0};
 }
 
 static bool is_ring_limited(void *ctx)

@@ -30,7 +30,7 @@ WAITS static void ask_node(struct gathering *gathering, uint32_t node, json_t *r
     json_decref(request);
     if (rc) {
         gathering->complete = false;
-        json_object_set_new(row, "state", json_string(rc == -E_CONFLICT ? "older release" : "no answer"));
+        json_object_set_new(row, "state", json_string("no answer"));
         return;
     }
     struct flow_class_usage classes[FLOW_CLASSES] = {0};
@@ -103,20 +103,14 @@ WAITS static int make_report(struct cloud *cloud, bool with_tenants, json_t **re
 WAITS static int ask_proxies(struct cloud *cloud, json_t **ret_report, struct error *err)
 {
     int64_t deadline = env_now(cloud->env) + PROXIES_MS * NS_PER_MS;
-    bool met_older = false;
 
     for (uint32_t i = 0; i < cloud->plan->node_count && env_now(cloud->env) < deadline; i++) {
         uint32_t node = cloud->plan->nodes[i].id;
         if (!node_answers(cloud, node) || !(cloud_node_view(cloud, node)->roles & NODE_PROXY))
             continue;
-        int rc = node_ask_top(cloud, node, PROXY_MS, ret_report, &(struct error){0});
-        if (rc == 0)
+        if (node_ask_top(cloud, node, PROXY_MS, ret_report, &(struct error){0}) == 0)
             return 0;
-        met_older |= rc == -E_CONFLICT;
     }
-    if (met_older)
-        return error_set(err, -E_CONFLICT,
-                         "the proxies that answer run an older release; upgrade one of them");
     return error_set(err, -E_UNAVAILABLE, "no proxy answers; see 'ringstack health'");
 }
 

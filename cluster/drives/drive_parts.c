@@ -12,8 +12,6 @@ int drive_parts_init(struct cloud *cloud)
 
 void drive_parts_done(struct cloud *cloud)
 {
-    if (cloud->healing)
-        stop_inquiry_reset(&cloud->healing->stop_inquiry, 0);
     for (uint32_t i = 0; cloud->drives && i < cloud->plan->device_count; i++)
         io_queue_unref(cloud->drives->opening[i].queue);
 }

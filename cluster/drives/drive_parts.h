@@ -4,7 +4,6 @@
 
 #include "base/estimate.h"
 #include "cluster/cloud_private.h"
-#include "cluster/drives/stop.h"
 
 struct erasure; /* See erase.c. */
 
@@ -19,8 +18,6 @@ struct healing {
     bool declared_lost[UINT16_MAX + 1]; /* By drive ID. Data loops read it. */
 
     /* A scan of nodes without surveys can take far longer than one call of ok-to-stop. */
-    struct stop_inquiry stop_inquiry;
-    int64_t stop_inquiry_ms;
 
     struct erasure *erasures; /* A list in the cloud's memory, with one for each drive that was asked for. */
 };

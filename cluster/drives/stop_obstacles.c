@@ -5,17 +5,13 @@
 #include "cluster/drives/drives.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/cluster_survey.h"
-#include "cluster/drives/healing.h"
 #include "cluster/drives/rebuild.h"
 #include "cluster/ring_report.h"
 #include "cluster/drives/stop.h"
 #include "proto/cluster.pb-c.h"
 #include "storage/device/mutant.h"
 
-enum {
-    SETTLE_MS = 3000,          /* Every proxy has noticed a node's return by then. */
-    KEEP_SCAN_MS = 3600 * 1000 /* So long after a refusal, another call goes on with its scan. */
-};
+enum { SETTLE_MS = 3000 }; /* Every proxy has noticed a node's return by then. */
 
 struct question {
     struct cloud *cloud;
@@ -127,7 +123,7 @@ WAITS static void check_etcd(struct question *q)
     int rc = list_members(q->cloud, members, &count);
 
     if (rc) {
-        stop_note(q->obstacles, "causes", "etcd does not list its members: %s", error_text(rc));
+        stop_add(q->obstacles, "causes", "etcd does not list its members: %s", error_text(rc));
         return;
     }
     for (uint32_t i = 0; i < count; i++) {
@@ -148,11 +144,11 @@ WAITS static void check_etcd(struct question *q)
     if (!votes || 2 * left > voters)
         return;
     if (left == voters - 1)
-        stop_note(q->obstacles, "outage", "etcd has %u member%s, and needs 3 to keep its quorum without one",
-                  voters, voters == 1 ? "" : "s");
+        stop_add(q->obstacles, "outage", "etcd has %u member%s, and needs 3 to keep its quorum without one",
+                 voters, voters == 1 ? "" : "s");
     else
-        stop_note(q->obstacles, "causes", "etcd would lose its quorum, with %u of %u members left: %s", left,
-                  voters, why);
+        stop_add(q->obstacles, "causes", "etcd would lose its quorum, with %u of %u members left: %s", left,
+                 voters, why);
 }
 
 WAITS static void check_control_store(struct question *q)
@@ -164,7 +160,7 @@ WAITS static void check_control_store(struct question *q)
         if (plan->nodes[i].id == q->node && plan->nodes[i].record)
             control = plan->nodes[i].record->roles & NODE_CONTROL;
     if (!plan->etcd.members && (q->node == plan->control_node || (q->node == plan->node_id && plan->control)))
-        stop_note(q->obstacles, "outage", "the control store is on this node alone");
+        stop_add(q->obstacles, "outage", "the control store is on this node alone");
     if (plan->etcd_own && control)
         check_etcd(q);
 }
@@ -195,7 +191,7 @@ static uint32_t unavailable(struct question *q, const struct policy *policy, enu
     return policy_tolerance(cloud, policy, &drives).unavailable;
 }
 
-static void note_unavailable(struct question *q, const struct policy *policy, uint32_t partitions)
+static void explain_unavailable(struct question *q, const struct policy *policy, uint32_t partitions)
 {
     const struct cloud *cloud = q->cloud;
     char why[96] = "drives are out of service";
@@ -214,8 +210,8 @@ static void note_unavailable(struct question *q, const struct policy *policy, ui
         if (!cloud->directory.device_up(cloud->directory.ctx, drive->id))
             snprintf(why, sizeof why, "drive %u of node %u is out of service", drive->id, drive->node);
     }
-    stop_note(q->obstacles, "causes", "policy %s: %u partitions would be unreadable, since %s", policy->name,
-              partitions, why);
+    stop_add(q->obstacles, "causes", "policy %s: %u partitions would be unreadable, since %s", policy->name,
+             partitions, why);
 }
 
 /* Row quorums, and blobs that are where they belong. Returns whether the rings let all of the policy's data be read. */
@@ -225,10 +221,10 @@ static bool check_rings(struct question *q, const struct policy *policy)
     uint32_t partitions = unavailable(q, policy, at_best ? WITHOUT_ABSENT_NODES : AS_IT_IS);
 
     if (at_best)
-        stop_note(q->obstacles, "outage", "policy %s has partitions that cannot be read without this node",
-                  policy->name);
+        stop_add(q->obstacles, "outage", "policy %s has partitions that cannot be read without this node",
+                 policy->name);
     if (partitions > at_best && !mutant(MUTANT_STOP_RINGS_UNCHECKED))
-        note_unavailable(q, policy, partitions);
+        explain_unavailable(q, policy, partitions);
     return partitions == 0;
 }
 
@@ -241,26 +237,13 @@ static void check_stored(struct question *q, const struct policy *policy, const 
     for (uint32_t i = 0; i < cloud->plan->node_count; i++)
         stopping += q->absent[i] && cluster_drives_up_on(cloud, cloud->plan->nodes[i].id);
     if (found->unreadable)
-        stop_note(q->obstacles, list,
-                  "policy %s: some data is unreadable already; see 'ringstack repair lost'", policy->name);
+        stop_add(q->obstacles, list,
+                 "policy %s: some data is unreadable already; see 'ringstack repair lost'", policy->name);
     else if (survey_needs(found, q->node) || (stopping > 1 && found->hosts < stopping))
-        stop_note(q->obstacles, list,
-                  "policy %s: some data cannot be read without this node until it is repaired; see "
-                  "'ringstack repair status'",
-                  policy->name);
-}
-
-static void check_old_release(struct question *q)
-{
-    const struct cloud *cloud = q->cloud;
-    json_t *serving = json_array();
-
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++)
-        if (cluster_drives_up_on(cloud, cloud->plan->nodes[i].id))
-            json_array_append_new(serving, json_integer(cloud->plan->nodes[i].id));
-    json_object_set_new(q->obstacles, "serving", serving);
-    json_object_set_new(q->obstacles, "old_release", json_true());
-    json_object_set_new(q->obstacles, "topology", json_integer(cluster_survey_changed_at(cloud)));
+        stop_add(q->obstacles, list,
+                 "policy %s: some data cannot be read without this node until it is repaired; see "
+                 "'ringstack repair status'",
+                 policy->name);
 }
 
 /* While partitions move, most of their data is out of place, and which drives will serve it changes at any moment. */
@@ -271,8 +254,8 @@ static bool check_moves(struct question *q)
     for (uint32_t i = 0; cloud_ring_at(q->cloud, i, &named); i++) {
         if (ring_moving(named.ring) == 0)
             continue;
-        stop_note(q->obstacles, "causes", "ring %s is moving; 'ringstack ring status' shows the progress",
-                  named.name);
+        stop_add(q->obstacles, "causes", "ring %s is moving; 'ringstack ring status' shows the progress",
+                 named.name);
         return true;
     }
     return false;
@@ -296,20 +279,18 @@ WAITS static void check_data(struct question *q)
         return;
     int64_t settled_at = changed_at + SETTLE_MS * NS_PER_MS;
     if (env_now(cloud->env) < settled_at) {
-        stop_note(q->obstacles, "checking", "a node or drive went up or down a moment ago");
+        stop_add(q->obstacles, "checking", "a node or drive went up or down a moment ago");
         return;
     }
     cluster_survey_take(cloud, q->since > settled_at ? q->since : settled_at, &survey);
     if (survey.incomplete[0])
-        stop_note(q->obstacles, "checking", "%s", survey.incomplete);
+        stop_add(q->obstacles, "checking", "%s", survey.incomplete);
     if (cluster_survey_changed_at(cloud) != changed_at)
-        stop_note(q->obstacles, "checking", "a node or drive went up or down a moment ago");
+        stop_add(q->obstacles, "checking", "a node or drive went up or down a moment ago");
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
         if (survives[i])
             check_stored(q, &cloud->plan->policies[i], &survey.found.policy[i],
                          survey.incomplete[0] ? "checking" : "causes");
-    if (survey.old_release)
-        check_old_release(q);
 }
 
 WAITS static void find_obstacles(struct question *q)
@@ -319,7 +300,7 @@ WAITS static void find_obstacles(struct question *q)
 
     find_absent(q, &settings);
     if (rc) {
-        stop_note(q->obstacles, "causes", "the control store does not answer: %s", error_text(rc));
+        stop_add(q->obstacles, "causes", "the control store does not answer: %s", error_text(rc));
         return;
     }
     check_control_store(q);
@@ -357,7 +338,7 @@ int stop_obstacles(struct cloud *cloud, const json_t *request, json_t **ret_answ
 WAITS static int ask_once(struct cloud *cloud, struct stop_inquiry *inquiry, json_t **ret_obstacles,
                           enum stop_verdict *ret_verdict, struct error *err)
 {
-    json_t *request = stop_inquiry_request(inquiry, env_now(cloud->env) / NS_PER_MS), *repair = NULL;
+    json_t *request = stop_inquiry_request(inquiry, env_now(cloud->env) / NS_PER_MS);
     int rc = request ? stop_obstacles(cloud, request, ret_obstacles, err) : -ENOMEM;
 
     json_decref(request);
@@ -367,56 +348,14 @@ WAITS static int ask_once(struct cloud *cloud, struct stop_inquiry *inquiry, jso
         *ret_verdict = STOP_YES;
         return 0;
     }
-    if (stop_inquiry_needs_repair(*ret_obstacles))
-        healing_status(cloud, NULL, &repair, NULL);
-    *ret_verdict = stop_inquiry_judge(inquiry, *ret_obstacles, repair, env_now(cloud->env) / NS_PER_MS);
-    json_decref(repair);
-    if (*ret_verdict != STOP_SCAN)
-        return 0;
-    request = stop_scan_request();
-    rc = healing_set(cloud, request, NULL, err);
-    json_decref(request);
-    return rc;
-}
-
-/* Calls work on copies, since they can overlap. */
-static void copy_inquiry(struct stop_inquiry *to, const struct stop_inquiry *from)
-{
-    stop_inquiry_reset(to, 0);
-    *to = *from;
-    to->topology = json_incref(from->topology);
-    to->scans = json_deep_copy(from->scans);
-}
-
-static struct stop_inquiry resume_inquiry(const struct healing *healing, uint32_t node, int64_t now_ms)
-{
-    struct stop_inquiry inquiry = {.node = node};
-
-    if (healing->stop_inquiry.scans && now_ms - healing->stop_inquiry_ms < KEEP_SCAN_MS)
-        copy_inquiry(&inquiry, &healing->stop_inquiry);
-    /* The scan is of all nodes, but the quiet was of one. */
-    if (inquiry.node != node)
-        inquiry.repaired_bytes = -1;
-    inquiry.node = node;
-    inquiry.allow_outage = true;
-    inquiry.since_ms = now_ms;
-    return inquiry;
-}
-
-static void keep_inquiry(struct healing *healing, const struct stop_inquiry *inquiry, bool open,
-                         int64_t now_ms)
-{
-    if (open)
-        copy_inquiry(&healing->stop_inquiry, inquiry);
-    else
-        stop_inquiry_reset(&healing->stop_inquiry, 0);
-    healing->stop_inquiry_ms = now_ms;
+    *ret_verdict = stop_inquiry_judge(inquiry, *ret_obstacles, env_now(cloud->env) / NS_PER_MS);
+    return 0;
 }
 
 int stop_check(struct cloud *cloud, uint32_t node, json_t **ret_besides, struct error *err)
 {
     int64_t began = env_now(cloud->env);
-    struct stop_inquiry inquiry = resume_inquiry(cloud->healing, node, began / NS_PER_MS);
+    struct stop_inquiry inquiry = {.node = node, .allow_outage = true, .since_ms = began / NS_PER_MS};
     enum stop_verdict verdict = STOP_NO;
     json_t *obstacles = NULL;
     int rc;
@@ -425,9 +364,7 @@ int stop_check(struct cloud *cloud, uint32_t node, json_t **ret_besides, struct 
         json_decref(obstacles);
         obstacles = NULL;
         rc = ask_once(cloud, &inquiry, &obstacles, &verdict, err);
-        keep_inquiry(cloud->healing, &inquiry, rc == 0 && verdict >= STOP_CHECKING,
-                     env_now(cloud->env) / NS_PER_MS);
-    } while (rc == 0 && verdict >= STOP_CHECKING &&
+    } while (rc == 0 && verdict == STOP_CHECKING &&
              env_now(cloud->env) - began < STOP_ANSWER_MS * NS_PER_MS &&
              task_sleep(STOP_POLL_MS * NS_PER_MS) == 0);
     if (rc == 0 && verdict == STOP_YES) {
@@ -439,6 +376,5 @@ int stop_check(struct cloud *cloud, uint32_t node, json_t **ret_besides, struct 
                        json_string_value(json_array_get(why, 0)));
     }
     json_decref(obstacles);
-    stop_inquiry_reset(&inquiry, 0);
     return rc;
 }

@@ -1,6 +1,6 @@
 /* cluster/members/gateway.c - how a node without the control role reaches the cluster's own etcd: by RPC to one that has it.
  *
- * A node with a certificate of release 3adf6de cannot count on control nodes that serve it. It asks etcd itself,
+ * A node with a certificate of release 3adf6de has no roles that a control node could judge. It asks etcd itself,
  * through its own end of RPC, and goes over to them when it gets a named certificate. */
 #include <stdio.h>
 #include <stdlib.h>

@@ -42,16 +42,6 @@ int drive_class_options(const struct cli_list *given, const char *const *paths, 
     return 0;
 }
 
-int drive_class_supported(struct client *c, const char *name)
-{
-    int rc = name ? client_call(c, "GET", "/classes", NULL, NULL) : 0;
-
-    if (rc == -ENOSYS)
-        return error_set(&c->err, rc,
-                         "the running node's release does not support drive classes; upgrade and restart it");
-    return rc;
-}
-
 /* --- Status. --- */
 
 static void print_ring(const json_t *ring)
@@ -132,8 +122,6 @@ int cluster_run_set_class(int argc, char **argv)
         return status;
     if (drive_class_check(argv[1], &c.err) != 0)
         return cli_usage(&c.command, "%s", c.err.text);
-    if (drive_class_supported(&c, argv[1]) != 0)
-        return client_failed(&c);
     json_t *drives = json_array();
     for (int i = 2; i <= c.operands; i++) {
         uint64_t id;
@@ -162,8 +150,6 @@ int cluster_run_bind(int argc, char **argv)
 
     if (status >= 0)
         return status;
-    if (drive_class_supported(&c, argv[2]) != 0)
-        return client_failed(&c);
     return client_run(&c, "POST", "/classes/bind",
                       json_pack("{s:s, s:s, s:b}", "subject", argv[1], "class", argv[2], "force", force),
                       print_changed);

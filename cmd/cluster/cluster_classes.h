@@ -10,8 +10,6 @@
 /* Gives each of the paths its class from the values of --drive-class, "[PATH=]CLASS", or NULL. */
 int drive_class_options(const struct cli_list *given, const char *const *paths, uint32_t count,
                         const char **ret_classes, struct error *err);
-/* Before a call with a class, which a node of an older release would ignore. Accepts NULL. */
-int drive_class_supported(struct client *c, const char *name);
 
 /* The member "drive_classes" of the cluster's status. Prints nothing if classes make no difference. */
 void cluster_print_classes(const json_t *report);

@@ -29,7 +29,7 @@ static void print_hosts(const json_t *report)
         printf("%s: %s%s, servers: %lld\n", string_of(host, "name"), string_of(host, "state"),
                flag_of(host, "disabled") ? ", disabled" : "", number_of(host, "servers"));
         if (!flag_of(host, "fencing"))
-            puts("  not covered: fencing needs three compute hosts of release 0.3 or later, two of them up");
+            puts("  not covered: fencing needs three compute hosts, two of them up");
         if (number_of(host, "shortfall_mib"))
             printf("  the others have no room for %lld MiB of its servers\n",
                    number_of(host, "shortfall_mib"));

@@ -32,7 +32,7 @@ static const char *describe_tolerance(struct text_table *table, const json_t *po
 {
     const json_t *whole = json_object_get(policy, "tolerates"),
                  *now = json_object_get(policy, "tolerates_now");
-    const json_t *by_ring = json_object_get(policy, "ring_tolerates"); /* Release 0.2 does not send it. */
+    const json_t *by_ring = json_object_get(policy, "ring_tolerates");
     bool unreadable = number_of(policy, "unavailable_partitions") || flag_of(policy, "unreadable");
     char text[TOLERANCE_TEXT_MAX];
     const char *usual = text_table_format(table, "%s", tolerance_text(text, whole));
@@ -43,7 +43,7 @@ static const char *describe_tolerance(struct text_table *table, const json_t *po
         return "unknown; the drives are checking their data";
     if (!json_equal(whole, now))
         return text_table_format(table, "%s; now: %s", usual, tolerance_text(text, now));
-    if (by_ring && !json_equal(whole, by_ring))
+    if (!json_equal(whole, by_ring))
         return text_table_format(table, "%s; some data has less redundancy than the rings give", usual);
     return usual;
 }

@@ -1,4 +1,4 @@
-/* cmd/cluster/cluster_stop.c - see cluster_stop.h. The node that is asked may still run an older release than this command. */
+/* cmd/cluster/cluster_stop.c - see cluster_stop.h. */
 #include "cmd/cluster/cluster_stop.h"
 
 #include <stdio.h>
@@ -17,9 +17,6 @@ struct asking {
     struct client *client;
     const struct stop_options *options;
     bool accept_down; /* A node that is down already needs no check. */
-    bool may_defer;   /* A scan is left to the node, which remembers it after this command has ended, ... */
-    bool deferred;    /* ... and one is needed. */
-    bool old_node;    /* The node that is asked makes no inquiries. */
     struct stop_inquiry inquiry;
     enum stop_verdict verdict;
     json_t *obstacles;
@@ -31,59 +28,24 @@ static void pause_ms(int64_t ms)
     nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000}, NULL);
 }
 
-static int fetch_obstacles(struct asking *a)
-{
-    json_t *status = NULL;
-    int rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
-                         stop_inquiry_request(&a->inquiry, daemon_now_ms()), &a->obstacles);
-
-    a->old_node = rc == -ENOSYS;
-    if (!a->old_node)
-        return rc;
-    rc = client_call(a->client, "GET", "/cluster/status", NULL, &status);
-    if (rc == 0)
-        rc = stop_obstacles_of_status(status, a->inquiry.node, &a->obstacles, &a->client->err);
-    json_decref(status);
-    return rc;
-}
-
-static int judge(struct asking *a)
-{
-    json_t *repair = NULL;
-    int rc = 0;
-
-    if (a->accept_down && flag_of(a->obstacles, "down")) {
-        a->verdict = STOP_YES;
-        return 0;
-    }
-    if (stop_inquiry_needs_repair(a->obstacles))
-        client_call(a->client, "GET", "/healing/status", NULL, &repair);
-    a->verdict = stop_inquiry_judge(&a->inquiry, a->obstacles, repair, daemon_now_ms());
-    a->deferred = a->verdict == STOP_SCAN && a->may_defer && !a->old_node;
-    if (a->verdict == STOP_SCAN && !a->deferred)
-        rc = client_call(a->client, "POST", "/healing/set", stop_scan_request(), NULL);
-    json_decref(repair);
-    return rc;
-}
-
 /* What cannot be found out is a no. Fails only for a node that does not exist. */
 static int ask_once(struct asking *a)
 {
     json_decref(a->obstacles);
     a->obstacles = NULL;
 
-    int rc = fetch_obstacles(a);
+    int rc = client_call(a->client, "GET", "/cluster/stop-obstacles",
+                         stop_inquiry_request(&a->inquiry, daemon_now_ms()), &a->obstacles);
     if (rc == -ENOENT)
         return rc;
-    if (rc == 0)
-        rc = judge(a);
-    if (rc == 0)
-        return 0;
-    if (!a->obstacles)
+    if (rc) {
         a->obstacles = stop_obstacles_new(a->inquiry.node);
-    stop_note(a->obstacles, "causes", "%s", a->client->err.text);
-    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
-    a->verdict = STOP_NO;
+        stop_add(a->obstacles, "causes", "%s", a->client->err.text);
+    }
+    if (a->accept_down && flag_of(a->obstacles, "down"))
+        a->verdict = STOP_YES;
+    else
+        a->verdict = stop_inquiry_judge(&a->inquiry, a->obstacles, daemon_now_ms());
     return 0;
 }
 
@@ -97,7 +59,7 @@ static json_t *causes_of(const struct asking *a)
     if (a->verdict == STOP_NEVER)
         json_array_extend(causes, json_object_get(a->obstacles, "outage"));
     json_array_extend(causes, json_object_get(a->obstacles, "causes"));
-    if (a->verdict >= STOP_CHECKING)
+    if (a->verdict == STOP_CHECKING)
         json_array_extend(causes, json_object_get(a->obstacles, "checking"));
     return causes;
 }
@@ -122,15 +84,14 @@ static int inquire(struct asking *a)
 {
     int rc;
 
-    stop_inquiry_reset(&a->inquiry, daemon_now_ms());
-    while ((rc = ask_once(a)) == 0 && !a->deferred && daemon_now_ms() < a->deadline_ms) {
-        if (a->verdict < STOP_CHECKING && !(a->verdict == STOP_NO && a->options->wait))
+    a->inquiry.since_ms = daemon_now_ms();
+    while ((rc = ask_once(a)) == 0 && daemon_now_ms() < a->deadline_ms) {
+        if (a->verdict != STOP_CHECKING && !(a->verdict == STOP_NO && a->options->wait))
             break;
         if (a->options->wait)
             tell_wait(a);
         pause_ms(a->verdict == STOP_NO ? RETRY_MS : STOP_POLL_MS);
     }
-    stop_inquiry_reset(&a->inquiry, 0);
     return rc;
 }
 
@@ -164,7 +125,7 @@ static void print_verdict(FILE *out, const struct asking *a)
     }
     if (a->verdict == STOP_NEVER)
         fputs("Waiting does not help. Accept the outage with --allow-outage.\n", out);
-    if (a->verdict >= STOP_CHECKING && !a->options->wait)
+    if (a->verdict == STOP_CHECKING && !a->options->wait)
         fputs("The check takes longer. Run it with --wait.\n", out);
     json_decref(causes);
 }
@@ -222,44 +183,15 @@ int cluster_run_ok_to_stop(int argc, char **argv)
 
 /* --- Maintenance. --- */
 
-static json_t *maintenance_request(const struct asking *a, bool on)
-{
-    return json_pack("{s:b, s:I, s:O}", "on", on, "node", (json_int_t)a->options->node, "checked_with",
-                     json_object_get(a->obstacles, "maintenance"));
-}
-
-/* Release 0.2 takes any number of nodes into maintenance, so whoever then sees an unexpected one steps back. */
-static bool is_overtaken(const struct asking *a, const json_t *answer)
-{
-    const json_t *now = json_object_get(answer, "maintenance");
-
-    if (flag_of(answer, "checked"))
-        return false;
-    for (size_t i = 0; i < json_array_size(now); i++) {
-        json_int_t node = json_integer_value(json_array_get(now, i));
-
-        if (node != 0 && node != (json_int_t)a->options->node &&
-            !stop_lists(json_object_get(a->obstacles, "maintenance"), node))
-            return true;
-    }
-    return false;
-}
-
 static int take_turn(struct asking *a, json_t **ret_answer)
 {
-    json_t *answer = NULL;
-    int rc = client_call(a->client, "POST", "/rebuild/maintenance", maintenance_request(a, true), &answer);
+    json_t *request = json_pack("{s:b, s:I, s:O}", "on", true, "node", (json_int_t)a->options->node,
+                                "checked_with", json_object_get(a->obstacles, "maintenance"));
+    int rc = client_call(a->client, "POST", "/rebuild/maintenance", request, ret_answer);
 
-    if (rc)
-        return rc;
-    if (!is_overtaken(a, answer)) {
-        json_object_del(answer, "checked");
-        *ret_answer = answer;
-        return 0;
-    }
-    json_decref(answer);
-    rc = client_call(a->client, "POST", "/rebuild/maintenance", maintenance_request(a, false), NULL);
-    return rc ? rc : error_set(&a->client->err, -E_CONFLICT, "another node went into maintenance meanwhile");
+    if (rc == 0)
+        json_object_del(*ret_answer, "checked");
+    return rc;
 }
 
 json_t *cluster_begin_maintenance(struct client *client, const struct stop_options *options)
@@ -269,20 +201,13 @@ json_t *cluster_begin_maintenance(struct client *client, const struct stop_optio
     int rc;
 
     a.accept_down = true;
-    a.may_defer = !options->wait;
     while ((rc = inquire(&a)) == 0 && a.verdict == STOP_YES && (rc = take_turn(&a, &answer)) == -E_CONFLICT &&
            options->wait && daemon_now_ms() < a.deadline_ms)
         pause_ms((int64_t)(options->node % 8) *
                  STOP_POLL_MS); /* Two that both stepped back do not meet again. */
-    if (a.deferred)
-        rc = client_call(client, "POST", "/rebuild/maintenance",
-                         json_pack("{s:b, s:I}", "on", true, "node", (json_int_t)options->node), &answer);
     if (rc) {
         client_failed(client);
-        if (a.deferred && rc == -E_CONFLICT)
-            fprintf(stderr, "%s: refused; try again, use --wait, or --force to begin regardless\n",
-                    client->command.name);
-    } else if (a.verdict == STOP_YES || a.deferred) {
+    } else if (a.verdict == STOP_YES) {
         print_lines(stderr, "WARNING: outage: ", json_object_get(a.obstacles, "outage"));
     } else {
         print_verdict(stderr, &a);

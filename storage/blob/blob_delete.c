@@ -8,17 +8,14 @@
 #include "proto/bulk.pb-c.h"
 #include "storage/blob/blob_store.h"
 
-enum {
-    SINGLES_MAX = 32, /* Calls in flight to a drive that runs 0.2. */
-    STAND_INS_MS = 2000
-};
+enum { STAND_INS_MS = 2000 };
 
 /* What one drive is to delete. */
 struct call {
     struct call *next;
     uint16_t device;
     uint32_t node;
-    bool answered, singly;
+    bool answered;
     uint32_t count;
     struct blob_deletion *deletion[BLOB_DELETE_MAX];
 };
@@ -130,45 +127,9 @@ static void take_reply(struct call *call, const struct rpc_reply *reply)
 {
     const Rs__ReclaimReply *body = reply->message ? (const Rs__ReclaimReply *)reply->message->head : NULL;
 
-    call->singly = reply->code == -ENOSYS;
     call->answered = reply->code == 0 && body && body->pinned.len == call->count;
     for (uint32_t i = 0; call->answered && i < call->count; i++)
         confirm(call->deletion[i], call->device, body->pinned.data[i]);
-}
-
-static void send_single(struct rpc_fan *fan, const struct call *call, uint32_t at)
-{
-    struct rpc_message *message = rpc_message_new();
-
-    if (!message)
-        return;
-    Rs__BlobDelete *head = record_new(&message->arena, &rs__blob_delete__descriptor);
-    struct slice id = arena_dup(&message->arena, slice_of(call->deletion[at]->id, BLOB_ID_BYTES));
-    if (head && id.data) {
-        head->device = call->device;
-        head->blob = pb_data(id);
-        message->head = &head->base;
-        rpc_fan_send(fan, at, call->node, METHOD_BLOB_DELETE, 0, message);
-    }
-    rpc_message_unref(message);
-}
-
-WAITS static void delete_singly(struct blob_client *client, struct call *call, int64_t deadline)
-{
-    const struct rpc_reply *reply;
-    struct rpc_fan fan;
-    uint32_t sent = 0;
-
-    rpc_fan_open(&fan, client->rpc, deadline);
-    for (; sent < call->count && sent < SINGLES_MAX; sent++)
-        send_single(&fan, call, sent);
-    while (rpc_fan_next(&fan, deadline, &reply) == 0 && (reply->code == 0 || reply->code == -E_CONFLICT)) {
-        call->answered = true;
-        confirm(call->deletion[reply->tag], call->device, reply->code == -E_CONFLICT);
-        if (sent < call->count)
-            send_single(&fan, call, sent++);
-    }
-    rpc_fan_close(&fan);
 }
 
 WAITS static void ask_drives(struct blob_deleter *deleter, struct blob_deletion *deletions, uint32_t count,
@@ -189,12 +150,9 @@ WAITS static void ask_drives(struct blob_deleter *deleter, struct blob_deletion 
     while (rpc_fan_next(&fan, deadline, &reply) == 0)
         take_reply(find_call(calls, reply->tag), reply);
     rpc_fan_close(&fan);
-    for (struct call *call = calls; call; call = call->next) {
-        if (call->singly)
-            delete_singly(deleter->client, call, deadline);
+    for (struct call *call = calls; call; call = call->next)
         if (!call->answered)
             shun(deleter, call->device);
-    }
     arena_done(&arena);
 }
 

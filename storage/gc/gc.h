@@ -52,7 +52,6 @@ extern const char *const gc_backlog_names[GC_BACKLOG_KINDS];
 struct gc_piece_limits {
     uint64_t rows;         /* 0: nothing is divided or joined now. */
     uint32_t requests_s;   /* At one replica; 0: any number. */
-    bool     hidden;       /* Hidden rows count and move like others; else they stay in the root. */
 };
 
 struct gc_options {

@@ -104,7 +104,7 @@ static struct slice between(struct slice a, struct slice b)
 WAITS static int find_cut(const struct piece *p, struct slice from, struct slice to, uint64_t rows, bool last, struct cut *cut, struct slice *ret_name)
 {
     struct row_key low, high;
-    struct slice   movable = p->limits.hidden ? SLICE("\0") : SLICE("\1"), begin, end;
+    struct slice   movable = SLICE("\0"), begin, end;
     int            rc;
 
     *cut = (struct cut) { .left = rows };
@@ -338,10 +338,10 @@ WAITS static int measure(struct gc *gc, struct piece *p)
 {
     int rc = shard_load(p->d->device->rows, p->id, &p->here);
 
-    if (rc == 0 && p->limits.hidden && p->here.record.uncounted_1 == 0 && !ballot_is_zero(p->here.config))
+    if (rc == 0 && p->here.record.uncounted_1 == 0 && !ballot_is_zero(p->here.config))
         rc = recount(gc, p);
     p->count = rc == 0 && p->here.record.count > 0 ? (uint64_t)p->here.record.count : 0;
-    p->count += rc == 0 && p->limits.hidden && p->here.record.uncounted_1 ? p->here.record.uncounted_1 - 1 : 0;
+    p->count += rc == 0 && p->here.record.uncounted_1 ? p->here.record.uncounted_1 - 1 : 0;
     p->requests_s = row_load_rate(&p->d->device->rows->load, p->id, env_now(gc->env));
     return rc;
 }

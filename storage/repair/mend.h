@@ -53,8 +53,7 @@ struct mend_options {
     void                  *ctx;
     /* Does some row name the blob? A negative code: it can't be told now. NULL: all are named. */
     WAITS int (*named)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
-    /* The same, by the newest value that any replica has: one that is behind does not make garbage count as lost. NULL: 'named'.
-     * -ENOSYS: a row names it, but only nodes of an older release could say whether its write was acknowledged. */
+    /* The same, by the newest value that any replica has: one that is behind does not make garbage count as lost. NULL: 'named'. */
     WAITS int (*current)(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named);
     /* Adds the journals of virtual disks that the drive has. May be NULL. */
     WAITS int (*survey_journals)(void *ctx, const struct device *device, struct survey *survey);

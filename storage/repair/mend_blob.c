@@ -479,8 +479,6 @@ WAITS enum mend_need mend_current(struct mend *mend, const struct mend_device *d
     if (rc == 0)
         rc = mend->o.current(mend->o.ctx, blob, &owner, &named);
     arena_done(&arena);
-    if (rc == -ENOSYS)
-        return MEND_NAMED_ONLY;
     if (rc && !deleted)
         return MEND_NEED_UNKNOWN;
     return named ? MEND_NEEDED : MEND_UNNEEDED;

@@ -89,7 +89,7 @@ static int read_answer(const struct mend_transfer *t, const struct rpc_reply *re
         counter_inc(mend_claims_refused);
         return -EINPROGRESS;
     }
-    *ret_chunks = answer->claim ? answer->claim->chunks : t->next; /* Release 0.4 does not tell. */
+    *ret_chunks = answer->claim ? answer->claim->chunks : t->next;
     return 0;
 }
 

@@ -230,8 +230,7 @@ WAITS struct mend_outcome mend_blob(struct mend *mend, struct mend_device *d, co
 enum mend_need {
     MEND_UNNEEDED,
     MEND_NEEDED,
-    MEND_NEED_UNKNOWN,   /* Nobody could tell; it is asked again. */
-    MEND_NAMED_ONLY      /* Perhaps by a write that was never acknowledged; nobody can tell until a proxy is upgraded. */
+    MEND_NEED_UNKNOWN    /* Nobody could tell; it is asked again. */
 };
 /* Does the newest value of its row name the blob? */
 WAITS enum mend_need mend_current(struct mend *mend, const struct mend_device *d, const uint8_t blob[16]);

@@ -175,8 +175,7 @@ WAITS static enum mend_health count(struct mend *mend, struct mend_device *d, co
         d->walk.unsettled = true;
         return MEND_HEALTHY;
     }
-    /* An unacknowledged write must not keep the nodes from stopping for the upgrade that would clear it. */
-    if (health == MEND_LOST && need == MEND_NEEDED)
+    if (health == MEND_LOST)
         mend_survey_lost(d, look);
     d->walk.tally[health]++;
     return health;

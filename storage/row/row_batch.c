@@ -110,7 +110,7 @@ static bool names_blob(const Rs__RowValue *value, const ProtobufCBinaryData *blo
     return false;
 }
 
-/* Kept rows lack the flag. After a downgrade, release 0.4 would take their blobs for garbage without asking their origins. */
+/* Kept rows are stored without the flag. */
 static bool may_have_extents(struct slice name, uint8_t flags)
 {
     return (flags & ROW_FLAG_EXTENTS) || row_kept_cut(name);

@@ -352,8 +352,7 @@ static bool needs_all(Rs__RowStepRequest__Step step)
     return step == RS__ROW_STEP_REQUEST__STEP__RAISE || step == RS__ROW_STEP_REQUEST__STEP__DROP;
 }
 
-/* False: a replica runs 0.2. Leaving it out would leave every row to anti-entropy. */
-WAITS static bool collect_votes(const struct stepping *s, Rs__RowStepRequest__Step step, int64_t deadline,
+WAITS static void collect_votes(const struct stepping *s, Rs__RowStepRequest__Step step, int64_t deadline,
                                 struct votes *votes)
 {
     const struct row_target *target = s->target;
@@ -361,7 +360,6 @@ WAITS static bool collect_votes(const struct stepping *s, Rs__RowStepRequest__St
     struct rpc_fan fan;
     uint32_t answered = 0;
     int64_t patience = deadline;
-    bool understood = true;
 
     rpc_fan_open(&fan, target->client->rpc, deadline);
     for (uint8_t i = 0; i < target->members.count; i++) {
@@ -374,7 +372,6 @@ WAITS static bool collect_votes(const struct stepping *s, Rs__RowStepRequest__St
     while (rpc_fan_next(&fan, patience, &reply) == 0) {
         const Rs__RowStepReply *body = reply->message ? (const Rs__RowStepReply *)reply->message->head : NULL;
 
-        understood = understood && reply->code != -ENOSYS;
         if (reply->code || !body || body->n_answers != s->count)
             continue;
         count_votes(votes, (uint8_t)reply->tag, body);
@@ -383,7 +380,6 @@ WAITS static bool collect_votes(const struct stepping *s, Rs__RowStepRequest__St
             patience = within(target->client, STRAGGLER_MS, deadline);
     }
     rpc_fan_close(&fan);
-    return understood;
 }
 
 static bool passed(const struct stepping *s, Rs__RowStepRequest__Step step, const struct votes *votes,
@@ -405,8 +401,7 @@ WAITS static void run_step(struct stepping *s, Rs__RowStepRequest__Step step, in
 
     if (s->count == 0)
         return;
-    if (!collect_votes(s, step, deadline, &votes) && step == RS__ROW_STEP_REQUEST__STEP__PREPARE)
-        s->count = 0;
+    collect_votes(s, step, deadline, &votes);
     for (uint32_t i = 0; i < s->count; i++)
         if (passed(s, step, &votes, i))
             s->row[kept++] = s->row[i];

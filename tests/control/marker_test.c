@@ -360,7 +360,6 @@ static void gateway__may_have_restarted(struct fixture *f)
     assert_int_equal(stored(f).version, 2);
 }
 
-/* As a node of release 0.2 does. */
 static void gateway__finds_out_for_who_brings_no_marker(struct fixture *f)
 {
     struct control *plain = NULL;

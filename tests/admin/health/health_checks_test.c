@@ -385,8 +385,6 @@ static void dispersion(struct cloud_model *m)
 
 static void single_copy(struct cloud_model *m)
 {
-    struct error err;
-
     m->plan.policy_count = 0;
     assert_int_equal(cloud_set_policies(&m->plan, "ec-2-1", NULL, NULL), 0);
     quiet(m);
@@ -410,10 +408,6 @@ static void single_copy(struct cloud_model *m)
     m->plan.policies[0].is_default = false;
     m->plan.policies[1].is_default = true;
     expect(m, "single_copy WARN", "remove-policy replicated-1 --move-to replicated-3");
-    json_t *request = model_json("{'policy': 'replicated-1'}"), *answer = NULL;
-    assert_int_equal(growth_remove_policy(&m->cloud, request, &answer, &err), -E_CONFLICT);
-    assert_non_null(strstr(err.text, "upgrade"));
-    json_decref(request);
     m->plan.policies[0].successor = &m->plan.policies[1];
     expect(m, "single_copy WARN", "cluster migrations");
     m->plan.policies[0].removed = true;

@@ -545,7 +545,7 @@ static void gc__never_takes_the_blob_of_a_write_that_is_tried_again(void **state
 static struct gc_piece_limits roomy(void *ctx)
 {
     (void)ctx;
-    return (struct gc_piece_limits) { .rows = 1000, .hidden = true };
+    return (struct gc_piece_limits) { .rows = 1000 };
 }
 
 static void recount(struct row_cluster *c, void *arg)
@@ -616,8 +616,7 @@ static uint32_t keys_everywhere(struct row_cluster *c, uint8_t kind)
     return keys(c->device[0], kind) + keys(c->device[1], kind) + keys(c->device[2], kind);
 }
 
-/* 'older': no node knows the bulk calls. */
-static void everything_goes(struct row_cluster *c, void *older)
+static void everything_goes(struct row_cluster *c, void *arg)
 {
     static const char *const counted[] = { "gc_blobs_deleted", "gc_expired", "purge_done", "row_bulk_erased", "gc_blobs_judged_singly" };
     Rs__Extent   **blobs[MANY];
@@ -626,8 +625,7 @@ static void everything_goes(struct row_cluster *c, void *older)
     int64_t        before[5];
 
     setup(&f, c);
-    for (int method = METHOD_ROW_PROBE; older && method <= METHOD_RECLAIM; method++)
-        c->rpc->methods[method].handler = NULL;
+    (void)arg;
     for (int i = 0; i < 5; i++)
         before[i] = counter_value(counted[i]);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
@@ -635,10 +633,9 @@ static void everything_goes(struct row_cluster *c, void *older)
     for (int i = 0; i < 100 && keys_everywhere(c, 'r') + keys_everywhere(c, 'g'); i++)
         later(&f, 1);
     assert_int_equal(keys_everywhere(c, 'r') + keys_everywhere(c, 'g') + keys_everywhere(c, 'b') + keys_everywhere(c, 'w'), 0);
-    for (int i = 0; i < 4 && !older; i++)   /* Each was done once. */
+    for (int i = 0; i < 4; i++)   /* Each was done once. */
         assert_int_equal(counter_value(counted[i]) - before[i], MANY);
-    assert_int_equal(counter_value("row_bulk_erased") > before[3], !older);
-    assert_int_equal(counter_value("gc_blobs_judged_singly") > before[4], older != NULL);
+    assert_int_equal(counter_value("gc_blobs_judged_singly"), before[4]);
     arena_done(&arena);
     teardown(&f);
 }
@@ -647,11 +644,6 @@ static void gc__does_each_entry_once_and_in_bulk(void **state)
 {
     (void)state;
     row_cluster_run(3, 3, everything_goes, NULL);
-}
-
-static void gc__works_beside_nodes_without_the_bulk_calls(void **state)
-{
-    row_cluster_run(3, 3, everything_goes, state);
 }
 
 static void erase_many(struct row_cluster *c, void *arg)
@@ -879,7 +871,6 @@ int main(void)
         cmocka_unit_test(gc__never_takes_the_blob_of_a_write_that_is_tried_again),
         cmocka_unit_test(gc__counts_the_hidden_rows_that_an_earlier_release_wrote),
         cmocka_unit_test(gc__does_each_entry_once_and_in_bulk),
-        cmocka_unit_test(gc__works_beside_nodes_without_the_bulk_calls),
         cmocka_unit_test(gc__deletes_in_bulk_only_what_was_not_written_again),
         cmocka_unit_test(gc__loads_the_rows_of_a_bulk_delete_together),
         cmocka_unit_test(gc__finds_the_one_row_under_many_prefixes),

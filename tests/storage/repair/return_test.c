@@ -76,8 +76,9 @@ static int answer_with(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struc
     return *(int *)ctx;
 }
 
-WAITS static bool surveys_unreadable(struct world *w, int answer)
+WAITS static bool surveys_unreadable(struct world *w)
 {
+    int answer = 0;
     struct mend *mend =
         outage_mend(w, (struct mend_options){.manual = true, .ctx = &answer, .current = answer_with});
     struct survey survey;
@@ -90,7 +91,7 @@ WAITS static bool surveys_unreadable(struct world *w, int answer)
     return survey.policy[0].unreadable;
 }
 
-static void old_proxies_task(void *arg)
+static void lost_blobs_task(void *arg)
 {
     struct world *w = arg;
 
@@ -99,8 +100,7 @@ static void old_proxies_task(void *arg)
     set_two(w, true);
     w->down[2] = true;
     w->device[2]->state = DEVICE_FAILED;
-    assert_true(surveys_unreadable(w, 0));
-    assert_false(surveys_unreadable(w, -ENOSYS));
+    assert_true(surveys_unreadable(w));
     teardown(w);
 }
 
@@ -375,10 +375,10 @@ static void findings__end_when_a_drive_returns(void **state)
     run(return_task);
 }
 
-static void survey__leaves_out_what_old_proxies_cannot_confirm(void **state)
+static void survey__counts_lost_blobs_that_a_row_names(void **state)
 {
     (void)state;
-    run(old_proxies_task);
+    run(lost_blobs_task);
 }
 
 static void survey__waits_for_the_row_of_an_unreadable_blob(void **state)
@@ -422,7 +422,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(findings__end_when_a_drive_returns),
         cmocka_unit_test(findings__count_what_a_leaving_drive_holds_for_others),
-        cmocka_unit_test(survey__leaves_out_what_old_proxies_cannot_confirm),
+        cmocka_unit_test(survey__counts_lost_blobs_that_a_row_names),
         cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
         cmocka_unit_test(survey__waits_for_a_silent_drive),
         cmocka_unit_test(walk__drops_a_slow_batch_when_drives_return),
