@@ -72,4 +72,18 @@ WAITS int txn_commit(struct txn *txn);
  * which can fail, it is only another try. */
 WAITS void txn_reserve(struct mirror *mirror, struct large_reservation *ret);
 
+/* Evaluates 'attempt' again while it gives -E_CONDITION, at most TXN_TRIES_MAX times, and gives its last result:
+ *
+ *     return txn_retry(try_rename(mirror, id, name));
+ */
+#define txn_retry(attempt) \
+    ({ \
+        int txn_rc = -E_CONDITION; \
+        for (int txn_tries = 0; txn_rc == -E_CONDITION && txn_tries < TXN_TRIES_MAX; txn_tries++) \
+            txn_rc = (attempt); \
+        txn_rc; \
+    })
+/* The same, and empties 'arena' before each attempt. */
+#define txn_retry_in(arena, attempt) txn_retry((arena_reset(arena), (attempt)))
+
 #endif

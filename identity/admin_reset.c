@@ -361,16 +361,19 @@ WAITS static int commit_reset(struct reset *r)
     return txn_commit(&r->txn);
 }
 
+/* A failed attempt leaves its lines in the report, so each starts from a copy of 'before'. */
+WAITS static int try_commit(struct reset *r, const json_t *before)
+{
+    json_decref(r->report);
+    r->report = json_deep_copy(before);
+    return r->report ? commit_reset(r) : -ENOMEM;
+}
+
 WAITS static int commit_with_retries(struct reset *r)
 {
     json_t *before = json_incref(r->report);
-    int rc = -E_CONDITION;
+    int rc = txn_retry(try_commit(r, before));
 
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        json_decref(r->report);
-        r->report = json_deep_copy(before);
-        rc = r->report ? commit_reset(r) : -ENOMEM;
-    }
     json_decref(before);
     return rc;
 }

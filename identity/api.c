@@ -10,8 +10,6 @@
 #include "identity/policy.h"
 #include "identity/private.h"
 
-enum { EDIT_TRIES = TXN_TRIES_MAX };   /* When others change the same record. */
-
 bool api_authenticated(struct identity *identity, struct http_request *rq, struct identity_context *ret_who)
 {
     struct slice token = http_header(rq, "X-Auth-Token");
@@ -173,26 +171,27 @@ bool api_flag(const struct http_request *rq, const char *name)
     return http_query(rq, name).data && api_matches_bool(rq, name, true);
 }
 
+WAITS static int try_edit(struct identity *identity, struct arena *arena, enum model_kind kind, const char *id, api_edit_fn edit, void *arg)
+{
+    const struct mirror_record *now = id[0] ? mirror_get(&identity->model, kind, id) : NULL;
+    struct txn                  w;
+
+    if (now == NULL)
+        return -ENOENT;
+    ProtobufCMessage *record = record_copy(arena, now->message);
+    if (record == NULL)
+        return -ENOMEM;
+    txn_begin(&w, &identity->model, arena);
+    int rc = edit(arg, &w, record);
+    if (rc)
+        return rc;
+    txn_replace(&w, now, record);
+    return txn_commit(&w);
+}
+
 int api_edit(struct identity *identity, struct arena *arena, enum model_kind kind, const char *id, api_edit_fn edit, void *arg)
 {
-    struct txn *w = arena_new(arena, struct txn);
-    int         rc = w ? -E_CONDITION : -ENOMEM;
-
-    for (int i = 0; i < EDIT_TRIES && rc == -E_CONDITION; i++) {
-        const struct mirror_record *now = id[0] ? mirror_get(&identity->model, kind, id) : NULL;
-        if (now == NULL)
-            return -ENOENT;
-        ProtobufCMessage *record = record_copy(arena, now->message);
-        if (record == NULL)
-            return -ENOMEM;
-        txn_begin(w, &identity->model, arena);
-        rc = edit(arg, w, record);
-        if (rc == 0) {
-            txn_replace(w, now, record);
-            rc = txn_commit(w);
-        }
-    }
-    return rc;
+    return txn_retry(try_edit(identity, arena, kind, id, edit, arg));
 }
 
 bool api_limit(struct slice text, uint32_t *ret_limit)

@@ -5,7 +5,7 @@
 
 #include "identity/resource.h"
 
-enum { ID_LETTERS = 17, RETRY_MS = 5 };
+enum { ID_LETTERS = 17 };
 
 static const struct {
     const char *prefix;     /* Of ids. */
@@ -287,14 +287,8 @@ WAITS static int edit_once(struct identity *identity, struct arena *arena, const
 
 int iam_edit(struct identity *identity, struct arena *arena, const char *id, const char *with, iam_edit_fn edit, void *arg)
 {
-    int rc = -E_CONDITION;
+    int rc = txn_retry(edit_once(identity, arena, id, with, edit, arg));
 
-    for (int i = 0; rc == -E_CONDITION && i < IAM_EDIT_ATTEMPTS; i++) {
-        /* Another process's change comes by watch. */
-        if (i && (rc = task_sleep(RETRY_MS * NS_PER_MS)) != 0)
-            return rc;
-        rc = edit_once(identity, arena, id, with, edit, arg);
-    }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
 }
 
@@ -312,24 +306,26 @@ void iam_drop(struct txn *w, const struct mirror_record *object)
         w->rc = -ENOMEM;
 }
 
+WAITS static int delete_once(struct identity *identity, struct arena *arena, const char *id,
+                             int (*check)(void *arg, const Rs__IamEntity *entity), void *arg)
+{
+    const struct mirror_record *object = find_object(identity, id);
+    struct txn                  w;
+
+    if (object == NULL)
+        return -ENOENT;
+    int rc = check ? check(arg, MIRROR_MESSAGE(object, Rs__IamEntity)) : 0;
+    if (rc)
+        return rc;
+    txn_begin(&w, &identity->model, arena);
+    iam_drop(&w, object);
+    return txn_commit(&w);
+}
+
 int iam_delete(struct identity *identity, struct arena *arena, const char *id,
                int (*check)(void *arg, const Rs__IamEntity *entity), void *arg)
 {
-    int rc = -E_CONDITION;
+    int rc = txn_retry(delete_once(identity, arena, id, check, arg));
 
-    for (int i = 0; rc == -E_CONDITION && i < IAM_EDIT_ATTEMPTS; i++) {
-        if (i && (rc = task_sleep(RETRY_MS * NS_PER_MS)) != 0)
-            return rc;
-        const struct mirror_record *object = find_object(identity, id);
-        struct txn          *w = arena_new(arena, struct txn);
-        if (object == NULL || w == NULL)
-            return object ? -ENOMEM : -ENOENT;
-        rc = check ? check(arg, MIRROR_MESSAGE(object, Rs__IamEntity)) : 0;
-        if (rc)
-            return rc;
-        txn_begin(w, &identity->model, arena);
-        iam_drop(w, object);
-        rc = txn_commit(w);
-    }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
 }

@@ -21,7 +21,6 @@ enum {
     IAM_ACCESS_BYTES = 21,          /* Likewise: "AKIA" and 16. */
     IAM_SECRET_BYTES = 41,
     IAM_KEYS_MAX = 2,               /* Access keys of an IAM user. */
-    IAM_EDIT_ATTEMPTS = 256,        /* At a record that others change, too. */
     IAM_ACCOUNT_BYTES_MAX = 32 * 1024 * 1024,   /* Of an account's records: every process has them in memory. */
     IAM_SESSION_MAX_S = 36 * 3600,  /* The longest that temporary credentials are good for. */
     IAM_SESSION_BYTES_MAX = 6000,   /* Of what is sealed into a token: a session's policies and tags fit in a header and a URL. */

@@ -178,32 +178,35 @@ static const struct mirror_record *find_key(struct identity *identity, const cha
 
 enum key_change { KEY_ACTIVATE, KEY_DEACTIVATE, KEY_HAND_OVER };
 
+WAITS static int try_change_key(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
+                                struct slice access, enum key_change change)
+{
+    const struct mirror_record *object = find_key(identity, user_id, account, access);
+    struct txn                  w;
+
+    if (object == NULL)
+        return -ENOENT;
+    Rs__IdentityCredential record = *MIRROR_MESSAGE(object, Rs__IdentityCredential);
+    if (change == KEY_ACTIVATE && bucket_key_lost_maker(identity, &record))
+        return -EPERM;
+    if (change == KEY_ACTIVATE) {
+        record.bucket = (char *)(uintptr_t)"";
+        record.bucket_id = pb_data(SLICE_NONE);
+    }
+    if (change == KEY_HAND_OVER)
+        record.handed_over = true;
+    else
+        record.inactive = change == KEY_DEACTIVATE;
+    txn_begin(&w, &identity->model, arena);
+    txn_replace(&w, object, &record.base);
+    return txn_commit(&w);
+}
+
 WAITS static int change_key(struct identity *identity, struct arena *arena, const char *user_id, const char *account,
                             struct slice access, enum key_change change)
 {
-    int rc = -E_CONDITION;
+    int rc = txn_retry(try_change_key(identity, arena, user_id, account, access, change));
 
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        const struct mirror_record *object = find_key(identity, user_id, account, access);
-        struct txn                  w;
-
-        if (object == NULL)
-            return -ENOENT;
-        Rs__IdentityCredential record = *MIRROR_MESSAGE(object, Rs__IdentityCredential);
-        if (change == KEY_ACTIVATE && bucket_key_lost_maker(identity, &record))
-            return -EPERM;
-        if (change == KEY_ACTIVATE) {
-            record.bucket = (char *)(uintptr_t)"";
-            record.bucket_id = pb_data(SLICE_NONE);
-        }
-        if (change == KEY_HAND_OVER)
-            record.handed_over = true;
-        else
-            record.inactive = change == KEY_DEACTIVATE;
-        txn_begin(&w, &identity->model, arena);
-        txn_replace(&w, object, &record.base);
-        rc = txn_commit(&w);
-    }
     return rc == -E_CONDITION ? -E_CONFLICT : rc;
 }
 

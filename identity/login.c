@@ -424,9 +424,7 @@ int identity_set_password(struct identity *identity, const char *user_id, struct
     int rc = password_hash(identity->guard, password, hash);
     if (rc)
         return rc;
-    rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = store_password(identity, key, hash);
+    rc = txn_retry(store_password(identity, key, hash));
     explicit_bzero(hash, sizeof hash);
     return rc;
 }

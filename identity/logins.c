@@ -508,11 +508,8 @@ WAITS static int remove_login(struct identity *identity, const char *name)
 
 int logins_remove(struct identity *identity, const char *name, struct error *err)
 {
-    int rc = -E_CONDITION;
-
     /* Each reading of a directory rewrites the directory's record, at its start and at its end. */
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = remove_login(identity, name);
+    int rc = txn_retry(remove_login(identity, name));
     if (rc == -ENOENT)
         return error_set(err, rc, "there is no login '%.64s'; see 'ringstack login list'", name);
     return rc ? error_set(err, rc, "control store: %s", error_text(rc)) : 0;

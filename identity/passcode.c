@@ -36,18 +36,19 @@ static int64_t find_step(struct identity *identity, struct arena *arena, const c
     return latest;
 }
 
-WAITS static int try_to_spend(struct identity *identity, struct txn *txn, const char *user_id,
-                              struct slice passcode)
+WAITS static int try_to_spend(struct identity *identity, const char *user_id, struct slice passcode,
+                              struct arena *arena)
 {
     const struct mirror_record *record = mirror_get(&identity->model, MODEL_PASSCODES, user_id);
     Rs__IdentityPasscodes codes = RS__IDENTITY_PASSCODES__INIT;
     int64_t now_s = env_wall(identity->env) / NS_PER_S;
+    struct txn txn;
 
     if (record)
         codes = *MIRROR_MESSAGE(record, Rs__IdentityPasscodes);
     if (llabs(now_s - codes.failed_s) < wait_after(codes.failures))
         return -E_UNAUTHORIZED;
-    int64_t step = find_step(identity, txn->arena, user_id, passcode, now_s);
+    int64_t step = find_step(identity, arena, user_id, passcode, now_s);
     if (step && step <= codes.used_step && codes.used_step - step <= STEPS_AHEAD_MAX)
         return -E_UNAUTHORIZED;
     if (step) {
@@ -57,8 +58,9 @@ WAITS static int try_to_spend(struct identity *identity, struct txn *txn, const 
         codes.failures++;
         codes.failed_s = now_s;
     }
-    txn_set(txn, MODEL_PASSCODES, user_id, &codes.base);
-    int rc = txn_commit(txn);
+    txn_begin(&txn, &identity->model, arena);
+    txn_set(&txn, MODEL_PASSCODES, user_id, &codes.base);
+    int rc = txn_commit(&txn);
     if (rc)
         return rc;
     return step ? 0 : -E_UNAUTHORIZED;
@@ -66,17 +68,11 @@ WAITS static int try_to_spend(struct identity *identity, struct txn *txn, const 
 
 int passcode_spend(struct identity *identity, const char *user_id, struct slice passcode)
 {
-    int rc = -E_CONDITION;
+    struct arena arena;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        struct arena arena;
-        struct txn txn;
-
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        txn_begin(&txn, &identity->model, &arena);
-        rc = try_to_spend(identity, &txn, user_id, passcode);
-        arena_done(&arena);
-    }
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = txn_retry_in(&arena, try_to_spend(identity, user_id, passcode, &arena));
+    arena_done(&arena);
     return rc;
 }
 

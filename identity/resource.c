@@ -535,9 +535,7 @@ void resource_delete(const struct resource *r, struct identity *identity, struct
         reply_error(identity, rq, 403, "Cannot delete %s %s: it is immutable.", r->member, id);
         return;
     }
-    int rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = r->remove ? r->remove(identity, id) : remove_plain(identity, r->kind, id);
+    int rc = txn_retry(r->remove ? r->remove(identity, id) : remove_plain(identity, r->kind, id));
     if (rc == -ENOENT)
         resource_missing(identity, rq, r->member, id);
     else if (rc == -E_FORBIDDEN && r->refusal)

@@ -65,13 +65,9 @@ WAITS static int try_revoke(struct identity *identity, struct slice token, uint3
 int revoke_token(struct identity *identity, struct slice token, uint32_t revoked_max)
 {
     struct arena arena;
-    int rc = -E_CONDITION;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        arena_reset(&arena);
-        rc = try_revoke(identity, token, revoked_max, &arena);
-    }
+    int rc = txn_retry_in(&arena, try_revoke(identity, token, revoked_max, &arena));
     arena_done(&arena);
     return rc;
 }

@@ -9,7 +9,7 @@
 #include "base/typed.h"
 #include "identity/resource.h"
 
-enum { FAILURES_MAX = 1000, LOCK_S = 1800, LOCK_S_MAX = 7 * 86400, TRIES = TXN_TRIES_MAX /* When others fail at the same moment. */ };
+enum { FAILURES_MAX = 1000, LOCK_S = 1800, LOCK_S_MAX = 7 * 86400 };
 
 static bool parse_value(struct slice value, bool duration, uint64_t *ret)
 {
@@ -61,40 +61,36 @@ bool rules_locked(const struct identity *identity, const Rs__IdentityUser *user)
            !option_is(&user->base, "ignore_lockout_failure_attempts");
 }
 
-WAITS static int note(const struct identity *identity, struct txn *w, const char *user_id, bool right)
+WAITS static int note(struct identity *identity, const char *user_id, bool right, struct arena *arena)
 {
     const struct mirror_record *record;
     const Rs__IdentityFailures *old = failures_of(identity, user_id, &record);
     Rs__IdentityFailures        f = RS__IDENTITY_FAILURES__INIT;
+    struct txn                  w;
 
     if (right && old == NULL)
         return 0;
     f.count = old && old->count < identity->rules.failures ? old->count + 1 : 1;   /* After a lock it begins anew. */
     f.last_us = env_wall(identity->env) / NS_PER_US;
+    txn_begin(&w, &identity->model, arena);
     if (record) {
-        txn_replace(w, record, right ? NULL : &f.base);
+        txn_replace(&w, record, right ? NULL : &f.base);
     } else {
-        txn_require(w, CONTROL_IF_MISSING, 0, "failures/%s", user_id);
-        txn_put(w, &f.base, "failures/%s", user_id);
+        txn_require(&w, CONTROL_IF_MISSING, 0, "failures/%s", user_id);
+        txn_put(&w, &f.base, "failures/%s", user_id);
     }
-    return txn_commit(w);
+    return txn_commit(&w);
 }
 
 void rules_tell(struct identity *identity, const char *user_id, bool right)
 {
-    struct txn  *w = identity->rules.failures ? malloc(sizeof *w) : NULL;
     struct arena arena;
-    int          rc = -E_CONDITION;
 
-    if (w == NULL)
+    if (!identity->rules.failures)
         return;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int i = 0; i < TRIES && rc == -E_CONDITION; i++) {
-        txn_begin(w, &identity->model, &arena);
-        rc = note(identity, w, user_id, right);
-    }
+    int rc = txn_retry_in(&arena, note(identity, user_id, right, &arena));
     arena_done(&arena);
-    free(w);
     if (rc)
         log_warn("identity.failure_not_counted", "user=%s error=%s", user_id, error_name(rc));
 }

@@ -21,12 +21,13 @@
 #include "cluster/public_holder.h"
 #include "cluster/ring_file.h"
 #include "control/store.h"
+#include "control/txn.h"
 #include "identity/identity.h"
 
 #define STATE_KEY "acme/state"
 #define KEPT_FILE "acme.json"
 
-enum { LOOK_MS = 3000, ORDER_LOOK_MS = 250, STATE_MAX = 512 * 1024, CHANGE_TRIES = 5 };
+enum { LOOK_MS = 3000, ORDER_LOOK_MS = 250, STATE_MAX = 512 * 1024 };
 enum { CHALLENGE_PORT = 80, TOKEN_MAX = 128 };
 
 struct acme {
@@ -413,10 +414,7 @@ WAITS static int ask(struct cloud *cloud, const json_t *settings, struct error *
 
     if (rc || (rc = require_address(cloud, err)) != 0)
         return rc;
-    rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < CHANGE_TRIES; tries++)
-        rc = try_to_ask(cloud, settings, err);
-    return rc;
+    return txn_retry(try_to_ask(cloud, settings, err));
 }
 
 int acme_call_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
@@ -459,8 +457,5 @@ int acme_call_off(struct cloud *cloud, const json_t *request, json_t **ret_answe
     (void)ret_answer;
     if (rc)
         return rc;
-    rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < CHANGE_TRIES; tries++)
-        rc = try_to_turn_off(cloud, err);
-    return rc;
+    return txn_retry(try_to_turn_off(cloud, err));
 }

@@ -9,6 +9,7 @@
 #include "cluster/members/cluster_members.h"
 #include "cluster/ring_report.h"
 #include "control/steward.h"
+#include "control/txn.h"
 
 enum { ROUNDS_MAX = 2 * RING_SET_MAX /* A round moves one replica of a partition. */ };
 
@@ -248,15 +249,11 @@ WAITS static int try_change(struct cloud *cloud, edit_fn edit, const json_t *req
 WAITS static int change(struct cloud *cloud, edit_fn edit, const json_t *request, json_t **ret_answer,
                         struct error *err)
 {
-    int rc = -E_CONDITION;
+    struct arena arena;
 
-    for (int tries = 0; tries < MEMBERS_TRIES && rc == -E_CONDITION; tries++) {
-        struct arena arena;
-
-        arena_init(&arena, MEMBERS_ARENA);
-        rc = try_change(cloud, edit, request, &arena, err);
-        arena_done(&arena);
-    }
+    arena_init(&arena, MEMBERS_ARENA);
+    int rc = txn_retry_in(&arena, try_change(cloud, edit, request, &arena, err));
+    arena_done(&arena);
     if (rc == -E_CONDITION)
         return error_set(err, -E_CONFLICT, "the drive classes keep changing; try again");
     if (rc == 0)

@@ -10,6 +10,7 @@
 #include "cluster/drives/drive_parts.h"
 #include "cluster/drives/drive_poll.h"
 #include "cluster/drives/recover.h"
+#include "control/txn.h"
 #include "proto/cluster.pb-c.h"
 
 enum { FOLLOW_RETRY_MS = 5000, HEALING_ASK_MS = 3000, COUNT_MS = 2000, CONFIRM_MS = 300 /* Well within HEALING_ASK_MS. */ };
@@ -223,41 +224,41 @@ static bool take_member(const json_t *request, const char *name, protobuf_c_bool
     return true;
 }
 
-int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+WAITS static int try_set(struct cloud *cloud, const json_t *request, bool repair, struct arena *arena)
 {
-    const char          *what = json_string_value(json_object_get(request, "what"));
-    bool                 repair = what && !strcmp(what, "repair");
     protobuf_c_boolean   start = false;
     Rs__HealingSettings *s;
-    struct arena         arena;
     uint64_t             revision;
-    int                  rc;
+    int                  rc = read_settings(cloud, arena, &s, &revision);
+
+    if (rc)
+        return rc;
+    take_member(request, "paused", repair ? &s->repair_paused : &s->scrub_paused, NULL);
+    take_member(request, "bytes_per_s", NULL, repair ? &s->repair_bytes_per_s : &s->scrub_bytes_per_s);
+    take_member(request, "strict_writes", &s->strict_writes, NULL);
+    if (take_member(request, "start", &start, NULL) && start)
+        ++*(repair ? &s->repair_start : &s->scrub_start);
+    size_t   size = rs__healing_settings__get_packed_size(s);
+    uint8_t *packed = arena_alloc(arena, size + 1);
+    if (!packed)
+        return -ENOMEM;
+    rs__healing_settings__pack(s, packed);
+    struct control_compare unchanged = { .kind = CONTROL_IF_MOD_REVISION, .key = SETTINGS_KEY, .revision = revision };
+    struct control_op      put = { .kind = CONTROL_PUT, .key = SETTINGS_KEY, .value = slice_of(packed, size) };
+    return control_txn(cloud->control, &unchanged, 1, &put, 1, NULL, NULL);
+}
+
+int healing_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
+{
+    const char  *what = json_string_value(json_object_get(request, "what"));
+    bool         repair = what && !strcmp(what, "repair");
+    struct arena arena;
 
     (void)ret_answer;
     if (!repair && !(what && !strcmp(what, "scrub")))
         return error_set(err, -E_SYNTAX, "'what' is neither \"repair\" nor \"scrub\"");
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    do {
-        arena_reset(&arena);
-        rc = read_settings(cloud, &arena, &s, &revision);
-        if (rc)
-            break;
-        take_member(request, "paused", repair ? &s->repair_paused : &s->scrub_paused, NULL);
-        take_member(request, "bytes_per_s", NULL, repair ? &s->repair_bytes_per_s : &s->scrub_bytes_per_s);
-        take_member(request, "strict_writes", &s->strict_writes, NULL);
-        if (take_member(request, "start", &start, NULL) && start)
-            ++*(repair ? &s->repair_start : &s->scrub_start);
-        size_t   size = rs__healing_settings__get_packed_size(s);
-        uint8_t *packed = arena_alloc(&arena, size + 1);
-        if (!packed) {
-            rc = -ENOMEM;
-            break;
-        }
-        rs__healing_settings__pack(s, packed);
-        struct control_compare unchanged = { .kind = CONTROL_IF_MOD_REVISION, .key = SETTINGS_KEY, .revision = revision };
-        struct control_op      put = { .kind = CONTROL_PUT, .key = SETTINGS_KEY, .value = slice_of(packed, size) };
-        rc = control_txn(cloud->control, &unchanged, 1, &put, 1, NULL, NULL);
-    } while (rc == -E_CONDITION);   /* Another operator was faster. */
+    int rc = txn_retry_in(&arena, try_set(cloud, request, repair, &arena));
     arena_done(&arena);
     if (rc == 0)
         log_info("healing.set", "what=%s", what);

@@ -10,8 +10,9 @@
 #include "cluster/ring_report.h"
 #include "control/large_value.h"
 #include "control/steward.h"
+#include "control/txn.h"
 
-enum { KEY_MAX = STEWARD_NAME_MAX + 32, TRIES_MAX = 8 /* The coordinator writes builders too. */ };
+enum { KEY_MAX = STEWARD_NAME_MAX + 32 };
 
 struct stored {
     char key[KEY_MAX];
@@ -103,22 +104,26 @@ WAITS static int save_edited(struct cloud *cloud, const struct ring_direct *chan
     return rc ? cloud_store_error(err, rc) : 0;
 }
 
+WAITS static int try_apply(struct cloud *cloud, const struct ring_direct *change,
+                           const struct named_ring *named, struct error *err)
+{
+    struct stored both[2] = {0};
+    int rc = read_applied(cloud, named->name, named->ring, &both[0], err);
+
+    if (rc == 0)
+        rc = read_stored(cloud, "draft", named->name, &both[1], err);
+    if (rc == 0)
+        rc = save_edited(cloud, change, both, err);
+    stored_done(&both[0]);
+    stored_done(&both[1]);
+    return rc;
+}
+
 WAITS static int apply_one(struct cloud *cloud, const struct ring_direct *change,
                            const struct named_ring *named, struct error *err)
 {
-    int rc = -E_CONDITION;
+    int rc = txn_retry(try_apply(cloud, change, named, err));
 
-    for (int tries = 0; tries < TRIES_MAX && rc == -E_CONDITION; tries++) {
-        struct stored both[2] = {0};
-
-        rc = read_applied(cloud, named->name, named->ring, &both[0], err);
-        if (rc == 0)
-            rc = read_stored(cloud, "draft", named->name, &both[1], err);
-        if (rc == 0)
-            rc = save_edited(cloud, change, both, err);
-        stored_done(&both[0]);
-        stored_done(&both[1]);
-    }
     return rc == -E_CONDITION ? error_set(err, -E_CONFLICT, "ring %s keeps changing; try again", named->name)
                               : rc;
 }

@@ -12,6 +12,7 @@
 #include "cluster/members/census.h"
 #include "cluster/members/cluster_members.h"
 #include "cluster/member_text.h"
+#include "control/txn.h"
 
 static int record_error(struct error *err, int rc) { return error_set(err, rc, "control store: %s", error_text(rc)); }
 
@@ -86,15 +87,11 @@ WAITS static int try_add(struct control *control, struct new_member *m, struct a
 int members_add(struct control *control, struct new_member *member, struct error *err)
 {
     struct arena arena;
-    int          rc = -E_CONDITION;
 
     if (member->drive_count > MEMBER_DRIVES_MAX)
         return error_set(err, -E_LIMIT, "more than %d drives at once", MEMBER_DRIVES_MAX);
     arena_init(&arena, MEMBERS_ARENA);
-    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
-        arena_reset(&arena);
-        rc = try_add(control, member, &arena, err);
-    }
+    int rc = txn_retry_in(&arena, try_add(control, member, &arena, err));
     arena_done(&arena);
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many nodes are joining at once; try again") : rc;
 }
@@ -132,15 +129,11 @@ int members_replace(struct cloud *cloud, const struct cloud_device *old, uint32_
 {
     struct arena arena;
     uint64_t     left, size;
-    int          rc = -E_CONDITION;
 
     if (env_space(cloud->env, old->path, &left, &size) != 0)
         size = 0;
     arena_init(&arena, MEMBERS_ARENA);
-    for (int i = 0; i < MEMBERS_TRIES && rc == -E_CONDITION; i++) {
-        arena_reset(&arena);
-        rc = try_replace(cloud, old, from, size, drive_class, &arena, err);
-    }
+    int rc = txn_retry_in(&arena, try_replace(cloud, old, from, size, drive_class, &arena, err));
     arena_done(&arena);
     return rc == -E_CONDITION ? error_set(err, -E_OVERLOAD, "too many drive changes at once; try again") : rc;
 }

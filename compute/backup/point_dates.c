@@ -210,22 +210,22 @@ int recovery_follow_dates(struct recovery *recovery)
     return rc;
 }
 
+WAITS static int try_erase_point(struct mirror *mirror, const char *id, struct arena *arena)
+{
+    const struct mirror_record *record = mirror_get(mirror, POINT, id);
+    struct txn txn;
+
+    txn_begin(&txn, mirror, arena);
+    int rc = record ? point_erase(&txn, record) : -ENOENT;
+    return rc ? rc : txn_commit(&txn);
+}
+
 int recovery_erase_point(struct recovery *recovery, const char *id)
 {
     struct arena arena;
-    struct txn txn;
-    int rc = -E_CONDITION;
 
     arena_init(&arena, DATES_ARENA);
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        const struct mirror_record *record = mirror_get(&recovery->rest.mirror, POINT, id);
-
-        arena_reset(&arena);
-        txn_begin(&txn, &recovery->rest.mirror, &arena);
-        rc = record ? point_erase(&txn, record) : -ENOENT;
-        if (rc == 0)
-            rc = txn_commit(&txn);
-    }
+    int rc = txn_retry_in(&arena, try_erase_point(&recovery->rest.mirror, id, &arena));
     arena_done(&arena);
     return rc == -ENOENT ? 0 : rc;
 }

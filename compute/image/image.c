@@ -50,7 +50,7 @@ int glance_change(struct glance *glance, const char *id, glance_edit edit, void 
     struct txn    *txn = arena_new(arena, struct txn);
     int            rc = txn ? -E_CONDITION : -ENOMEM;
 
-    for (int tries = 0; (rc == -E_CONDITION || rc == -E_UNSURE) && tries < REST_TRIES_MAX; tries++) {
+    for (int tries = 0; (rc == -E_CONDITION || rc == -E_UNSURE) && tries < TXN_TRIES_MAX; tries++) {
         const struct mirror_record *record = mirror_get(mirror, IMAGE, id);
         Rs__GlanceImage            *image = record ? record_copy(arena, record->message) : NULL;
         if (image == NULL)

@@ -73,7 +73,7 @@ int glance_trash_now(struct glance *g, const Rs__GlanceCopy *copy, struct arena 
     struct txn *txn = arena_new(arena, struct txn);
     int         rc = txn ? -E_UNSURE : -ENOMEM;
 
-    for (int tries = 0; rc == -E_UNSURE && tries < REST_TRIES_MAX; tries++) {
+    for (int tries = 0; rc == -E_UNSURE && tries < TXN_TRIES_MAX; tries++) {
         txn_begin(txn, &g->rest.mirror, arena);
         glance_trash(txn, g->options.env, copy, "");
         rc = txn_commit(txn);

@@ -165,6 +165,17 @@ static void merge(json_t *config, const json_t *from)
     }
 }
 
+/* Replaces '*io_all' by the configuration that it has tried to store. */
+WAITS static int try_merge(struct identity *identity, struct arena *arena, const char *domain, json_t *given, bool made, json_t **io_all)
+{
+    json_t *stored = made ? NULL : config_of(identity, domain);
+
+    json_decref(*io_all);
+    *io_all = stored ? stored : json_object();
+    merge(*io_all, given);
+    return store(identity, arena, domain, *io_all);
+}
+
 /* PUT replaces it, PATCH changes all, a group or an option of it. */
 WAITS static void change(struct identity *identity, struct http_request *rq, const char *domain, const char *group,
                          const char *name, bool made)
@@ -181,14 +192,7 @@ WAITS static void change(struct identity *identity, struct http_request *rq, con
         reply_error(identity, rq, 403, "Invalid domain specific configuration: not in the group, or no such option.");
     } else {
         json_t *all = NULL;
-        int     rc = -E_CONDITION;
-        for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-            json_decref(all);
-            all = made ? NULL : config_of(identity, domain);
-            all = all ? all : json_object();
-            merge(all, given);
-            rc = store(identity, &rq->arena, domain, all);
-        }
+        int     rc = txn_retry(try_merge(identity, &rq->arena, domain, given, made, &all));
         if (rc == -E_LIMIT)
             reply_error(identity, rq, 413, "A domain configuration has at most %d bytes.", CONFIG_MAX);
         else if (rc)
@@ -240,12 +244,10 @@ WAITS static int drop_part(struct identity *identity, struct arena *arena, const
 HANDLER(domain_config_delete)
 {
     const char *domain = domain_of(ctx, rq, params), *group = api_param(rq, params, 1), *name = api_param(rq, params, 2);
-    int         rc = -E_CONDITION;
 
     if (domain == NULL)
         return;
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = drop_part(ctx, &rq->arena, domain, group, name);
+    int rc = txn_retry(drop_part(ctx, &rq->arena, domain, group, name));
     if (rc == -ENOENT)
         reply_error(ctx, rq, 404, "Could not find domain configuration.");
     else if (rc)

@@ -4,8 +4,6 @@
 #include "base/text.h"
 #include "identity/resource.h"
 
-enum { GRANT_TRIES = TXN_TRIES_MAX };   /* When others change the same grant. */
-
 struct grant {
     char        kind;              /* enum grant_kind */
     const char *target, *who, *role;
@@ -132,13 +130,11 @@ WAITS static void answer_grant(void *ctx, struct http_request *rq, const struct 
     struct identity        *identity = ctx;
     struct identity_context who;
     struct grant            g;
-    int                     rc = -E_CONDITION;
 
     if (!api_allowed(identity, rq, NULL, &who) || !read_grant(identity, rq, params, &g))
         return;
     name_grant(identity, rq, &g);
-    for (int i = 0; i < GRANT_TRIES && rc == -E_CONDITION; i++)
-        rc = change_grant(identity, rq, &g, add);
+    int rc = txn_retry(change_grant(identity, rq, &g, add));
     if (rc == -ENOENT) {
         reply_error(identity, rq, 404, "Could not find role assignment with role: %s.", g.role);
     } else if (rc == -E_LIMIT) {

@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/http/subject.h"
+#include "control/txn.h"
 
 /* In which states of the key of KeyId an operation works. AWS: "Key states of AWS KMS keys". */
 enum state { ANY, ENABLED, KEPT /* Not pending deletion. */, PENDING };
@@ -240,7 +241,7 @@ WAITS static int attempt_in_turn(struct kms_call *k, const struct operation *op)
     if (rc)
         return kms_trouble(k->err, -E_OVERLOAD, "the key cannot be changed");
     rc = attempt(k, op);
-    for (int i = 0; i < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; i++) {
+    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
         if (task_sleep((int64_t)(env_random64(env) % (KMS_PAUSE_MS * NS_PER_MS))))
             break;
         k->arena->limit = k->arena->used + ARENA_LIMIT_DEFAULT;   /* Each attempt reads the key anew. */

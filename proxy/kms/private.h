@@ -14,7 +14,6 @@
 enum {
     KMS_CACHE_SLOTS = 512,
     KMS_CACHED_BYTES_MAX = 16 * 1024,    /* Longer records (of many grants) are read each time. */
-    KMS_ATTEMPTS_MAX = 256,              /* At a record that others change, too. */
     KMS_TURNS = 16,                      /* Queues of requests that met such a change; projects share them. */
     KMS_TURN_WAITING_MAX = 2048, KMS_TURN_MS = 60000,
     KMS_PAUSE_MS = 20,                   /* At most, between attempts: lets other processes through. */

@@ -4,6 +4,7 @@
  * little-endian), salt (16 bytes), and a box (proxy/object/crypt.h) by the key that follows from material and salt, so that no
  * key ever seals twice. All before the salt, and the encryption context, are authenticated with it. */
 #include "base/loops.h"
+#include "control/txn.h"
 #include "proxy/kms/deleted.h"
 #include "proxy/kms/private.h"
 
@@ -236,7 +237,7 @@ int kms_managed_key(struct kms *kms, struct slice project, const char *alias, co
     model.next_rotation_s = kms_now_s(kms) + KMS_MANAGED_ROTATION_DAYS * (int64_t)KMS_DAY_S;
     if (!model.project)
         return error_set(err, -ENOMEM, "out of memory");
-    for (int attempt = 0; attempt < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; attempt++) {
+    for (int attempt = 0; attempt < TXN_TRIES_MAX && rc == -E_CONDITION; attempt++) {
         rc = kms_find(kms, project, slice_str(alias), attempt > 0, arena, ret_key, err);
         if (rc == KMS_NOT_FOUND)   /* -E_CONDITION: another request was first. */
             rc = kms_key_create(kms, &model, slice_str(alias + strlen("alias/")), arena, ret_key, err);

@@ -11,6 +11,7 @@
 #include "base/counter.h"
 #include "base/log_event.h"
 #include "base/uuid.h"
+#include "control/txn.h"
 
 COUNTER(kms_records_read, "Records of keys and aliases that were not in the cache.");
 COUNTER(kms_keys_deleted, "Keys that were deleted for good.");
@@ -329,7 +330,7 @@ int kms_key_read(struct kms *kms, struct slice project, struct slice id, bool fr
     struct slice path = kms_key_path(arena, project, id);
     int          rc = -E_CONDITION;
 
-    for (int attempt = 0; attempt < KMS_ATTEMPTS_MAX && rc == -E_CONDITION; attempt++) {
+    for (int attempt = 0; attempt < TXN_TRIES_MAX && rc == -E_CONDITION; attempt++) {
         rc = key_load(kms, path, fresh, arena, ret_key);
         if (rc || !kms_due(kms, ret_key->record))
             break;

@@ -293,10 +293,7 @@ WAITS static int serve(struct api_call *call)
         return begin_job(call);
     if (rest.size == 0 || (!reads && !slice_is(rq->method, "DELETE")))
         return error_set(&call->err, 405, "The method is not allowed here.");
-    rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++)
-        rc = serve_job(call, slice_from(rest, 1), reads);
-    return rc;
+    return txn_retry(serve_job(call, slice_from(rest, 1), reads));
 }
 
 bool object_jobs_claim(const struct http_request *rq)

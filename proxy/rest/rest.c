@@ -469,7 +469,7 @@ WAITS static int handle(struct rest_call *call)
     call->txn = arena_new(call->arena, struct txn);
     if (call->txn == NULL)
         return -ENOMEM;
-    for (int try = 0; try < REST_TRIES_MAX && rc == -E_CONDITION; try++) {
+    for (int try = 0; try < TXN_TRIES_MAX && rc == -E_CONDITION; try++) {
         if (try > 1 && env_now(call->rest->env) > deadline)
             break;
         if (try > 0)

@@ -32,7 +32,6 @@ enum {
     REST_BODY_MAX = 114688,        /* Bytes, as Nova's and Cinder's. */
     REST_MESSAGE_MAX = 512,
     REST_PAGE_MAX = 1000,          /* Entries of a list; more come by its next link. */
-    REST_TRIES_MAX = TXN_TRIES_MAX,   /* Runs of a handler whose records others change, too. */
     REST_TEXT_MAX = 255,           /* Characters, when a field says nothing else. */
     REST_PAIRS_MAX = 128,          /* Of one record. */
     REST_TEXTS_MAX = 128,          /* In one array, unless it is REST_LONG. */

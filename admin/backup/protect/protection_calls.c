@@ -360,13 +360,9 @@ WAITS static int commit_change(struct protection *pr, enum change change, Rs__Pr
                                json_t **ret_answer, struct error *err)
 {
     struct arena arena;
-    int rc = -E_CONDITION;
 
     arena_init(&arena, PROTECTION_ARENA);
-    for (int i = 0; rc == -E_CONDITION && i < TXN_TRIES_MAX; i++) {
-        arena_reset(&arena);
-        rc = try_change(pr, change, plan, &arena);
-    }
+    int rc = txn_retry_in(&arena, try_change(pr, change, plan, &arena));
     arena_done(&arena);
     return rc ? error_set(err, rc, "the control store: %s", error_text(rc))
               : answer_status(pr, ret_answer, err);

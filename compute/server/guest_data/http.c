@@ -34,22 +34,20 @@ static struct slice list_versions(struct arena *arena, const char *const *versio
 
 WAITS static int keep_password(struct nova *nova, const char *server_id, struct slice text, struct arena *arena)
 {
-    for (int tries = 0; tries < REST_TRIES_MAX; tries++) {
-        const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, server_id);
-        struct txn                 *txn = arena_new(arena, struct txn);
-        if (record == NULL || txn == NULL)
-            return record ? -ENOMEM : -ENOENT;
-        Rs__NovaServer changed = *SERVER_OF(record);
-        if (changed.password[0])
-            return -EEXIST;
-        changed.password = arena_str(arena, text);
-        txn_begin(txn, &nova->rest.mirror, arena);
-        txn_replace(txn, record, &changed.base);
-        int rc = changed.password ? txn_commit(txn) : -ENOMEM;
-        if (rc != -E_CONDITION)
-            return rc;
-    }
-    return -E_CONDITION;
+    const struct mirror_record *record = mirror_get(&nova->rest.mirror, SERVER, server_id);
+    struct txn                  txn;
+
+    if (record == NULL)
+        return -ENOENT;
+    Rs__NovaServer changed = *SERVER_OF(record);
+    if (changed.password[0])
+        return -EEXIST;
+    changed.password = arena_str(arena, text);
+    if (changed.password == NULL)
+        return -ENOMEM;
+    txn_begin(&txn, &nova->rest.mirror, arena);
+    txn_replace(&txn, record, &changed.base);
+    return txn_commit(&txn);
 }
 
 WAITS static void set_password(struct nova *nova, const char *server_id, struct http_request *rq)
@@ -61,7 +59,7 @@ WAITS static void set_password(struct nova *nova, const char *server_id, struct 
         refuse(rq, rc == -E_LIMIT ? 413 : 400, "The password is too long, or not a text.");
         return;
     }
-    rc = keep_password(nova, server_id, body, &rq->arena);
+    rc = txn_retry(keep_password(nova, server_id, body, &rq->arena));
     if (rc == 0)
         reply(rq, 200, "text/plain", SLICE(""));
     else

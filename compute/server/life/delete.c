@@ -6,32 +6,28 @@ static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
 
 WAITS static int bury(struct work *w, bool kept)
 {
-    struct mirror *mirror = &w->nova->rest.mirror;
-    struct txn    *txn = arena_new(w->arena, struct txn);
-    int            rc = txn ? -E_CONDITION : -ENOMEM;
+    struct mirror              *mirror = &w->nova->rest.mirror;
+    const struct mirror_record *record = mirror_find(mirror, SERVER, w->key);
+    const struct life_event     event = { .event = life_rule(w->s->job)->event, .started_us = w->started_us };
+    int64_t                     now_us = env_wall(w->nova->options.env) / NS_PER_US;
+    struct txn                  txn;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        const struct mirror_record *record = mirror_find(mirror, SERVER, w->key);
-        const struct life_event     event = { .event = life_rule(w->s->job)->event, .started_us = w->started_us };
-        int64_t                     now_us = env_wall(w->nova->options.env) / NS_PER_US;
-        if (record == NULL || SERVER_OF(record)->job != w->s->job)
-            return 0;
-        txn_begin(txn, mirror, w->arena);
-        if (w->agent)
-            agent_fence(w->agent, txn);
-        life_event_add(txn, w->s, w->s->request_id, &event, w->s->host, now_us);
-        nova_migration_cut_short(txn, w->s, strcmp(w->s->vm_state, "resized") == 0 ? "confirmed" : "cancelled", now_us);
-        rc = placement_give_back(txn, kinds, w->s->id, now_us);
-        if (rc == 0 && w->s->migration_id[0])
-            rc = placement_give_back(txn, kinds, w->s->migration_id, now_us);
-        if (rc == 0 && !kept)
-            rc = life_firmware_drop(txn, w->s->id);
-        if (rc == 0)
-            rc = nova_bury(txn, record, now_us);
-        txn_replace(txn, record, NULL);
-        rc = rc ? rc : txn_commit(txn);
-    }
-    return rc;
+    if (record == NULL || SERVER_OF(record)->job != w->s->job)
+        return 0;
+    txn_begin(&txn, mirror, w->arena);
+    if (w->agent)
+        agent_fence(w->agent, &txn);
+    life_event_add(&txn, w->s, w->s->request_id, &event, w->s->host, now_us);
+    nova_migration_cut_short(&txn, w->s, strcmp(w->s->vm_state, "resized") == 0 ? "confirmed" : "cancelled", now_us);
+    int rc = placement_give_back(&txn, kinds, w->s->id, now_us);
+    if (rc == 0 && w->s->migration_id[0])
+        rc = placement_give_back(&txn, kinds, w->s->migration_id, now_us);
+    if (rc == 0 && !kept)
+        rc = life_firmware_drop(&txn, w->s->id);
+    if (rc == 0)
+        rc = nova_bury(&txn, record, now_us);
+    txn_replace(&txn, record, NULL);
+    return rc ? rc : txn_commit(&txn);
 }
 
 /* The recycle bin needs the last firmware state. If that cannot be saved, the copy from a moment ago has to do. */
@@ -74,7 +70,7 @@ int life_delete(struct work *w)
     if (rc == 0)
         rc = life_drop_shelved_disk(w);
     if (rc == 0)
-        rc = bury(w, kept);
+        rc = txn_retry(bury(w, kept));
     if (rc == 0)
         log_info("server.deleted", "server=%s", w->s->id);
     return rc;

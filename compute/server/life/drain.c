@@ -28,30 +28,30 @@ static void end_drain(Rs__NovaHost *host)
     host->drain_revision = 0;
 }
 
+WAITS static int try_set_drain(struct mirror *mirror, const char *name, bool on, struct arena *arena,
+                               struct error *err)
+{
+    struct txn txn;
+
+    txn_begin(&txn, mirror, arena);
+    Rs__NovaHost *host = txn_edit(&txn, SERVER_HOST, name);
+    if (!host)
+        return error_set(err, -ENOENT, "there is no compute host '%.64s'", name);
+    if (on)
+        begin_drain(mirror, host);
+    else
+        end_drain(host);
+    host->updated_at = env_wall(mirror->env) / NS_PER_US;
+    txn_set(&txn, SERVER_HOST, name, &host->base);
+    return txn_commit(&txn);
+}
+
 int nova_set_drain(struct nova *nova, const char *name, bool on, struct error *err)
 {
-    struct mirror *mirror = &nova->rest.mirror;
     struct arena arena;
-    struct txn txn;
-    int rc = -E_CONDITION;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        arena_reset(&arena);
-        txn_begin(&txn, mirror, &arena);
-        Rs__NovaHost *host = txn_edit(&txn, SERVER_HOST, name);
-        if (!host) {
-            rc = error_set(err, -ENOENT, "there is no compute host '%.64s'", name);
-            break;
-        }
-        if (on)
-            begin_drain(mirror, host);
-        else
-            end_drain(host);
-        host->updated_at = env_wall(mirror->env) / NS_PER_US;
-        txn_set(&txn, SERVER_HOST, name, &host->base);
-        rc = txn_commit(&txn);
-    }
+    int rc = txn_retry_in(&arena, try_set_drain(&nova->rest.mirror, name, on, &arena, err));
     arena_done(&arena);
     return rc;
 }

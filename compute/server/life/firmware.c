@@ -126,14 +126,11 @@ WAITS static int save_once(struct nova *nova, const char *id, bool claim, struct
 /* The number of bytes written, or an error. 'claim': this host's files count, whichever host saved last. */
 WAITS static int save(struct nova *nova, const char *id, bool claim, struct error *err)
 {
-    int rc = -E_CONDITION;
+    struct arena arena;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        struct arena arena;
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = save_once(nova, id, claim, &arena, err);
-        arena_done(&arena);
-    }
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = txn_retry_in(&arena, save_once(nova, id, claim, &arena, err));
+    arena_done(&arena);
     return rc < 0 ? error_set(err, rc, "cannot save UEFI variables and TPM state: %s", error_text(rc)) : rc;
 }
 

@@ -535,45 +535,48 @@ static const struct mirror_record *find_host(const struct nova *nova)
     return mirror_get(&nova->rest.mirror, SERVER_HOST, nova->host.name);
 }
 
+WAITS static int try_sign(struct nova *nova, char *id, bool whole, struct arena *arena)
+{
+    int64_t    now_us = env_wall(nova->options.env) / NS_PER_US;
+    struct txn txn;
+
+    txn_begin(&txn, &nova->rest.mirror, arena);
+    Rs__NovaHost *host = txn_edit(&txn, SERVER_HOST, nova->host.name);
+    if (host == NULL && (host = record_new(arena, &rs__nova_host__descriptor)) != NULL) {
+        host->id = id;
+        host->zone = "nova";
+        host->created_at = now_us;
+        whole = true;
+    }
+    int rc = host ? 0 : -ENOMEM;
+    if (rc == 0 && whole)
+        rc = describe(nova, host, now_us);
+    if (rc == 0 && whole)
+        rc = put_provider(nova, &txn, host, now_us);
+    if (rc)
+        return rc;
+    host->seen_at = now_us;
+    host->trouble = (char *)(uintptr_t)hypervisor_trouble(nova->hypervisor);
+    host->trouble_at = host->trouble[0] ? now_us : 0;
+    if (nova->life->leaving && !host_is_leaving(host)) {
+        host->leaves_at = host->started_at;
+        host->leave_revision = nova->rest.mirror.revision;
+    }
+    txn_set(&txn, SERVER_HOST, nova->host.name, &host->base);
+    return txn_commit(&txn);
+}
+
 /* 'whole': with all that it has; else only that it is alive. */
 WAITS static int sign(struct nova *nova, bool whole)
 {
     struct arena arena;
     char         id[UUID_TEXT_MAX];
-    int          rc = -E_CONDITION;
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    struct txn *txn = arena_new(&arena, struct txn);
     uuid_new(nova->options.env, id);
-    for (int tries = 0; txn && rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        int64_t       now_us = env_wall(nova->options.env) / NS_PER_US;
-        txn_begin(txn, &nova->rest.mirror, &arena);
-        Rs__NovaHost *host = txn_edit(txn, SERVER_HOST, nova->host.name);
-        if (host == NULL && (host = record_new(&arena, &rs__nova_host__descriptor)) != NULL) {
-            host->id = id;
-            host->zone = "nova";
-            host->created_at = now_us;
-            whole = true;
-        }
-        rc = host ? 0 : -ENOMEM;
-        if (rc == 0 && whole)
-            rc = describe(nova, host, now_us);
-        if (rc == 0 && whole)
-            rc = put_provider(nova, txn, host, now_us);
-        if (rc)
-            break;
-        host->seen_at = now_us;
-        host->trouble = (char *)(uintptr_t)hypervisor_trouble(nova->hypervisor);
-        host->trouble_at = host->trouble[0] ? now_us : 0;
-        if (nova->life->leaving && !host_is_leaving(host)) {
-            host->leaves_at = host->started_at;
-            host->leave_revision = nova->rest.mirror.revision;
-        }
-        txn_set(txn, SERVER_HOST, nova->host.name, &host->base);
-        rc = txn_commit(txn);
-    }
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = txn_retry_in(&arena, try_sign(nova, id, whole, &arena));
     arena_done(&arena);
-    return txn ? rc : -ENOMEM;
+    return rc;
 }
 
 /* The control store may be away while the cluster starts. Signing twice does no harm. */

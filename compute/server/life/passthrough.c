@@ -117,19 +117,19 @@ static int draft(struct change *c, struct txn *txn, host_edit edit, const void *
     return txn->rc;
 }
 
+WAITS static int try_commit(struct change *c, host_edit edit, const void *arg)
+{
+    struct txn txn;
+
+    txn_begin(&txn, &c->nova->rest.mirror, c->arena);
+    int rc = draft(c, &txn, edit, arg);
+    return rc == 0 && txn.ops ? txn_commit(&txn) : rc;
+}
+
 /* Writes only what has changed. Without 'edit', it just corrects the inventories. */
 WAITS static int commit(struct change *c, host_edit edit, const void *arg)
 {
-    struct txn txn;
-    int rc, tries = 0;
-
-    do {
-        txn_begin(&txn, &c->nova->rest.mirror, c->arena);
-        rc = draft(c, &txn, edit, arg);
-        if (rc == 0 && txn.ops)
-            rc = txn_commit(&txn);
-    } while (rc == -E_CONDITION && ++tries < REST_TRIES_MAX);
-    return rc;
+    return txn_retry(try_commit(c, edit, arg));
 }
 
 /* --- The hardware. --- */

@@ -29,31 +29,33 @@ bool life_here(const struct work *w)
     return w->nova->host.name && strcmp(w->s->host, w->nova->host.name) == 0;
 }
 
+WAITS static int try_change(struct work *w, life_edit edit, const void *arg)
+{
+    const struct mirror_record *record = find(w);
+    struct txn                  txn;
+
+    if (record == NULL || !life_still(w))
+        return -E_STALE;
+    Rs__NovaServer *s = record_copy(w->arena, record->message);
+    if (s == NULL)
+        return -ENOMEM;
+    txn_begin(&txn, &w->nova->rest.mirror, w->arena);
+    if (w->agent)
+        agent_fence(w->agent, &txn);
+    s->updated_at = env_wall(w->nova->options.env) / NS_PER_US;
+    int rc = edit(w, &txn, s, arg);
+    if (rc)
+        return rc;
+    txn_replace(&txn, record, &s->base);
+    rc = txn_commit(&txn);
+    if (rc == 0)
+        w->s = s;
+    return rc;
+}
+
 int life_change(struct work *w, life_edit edit, const void *arg)
 {
-    struct txn *txn = arena_new(w->arena, struct txn);
-    int         rc = txn ? -E_CONDITION : -ENOMEM;
-
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        const struct mirror_record *record = find(w);
-        if (record == NULL || !life_still(w))
-            return -E_STALE;
-        Rs__NovaServer *s = record_copy(w->arena, record->message);
-        if (s == NULL)
-            return -ENOMEM;
-        txn_begin(txn, &w->nova->rest.mirror, w->arena);
-        if (w->agent)
-            agent_fence(w->agent, txn);
-        s->updated_at = env_wall(w->nova->options.env) / NS_PER_US;
-        rc = edit(w, txn, s, arg);
-        if (rc)
-            return rc;
-        txn_replace(txn, record, &s->base);
-        rc = txn_commit(txn);
-        if (rc == 0)
-            w->s = s;
-    }
-    return rc;
+    return txn_retry(try_change(w, edit, arg));
 }
 
 /* --- Actions. --- */

@@ -16,19 +16,22 @@ bool restart_is_on(const struct mirror *mirror)
     return mirror_get(mirror, REST_GATE, AUTO_RESTART_GATE) != NULL;
 }
 
-int nova_set_auto_restart(struct nova *nova, bool on)
+WAITS static int try_set_auto_restart(struct nova *nova, bool on, struct arena *arena)
 {
     Rs__RestGate mark = RS__REST_GATE__INIT;
-    struct arena arena;
     struct txn txn;
-    int rc = -E_CONDITION;
+
+    txn_begin(&txn, &nova->rest.mirror, arena);
+    txn_set(&txn, REST_GATE, AUTO_RESTART_GATE, on ? &mark.base : NULL);
+    return txn_commit(&txn);
+}
+
+int nova_set_auto_restart(struct nova *nova, bool on)
+{
+    struct arena arena;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
-        txn_begin(&txn, &nova->rest.mirror, &arena);
-        txn_set(&txn, REST_GATE, AUTO_RESTART_GATE, on ? &mark.base : NULL);
-        rc = txn_commit(&txn);
-    }
+    int rc = txn_retry_in(&arena, try_set_auto_restart(nova, on, &arena));
     arena_done(&arena);
     return rc;
 }

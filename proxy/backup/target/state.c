@@ -35,30 +35,32 @@ const Rs__TargetRestore *target_last_restore(const struct targets *targets)
     return record ? MIRROR_MESSAGE(record, Rs__TargetRestore) : &never;
 }
 
+WAITS static int try_change(struct targets *targets, const char *name,
+                            bool (*change)(Rs__TargetState *state, const void *arg), const void *arg,
+                            struct arena *arena)
+{
+    const struct mirror_record *target = mirror_get(&targets->mirror, RECORD, name);
+    const struct mirror_record *old = mirror_get(&targets->mirror, STATE, name);
+    Rs__TargetState state = *target_state(targets, name);
+    struct txn txn;
+
+    if (target == NULL || !change(&state, arg))
+        return 0;
+    txn_begin(&txn, &targets->mirror, arena);
+    txn_require_same(&txn, target);
+    txn_require(&txn, CONTROL_IF_MOD_REVISION, old ? old->mod_revision : 0, "state/%s", name);
+    txn_put(&txn, &state.base, "state/%s", name);
+    return txn_commit(&txn);
+}
+
 int target_state_change(struct targets *targets, const char *name,
                         bool (*change)(Rs__TargetState *state, const void *arg), const void *arg)
 {
-    assert(task_loop() == 0);
     struct arena arena;
-    int rc = -E_CONDITION;
 
+    assert(task_loop() == 0);
     arena_init(&arena, TARGET_ARENA_BYTES);
-    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
-        const struct mirror_record *target = mirror_get(&targets->mirror, RECORD, name);
-        const struct mirror_record *old = mirror_get(&targets->mirror, STATE, name);
-        Rs__TargetState state = *target_state(targets, name);
-        struct txn txn;
-
-        rc = 0;
-        if (target == NULL || !change(&state, arg))
-            break;
-        arena_reset(&arena);
-        txn_begin(&txn, &targets->mirror, &arena);
-        txn_require_same(&txn, target);
-        txn_require(&txn, CONTROL_IF_MOD_REVISION, old ? old->mod_revision : 0, "state/%s", name);
-        txn_put(&txn, &state.base, "state/%s", name);
-        rc = txn_commit(&txn);
-    }
+    int rc = txn_retry_in(&arena, try_change(targets, name, change, arg, &arena));
     arena_done(&arena);
     return rc;
 }

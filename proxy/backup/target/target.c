@@ -358,19 +358,27 @@ int target_claim_bucket(struct targets *targets, const char *name, const char *p
 {
     struct task_visit visit;
     struct arena arena;
-    int rc = -E_CONDITION;
 
     if (!targets)
         return target_authorize(targets, name, project, err);
     task_visit(&visit, targets->mirror.env);
     arena_init(&arena, TARGET_ARENA_BYTES);
-    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
-        arena_reset(&arena);
-        rc = try_claim(targets, name, project, bucket, &arena, err);
-    }
+    int rc = txn_retry_in(&arena, try_claim(targets, name, project, bucket, &arena, err));
     arena_done(&arena);
     task_visit_end(&visit);
     return rc;
+}
+
+WAITS static int try_release(struct targets *targets, const char *key,
+                             bool (*chosen)(void *ctx, const char *project), void *ctx, struct arena *arena)
+{
+    struct txn txn;
+
+    txn_begin(&txn, &targets->mirror, arena);
+    for (const struct mirror_record *r = targets->mirror.first[CLAIM]; r; r = r->after)
+        if ((!key || strcmp(r->key, key) == 0) && chosen(ctx, MIRROR_MESSAGE(r, Rs__TargetClaim)->project_id))
+            txn_replace(&txn, r, NULL);
+    return txn.ops ? txn_commit(&txn) : txn.rc;
 }
 
 /* Of the claims with this key, or with any if it is NULL. */
@@ -379,23 +387,12 @@ WAITS static int release(struct targets *targets, const char *key,
 {
     struct task_visit visit;
     struct arena arena;
-    int rc = -E_CONDITION;
 
     if (!targets)
         return 0;
     task_visit(&visit, targets->mirror.env);
     arena_init(&arena, TARGET_ARENA_BYTES);
-    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
-        struct txn txn;
-
-        arena_reset(&arena);
-        txn_begin(&txn, &targets->mirror, &arena);
-        for (const struct mirror_record *r = targets->mirror.first[CLAIM]; r; r = r->after)
-            if ((!key || strcmp(r->key, key) == 0) &&
-                chosen(ctx, MIRROR_MESSAGE(r, Rs__TargetClaim)->project_id))
-                txn_replace(&txn, r, NULL);
-        rc = txn.ops ? txn_commit(&txn) : txn.rc;
-    }
+    int rc = txn_retry_in(&arena, try_release(targets, key, chosen, ctx, &arena));
     arena_done(&arena);
     task_visit_end(&visit);
     return rc;

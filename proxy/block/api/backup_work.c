@@ -66,7 +66,7 @@ int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, 
     int          rc = -E_CONDITION;
 
     arena_init(&arena, BACKUP_JOB_ARENA);
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
         const struct mirror_record *record;
 
         arena_reset(&arena);
@@ -466,7 +466,7 @@ WAITS static int report(struct backup_job *j, int result, const struct error *er
     const struct mirror_record *record;
     int                         rc = txn ? -E_CONDITION : -ENOMEM;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
         txn->arena = j->arena;
         Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
         if (b == NULL)

@@ -120,16 +120,6 @@ WAITS static int try_end_group(struct cinder *cinder, const char *key, Rs__Cinde
     return txn_commit(txn);
 }
 
-WAITS static int end_group(struct cinder *cinder, const char *key, Rs__CinderGroupJob job, const char *status, struct arena *arena)
-{
-    int rc;
-
-    do   /* Somebody may change its name at the same time. */
-        rc = try_end_group(cinder, key, job, status, arena);
-    while (rc == -E_CONDITION);
-    return rc;
-}
-
 WAITS static int make_group(void *ctx, const char *key, uint32_t tries, struct arena *arena, struct error *err)
 {
     struct cinder              *cinder = ctx;
@@ -146,12 +136,12 @@ WAITS static int make_group(void *ctx, const char *key, uint32_t tries, struct a
         if (rc == 0 || rc == -ECANCELED || (cinder_may_pass(rc) && tries < CINDER_TRIES_MAX))
             return rc;
         log_warn("group.failed", "group=%s error=%s why=\"%s\"", group->id, error_name(rc), err->text);
-        return end_group(cinder, key, group->job, "error", arena);
+        return txn_retry(try_end_group(cinder, key, group->job, "error", arena));
     }
     bool gone = group->job == RS__CINDER_GROUP_JOB__GROUP_DELETE;
     rc = wait_for_volumes(cinder, group->id, gone, &bad);
     const char *status = !gone ? bad ? "error" : "available" : bad ? "error_deleting" : NULL;
-    return rc ? rc : end_group(cinder, key, group->job, status, arena);
+    return rc ? rc : txn_retry(try_end_group(cinder, key, group->job, status, arena));
 }
 
 static bool group_wants(void *ctx, const struct mirror_record *record)
@@ -214,11 +204,7 @@ WAITS static int make_snapshot(void *ctx, const char *key, uint32_t tries, struc
         return rc;
     if (rc)
         log_warn("group_snapshot.failed", "snapshot=%s error=%s why=\"%s\"", group->id, error_name(rc), err->text);
-    int ended;
-    do
-        ended = try_end_snapshot(cinder, key, group->job, rc, arena);
-    while (ended == -E_CONDITION);
-    return ended;
+    return txn_retry(try_end_snapshot(cinder, key, group->job, rc, arena));
 }
 
 static bool snapshot_wants(void *ctx, const struct mirror_record *record)

@@ -82,7 +82,7 @@ WAITS static int report(struct cinder *cinder, struct agent *agent, const char *
     struct txn    *txn = arena_new(arena, struct txn);
     int            rc = txn ? -E_CONDITION : -ENOMEM;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < REST_TRIES_MAX; tries++) {   /* Without the lock it never holds. */
+    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {   /* Without the lock it never holds. */
         bool                        volume = strncmp(key, "volume/", 7) == 0;
         const struct mirror_record *record = mirror_find(mirror, volume ? VOLUME : SNAPSHOT, key);
         int                         more = 0;

@@ -468,7 +468,7 @@ static void quotas__hold_against_others(struct ks *ks)
     expect(&b, b.admin, NULL, "PUT", quota, "{\"quota_set\":{\"things\":1}}", 400);
     expect(&b, b.admin, NULL, "DELETE", quota, NULL, 200);
     make(&b, b.demo, "abc");
-    meddle = REST_TRIES_MAX;
+    meddle = TXN_TRIES_MAX;
     expect(&b, b.demo, NULL, "POST", "/v3/things", "{\"thing\":{\"name\":\"a\"}}", 503);
     meddle = 0;
     close_bed(&b);
