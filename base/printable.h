@@ -11,7 +11,5 @@ char *printable_copy(char *out, size_t capacity, struct slice text);
 
 /* The bytes before the first character that printable_copy() would replace. */
 size_t printable_prefix(struct slice text);
-/* The bytes of the first character of a text that is not empty, or of what stands in the place of one. */
-size_t printable_character_size(struct slice text);
 
 #endif

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/utf8.h"
+
 #define DIGITS "0123456789"
 enum { EXPONENT_DIGITS_MAX = 2 };
 
@@ -80,26 +82,6 @@ int typed_read(FILE *file, size_t size_max, char **ret_text, struct error *err)
 
 /* --- Pasted text --- */
 
-/* The character at 'at', if it has one to three bytes; else its first byte, negated. */
-static int32_t character_at(const char *at, size_t *ret_size)
-{
-    const uint8_t *c = (const uint8_t *)at;
-
-    *ret_size = 1;
-    if (c[0] < 0x80)
-        return c[0];
-    if (c[0] < 0xc2 || c[0] >= 0xf0 || (c[1] & 0xc0) != 0x80)
-        return -c[0];
-    if (c[0] < 0xe0) {
-        *ret_size = 2;
-        return (c[0] & 0x1f) << 6 | (c[1] & 0x3f);
-    }
-    if ((c[2] & 0xc0) != 0x80)
-        return -c[0];
-    *ret_size = 3;
-    return (c[0] & 0x0f) << 12 | (c[1] & 0x3f) << 6 | (c[2] & 0x3f);
-}
-
 static bool is_other_space(int32_t c)
 {
     return c == '\v' || c == '\f' || c == 0xa0 || c == 0x1680 || (c >= 0x2000 && c <= 0x200a) ||
@@ -116,23 +98,26 @@ void typed_blanks(char *text)
 {
     char *to = text;
 
-    for (size_t size; *text; text += size) {
-        int32_t c = character_at(text, &size);
+    for (struct slice rest = slice_str(text); rest.size;) {
+        struct slice from = rest;
+        int32_t c = utf8_take(&rest);
+        size_t size = from.size - rest.size;
+
         if (is_other_space(c))
             *to++ = ' ';
         else if (!is_invisible(c))
-            to = (char *)memmove(to, text, size) + size;
+            to = (char *)memmove(to, from.data, size) + size;
     }
     *to = '\0';
 }
 
 bool typed_has_pasted_end(const char *text)
 {
-    const char *at = text;
+    struct slice rest = slice_str(text);
 
-    for (size_t size; *at; at += size) {
-        int32_t c = character_at(at, &size);
-        if ((at == text || !at[size]) && (is_other_space(c) || is_invisible(c)))
+    for (bool first = true; rest.size; first = false) {
+        int32_t c = utf8_take(&rest);
+        if ((first || !rest.size) && (is_other_space(c) || is_invisible(c)))
             return true;
     }
     return false;

@@ -17,6 +17,7 @@
 #include "base/printable.h"
 #include "base/typed.h"
 #include "admin/api/operator.h"
+#include "base/utf8.h"
 
 #define DEFAULT_DATA "data"
 #define DATA_HELP "data directory of the local node (default: " DEFAULT_DATA ", or " CLIENT_INSTALLED ")"
@@ -235,7 +236,10 @@ void print_plain(FILE *out, const char *text)
         size_t plain = printable_prefix(rest);
 
         fwrite(plain ? (const char *)rest.data : "?", 1, plain ? plain : 1, out);
-        rest = slice_from(rest, plain ? plain : printable_character_size(rest));
+        if (plain)
+            rest = slice_from(rest, plain);
+        else
+            utf8_take(&rest);
     }
 }
 

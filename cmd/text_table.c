@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/printable.h"
+#include "base/utf8.h"
 
 enum { GAP = 2, WIDTH_MAX = 64 /* A longer cell shifts the rest of its own row only. */ };
 #define TABLE_BYTES_MAX ((size_t)16 << 30)
@@ -28,15 +29,6 @@ static void *allocate(struct text_table *table, size_t size)
     return memory;
 }
 
-static size_t count_characters(const char *utf8)
-{
-    size_t count = 0;
-
-    for (; *utf8; utf8++)
-        count += ((unsigned char)*utf8 & 0xc0) != 0x80;
-    return count;
-}
-
 void text_table_add_cells(struct text_table *table, const char *const *cells)
 {
     size_t count = 0;
@@ -51,7 +43,7 @@ void text_table_add_cells(struct text_table *table, const char *const *cells)
         struct slice text = slice_str(cells[i]);
 
         row->cells[i] = printable_copy(allocate(table, text.size + 1), text.size + 1, text);
-        size_t width = count_characters(row->cells[i]);
+        size_t width = utf8_count(slice_str(row->cells[i]));
         if (width > table->widths[i] && width <= WIDTH_MAX)
             table->widths[i] = width;
     }
@@ -82,7 +74,7 @@ static void print_row(const struct text_table *table, const struct text_row *row
     size_t column_start = 0, printed = 0;
 
     for (size_t i = 0; i < row->count; column_start += table->widths[i++] + GAP) {
-        size_t width = count_characters(row->cells[i]), start = column_start;
+        size_t width = utf8_count(slice_str(row->cells[i])), start = column_start;
 
         if (width == 0) /* No line ends in blanks. */
             continue;

@@ -2,6 +2,7 @@
  * UTF-8, the names of statuses. Pure. */
 #include <string.h>
 #include <strings.h>
+#include <unicode/ustring.h>
 
 #include "base/hex.h"
 #include "base/http/http.h"
@@ -75,38 +76,12 @@ int http_unquote(struct arena *arena, struct slice text, bool plus_is_blank, str
 /* RFC 3629: no overlong forms, no surrogates, nothing past U+10FFFF. */
 bool http_valid_utf8(struct slice text)
 {
-    const uint8_t *p = text.data, *end = text.size ? p + text.size : p;   /* No data: NULL. */
+    UErrorCode status = U_ZERO_ERROR;
 
-    while (p < end) {
-        uint32_t c = *p++, more, least;
-        if (c < 0x80)
-            continue;
-        if (c >= 0xc2 && c <= 0xdf) {
-            more = 1;
-            least = 0x80;
-            c &= 0x1f;
-        } else if (c >= 0xe0 && c <= 0xef) {
-            more = 2;
-            least = 0x800;
-            c &= 0x0f;
-        } else if (c >= 0xf0 && c <= 0xf4) {
-            more = 3;
-            least = 0x10000;
-            c &= 0x07;
-        } else {
-            return false;
-        }
-        if ((size_t)(end - p) < more)
-            return false;
-        for (; more > 0; more--, p++) {
-            if ((*p & 0xc0) != 0x80)
-                return false;
-            c = c << 6 | (*p & 0x3f);
-        }
-        if (c < least || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff))
-            return false;
-    }
-    return true;
+    if (text.size > INT32_MAX)
+        return false;
+    u_strFromUTF8(NULL, 0, NULL, (const char *)text.data, (int32_t)text.size, &status);   /* Without room, it only reads. */
+    return U_SUCCESS(status) || status == U_BUFFER_OVERFLOW_ERROR;
 }
 
 /* --- Logs. --- */

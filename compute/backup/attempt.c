@@ -1,5 +1,6 @@
 /* One attempt of an agent at a record: a copy of it, and commits that fail if anybody else has changed it. */
 #include "base/loops.h"
+#include "base/utf8.h"
 #include "compute/backup/private.h"
 
 enum { LOGGED_TRIES = 60 };
@@ -84,9 +85,9 @@ char *attempt_reason(struct attempt *a, int rc)
 
     if (text == NULL)
         return "no memory";
-    bool valid = http_valid_utf8(slice_str(text)); /* It may have been cut within a character. */
+    utf8_repair(text); /* It may have been cut within a character. */
     for (char *c = text; *c; c++)
-        if ((unsigned char)*c < ' ' || (!valid && (unsigned char)*c >= 0x80))
+        if ((unsigned char)*c < ' ')
             *c = '?';
     return text;
 }

@@ -1,5 +1,6 @@
 /* One disk of a point, as the service that keeps it has it: a volume snapshot, an image of a server's own disk, or a
  * backup. Only what belongs to the point's project counts, since a volume takes its snapshots along in a transfer. */
+#include "base/utf8.h"
 #include "compute/backup/private.h"
 #include "compute/image/saving.h"
 #include "compute/server/life/life.h"
@@ -66,7 +67,7 @@ static const char *part_name(struct attempt *a, const Rs__RecoveryPoint *point, 
 {
     const char *device = strrchr(part->device, '/');
 
-    if (device == NULL || rest_characters(slice_str(point->name)) + strlen(device) > REST_TEXT_MAX)
+    if (device == NULL || utf8_count(slice_str(point->name)) + strlen(device) > REST_TEXT_MAX)
         return point->name;
     const char *name = arena_printf(a->arena, "%s-%s", point->name, device + 1);
     return name ? name : point->name;

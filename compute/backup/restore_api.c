@@ -2,6 +2,7 @@
 #include <stdarg.h>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "compute/backup/private.h"
 
 enum { NOTES_MAX = 256, MISSING_SHOWN = 100, LINE_BYTES = 1400 /* An object's name, and a reason. */ };
@@ -59,10 +60,7 @@ static void add_line(struct arena *arena, char ***lines, size_t *count, const ch
     char line[LINE_BYTES];
 
     vsnprintf(line, sizeof line, format, args);
-    bool valid = http_valid_utf8(slice_str(line));
-    for (char *c = line; *c && !valid; c++)
-        if (*c & 0x80)
-            *c = '?';
+    utf8_repair(line);
     const char *copy = texts_have(*lines, *count, line) ? NULL : arena_str(arena, slice_str(line));
     if (copy)
         (void)texts_add(arena, lines, count, copy);

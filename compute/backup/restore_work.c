@@ -6,6 +6,7 @@
  * Damage in the backup of a server that runs gives the status "error" within SAVING, since the disks may yet become whole. */
 #include "base/counter.h"
 #include "base/log_event.h"
+#include "base/utf8.h"
 #include "compute/backup/private.h"
 #include "compute/network/saved/saved_port.h"
 #include "compute/server/machine.h"
@@ -210,7 +211,7 @@ static const char *volume_name(struct attempt *a, const Rs__RecoveryRestore *res
 
     if (restore->server_id[0] && part->name[0])
         return part->name;
-    if (device == NULL || rest_characters(slice_str(restore->name)) + strlen(device) > REST_TEXT_MAX)
+    if (device == NULL || utf8_count(slice_str(restore->name)) + strlen(device) > REST_TEXT_MAX)
         return restore->name;
     return arena_printf(a->arena, "%s-%s", restore->name, device + 1);
 }

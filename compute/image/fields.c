@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 
@@ -143,7 +144,7 @@ static int set_tags(struct rest_call *call, Rs__GlanceImage *image, const json_t
         return -ENOMEM;
     json_array_foreach (value, i, tag) {
         bool known = false;
-        if (!json_is_string(tag) || rest_characters(slice_str(json_string_value(tag))) > REST_TEXT_MAX || strlen(json_string_value(tag)) != json_string_length(tag))
+        if (!json_is_string(tag) || utf8_count(slice_str(json_string_value(tag))) > REST_TEXT_MAX || strlen(json_string_value(tag)) != json_string_length(tag))
             return rest_fail(call, 400, "Provided object does not match schema 'image': a tag is a text of up to %d characters", REST_TEXT_MAX);
         for (size_t k = 0; k < count; k++)
             known |= strcmp(tags[k], json_string_value(tag)) == 0;
@@ -161,7 +162,7 @@ static int set_tags(struct rest_call *call, Rs__GlanceImage *image, const json_t
 static int set_property(struct rest_call *call, Rs__GlanceImage *image, const char *name, const json_t *value)
 {
     struct rest_pairs pairs;
-    size_t            bytes = 0, size = rest_characters(slice_str(name));
+    size_t            bytes = 0, size = utf8_count(slice_str(name));
 
     if (size == 0 || size > REST_TEXT_MAX)
         return rest_fail(call, 400, "Custom property should not be greater than %d characters.", REST_TEXT_MAX);

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <xxhash.h>
 
+#include "base/utf8.h"
 #include "compute/import/private.h"
 
 static_assert((int)VM_DISKS_MAX == (int)SERVER_DISKS_MAX && (int)VM_NICS_MAX == (int)SERVER_NICS_MAX,
@@ -411,7 +412,7 @@ void import_plan(struct machine_import *m)
     vm_note(vm, "The CPU model, chipset, PCI addresses, UUID and serial numbers. Interfaces may get other "
                 "names in the guest.");
     choose_fingerprint(m, firmware, &old);
-    if (rest_characters(slice_str(m->name)) > SERVER_NAME_MAX || !m->name[0])
+    if (utf8_count(slice_str(m->name)) > SERVER_NAME_MAX || !m->name[0])
         add_problem(m, "Choose a name of 1 to 255 characters.");
     const Rs__NovaServer *server = import_server(m, &imported);
     const char *seen = rest_text(m->call, "server_id");

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/element.h"
+#include "base/utf8.h"
 #include "proxy/rest/rest.h"
 
 enum { TEXT_MAX = 4096, DEFAULT_MEMORY_MIB = 1024 };
@@ -12,12 +13,11 @@ enum { TEXT_MAX = 4096, DEFAULT_MEMORY_MIB = 1024 };
 /* Texts end up in JSON and on terminals. */
 static void clean_text(char *out)
 {
-    bool valid = http_valid_utf8(slice_str(out));
-
+    utf8_repair(out);
     for (uint8_t *c = (uint8_t *)out; *c; c++) {
-        if (valid && c[0] == 0xc2 && c[1] < 0xa0) /* A C1 control. */
+        if (c[0] == 0xc2 && c[1] < 0xa0) /* A C1 control. */
             c[0] = c[1] = '?';
-        if (*c < ' ' || *c == 0x7f || (*c > 0x7f && !valid))
+        if (*c < ' ' || *c == 0x7f)
             *c = '?';
     }
 }

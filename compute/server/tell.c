@@ -3,6 +3,7 @@
  * Clients ask any proxy; one that has not the server asks the process of its host (METHOD_SERVER_ASK), which does the same as if it had been asked itself. */
 #include <stdio.h>
 
+#include "base/utf8.h"
 #include "compute/server/freeze.h"
 #include "compute/server/hypervisor/hypervisor.h"
 #include "compute/server/plain_text.h"
@@ -22,9 +23,7 @@ static const char *clean(struct arena *arena, struct slice text)
         return NULL;
     size_t size = plain_text(text, out);
     out[size] = '\0';
-    bool valid = http_valid_utf8(slice_of(out, size));
-    for (size_t i = 0; i < size && !valid; i++)
-        out[i] = (uint8_t)out[i] < 0x80 ? out[i] : '?';
+    utf8_repair(out);
     return out;
 }
 

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unicode/utf8.h>
 
 #include "identity/directory.h"
 #include "identity/login_groups.h"
@@ -38,7 +39,7 @@ static bool match(const uint16_t *codes, size_t count, struct slice text, bool f
             back_at = at;
         } else if (i < count && codes[i] == CODE_ONE) {
             i++;
-            for (at++; at < text.size && (text.data[at] & 0xc0) == 0x80; at++)
+            for (at++; at < text.size && U8_IS_TRAIL(text.data[at]); at++)
                 ;   /* One character, not one byte of it. */
         } else if (i < count &&
                    (codes[i] == b || (fold && codes[i] < 256 && lower((uint8_t)codes[i]) == lower(b)))) {

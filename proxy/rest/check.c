@@ -3,17 +3,9 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "proxy/rest/rest.h"
 #include "proxy/rest/authorize.h"
-
-size_t rest_characters(struct slice text)
-{
-    size_t count = 0;
-
-    for (size_t i = 0; i < text.size; i++)
-        count += (text.data[i] & 0xc0) != 0x80;
-    return count;
-}
 
 /* -12, "-12", " +12 " or -12.0 */
 static bool number_of(const json_t *value, int64_t *ret)
@@ -126,7 +118,7 @@ static int check_text(struct rest_call *call, const struct rest_field *f, const 
         lower(call, value);
 
     struct slice text = json_slice(value);
-    size_t       size = rest_characters(slice_trim(text));
+    size_t       size = utf8_count(slice_trim(text));
 
     if (!json_is_string(value))
         return refuse(call, f->name, value, "It is not of type 'string'");
@@ -169,12 +161,12 @@ static int check_pairs(struct rest_call *call, const struct rest_field *f, const
     if (json_object_size(value) > PAIRS_MAX)
         return refuse(call, f->name, value, "It has more than %d members", PAIRS_MAX);
     json_object_foreach ((json_t *)(uintptr_t)value, name, text) {
-        size_t size = rest_characters(slice_str(name));
+        size_t size = utf8_count(slice_str(name));
         if (size == 0 || size > REST_TEXT_MAX)
             return refuse(call, f->name, value, "A name has 1 to %d characters", REST_TEXT_MAX);
         if (json_is_null(text) && (f->flags & REST_NULL))
             continue;
-        if (!json_is_string(text) || rest_characters(json_slice(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
+        if (!json_is_string(text) || utf8_count(json_slice(text)) > REST_TEXT_MAX || strlen(json_string_value(text)) != json_string_length(text))
             return refuse(call, name, text, "It is not a text of up to %d characters", REST_TEXT_MAX);
     }
     return 0;

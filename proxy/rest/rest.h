@@ -294,7 +294,6 @@ bool        rest_has(const struct rest_call *call, const char *name);  /* And is
 /* Texts, numbers, booleans and arrays of texts go from the body into the record's fields ('at', or the same name), where it has any. */
 void        rest_fill(struct rest_call *call, const struct rest_object *object, ProtobufCMessage *record);
 bool        rest_is_word(const char *words, struct slice text);        /* Is it one of these, which blanks part? 'words' may be NULL. */
-size_t      rest_characters(struct slice text);                        /* Of UTF-8. */
 /* A boolean as clients write it: "True", "1", "off". False: it is none. */
 bool        rest_bool_parse(struct slice text, bool *ret);
 

@@ -1,5 +1,6 @@
 /* proxy/s3/docs_lists.c - documents that are lists: tags, objects to delete, parts to complete; see docs.h. */
 #include "base/http/http.h"
+#include "base/utf8.h"
 #include "proxy/s3/docs.h"
 
 /* --- Tags. --- */
@@ -23,12 +24,10 @@ static size_t characters(struct slice text)
 {
     size_t count = 0;
 
-    if (!http_valid_utf8(text))
-        return SIZE_MAX;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < 0x20 || text.data[i] == 0x7f)
+    for (; text.size; count++) {
+        int32_t letter = utf8_take(&text);
+        if (letter < 0x20 || letter == 0x7f)
             return SIZE_MAX;
-        count += (text.data[i] & 0xc0) != 0x80;
     }
     return count;
 }

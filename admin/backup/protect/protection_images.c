@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "admin/backup/protect/protection_private.h"
+#include "base/utf8.h"
 #include "compute/backup/restore.h"
 #include "proxy/block/api/backups.h"
 
@@ -203,7 +204,7 @@ WAITS static int begin_backup(struct protection *pr, const Rs__GlanceImage *imag
 
     const char *name = arena_printf(arena, "%s (%s)", image->name, protection_image_group(image->id, group));
 
-    if (name == NULL || !image->name[0] || rest_characters(slice_str(name)) > REST_TEXT_MAX)
+    if (name == NULL || !image->name[0] || utf8_count(slice_str(name)) > REST_TEXT_MAX)
         name = group;
     const Rs__GlanceImage *description = describe_image(image, arena);
     if (description == NULL)

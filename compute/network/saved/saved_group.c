@@ -2,6 +2,7 @@
 #include "compute/network/saved/saved_networking.h"
 
 #include "base/text.h"
+#include "base/utf8.h"
 #include "compute/network/group.h"
 
 #define MADE_FROM "Restored from security group "
@@ -244,7 +245,7 @@ static char *name_copy(const struct plan *p, char *name)
 {
     if (!mirror_by_both(p->call->mirror, SECURITY_GROUP, "project_id", p->want->project, "name", name, NULL))
         return name;
-    if (rest_characters(slice_str(name)) + strlen(COPY_SUFFIX) > REST_TEXT_MAX)
+    if (utf8_count(slice_str(name)) + strlen(COPY_SUFFIX) > REST_TEXT_MAX)
         return &COPY_SUFFIX[1];
     return rest_str(p->call, arena_printf(p->call->arena, "%s" COPY_SUFFIX, name));
 }

@@ -4,6 +4,7 @@
  * Tenants can edit a manifest that is not sealed, so nothing here grants more than the API does. */
 #include <stdlib.h>
 
+#include "base/utf8.h"
 #include "proxy/block/api/backup_private.h"
 
 enum { PAIRS_BYTES_MAX = 192 * 1024 }; /* Of one restored list, so that the volume's record can be stored. */
@@ -87,7 +88,7 @@ static char *text_of(struct arena *arena, const json_t *object, const char *name
 {
     struct slice text = slice_str(json_string_value(json_object_get(object, name)));
 
-    return arena_str(arena, rest_characters(text) <= REST_TEXT_MAX ? text : SLICE_NONE);
+    return arena_str(arena, utf8_count(text) <= REST_TEXT_MAX ? text : SLICE_NONE);
 }
 
 /* What a volume that is made for the restore has no reason to lack. */
