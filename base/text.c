@@ -2,7 +2,9 @@
 #include "base/text.h"
 
 #include <stdlib.h>
+#include <time.h>
 
+#include "base/calendar.h"
 #include "base/hex.h"
 
 static bool text_grow(struct text *t, size_t more)
@@ -105,23 +107,20 @@ static void digits(char *to, uint64_t n, int width)
         to[i] = (char)('0' + n % 10);
 }
 
-/* By hand: a page has thousands, and strftime() takes longer than the rest of an entry. */
+/* The digits are written by hand: a page has thousands, and strftime() takes longer than the rest of an entry. */
 void time_iso(uint64_t us, char out[TIME_ISO_MAX])
 {
-    uint64_t seconds = us / 1000000, day = seconds / 86400, of_day = seconds % 86400;
-    /* Years begin on March 1, so that the leap day is the last; eras have 400 of them. */
-    uint64_t shifted = day + 719468, era = shifted / 146097, of_era = shifted % 146097;
-    uint64_t year = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    uint64_t of_year = of_era - (365 * year + year / 4 - year / 100);
-    uint64_t march = (5 * of_year + 2) / 153, month = march < 10 ? march + 3 : march - 9;
+    time_t    seconds = (time_t)(us / 1000000);
+    struct tm tm;
 
+    gmtime_r(&seconds, &tm);
     memcpy(out, "0000-00-00T00:00:00.000000", TIME_ISO_MAX);
-    digits(out, year + era * 400 + (month <= 2), 4);
-    digits(out + 5, month, 2);
-    digits(out + 8, of_year - (153 * march + 2) / 5 + 1, 2);
-    digits(out + 11, of_day / 3600, 2);
-    digits(out + 14, of_day / 60 % 60, 2);
-    digits(out + 17, of_day % 60, 2);
+    digits(out, tm.tm_year + 1900, 4);
+    digits(out + 5, tm.tm_mon + 1, 2);
+    digits(out + 8, tm.tm_mday, 2);
+    digits(out + 11, tm.tm_hour, 2);
+    digits(out + 14, tm.tm_min, 2);
+    digits(out + 17, tm.tm_sec, 2);
     digits(out + 20, us % 1000000, 6);
 }
 
@@ -218,20 +217,6 @@ static bool take(struct slice text, size_t *at, char c)
     return true;
 }
 
-/* Days since 1970-01-01, or -1: no such day. */
-static int64_t days_of(int year, int month, int day)
-{
-    static const int before[] = { 0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365 };
-    bool             leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-
-    if (year < 1970 || month < 1 || month > 12 || day < 1 ||
-        day > before[month] - before[month - 1] + (leap && month == 2))
-        return -1;
-    int64_t past = year - 1;
-    int64_t leaps = past / 4 - past / 100 + past / 400 - (1969 / 4 - 1969 / 100 + 1969 / 400);
-    return (year - 1970) * 365L + leaps + before[month - 1] + (leap && month > 2) + day - 1;
-}
-
 /* "Z", "+hh:mm", "-hhmm" or nothing: seconds east of Greenwich. */
 static bool take_zone(struct slice text, size_t *at, int *ret_east_s)
 {
@@ -251,39 +236,22 @@ static bool take_zone(struct slice text, size_t *at, int *ret_east_s)
 
 bool time_parse(struct slice text, uint64_t *ret_us)
 {
+    bool    has_time = text.size > strlen("2026-01-31");
     size_t  at = 0;
-    int     year = take_digits(text, &at, 4);
-    int     hour = 0, minute = 0, second = 0, east_s = 0;
-    int64_t us = 0;
+    int     east_s;
+    int64_t s, us = 0;
 
-    if (year < 0 || !take(text, &at, '-'))
+    if (!calendar_take(&text, has_time ? "%04Y-%m-%dT%T" : "%04Y-%m-%d", &s) || s < 0)
         return false;
-    int month = take_digits(text, &at, 2);
-    if (!take(text, &at, '-'))
-        return false;
-    int64_t days = days_of(year, month, take_digits(text, &at, 2));
-    if (days < 0)
-        return false;
-    if (at < text.size) {
-        if (!take(text, &at, 'T') || (hour = take_digits(text, &at, 2)) < 0 || hour > 23 || !take(text, &at, ':') ||
-            (minute = take_digits(text, &at, 2)) < 0 || minute > 59 || !take(text, &at, ':') ||
-            (second = take_digits(text, &at, 2)) < 0 || second > 60)
-            return false;
-        if (take(text, &at, '.')) {
-            size_t  from = at;
-            int64_t unit = 100000;
-            for (; at < text.size && text.data[at] >= '0' && text.data[at] <= '9'; at++, unit /= 10)
-                us += unit * (text.data[at] - '0');
-            if (at == from)
-                return false;
-        }
-        if (!take_zone(text, &at, &east_s))
+    if (take(text, &at, '.')) {
+        for (int64_t unit = 100000; at < text.size && text.data[at] >= '0' && text.data[at] <= '9'; at++, unit /= 10)
+            us += unit * (text.data[at] - '0');
+        if (at == 1)
             return false;
     }
-    int64_t s = days * 86400 + hour * 3600 + minute * 60 + second - east_s;
-    if (at != text.size || s < 0)
+    if (!take_zone(text, &at, &east_s) || at != text.size || s < east_s)
         return false;
-    *ret_us = (uint64_t)s * 1000000 + (uint64_t)us;
+    *ret_us = (uint64_t)(s - east_s) * 1000000 + (uint64_t)us;
     return true;
 }
 

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 #include "base/base64.h"
+#include "base/calendar.h"
 #include "base/text.h"
 #include "identity/private.h"
 
@@ -211,47 +211,22 @@ int s3_signature(struct slice text, struct slice secret, char ret[AWS_SIGNATURE_
 
 /* --- Times and base64. --- */
 
-static bool number(const char *digits, int count, int low, int high, int *ret)
-{
-    uint64_t value;
-
-    if (!slice_u64(slice_of(digits, (size_t)count), &value))
-        return false;
-    *ret = (int)value;
-    return *ret >= low && *ret <= high;
-}
-
 bool ec2_time(struct slice text, int64_t *ret_s)
 {
-    char digits[15] = "";
-    int  year, month, day, hour, minute, second, n = 0;
+    static const char *const forms[] = { "%04Y-%m-%dT%T", "%04Y-%m-%d %T", "%04Y%m%dT%H%M%S", "%04Y%m%d %H%M%S" };
+    int64_t                  s = -1;
 
-    /* Both forms are 14 digits and marks at known places; a fraction of a second does not matter. */
-    bool extended = text.size > 4 && text.data[4] == '-';
-    const char *shape = extended ? "dddd-dd-ddTdd:dd:dd" : "ddddddddTdddddd";
-    size_t      size = strlen(shape);
-    if (text.size < size)
-        return false;
-    for (size_t i = 0; i < size; i++) {
-        if (shape[i] == 'd')
-            digits[n++] = (char)text.data[i];
-        else if (text.data[i] != (uint8_t)shape[i] && !(shape[i] == 'T' && text.data[i] == ' '))
-            return false;
-    }
-    struct slice rest = slice_from(text, size);
-    if (rest.size && rest.data[0] == '.') {
+    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
+        if (calendar_take(&text, forms[i], &s))
+            break;
+    if (text.size && text.data[0] == '.') {   /* A fraction of a second does not matter. */
         do
-            rest = slice_from(rest, 1);
-        while (rest.size && rest.data[0] >= '0' && rest.data[0] <= '9');
+            text = slice_from(text, 1);
+        while (text.size && text.data[0] >= '0' && text.data[0] <= '9');
     }
-    if (rest.size && !slice_equal(rest, SLICE("Z")) && !slice_equal(rest, SLICE("+00:00")))
+    if (s < 0 || (text.size && !slice_is(text, "Z") && !slice_is(text, "+00:00")))
         return false;
-    if (!number(digits, 4, 1970, 9999, &year) || !number(digits + 4, 2, 1, 12, &month) ||
-        !number(digits + 6, 2, 1, 31, &day) || !number(digits + 8, 2, 0, 23, &hour) ||
-        !number(digits + 10, 2, 0, 59, &minute) || !number(digits + 12, 2, 0, 60, &second))
-        return false;
-    struct tm tm = {.tm_year = year - 1900, .tm_mon = month - 1, .tm_mday = day, .tm_hour = hour, .tm_min = minute};
-    *ret_s = timegm(&tm) + second;
+    *ret_s = s;
     return true;
 }
 

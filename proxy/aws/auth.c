@@ -3,65 +3,24 @@
 
 #include <time.h>
 
+#include "base/calendar.h"
 #include "base/hex.h"
 #include "base/text.h"
 #include "identity/iam.h"
 
 /* --- Times. --- */
 
-static bool digits(struct slice text, size_t at, size_t count, int *ret)
-{
-    uint64_t value;
-
-    if (at + count > text.size || !slice_u64(slice_of(text.data + at, count), &value))
-        return false;
-    *ret = (int)value;
-    return true;
-}
-
-static bool tm_valid(const struct tm *tm)
-{
-    static const int month_days[] = { 31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31 };
-    int              year = tm->tm_year + 1900;
-    bool             leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-
-    if (tm->tm_mon < 0 || tm->tm_mon > 11 || tm->tm_mday < 1 || tm->tm_mday > month_days[tm->tm_mon])
-        return false;
-    if (tm->tm_mon == 1 && tm->tm_mday == 29 && !leap)
-        return false;
-    return tm->tm_hour < 24 && tm->tm_min < 60 && tm->tm_sec <= 60;
-}
-
-/* Offsets of year, month, day, hour, minute, second, and what stands between them. */
+/* "20260131T120000Z" if it is basic, else "2026-01-31T12:00:00Z" with up to nine digits of a fraction. */
 static bool iso_parse(struct slice text, bool basic, int64_t *ret_unix_s)
 {
-    static const uint8_t at[2][6] = { { 0, 5, 8, 11, 14, 17 }, { 0, 4, 6, 9, 11, 13 } };
-    static const char    forms[2][21] = { "####-##-##T##:##:##", "########T######" };
-    const char          *form = forms[basic];
-    size_t               size = strlen(form);
-    struct tm            tm = { 0 };
+    int64_t  unix_s;
+    uint64_t fraction;
 
-    if (text.size <= size || text.data[text.size - 1] != 'Z')
+    if (!calendar_take(&text, basic ? "%04Y%m%dT%H%M%S" : "%04Y-%m-%dT%T", &unix_s) || text.size == 0 || text.data[text.size - 1] != 'Z')
         return false;
-    for (size_t i = 0; i < size; i++)
-        if (form[i] != '#' && text.data[i] != (uint8_t)form[i])
-            return false;
-    if (text.size > size + 1) {   /* A fraction of the second. */
-        if (basic || text.data[size] != '.' || text.size < size + 3 || text.size > size + 11)
-            return false;
-        for (size_t i = size + 1; i + 1 < text.size; i++)
-            if (text.data[i] < '0' || text.data[i] > '9')
-                return false;
-    }
-    if (!digits(text, at[basic][0], 4, &tm.tm_year) || !digits(text, at[basic][1], 2, &tm.tm_mon) ||
-        !digits(text, at[basic][2], 2, &tm.tm_mday) || !digits(text, at[basic][3], 2, &tm.tm_hour) ||
-        !digits(text, at[basic][4], 2, &tm.tm_min) || !digits(text, at[basic][5], 2, &tm.tm_sec))
+    if (text.size > 1 && (text.data[0] != '.' || text.size > 11 || !slice_u64(slice_of(text.data + 1, text.size - 2), &fraction)))
         return false;
-    tm.tm_year -= 1900;
-    tm.tm_mon -= 1;
-    if (!tm_valid(&tm))
-        return false;
-    *ret_unix_s = (int64_t)timegm(&tm);
+    *ret_unix_s = unix_s;
     return true;
 }
 
