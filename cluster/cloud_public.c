@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "base/http/url.h"
 #include "cluster/cloud.h"
 
 int cloud_add_trusted_proxy(struct cloud_plan *plan, const char *text, struct error *err)
@@ -19,24 +19,23 @@ static int read_origin(const char *url, char out[CLOUD_URL_MAX], bool *ret_port,
 {
     size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
     struct slice host = slice_of(url + scheme, strcspn(url + scheme, "/"));
-    const char *rest = url + scheme + host.size, *colon = memrchr(url + scheme, ':', host.size);
-    uint64_t port = 1;
+    const char *rest = url + scheme + host.size;
+    struct url_origin origin;
 
-    *ret_port = colon && rest[-1] != ']';
-    if (*ret_port && !slice_u64(slice_of(colon + 1, (size_t)(rest - colon - 1)), &port))
-        port = 0;
-    if (!scheme || !host.size || host.data[0] == ':' || !http_host_valid(host) || port == 0 ||
-        port > UINT16_MAX || scheme + host.size + sizeof ":65535" > CLOUD_URL_MAX || (rest[0] && rest[1]))
+    if (!scheme || !host.size || !http_host_valid(host) || !url_read_origin(url, &origin) ||
+        origin.port == 0 || rest[-1] == ':' || scheme + host.size + sizeof ":65535" > CLOUD_URL_MAX ||
+        (rest[0] && rest[1]))
         return error_set(err, -E_SYNTAX, "public-url '%.100s' is not http[s]://HOST[:PORT] without a path",
                          url);
     snprintf(out, CLOUD_URL_MAX, "%.*s", (int)(rest - url), url);
+    *ret_port = origin.has_port;
     return 0;
 }
 
 int cloud_add_public_url(struct cloud_plan *plan, const char *text, struct error *err)
 {
     size_t name = strcspn(text, "=:");
-    bool has_port;
+    bool has_port = false;
 
     if (text[name] != '=') {
         int rc = read_origin(text, plan->public_base, &has_port, err);

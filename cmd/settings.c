@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "base/budget.h"
+#include "base/http/url.h"
 #include "base/log.h"
 #include "base/loops.h"
 #include "base/typed.h"
@@ -245,8 +246,8 @@ static const char *api_covered(const struct cloud_plan *plan, const char *patter
 
     for (unsigned rank = 0; rank < RANKS; rank++) {
         const char *url = cloud_public_url(plan, rank);
-        const char *host = url ? strstr(url, "://") + strlen("://") : "";
-        struct slice name = slice_of(host, strcspn(host, ":"));
+        struct url_origin origin;
+        struct slice name = slice_str(url_read_origin(url, &origin) ? origin.host : "");
 
         if (name.size && name.data[name.size - 1] == '.') /* A website's requests may have that dot too. */
             name.size--;

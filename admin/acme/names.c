@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "admin/acme/rules.h"
+#include "base/http/url.h"
 #include "base/json.h"
 
 json_t *acme_names_of(const json_t *record)
@@ -59,12 +60,10 @@ json_t *acme_names_uncovered(const struct cloud_plan *plan, const json_t *names)
     json_t *uncovered = json_array();
 
     for (unsigned rank = 0; rank < RANKS; rank++) {
-        const char *url = cloud_public_url(plan, rank);
+        struct url_origin origin;
 
-        if (!url || !slice_starts(slice_str(url), SLICE("https://")))
-            continue;
-        const char *host = url + strlen("https://");
-        add_if_uncovered(uncovered, names, "", slice_of(host, strcspn(host, ":")));
+        if (url_read_origin(cloud_public_url(plan, rank), &origin) && strcmp(origin.scheme, "https") == 0)
+            add_if_uncovered(uncovered, names, "", slice_str(origin.host));
     }
     for (uint32_t i = 0; i < plan->s3_host_count; i++) {
         add_if_uncovered(uncovered, names, "", slice_str(plan->s3_hosts[i]));

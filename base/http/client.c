@@ -4,32 +4,31 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/http/url.h"
+
 enum { READ_BYTES = 16 * 1024, REQUEST_HEAD_MAX = 16 * 1024 };
 
 /* --- URLs. --- */
 
 int http_url_parse(const char *url, struct http_url *ret)
 {
-    struct http_url u = { .tls = strncasecmp(url, "https://", 8) == 0 };
-    const char     *host = url + (u.tls ? 8 : 7);
+    struct http_url   u = { .tls = strncasecmp(url, "https://", 8) == 0 };
+    struct url_origin origin;
 
-    if ((!u.tls && strncasecmp(url, "http://", 7) != 0) || strlen(url) > HTTP_URL_MAX)
-        return -EINVAL;
-    size_t      size = strcspn(host, "/?#");
-    bool        bracket = host[0] == '[';
-    const char *end = bracket ? memchr(host, ']', size) : host;
-    const char *colon = end ? memchr(end, ':', size - (size_t)(end - host)) : NULL;
-    size_t      name = bracket && end ? (size_t)(end - host) - 1 : colon ? (size_t)(colon - host) : size;
-
-    u.target = host[size] == '/' ? host + size : host[size] ? NULL : "/";
-    if (!end || name == 0 || name >= sizeof u.host || size >= sizeof u.authority || !u.target || strchr(u.target, '#'))
+    if ((!u.tls && strncasecmp(url, "http://", 7) != 0) || strlen(url) > HTTP_URL_MAX || !url_read_origin(url, &origin))
         return -EINVAL;
     for (const char *p = url; *p; p++)
-        if (*p <= ' ' || *p >= 0x7f || *p == '@' || *p == '\\' || *p == '"')
+        if (*p <= ' ' || *p >= 0x7f || strchr("@\\\"#", *p))
             return -EINVAL;
-    memcpy(u.host, host + bracket, name);
-    memcpy(u.authority, host, size);
-    snprintf(u.address, sizeof u.address, "%s%s", u.authority, colon ? "" : u.tls ? ":443" : ":80");
+    /* The authority and the target are sent and signed as they were written; libcurl would normalise them. */
+    const char *authority = url + (u.tls ? 8 : 7);
+    size_t      size = strcspn(authority, "/?");
+    if (size == 0 || size >= sizeof u.authority || authority[size] == '?')
+        return -EINVAL;
+    memcpy(u.authority, authority, size);
+    u.target = authority[size] ? authority + size : "/";
+    snprintf(u.host, sizeof u.host, "%s", origin.host);
+    snprintf(u.address, sizeof u.address, origin.is_ipv6 ? "[%s]:%u" : "%s:%u", origin.host, origin.port);
     *ret = u;
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/attention.h"
+#include "base/http/url.h"
 #include "base/log_event.h"
 #include "base/record.h"
 #include "cluster/members/certificates.h"
@@ -351,17 +352,14 @@ int certificates_public(struct cloud *cloud, bool needed, struct error *err)
 static bool find_verified_host(const struct cloud *cloud, unsigned rank, char host[CLOUD_URL_MAX])
 {
     const char *url = cloud_public_url(cloud->plan, rank);
+    struct url_origin origin;
 
     if (!url)
         return service_ports[rank].public_url && snprintf(host, CLOUD_URL_MAX, "%s", cloud->address->ip) > 0;
     /* A reverse proxy shows clients its own certificate. */
-    if (cloud->plan->proxies.count || !slice_starts(slice_str(url), SLICE("https://")))
+    if (cloud->plan->proxies.count || !url_read_origin(url, &origin) || strcmp(origin.scheme, "https") != 0)
         return false;
-    const char *start = url + strlen("https://");
-    bool bracketed = start[0] == '[';
-    start += bracketed;
-    snprintf(host, CLOUD_URL_MAX, "%.*s", (int)strcspn(start, bracketed ? "]" : ":"), start);
-    return true;
+    return snprintf(host, CLOUD_URL_MAX, "%s", origin.host) < CLOUD_URL_MAX;
 }
 
 /* A file that cannot be read is not served, and has a finding of its own. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/attention.h"
+#include "base/http/url.h"
 #include "base/log.h"
 #include "admin/backup/control/reconcile.h"
 #include "cmd/node/cloud_https.h"
@@ -71,14 +72,11 @@ static const char *yaml_quote(struct arena *arena, const char *text)
 /* Is the service's public-url a DNS name that the cluster's CA has not signed for, such as that of ACME? */
 static bool has_foreign_name(struct cloud *cloud, unsigned rank)
 {
-    const char     *url = cloud_public_url(cloud->plan, rank), *start = url ? strstr(url, "://") : NULL;
-    struct in_addr  address;
+    struct url_origin origin;
+    struct in_addr    address;
 
-    if (!start || !cloud->certificates->public_ca)
-        return false;
-    start += strlen("://");
-    const char *host = arena_str(&cloud->arena, slice_of(start, strcspn(start, ":/")));
-    return host && host[0] != '[' && inet_pton(AF_INET, host, &address) != 1 && !certificates_needs_ca(cloud, host);
+    return cloud->certificates->public_ca && url_read_origin(cloud_public_url(cloud->plan, rank), &origin) && !origin.is_ipv6 &&
+           inet_pton(AF_INET, origin.host, &address) != 1 && !certificates_needs_ca(cloud, origin.host);
 }
 
 /* Must the clients of this service trust the cloud's own CA? */

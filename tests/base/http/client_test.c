@@ -13,9 +13,15 @@ static void url__is_host_port_and_target(void **state)
         { "http://localhost:81/x", "localhost", "localhost:81", "localhost:81", "/x" },
         { "http://[::1]/", "::1", "[::1]:80", "[::1]", "/" },
         { "https://[::1]:5/", "::1", "[::1]:5", "[::1]:5", "/" },
+        { "http://A_b.c.:80/x/../%2e//y?z=%41", "A_b.c.", "A_b.c.:80", "A_b.c.:80", "/x/../%2e//y?z=%41" },
+        /* The host is the one that libcurl connects to, however it is spelled. */
+        { "http://0x7f.1/", "127.0.0.1", "127.0.0.1:80", "0x7f.1", "/" },
+        { "http://%6cocalhost/", "localhost", "localhost:80", "%6cocalhost", "/" },
     };
     static const char *const bad[] = { "", "ftp://a/", "http://", "http:///x", "http://:80/", "http://a?x", "http://a#x", "http://a/#x",
-                                       "http://u@a/", "http://a/ b", "http://a/\r\nX: y", "http://[::1", "http://[]/", "http://a\\b/", "http://\xc3\xa4/" };
+                                       "http://u@a/", "http://a/ b", "http://a/\r\nX: y", "http://[::1", "http://[]/", "http://a\\b/", "http://\xc3\xa4/",
+                                       "http://a:65536/", "http://a:8o/", "http://a:1:2/", "http://[::1]x/", "http://[a.b]/", "http:/a/",
+                                       "http://localhost:80@a/", "http://a%2fb/", "http://a%00b/" };
     struct http_url u;
     char            long_one[HTTP_URL_MAX + 2] = "http://";
 
