@@ -14,14 +14,15 @@ struct reader {
     XML_Parser parser;
     struct element *open;
     struct text text; /* Since the last tag. */
-    size_t count;
-    bool has_dtd, out_of_memory;
+    size_t count, count_max;
+    bool verbatim, has_dtd, out_of_memory;
 };
 
 static char *copy_text(struct reader *r, struct slice text)
 {
-    char *copy =
-        arena_str(r->arena, text.size > ELEMENT_TEXT_MAX ? slice_of(text.data, ELEMENT_TEXT_MAX) : text);
+    if (!r->verbatim && text.size > ELEMENT_TEXT_MAX)
+        text.size = ELEMENT_TEXT_MAX;
+    char *copy = arena_str(r->arena, text);
 
     r->out_of_memory |= !copy;
     return copy;
@@ -36,7 +37,7 @@ static char *copy_local_name(struct reader *r, const char *name)
 
 static bool is_too_large(const struct reader *r)
 {
-    return r->count > ELEMENTS_MAX || r->out_of_memory;
+    return r->count > r->count_max || r->out_of_memory;
 }
 
 static void on_start(void *ctx, const char *name, const char **attributes)
@@ -74,7 +75,7 @@ static void on_end(void *ctx, const char *name)
     (void)name;
     if (is_too_large(r)) /* A stopped parser still ends an empty element. */
         return;
-    r->open->text = copy_text(r, slice_trim(text_slice(&r->text)));
+    r->open->text = copy_text(r, r->verbatim ? text_slice(&r->text) : slice_trim(text_slice(&r->text)));
     r->open = r->open->parent;
     r->text.size = 0;
 }
@@ -104,8 +105,8 @@ static int read_document(struct reader *r, struct slice document, struct error *
 
     if (r->has_dtd)
         return error_set(err, -E_SYNTAX, "has a DTD; remove its <!DOCTYPE>");
-    if (r->count > ELEMENTS_MAX)
-        return error_set(err, -E_SYNTAX, "has more than %d XML elements", ELEMENTS_MAX);
+    if (r->count > r->count_max)
+        return error_set(err, -E_SYNTAX, "has more than %zu XML elements", r->count_max);
     if (r->out_of_memory || r->text.failed)
         return error_set(err, -ENOMEM, "needs too much memory");
     if (status != XML_STATUS_OK)
@@ -115,22 +116,36 @@ static int read_document(struct reader *r, struct slice document, struct error *
     return 0;
 }
 
-int element_parse(struct arena *arena, struct slice document, struct element **ret_root, struct error *err)
+static int parse(struct reader *r, struct slice document, struct element **ret_root, struct error *err)
 {
     static char *no_attributes[] = {NULL};
-    struct element *top = arena_new(arena, struct element);
-    struct reader r = {.arena = arena, .open = top, .text.limit = UTF8_GROWTH_MAX * document.size};
+    struct element *top = arena_new(r->arena, struct element);
 
-    if (!top || document.size > INT_MAX || !(r.parser = XML_ParserCreate(NULL)))
+    if (!top || document.size > INT_MAX || !(r->parser = XML_ParserCreate(r->verbatim ? "UTF-8" : NULL)))
         return error_set(err, -ENOMEM, "needs too much memory");
+    r->open = top;
+    r->text.limit = UTF8_GROWTH_MAX * document.size;
     top->attributes = no_attributes;
-    top->name = top->text = copy_text(&r, SLICE(""));
-    int rc = read_document(&r, document, err);
-    XML_ParserFree(r.parser);
-    text_done(&r.text);
+    top->name = top->text = copy_text(r, SLICE(""));
+    int rc = read_document(r, document, err);
+    XML_ParserFree(r->parser);
+    text_done(&r->text);
     if (rc == 0)
         *ret_root = top->child;
     return rc;
+}
+
+int element_parse(struct arena *arena, struct slice document, struct element **ret_root, struct error *err)
+{
+    return parse(&(struct reader){.arena = arena, .count_max = ELEMENTS_MAX}, document, ret_root, err);
+}
+
+int element_parse_verbatim(struct arena *arena, struct slice document, size_t elements_max,
+                           struct element **ret_root)
+{
+    struct reader r = {.arena = arena, .count_max = elements_max, .verbatim = true};
+
+    return parse(&r, document, ret_root, NULL);
 }
 
 struct element *element_following(const struct element *element)

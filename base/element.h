@@ -14,6 +14,10 @@ struct element {
 
 /* -E_SYNTAX or -ENOMEM. The error's text lacks its subject, as in "has a DTD". */
 int element_parse(struct arena *arena, struct slice document, struct element **ret_root, struct error *err);
+/* The same for a protocol's document, in which each byte of a text counts: nothing is cut or trimmed, the encoding is
+ * UTF-8 whatever the document declares, and 'elements_max' replaces ELEMENTS_MAX. */
+int element_parse_verbatim(struct arena *arena, struct slice document, size_t elements_max,
+                           struct element **ret_root);
 /* The element whose start tag comes next in the document, or NULL. */
 struct element *element_following(const struct element *element);
 

@@ -1,124 +1,33 @@
 /* proxy/aws/xml.c - see xml.h. */
 #include "proxy/aws/xml.h"
 
-#include <expat.h>
 #include <strings.h>
 
+#include "base/element.h"
 #include "base/hex.h"
 
-enum { NAMES_KEPT = 32, NAME_MAX_BYTES = 128 };
+enum { NAME_MAX_BYTES = 128 };
 
 /* --- Reading. --- */
 
-struct reader {
-    XML_Parser       expat;
-    struct arena    *arena;
-    struct xml_node *stack[XML_DEPTH_MAX], *last[XML_DEPTH_MAX];   /* Open elements; their last children. */
-    uint32_t         depth, nodes;
-    struct xml_node *root;
-    struct slice     names[NAMES_KEPT];   /* Seen lately: thousands of elements share a few. */
-    uint32_t         name_count;
-    struct text      text;      /* Of the innermost element since its last tag. */
-    int              rc;        /* Sticky. */
-};
-
-static void stop(struct reader *r, int rc)
+/* Copies 'e' and the siblings after it, which are at level 'depth' of their document. */
+static int copy_elements(struct arena *arena, const struct element *e, int depth, struct xml_node **ret_first)
 {
-    if (r->rc == 0)
-        r->rc = rc;
-    XML_StopParser(r->expat, XML_FALSE);
-}
+    for (struct xml_node **link = ret_first; e; e = e->next, link = &(*link)->next) {
+        struct slice name = slice_str(e->name), type = slice_str(element_attribute(e, "type"));
+        struct slice text = e->child ? SLICE_NONE : slice_str(e->text);
 
-static struct slice local_name(const char *name)
-{
-    const char *colon = strrchr(name, ':');
-    return slice_str(colon ? colon + 1 : name);
-}
-
-static struct slice keep_name(struct reader *r, const char *full)
-{
-    struct slice name = local_name(full);
-    uint32_t     kept = r->name_count < NAMES_KEPT ? r->name_count : NAMES_KEPT;
-
-    for (uint32_t i = 0; i < kept; i++)
-        if (slice_equal(r->names[i], name))
-            return r->names[i];
-    name = arena_dup(r->arena, name);
-    if (name.data)
-        r->names[r->name_count++ % NAMES_KEPT] = name;
-    return name;
-}
-
-static void on_start(void *ctx, const XML_Char *name, const XML_Char **attributes)
-{
-    struct reader   *r = ctx;
-    struct xml_node *node;
-
-    if (r->rc)
-        return;
-    if (r->depth == XML_DEPTH_MAX || r->nodes == XML_NODES_MAX || strlen(name) > NAME_MAX_BYTES) {
-        stop(r, S3_MALFORMED_XML);
-        return;
+        if (depth > XML_DEPTH_MAX || name.size > NAME_MAX_BYTES || text.size > XML_TEXT_MAX)
+            return -E_SYNTAX;
+        struct xml_node *node = *link = arena_new(arena, struct xml_node);
+        if (!node || !(node->name = arena_dup(arena, name)).data || (text.size && !(node->text = arena_dup(arena, text)).data) ||
+            (type.size && type.size <= NAME_MAX_BYTES && !(node->type = arena_dup(arena, type)).data))
+            return -ENOMEM;
+        int rc = copy_elements(arena, e->child, depth + 1, &node->child);
+        if (rc)
+            return rc;
     }
-    node = arena_new(r->arena, struct xml_node);
-    if (!node || !(node->name = keep_name(r, name)).data) {
-        stop(r, -ENOMEM);
-        return;
-    }
-    for (; *attributes; attributes += 2)
-        if (slice_equal(local_name(attributes[0]), SLICE("type")) && strlen(attributes[1]) <= NAME_MAX_BYTES) {
-            node->type = arena_dup(r->arena, slice_str(attributes[1]));
-            if (!node->type.data)
-                stop(r, -ENOMEM);
-        }
-    if (r->depth == 0)
-        r->root = node;
-    else if (r->last[r->depth - 1])
-        r->last[r->depth - 1]->next = node;
-    else
-        r->stack[r->depth - 1]->child = node;
-    if (r->depth)
-        r->last[r->depth - 1] = node;
-    r->stack[r->depth] = node;
-    r->last[r->depth] = NULL;
-    r->depth++;
-    r->nodes++;
-    r->text.size = 0;
-}
-
-static void on_end(void *ctx, const XML_Char *name)
-{
-    struct reader   *r = ctx;
-    struct xml_node *node;
-
-    (void)name;
-    if (r->rc)
-        return;
-    node = r->stack[--r->depth];
-    if (!node->child && r->text.size) {
-        node->text = arena_dup(r->arena, text_slice(&r->text));
-        if (!node->text.data)
-            stop(r, -ENOMEM);
-    }
-    r->text.size = 0;
-}
-
-static void on_text(void *ctx, const XML_Char *data, int size)
-{
-    struct reader *r = ctx;
-
-    if (r->rc)
-        return;
-    text_add(&r->text, slice_of(data, (size_t)size));
-    if (r->text.failed)
-        stop(r, S3_MALFORMED_XML);
-}
-
-static void on_doctype(void *ctx, const XML_Char *name, const XML_Char *system, const XML_Char *public,
-                       int internal)
-{
-    (void)name, (void)system, (void)public, (void)internal;
-    stop(ctx, S3_MALFORMED_XML);
+    return 0;
 }
 
 /* The first element that asks for a feature of AWS or MinIO that we lack. Its document is not malformed. */
@@ -143,29 +52,25 @@ static const char *unsupported_in(const struct xml_node *node)
 int xml_parse(struct arena *arena, struct slice document, const char *root, struct xml_node **ret_root,
               struct error *err)
 {
-    struct reader r = { .arena = arena, .text = { .limit = XML_TEXT_MAX } };
+    struct arena     scratch;
+    struct element  *parsed;
+    struct xml_node *top = NULL;
 
     if (document.size == 0 || document.size > XML_BYTES_MAX)
         return s3_fail(err, S3_MALFORMED_XML);
-    r.expat = XML_ParserCreate("UTF-8");
-    if (!r.expat)
-        return -ENOMEM;
-    XML_SetUserData(r.expat, &r);
-    XML_SetElementHandler(r.expat, on_start, on_end);
-    XML_SetCharacterDataHandler(r.expat, on_text);
-    XML_SetStartDoctypeDeclHandler(r.expat, on_doctype);
-    if (XML_Parse(r.expat, (const char *)document.data, (int)document.size, 1) != XML_STATUS_OK && r.rc == 0)
-        r.rc = XML_GetErrorCode(r.expat) == XML_ERROR_NO_MEMORY ? -ENOMEM : S3_MALFORMED_XML;
-    XML_ParserFree(r.expat);
-    text_done(&r.text);
-    if (r.rc == 0 && root && !xml_is(r.root, root))
-        r.rc = S3_MALFORMED_XML;
-    if (r.rc)
-        return r.rc > 0 ? s3_fail(err, r.rc) : r.rc;
-    const char *unsupported = unsupported_in(r.root);
+    arena_init(&scratch, XML_ARENA_BYTES);
+    int rc = element_parse_verbatim(&scratch, document, XML_NODES_MAX, &parsed);
+    if (rc == 0)
+        rc = copy_elements(arena, parsed, 1, &top);
+    arena_done(&scratch);
+    if (rc == -ENOMEM)
+        return rc;
+    if (rc || (root && !xml_is(top, root)))
+        return s3_fail(err, S3_MALFORMED_XML);
+    const char *unsupported = unsupported_in(top);
     if (unsupported)
         return error_set(err, S3_NOT_IMPLEMENTED, "The element %s is not implemented.", unsupported);
-    *ret_root = r.root;
+    *ret_root = top;
     return 0;
 }
 

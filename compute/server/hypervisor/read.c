@@ -1,91 +1,58 @@
 /* compute/server/hypervisor/read.c - the devices of a running guest, from libvirt's XML. */
 #include "compute/server/hypervisor/private.h"
 
-#include <expat.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum part { OTHER, DISK, NIC };
-
-struct reader {
-    struct guest_view *view;
-    enum part          part;
-    uint32_t           depth, part_depth, controller;
-};
-
-static const char *attribute(const XML_Char **attributes, const char *name)
-{
-    for (; attributes[0]; attributes += 2)
-        if (strcmp(attributes[0], name) == 0)
-            return attributes[1];
-    return "";
-}
+#include "base/element.h"
 
 #define KEEP(field, text) snprintf((field), sizeof(field), "%s", (text))
 
-static void on_start(void *ctx, const XML_Char *name, const XML_Char **a)
+/* Only a device's own children count: a backing file has a target, too. */
+static const char *child_attribute(const struct element *device, const char *child, const char *name)
 {
-    struct reader     *r = ctx;
-    struct guest_view *v = r->view;
-
-    r->depth++;
-    if (r->part == OTHER) {
-        r->part = strcmp(name, "disk") == 0 && v->disk_count < GUEST_DISKS_MAX ? DISK : strcmp(name, "interface") == 0 && v->nic_count < GUEST_NICS_MAX ? NIC : OTHER;
-        r->part_depth = r->depth;
-        if (!v->scsi && strcmp(name, "controller") == 0 && strcmp(attribute(a, "type"), "scsi") == 0) {
-            v->scsi = true;
-            KEEP(v->scsi_model, attribute(a, "model"));
-        }
-        v->io_thread |= strcmp(name, "iothreads") == 0;
-        if (strcmp(name, "controller") == 0) {
-            r->controller = (uint32_t)strtoul(attribute(a, "index"), NULL, 10);
-            v->pcie |= strcmp(attribute(a, "model"), "pcie-root") == 0;
-        }
-        if (strcmp(name, "alias") == 0 && strcmp(attribute(a, "name"), GUEST_DISK_BRIDGE) == 0)
-            v->disk_bus = r->controller;
-    } else if (r->depth != r->part_depth + 1) {
-        return;   /* A backing file has a target, too. */
-    } else if (strcmp(name, "alias") == 0) {
-        if (r->part == DISK)
-            KEEP(v->disk[v->disk_count].alias, attribute(a, "name"));
-        else
-            KEEP(v->nic[v->nic_count].alias, attribute(a, "name"));
-    } else if (strcmp(name, "target") == 0) {
-        if (r->part == DISK)
-            KEEP(v->disk[v->disk_count].device, attribute(a, "dev"));
-        else
-            KEEP(v->nic[v->nic_count].tap, attribute(a, "dev"));
-    } else if (strcmp(name, "mac") == 0 && r->part == NIC) {
-        KEEP(v->nic[v->nic_count].mac, attribute(a, "address"));
-    }
+    return element_attribute(element_child(device, child), name);
 }
 
-static void on_end(void *ctx, const XML_Char *name)
+static void read_controller(const struct element *e, struct guest_view *v)
 {
-    struct reader *r = ctx;
-
-    (void)name;
-    if (r->part != OTHER && r->depth == r->part_depth) {
-        r->view->disk_count += r->part == DISK;
-        r->view->nic_count += r->part == NIC;
-        r->part = OTHER;
+    if (!v->scsi && element_has(e, "type", "scsi")) {
+        v->scsi = true;
+        KEEP(v->scsi_model, element_attribute(e, "model"));
     }
-    r->depth--;
+    v->pcie |= element_has(e, "model", "pcie-root");
+    if (strcmp(child_attribute(e, "alias", "name"), GUEST_DISK_BRIDGE) == 0)
+        v->disk_bus = (uint32_t)strtoul(element_attribute(e, "index"), NULL, 10);
+}
+
+static void read_device(const struct element *e, struct guest_view *v)
+{
+    if (strcmp(e->name, "controller") == 0) {
+        read_controller(e, v);
+    } else if (strcmp(e->name, "disk") == 0 && v->disk_count < GUEST_DISKS_MAX) {
+        KEEP(v->disk[v->disk_count].alias, child_attribute(e, "alias", "name"));
+        KEEP(v->disk[v->disk_count].device, child_attribute(e, "target", "dev"));
+        v->disk_count++;
+    } else if (strcmp(e->name, "interface") == 0 && v->nic_count < GUEST_NICS_MAX) {
+        KEEP(v->nic[v->nic_count].alias, child_attribute(e, "alias", "name"));
+        KEEP(v->nic[v->nic_count].tap, child_attribute(e, "target", "dev"));
+        KEEP(v->nic[v->nic_count].mac, child_attribute(e, "mac", "address"));
+        v->nic_count++;
+    }
 }
 
 int guest_read(struct slice xml, struct guest_view *ret, struct error *err)
 {
-    struct reader r = { .view = ret };
-    XML_Parser    parser = XML_ParserCreate("UTF-8");
+    struct element *root = NULL;
+    struct arena    arena;
 
-    *ret = (struct guest_view) { 0 };
-    if (!parser)
-        return -ENOMEM;
-    XML_SetUserData(parser, &r);
-    XML_SetElementHandler(parser, on_start, on_end);
-    enum XML_Status status = XML_Parse(parser, (const char *)xml.data, (int)xml.size, 1);
-    XML_ParserFree(parser);
-    return status == XML_STATUS_OK ? 0 : error_set(err, -E_SYNTAX, "libvirt's description of the server cannot be read");
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    int rc = element_parse(&arena, xml, &root, NULL);
+    *ret = (struct guest_view) { .io_thread = element_child(root, "iothreads") != NULL };
+    for (const struct element *e = element_child(element_child(root, "devices"), NULL); e; e = e->next)
+        read_device(e, ret);
+    arena_done(&arena);
+    return rc ? error_set(err, rc, "libvirt's description of the server cannot be read") : 0;
 }
 
 int guest_look(struct virt_domain *domain, struct guest_view *ret, struct error *err)

@@ -1,6 +1,7 @@
 /* tests/proxy/aws/xml_test.c - XML in and out, and its limits. */
 #include "proxy/aws/xml.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "tests/lib/test.h"
@@ -72,6 +73,23 @@ static void parse__keeps_the_type_of_a_grantee(void **state)
 
     (void)state;
     assert_slice(root->type, "Group");
+}
+
+static void parse__reads_utf8_whatever_is_declared_and_cuts_no_text(void **state)
+{
+    const char *latin = "<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?>";
+    char        text[6000];
+
+    (void)state;
+    snprintf(text, sizeof text, "%s<a>\xc3\xa4</a>", latin);
+    assert_slice(parsed(text)->text, "\xc3\xa4");
+    snprintf(text, sizeof text, "%s<a>\xe4</a>", latin);
+    assert_int_equal(refusal(slice_str(text), NULL), S3_MALFORMED_XML);
+    snprintf(text, sizeof text, "<a>%5000s</a>", "");
+    assert_int_equal(parsed(text)->text.size, 5000);
+    assert_int_equal(parsed("<a>x<b/>y</a>")->text.size, 0);
+    snprintf(text, sizeof text, "<a%0128d/>", 0);
+    assert_int_equal(refusal(slice_str(text), NULL), S3_MALFORMED_XML);
 }
 
 static void parse__refuses_what_is_not_well_formed(void **state)
@@ -277,6 +295,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(parse__gives_a_tree_by_names),
         T(parse__keeps_the_type_of_a_grantee),
+        T(parse__reads_utf8_whatever_is_declared_and_cuts_no_text),
         T(parse__refuses_what_is_not_well_formed),
         T(parse__refuses_document_types_and_entities),
         T(parse__depth_has_a_limit),
