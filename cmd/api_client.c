@@ -1,18 +1,25 @@
 /* See api_client.h. */
 #include "cmd/api_client.h"
 
-#include <curl/curl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/env_kernel.h"
+#include "base/http/exchange.h"
+#include "base/http/http.h"
 #include "base/json.h"
 #include "base/text.h"
 
-enum { ANSWER_MAX = 16 * 1024 * 1024, URL_MAX = 32768, TOKEN_MAX = 8192, TIMEOUT_S = 60, STALL_S = 900 };
+enum {
+    ANSWER_MAX = 16 * 1024 * 1024,
+    PIECE_BYTES = 1024 * 1024,
+    TOKEN_MAX = 8192,
+    TIMEOUT_S = 60,
+    STALL_S = 900
+};
 
 struct api_client {
-    CURL *curl;
     struct text root;
     char token_header[TOKEN_MAX]; /* "": not logged in. */
 };
@@ -25,108 +32,117 @@ static const char *variable(const char *name)
     return value && value[0] ? value : NULL;
 }
 
-static size_t collect(char *data, size_t size, size_t count, void *ctx)
-{
-    struct text *body = ctx;
-
-    text_add(body, slice_of(data, size * count));
-    return body->failed ? 0 : size * count;
-}
-
-struct download {
-    CURL *curl;
-    int fd;
-    struct text *fault; /* Gets the body of any status but 200. */
+/* One request and its answer. */
+struct transfer {
+    struct api_client *client;
+    const char *body;                /* JSON, or NULL. */
+    const struct api_upload *upload; /* Or NULL. */
+    int fd;                          /* Gets the body of an answer with status 200; -1: 'answer' does. */
+    struct http_exchange exchange;
+    char *piece; /* Of the upload. */
+    uint64_t uploaded;
+    struct text answer;
+    int rc;
+    struct error why;
 };
 
-static size_t save_piece(char *data, size_t size, size_t count, void *ctx)
+static int lend_body(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err)
 {
-    const struct download *d = ctx;
-    size_t done = 0;
-    long status = 0;
+    struct transfer *t = ctx;
 
-    curl_easy_getinfo(d->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status != 200)
-        return collect(data, size, count, d->fault);
-    for (ssize_t written;
-         done < size * count && (written = write(d->fd, data + done, size * count - done)) > 0;)
-        done += (size_t)written;
-    return done;
+    if (!t->upload) {
+        *ret_bytes = slice_from(slice_str(t->body), offset);
+        return 0;
+    }
+    if (offset != t->uploaded)
+        return error_set(err, -EIO, "%s: the upload cannot be repeated", t->exchange.origin);
+    size_t size = t->upload->read(t->upload->ctx, t->piece, PIECE_BYTES);
+    if (size == SIZE_MAX)
+        return error_set(err, -EIO, "the upload was aborted");
+    t->uploaded += size;
+    *ret_bytes = slice_of(t->piece, size);
+    return 0;
 }
 
-static size_t send_piece(char *out, size_t size, size_t count, void *ctx)
+static int keep_answer(void *ctx, struct slice bytes, struct error *err)
 {
-    const struct api_upload *upload = ctx;
-    size_t given = upload->read(upload->ctx, out, size * count);
+    struct transfer *t = ctx;
 
-    return given == SIZE_MAX ? CURL_READFUNC_ABORT : given;
+    if (t->fd < 0 || t->exchange.status != 200) {
+        text_add(&t->answer, bytes);
+        return t->answer.failed ? error_set(err, -E_LIMIT, "the answer is too long") : 0;
+    }
+    while (bytes.size) {
+        ssize_t written = write(t->fd, bytes.data, bytes.size);
+
+        if (written <= 0)
+            return error_set(err, -EIO, "cannot write the download: %s", strerror(errno));
+        bytes = slice_from(bytes, (size_t)written);
+    }
+    return 0;
 }
 
-/* NULL: it failed. An answer without a body is JSON's null, and so is one that went to 'fd'. 'fd' may be -1. */
-static json_t *request_into(struct api_client *c, const char *method, const char *url, const char *body,
-                            const struct api_upload *upload, int fd, struct error *err)
+WAITS static void run_transfer(struct env *env, void *arg)
 {
-    struct text text = {.limit = ANSWER_MAX};
-    struct download download = {c->curl, fd, &text};
-    struct curl_slist *headers =
-        curl_slist_append(NULL, upload ? upload->type_header : "Content-Type: application/json");
-    long status = 0;
+    struct transfer *t = arg;
+    struct http_exchange *x = &t->exchange;
+    char *token_header = t->client->token_header;
+    const char *headers[] = {t->upload ? t->upload->type_header : "Content-Type: application/json",
+                             t->upload ? "Accept: application/json"
+                                       : "Accept: */*", /* Glance's errors are HTML otherwise. */
+                             token_header};
+    const struct http_session_options options = {.ca_file = variable("OS_CACERT"), .of_command = true};
+    struct http_session *session = http_session_new(env, &options);
 
-    if (headers && upload) /* Glance's errors are HTML otherwise. */
-        curl_slist_append(headers, "Accept: application/json");
-    if (headers && c->token_header[0])
-        curl_slist_append(headers, c->token_header);
-    curl_easy_reset(c->curl);
-    curl_easy_setopt(c->curl, CURLOPT_URL, url);
-    curl_easy_setopt(c->curl, CURLOPT_CUSTOMREQUEST, method);
-    curl_easy_setopt(c->curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c->curl, CURLOPT_TIMEOUT, (long)TIMEOUT_S);
-    curl_easy_setopt(c->curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, collect);
-    curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &text);
-    if (fd >= 0 || upload) {
-        curl_easy_setopt(c->curl, CURLOPT_TIMEOUT, 0L);
-        curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_LIMIT, 1L);
-        curl_easy_setopt(c->curl, CURLOPT_LOW_SPEED_TIME, (long)STALL_S);
-    }
-    if (upload) {
-        curl_easy_setopt(c->curl, CURLOPT_UPLOAD, 1L);
-        curl_easy_setopt(c->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)upload->size);
-        curl_easy_setopt(c->curl, CURLOPT_READFUNCTION, send_piece);
-        curl_easy_setopt(c->curl, CURLOPT_READDATA, upload);
-    }
-    if (fd >= 0) {
-        curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, save_piece);
-        curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, &download);
-    }
-    if (variable("OS_CACERT"))
-        curl_easy_setopt(c->curl, CURLOPT_CAINFO, variable("OS_CACERT"));
-    if (body)
-        curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, body);
-    CURLcode code = curl_easy_perform(c->curl);
-    curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-    json_t *answer = text.size ? json_loadb(text.data, text.size, 0, NULL) : json_null();
-    curl_slist_free_all(headers);
-    text_done(&text);
-    if (code == CURLE_OK && status / 100 == 2 && answer)
-        return answer;
+    x->headers = headers;
+    x->header_count = token_header[0] ? 3 : 2;
+    x->deadline = t->fd >= 0 || t->upload ? INT64_MAX : env_now(env) + TIMEOUT_S * NS_PER_S;
+    t->rc = session ? http_exchange(session, x, &t->why) : error_set(&t->why, -ENOMEM, "no memory");
+    struct slice token = http_exchange_header(x, "X-Subject-Token");
+    if (token.size && !token_header[0])
+        snprintf(token_header, TOKEN_MAX, "X-Auth-Token: %.*s", SLICE_ARG(token));
+    x->headers = NULL;
+    http_session_free(session);
+}
 
-    const json_t *fault =
-        json_object_iter_value(json_object_iter(answer)); /* Each service has its name for it. */
+static void explain_refusal(const json_t *answer, int status, struct error *err)
+{
+    /* Each service has its own name for the object that holds the message. */
+    const json_t *fault = json_object_iter_value(json_object_iter((json_t *)answer));
     const char *message =
         json_string_value(json_object_get(json_is_object(fault) ? fault : answer, "message"));
-    if (code != CURLE_OK)
-        error_set(err, -EIO, "%.*s: %s", (int)strcspn(url, "?"), url, curl_easy_strerror(code));
-    else
-        error_set(err, -EIO, "%s (HTTP %ld)", message ? message : "unexpected answer", status);
-    json_decref(answer);
-    return NULL;
+
+    error_set(err, -EIO, "%s (HTTP %d)", message ? message : "unexpected answer", status);
 }
 
-static json_t *request(struct api_client *c, const char *method, const char *url, const char *body,
-                       struct error *err)
+/* NULL: it failed. An answer without a body is JSON's null, and so is one that went to 't->fd'. */
+static json_t *request(struct transfer *t, const char *method, const char *url, struct error *err)
 {
-    return request_into(c, method, url, body, NULL, -1, err);
+    const struct kernel_options small_loop = {.cpu_threads = 1, .io_threads = 1, .no_uring = true};
+
+    t->answer.limit = ANSWER_MAX;
+    t->exchange = (struct http_exchange){.method = method,
+                                         .url = url,
+                                         .size = t->body ? strlen(t->body) : 0,
+                                         .source = lend_body,
+                                         .sink = keep_answer,
+                                         .ctx = t,
+                                         .stall = STALL_S * NS_PER_S};
+    if (t->upload)
+        t->exchange.size = t->upload->size < 0 ? HTTP_SIZE_UNKNOWN : (uint64_t)t->upload->size;
+    t->piece = malloc(PIECE_BYTES);
+    int rc = t->piece ? kernel_main(&small_loop, run_transfer, t) : -ENOMEM;
+    json_t *answer = t->answer.size ? json_loadb(t->answer.data, t->answer.size, 0, NULL) : json_null();
+    free(t->piece);
+    text_done(&t->answer);
+    if (rc || t->rc)
+        error_set(err, -EIO, "%s", rc ? error_text(rc) : t->why.text);
+    else if (t->exchange.status / 100 != 2 || !answer)
+        explain_refusal(answer, t->exchange.status, err);
+    else
+        return answer;
+    json_decref(answer);
+    return NULL;
 }
 
 static json_t *domain(const char *id, const char *name)
@@ -200,8 +216,7 @@ static int log_in(struct api_client *c, const char *type, const char *version, s
     const char *keystone = variable("OS_AUTH_URL");
     json_t *auth = keystone ? credentials() : NULL;
     char *body = auth ? json_dumps(auth, JSON_COMPACT) : NULL;
-    struct text tokens = {.limit = URL_MAX};
-    struct curl_header *token;
+    struct text tokens = {.limit = HTTP_EXCHANGE_URL_MAX};
 
     json_decref(auth);
     if (!body)
@@ -209,18 +224,15 @@ static int log_in(struct api_client *c, const char *type, const char *version, s
                          "no credentials in the OS_* variables; load them first, as in `. data/openrc`");
     add_root(&tokens, keystone, "/v3");
     text_lit(&tokens, "/auth/tokens");
-    json_t *answer = request(c, "POST", finish_url(&tokens), body, err);
+    json_t *answer = request(&(struct transfer){c, body, .fd = -1}, "POST", finish_url(&tokens), err);
     free(body);
     text_done(&tokens);
     if (!answer)
         return -EIO;
     const char *endpoint = endpoint_of(json_object_get(json_object_get(answer, "token"), "catalog"), type);
-    bool usable =
-        endpoint && curl_easy_header(c->curl, "X-Subject-Token", 0, CURLH_HEADER, -1, &token) == CURLHE_OK;
-    if (usable) {
-        snprintf(c->token_header, sizeof c->token_header, "X-Auth-Token: %s", token->value);
+    bool usable = endpoint && c->token_header[0];
+    if (usable)
         add_root(&c->root, endpoint, version);
-    }
     json_decref(answer);
     return usable ? 0
                   : error_set(err, -ENOENT, "the catalog has no %s endpoint for this region and interface",
@@ -231,11 +243,11 @@ struct api_client *api_client_open(const char *type, const char *version, struct
 {
     struct api_client *c = calloc(1, sizeof *c);
 
-    if (c == NULL || (c->curl = curl_easy_init()) == NULL) {
+    if (c == NULL) {
         error_set(err, -ENOMEM, "no memory");
-        return api_client_free(c);
+        return NULL;
     }
-    c->root.limit = URL_MAX;
+    c->root.limit = HTTP_EXCHANGE_URL_MAX;
     return log_in(c, type, version, err) ? api_client_free(c) : c;
 }
 
@@ -243,42 +255,44 @@ struct api_client *api_client_free(struct api_client *c)
 {
     if (c == NULL)
         return NULL;
-    curl_easy_cleanup(c->curl);
     text_done(&c->root);
     free(c);
     return NULL;
 }
 
-static void add_escaped(struct api_client *c, struct text *url, const char *before, const char *value)
+static void add_escaped(struct text *url, const char *before, const char *value)
 {
-    char *escaped = curl_easy_escape(c->curl, value, 0);
+    struct arena arena;
 
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    struct slice escaped = http_quote(&arena, slice_str(value), "");
     text_add(url, slice_str(before));
-    text_add(url, slice_str(escaped ? escaped : ""));
-    url->failed |= escaped == NULL;
-    curl_free(escaped);
+    text_add(url, escaped);
+    url->failed |= value[0] && !escaped.data;
+    arena_done(&arena);
 }
 
 static json_t *call_into(struct api_client *c, const struct api_request *call, int fd, struct error *err)
 {
-    struct text url = {.limit = URL_MAX};
+    struct text url = {.limit = HTTP_EXCHANGE_URL_MAX};
     char *body = call->body ? json_dumps(call->body, JSON_COMPACT) : NULL;
     const char *separator = "?";
 
     text_add(&url, text_slice(&c->root));
     text_add(&url, slice_str(call->path));
     if (call->id)
-        add_escaped(c, &url, "/", call->id);
+        add_escaped(&url, "/", call->id);
     if (call->suffix)
         text_add(&url, slice_str(call->suffix));
     for (size_t i = 0; call->query && call->query[i]; i += 2) {
         if (call->query[i + 1] == NULL)
             continue;
-        add_escaped(c, &url, separator, call->query[i]);
-        add_escaped(c, &url, "=", call->query[i + 1]);
+        add_escaped(&url, separator, call->query[i]);
+        add_escaped(&url, "=", call->query[i + 1]);
         separator = "&";
     }
-    json_t *answer = request_into(c, call->method, finish_url(&url), body, call->upload, fd, err);
+    json_t *answer =
+        request(&(struct transfer){c, body, call->upload, .fd = fd}, call->method, finish_url(&url), err);
     free(body);
     text_done(&url);
     return answer;

@@ -55,7 +55,7 @@ static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_so
     if (purpose != CURLSOCKTYPE_IPCXN || to->addrlen > sizeof address)
         return CURL_SOCKET_BAD;
     memcpy(&address, &to->addr, to->addrlen);
-    if (!s->options.allowed(s->options.ctx, s->origin, &address)) {
+    if (!s->options.of_command && !s->options.allowed(s->options.ctx, s->origin, &address)) {
         s->refused = true;
         return CURL_SOCKET_BAD;
     }
@@ -213,6 +213,8 @@ static bool set_trust(struct http_session *s)
         struct curl_blob blob = {(char *)ca, strlen(ca), CURL_BLOB_NOCOPY};
         return SET(CAINFO, NULL) && (s->options.system_too || SET(CAPATH, NULL)) && SET(CAINFO_BLOB, &blob);
     }
+    if (s->options.ca_file)
+        return SET(CAINFO, s->options.ca_file);
     return !ca_file || (SET(CAINFO, ca_file) && SET(CAPATH, NULL));
 }
 
@@ -224,7 +226,8 @@ static bool set_method(struct http_session *s, const struct http_exchange *x)
         return false;
     if (x->size == 0 && strcmp(x->method, "PUT") != 0 && strcmp(x->method, "POST") != 0)
         return true;
-    return SET(UPLOAD, 1L) && SET(INFILESIZE_LARGE, (curl_off_t)x->size) &&
+    return SET(UPLOAD, 1L) &&
+           SET(INFILESIZE_LARGE, x->size == HTTP_SIZE_UNKNOWN ? -1 : (curl_off_t)x->size) &&
            SET(UPLOAD_BUFFERSIZE, (long)BUFFER_BYTES) && SET(READFUNCTION, on_send) && SET(READDATA, s) &&
            SET(SEEKFUNCTION, on_rewind) && SET(SEEKDATA, s);
 }
@@ -239,12 +242,12 @@ static bool configure(struct http_session *s, CURLU *url, struct curl_slist *hea
 {
     /* QUICK_EXIT: cleaning up does not wait for a DNS lookup that hangs. */
     return set_trust(s) && set_method(s, s->exchange) && SET(CURLU, url) && SET(PATH_AS_IS, 1L) &&
-           SET(HTTPHEADER, headers) && SET(PROTOCOLS_STR, "http,https") && SET(PROXY, "") &&
-           SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(USERAGENT, "ringstack") && set_once(s) &&
-           SET(BUFFERSIZE, (long)BUFFER_BYTES) && SET(OPENSOCKETFUNCTION, open_socket) &&
-           SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, s) &&
-           SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
+           SET(HTTPHEADER, headers) && SET(PROTOCOLS_STR, "http,https") &&
+           (s->options.of_command || SET(PROXY, "")) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
+           SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
+           SET(USERAGENT, "ringstack") && set_once(s) && SET(BUFFERSIZE, (long)BUFFER_BYTES) &&
+           SET(OPENSOCKETFUNCTION, open_socket) && SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) &&
+           SET(HEADERDATA, s) && SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
            curl_multi_add_handle(s->multi, s->easy) == CURLM_OK;
 }
 
@@ -297,7 +300,9 @@ WAITS static int serve_callbacks(struct http_session *s, struct error *err)
     if (rc || !s->running || s->pending.size || s->sent == x->size)
         return rc;
     rc = x->source(x->ctx, s->sent, &s->pending, err);
-    if (rc == 0 && (s->pending.size == 0 || s->pending.size > x->size - s->sent))
+    if (rc == 0 && s->pending.size == 0 && x->size == HTTP_SIZE_UNKNOWN)
+        x->size = s->sent;
+    else if (rc == 0 && (s->pending.size == 0 || s->pending.size > x->size - s->sent))
         return error_set(err, -EIO, "%s: the body does not have the size that was announced", s->origin);
     return rc;
 }
@@ -398,6 +403,17 @@ int http_exchange(struct http_session *s, struct http_exchange *x, struct error 
     text_done(&s->body);
     s->exchange = NULL;
     return rc;
+}
+
+struct slice http_exchange_header(const struct http_exchange *x, const char *name)
+{
+    for (struct slice head = x->head; head.size;) {
+        struct slice line = slice_cut(&head, '\n');
+
+        if (slice_is_nocase(slice_cut(&line, ':'), name))
+            return slice_trim(line);
+    }
+    return SLICE_NONE;
 }
 
 static bool names_loopback(const char *origin)

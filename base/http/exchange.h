@@ -1,7 +1,8 @@
 /* base/http/exchange.h - requests to servers outside the cluster, with libcurl.
  *
  * The caller's guard sees every address just before a socket is opened to it, so DNS answers do not get around
- * it. For the same reason redirects are not followed, and proxy settings in the environment are ignored. */
+ * it. For the same reason redirects are not followed, and proxy settings in the environment are ignored.
+ * Only a command's session has no guard. */
 #ifndef BASE_HTTP_EXCHANGE_H
 #define BASE_HTTP_EXCHANGE_H
 
@@ -24,7 +25,9 @@ struct http_session_options {
     void *ctx;
     const char
         *ca; /* PEM; borrowed. NULL: the system's certificate authorities, or those in SSL_CERT_FILE. */
-    bool system_too; /* With 'ca': the authorities in the system's directory stay trusted. */
+    bool system_too;     /* With 'ca': the authorities in the system's directory stay trusted. */
+    const char *ca_file; /* Without 'ca': trusted beside the system's directory. May be NULL. */
+    bool of_command;     /* The user names the server, so there is no guard, and proxy settings apply. */
 };
 
 /* The guard for servers that the operator names, which may have private addresses. What only this machine or its
@@ -34,11 +37,14 @@ bool http_operator_guard(void *ctx, const char *origin, const struct sockaddr_st
 struct http_session *http_session_new(struct env *env, const struct http_session_options *options);
 struct http_session *http_session_free(struct http_session *session); /* Accepts NULL. */
 
+#define HTTP_SIZE_UNKNOWN UINT64_MAX
+
 struct http_exchange {
     const char *method, *url;
     const char *const *headers; /* "Name: value", or "Name;" for an empty value. */
     uint32_t header_count;
-    uint64_t size; /* Of the body. */
+    uint64_t
+        size; /* Of the body. HTTP_SIZE_UNKNOWN: it is sent in chunks, until the source lends no bytes. */
     /* Lends the bytes from 'offset' on, at least one, until it is called again. It may be asked from 0 again. */
     WAITS int (*source)(void *ctx, uint64_t offset, struct slice *ret_bytes, struct error *err);
     /* Receives the answer's body in pieces. 'status' and 'head' are set by then. */
@@ -63,5 +69,8 @@ struct http_exchange {
  * -ETIMEDOUT; -E_UNAVAILABLE: any other failure; or a callback's error. Errors name only the origin: a query may
  * hold a signature. */
 WAITS int http_exchange(struct http_session *session, struct http_exchange *exchange, struct error *err);
+
+/* The value of the answer's first header of this name. No data: there is none. */
+struct slice http_exchange_header(const struct http_exchange *exchange, const char *name);
 
 #endif

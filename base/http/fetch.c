@@ -47,25 +47,11 @@ static bool wanted(void *ctx)
     return !fetch->wanted || fetch->wanted(fetch->ctx);
 }
 
-static struct slice find_header(struct slice head, const char *name)
+static struct slice find_validator(const struct http_exchange *x)
 {
-    while (head.size) {
-        struct slice line = slice_cut(&head, '\n');
+    struct slice tag = http_exchange_header(x, "etag");
 
-        if (!slice_is_nocase(slice_cut(&line, ':'), name))
-            continue;
-        while (slice_starts(line, SLICE(" ")))
-            line = slice_from(line, 1);
-        return slice_cut(&line, '\r');
-    }
-    return SLICE_NONE;
-}
-
-static struct slice find_validator(struct slice head)
-{
-    struct slice tag = find_header(head, "etag");
-
-    return slice_starts(tag, SLICE("\"")) ? tag : find_header(head, "last-modified");
+    return slice_starts(tag, SLICE("\"")) ? tag : http_exchange_header(x, "last-modified");
 }
 
 static bool has_body(const struct transfer *t)
@@ -77,17 +63,18 @@ static bool has_body(const struct transfer *t)
 static int accept_head(struct transfer *t, struct error *err)
 {
     struct download *d = t->download;
-    struct slice head = t->exchange.head, validator = find_validator(head);
+    const struct http_exchange *x = &t->exchange;
+    struct slice validator = find_validator(x);
     char range[HEADER_MAX];
 
     t->accepted = true;
     if (d->taken == 0) {
-        if (validator.size < sizeof d->validator && slice_u64(find_header(head, "content-length"), &d->size))
+        if (validator.size < sizeof d->validator && slice_u64(http_exchange_header(x, "content-length"), &d->size))
             snprintf(d->validator, sizeof d->validator, "%.*s", SLICE_ARG(validator));
         return 0;
     }
     snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, d->taken, d->size - 1, d->size);
-    if (t->exchange.status == 206 && slice_is(find_header(head, "content-range"), range) && slice_is(validator, d->validator))
+    if (t->exchange.status == 206 && slice_is(http_exchange_header(x, "content-range"), range) && slice_is(validator, d->validator))
         return 0;
     return error_set(err, -E_UNAVAILABLE, "%s: the download was cut off, and the server does not send the rest of the same file",
                      t->exchange.origin);
