@@ -302,35 +302,23 @@ static int scan_devices(struct importer *c)
     return c->err.code;
 }
 
-static void put_image(struct importer *c, const json_t *what, bool sparse, struct error *err)
+static int upload(struct importer *c, const json_t *what)
 {
+    struct error err = {0};
+
     start_reading(c, json_object_get(what, "ranges"));
     struct api_upload source = {next_bytes, c, c->total, "Content-Type: application/octet-stream"};
-    if (sparse) {
+    if (json_is_true(json_object_get(what, "sparse"))) {
         source = (struct api_upload){next_sparse_bytes, c, -1, "Content-Type: " DECODE_SPARSE_TYPE};
         put_u64be(c->run, (uint64_t)c->total);
         c->unsent = slice_of(c->run, sizeof(uint64_t));
     }
     const struct api_request request = {"PUT", "/images", json_text_of(what, "image_id"), "/encoded/file",
                                         .upload = &source};
-    struct api_client *glance = api_client_open("image", "/v2", err);
+    struct api_client *glance = api_client_open("image", "/v2", &err);
 
-    json_decref(glance ? api_client_call(glance, &request, err) : NULL);
+    json_decref(glance ? api_client_call(glance, &request, &err) : NULL);
     api_client_free(glance);
-}
-
-static int upload(struct importer *c, const json_t *what)
-{
-    bool sparse = json_is_true(json_object_get(what, "sparse"));
-    struct error err = {0};
-
-    put_image(c, what, sparse, &err);
-    /* A proxy of release 0.4 refuses the type. A damaged disk gets 415 too, and is not sent again. */
-    if (sparse && !c->err.code && strstr(err.text, "application/octet-stream") &&
-        strstr(err.text, "(HTTP 415)")) {
-        err = (struct error){0};
-        put_image(c, what, false, &err);
-    }
     if (!c->err.code) /* A file's own error says more than the aborted request's. */
         c->err = err;
     return c->err.code;

@@ -62,15 +62,12 @@ static const char *format_ratio(struct text_table *table, const json_t *value, d
                                  : "-";
 }
 
-/* Nodes before 0.4 report no space. */
 static void print_space(const json_t *space)
 {
     struct text_table table = make_table(6);
     const json_t *policy;
     size_t n;
 
-    if (!space)
-        return;
     text_table_add(&table, "CAPACITY", "FREE", "PROVISIONED", "OVERCOMMIT", "GROWTH/DAY", "FULL IN",
                    "POLICY");
     json_array_foreach(json_object_get(space, "policies"), n, policy)
@@ -134,10 +131,6 @@ static void print_buckets(const json_t *answer)
     struct text_table table = make_table(6);
     size_t n;
 
-    if (!buckets) {
-        printf("This node runs an older release, which does not report buckets.\n");
-        return;
-    }
     text_table_add(&table, "GiB", "QUOTA GiB", "OBJECTS", "QUOTA OBJECTS", "UPLOADS", "OLDEST DAYS",
                    "DOMAIN/PROJECT/BUCKET");
     json_array_foreach(buckets, n, bucket)

@@ -33,7 +33,4 @@ WAITS void glance_handle(void *glance, struct http_request *rq);   /* An http_ha
 /* Its tables, for who lists what services do. */
 extern const struct rest_api glance_api;
 
-/* Any proxy may run an import, and release 0.3 ignores a list of checksums. Call this before the first request. */
-void glance_gate_checksums(struct glance *glance, bool (*all_verify)(void *ctx), void *ctx);
-
 #endif

@@ -52,22 +52,12 @@ static int read_stores(struct rest_call *call, const Rs__GlanceImage *image, Rs_
     return 0;
 }
 
-void glance_gate_checksums(struct glance *glance, bool (*all_verify)(void *ctx), void *ctx)
-{
-    glance->all_verify = all_verify;
-    glance->all_verify_ctx = ctx;
-}
-
 static int judge_checksums(struct rest_call *call, const Rs__GlanceImage *image, const Rs__GlanceImport *import)
 {
-    const struct glance *g = glance_of(call);
-
     if (!rest_pair(image->properties, image->n_properties, CHECKSUMS_PROPERTY))
         return 0;
     if (strcmp(import->method, "web-download") != 0)
         return rest_fail(call, 400, "Only web-download verifies '" CHECKSUMS_PROPERTY "'. Remove the property to use %s.", import->method);
-    if (!g->all_verify(g->all_verify_ctx))
-        return rest_fail(call, 409, "'" CHECKSUMS_PROPERTY "' cannot be verified: a node has not answered yet, or runs release 0.3.");
     return 0;
 }
 

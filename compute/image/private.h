@@ -44,8 +44,6 @@ struct glance {
     struct credit         checks;
     struct upload_slot   *uploads;       /* Those that run or wait. */
     struct waitq          upload_ended;
-    bool                (*all_verify)(void *ctx);   /* glance_gate_checksums() */
-    void                 *all_verify_ctx;
     char                  life[40];      /* "NODE/RANDOM": this process, this time. */
 };
 static inline struct glance *glance_of(const struct rest_call *call) { return call->ctx; }

@@ -185,7 +185,7 @@ test('the wait for a clone outlasts a failed poll, and ends at a refusal or Canc
     await assert.rejects(settled('/p', 'point', 'creating', AbortSignal.abort()), { name: 'AbortError' })
 })
 
-test('the reset of a second factor sends only options that release 0.4 knows', async context => {
+test('the reset of a second factor leaves other options of the user alone', async context => {
     let sent = ''
     context.mock.method(globalThis, 'fetch', async (_: unknown, request: RequestInit) => {
         sent = String(request.body)

@@ -24,9 +24,6 @@ struct compiled {
     TAILQ_HEAD(, entry)   by_use;   /* The oldest first. */
     struct compiled_stats stats;
     struct identity      *identity;
-    bool                (*upgraded)(void *ctx);
-    bool                (*know_claims)(void *ctx);
-    void                 *upgraded_ctx;
 };
 
 struct compiled *compiled_new(void)
@@ -41,25 +38,6 @@ struct compiled *compiled_new(void)
 void compiled_set_identity(struct compiled *c, struct identity *identity)
 {
     c->identity = identity;
-}
-
-void compiled_set_upgraded(struct compiled *c, bool (*upgraded)(void *ctx), bool (*know_claims)(void *ctx), void *ctx)
-{
-    c->upgraded = upgraded;
-    c->know_claims = know_claims;
-    c->upgraded_ctx = ctx;
-}
-
-bool compiled_all_know_claims(const struct compiled *c)
-{
-    return !c->know_claims || c->know_claims(c->upgraded_ctx);
-}
-
-struct slice compiled_policy_to_store(const struct compiled *c, struct arena *arena, struct slice document)
-{
-    if (!c->upgraded || c->upgraded(c->upgraded_ctx))
-        return document;
-    return account_in_policy(&(struct accounts) { .identity = c->identity }, arena, document);
 }
 
 static bool compiles_policy(compile_fn compile);

@@ -23,12 +23,6 @@ struct compiled *compiled_free(struct compiled *compiled);       /* Accepts NULL
 /* Whose projects the account numbers in policies stand for (account.h). */
 struct identity;
 void compiled_set_identity(struct compiled *compiled, struct identity *identity);
-/* Do all nodes know account numbers, and every claim of a token? Until this is set, they do. */
-void compiled_set_upgraded(struct compiled *compiled, bool (*upgraded)(void *ctx), bool (*know_claims)(void *ctx), void *ctx);
-bool compiled_all_know_claims(const struct compiled *compiled);
-/* A new policy as it is to be stored: as given, or with IDs for its account numbers while a node of release 0.2 may judge by it,
- * to which a number names nobody, even in a Deny. data NULL: no memory. */
-struct slice compiled_policy_to_store(const struct compiled *compiled, struct arena *arena, struct slice document);
 
 /* What 'compile' makes of the document, or its error. The function and the bucket are part of the key. */
 typedef int (*compile_fn)(struct arena *arena, struct slice document, struct slice bucket, void **ret, struct error *err);

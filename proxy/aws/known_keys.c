@@ -321,36 +321,3 @@ int policy_check_holder(const struct s3_policy *policy, struct identity *identit
             rc = check_statement(policy, &policy->statements[i], scope, err);
     return rc;
 }
-
-/* Release 0.3 gives a trust policy five claims, and a session only its subject. */
-static int check_old_key(const struct policy_statement *s, struct slice key, struct scope scope,
-                         struct error *err)
-{
-    static const char *const of_trust[] = {"amr", "app_id", "aud", "azp", "sub", NULL};
-    const uint8_t *colon = key.size ? memrchr(key.data, ':', key.size) : NULL;
-    struct slice claim = colon ? slice_from(key, (size_t)(colon - key.data) + 1) : key;
-    bool is_old = scope.where & WEB ? slice_is_one_of(claim, of_trust) : slice_is(claim, "sub");
-
-    (void)s;
-    if (policy_key_is_reserved(key) ? !slice_starts(key, SLICE("jwt:")) && !slice_starts(key, SLICE("ldap:"))
-                                    : is_old)
-        return 0;
-    return error_set(err, S3_MALFORMED_POLICY,
-                     "A node runs release 0.3, which ignores the key %.*s, or has not answered yet. Upgrade "
-                     "or start it first.",
-                     SLICE_ARG(shown_key(key)));
-}
-
-int policy_check_old_claims(const struct s3_policy *policy, enum policy_use use, struct error *err)
-{
-    int rc = 0;
-
-    for (uint32_t i = 0; rc == 0 && i < policy->statement_count; i++) {
-        unsigned where = place_of(&policy->statements[i], use);
-
-        if (where)
-            rc = check_statement(policy, &policy->statements[i],
-                                 (struct scope){check_old_key, .where = where}, err);
-    }
-    return rc;
-}

@@ -16,8 +16,6 @@ int policy_check_keys(const struct s3_policy *policy, enum policy_use use, const
  * Allows may be meant for others who have it. */
 int policy_check_holder(const struct s3_policy *policy, struct identity *identity,
                         const Rs__IamEntity *holder, bool only_denys, struct error *err);
-/* The same for the claims that a proxy of release 0.3 does not know. */
-int policy_check_old_claims(const struct s3_policy *policy, enum policy_use use, struct error *err);
 
 /* Are the key's values DNs? */
 bool policy_key_is_dn(struct slice key);

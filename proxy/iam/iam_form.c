@@ -83,8 +83,7 @@ static int policy_text(struct aws_call *c, const char *field, enum policy_use us
 
     if (!value.size)
         return aws_error(c, 400, "ValidationError", "1 validation error detected: %s is missing.", field);
-    value = compiled_policy_to_store(c->aws->compiled, c->arena, value);
-    char *text = value.data ? arena_str(c->arena, value) : NULL;
+    char *text = arena_str(c->arena, value);
     if (!text)
         return -ENOMEM;
     arena_init(&arena, S3_POLICY_ARENA_BYTES);
@@ -94,8 +93,6 @@ static int policy_text(struct aws_call *c, const char *field, enum policy_use us
         rc = policy_check_pasted(value, &err);
     if (rc == 0 && check_keys)
         rc = policy_check_keys(policy, use, NULL, &err);
-    if (rc == 0 && check_keys && !compiled_all_know_claims(c->aws->compiled))
-        rc = policy_check_old_claims(policy, use, &err);
     arena_done(&arena);
     if (rc > 0)
         return aws_error(c, 400, "MalformedPolicyDocument", "%s", err.text);

@@ -74,7 +74,6 @@ struct object_service_options {
     uint64_t           part_size_min;        /* 0: PART_SIZE_MIN. The simulator's are small. */
     struct event_queues *events;         /* event.h; borrowed. NULL: changes raise no events. */
     uint64_t           share_size_min;       /* 0: SHARE_SIZE_MIN. */
-    bool             (*copies_may_share)(void *index_ring_ctx);   /* Does every node know shared blobs? NULL: no. */
 };
 /* -EINVAL: no policies. -ENOMEM. */
 int object_service_new(const struct object_service_options *options, struct object_service **ret_service,

@@ -81,8 +81,7 @@ static bool may_share(const struct object_put *put, const struct container *from
         return false;
     if (checksum && checksum != source->meta->checksum_kind)
         return false;
-    return slice_equal(from->account, put->container->account) && options->copies_may_share &&
-           options->copies_may_share(options->index_ring_ctx);
+    return slice_equal(from->account, put->container->account);
 }
 
 /* The extents of all parts, each with the end of its part row's name. Takes them out of the table. */

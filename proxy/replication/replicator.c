@@ -777,11 +777,6 @@ struct replicator *replicator_free(struct replicator *replicator)
     return NULL;
 }
 
-bool replicator_supported(const struct replicator *replicator)
-{
-    return replicator && replicator->options.supported(replicator->options.ctx);
-}
-
 const struct replicator_options *replicator_options(const struct replicator *replicator)
 {
     return &replicator->options;

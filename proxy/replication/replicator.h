@@ -24,9 +24,6 @@ struct replicator_options {
     struct targets *targets;
     struct identity *identity;
     struct kms *kms;
-    /* Whether all nodes queue their writes. Until then a rule would be silently ignored by some. */
-    bool (*supported)(void *ctx);
-    void *ctx;
 };
 /* Spawns its tasks into the env's group. '*ret_replicator' is set even if that fails. */
 int replicator_start(const struct replicator_options *options, struct replicator **ret_replicator,
@@ -36,7 +33,6 @@ WAITS void replicator_stop(struct replicator *replicator, int64_t deadline);
 struct replicator *replicator_free(struct replicator *replicator); /* After its tasks ended; accepts NULL. */
 
 /* Any loop. */
-bool replicator_supported(const struct replicator *replicator);
 struct targets *replicator_targets(const struct replicator *replicator);
 /* The project ID in an account's name, in the arena. NULL: no memory. */
 const char *replication_project(struct slice account, struct arena *arena);

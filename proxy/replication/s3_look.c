@@ -153,7 +153,7 @@ static uint32_t edits_of(const struct look *look, const Rs__ObjectMeta *meta)
     return look->container->config->lock ? EDITS : REPLICA_TAGS;
 }
 
-/* Release 0.4 reads the ID as a C string, and so ignores the stamp behind its NUL. */
+/* The stored form of an upload: its ID, a NUL, and its stamp. Release 0.4 stored the ID alone. */
 static struct slice pack_upload(const struct s3_copy *copy, struct arena *arena)
 {
     size_t size = strlen(copy->upload) + 1;

@@ -174,17 +174,14 @@ WAITS static int check_policy(struct s3_call *c, const struct container *contain
     struct arena      arena;
     int               rc;
 
-    body = compiled_policy_to_store(c->s3->compiled, c->arena, body.size ? body : SLICE(""));
-    if (!body.data)
-        return -ENOMEM;
+    if (!body.size)
+        body = SLICE("");
     arena_init(&arena, S3_POLICY_ARENA_BYTES);
     rc = s3_policy_parse(&arena, body, container->name, &policy, &c->err);
     if (rc == 0)
         rc = policy_check_pasted(body, &c->err);
     if (rc == 0)
         rc = policy_check_keys(policy, POLICY_OF_BUCKET, NULL, &c->err);
-    if (rc == 0 && !compiled_all_know_claims(c->s3->compiled))
-        rc = policy_check_old_claims(policy, POLICY_OF_BUCKET, &c->err);
     if (rc == 0 && guard_public_block(container->config).block_policy && s3_policy_is_public(policy))
         rc = s3_errorf(c, S3_ACCESS_DENIED, "Public policies are blocked by the public access block of this bucket.");
     arena_done(&arena);

@@ -29,9 +29,6 @@ static int check_targets(struct s3_call *c, const struct container *container, c
                              "named '%s' for this project.",
                              target);
     }
-    if (rules->n_rules && !notifier_supported(c->s3->notifier))
-        return s3_errorf(c, S3_OPERATION_ABORTED,
-                         "Notifications need every node of the cluster to be upgraded and to have answered.");
     return 0;
 }
 

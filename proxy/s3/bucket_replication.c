@@ -186,9 +186,6 @@ WAITS static int check_rules(struct s3_call *c, const struct container *containe
         if (rc == 0)
             rc = check_target(c, project, rules->rules[i]->target);
     }
-    if (rc == 0 && !replicator_supported(c->s3->replicator))
-        return s3_errorf(c, S3_OPERATION_ABORTED,
-                         "Replication needs every node of the cluster to be upgraded and to have answered.");
     /* Rules can be changed while a destination that they have already is down. */
     for (uint32_t i = replication_destinations(rules, NULL, destinations); rc == 0 && i--;)
         if (!is_in_use(old, destinations[i]))

@@ -454,11 +454,6 @@ struct notifier *notifier_free(struct notifier *notifier)
     return NULL;
 }
 
-bool notifier_supported(const struct notifier *notifier)
-{
-    return notifier->options.supported(notifier->options.ctx);
-}
-
 bool notifier_offers(const struct notifier *notifier, const char *target, struct slice project)
 {
     int index = target_index(notifier, target);

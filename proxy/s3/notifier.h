@@ -18,9 +18,6 @@ struct notifier_options {
     uint32_t webhook_count; /* At most EVENT_TARGETS_MAX. */
     const char *region;
     bool discards; /* Events leave their queues unsent, so that no backlog stops writes. */
-    /* Whether all nodes raise events. Until then a rule would be silently ignored by some. */
-    bool (*supported)(void *ctx);
-    void *ctx;
 };
 /* Spawns its tasks into the env's group. '*ret_notifier' is set even if that fails. */
 int notifier_start(const struct notifier_options *options, struct notifier **ret_notifier, struct error *err);
@@ -28,7 +25,6 @@ int notifier_start(const struct notifier_options *options, struct notifier **ret
 WAITS void notifier_stop(struct notifier *notifier, int64_t deadline);
 struct notifier *notifier_free(struct notifier *notifier); /* After its tasks ended; accepts NULL. */
 
-bool notifier_supported(const struct notifier *notifier);
 /* Is there a target of that name that this project may use? */
 bool notifier_offers(const struct notifier *notifier, const char *target, struct slice project);
 

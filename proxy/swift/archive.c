@@ -49,9 +49,6 @@ int archive_changes(struct call *c, struct config_changes *changes)
     changes->document_count = 1;
     if (!name.size)
         return 0;
-    int rc = check_upgraded(c, "Legacy versioning");
-    if (rc)
-        return rc;
     if (http_unquote(c->arena, name, false, &name) || name.size > CONTAINER_NAME_MAX ||
         !http_valid_utf8(name) || memchr(name.data, '/', name.size) || memchr(name.data, 0, name.size)) {
         c->why = "Container name cannot contain slashes";

@@ -116,8 +116,6 @@ WAITS int key_put(struct call *c, const struct container *container, struct slic
 
 /* 0, or a status with c->why if the request asks for a feature that is not implemented (unsupported.c). */
 int check_supported(struct call *c);
-/* 0, or 409 with c->why while some node runs a release that would misread what 'feature' stores. */
-int check_upgraded(struct call *c, const char *feature);
 /* Puts the account and container that the host name stands for in front of the path (remap.c). */
 int remap_path(struct call *c);
 

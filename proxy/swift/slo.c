@@ -382,7 +382,6 @@ WAITS static int slo_build(struct slo_build *b, const struct slo_item *items, ui
         b->list.segments[b->list.n_segments++] = seg;
         if (items[i].data.size) {
             data_add(b, items[i].data, seg);
-            rc = check_upgraded(c, "Inline data segments");
             continue;
         }
         rc = segment_add(b, &items[i], i + 1 == count, seg);

@@ -27,9 +27,6 @@ struct swift {
     struct compiled       *compiled;  /* The policy cache of this loop; borrowed. */
     const char *const     *domains;   /* For domain remap; borrowed. */
     uint32_t               domain_count;
-    /* Do all nodes know symlinks, legacy versioning and inline segments? NULL: yes. */
-    bool                 (*upgraded)(void *ctx);
-    void                  *upgraded_ctx;
     struct etag_slot      *etag_cache;   /* ETAG_CACHE_SLOTS of them, zeroed. */
     struct replicator     *replicator;   /* For container sync; borrowed. NULL: there is none. */
 };

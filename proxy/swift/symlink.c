@@ -113,9 +113,7 @@ static int resolve_for_upload(const struct upload *upload, const struct symlink 
                               struct object_path *ret)
 {
     ret->account = upload->account;
-    int rc = check_upgraded(upload->c, "Symlinks");
-    if (rc == 0)
-        rc = symlink_resolve(upload->c, link, ret);
+    int rc = symlink_resolve(upload->c, link, ret);
     if (rc)
         return rc;
     if (slice_equal(ret->account, upload->account) && slice_equal(ret->container, upload->container_name) &&

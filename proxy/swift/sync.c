@@ -54,8 +54,6 @@ static int check_to(struct call *c, struct slice text)
         !slice_is_nocase(to.realm, target_find(targets, to.target)->realm))
         return refuse(c, 400,
                       TO " names no realm and cluster that the operator has registered for this project.");
-    if (!replicator_supported(c->swift->replicator))
-        return refuse(c, 409, "Container sync cannot be used until every node is upgraded and has answered.");
     return 0;
 }
 

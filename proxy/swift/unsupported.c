@@ -103,11 +103,3 @@ int check_supported(struct call *c)
     int status = check_placement(c);
     return status == 0 ? check_write_headers(c) : status;
 }
-
-int check_upgraded(struct call *c, const char *feature)
-{
-    if (!c->swift->upgraded || c->swift->upgraded(c->swift->upgraded_ctx))
-        return 0;
-    c->why = arena_printf(c->arena, "%s cannot be used until every node is upgraded.", feature);
-    return 409;
-}

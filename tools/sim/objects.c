@@ -55,12 +55,6 @@ static const struct ring *index_ring(void *ctx, uint8_t replicas)
     return replicas <= 3 ? cluster->index3 : replicas == 5 ? cluster->index5 : NULL;
 }
 
-static bool always(void *ctx)
-{
-    (void)ctx;
-    return true;
-}
-
 void objects_start(struct life *life)
 {
     struct cluster               *cluster = life->node->cluster;
@@ -85,7 +79,7 @@ void objects_start(struct life *life)
     options = (struct object_service_options) {
         .env = &life->env.env, .rows = life->rows, .blobs = life->blobs, .directory = directory,
         .policies = cluster->policy, .policy_count = cluster->policies, .index_ring = index_ring,
-        .index_ring_ctx = life, .part_size_min = 1, .share_size_min = 1, .copies_may_share = always,
+        .index_ring_ctx = life, .part_size_min = 1, .share_size_min = 1,
     };
     if (object_service_new(&options, &life->objects, &err) < 0)
         sim_fail(&cluster->sim, "node %u: the object service does not start", life->node->id);

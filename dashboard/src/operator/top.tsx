@@ -30,7 +30,7 @@ interface User extends Rates {
 interface NodeLoad extends Rates {
     id: number
     name: string | null
-    state: 'counted' | 'no answer' | 'older release'
+    state: 'counted' | 'no answer'
 }
 interface Report extends Record<'projects' | 'jobs' | 'volumes' | 'buckets' | 'images', User[]> {
     seconds: number
@@ -94,7 +94,6 @@ function Lists({ report }: { report: Report }) {
         <>
             <p>{t('ops.topAbout', { seconds: report.seconds })}</p>
             <Uncounted word="ops.silent" nodes={nodes('no answer')} />
-            <Uncounted word="ops.topOlder" nodes={nodes('older release')} />
             <List
                 word="ops.topWaits"
                 rows={report.classes}

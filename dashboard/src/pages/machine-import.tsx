@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks'
 import { call, list } from '../api/client'
 import type { Named } from '../api/common'
 import type { FileRange, ImportAnswer, ImportPlan } from '../api/machine-import'
-import { ApiError, send } from '../base/api'
+import { send } from '../base/api'
 import { bytes } from '../base/format'
 import { go } from '../base/route'
 import { SPARSE_TYPE, withoutZeros } from '../base/sparse'
@@ -76,13 +76,7 @@ async function upload(
         message.set(t('importScanning', { percent: Math.floor((100 * read) / data.size) }))
     const sparse = await withoutZeros(data, scanned, signal)
     message.set(uploading)
-    try {
-        await put(sparse, SPARSE_TYPE)
-    } catch (error) {
-        // A proxy of release 0.4 refuses the type. A damaged disk gets 415 too, and is not sent again.
-        if (!(error instanceof ApiError && error.status === 415 && error.message.includes(PLAIN_TYPE))) throw error
-        await put(data, PLAIN_TYPE)
-    }
+    await put(sparse, SPARSE_TYPE)
 }
 
 async function run({ shown, message }: Job, progress: (share: number) => void, signal: AbortSignal): Promise<void> {

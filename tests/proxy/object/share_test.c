@@ -7,21 +7,11 @@
 
 enum { SIZE = 300 * 1000, ROUNDS = 6 };
 
-static bool all_nodes_know;
-
-static bool may_share(void *ctx)
-{
-    (void)ctx;
-    return all_nodes_know;
-}
-
 static struct container *container_with_source(struct object_cluster *f, const char *name,
                                                enum versioning versioning)
 {
     struct container *c = object_cluster_container(f, name, versioning);
 
-    all_nodes_know = true;
-    f->service->options.copies_may_share = may_share;
     assert_int_equal(object_cluster_put(f, c, "source", 1, SIZE, NULL, NULL), 0);
     return c;
 }
@@ -128,9 +118,6 @@ static void refusals(struct object_cluster *f)
     struct object_condition missing = {.must_be_missing = true};
 
     assert_int_equal(share(f, a, "source", &source, a, "source", &missing), -E_CONDITION);
-    all_nodes_know = false;
-    assert_int_equal(share(f, a, "source", &source, a, "copy", NULL), -EXDEV);
-    all_nodes_know = true;
     struct container foreign = *a;
     foreign.account = SLICE("another project");
     assert_int_equal(share(f, &foreign, "source", &source, a, "copy", NULL), -EXDEV);
