@@ -442,7 +442,6 @@ static void limits_shrink(struct cluster *cluster)
     l->buffers_bytes = (uint64_t)l->pending_bytes >> l->indexes % 4;
     l->changes_bytes = (uint64_t)l->delta_bytes << l->dead_blocks % 4;
     l->scan_bytes = 1024u << l->map_blocks % 12;
-    cluster->upgraded_at = l->map_blocks % 5 == 0 && !cluster->options.aged ? 10 * NS_PER_S : 0;
     if (!cluster->options.aged)
         return;
     l->batch_blocks = 16;

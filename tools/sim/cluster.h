@@ -143,7 +143,6 @@ struct cluster {
     uint64_t               whole[CLUSTER_NODES_MAX + 1];   /* By device: the epoch in which it said so last. */
     bool                   moving, moves_stop;
     bool                   several_loops;     /* Each life has two or three. */
-    int64_t                upgraded_at;       /* Until then, virtual disks write no bundles. */
     bool                   repair_paused;     /* In the lives that begin. */
     bool                   no_turns;          /* Writers of a row do not queue, so that they collide more often. */
     struct policy          policy[CLUSTER_POLICIES_MAX];

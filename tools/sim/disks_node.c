@@ -50,14 +50,6 @@ WAITS static bool answers(const struct watch *w)
     return up;
 }
 
-/* Patches come a release after bundles, and each node learns of that release at another time. */
-static bool has_seen_second_upgrade(const struct life *life)
-{
-    const struct cluster *cluster = life->node->cluster;
-
-    return cluster->sim.now >= cluster->upgraded_at + cluster->upgraded_at * life->node->id / 2;
-}
-
 /* With some seeds, maps have a policy of their own, which comes and goes at first. */
 static bool maps_are_apart(const struct cluster *cluster)
 {
@@ -73,10 +65,6 @@ WAITS static void watch_task(void *arg)
     free(arg);
     do {
         w.life->away[w.node] = !answers(&w);
-        if (w.life->disks && w.life->node->cluster->sim.now >= w.life->node->cluster->upgraded_at)
-            disk_service_allow_bundles(w.life->disks);
-        if (w.life->disks && has_seen_second_upgrade(w.life))
-            disk_service_allow_patches(w.life->disks);
         if (w.life->disks)
             disk_maps_ignore_classes(w.life->disks, maps_are_apart(w.life->node->cluster));
     } while (task_sleep(ASK_MS * NS_PER_MS) == 0);
@@ -108,7 +96,7 @@ WAITS void disks_start(struct life *life)
     options = (struct disk_service_options) {
         .env = &life->env.env, .rpc = life->rpc, .hlc = &life->hlc, .rows = life->rows, .blobs = life->blobs,
         .directory = life->directory, .index_ring = index_ring, .index_ring_ctx = life, .limits = cluster->disk_limits,
-        .loops = loops, .await_upgrade = !has_seen_second_upgrade(life),
+        .loops = loops,
         .cache_bytes = cluster->options.timed ? 1024 * 1024 : 0,   /* Timed reads must reach the drives. */
     };
     for (uint32_t i = 1; i < life->loops; i++)

@@ -126,8 +126,6 @@ WAITS static int load(struct merge *m, struct edit *e, uint64_t ref, uint32_t su
 /* Into m->patch. Returns its size; 0: the node is to be written whole. */
 static uint32_t make_patch(struct merge *m, const struct edit *e, uint32_t whole_size)
 {
-    if (!m->disk->map.patched && !m->disk->service->first->patches_allowed)
-        return 0;
     if (e->whole || e->base.ref == PLACE_HOLE || map_group_outdated(m->disk, node_ref_segment(e->base.ref) / GROUP_SEGMENTS))
         return 0;
     /* The price shrinks with the limit on indexes, so that the small nodes of simulations are patched too. */
@@ -323,7 +321,7 @@ WAITS static int write_page(struct merge *m, struct error *err)
     if (rc)
         return rc;
     table_encode(&m->disk->table, &m->plan, &page);
-    if (m->plan.columnar) {   /* An open reads all pages. */
+    if (!m->plan.small) {   /* An open reads all pages. */
         table_compress_page(&page);
         m->disk->map.patched = true;
     }
@@ -343,7 +341,6 @@ WAITS static int write_table(struct merge *m, uint32_t *ret_blocks, struct error
     uint32_t      page_bytes = m->disk->service->o.limits.table_page_bytes;
 
     m->plan = table_plan(t, m->seq, page_bytes, pages_unwanted(m->disk));
-    m->plan.columnar = !m->plan.small && m->disk->service->first->patches_allowed;
     int rc = pages_keep(m, err);
     /* Pages that stay must not keep dead nodes with them. */
     if (rc == 0 && !m->plan.small)

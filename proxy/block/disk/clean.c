@@ -96,7 +96,7 @@ static bool scan_wanted(struct disk_service *s, const struct head *head, const s
 
     if (mutant(MUTANT_DISK_PINNED_STAYS) && head->snapshot_count)
         return false;
-    if (s->first->bundles_allowed && (!usage->measured || usage->releases != head->releases))
+    if (!usage->measured || usage->releases != head->releases)
         return true;
     if (resting && usage->measured && !usage->rested && !room.outage_fragments)
         return true;
@@ -335,10 +335,7 @@ WAITS static int round_run(struct disk *disk, struct error *err)
         disk->usage.wants_checkpoint = false;
     if (unfinished && !scan_wanted(disk->service, &disk->head, &disk->usage, c->round_rests))
         return remove_leftovers(disk, err);
-    if (disk->head.bundles || disk->service->first->bundles_allowed)
-        return bundle_round(disk, err);
-    c->scanning = false;
-    return disk->read_only ? 0 : rewrite_sparse_segments(disk, err);
+    return bundle_round(disk, err);
 }
 
 static bool round_due(const struct disk *disk)
@@ -416,7 +413,7 @@ static void start_round(struct disk *disk)
     disk->cleaner.progress_at = now_of(disk);
 }
 
-/* When a round starts if no further change comes. Without bundles, a round costs too much to run early. */
+/* When a round starts if no further change comes. A disk's first round never starts early. */
 static int64_t early_round_at(const struct disk *disk)
 {
     if (!disk->cleaner.changed_at || !disk->head.bundles || space_room(disk).share < SHARE_WHOLE ||

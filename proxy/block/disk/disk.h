@@ -58,7 +58,6 @@ struct disk_service_options {
     void               *index_ring_ctx;
     uint64_t            cache_bytes;          /* Read cache of the process; 0: its share of the budget. */
     struct disk_limits  limits;
-    bool                await_upgrade;        /* No bundles are written before disk_service_allow_bundles(). */
     struct kms         *kms;                  /* NULL: encrypted disks cannot be created, read or written here. */
     uint32_t          (*node_of)(uint32_t rpc_id);   /* The node under whose id a process is called. NULL: its own. */
     const struct disk_loop *loops;            /* That get the open disks; copied. None: they stay on the loop of 'env'. */

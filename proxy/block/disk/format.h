@@ -106,7 +106,7 @@ void index_begin(struct text *to, const struct passage *earlier, uint32_t count)
 enum { INDEX_COPY_HEAD_BYTES = 12 };
 void index_copy_put(struct text *copies, uint64_t checksum, struct slice records);
 bool index_copy_find(struct slice copies, uint64_t checksum, struct slice *ret_records);
-void index_put_copies(struct text *to, struct slice copies);   /* Directly after index_begin(). Release 0.4 refuses the result. */
+void index_put_copies(struct text *to, struct slice copies);   /* Directly after index_begin(). */
 struct index_view {
     struct slice earlier;             /* Encoded passages. */
     struct slice copies, records;

@@ -199,7 +199,7 @@ static int head_in(const Rs__DiskHead *m, struct head *ret_head)
     h.bundles = m->bundles;
     h.shown_seq = m->shown_seq;
     h.written_seq = m->written_seq;
-    if (h.written_seq == 0)   /* Release 0.3 drops the field, so any batch may have been a client's. */
+    if (h.written_seq == 0)   /* A head of release 0.3 lacks the field, so any batch may have been a client's. */
         h.written_seq = m->n_journals ? UINT64_MAX : h.view.seq;
     h.epoch = m->epoch;
     h.change = m->change;
@@ -309,8 +309,6 @@ WAITS int disk_head_read(struct disk_service *s, const struct shard *shard, int6
         if (rc)
             error_set(err, rc, "the disk's head can't be read: %s", error_text(rc));
     }
-    if (rc == 0 && ret_head->bundles)   /* Some process has seen that every node reads them. */
-        s->first->bundles_allowed = true;
     arena_done(&arena);
     return rc;
 }

@@ -49,8 +49,7 @@ void index_begin_next(struct disk *disk, struct text *to, size_t data_bytes, siz
     size_t bytes = data_bytes + (size_t)disk->indexes * PASSAGE_BYTES + copies.size + record_bytes;
     bool due =
         count >= disk->service->o.limits.indexes / CARRIERS_PER_CHECKPOINT || !has_room(disk, record_bytes);
-    bool carries = due && disk->service->first->patches_allowed &&
-                   bytes + PADDING_BYTES_MAX <= (size_t)SEGMENT_BLOCKS * BLOCK_BYTES;
+    bool carries = due && bytes + PADDING_BYTES_MAX <= (size_t)SEGMENT_BLOCKS * BLOCK_BYTES;
 
     for (uint32_t i = disk->indexes - count; i < disk->indexes; i++)
         disk->index[i].copied = carries;

@@ -122,8 +122,6 @@ static struct disk_service *new_all(const struct disk_service_options *given, ui
     first->cache_room = options.cache_bytes;
     first->cache_share = options.cache_bytes > share ? options.cache_bytes : share;
     first->home[0] = first;
-    first->bundles_allowed = !given->await_upgrade;
-    first->patches_allowed = !given->await_upgrade;
     for (uint32_t i = 0; i < given->loop_count; i++) {
         options.env = given->loops[i].env;
         options.rpc = given->loops[i].rpc;

@@ -72,7 +72,7 @@ int migrate_step(struct disk *disk, struct ask *ask, int64_t deadline, struct er
     int rc = 0;
 
     if (disk->head.policy != ask->policy || disk->head.compress != ask->compress)
-        ask->leaf = 0; /* A writer of an older release may have restored the head. */
+        ask->leaf = 0; /* The head does not have the target, so no leaf counts as moved. */
     if (ask->leaf == 0)
         rc = begin(disk, ask, deadline, err);
 
@@ -126,7 +126,7 @@ int disk_migrate(struct disk_service *s, const struct disk_id *id, const struct 
         else
             rc = ask_step(s, &found, id, &ask, &call_ms, err);
     }
-    /* Its writer closed it or was replaced, or does not know this call yet. */
+    /* Its writer closed it or was replaced, or serves no disks any more. */
     if (rc == -E_FENCED || (found.node && (rc == -ENOENT || rc == -ENOSYS)))
         rc = -EAGAIN;
     found_leave(&found);

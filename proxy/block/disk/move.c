@@ -91,7 +91,7 @@ static void put_records(struct text *to, const struct moving *m, const struct mo
     }
 }
 
-/* The segment, with an index of its own, by which earlier releases clean it. */
+/* The segment, with an index of its own, which tells a scan whose blocks it holds. */
 WAITS static int store(struct moving *m, struct error *err)
 {
     struct passage  index;

@@ -504,8 +504,6 @@ WAITS static int start_writer(struct disk *disk, int64_t deadline, struct error 
     disk->next_group = disk->head.next_group;
     disk->usage = disk->head.usage;
     disk->written_seq = disk->head.written_seq;
-    if (disk->head.bundles)
-        s->first->bundles_allowed = true;
     release_start(disk, take.recovers);
     rc = start_writing(disk, take.recovers, err);
     if (rc == 0 && disk->written_seq > disk->seq)

@@ -428,8 +428,6 @@ struct disk_service {
     atomic_bool                 tables_over;      /* They do not fit. */
     atomic_bool                 has_successor;
     atomic_bool                 maps_ignore_classes;
-    atomic_bool                 bundles_allowed;  /* Every node reads them. */
-    atomic_bool                 patches_allowed;  /* Likewise: no node is older than 0.5. */
     _Atomic int64_t             admitted_until[POLICIES_MAX];   /* See space.c. */
 };
 
@@ -722,7 +720,6 @@ bool      wear_allows_moves(const struct disk_service *s, const struct head_usag
 /* --- rewrite.c --- */
 bool      defragment_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage);
 WAITS int defragment(struct disk *disk, struct error *err);   /* Until it is done, or something else is more urgent. */
-WAITS int rewrite_sparse_segments(struct disk *disk, struct error *err);
 
 /* --- space.c --- */
 struct room space_room_of(struct disk_service *s, uint16_t policy);

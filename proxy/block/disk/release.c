@@ -173,16 +173,8 @@ uint64_t pinned(const struct disk *disk, uint64_t group)
 
 /* --- What is dead. --- */
 
-/* Without bundles no scan is made, and each snapshot has to tell by its own table. */
-static bool needs_pins(const struct disk *disk)
-{
-    return !disk->service->first->bundles_allowed;
-}
-
 static uint64_t maybe_pinned(const struct disk *disk, uint64_t group)
 {
-    if (needs_pins(disk))
-        return pinned(disk, group);
     return disk->head.snapshot_count && group < disk->pinned_below ? UINT64_MAX : 0;
 }
 
@@ -361,8 +353,6 @@ void release_start(struct disk *disk, bool recovers)
     uint64_t recent = checkpoint > RECENT_GROUPS ? checkpoint - RECENT_GROUPS : 1;
 
     disk->pinned_below = disk->next_group;
-    if (needs_pins(disk))
-        return;
     group_row(&(struct group_about) { .number = recent }, disk->swept_to);
     if (recovers && (disk->usage.leftovers_from == 0 || disk->usage.leftovers_from > recent))
         disk->usage.leftovers_from = recent;
@@ -375,9 +365,7 @@ WAITS int disk_release_segments(struct disk *disk, struct error *err)
 
     if (holds_need_segments(disk))
         return 0;
-    rc = needs_pins(disk) ? pins_update(disk, err) : 0;
-    if (rc == 0)
-        rc = readers_wait(disk);
+    rc = readers_wait(disk);
     for (uint32_t i = 0, released = 0; i < t->count && rc == 0; i++) {
         struct group *g = t->group[i];
         uint64_t      bits = g->about.number >= disk->head.own_group ? dead(disk, g) : 0;

@@ -52,7 +52,7 @@ int retained_store(struct disk *disk, struct retained *retained, struct error *e
 void retained_release(struct head *head, uint32_t index)
 {
     assert(index < head->snapshot_count);
-    if (!head->retained_known) /* The writer may be of release 0.4, which looks only at this count. */
+    if (!head->retained_known) /* Only a scan can tell what the snapshot retained. */
         head->releases++;
     if (head->retained[index] != RETAINED_RELEASED && !named_mutant("disk-release-uncounted"))
         head->released += head->retained[index];

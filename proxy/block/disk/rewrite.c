@@ -1,6 +1,6 @@
-/* proxy/block/disk/rewrite.c - gives blocks new locations: to put them in order, or to clean without bundles.
+/* Defragments a resting disk: rewrites scattered blocks in their order.
  *
- * A moved block is no longer shared with snapshots, so neither is done to blocks that a snapshot or parent has. */
+ * A moved block is no longer shared, so blocks that a snapshot or parent has stay where they are. */
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
 
@@ -11,8 +11,6 @@ enum {
     UNORDERED_PART = 256,    /* A pass is due after writes of this fraction of the data, ... */
     UNORDERED_DEAD_PART = 32 /* ... and of the garbage that is always allowed. */
 };
-
-/* --- Defragmenting. --- */
 
 bool defragment_wanted(struct disk_service *s, const struct head *head, const struct head_usage *usage)
 {
@@ -122,37 +120,4 @@ int defragment(struct disk *disk, struct error *err)
     pass->leaf = 0;
     wear_note_defragmented(disk, pass->unordered);
     return 0;
-}
-
-/* --- Cleaning while some node cannot read bundles. --- */
-
-static bool is_sparse(const struct disk *disk, uint64_t number)
-{
-    struct segment s = table_segment(&disk->table, number);
-    uint64_t group = number / GROUP_SEGMENTS;
-
-    if (s.state != SEGMENT_SETTLED || group < disk->head.own_group)
-        return false;
-    if ((table_group(&disk->table, group)->base | pinned(disk, group)) >> number % GROUP_SEGMENTS & 1)
-        return false;
-    return segment_live(&s, s.live) * 4 <= s.blocks * 3U;
-}
-
-int rewrite_sparse_segments(struct disk *disk, struct error *err)
-{
-    uint64_t leaf = 0, leaves = map_leaves(disk->head.view.size);
-    int rc = disk_checkpoint(disk, err); /* It counts the live blocks, and loads what snapshots need. */
-
-    while (rc == 0 && leaf < leaves) {
-        uint64_t before = disk->usage.changed;
-
-        rc = clean_interrupted(disk) ? -ECANCELED : moves_rewrite(disk, is_sparse, &leaf, leaves, err);
-        disk->cleaner.changed_before += disk->usage.changed - before;
-    }
-    if (rc == 0)
-        rc = disk_checkpoint(disk, err);
-    if (rc == 0)
-        disk->usage =
-            (struct head_usage){.needed = disk->head.view.stored_blocks, .unordered = disk->usage.unordered};
-    return rc;
 }

@@ -111,15 +111,14 @@ struct table_plan {
     uint64_t seq;
     uint64_t dropped;            /* Pages up to this one. */
     uint32_t page_bytes;
-    bool     small;              /* The table fits one page, which the next checkpoint will replace. */
-    bool     columnar;           /* Set by the caller: whole groups are stored as in memory. Release 0.4 cannot read that. */
+    bool     small;              /* The table fits one page, which the next checkpoint will replace. It gets no columns. */
     uint64_t page;               /* The next to be written, ... */
     uint32_t next_group;         /* ... from this index on. */
 };
 /* The oldest 'unwanted' pages go in any case. */
 struct table_plan table_plan(const struct table *table, uint64_t seq, uint32_t page_bytes, uint32_t unwanted);
 void table_encode(struct table *table, struct table_plan *plan, struct text *to);   /* The next page; empty only if it is the last. */
-void table_compress_page(struct text *page);   /* If that makes it smaller. Release 0.4 cannot read the result. */
+void table_compress_page(struct text *page);   /* If that makes it smaller. */
 void table_pages_settle(struct table *table, const struct table_plan *plan);        /* With table_settle(). */
 int  table_decode(struct table *table, struct slice page);                          /* Oldest first. -E_CORRUPT, -ENOMEM. */
 

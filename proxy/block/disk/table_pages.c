@@ -92,7 +92,7 @@ static void put_entry(struct text *to, const struct group *g, struct segment s)
     uint8_t out[PACKED_ENTRY_BYTES] = {0};
 
     if (s.state == SEGMENT_NONE) {
-        /* A release that does not know removals sees an unused segment, and deletes it once more. */
+        /* A removal is stored as a packed segment that holds no blocks. */
         put_u16le(out, 1);
         out[4] = g->about.k | PACKED;
     } else {
@@ -180,7 +180,7 @@ static size_t encode_group(const struct table *t, const struct table_plan *plan,
     bool whole = (segments & present) == present;
     if (whole)
         g->page_next = plan->page;
-    size_t saved = whole && plan->columnar ? put_columns(to, g, entries, present) : 0;
+    size_t saved = whole && !plan->small ? put_columns(to, g, entries, present) : 0;
     if (saved)
         return saved;
     put_group_head(to, g, segments, 0);

@@ -10,19 +10,9 @@ COUNTER(disk_maintenances, "Times that a virtual disk which nobody had open was 
 
 enum { RECOVER_MS = 30 * 1000, COUNT_EXTENTS = 256, COUNT_STEP_BYTES = 1 << 30 };
 
-void disk_service_allow_patches(struct disk_service *s)
-{
-    s->first->patches_allowed = true;
-}
-
-void disk_service_allow_bundles(struct disk_service *s)
-{
-    s->first->bundles_allowed = true;
-}
-
 static bool has_work(struct disk_service *s, const struct head *head)
 {
-    if (!s->first->bundles_allowed || head->forming || (head->dying && head->snapshot_count == 0))
+    if (head->forming || (head->dying && head->snapshot_count == 0))
         return false;
     if (head->lazy.end && head->journals && head->owner == 0) /* Its filler has it open, or will. */
         return false;

@@ -59,8 +59,5 @@ struct disk_lack {
 };
 struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index);
 
-/* With the option 'await_upgrade': every node reads bundles from now on. Any loop. */
-void disk_service_allow_bundles(struct disk_service *s);
-void disk_service_allow_patches(struct disk_service *s); /* Likewise; see patch.h. */
 
 #endif

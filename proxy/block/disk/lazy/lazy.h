@@ -21,8 +21,6 @@ typedef WAITS int disk_source_fn(void *ctx, const struct disk_fetch *fetch, stru
 /* NULL: none. Waits for the calls of the former function. */
 WAITS void disk_service_set_source(struct disk_service *s, disk_source_fn *read, void *ctx);
 
-/* False while a node may run a release that cannot open a lazy disk. */
-bool disk_lazy_is_allowed(const struct disk_service *s);
 /* disk_create() of a disk that begins with the source's bytes. Until it is filled, snapshots fail with -EBUSY. */
 WAITS int disk_create_lazy(struct disk_service *s, const struct disk_id *id, const struct disk_shape *shape,
                            const struct disk_id *source, uint64_t source_bytes, int64_t deadline,

@@ -29,11 +29,6 @@ void disk_service_set_source(struct disk_service *s, disk_source_fn *read, void 
     wait_group_wait_shielded(&s->source_calls);
 }
 
-bool disk_lazy_is_allowed(const struct disk_service *s)
-{
-    return s->first->patches_allowed; /* Both came with one release. */
-}
-
 uint64_t lazy_clip(const struct lazy *lazy, uint64_t first, uint64_t count)
 {
     uint64_t border = first < lazy->first ? lazy->first : lazy->end;

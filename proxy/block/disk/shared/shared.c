@@ -182,9 +182,6 @@ WAITS static int find_writer(struct share *share, bool patient, int64_t deadline
     /* The writer that this user has just given up on gets no second wait. */
     if (ret->node && ret->epoch != share->writer.epoch) {
         rc = probe(share, *ret);
-        if (rc == -EBUSY) /* If it were deposed, it would go on serving old data. */
-            return error_set(err, rc, "node %u has the volume open, and must be upgraded to share it",
-                             ret->node);
         if (rc == -EAGAIN && patient)
             return rc;
         if (rc == 0 && ret->epoch > share->spent) {

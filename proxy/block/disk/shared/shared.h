@@ -14,8 +14,7 @@ struct disk_user {
 };
 
 /* A handle for the calls under "Use" in disk.h, except disk_watch(). It keeps the size that it began with.
- * A write whose outcome stays unknown ends with -ECANCELED, and must get no answer.
- * -EBUSY: the writer is of a release that cannot share. */
+ * A write whose outcome stays unknown ends with -ECANCELED, and must get no answer. */
 WAITS int disk_open_shared(struct disk_service *s, const struct disk_id *id, const struct disk_user *user,
                            int64_t deadline, struct disk **ret_disk, struct error *err);
 

@@ -1,4 +1,4 @@
-/* tests/proxy/block/disk/table_test.c - the log of pages always reads back as the table, also for release 3adf6de. */
+/* tests/proxy/block/disk/table_test.c - the log of pages always reads back as the table. */
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
 
@@ -16,7 +16,6 @@ struct world {
     struct text page[PAGES_MAX];
     uint32_t pages;
     uint64_t next_segment, seq;
-    bool columnar;
     uint32_t page_bytes;
     size_t written; /* By the last checkpoint. */
 };
@@ -54,7 +53,6 @@ static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
 
     count_anew(w, overwritten);
     struct table_plan plan = table_plan(&w->table, w->seq, w->page_bytes, 0);
-    plan.columnar = w->columnar;
     for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
         assert_compare(end, <, PAGES_MAX);
         w->page[end] = (struct text){.limit = w->page_bytes + TABLE_GROUP_BYTES_MAX + 1};
@@ -93,36 +91,14 @@ static struct table read_back(const struct world *w)
     return table;
 }
 
-/* The format as that release reads it: it knows no removals, and each entry overwrites. */
-static void read_as_3adf6de(struct slice page, uint16_t *live)
-{
-    for (const uint8_t *at = page.data; at < page.data + page.size;) {
-        uint64_t group = get_u64le(at), bits = get_u64le(at + 35);
-
-        at += 43;
-        for (uint32_t n = 0; n < GROUP_SEGMENTS; n++) {
-            if (!(bits >> n & 1))
-                continue;
-            assert_compare(get_u16le(at), >, 0);
-            assert_compare((at[4] & 0x7f), >, 0);
-            live[group * GROUP_SEGMENTS + n] = get_u16le(at + 2);
-            at += at[4] & 0x80 ? 11 : 9;
-        }
-    }
-}
-
 static void check(const struct world *w)
 {
     struct table got = read_back(w);
-    uint16_t *live = calloc(SEGMENTS, sizeof *live);
 
-    for (uint32_t i = 0; i < w->pages && !w->columnar; i++)
-        read_as_3adf6de(text_slice(&w->page[i]), live);
     for (uint64_t n = 0; n < w->next_segment; n++) {
         struct segment a = table_segment(&w->table, n), b = table_segment(&got, n);
 
         assert_compare(a.state, ==, b.state);
-        assert_true(w->columnar || live[n] == a.live);
         assert_true(a.live == b.live && a.blocks == b.blocks && a.packed == b.packed && a.k == b.k &&
                     a.leaf == b.leaf);
     }
@@ -134,7 +110,6 @@ static void check(const struct world *w)
     }
     assert_int_equal(table_data_blocks(&got, 0), table_data_blocks(&w->table, 0));
     table_clear(&got);
-    free(live);
 }
 
 static void free_world(struct world *w)
@@ -157,7 +132,6 @@ static void run(uint64_t seed)
     add_segments(w, SEGMENTS / 2);
     checkpoint(w, 0, true);
     size_t whole = w->written;
-    w->columnar = seed > 2;
     for (uint32_t i = 0; i < rounds; i++) {
         add_segments(w, (uint32_t)rng_below(&w->rng, 30));
         if (rng_chance(&w->rng, 1, 8))
@@ -191,7 +165,6 @@ static void pages__of_a_large_table_are_mostly_read_as_they_are(void **state)
 
     (void)state;
     rng_init(&w->rng, 1, 1);
-    w->columnar = true;
     w->page_bytes = PAGE_BYTES / 2;
     w->next_segment = GROUP_SEGMENTS;
     add_segments(w, SEGMENTS);

@@ -125,15 +125,13 @@ static void close__loads_no_snapshots(void **state)
     disk_cluster_run(reopen_with_snapshots);
 }
 
-/* Returns how many indexes the last open has read. */
-static int64_t reopen_after_indexes(struct disk_cluster *f, bool upgraded)
+static void reopen_after_indexes(struct disk_cluster *f)
 {
     enum { INDEXES = 180, PER_OPEN = 20, OVERWRITTEN = INDEXES };
     struct disk *disk = create_disk(f);
     int64_t reads = 0;
 
     for (uint32_t i = 0; i < INDEXES; i++) {
-        f->service->patches_allowed = upgraded;
         write_block(disk, i, 1);
         write_block(disk, OVERWRITTEN, (uint8_t)i);
         assert_int_equal(disk_pack(disk, false), 0);
@@ -149,24 +147,13 @@ static int64_t reopen_after_indexes(struct disk_cluster *f, bool upgraded)
     for (uint32_t i = 0; i < INDEXES; i++)
         assert_int_equal(read_block(disk, i), 1);
     disk_close(disk);
-    return reads / 2; /* Each is counted twice. */
-}
-
-static void reopen_upgraded(struct disk_cluster *f)
-{
-    assert_compare(reopen_after_indexes(f, true), <=, 16);
-}
-
-static void reopen_beside_old_nodes(struct disk_cluster *f)
-{
-    assert_compare(reopen_after_indexes(f, false), >=, 180);
+    assert_compare(reads / 2, <=, 16); /* The last open's. Each is counted twice. */
 }
 
 static void open__reads_few_of_many_indexes(void **state)
 {
     (void)state;
-    disk_cluster_run(reopen_upgraded);
-    disk_cluster_run(reopen_beside_old_nodes);
+    disk_cluster_run(reopen_after_indexes);
 }
 
 static void close_after_scattered_writes(struct disk_cluster *f)

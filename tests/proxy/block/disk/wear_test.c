@@ -56,11 +56,8 @@ static void scatter_writes(struct disk_cluster *f)
     assert_int_equal(disk_open(f->service, &id, NULL, 0, f->soon, &disk, NULL), 0);
     disk->cleaner.not_before = f->soon;
     assert_int_equal(disk_zero(disk, 0, shape.size, true, NULL), 0); /* All spots of the nodes are in use. */
-    f->service->patches_allowed = false;
     for (uint32_t round = 0; round < 2; round++)
-        assert_compare(write_below_each_root(disk, round), >, NODE_BYTES_MAX);
-    assert_false(disk->map.patched);
-    disk_service_allow_patches(f->service);
+        write_below_each_root(disk, round);
     for (uint32_t round = 2; round < ROUNDS; round++) /* The leaves' patches overflow once. */
         bytes += write_below_each_root(disk, round);
     assert_compare(bytes / (ROUNDS - 2), <, BLOCK_BYTES / 2);

@@ -272,7 +272,7 @@ static void check_hidden_view(const struct disk *disk, int64_t deadline)
     assert_int_equal(
         row_read(disk->service->o.rows, &disk->shard, HEAD_ROW, ROW_META, deadline, &arena, &row, NULL), 0);
     const Rs__DiskHead *head = disk_unpack(&rs__disk_head__descriptor, row.value->meta, &arena);
-    assert_null(head->view); /* Release 0.4 refuses a head that has neither. */
+    assert_null(head->view);
     assert_null(head->encrypted_view);
     arena_done(&arena);
 }
