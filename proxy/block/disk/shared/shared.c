@@ -65,8 +65,6 @@ static struct rpc_message *message_new(struct share *share, uint64_t epoch, cons
     body->disk = share->handle.id;
     body->ask.disk = (ProtobufCBinaryData){DISK_ID_BYTES, body->disk.bytes};
     message->head = &body->ask.base;
-    if (!io)
-        return message;
     body->ask.what = RS__DISK_ASK__WHAT__IO;
     body->ask.io = &body->io;
     body->io = *io;
@@ -80,9 +78,11 @@ static struct rpc_message *message_new(struct share *share, uint64_t epoch, cons
     return message;
 }
 
-WAITS static int ask(struct share *share, struct writer writer, const Rs__DiskIo *io)
+/* Asks the writer whether it has the disk open. Returns what shared_answer() does. */
+WAITS static int probe(struct share *share, struct writer writer)
 {
-    struct rpc_message *message = message_new(share, writer.epoch, io, NULL);
+    const Rs__DiskIo io = RS__DISK_IO__INIT;
+    struct rpc_message *message = message_new(share, writer.epoch, &io, NULL);
 
     if (!message)
         return -ENOMEM;
@@ -90,16 +90,6 @@ WAITS static int ask(struct share *share, struct writer writer, const Rs__DiskIo
                       in_ms(share, PROBE_MS), NULL, NULL);
     rpc_message_unref(message);
     return rc;
-}
-
-/* As shared_answer(). -EBUSY: it has the disk open, and cannot share it. */
-WAITS static int probe(struct share *share, struct writer writer)
-{
-    Rs__DiskIo io = RS__DISK_IO__INIT;
-    int rc = ask(share, writer, &io);
-
-    /* A node that has no disk service says -ENOSYS too. */
-    return rc == -ENOSYS && ask(share, writer, NULL) == 0 ? -EBUSY : rc;
 }
 
 WAITS static bool worth_waiting(struct share *share, struct writer writer)

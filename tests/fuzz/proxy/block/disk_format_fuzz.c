@@ -84,7 +84,7 @@ static void table(struct slice in)
     if (table_decode(&t, in) == 0 && t.count > 0) {
         struct table_plan plan = table_plan(&t, UINT64_MAX, TABLE_PAGE_BYTES, 1);
 
-        plan.columnar = in.size % 2;
+        plan.small = in.size % 2 == 0;
         table_encode(&t, &plan, &page);
         assert(table_decode(&again, text_slice(&page)) == 0 && again.count == plan.next_group);
     }

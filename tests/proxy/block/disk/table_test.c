@@ -16,6 +16,7 @@ struct world {
     struct text page[PAGES_MAX];
     uint32_t pages;
     uint64_t next_segment, seq;
+    bool columnar; /* False: entries only, as release 0.4 stored tables of every size. */
     uint32_t page_bytes;
     size_t written; /* By the last checkpoint. */
 };
@@ -53,6 +54,7 @@ static void checkpoint(struct world *w, uint32_t overwritten, bool succeeds)
 
     count_anew(w, overwritten);
     struct table_plan plan = table_plan(&w->table, w->seq, w->page_bytes, 0);
+    plan.small |= !w->columnar;
     for (w->written = 0; plan.next_group<w->table.count; end += w->page[end].size> 0) {
         assert_compare(end, <, PAGES_MAX);
         w->page[end] = (struct text){.limit = w->page_bytes + TABLE_GROUP_BYTES_MAX + 1};
@@ -132,6 +134,7 @@ static void run(uint64_t seed)
     add_segments(w, SEGMENTS / 2);
     checkpoint(w, 0, true);
     size_t whole = w->written;
+    w->columnar = seed > 2;
     for (uint32_t i = 0; i < rounds; i++) {
         add_segments(w, (uint32_t)rng_below(&w->rng, 30));
         if (rng_chance(&w->rng, 1, 8))
@@ -165,6 +168,7 @@ static void pages__of_a_large_table_are_mostly_read_as_they_are(void **state)
 
     (void)state;
     rng_init(&w->rng, 1, 1);
+    w->columnar = true;
     w->page_bytes = PAGE_BYTES / 2;
     w->next_segment = GROUP_SEGMENTS;
     add_segments(w, SEGMENTS);
