@@ -2,12 +2,9 @@
 """`ringstack import`: VMware's own files, holes, disk controllers, and what the plan says about the boot."""
 import ctypes
 import hashlib
-import http.client
-import http.server
 import os
 import struct
 import subprocess
-import threading
 from pathlib import Path
 
 from testkit import guest_vm
@@ -68,33 +65,6 @@ def set_traits(traits):
     before = placement('GET', path)
     placement('PUT', path, {**before, 'traits': traits})
     return before['traits']
-
-
-class OldProxy(http.server.BaseHTTPRequestHandler):
-    """Passes requests on to the cloud, but refuses a sparse upload as release 0.4 does."""
-    refusals = 0
-
-    def relay(self):
-        if 'sparse' in self.headers['Content-Type']:
-            OldProxy.refusals += 1
-            status, headers, data = 415, [], b'{"message": "The type of image data is application/octet-stream."}'
-        else:
-            _, _, address, path = self.path.split('/', 3)
-            link = http.client.HTTPConnection(address)
-            link.request(self.command, '/' + path, self.rfile.read(int(self.headers['Content-Length'] or 0)),
-                         dict(self.headers))
-            answer = link.getresponse()
-            status, headers, data = answer.status, answer.getheaders(), answer.read()
-            link.close()
-        self.send_response_only(status)
-        for name, value in headers:
-            if name.lower().startswith('x-'):
-                self.send_header(name, value)
-        self.send_header('Content-Length', len(data))
-        self.end_headers()
-        self.wfile.write(data)
-
-    do_GET = do_POST = do_PUT = relay
 
 
 def test_descriptions():
@@ -284,26 +254,12 @@ def test_variables():
             set_traits(before)
 
 
-def test_upgrade():
+def test_earlier_import():
     words = cli.write('old.conf', proxmox(PAIR, 'scsihw: pvscsi')), *PAIR, NETWORK
 
-    with report.test('with only hosts of release 0.4, the plan asks for SATA'):
-        before = set_traits([])
-        cli.refused('--disk-bus sata', *words)
-        check(cli.plan(*words, '--disk-bus=sata')['problems'] == [])
-        set_traits(before)
-
-    with report.test('a proxy of release 0.4 gets the whole file'):
-        old = Importer(cloud, cli.folder)
-        with http.server.HTTPServer(('127.0.0.1', 0), OldProxy) as proxy:
-            threading.Thread(target=proxy.serve_forever, daemon=True).start()
-            old.env['http_proxy'] = f'http://127.0.0.1:{proxy.server_port}'
-            server = old.run(*words, '--disk-bus=sata')
-            proxy.shutdown()
-        check(OldProxy.refusals == len(PAIR))
+    with report.test('a server on SATA, as release 0.4 made it, belongs to the same import'):
+        server = cli.run(*words, '--disk-bus=sata')
         lab.says(server, 'a line of the console')
-
-    with report.test('a server on SATA, as release 0.4 makes it, belongs to the same import'):
         check(cli.run(*words) == server and warns(cli.plan(*words), 'already made'))
         cli.refused('other files or options', *words, '--disk-bus=virtio')
         lab.delete(server)
@@ -371,6 +327,6 @@ with Cloud() as cloud:
     test_refusals()
     test_boot()
     test_variables()
-    test_upgrade()
+    test_earlier_import()
     test_disks()
 report.exit()

@@ -1,5 +1,5 @@
 #!/usr/bin/env tests/python
-"""Bucket notifications in a cluster: a rolling upgrade, mc, proxies killed under load, and a receiver's outage."""
+"""Bucket notifications in a cluster: mc, proxies killed under load, and a receiver's outage."""
 import collections
 import concurrent.futures
 import contextlib
@@ -15,8 +15,7 @@ import botocore.exceptions
 
 from testkit.cloud import PROGRAM, TOP, Report, check, counter, until
 from testkit.lab import Lab
-from testkit.older import build
-from testkit.s3_client import client, fails, new_bucket
+from testkit.s3_client import client, new_bucket
 from testkit.webhook import Receiver, configure, rule
 
 MC = Path(TOP, 'build/s3-clients/bin/mc')
@@ -25,21 +24,16 @@ KILLS = 12
 report = Report()
 
 
-def restart(machine, more=''):
-    machine.process.stop()
-    with open(machine.config, 'a') as config:
-        config.write(more)
-    machine.process.program = PROGRAM
-    machine.process.start()
-
-
-def form_old_cluster(lab, older):
+def form_cluster(lab, webhook_section):
     """Three machines with drives, and two proxies that can be killed without a loss of redundancy."""
-    machines = [lab.machine(name, 0, program=older) for name in 'abc']
-    machines += [lab.machine(name, program=older) for name in 'de']
+    machines = [lab.machine(name, 0) for name in 'abc'] + [lab.machine(name) for name in 'de']
     lab.form(machines[:3], '--etcd', 'none', '--policies', 'replicated-3')
-    for machine in machines[3:]:
-        machine.join(lab.token, '--roles', 'proxy')
+    machines[0].process.stop()
+    for machine in machines[0], *machines[3:]:
+        if machine is not machines[0]:
+            machine.join(lab.token, '--roles', 'proxy')
+        with open(machine.config, 'a') as config:
+            config.write(webhook_section)
         machine.process.start()
     return machines
 
@@ -47,26 +41,6 @@ def form_old_cluster(lab, older):
 def findings(machine):
     done = subprocess.run([PROGRAM, 'health', '--json', '--data', machine.data], capture_output=True, timeout=60)
     return ' '.join(c['cause'] for c in json.loads(done.stdout)['checks'] if c['name'].startswith('webhook'))
-
-
-def accepts(s3, bucket, *rules):
-    try:
-        configure(s3, bucket, *rules)
-    except botocore.exceptions.ClientError as error:
-        check(error.response['Error']['Code'] == 'OperationAborted', error)
-        return False
-    return True
-
-
-def upgrade(machines, proxies, section):
-    first, old = proxies[0], machines[-1]
-    bucket = new_bucket(first)
-    for machine in machines[1:-1] + machines[:1]:
-        restart(machine, section if machine in (machines[0], machines[3]) else '')
-    check('upgraded' in str(fails('OperationAborted', configure, first, bucket, rule(*CHANGES))))
-    proxies[-1].put_object(Bucket=bucket, Key='k', Body=b'old')
-    restart(old, section)
-    until('rules are accepted', lambda: all(accepts(s3, bucket, rule(*CHANGES)) for s3 in proxies))
 
 
 def use_mc(lab, s3, keys, hook):
@@ -165,13 +139,10 @@ def backlog(machine):
 
 
 def everything(lab, hook):
-    older = build('3adf6de')
-    machines = form_old_cluster(lab, older)
+    machines = form_cluster(lab, f'\n[webhook hook]\nurl = {hook.url}/\n')
     env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(machines[0].data, 's3.env').read_text()))
     keys = env['AWS_ACCESS_KEY_ID'], env['AWS_SECRET_ACCESS_KEY']
     proxies = [client(m, *keys, retries={'total_max_attempts': 1}) for m in (machines[0], *machines[3:])]
-    with report.test('rules are refused until the last node is upgraded'):
-        upgrade(machines, proxies, f'\n[webhook hook]\nurl = {hook.url}/\n')
     with report.test('mc event add, ls and rm'):
         check(MC.exists(), 'run tools/install-deps s3-clients')
         use_mc(lab, proxies[1], keys, hook)

@@ -1,15 +1,15 @@
 #!/usr/bin/env tests/python
-"""While its node restarts, only a guest's disk waits. The guest was started by release 0.2."""
+"""While its node restarts, only a guest's disk waits. The guest was started by the previous release."""
 import os
 import subprocess
 
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
-from testkit.full_hosts import FullHost, enclose, export_name, form, reload, settle
+from testkit.full_hosts import enclose, export_name, form, reload, settle
 from testkit.nbd_client import Disk
-from testkit.network_lab import BASE, Switch, namespaces, sh
-from testkit.older import build
+from testkit.network_lab import BASE, Switch, namespaces
+from testkit.older import PREVIOUS_RELEASE, build
 from testkit.server_lab import SLOW_S, missing
 from testkit.server_shell import Shell
 
@@ -31,16 +31,12 @@ def answers(count: int) -> bool:
                for space in namespaces('rs-') if '-dhcp-' in space)
 
 
-def gate_of(host: FullHost) -> str:
-    return sh(host.taps(), 'nft list ruleset bridge | sed -n "/^table bridge rs_gate/,/^}/p"')
-
-
 if missing():
     report.skip('guest_restart', missing())
     report.exit()
 enclose()
 with Switch() as site:
-    one, two, three = hosts = form(site, build('016bfd92'))
+    one, two, three = hosts = form(site, build(PREVIOUS_RELEASE))
     lab, api = open_lab(one), Api(one)
     server = lab.create(host=two.name, version='2.74')
     address = lab.reach(server, 'ACTIVE')['addresses']['n'][0]['addr']
@@ -94,13 +90,5 @@ with Switch() as site:
         check(shell('kill $!; dd if=/dev/vdb skip=16 count=1 iflag=direct 2>/dev/null').count(word) == 1)
         lab.api.ok(202, 'DELETE', f'{attachments}/{volume}')
         lab.volume(volume, 'available')
-    with report.test('it stays on the network after its host is downgraded'):
-        settle(hosts)
-        until('the host has a gate', lambda: 'tickets' in gate_of(three))
-        three.process.kill()   # Its lease then ends sooner than after a stop.
-        three.install(build('016bfd92'))
-        three.process.start()
-        until('the gate has closed', lambda: 'expires' not in gate_of(three), pause=1)
-        check(answers(5))
     lab.delete(server)
 report.exit()

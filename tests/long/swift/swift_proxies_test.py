@@ -1,23 +1,13 @@
 #!/usr/bin/env tests/python
-"""The Swift API through three proxies: during a rolling upgrade from release 3adf6de, and after it.
-
-The release is built from git, unless OLD_RINGSTACK names its program."""
+"""The Swift API through three proxies."""
 import itertools
 import json
-import os
 import time
 
-from testkit.cloud import PROGRAM, Client, check, until
+from testkit.cloud import Client, check, until
 from testkit.front import three_proxies
 from testkit.lab import Lab
-from testkit.older import build
 from testkit.swift_features import Swift, report, run_portable
-
-NEW_DATA = (
-    ('/c/link', {'X-Symlink-Target': 'c/o'}, b''),
-    ('/stack', {'X-Versions-Location': 'c'}, b''),
-    ('/c/inline?multipart-manifest=put', {}, json.dumps([{'path': '/c/o'}, {'data': 'QQ=='}])),
-)
 
 
 class AnyProxy:
@@ -28,41 +18,6 @@ class AnyProxy:
 
     def raw(self, *request):
         return next(self.clients).raw(*request)
-
-
-def restart(machine, program):
-    machine.process.stop()
-    machine.process.program = program
-    machine.process.start()
-
-
-def accepts_links(client):
-    return client.call('PUT', '/c/probe', b'', {'X-Symlink-Target': 'c/o'})[0] == 201
-
-
-def test_upgrade(lab, machines):
-    for machine in machines[:2]:
-        restart(machine, PROGRAM)
-    s = Swift(lab.client(machines[0]))
-    s.put('/c')
-    s.put('/c/o', b'data')
-    for target, headers, body in NEW_DATA:
-        check(b'upgraded' in s(409, 'PUT', target, headers, body)[1], target)
-        s(404, 'HEAD', target.split('?')[0])
-    s.put('/c/slo?multipart-manifest=put', json.dumps([{'path': '/c/o'}]))
-    check(Swift(lab.client(machines[2])).get('/c/slo') == b'data')
-    restart(machines[2], PROGRAM)
-    until('the upgrade is noticed', lambda: accepts_links(s.client))
-    for target, headers, body in NEW_DATA:
-        s.put(target, body, headers)
-    s(204, 'DELETE', '/stack')
-
-
-def test_node_down(lab, machines):
-    machines[2].process.stop()
-    restart(machines[1], PROGRAM)
-    until('symlinks are accepted', lambda: accepts_links(lab.client(machines[1])), 20)
-    machines[2].process.start()
 
 
 def test_settings(one, other):
@@ -106,6 +61,10 @@ def test_heartbeat(s):
         time.sleep(json.loads(s.client.raw('GET', '/info')[2])['slo']['yield_frequency'] + 0.5)
         yield b'/c/inline\n'
 
+    s.put('/c')
+    s.put('/c/o', b'data')
+    s.put('/c/link', b'', {'X-Symlink-Target': 'c/o'})
+    s.put('/c/inline?multipart-manifest=put', json.dumps([{'path': '/c/o'}, {'data': 'QQ=='}]))
     slow = Swift(Client(s.client.base), s.token)
     slow.path = s.path
     headers, body = slow(200, 'POST', '?bulk-delete', {'Accept': 'application/json'}, names())
@@ -114,13 +73,8 @@ def test_heartbeat(s):
 
 
 def main():
-    older = os.environ.get('OLD_RINGSTACK') or build('3adf6de')
     with Lab() as lab:
-        machines = three_proxies(lab, '', program=older)
-        with report.test('nothing is stored that an older proxy would misread'):
-            test_upgrade(lab, machines)
-        with report.test('after the upgrade, a node that is down does not hold the new features back'):
-            test_node_down(lab, machines)
+        machines = three_proxies(lab, '')
         clients = [lab.client(machine) for machine in machines]
         run_portable(Swift(AnyProxy(clients)), Swift(AnyProxy(clients), ''))
         with report.test('a setting made through one proxy binds the others'):

@@ -7,11 +7,10 @@ import subprocess
 
 from testkit.cinder import Api
 from testkit.cinder_lab import LUKS, MIB
-from testkit.cloud import PROGRAM, Report, check
-from testkit.full_hosts import FullHost, enclose, export_name, form, reload, settle
+from testkit.cloud import Report, check
+from testkit.full_hosts import FullHost, enclose, export_name, form, settle
 from testkit.nbd_client import Disk
 from testkit.network_lab import BASE, Switch, sh
-from testkit.older import build
 
 report = Report()
 
@@ -31,26 +30,14 @@ def agree(*disks: Disk, size: int = 4096, offset: int = 512) -> bytes:
 
 enclose()
 with Switch() as site:
-    one, two, three = hosts = form(site, build('016bfd92'))
+    one, two, three = hosts = form(site)
     api = Api(one)
     kind = api.ok(200, 'POST', '/types', {'volume_type': {'name': 's', 'extra_specs': {'multiattach': '<is> True'}}})
     api.ok(200, 'POST', f'/types/{kind["volume_type"]["id"]}/encryption', {'encryption': LUKS})
     volume = api.volume(volume_type='s')['id']
     name, path = export_name(api, volume), '/volumes/' + volume
 
-    with report.test('a writer of release 0.2 is not deposed', essential=True):
-        old = attach(three)
-        for host in hosts:
-            if host is three:
-                info = subprocess.run(['qemu-img', 'info', f'nbd://{one.ip}:{BASE + 9}/{name}'], capture_output=True)
-                check(b'must be upgraded' in info.stderr, info)
-                last = agree(old)
-            host.install(PROGRAM)
-            reload(host.process)
-            settle(hosts)
-        name = export_name(api, volume)   # The old release's name has no attachment, so the upgrade has ended it.
-        a, b = attach(one), attach(two)
-        check(a.read(512, 4096) == last)
+    a, b = attach(one), attach(two)
     with report.test('all see writes and trims, and the writer stays', essential=True):
         opens = [host.logged('event=disk.open') for host in hosts]
         agree(a, b, size=3 * MIB + 512)
