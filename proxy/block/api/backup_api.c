@@ -158,7 +158,7 @@ static int hold_source(struct rest_call *call, Rs__CinderVolume *volume, const s
         if (lazy_refuse_damaged(call, volume->id))
             return call->status;
         backup->data_timestamp = backup->created_at;
-        cinder_status_begin(call->mirror, volume, "backing-up");
+        cinder_status_begin(volume, "backing-up");
         return cinder_volume_put(call, volume_record, volume);
     }
     const struct mirror_record *record = rest_find(call, SNAPSHOT, snapshot_id, "Snapshot");

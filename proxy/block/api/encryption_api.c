@@ -1,8 +1,6 @@
 /* proxy/block/api/encryption_api.c - /types/ID/encryption and /volumes/ID/encryption.
  *
- * A proxy of release 3adf6de knows nothing of encryption, and must not create a plain disk for an encrypted
- * volume. So an encrypted type has an extra spec that none of its pools matches, and an encrypted volume
- * names a storage policy that it cannot find. Clients see neither. */
+ * The stored policy of an encrypted volume has a prefix, which clients do not see. */
 #include "proxy/block/api/private.h"
 
 #define CIPHER "aes-xts-plain64"
@@ -114,20 +112,6 @@ static int missing(struct rest_call *call)
     return rest_fail(call, 404, "Volume type encryption for type %s does not exist.", call->param[0]);
 }
 
-static int save(struct rest_call *call, const struct mirror_record *record, Rs__CinderType *type)
-{
-    json_t *marker = json_pack("{s:s?}", CINDER_SPEC_ENCRYPTED, type->encryption ? "<is> True" : NULL);
-    struct rest_pairs specs;
-    int rc = rest_pairs_merge(call, PAIRS(type, extra_specs), marker, &specs);
-
-    json_decref(marker);
-    if (rc)
-        return call->status;
-    SET_PAIRS(type, extra_specs, specs);
-    txn_replace(call->txn, record, &type->base);
-    return 0;
-}
-
 static int apply_body(struct rest_call *call, const struct mirror_record *record, Rs__CinderType *type)
 {
     Rs__CinderEncryption *e = type->encryption;
@@ -142,8 +126,7 @@ static int apply_body(struct rest_call *call, const struct mirror_record *record
     cinder_type_place(cinder_of(call), type, &compress);
     if (compress)
         return rest_fail(call, 400, CINDER_NO_COMPRESSION);
-    if (save(call, record, type))
-        return call->status;
+    txn_replace(call->txn, record, &type->base);
 
     json_t *echo = json_deep_copy(call->body);
     if (rest_has(call, "key_size"))
@@ -197,7 +180,8 @@ static int delete (struct rest_call *call)
     if (type->encryption == NULL)
         return missing(call);
     type->encryption = NULL;
-    return save(call, record, type);
+    txn_replace(call->txn, record, &type->base);
+    return 0;
 }
 
 static const struct rest_route routes[] = {

@@ -204,7 +204,7 @@ WAITS static int upload(struct rest_call *call)
     u->guarded = rest_bool(call, "protected", false);
     if (lazy_refuse_damaged(call, v->id))
         return call->status;
-    cinder_status_begin(call->mirror, v, "uploading");
+    cinder_status_begin(v, "uploading");
     v->job = qcow2 ? RS__CINDER_JOB__CINDER_UPLOAD_QCOW2 : RS__CINDER_JOB__CINDER_UPLOAD;
     v->upload = u;
     v->request_id = rest_str(call, call->rq->trace);

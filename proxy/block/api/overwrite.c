@@ -48,7 +48,7 @@ static int hold_volume(struct rest_call *call)
             return rest_fail(call, 409, "A snapshot of volume %s is being made.", id);
     if (cinder_is_source(call->mirror, id))
         return rest_fail(call, 409, "A clone of volume %s is being made.", id);
-    cinder_status_begin(call->mirror, v, HELD);
+    cinder_status_begin(v, HELD);
     v->request_id = rest_str(call, holder);
     return cinder_volume_put(call, record, v);
 }

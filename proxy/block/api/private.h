@@ -31,7 +31,7 @@ enum cinder_kind { VOLUME = BIN_KINDS, SNAPSHOT, TYPE, QOS, DEFAULT_TYPE, SERVIC
 #define CINDER_BACKEND "ringstack"
 #define CINDER_PROTOCOL "nbd"
 #define CINDER_CONNECT_ACTION "volume:connect"   /* To see and to use an NBD name. */
-#define CINDER_SPEC_ENCRYPTED "capabilities:ringstack_encrypted"   /* See encryption_api.c. */
+#define CINDER_SPEC_ENCRYPTED "capabilities:ringstack_encrypted"   /* Releases up to 0.5 stored it in encrypted types. It is ignored. */
 #define CINDER_NO_COMPRESSION "Invalid input received: encrypted data cannot be compressed, so a type cannot have both."
 
 enum {
@@ -85,7 +85,7 @@ const struct mirror_record *cinder_snapshot_of(const struct mirror *mirror, cons
 
 /* --- A volume's status (status.c). --- */
 bool    cinder_status_is_busy(const Rs__CinderVolume *v);   /* Work holds the volume. */
-void    cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char *work);
+void    cinder_status_begin(Rs__CinderVolume *v, char *work);
 void    cinder_status_set_use(Rs__CinderVolume *v, char *use);   /* Its attachments have changed. The status of work stays. */
 void    cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v);
 int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v);   /* The old one until guests know the new one. */

@@ -30,7 +30,7 @@ int cinder_volume_reimage(struct rest_call *call)
                          reserved[0] ? " or reserved" : "", v->status);
     if (lazy_refuse_awaited(call, 409, v->id) || cinder_image_source(call, rest_text(call, "image_id"), v->size, &image_id, &metadata))
         return call->status;
-    cinder_status_begin(call->mirror, v, "downloading");
+    cinder_status_begin(v, "downloading");
     v->job = RS__CINDER_JOB__CINDER_REIMAGE;
     v->request_id = rest_str(call, call->rq->trace);
     v->image_id = rest_str(call, image_id);
@@ -136,7 +136,7 @@ WAITS static int copy(struct disk *from, struct disk *to, const struct backup_wa
 struct position {
     struct cinder          *cinder;
     const Rs__CinderVolume *volume;
-    char                    job[TASK_TRACE_MAX + UUID_TEXT_MAX];   /* Release 0.4 leaves a position in the record when the job ends. */
+    char                    job[TASK_TRACE_MAX + UUID_TEXT_MAX];   /* A record of release 0.4 may have a finished job's position. */
     uint32_t                reached, stored;
     int64_t                 stored_at;
 };

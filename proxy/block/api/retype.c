@@ -56,7 +56,7 @@ static int begin_migration(struct rest_call *call, Rs__CinderVolume *volume, con
     retype->policy = stored;
     retype->compress = compress;
     volume->retype = retype;
-    cinder_status_begin(call->mirror, volume, "retyping");
+    cinder_status_begin(volume, "retyping");
     volume->migration_status = "migrating";
     volume->job = RS__CINDER_JOB__CINDER_RETYPE;
     volume->request_id = rest_str(call, call->rq->trace);

@@ -28,11 +28,11 @@ bool cinder_status_is_busy(const Rs__CinderVolume *v)
            rest_is_word("backing-up restoring-backup", slice_str(v->status));
 }
 
-void cinder_status_begin(const struct mirror *mirror, Rs__CinderVolume *v, char *work)
+void cinder_status_begin(Rs__CinderVolume *v, char *work)
 {
     bool failed = strcmp(v->status, FAILED_RESTORE) == 0;
 
-    v->previous_status = failed ? FAILED_RESTORE : attachment_volume_status(mirror, v, NULL);
+    v->previous_status = failed ? FAILED_RESTORE : "";
     v->status = work;
 }
 
@@ -45,8 +45,6 @@ void cinder_status_set_use(Rs__CinderVolume *v, char *use)
     }
     if (!cinder_status_is_busy(v))
         v->status = use;
-    else if (strcmp(v->previous_status, FAILED_RESTORE) != 0)
-        v->previous_status = use; /* For a proxy of release 0.4, which may be the one to end the work. */
 }
 
 void cinder_status_end(const struct mirror *mirror, Rs__CinderVolume *v)
@@ -76,7 +74,7 @@ int64_t cinder_shown_size(const struct cinder *cinder, const Rs__CinderVolume *v
 
 /* --- The agent for statuses that no job will end. --- */
 
-/* Releases up to 0.4 put a saved status back, which could be outdated or erased by then. */
+/* A volume that release 0.4 or an earlier one stored may have an outdated or empty status. */
 static bool is_stuck(const Rs__CinderVolume *v)
 {
     return v->job == RS__CINDER_JOB__CINDER_NOTHING &&

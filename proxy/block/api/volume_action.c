@@ -25,7 +25,7 @@ int cinder_volume_extend(struct rest_call *call)
         return rest_fail(call, 413, "Requested volume size %lldG is larger than maximum allowed limit %lldG.", (long long)size, (long long)limit);
     if (cinder_quota_claim(call, volume->project_id, volume->type_id, 0, 0, size - volume->size))
         return call->status;
-    cinder_status_begin(call->mirror, volume, "extending");
+    cinder_status_begin(volume, "extending");
     volume->job = RS__CINDER_JOB__CINDER_EXTEND;
     volume->request_id = rest_str(call, call->rq->trace);
     volume->new_size = size;
@@ -112,7 +112,7 @@ int cinder_volume_revert(struct rest_call *call)
     rest_gate(call, volume->project_id);
     snapshot->status = "restoring";
     rest_put(call, latest, &snapshot->base);
-    cinder_status_begin(call->mirror, volume, "reverting");
+    cinder_status_begin(volume, "reverting");
     volume->job = RS__CINDER_JOB__CINDER_REVERT;
     volume->revert_to = snapshot->id;
     return cinder_volume_put(call, record, volume);

@@ -329,8 +329,7 @@ WAITS static int do_volume(struct cinder *cinder, const Rs__CinderVolume *v, str
 
 enum lane { LANE_NONE, LANE_QUICK, LANE_COPIES, LANE_IMAGE_COPIES };
 
-/* Jobs that take as long as the volume is large have agents of their own, so that they hold up no others. Release 0.2 may hold the
- * lock of the first two, and must agree about what is theirs. */
+/* Jobs that take as long as the volume is large have agents of their own, so that they hold up no others. */
 static enum lane lane_of(const Rs__CinderVolume *v)
 {
     if (v->job == RS__CINDER_JOB__CINDER_COPY_IMAGE)
