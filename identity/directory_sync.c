@@ -132,7 +132,7 @@ static void hold_user(struct sync *s, const Rs__IdentityUser *old)
     if (!old->valid_until_us)
         user.valid_until_us = s->grace_ends_us;
     else if (old->valid_until_us <= now_us(s->identity))
-        user.directory_disabled = true; /* Proxies of release 0.3 look only at this. */
+        user.directory_disabled = true; /* The API then shows the user as disabled. */
     if (strcmp(old->name, old->id) != 0 && is_replaced(s, "users", old->directory_dn)) {
         user.name = (char *)external_rename(&s->txn, "user", s->domain, old->id, old->name, old->id);
         user.tokens_after_us =

@@ -31,7 +31,7 @@ static int begin_session(struct identity *identity, const char *login, const str
     session->origin_user = session->principal;
     session->account = arena_str(arena, slice_str(project));
     session->login = (char *)login;
-    /* With a name, release 0.3 looks for a role and refuses the session. Without, it would give the user's Keystone roles. */
+    /* Policies see the name as a part of aws:userid. */
     session->name = session->login;
     return session->principal && session->account ? 0 : error_set(err, -ENOMEM, "no memory");
 }

@@ -14,7 +14,7 @@ static uint64_t slice_bytes(const struct image_slices *s)
     return (s->disk_bytes / count / UNIT_BYTES + 1) * UNIT_BYTES;
 }
 
-/* A target of the full size tells nothing, because release 0.4 begins with one. So the last slice is short. */
+/* An unfinished target that release 0.4 left has the full size, so that size proves no progress. The last slice is short. */
 uint64_t image_slice_end(const struct image_slices *s, uint64_t from)
 {
     uint64_t tail = (s->disk_bytes - 1) / TAIL_BYTES * TAIL_BYTES, end = from + slice_bytes(s);

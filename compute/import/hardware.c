@@ -207,7 +207,7 @@ static bool has_host(struct machine_import *m, const Rs__NovaServer *server, con
     return schedule_choose(&schedule, ret_why) != NULL;
 }
 
-/* Takes the server's SCSI model away, and shrinks its flavor, to learn what the hosts are short of. */
+/* Shrinks the server's flavor to learn what the hosts are short of. */
 static const char *ask_scheduler(struct machine_import *m, Rs__NovaServer *server)
 {
     Rs__NovaFlavorCopy *flavor = server->flavor;
@@ -222,14 +222,6 @@ static const char *ask_scheduler(struct machine_import *m, Rs__NovaServer *serve
 
     if (has_host(m, server, &why))
         return NULL;
-    for (size_t i = 0; i < server->n_image_properties; i++)
-        if (same_text(server->image_properties[i]->name, "hw_scsi_model"))
-            server->image_properties[i]->value = rest_str(m->call, "");
-    if (m->scsi_model[0] && has_host(m, server, &why))
-        return vm_text(m->vm,
-                       "The hosts with room need an upgrade for the disk controller %s. Wait for the "
-                       "upgrade, or choose the bus sata (--disk-bus sata).",
-                       m->scsi_model);
     for (size_t i = 0; i < REST_COUNT(smaller); i++) {
         flavor->ram = smaller[i].ram;
         flavor->vcpus = smaller[i].vcpus;

@@ -368,7 +368,7 @@ static const char *fingerprint_of(struct machine_import *m, const struct import_
     return import_derive_id(m, inputs);
 }
 
-/* An import that spans the upgrade keeps the fingerprint that release 0.4 gave its server. */
+/* A server that release 0.4 imported has the fingerprint of the hardware 'old'. A repeated import must find it. */
 static void choose_fingerprint(struct machine_import *m, const char *firmware,
                                const struct import_hardware *old)
 {

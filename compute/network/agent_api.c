@@ -172,10 +172,6 @@ static int router_add(struct rest_call *call)
         return rest_fail_as(call, 409, "RouterHostedByL3Agent", "The router %s has been already hosted by the L3 Agent of %s.", router->id, router->host);
     if (!host_reaches(call->mirror, NETWORK_HOST_OF(host), router->gateway_network_id))
         return rest_fail_as(call, 409, "InvalidL3Agent", "The L3 Agent %s does not reach the external network of router %s.", agent.id, router->id);
-    if (!host_has_filters(NETWORK_HOST_OF(host)) && firewall_on_router(call->mirror, router->id))
-        return rest_fail_as(call, 409, "UpgradeInProgress", "Router %s has a firewall, which the release on %s would ignore.", router->id, agent.host);
-    if (!host_has_filters(NETWORK_HOST_OF(host)) && vpn_on_router(call->mirror, router->id))
-        return rest_fail_as(call, 409, "UpgradeInProgress", "Router %s has a VPN, which the release on %s would ignore.", router->id, agent.host);
     router->host = agent.host;
     router->parked = false;
     txn_replace(call->txn, record, &router->base);

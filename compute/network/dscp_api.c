@@ -111,8 +111,7 @@ static int create(struct rest_call *call)
     Rs__NeutronQosPolicy *policy = neutron_change(call, QOS_POLICY, call->param[0], "Qos policy", &old);
     Rs__NeutronDscpRule rule = RS__NEUTRON_DSCP_RULE__INIT, *rules[] = {&rule};
 
-    if (!policy || neutron_new(call, &rule.base, NULL) || check_mark(call, rule.dscp_mark) ||
-        host_require_filters(call, "DSCP marking rules"))
+    if (!policy || neutron_new(call, &rule.base, NULL) || check_mark(call, rule.dscp_mark))
         return call->status;
     if (policy->n_dscp_rules || call->item > 0)
         return rest_fail_as(call, 409, "QoSRulesConflict", "QoS policy %s already has a dscp_marking rule.",

@@ -7,8 +7,7 @@
 const Rs__NeutronGatewayReport *gateway_report_of(const struct mirror *mirror, const Rs__NeutronHost *host,
                                                   const char *network_id)
 {
-    if (!host->n_gateways || !host_hands_over(host) || host->stopped ||
-        !host_alive(host, env_wall(mirror->env) / NS_PER_US))
+    if (!host->n_gateways || host->stopped || !host_alive(host, env_wall(mirror->env) / NS_PER_US))
         return NULL;
     for (size_t i = 0; i < host->n_gateways; i++)
         if (strcmp(host->gateways[i]->network_id, network_id) == 0)

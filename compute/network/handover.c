@@ -10,7 +10,7 @@
 /* The witnesses' clocks measure the silence, so that a report from before an outage of the store proves nothing. */
 static bool has_fenced_itself(const struct neutron *neutron, const Rs__NeutronHost *host)
 {
-    if (host_has_stopped(host) || !host_alive(host, env_wall(neutron->rest.mirror.env) / NS_PER_US))
+    if (host->stopped || !host_alive(host, env_wall(neutron->rest.mirror.env) / NS_PER_US))
         return host_is_cut_off(neutron, host, INT64_MIN);
     return host_is_cut_off(neutron, host, host->seen_at + HANDOVER_SILENT_MS * INT64_C(1000));
 }
@@ -20,7 +20,7 @@ static bool has_let_go(const struct neutron *neutron, const Rs__NeutronHost *hos
 {
     bool was_told = !(*what->host)[0];
 
-    if (!host_hands_over(host) || named_mutant("router-unreleased"))
+    if (named_mutant("router-unreleased"))
         return true;
     if (was_told && host->released >= what->record->mod_revision)
         return true;
@@ -45,7 +45,7 @@ int handover_step(const struct neutron *neutron, struct txn *txn, const struct h
         *what->leaves = "";
         return *what->host ? 0 : -ENOMEM;
     }
-    if (!(*what->host)[0] || host_has_stopped(NETWORK_HOST_OF(giver)))
+    if (!(*what->host)[0] || NETWORK_HOST_OF(giver)->stopped)
         return -EAGAIN;
     *what->leaves = from;
     *what->host = "";

@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "compute/network/fence.h"
-#include "compute/network/firewall/firewall.h"
 #include "compute/network/gateway_report.h"
 #include "compute/network/handover.h"
 #include "compute/network/starter.h"
@@ -14,29 +13,6 @@
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us)
 {
     return llabs(now_us - host->seen_at) < NETWORK_DEAD_S * (int64_t)1000000;
-}
-
-bool host_has_filters(const Rs__NeutronHost *host)
-{
-    return host->filters_at == host->seen_at;
-}
-
-int host_require_filters(struct rest_call *call, const char *what)
-{
-    for (const struct mirror_record *r = call->mirror->first[NETWORK_HOST]; r; r = r->after)
-        if (host_alive(NETWORK_HOST_OF(r), rest_now_us(call)) && !host_has_filters(NETWORK_HOST_OF(r)))
-            return rest_fail_as(call, 409, "UpgradeInProgress", "%s can be used once every compute host has been upgraded.", what);
-    return 0;
-}
-
-bool host_hands_over(const Rs__NeutronHost *host)
-{
-    return host->links_at == host->seen_at;
-}
-
-bool host_has_stopped(const Rs__NeutronHost *host)
-{
-    return host_hands_over(host) && host->stopped;
 }
 
 static enum host_lease_state lease_of(const struct neutron *neutron, const Rs__NeutronHost *host)
@@ -53,7 +29,7 @@ bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host)
 {
     const Rs__NeutronAgent *agent = host_agent(host, HOST_L3);
 
-    if (host_has_stopped(host) && !named_mutant("router-to-stopped"))
+    if (host->stopped && !named_mutant("router-to-stopped"))
         return false;
     return host_alive(host, env_wall(mirror->env) / NS_PER_US) && !host->disabled && !(agent && agent->disabled) && !host_unreachable(mirror, host);
 }
@@ -121,7 +97,7 @@ const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type
 
 bool host_has_feature(const Rs__NeutronHost *host, const char *feature)
 {
-    return host->features_at == host->seen_at && texts_have(host->features, host->n_features, feature);
+    return texts_have(host->features, host->n_features, feature);
 }
 
 bool host_reaches(const struct mirror *mirror, const Rs__NeutronHost *host, const char *network_id)
@@ -138,7 +114,7 @@ bool host_has_link(const struct mirror *mirror, const Rs__NeutronHost *host, con
 
     if (gateway_is_unproven(mirror, host, network_id))
         return false;
-    return outside == NULL || host->links_at != host->seen_at || !texts_have(host->links_unsteady, host->n_links_unsteady, NETWORK_OF(outside)->physical_network);
+    return outside == NULL || !texts_have(host->links_unsteady, host->n_links_unsteady, NETWORK_OF(outside)->physical_network);
 }
 
 /* An older report may be that of a node that has stopped, and whose kernel answers again when the link returns. */
@@ -148,7 +124,7 @@ bool host_lost_link(const struct mirror *mirror, const Rs__NeutronHost *host, co
 
     if (named_mutant("link-ignored"))
         return false;
-    return outside && host->links_at == host->seen_at && llabs(env_wall(mirror->env) / NS_PER_US - host->seen_at) < 3 * HOST_LINK_REPORT_MS * INT64_C(1000) &&
+    return outside && llabs(env_wall(mirror->env) / NS_PER_US - host->seen_at) < 3 * HOST_LINK_REPORT_MS * INT64_C(1000) &&
            (texts_have(host->links_down, host->n_links_down, NETWORK_OF(outside)->physical_network) || gateway_is_blocked(mirror, host, network_id));
 }
 
@@ -157,7 +133,7 @@ json_t *neutron_links_down(struct neutron *neutron, const char *name)
     const struct mirror_record *record = neutron ? mirror_get(&neutron->rest.mirror, NETWORK_HOST, name) : NULL;
     const Rs__NeutronHost      *host = record ? NETWORK_HOST_OF(record) : NULL;
 
-    return host && host->links_at == host->seen_at ? json_texts(host->links_down, host->n_links_down) : json_array();
+    return host ? json_texts(host->links_down, host->n_links_down) : json_array();
 }
 
 json_t *neutron_hosts_cut_off(struct neutron *neutron, const char *name)
@@ -191,8 +167,6 @@ json_t *neutron_routers_on(struct neutron *neutron, const char *name, size_t max
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__NeutronRouter *router)
 {
     if (!host_takes_more(mirror, host))
-        return false;
-    if (!host_has_filters(host) && (firewall_on_router(mirror, router->id) || vpn_on_router(mirror, router->id)))
         return false;
     if (router->n_availability_zone_hints && !texts_have(router->availability_zone_hints, router->n_availability_zone_hints, host->zone))
         return false;

@@ -15,20 +15,15 @@ enum {
 #define HOST_L2 "Linux bridge agent"
 
 bool host_alive(const Rs__NeutronHost *host, int64_t now_us);
-bool host_has_filters(const Rs__NeutronHost *host);   /* Its agent makes firewalls and DSCP marks. */
-/* Fails with 409 while a live host would ignore them. 'what': "Firewalls". */
-int host_require_filters(struct rest_call *call, const char *what);
 /* At least half of the live hosts cannot reach it, and it is one that fences itself. */
 bool host_unreachable(const struct mirror *mirror, const Rs__NeutronHost *host);
 /* It is unreachable by the others' heartbeats from 'since_us' on, and so by its own count too, or its gate is closed. */
 bool host_is_cut_off(const struct neutron *neutron, const Rs__NeutronHost *host, int64_t since_us);
-bool host_hands_over(const Rs__NeutronHost *host);   /* Its agent takes part in handover.h. */
-bool host_has_stopped(const Rs__NeutronHost *host);   /* In order: its kernel goes on, and nothing there follows the records. */
 bool host_is_late(const struct neutron *neutron, const Rs__NeutronHost *host);   /* See HOST_LEASE_LATE. */
 bool host_takes_more(const struct mirror *mirror, const Rs__NeutronHost *host);   /* Routers and load balancers. */
 /* Must what it carries move to another? 'ha': also when it is cut off. */
 bool host_failed(const struct neutron *neutron, const Rs__NeutronHost *host, bool ha);
-/* Can its agent run this? Never that of release 3adf6de. */
+/* Can its agent run this? */
 bool host_has_feature(const Rs__NeutronHost *host, const char *feature);
 /* What admins said of one of its agents; NULL: nothing. */
 const Rs__NeutronAgent *host_agent(const Rs__NeutronHost *host, const char *type);

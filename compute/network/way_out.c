@@ -17,7 +17,7 @@ static const char *lost_link(const struct mirror *mirror, const char *host_name,
     const struct mirror_record *network = mirror_get(mirror, NETWORK, network_id);
     const Rs__NeutronHost *host = host_named(mirror, host_name);
 
-    if (!network || !host || host->links_at != host->seen_at)
+    if (!network || !host)
         return NULL;
     const char *physical = NETWORK_OF(network)->physical_network;
     if (gateway_is_blocked(mirror, host, network_id))

@@ -33,20 +33,12 @@ const char *host_lacks_for_machine(const struct mirror *mirror, const char *host
 
     if (record == NULL)
         return NULL;
-    if (h->virt_type[0] == '\0')
-        return m->needs_version ? "the upgrade that this server's properties need" : NULL;
     const Rs__PlacementProvider *provider = MIRROR_MESSAGE(record, Rs__PlacementProvider);
     if (m->guest.firmware && strcmp(m->guest.firmware, "uefi") == 0 &&
         !provider_has_trait(provider, TRAIT_UEFI))
         return "the package ovmf, for hw_firmware_type=uefi";
     if (m->guest.tpm_version && !provider_has_trait(provider, TRAIT_TPM_2_0))
         return "the packages swtpm and swtpm-tools, for hw_tpm_version or hw:tpm_version";
-    if (m->guest.address_mode && !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
-        return "the upgrade that hw_maxphysaddr_mode or hw:maxphysaddr_mode needs";
-    /* The hosts with this trait are those of release 0.5 or later. */
-    if (m->guest.scsi_model && strcmp(m->guest.scsi_model, "virtio-scsi") != 0 &&
-        !provider_has_trait(provider, TRAIT_ADDRESS_EMULATED))
-        return "the upgrade that this hw_scsi_model needs";
     if (m->guest.address_bits && strcmp(h->virt_type, "kvm") == 0 &&
         m->guest.address_bits > address_bits_of(h))
         return "a CPU with the address width of hw_maxphysaddr_bits or hw:maxphysaddr_bits";

@@ -22,6 +22,7 @@ json_t *host_id_json(const struct rest_call *call, const struct mirror_record *r
     return call->version < 53 ? json_integer((json_int_t)record->create_revision) : json_string(SERVER_HOST_OF(record)->id);
 }
 
+/* A host that last ran release 0.2 has no gate, even if a lease from before a downgrade is stored. */
 const struct mirror_record *host_lease(const struct mirror *mirror, const char *host)
 {
     const struct mirror_record *record = mirror_get(mirror, SERVER_HOST, host);

@@ -10,9 +10,6 @@ WAITS int nova_set_drain(struct nova *nova, const char *name, bool on, struct er
 /* Begins the next migration that evens out the hosts. '*ret_move' has its server, from and to; NULL: none would.
  * -EAGAIN: another one is under way. */
 WAITS int nova_spread(struct nova *nova, json_t **ret_move, struct error *err);
-/* For a host that is no proxy. A proxy of release 0.3 would leave a failed start lying, so the host passes one on
- * only while the function returns true. The function gets the 'ctx' of nova_options. */
-void nova_watch_proxies(struct nova *nova, bool (*any_moves_starts)(void *ctx));
 
 /* The PCI devices of this node's own host, which need not be a proxy. Repeating an offer changes nothing. */
 int nova_pci_offers(struct nova *nova, json_t **ret_answer, struct error *err);

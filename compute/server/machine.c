@@ -94,7 +94,6 @@ static int choose_chipset(struct machine *m, const Rs__NovaServer *s, bool rescu
                          "Image property hw_machine_type=%.40s is not supported. Allowed values: q35, pc, "
                          "pc-q35-VERSION, pc-i440fx-VERSION.",
                          type);
-    m->needs_version |= ide;
     m->config_drive_bus = m->cdrom_bus;
     if (m->cdrom_bus == NULL) {
         m->config_drive_bus = m->cdrom_bus = q35 ? "sata" : "ide";
@@ -269,7 +268,6 @@ int machine_of(const Rs__NovaServer *s, const Rs__NovaFlavorCopy *flavor, struct
     if (machine_read_properties(image, specs, ret, err))
         return -EINVAL;
     ret->rescue_bus = NULL;
-    ret->needs_version |= server_iso(s) || s->config_drive;
     return complete(ret, s, false, err);
 }
 

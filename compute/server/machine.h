@@ -17,7 +17,7 @@ struct machine {
     const char *disk_bus, *cdrom_bus, *config_drive_bus, *vif_model;
     struct guest_io_limits disk_limits; /* Of the server's own disks. */
     bool multiqueue, require_quiesce;
-    bool needs_version; /* A host that knows only version 0 would ignore one of its properties. */
+    bool needs_version; /* Machine version 0 would ignore one of its properties. */
 
     /* The rescue disk. A stable rescue attaches it last, so that the other disks keep their names. */
     const char *rescue_bus;

@@ -345,7 +345,7 @@ static bool has_left(const struct network_agent *a)
 {
     const struct mirror_record *own = mirror_get(a->mirror, NETWORK_HOST, a->options.host);
 
-    return own && host_has_stopped(NETWORK_HOST_OF(own)) && a->generation >= a->concerned &&
+    return own && NETWORK_HOST_OF(own)->stopped && a->generation >= a->concerned &&
            NETWORK_HOST_OF(own)->released >= handover_awaited(a->mirror, a->options.host);
 }
 

@@ -5,8 +5,7 @@
 
 #include "compute/network/agent/agent.h"
 
-/* The gate only marks frames, and the agent's table drops them. Release 0.2 replaces that table, so a host that is
- * downgraded does not lose its guests' network to a deadline that nobody moves. */
+/* The gate only marks frames. The agent's table drops the frames that have this mark. */
 #define GATE_MARK "0x72700000"
 
 enum { GATE_LATE_MS = 1000 }; /* The gate closes at most so long after its deadline. */

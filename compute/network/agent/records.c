@@ -37,7 +37,7 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
 {
     static const struct { char *name; const char *program; } features[] = {
         { "haproxy", HAPROXY_PROGRAM },
-        { "member-tls", HAPROXY_PROGRAM },
+        { "member-tls", HAPROXY_PROGRAM },   /* Only a proxy of release 0.5 looks for it. */
         { VPN_FEATURE, VPN_PROGRAM },
     };
 
@@ -51,7 +51,6 @@ static void put_features(struct network_agent *a, struct arena *arena, Rs__Neutr
     else if (host->features && a->site->rehearsal)
         host->features[host->n_features++] = HOST_REHEARSAL_FEATURE;
     host->sealing_key = pb_data(slice_of(a->key.public_key, sizeof a->key.public_key));
-    host->features_at = host->seen_at;
 }
 
 static void put_links(struct network_agent *a, struct arena *arena, Rs__NeutronHost *host)
@@ -59,7 +58,6 @@ static void put_links(struct network_agent *a, struct arena *arena, Rs__NeutronH
     host->links_down = arena_array(arena, char *, CARRIERS_MAX);
     host->links_unsteady = arena_array(arena, char *, CARRIERS_MAX);
     host->n_links_down = host->n_links_unsteady = 0;
-    host->links_at = host->seen_at;
     for (uint32_t i = 0; host->links_down && host->links_unsteady && i < a->carriers.count; i++) {
         struct carrier *c = &a->carriers.carrier[i];
         if (carrier_is_down(c))
@@ -83,7 +81,8 @@ void network_records_alive(struct network_agent *a, bool probes, const char **un
         host->name = (char *)(uintptr_t)a->options.host;
         host->tunnel_ip = (char *)(uintptr_t)(a->options.tunnel_ip ? a->options.tunnel_ip : "");
         host->zone = record && host->zone[0] ? host->zone : "nova";
-        host->seen_at = host->filters_at = wall;
+        host->seen_at = wall;
+        host->filters_at = host->features_at = host->links_at = wall;   /* A node of release 0.5 distrusts a record without them. */
         host->started_at = a->alive ? host->started_at : wall;
         host->created_at = record ? host->created_at : wall;
         host->probes = probes;

@@ -4,18 +4,6 @@
 #include "compute/network/handover.h"
 #include "compute/network/host.h"
 
-/* A host of an earlier release would send to members in the clear. */
-static bool lacks_member_tls(const struct mirror *mirror, const Rs__NeutronHost *host,
-                             const Rs__LbBalancer *lb)
-{
-    if (host_has_feature(host, "member-tls"))
-        return false;
-    MIRROR_EACH_BY(r, mirror, LB_POOL, "loadbalancer_id", lb->id)
-        if (MIRROR_MESSAGE(r, Rs__LbPool)->tls_enabled)
-            return true;
-    return false;
-}
-
 static bool has_links(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
 {
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
@@ -34,8 +22,7 @@ static bool lost_a_link(const struct mirror *mirror, const Rs__NeutronHost *host
 
 static bool may_carry(const struct mirror *mirror, const Rs__NeutronHost *host, const Rs__LbBalancer *lb)
 {
-    if (!host_has_feature(host, "haproxy") || !host_takes_more(mirror, host) ||
-        lacks_member_tls(mirror, host, lb) || !has_links(mirror, host, lb))
+    if (!host_has_feature(host, "haproxy") || !host_takes_more(mirror, host) || !has_links(mirror, host, lb))
         return false;
     MIRROR_EACH_BY(r, mirror, PORT, "balancer_id", lb->id)
         if (!host_reaches(mirror, host, PORT_OF(r)->network_id))
@@ -72,8 +59,7 @@ bool lb_host_works(const struct neutron *neutron, const Rs__LbBalancer *lb)
     const struct mirror_record *host = mirror_get(&neutron->rest.mirror, NETWORK_HOST, lb->host);
 
     return host && can_serve(neutron, NETWORK_HOST_OF(host)) &&
-           !lost_a_link(&neutron->rest.mirror, NETWORK_HOST_OF(host), lb) &&
-           !lacks_member_tls(&neutron->rest.mirror, NETWORK_HOST_OF(host), lb);
+           !lost_a_link(&neutron->rest.mirror, NETWORK_HOST_OF(host), lb);
 }
 
 static bool homeless(void *ctx, const struct mirror_record *record)
@@ -145,7 +131,7 @@ static void changed(void *ctx, const char *key)
     look_at_host(octavia, "");
     MIRROR_EACH_BY(r, mirror, NETWORK_HOST, NULL, NULL)
         if (!can_serve(octavia->neutron, NETWORK_HOST_OF(r)) || NETWORK_HOST_OF(r)->n_links_down ||
-            NETWORK_HOST_OF(r)->n_gateways || !host_has_feature(NETWORK_HOST_OF(r), "member-tls"))
+            NETWORK_HOST_OF(r)->n_gateways)
             look_at_host(octavia, NETWORK_HOST_OF(r)->name);
 }
 

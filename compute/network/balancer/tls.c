@@ -202,16 +202,6 @@ int lb_read_listener_tls(struct rest_call *call, Rs__LbListener *listener)
     return seal(call, LB_NODE(listener), &all);
 }
 
-/* The load balancer can move to any host, and one of an earlier release would send in the clear. */
-static int check_hosts(struct rest_call *call)
-{
-    MIRROR_EACH_BY(r, call->mirror, NETWORK_HOST, NULL, NULL)
-        if (host_has_feature(NETWORK_HOST_OF(r), "haproxy") &&
-            !host_has_feature(NETWORK_HOST_OF(r), "member-tls"))
-            return rest_fail(call, 409, "tls_enabled needs every compute host upgraded to release 0.3.");
-    return 0;
-}
-
 static void set_pool_defaults(Rs__LbPool *pool)
 {
     if (!pool->tls_ciphers[0])
@@ -235,8 +225,6 @@ int lb_read_pool_tls(struct rest_call *call, Rs__LbPool *pool, const Rs__LbPool 
         return lb_invalid(call, "tls_enabled and certificates are not possible in a UDP pool.");
     if (pool->crl_container_ref[0] && !pool->ca_tls_container_ref[0])
         return lb_invalid(call, "crl_container_ref needs a ca_tls_container_ref.");
-    if (pool->tls_enabled && !(old && old->tls_enabled) && check_hosts(call))
-        return call->status;
     if (pool->tls_enabled)
         set_pool_defaults(pool);
     if ((pool->tls_ciphers[0] && check_ciphers(call, LB_TLS(pool))) || !names_pool_secrets(call))

@@ -40,9 +40,6 @@ static struct status port_status(struct rest_call *call, const Rs__FirewallGroup
     const Rs__NeutronHost *host = record ? NETWORK_HOST_OF(record) : NULL;
     if (!host || !host_alive(host, rest_now_us(call)) || host_unreachable(call->mirror, host))
         return (struct status){STATE_DOWN, "A router has no live host."};
-    if (!host_has_filters(host))
-        return (struct status){STATE_ERROR,
-                               "A router is on a host whose release has no firewalls. It does not filter."};
 
     const Rs__FirewallPortReport *report = report_of(call->mirror, host->name, port->id);
     if (!report || report->digest != digest)
@@ -202,7 +199,7 @@ static int check_new_port(struct rest_call *call, const Rs__FirewallGroup *group
     if (is_taken(call, id))
         return rest_fail_as(call, 409, "FirewallGroupPortInUse",
                             "Port %s is already associated with a firewall group.", id);
-    return host_require_filters(call, "Firewalls");
+    return 0;
 }
 
 static int check_ports(struct rest_call *call, Rs__FirewallGroup *group, const Rs__FirewallGroup *old)

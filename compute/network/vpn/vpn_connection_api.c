@@ -40,8 +40,7 @@ struct vpn_status vpn_connection_status(struct rest_call *call, const Rs__VpnCon
     if (!host || !host_alive(host, rest_now_us(call)) || host_unreachable(call->mirror, host))
         return (struct vpn_status){"DOWN", "The router has no live host."};
     if (!host_has_feature(host, VPN_FEATURE))
-        return (struct vpn_status){"ERROR", "The router's host has no strongSwan (package charon-systemd), "
-                                            "or runs a release without VPNs."};
+        return (struct vpn_status){"ERROR", "The router's host has no strongSwan (package charon-systemd)."};
     return reported_status(call->mirror, host->name, connection);
 }
 
@@ -198,7 +197,7 @@ static int check_new(struct rest_call *call, Rs__VpnConnection *c)
     if (count >= VPN_CONNECTIONS_MAX)
         return rest_fail_as(call, 409, "OverQuota", "A router has at most %d site connections.",
                             VPN_CONNECTIONS_MAX);
-    return host_require_filters(call, "VPNs");
+    return 0;
 }
 
 /* Checked here, because the usual messages quote the value. */

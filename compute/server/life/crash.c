@@ -11,8 +11,7 @@
 COUNTER(server_crashes, "Guests that crashed, as counted by the proxy that dealt with them.");
 
 #define CRASH_ACTION "crash"
-#define STAYS_OFF                                                                                            \
-    "The guest crashed" /* Release 0.4 knows by this start of a message that no restart followed. */
+#define STAYS_OFF "The guest crashed"
 
 enum {
     SHOWN_S = 24 * 3600,
@@ -32,6 +31,7 @@ bool crash_is_reported(const Rs__NovaServer *s)
     return is_crashed(s) && s->wants_power;
 }
 
+/* An action that release 0.4 stored has no outcome, only a message. */
 static bool crash_was_left_off(const Rs__NovaAction *action)
 {
     if (action->crash_outcome == RS__NOVA_CRASH_OUTCOME__NOVA_CRASH_UNSTATED)
@@ -80,7 +80,7 @@ static int decide(struct work *w, struct txn *txn, Rs__NovaServer *s, const void
         s->job = start->job;
         s->task_state = (char *)start->task;
         s->step = 0;
-        s->n_tried_hosts = 0; /* A host of release 0.3 leaves them behind. */
+        s->n_tried_hosts = 0; /* A record of release 0.3 may still have some. */
     }
     return relocate_add_action(w, txn, s, CRASH_ACTION, why ? why : "",
                                why ? RS__NOVA_CRASH_OUTCOME__NOVA_CRASH_LEFT_OFF

@@ -16,8 +16,6 @@ enum {
     WRITE_MS = 4000, /* Then the witnesses are asked, and the write is begun anew. */
     ASK_MS = 2000,
     CATCH_UP_MS = 10000,
-    /* A control node of release 0.2 refuses the leases of hosts that are no proxies. */
-    FORBIDDEN_PAUSE_S = 60,
     STARTING_S = 120, /* A node that cannot start its hypervisor renews for so long. */
     GATE_TRIES = 3,
     RENEWALS_AT_ONCE = 3, /* In one tick: new terms take two, and a start one more. */
@@ -86,7 +84,7 @@ static uint64_t own_revision(const struct lease *l)
 /* May it have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. */
 static bool is_stale(const struct lease *l)
 {
-    return (lease_is_hidden(l) || l->stored.closed || was_fenced(l)) && own_revision(l) != l->clean_revision;
+    return (l->stored.closed || was_fenced(l)) && own_revision(l) != l->clean_revision;
 }
 
 /* --- Writing it. --- */
@@ -158,12 +156,10 @@ WAITS static int set_gate(struct lease *l, int64_t until)
         rc = l->nova ? network_gate_set(l->nova->host.network, until, &err)
                      : network_gate_move(l->options.env, l->options.netns, until, &err);
     attention_note(ATTENTION_FENCING, "set the deadline of its lease in nftables", rc, err.text);
-    if (rc == 0) {
+    if (rc == 0)
         l->open_until = until;
-        l->booted &= until == 0;
-    } else if (!task_cancelled()) {
+    else if (!task_cancelled())
         log_warn("host.gate_failed", "error=%s why=\"%s\"", error_name(rc), err.text);
-    }
     return rc;
 }
 
@@ -225,8 +221,6 @@ WAITS static int renew(struct lease *l)
 
 /* --- Asking the witnesses. --- */
 
-/* One that runs release 0.2 does not know the call. It cannot testify either, but may have done so before.
- * It notes no long promise, so a later release there might not wait for one. */
 WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, bool stopped)
 {
     Rs__NovaPlea plea = RS__NOVA_PLEA__INIT;
@@ -244,7 +238,7 @@ WAITS static bool is_vouched_for(struct lease *l, const struct terms *terms, boo
     for (uint32_t i = 0; message->head && i < terms->count; i++)
         rpc_fan_send(&fan, i, terms->witness[i], METHOD_HOST_VOUCH, 0, message);
     while (missing && rpc_fan_next(&fan, TASK_FOREVER, &reply) == 0)
-        missing -= reply->code == 0 || (reply->code == -ENOSYS && !stopped && (is_gate_open(l) || l->booted));
+        missing -= reply->code == 0;
     rpc_fan_close(&fan);
     rpc_message_unref(message);
     return missing == 0;
@@ -292,7 +286,7 @@ static void forget_crashes(struct lease *l)
 
 static bool may_renew(const struct lease *l)
 {
-    if ((l->stored.count && is_forced_down(l)) || now_of(l) < l->forbidden_until)
+    if (l->stored.count && is_forced_down(l))
         return false;
     return l->serving_since || (l->stored.count && !was_fenced(l) &&
                                 now_of(l) - l->nova->life->started_at < STARTING_S * NS_PER_S);
@@ -330,8 +324,6 @@ WAITS static void try_to_renew(struct lease *l)
     if (rc && !l->failing && !task_cancelled())
         log_info("host.lease_late", "error=%s", error_name(rc));
     l->failing = rc != 0;
-    if (rc == -E_FORBIDDEN)
-        l->forbidden_until = now_of(l) + FORBIDDEN_PAUSE_S * NS_PER_S;
 }
 
 /* By the record, since a write that clears the verdict may land although it has failed. */
@@ -473,8 +465,6 @@ static void adopt_terms(struct lease *l)
 {
     const struct mirror_record *own = lease_own(l);
 
-    if (lease_is_hidden(l))
-        return;
     lease_terms_of(&l->stored, own ? LEASE_OF(own)->witnesses : NULL, own ? LEASE_OF(own)->n_witnesses : 0);
     if (!own || !l->proposed.count || !is_gate_open(l))
         l->proposed = l->stored;
@@ -497,13 +487,13 @@ int lease_start(struct nova *nova, struct error *err)
     adopt_terms(l);
     if (!l->found && !lease_own(l)) /* A new host has been nobody's witness. */
         l->long_promises_until = 0;
-    /* Release 0.2 has run since the note was saved, and counted as vouching for everybody. */
+    /* The host's record shows that release 0.2 ran after the note was saved. The note lacks its promises. */
     if (lease_own(l) && !host_lease(&nova->rest.mirror, nova->host.name))
         inherit_long_promises(l);
     if (!lease_own(l)) /* One may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
-    l->booted |= l->stored.count && l->open_until == TASK_FOREVER;
-    int rc = (l->booted && !is_gate_open(l)) || was_fenced(l) ? set_gate(l, 0) : 0;
+    bool lost_gate = l->stored.count && l->open_until == TASK_FOREVER; /* The machine has booted. */
+    int rc = lost_gate || was_fenced(l) ? set_gate(l, 0) : 0;
     if (rc && was_fenced(l))
         return error_set(err, -E_UNAVAILABLE, "cannot disconnect this fenced host: %s", error_text(rc));
     return resume(l);

@@ -74,7 +74,6 @@ static struct slice pack(struct lease *l, struct arena *arena)
 {
     Rs__NovaLeaseNote note = RS__NOVA_LEASE_NOTE__INIT;
     char *addresses[PEERS_MAX];
-    uint32_t wards[LEASE_EXPIRED_MAX];
 
     note.stored = l->stored.witness;
     note.n_stored = l->stored.count;
@@ -82,10 +81,8 @@ static struct slice pack(struct lease *l, struct arena *arena)
     note.n_proposed = l->proposed.count;
     note.crashes = l->crashes;
     note.brief = env_now(l->options.env) >= l->long_promises_until;
-    note.wards = wards;
+    note.wards = l->ward;
     note.n_wards = l->ward_count;
-    for (size_t i = 0; i < l->ward_count; i++)
-        wards[i] = l->ward[i] | (note.brief ? LEASE_WARD_BRIEF : 0);
     note.addresses = addresses;
     for (size_t i = 0; i < note.n_stored + note.n_proposed; i++) {
         uint32_t node = i < note.n_stored ? note.stored[i] : note.proposed[i - note.n_stored];

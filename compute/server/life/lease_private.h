@@ -5,8 +5,7 @@
 #include "compute/server/life/lease.h"
 #include "compute/server/life/lease_keeper.h"
 
-/* Set in the wards of a note that says its promises are brief. Release 0.3 makes long promises without noting them,
- * and so must find no ward until it has replaced that note. */
+/* A note of release 0.4 or 0.5 may have this bit set in its wards. The bit is no part of the node's ID. */
 #define LEASE_WARD_BRIEF (UINT32_C(1) << 31)
 
 struct terms {
@@ -36,17 +35,15 @@ struct lease {
     int64_t open_until;             /* Of the gate; TASK_FOREVER: there is none. */
     int64_t extended_at;            /* When the last successful write or plea began. */
     int64_t written_at;             /* When the last successful write ended. */
-    int64_t outage_at;    /* When it last found that it had long been without the store; 0: never. */
-    int64_t failed_at;    /* When the last write failed. */
-    int64_t clock_offset; /* Of the wall clock from the monotonic one, at the last look. */
-    int64_t forbidden_until;
+    int64_t outage_at;       /* When it last found that it had long been without the store; 0: never. */
+    int64_t failed_at;       /* When the last write failed. */
+    int64_t clock_offset;    /* Of the wall clock from the monotonic one, at the last look. */
     int64_t serving_since;   /* 0: the hypervisor has not started, or has stopped. */
     int64_t promised;        /* To any ward, by the note alone. */
     int64_t long_promise_at; /* When this process made its last one. */
     uint64_t clean_revision; /* Of its lease when it last dropped what it had lost. */
     bool written;            /* By this process, so no write of an earlier one can still land. */
     bool counted;            /* This process is among the crashes, or has proved to be none. */
-    bool booted;             /* It found no gate, and has opened none yet. */
     bool inherits_long;      /* An earlier process may have made a promise to a stopped host. */
     bool counts_renewals;    /* The sightings count only those since that promise, or since the start. */
     bool holds_jobs;         /* The host was fenced at the last look. */
@@ -60,12 +57,6 @@ struct lease {
 static inline const struct mirror_record *lease_own(const struct lease *l)
 {
     return l->nova ? mirror_get(&l->nova->rest.mirror, HOST_LEASE, l->nova->host.name) : NULL;
-}
-
-/* A control node of release 0.2 shows a host that is no proxy only the revisions of leases. */
-static inline bool lease_is_hidden(const struct lease *l)
-{
-    return lease_own(l) && !LEASE_OF(lease_own(l))->host[0];
 }
 
 /* witness.c */

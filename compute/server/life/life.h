@@ -23,7 +23,6 @@ struct life_note;
 struct life {
     struct agent     *scheduler, *strays;   /* One of each in the cloud. */
     struct agent     *refused;           /* On every proxy: retry.c. */
-    bool            (*any_moves_starts)(void *ctx);   /* nova_watch_proxies(); NULL on a proxy. */
     struct agent     *work;              /* Of this host; NULL without nova_host_start(). */
     struct task_group tasks;             /* Signs of life. */
     struct life_note *notes;             /* Servers of this host whose guests are to be looked at. */

@@ -61,8 +61,8 @@ static bool has_expired(const struct lease *own, const struct sighting *seen, in
            lease_excuses_until(own) < past;
 }
 
-/* The first change may be a late write of a process that has since got a long promise. The second may be from
- * release 0.3, which tightens its gate only after that write. */
+/* The first change may be a late write of a process that has since got a long promise. The second counts
+ * only if the host's gate was tight when it wrote that lease. */
 static bool outdates_inherited_promises(const struct nova *nova, const struct sighting *seen,
                                         const Rs__NovaLease *lease)
 {

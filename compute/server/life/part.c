@@ -292,13 +292,13 @@ bool life_parts_leaving(const Rs__NovaServer *s)
 }
 
 /* A guest that has survived still has the device, so its host is to start it anew. Without a task state, further requests are accepted and
- * replace that job. The list outlasts them, but a host of release 0.2 would never empty it. */
+ * replace that job. The list outlasts them. */
 static int part_abandoned(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     const struct part          *p = arg;
     const struct mirror_record *host = mirror_get(txn->mirror, SERVER_HOST, s->host);
 
-    if (host && SERVER_HOST_OF(host)->leases_at == SERVER_HOST_OF(host)->started_at) {
+    if (host) {
         char **ids = arena_array(w->arena, char *, s->n_abandoned + 1);
         if (ids == NULL)
             return -ENOMEM;

@@ -5,18 +5,11 @@
 #include "base/log.h"
 #include "compute/server/life/relocate.h"
 
-void nova_watch_proxies(struct nova *nova, bool (*any_moves_starts)(void *ctx))
-{
-    nova->life->any_moves_starts = any_moves_starts;
-}
-
 bool life_may_start_elsewhere(struct work *w)
 {
     enum guest_state state;
     struct error err;
 
-    if (w->nova->life->any_moves_starts && !w->nova->life->any_moves_starts(w->nova->options.ctx))
-        return false;
     if (!restart_is_wanted(w->s) || w->s->rescue_disk[0] || strcmp(w->s->vm_state, "resized") == 0)
         return false;
     /* A step after the start may be what has failed. */

@@ -62,8 +62,7 @@ static bool needs_no_promise(const struct lease *l, const Rs__NovaLease *lease)
 /* Counting begins after a write, since the mirror then has all that was stored before the promise. */
 void witness_review_promises(struct lease *l, int64_t began)
 {
-    if (began >= l->long_promises_until || began <= l->long_promise_at || lease_is_hidden(l) ||
-        named_mutant("stop-promises-long"))
+    if (began >= l->long_promises_until || began <= l->long_promise_at || named_mutant("stop-promises-long"))
         return;
     for (struct sighting *seen = l->nova->life->sightings; seen && !l->counts_renewals; seen = seen->next)
         seen->renewals = 0;
@@ -81,7 +80,7 @@ WAITS static int hear(struct lease *l, const Rs__NovaPlea *plea, uint32_t from, 
     int rc = plea->stopped ? allow_long_promise(l) : 0;
     if (rc)
         return error_set(err, rc, "the promise cannot be noted");
-    if (!l->nova || !l->written || lease_is_hidden(l)) {
+    if (!l->nova || !l->written) {
         if (!has_node(l->ward, l->ward_count, from))
             return error_set(err, -E_UNAVAILABLE, "its lease is not known here");
         return promise(&l->promised, until);
@@ -181,7 +180,7 @@ void witness_review_wards(struct lease *l)
     uint32_t ward[LEASE_EXPIRED_MAX];
     size_t count = 0;
 
-    if (lease_is_hidden(l) || !l->nova->life->sightings)
+    if (!l->nova->life->sightings)
         return;
     for (const struct sighting *seen = l->nova->life->sightings; seen && count < LEASE_EXPIRED_MAX;
          seen = seen->next) {

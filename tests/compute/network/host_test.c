@@ -118,7 +118,7 @@ static void host__fails_by_the_word_of_half(struct ks *f)
     assert_false(has_failed(n, "a", true));
     put_witness(n, "c", "a", true);
     assert_true(has_failed(n, "a", true));
-    put_witness(n, "a", NULL, false);   /* An older release, which would not fence itself. */
+    put_witness(n, "a", NULL, false);   /* It does not probe, so it would not fence itself. */
     assert_false(has_failed(n, "a", true));
     neutron_stop(n);
 }
@@ -155,11 +155,11 @@ static void host__keeps_its_routers_while_its_gate_is_open(struct ks *f)
     neutron_stop(n);
 }
 
-/* A heartbeat of this release, 'ago_ms' old. */
+/* A heartbeat that is 'ago_ms' old. */
 static void put_heartbeat(struct neutron *n, Rs__NeutronHost h, const char *name, int ago_ms)
 {
     h.name = (char *)name, h.probes = true;
-    h.seen_at = h.links_at = env_wall(n->options.env) / NS_PER_US - ago_ms * 1000LL;
+    h.seen_at = env_wall(n->options.env) / NS_PER_US - ago_ms * 1000LL;
     record_put(&n->rest.mirror, NETWORK_HOST, name, &h.base);
 }
 

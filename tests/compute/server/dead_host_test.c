@@ -551,24 +551,6 @@ static void start__with_a_fault_of_the_server_fails_once_where_it_is(void **stat
     close_cloud(state);
 }
 
-static bool none_does(void *ctx)
-{
-    (void)ctx;
-    return false;
-}
-
-static void start__stays_while_no_proxy_would_move_it(void **state)
-{
-    open_cloud(3, 1);
-    nova_watch_proxies(&nodes[1].process->nova, none_does);
-    run_job(SERVER_ID(1), RS__NOVA_JOB__NOVA_STOP, NULL);
-    fake.broken = "host1";
-    run_job(SERVER_ID(1), RS__NOVA_JOB__NOVA_START, NULL);
-    assert_int_equal(node_of(SERVER_ID(1)), 1);
-    assert_state(SERVER_ID(1), "stopped", GUEST_OFF);
-    close_cloud(state);
-}
-
 static void crash__restarts_three_times_within_an_hour(void **state)
 {
     open_cloud(3, 1);
@@ -845,7 +827,6 @@ int main(void)
         cmocka_unit_test(start__is_repeated_in_time_however_long_it_has_failed),
         cmocka_unit_test(start__waits_until_its_host_is_no_longer_fenced),
         cmocka_unit_test(start__with_a_fault_of_the_server_fails_once_where_it_is),
-        cmocka_unit_test(start__stays_while_no_proxy_would_move_it),
         cmocka_unit_test(crash__restarts_three_times_within_an_hour),
         cmocka_unit_test(crash__of_a_resized_server_while_the_node_is_stopped),
         cmocka_unit_test(crash__is_not_reported_while_the_next_host_starts_it),

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "base/log.h"
-#include "base/rpc_private.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "tests/lib/compare.h"
@@ -19,12 +18,6 @@ static void forced_down(Rs__NovaHost *host)
 static void started_by_0_2(Rs__NovaHost *host)
 {
     host->started_at++;
-}
-
-/* As release 0.2, which answers -ENOSYS. rpc_register() removes no handler. */
-static void forget_vouching(uint32_t n)
-{
-    nodes[n].rpc->methods[METHOD_HOST_VOUCH].handler = NULL;
 }
 
 static void fence__holds_under_random_partitions(void **state)
@@ -125,7 +118,6 @@ static void fence__a_power_cut_after_an_orderly_restart(void **state)
         const Rs__NovaLeaseNote *note = nodes[2].lease->found;
         assert_true(note->brief);
         assert_compare(note->n_wards, ==, 2);
-        assert_true(note->wards[0] & note->wards[1] & LEASE_WARD_BRIEF);
         pass(10);
         isolate(1);
         for (uint32_t n = 1; n <= 3; n++)
@@ -171,7 +163,7 @@ static void rewrite_lease_task(void *arg)
     arena_done(&arena);
 }
 
-/* Release 0.3 writes its lease before it tightens its gate, and may die in between. */
+/* Writes of a host whose gate is not tight. */
 static void rewrite_lease(uint32_t n, int times)
 {
     while (times--) {
@@ -230,23 +222,6 @@ static void fence__a_long_promise_ends_when_its_host_is_back(void **state)
     start_node(1);
     pass_connected(30);
     crash_node(1);
-    for (uint32_t n = 2; n <= 3; n++) {
-        crash_node(n);
-        start_node(n);
-    }
-    pass(LEASE_BOOT_S + 10);
-    assert_true(is_fenced(1));
-    close_cloud(state);
-}
-
-/* Release 0.2 may run without a trace in the store, and leaves the note's mark as it is. */
-static void fence__no_long_promise_by_an_older_release(void **state)
-{
-    open_cloud(3, 1);
-    cut(1, STORE);
-    for (uint32_t n = 2; n <= 3; n++)
-        forget_vouching(n);
-    stop_node(1);
     for (uint32_t n = 2; n <= 3; n++) {
         crash_node(n);
         start_node(n);
@@ -334,18 +309,6 @@ static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void **stat
     pass(2);
     pass_connected(30);
     assert_false(host_gate_is_closed(&nova()->rest.mirror, "host2"));
-    close_cloud(state);
-}
-
-static void fence__not_when_witnesses_run_an_older_release(void **state)
-{
-    open_cloud(3, 1);
-    cut(1, STORE);
-    for (uint32_t n = 2; n <= 3; n++)
-        forget_vouching(n);
-    edit_host("host2", started_by_0_2);
-    edit_host("host3", started_by_0_2);
-    pass_connected(LEASE_STOPPED_S + 60);
     close_cloud(state);
 }
 
@@ -574,13 +537,11 @@ int main(void)
         cmocka_unit_test(fence__a_long_promise_outlasts_writes_behind_an_open_gate),
         cmocka_unit_test(fence__soon_after_a_witness_has_inherited_a_long_promise),
         cmocka_unit_test(fence__a_long_promise_ends_when_its_host_is_back),
-        cmocka_unit_test(fence__no_long_promise_by_an_older_release),
         cmocka_unit_test(fence__a_start_may_take_five_minutes),
         cmocka_unit_test(fence__not_for_restarts_while_the_store_is_down),
         cmocka_unit_test(fence__a_crash_loop_until_a_process_lasts),
         cmocka_unit_test(fence__stays_until_the_host_has_cleaned_up),
         cmocka_unit_test(fence__a_host_that_stops_with_its_guests_closes_its_gate),
-        cmocka_unit_test(fence__not_when_witnesses_run_an_older_release),
         cmocka_unit_test(fence__not_for_an_outage_of_the_store),
         cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
         cmocka_unit_test(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
