@@ -338,7 +338,7 @@ struct losses {
     json_t *having;   /* By ID: users who had any group. */
 };
 
-static int note_loss(const struct sync *s, struct losses *l, const struct mirror_record *record)
+static int count_loss(const struct sync *s, struct losses *l, const struct mirror_record *record)
 {
     const Rs__IdentityMember *member = MIRROR_MESSAGE(record, Rs__IdentityMember);
     const Rs__IdentityGroup *group = model_group(&s->identity->model, member->group_id);
@@ -394,7 +394,7 @@ static int find_doubted(struct sync *s)
 
     for (const struct mirror_record *r = s->identity->model.first[MODEL_MEMBER]; r && rc == 0; r = r->after)
         if (is_shadow(s, r) && is_enabled(s, MIRROR_MESSAGE(r, Rs__IdentityMember)->user_id))
-            rc = note_loss(s, &l, r);
+            rc = count_loss(s, &l, r);
     if (rc == 0)
         rc = choose_doubted(s, &l);
     json_decref(l.pairs);

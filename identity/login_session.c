@@ -7,7 +7,7 @@
 
 enum { US_PER_S = 1000000 };
 
-static bool note_policy(void *arg, const Rs__IamEntity *group, bool in_doubt)
+static bool check_group_policy(void *arg, const Rs__IamEntity *group, bool in_doubt)
 {
     bool *has_policy = arg;
 
@@ -24,7 +24,7 @@ static int begin_session(struct identity *identity, const char *login, const str
 
     if (check_project(identity, project, &scope) != 0)
         return error_set(err, -E_FORBIDDEN, "the login's S3 project is disabled or deleted");
-    login_groups_each(identity, login, who->user_id, note_policy, &has_policy);
+    login_groups_each(identity, login, who->user_id, check_group_policy, &has_policy);
     if (!has_policy)
         return error_set(err, -E_FORBIDDEN, "no policy is attached to the user or to one of its groups");
     session->principal = arena_str(arena, slice_str(who->user_id));
@@ -106,7 +106,7 @@ static const char *choose_provider(struct identity *identity, struct slice token
 
 /* An ID token often has fewer claims than the user. So its refusal ends the user's other rights only if it has every
  * claim that the last complete login had. */
-WAITS static void note_refusal(struct identity *identity, const char *login, json_t *claims)
+WAITS static void apply_refusal(struct identity *identity, const char *login, json_t *claims)
 {
     struct identity_context who;
     char issued[TOKEN_TEXT_MAX];
@@ -135,7 +135,7 @@ int login_session_by_token(struct identity *identity, struct slice token, struct
     rc = federation_preview(identity, login, *ret_claims, &preview, err);
     json_decref(preview);
     if (rc == -E_UNAUTHORIZED)
-        note_refusal(identity, login, *ret_claims);
+        apply_refusal(identity, login, *ret_claims);
     if (rc == 0)
         rc = federation_login(identity, login, NULL, *ret_claims, issued, &who, err);
     explicit_bzero(issued, sizeof issued);

@@ -16,7 +16,7 @@ bool provider_has_trait(const Rs__PlacementProvider *provider, const char *trait
     return texts_have(provider->traits, provider->n_traits, trait);
 }
 
-/* 0: the host does not say. */
+/* The physical address width of the host's CPU; 0: the host does not report it. */
 static uint64_t address_bits_of(const Rs__NovaHost *host)
 {
     json_t *info = json_loads(host->cpu_info, 0, NULL);

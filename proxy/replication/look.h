@@ -142,7 +142,7 @@ struct s3_copy {
     uint64_t upload_stamp;         /* A hash of the headers that began 'upload'; 0: not known. */
     bool other_etag;               /* As in Rs__ReplicaState. */
     /* Records 'upload' with the version, before a part is sent. */
-    int (*note_upload)(void *ctx);
+    int (*store_upload)(void *ctx);
     void *ctx;
 };
 struct look_request *s3_copy_request(struct s3_copy *copy, const char *method);

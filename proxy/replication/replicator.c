@@ -333,7 +333,7 @@ WAITS static void settle(struct feed *f, struct job *job, const struct look *loo
         postpone(f, job, (uint32_t)backoff_after(job->looks++, TICK_MS, BACKOFF_MS_MAX));
 }
 
-static void note_result(struct feed *f, const struct look *look, const Rs__Event *event, int rc)
+static void record_result(struct feed *f, const struct look *look, const Rs__Event *event, int rc)
 {
     bool unreachable = rc && look->blame == BLAME_UNREACHABLE;
 
@@ -430,7 +430,7 @@ WAITS static void run_job(struct feed *f, struct job *job, struct target_client 
         f->backoff_ms = 0;
         f->outage[0] = 0;
     }
-    note_result(f, &look, job->event, rc);
+    record_result(f, &look, job->event, rc);
     for (struct look_cause *cause = look.causes, *next; cause; cause = next) {
         next = cause->next;
         settle(f, job_of(cause), &look, rc);

@@ -15,7 +15,7 @@ COUNTER(replication_lost, "Versions that a comparison did not find at their dest
 enum {
     DUE_MAX = 256,    /* Versions in one look. */
     QUIET_ENOUGH = 8, /* Versions in a row that owe nothing; older ones have queue rows of their own. */
-    NOTE_TRIES = 8,
+    EDIT_TRIES = 8,
     UPLOAD_ID_MAX = 1024, /* A longer one is not recorded. */
     EDITS = REPLICA_TAGS | REPLICA_RETENTION | REPLICA_HOLD
 };
@@ -84,17 +84,17 @@ static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
     return (!first && s->quiet < QUIET_ENOUGH) || !all_met(s->look);
 }
 
-/* --- Notes in a version's row --- */
+/* --- The state of replication in a version's row --- */
 
-/* A lost note would cost a second copy, so a changed configuration does not end it. */
-WAITS static int note(struct look *look, const struct version_ref *version, const struct object *current,
+/* A lost edit would cost a second copy, so the edit is retried if the bucket's configuration has changed. */
+WAITS static int edit_state(struct look *look, const struct version_ref *version, const struct object *current,
                       object_edit edit, void *ctx)
 {
     for (int tries = 1;; tries++) {
         struct container *fresh;
         int rc = object_note_replication(look->objects, look->container, look->name, version, current, edit,
                                          ctx, look_deadline(look), &look->err);
-        if (rc != -E_STALE || tries == NOTE_TRIES)
+        if (rc != -E_STALE || tries == EDIT_TRIES)
             return rc == -ENOENT ? 0 : rc;
         rc = container_open(look->objects, look->container->account, look->container->name, true,
                             look_deadline(look), &fresh, &look->err);
@@ -200,8 +200,8 @@ static int record_outcome(void *ctx, struct arena *arena, Rs__ObjectMeta *meta, 
     return 0;
 }
 
-/* So that the next attempt can go on with it, wherever that runs. */
-WAITS static int note_upload(void *ctx)
+/* Stores the ID of the multipart upload, so that the next attempt can continue the upload on any proxy. */
+WAITS static int store_upload(void *ctx)
 {
     struct outcome *outcome = ctx;
     const struct s3_copy *copy = outcome->copy;
@@ -209,7 +209,7 @@ WAITS static int note_upload(void *ctx)
 
     outcome->noted = true;
     copy->look->blame = BLAME_HERE;
-    return note(copy->look, &version, NULL, record_outcome, outcome);
+    return edit_state(copy->look, &version, NULL, record_outcome, outcome);
 }
 
 /* --- Attempts of unknown outcome --- */
@@ -331,7 +331,7 @@ WAITS static int owe_newest_again(struct survey *s)
 
     s->newest_sent.given = false;
     s->again = s->again || newest.given;
-    return newest.given ? note(s->look, &newest, NULL, owe_again, s) : 0;
+    return newest.given ? edit_state(s->look, &newest, NULL, owe_again, s) : 0;
 }
 
 WAITS static int send_whole(struct survey *s, const struct due *due, struct s3_copy *copy,
@@ -450,7 +450,7 @@ WAITS static int settle_presumption(struct survey *s, const struct due *due, str
     found.refused = rc != 0;
     s->look->blame = BLAME_HERE;
     s->again |= !found.refused;
-    rc = note(s->look, &due->version, NULL, record_presence, &found);
+    rc = edit_state(s->look, &due->version, NULL, record_presence, &found);
     /* With -E_SYNTAX, newer versions do not wait for the edit. */
     return rc == 0 && found.refused ? look_refuse(s->look, -E_SYNTAX, why.text) : rc;
 }
@@ -473,7 +473,7 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     const Rs__ReplicaState *state = replica_state(meta, s->destination);
     struct outcome outcome = {
         .copy = &copy, .owed = state ? state->owed : REPLICA_OBJECT, .failed = state && state->failed};
-    copy.note_upload = note_upload;
+    copy.store_upload = store_upload;
     copy.ctx = &outcome;
     if (state && state->upload.len)
         unpack_upload(&copy, pb_slice(state->upload));
@@ -499,7 +499,7 @@ WAITS static int send_version(struct survey *s, const struct due *due, const str
     if (rc && outcome.owed == owed && (!outcome.failed || (state && state->failed)))
         return rc;
     struct error why = look->err;
-    int noted = note(look, &due->version, outcome.noted ? NULL : current, record_outcome, &outcome);
+    int noted = edit_state(look, &due->version, outcome.noted ? NULL : current, record_outcome, &outcome);
     if (noted) {
         look->blame = BLAME_HERE;
         return noted;
@@ -572,13 +572,13 @@ WAITS static int compare_version(struct survey *s, const struct version_ref *ver
     if (rc && !(rc == -ENOENT && copy.object.meta))
         return rc == -ENOENT ? 0 : rc;
     if (!replica_state(copy.object.meta, s->destination))
-        return note(look, version, NULL, owe_unsent_edits, s);
+        return edit_state(look, version, NULL, owe_unsent_edits, s);
     name_copy(&copy, s);
     rc = copy.remote ? s3_check_copy(&copy, &lost) : 0;
     if (rc || !lost || named_mutant("replica-trusted"))
         return rc;
     counter_add(replication_lost, copy.remote != NULL);
-    return note(look, version, NULL, forget_copy, s);
+    return edit_state(look, version, NULL, forget_copy, s);
 }
 
 /* Makes the versions owed again that the destination lacks. A slow comparison leaves replicas alone, or it would
@@ -659,7 +659,7 @@ WAITS static int serve_destination(struct survey *s)
         const struct due *due = &s->due[(total - 1 - i) % DUE_MAX];
         arena_reset(&look->arena);
         look->blame = BLAME_HERE;
-        rc = s->destination ? send_version(s, due, NULL) : note(look, &due->version, NULL, drop_orphans, s);
+        rc = s->destination ? send_version(s, due, NULL) : edit_state(look, &due->version, NULL, drop_orphans, s);
         /* What is wrong with one version must not keep newer ones unprotected. */
         if (rc == -E_SYNTAX)
             rc = defer_refusal(look, rc, &refusal);

@@ -577,7 +577,7 @@ WAITS static int send_multipart(struct sending *s, bool own_parts)
         return rc;
     xml_begin(&s->parts, "CompleteMultipartUpload");
     s->copy->upload_stamp = stamp_headers(s);
-    rc = s->resuming ? 0 : s->copy->note_upload(s->copy->ctx);
+    rc = s->resuming ? 0 : s->copy->store_upload(s->copy->ctx);
     bool noted = rc == 0;
     if (rc == 0)
         rc = own_parts ? send_own_parts(s) : send_new_parts(s);

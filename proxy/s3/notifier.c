@@ -122,7 +122,7 @@ WAITS static void erase_delivered(void *arg)
     job_free(job);
 }
 
-static void note_failure(struct target *t, const char *why)
+static void record_failure(struct target *t, const char *why)
 {
     int64_t now = env_now(t->notifier->env);
 
@@ -146,7 +146,7 @@ WAITS static enum webhook_result attempt(struct job *job, struct conn **conn)
 
     t->batch_results[result] += job->retry;
     if (result != WEBHOOK_ACCEPTED) {
-        note_failure(t, why);
+        record_failure(t, why);
         job_free(job);
         return result;
     }

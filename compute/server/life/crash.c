@@ -133,7 +133,7 @@ static bool has_new_fault(const Rs__NovaServer *s)
     return s->fault && s->fault->created_at >= s->updated_at;
 }
 
-static int note_fault(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *why)
+static int set_fault(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *why)
 {
     (void)txn;
     s->fault = record_new(w->arena, &rs__nova_fault__descriptor);
@@ -145,7 +145,7 @@ static int note_fault(struct work *w, struct txn *txn, Rs__NovaServer *s, const 
     return 0;
 }
 
-void crash_note_failure(struct work *w, int rc)
+void crash_record_failure(struct work *w, int rc)
 {
     const struct error why = *w->err;
 
@@ -153,7 +153,7 @@ void crash_note_failure(struct work *w, int rc)
         const char *text = arena_str(w->arena, slice_str(why.text[0] ? why.text : error_text(rc)));
 
         if (text)
-            life_change(w, note_fault, text); /* Else the next attempt does. */
+            life_change(w, set_fault, text); /* If this fails, the next attempt stores the fault. */
     }
     *w->err = why;
 }

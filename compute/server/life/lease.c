@@ -81,13 +81,13 @@ static uint64_t own_revision(const struct lease *l)
     return lease_own(l) ? lease_own(l)->mod_revision : UINT64_MAX;
 }
 
-/* May it have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. */
+/* May this host have guests or routers that run elsewhere? Each evacuation gives the lease a new revision. */
 static bool is_stale(const struct lease *l)
 {
     return (l->stored.closed || was_fenced(l)) && own_revision(l) != l->clean_revision;
 }
 
-/* --- Writing it. --- */
+/* --- Writing the lease. --- */
 
 WAITS static void write_task(void *arg)
 {
@@ -150,7 +150,7 @@ WAITS static int set_gate(struct lease *l, int64_t until)
 
     if (until == TASK_FOREVER && l->open_until == TASK_FOREVER)
         return 0;
-    if (l->open_until == TASK_FOREVER) /* A call that fails may leave one. */
+    if (l->open_until == TASK_FOREVER) /* A call that fails may leave a gate. */
         l->open_until = 0;
     for (int tries = 0; rc == -ETIMEDOUT && tries < GATE_TRIES; tries++)
         rc = l->nova ? network_gate_set(l->nova->host.network, until, &err)
@@ -168,7 +168,7 @@ static bool is_gate_open(const struct lease *l)
     return l->open_until != TASK_FOREVER && l->open_until > now_of(l);
 }
 
-/* A host that cannot do this stays fenced. */
+/* Removes the guests and links that the host has lost. A host that cannot do so stays fenced. */
 WAITS static int clean_up(struct lease *l)
 {
     uint64_t revision = own_revision(l);
@@ -255,7 +255,7 @@ WAITS static void plead(struct lease *l, bool stopped)
         l->extended_at = began;
 }
 
-/* --- When to do which. --- */
+/* --- When to renew, and when to ask the witnesses. --- */
 
 static bool is_old(const struct lease *l)
 {
@@ -272,7 +272,7 @@ static void follow_clock(struct lease *l)
     l->clock_offset = offset;
 }
 
-/* Each of its processes would renew the lease, and none would serve the guests. */
+/* A node in a crash loop must not renew: its lease would hold servers that none of its processes serves. */
 static bool is_in_crash_loop(const struct lease *l)
 {
     return l->crashes - (l->counted && l->crashes) >= LEASE_CRASHES_MAX;
@@ -326,7 +326,7 @@ WAITS static void try_to_renew(struct lease *l)
     l->failing = rc != 0;
 }
 
-/* By the record, since a write that clears the verdict may land although it has failed. */
+/* Wakes the jobs once the host is no longer fenced. The record decides, since a failed write may still land. */
 static void release_jobs(struct lease *l)
 {
     if (l->holds_jobs && !was_fenced(l) && l->nova->life->work)
@@ -490,7 +490,7 @@ int lease_start(struct nova *nova, struct error *err)
     /* The host's record shows that release 0.2 ran after the note was saved. The note lacks its promises. */
     if (lease_own(l) && !host_lease(&nova->rest.mirror, nova->host.name))
         inherit_long_promises(l);
-    if (!lease_own(l)) /* One may be left from before the host was deleted. */
+    if (!lease_own(l)) /* A gate may be left from before the host was deleted. */
         set_gate(l, TASK_FOREVER);
     bool lost_gate = l->stored.count && l->open_until == TASK_FOREVER; /* The machine has booted. */
     int rc = lost_gate || was_fenced(l) ? set_gate(l, 0) : 0;
@@ -564,5 +564,5 @@ void lease_stop(struct nova *nova)
     }
     l->nova = NULL;
     l->serving_since = 0;
-    (void)resume(l); /* Without it the gate closes, which is safe. */
+    (void)resume(l); /* Without the task the gate closes, which is safe. */
 }

@@ -43,7 +43,7 @@ bool report_host_is_lost(const struct nova *nova, const Rs__NovaHost *host);
 bool crash_is_reported(const Rs__NovaServer *s); /* By its host, and no proxy has dealt with that yet. */
 WAITS int crash_restart(struct work *w);
 /* An attempt at a job has failed, and will be repeated. Health learns why, if the job is a restart that keeps failing. */
-WAITS void crash_note_failure(struct work *w, int rc);
+WAITS void crash_record_failure(struct work *w, int rc);
 /* Why a server is still off that crashed, or lost its host, within the last day; NULL: it is none, or is about to
  * start. */
 const char *crash_obstacle(struct nova *nova, const Rs__NovaServer *s, struct arena *arena);

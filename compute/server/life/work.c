@@ -200,7 +200,7 @@ WAITS static int do_job(struct work *w)
     if (lasts && last == life_guest_on && life_is_start(w->s) && passes_start_on(w, rc))
         return 0;
     if (rc && (w->s->job == RS__NOVA_JOB__NOVA_DELETE || (life_may_pass(rc) && w->tries < tries_allowed(w->s)))) {
-        crash_note_failure(w, rc);
+        crash_record_failure(w, rc);
         return rc;
     }
     return !life_still(w) ? 0 : rc ? failed(w, rc) : life_end(w, 0, parts_settled, NULL);

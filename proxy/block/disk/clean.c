@@ -150,7 +150,7 @@ static int64_t scan_rest(const struct disk *disk, int64_t took)
     return SCAN_REST_TIMES * took < period ? SCAN_REST_TIMES * took : period;
 }
 
-void clean_note_scanned(struct disk *disk, bool all)
+void clean_record_scan(struct disk *disk, bool all)
 {
     struct cleaner *c = &disk->cleaner;
     int64_t now = now_of(disk);
@@ -174,7 +174,7 @@ void clean_note_scanned(struct disk *disk, bool all)
     waitq_wake_all(&c->progress_q);
 }
 
-void clean_note_freed(struct disk *disk, uint64_t blocks)
+void clean_count_freed(struct disk *disk, uint64_t blocks)
 {
     struct cleaner *c = &disk->cleaner;
 
@@ -197,7 +197,7 @@ static void mark_unscanned_drafts(struct disk *disk)
         draft->unscanned = true;
 }
 
-void clean_note_stored(struct disk *disk, const struct draft *draft)
+void clean_count_stored(struct disk *disk, const struct draft *draft)
 {
     if (!draft->unscanned)
         return;
@@ -524,7 +524,7 @@ static bool awaits_pause(const struct disk *disk)
     return at != TASK_FOREVER && at > now_of(disk);
 }
 
-void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
+void clean_count_change(struct disk *disk, uint64_t blocks, bool written)
 {
     struct cleaner *c = &disk->cleaner;
     bool awaited = awaits_pause(disk);
@@ -545,7 +545,7 @@ void clean_note_change(struct disk *disk, uint64_t blocks, bool written)
 }
 
 /* The head may not have counted the batches that were only in the journals. */
-void clean_note_replayed(struct disk *disk, struct slice records)
+void clean_count_replayed(struct disk *disk, struct slice records)
 {
     struct bytes_reader reader;
     struct record r;

@@ -15,7 +15,7 @@ static bool has_room(const struct disk *disk, size_t record_bytes)
     return disk->copies.size + INDEX_COPY_HEAD_BYTES + record_bytes <= COPIES_BYTES_MAX;
 }
 
-void index_copies_note(struct disk *disk, const struct passage *index, const struct index_view *view)
+void index_copies_add(struct disk *disk, const struct passage *index, const struct index_view *view)
 {
     if (disk->read_only || index->copied)
         return;

@@ -198,7 +198,7 @@ void disk_service_stopping(struct disk_service *s)
         disk_on_each_loop(s, begin_stop, NULL);
 }
 
-static int note_cut_off(struct disk_service *s, const void *deadline)
+static int set_cut_off(struct disk_service *s, const void *deadline)
 {
     s->cut_off_at = *(const int64_t *)deadline;
     return 0;
@@ -207,7 +207,7 @@ static int note_cut_off(struct disk_service *s, const void *deadline)
 void disk_service_cut_off(struct disk_service *s, int64_t deadline)
 {
     if (s)
-        disk_on_each_loop(s, note_cut_off, &deadline);
+        disk_on_each_loop(s, set_cut_off, &deadline);
 }
 
 WAITS static int end_calls(struct disk_service *s, const void *arg)

@@ -65,7 +65,7 @@ WAITS static int index_apply(struct disk *disk, const struct passage *p, const s
     if (rc == 0)
         rc = indexes_add(disk, p);
     if (rc == 0)
-        index_copies_note(disk, p, index);
+        index_copies_add(disk, p, index);
     return rc ? error_set(err, rc, "an index of the disk can't be applied: %s", error_text(rc)) : 0;
 }
 
@@ -344,7 +344,7 @@ static int replay(void *ctx, uint64_t seq, struct slice bytes)
     if (rc == 0) {
         disk->seq = seq;
         disk->usage.unordered += about.blocks;
-        clean_note_replayed(disk, about.records);
+        clean_count_replayed(disk, about.records);
         counter_inc(disk_batches_replayed);
     }
     return rc;

@@ -45,7 +45,7 @@ WAITS static int draft_finish(struct disk *disk, struct draft *draft)
     rc = text.failed ? -ENOMEM : segment_close(disk, draft->number, chunks_of(draft), bytes, text_slice(&text), &draft->index);
     struct index_view view;
     if (rc == 0 && index_decode(text_slice(&text), &view) == 0)
-        index_copies_note(disk, &draft->index, &view);
+        index_copies_add(disk, &draft->index, &view);
     text_done(&text);
     if (rc)
         return rc;
@@ -162,7 +162,7 @@ static struct draft *next_draft(struct disk *disk)
     for (struct draft *draft = disk->draft_first; draft; draft = next) {
         next = draft->next;
         if (draft->sealed && draft->uncommitted == 0 && (draft->stored || (draft->blocks == 0 && disk->marks == 0))) {
-            clean_note_stored(disk, draft);
+            clean_count_stored(disk, draft);
             draft_free(disk, draft);
             waitq_wake_all(&disk->packed_q);
         } else if (!draft->stored) {

@@ -635,7 +635,7 @@ WAITS void pack_task(void *disk);
 
 /* --- index_copies.c --- */
 void index_begin_next(struct disk *disk, struct text *to, size_t data_bytes, size_t record_bytes);   /* All but its records. */
-void index_copies_note(struct disk *disk, const struct passage *index, const struct index_view *view);   /* Of each, in order. */
+void index_copies_add(struct disk *disk, const struct passage *index, const struct index_view *view);   /* Of each, in order. */
 
 /* --- scribe.c: pieces of the map into segments of their own. Zeros but for 'disk' to begin with. --- */
 struct scribe {
@@ -702,11 +702,11 @@ bool       clean_interrupted(const struct disk *disk);
 uint64_t   clean_target(const struct disk *disk, uint64_t needed);   /* Garbage that this round may leave. */
 uint64_t   clean_allowance_at_rest(const struct disk_service *s, uint64_t needed);   /* On drives with room. */
 bool       clean_has_freed_enough(const struct disk *disk);
-void       clean_note_scanned(struct disk *disk, bool all);
-void       clean_note_freed(struct disk *disk, uint64_t blocks);
-void       clean_note_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
-void       clean_note_stored(struct disk *disk, const struct draft *draft);
-void       clean_note_replayed(struct disk *disk, struct slice records);
+void       clean_record_scan(struct disk *disk, bool all);
+void       clean_count_freed(struct disk *disk, uint64_t blocks);
+void       clean_count_change(struct disk *disk, uint64_t blocks, bool written);   /* By a client. */
+void       clean_count_stored(struct disk *disk, const struct draft *draft);
+void       clean_count_replayed(struct disk *disk, struct slice records);
 WAITS int  clean_throttle(struct disk *disk, uint32_t blocks);
 
 /* --- wear.c --- */

@@ -344,7 +344,7 @@ WAITS static int step_run(struct disk *disk, struct step *step, struct error *er
         return rc;
     counter_add(disk_segments_cleared, step->victims);
     wear_charge(disk, step->needed);
-    clean_note_freed(disk, step->freed);
+    clean_count_freed(disk, step->freed);
     own = table_group(&disk->table, bundle_key_group(&g->key));
     if (own && g->named && own->about.epoch == g->about.epoch)
         own->dropped |= step->originals;
@@ -446,7 +446,7 @@ int reclaim_blocks(struct scan *scan, struct head_usage *io_sum, struct error *e
         io_sum->needed += needed;
         io_sum->snapshot += needed > own ? needed - own : 0;
         io_sum->garbage += garbage;
-        clean_note_scanned(disk, scan->next_group == 0);
+        clean_record_scan(disk, scan->next_group == 0);
         find_growing(disk, &v);
         io_sum->stubborn += choose(disk, &v, garbage, target);
         rc = drop_replaced(scan, err);

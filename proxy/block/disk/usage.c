@@ -14,7 +14,7 @@ static bool has_work(struct disk_service *s, const struct head *head)
 {
     if (head->forming || (head->dying && head->snapshot_count == 0))
         return false;
-    if (head->lazy.end && head->journals && head->owner == 0) /* Its filler has it open, or will. */
+    if (head->lazy.end && head->journals && head->owner == 0) /* A lazy disk's filler opens it. */
         return false;
     if (head->journals == 0 && !passage_is(&head->view.index) && !passage_is(&head->view.checkpoint))
         /* It was never written, or reverted to that. */

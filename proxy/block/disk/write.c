@@ -200,7 +200,7 @@ WAITS static int change(struct disk *disk, uint64_t offset, uint64_t size, struc
     if (rc == 0 && data)
         wear_note_write(disk, span.first, span.end - span.first);
     if (rc == 0)   /* Afterwards, so that no scan counts on a change that it cannot see yet. */
-        clean_note_change(disk, span.end - span.first, data != NULL);
+        clean_count_change(disk, span.end - span.first, data != NULL);
     span_leave(disk, &span);
     credit_give(&disk->inflight, 1);
     return rc;
@@ -286,7 +286,7 @@ WAITS int blocks_fill(struct disk *disk, uint64_t first, uint32_t count, struct 
     disk->written_seq = disk->seq;
     if (rc == 0 && data) {
         wear_note_write(disk, first, count);
-        clean_note_change(disk, count, true);
+        clean_count_change(disk, count, true);
     }
     return rc;
 }
