@@ -161,8 +161,6 @@ WAITS static int tick(void *arg)
     struct disk_maintenance *m = arg;
     struct cloud *cloud = m->cloud;
 
-    disk_service_allow_bundles(cloud->services->disks);
-    disk_service_allow_patches(cloud->services->disks);
     if (!cloud->ready || !is_pass_due(m))
         return 0;
     if (cluster_first_proxy(cloud) != cloud->plan->node_id) {

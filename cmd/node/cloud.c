@@ -281,7 +281,7 @@ WAITS static int start_disks(struct cloud *cloud, struct error *err)
         .env = cloud->env, .rpc = cloud->rpc, .hlc = &cloud->hlc, .rows = cloud->rows, .blobs = cloud->blobs,
         .directory = cloud->directory, .index_ring = cloud_first_index_ring, .index_ring_ctx = cloud,
         .cache_bytes = (uint64_t)cloud->plan->disk_cache_mib << 20, .kms = cloud->services->kms, .node_of = cloud_node_of,
-        .loops = loops, .loop_count = cloud->loop_count - 1, .await_upgrade = true,
+        .loops = loops, .loop_count = cloud->loop_count - 1,
     };
 
     for (uint32_t i = 0; i < options.loop_count; i++) {

@@ -138,16 +138,6 @@ int cloud_events_open(struct cloud *cloud, struct error *err)
     return 0;
 }
 
-static bool all_raise_events(void *ctx)
-{
-    return ctx != NULL;
-}
-
-static bool all_replicate(void *ctx)
-{
-    return ctx != NULL;
-}
-
 int cloud_events_deliver(struct cloud *cloud, struct error *err)
 {
     struct notifier_options options = {.queues = cloud->services->events,
@@ -155,16 +145,12 @@ int cloud_events_deliver(struct cloud *cloud, struct error *err)
                                        .webhooks = cloud->plan->webhooks,
                                        .webhook_count = cloud->plan->webhook_count,
                                        .region = cloud->services->s3->region,
-                                       .discards = target_last_restore(cloud->services->targets)->rehearsal,
-                                       .supported = all_raise_events,
-                                       .ctx = cloud};
+                                       .discards = target_last_restore(cloud->services->targets)->rehearsal};
     struct replicator_options replication = {.queues = cloud->services->events,
                                              .objects = cloud->services->objects,
                                              .targets = cloud->services->targets,
                                              .identity = cloud->services->identity,
-                                             .kms = cloud->services->kms,
-                                             .supported = all_replicate,
-                                             .ctx = cloud};
+                                             .kms = cloud->services->kms};
     int rc = notifier_start(&options, &cloud->services->s3->notifier, err);
 
     return rc ? rc : replicator_start(&replication, &cloud->services->s3->replicator, err);

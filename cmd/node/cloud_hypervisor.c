@@ -13,7 +13,6 @@
 #include "cluster/members/certificates.h"
 #include "cmd/node/assembly.h"
 #include "cmd/node/cloud_relay.h"
-#include "compute/server/hosts_admin.h"
 
 enum { LOOK_MS = 500, RETRY_MS = 100 };
 
@@ -61,20 +60,6 @@ static uint32_t proxy_for(void *ctx, const char *server_id)
         }
     }
     return chosen;
-}
-
-/* Starts that move to another host came in the same release as bundles. */
-static bool any_moves_starts(void *ctx)
-{
-    const struct cloud *cloud = ctx;
-
-    for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
-        const struct node_view *view = &cloud->detector->view[i];
-
-        if (is_proxy(cloud, i) && view->ready)
-            return true;
-    }
-    return false;
 }
 
 /* --- Guests' connections. --- */
@@ -224,7 +209,6 @@ int cloud_hypervisor_start(struct cloud *cloud, struct error *err)
         rc = nova_start(&options, &cloud->services->nova, err);
     if (rc)
         return rc;
-    nova_watch_proxies(cloud->services->nova, any_moves_starts);
     rc = start_forwarder(cloud, err);
     if (rc == 0)
         rc = cloud_relay_start(cloud, adopt, err);

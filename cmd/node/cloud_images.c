@@ -5,12 +5,6 @@
 #include "cmd/node/assembly.h"
 #include "compute/image/glance.h"
 
-/* Lists of checksums came in the same release as bundles. */
-static bool all_verify_checksums(void *cloud)
-{
-    return cloud != NULL;
-}
-
 int cloud_images_start(struct cloud *cloud, struct error *err)
 {
     struct glance_options options = {
@@ -25,7 +19,6 @@ int cloud_images_start(struct cloud *cloud, struct error *err)
     int rc = glance_start(&options, &cloud->services->glance, err);
     if (rc)
         return rc;
-    glance_gate_checksums(cloud->services->glance, all_verify_checksums, cloud);
     cinder_set_images(cloud->services->cinder, glance_images(cloud->services->glance));
     return cloud_listen(cloud, RANK_IMAGE, glance_handle, cloud->services->glance, err);
 }

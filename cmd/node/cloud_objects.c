@@ -11,18 +11,12 @@
 #include "cmd/node/cloud_events.h"
 #include "cmd/node/assembly.h"
 #include "proxy/aws/auth.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/iam/web_keys.h"
 #include "proxy/object_job/object_job.h"
 #include "proxy/s3/lifecycle_work.h"
 #include "proxy/s3/log_work.h"
 #include "proxy/s3/notifier.h"
 #include "proxy/swift/swift.h"
-
-static bool copies_may_share(void *loop)
-{
-    return loop != NULL;
-}
 
 static int start_service(struct cloud_loop *loop, void *err)
 {
@@ -41,8 +35,7 @@ static int start_service(struct cloud_loop *loop, void *err)
                                              .index_ring_ctx = loop,
                                              .events = loop->events,
                                              .first = cloud->loop[0].objects,
-                                             .keys = cloud->services->object_keys,
-                                             .copies_may_share = copies_may_share};
+                                             .keys = cloud->services->object_keys};
 
     return object_service_new(&options, &loop->objects, err);
 }
@@ -151,18 +144,6 @@ static struct turn_rate rate_of(void *ctx, struct slice tenant)
                               mib > 0 ? (uint32_t)mib : mib == 0, turns_of(dialects->loop->cloud)};
 }
 
-/* They came in the same release as users that expire. */
-static bool all_know_account_numbers(void *cloud)
-{
-    return cloud != NULL;
-}
-
-/* They came in the same release as bundles. */
-static bool all_know_claims(void *cloud)
-{
-    return cloud != NULL;
-}
-
 static int make_dialects(struct cloud_loop *loop)
 {
     struct cloud *cloud = loop->cloud;
@@ -179,8 +160,6 @@ static int make_dialects(struct cloud_loop *loop)
                               .identity = cloud->services->identity,
                               .kms = cloud->services->kms,
                               .etag_cache = d->etag_cache,
-                              .upgraded = all_know_claims,
-                              .upgraded_ctx = cloud,
                               .domains = plan->swift_domains,
                               .domain_count = plan->swift_domain_count};
     d->s3 = (struct s3){.objects = loop->objects,
@@ -198,7 +177,6 @@ static int make_dialects(struct cloud_loop *loop)
     int rc = d->server ? s3_ready(&d->s3) : -ENOMEM;
     if (rc)
         return rc;
-    compiled_set_upgraded(d->s3.compiled, all_know_account_numbers, all_know_claims, cloud);
     d->swift.compiled = d->s3.compiled;
     return 0;
 }

@@ -87,8 +87,8 @@ static bool survey_version(void *ctx, const Rs__ObjectMeta *meta)
 /* --- The state of replication in a version's row --- */
 
 /* A lost edit would cost a second copy, so the edit is retried if the bucket's configuration has changed. */
-WAITS static int edit_state(struct look *look, const struct version_ref *version, const struct object *current,
-                      object_edit edit, void *ctx)
+WAITS static int edit_state(struct look *look, const struct version_ref *version,
+                            const struct object *current, object_edit edit, void *ctx)
 {
     for (int tries = 1;; tries++) {
         struct container *fresh;
@@ -659,7 +659,8 @@ WAITS static int serve_destination(struct survey *s)
         const struct due *due = &s->due[(total - 1 - i) % DUE_MAX];
         arena_reset(&look->arena);
         look->blame = BLAME_HERE;
-        rc = s->destination ? send_version(s, due, NULL) : edit_state(look, &due->version, NULL, drop_orphans, s);
+        rc = s->destination ? send_version(s, due, NULL)
+                            : edit_state(look, &due->version, NULL, drop_orphans, s);
         /* What is wrong with one version must not keep newer ones unprotected. */
         if (rc == -E_SYNTAX)
             rc = defer_refusal(look, rc, &refusal);

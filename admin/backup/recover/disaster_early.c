@@ -68,8 +68,6 @@ int disaster_start_early(struct returning *r)
         rc = check_lazy(r, saved->disks[i]);
     if (rc)
         return rc == -ENOTSUP ? 0 : rc;
-    if (!disk_lazy_is_allowed(r->cloud->services->disks)) /* Not all nodes may have told their release yet. */
-        return -EAGAIN;
     r->lazy = true;
     struct flow former = task_set_class(FLOW_INTERACTIVE); /* Ahead of the fills of earlier servers. */
     for (size_t i = 0; rc == 0 && i < saved->n_disks; i++)

@@ -510,7 +510,7 @@ int backup_restore_volume(struct rest_call *call, bool lazy)
         volume->status = "restoring-backup";
         cinder_volume_put(call, r, volume);
     }
-    lazy = lazy && id[0] == '\0' && BACKUP_OF(record)->sealed && disk_lazy_is_allowed(cinder_of(call)->options.disks);
+    lazy = lazy && id[0] == '\0' && BACKUP_OF(record)->sealed;
     if (lazy ? lazy_restore_begin(call, record, volume) : begin_restore(call, record, volume, id[0] == '\0'))
         return call->status;
     return rest_answer_one(call, "restore", json_pack("{s:s, s:s, s:s}", "backup_id", BACKUP_OF(record)->id, "volume_id", volume->id,

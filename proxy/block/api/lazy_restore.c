@@ -59,7 +59,7 @@ int lazy_restore_begin(struct rest_call *call, const struct mirror_record *backu
 {
     Rs__CinderLazyRestore lazy = RS__CINDER_LAZY_RESTORE__INIT;
 
-    assert(BACKUP_OF(backup)->sealed && disk_lazy_is_allowed(cinder_of(call)->options.disks));
+    assert(BACKUP_OF(backup)->sealed);
     lazy.id = volume->id;
     lazy.backup_id = BACKUP_OF(backup)->id;
     lazy.project_id = volume->project_id;

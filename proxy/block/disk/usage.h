@@ -59,5 +59,4 @@ struct disk_lack {
 };
 struct disk_lack disk_measure_lack(struct disk_service *s, uint16_t index);
 
-
 #endif
