@@ -1,15 +1,16 @@
 """Changes what a release stored. Each change returns a check, which runs after a crash and a restart."""
 import json
 
-from probes import DISK_OFFSETS, MIB, TARGET, Disk, digest
+from probes import DISK_OFFSETS, MIB, TARGET, digest
 from samples import content
 from testkit import nova, recovery, replication
 from testkit.cloud import check, counter, until
+from testkit.keystone import host_of
 
 
 def overwrite(probes, volume, seed):
     """Writes across old blocks and holes. Returns what observe('disk') must show then."""
-    with Disk(probes.cloud.base + 9, volume) as disk:
+    with probes.disk(volume) as disk:
         windows = [bytearray(disk.read(offset, 2 * MIB)) for offset in DISK_OFFSETS]
         for offset, window in zip(DISK_OFFSETS, windows):
             for at in (1024, MIB - 1024):
@@ -56,10 +57,10 @@ def unfinished_upload(probes, recorded):
 def share_rows(probes, recorded):
     """Holders come and go, and the source goes."""
     s3 = probes.client('s3')
-    shared = counter(probes.cloud, 'object_copies_shared')
+    shared = counter(probes.cloud, 'object_copies_shared', host_of(probes.cloud))
     for key in ('second', 'renamed', 'parts'):
         s3.copy_object(Bucket='copies', Key='new ' + key, CopySource='copies/' + key)
-    check(counter(probes.cloud, 'object_copies_shared') == shared + 3)
+    check(counter(probes.cloud, 'object_copies_shared', host_of(probes.cloud)) == shared + 3)
     for key in ('source', 'second', 'renamed', 'parts'):
         s3.delete_object(Bucket='copies', Key=key)
     return holds(probes, 'copies', {'copy': content('source', 300000), 'new second': content('source', 300000),
@@ -145,6 +146,7 @@ def backup_at_target(probes, recorded):
     fields = {'volume_id': volume, 'incremental': True, 'availability_zone': TARGET}
     backup = probes.call('volume', 'POST', '/v3/backups', {'backup': fields})['backup']['id']
     probes.wait('volume', '/v3/backups/' + backup, 'available')
+    check(probes.call('volume', 'GET', '/v3/backups/' + backup)['backup']['is_incremental'])
     return lambda: check(probes.observe('new_volume', {'backup_id': backup}) == wanted)
 
 

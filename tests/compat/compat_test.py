@@ -89,6 +89,7 @@ def test_later_samples(probes):
     with report.test("samples of later releases can be stored beside the first one's data"):
         samples = Samples(probes)
         samples.swift_links_and_archives()
+        samples.swift_unlinked_version()
         check(len([probes.observe(*read) for read in samples.reads]) == 12)
 
 

@@ -13,6 +13,7 @@ import boto3
 from testkit import nova, recovery
 from testkit.cloud import until
 from testkit.glance import Api
+from testkit.keystone import host_of
 from testkit.nbd_client import Disk
 from testkit.targets import endpoint_of
 
@@ -43,7 +44,7 @@ def plain(value):
     if isinstance(value, list):
         return [plain(item) for item in value]
     if isinstance(value, str):
-        return re.sub(r'127\.0\.0\.1:\d+', 'HOST', value)
+        return re.sub(r'(127\.0\.0\.1|10\.77\.0\.\d+):\d+', 'HOST', value)
     if isinstance(value, datetime.datetime):
         return value.timestamp()
     if isinstance(value, bytes):
@@ -91,8 +92,11 @@ class Probes:
 
     def client(self, service, keys=None):
         access, secret = keys or self.keys
-        return boto3.client(service, endpoint_url='http://127.0.0.1:%d' % (self.cloud.base + 1),
-                            region_name='RegionOne', aws_access_key_id=access, aws_secret_access_key=secret)
+        return boto3.client(service, endpoint_url=endpoint_of(self.cloud), region_name='RegionOne',
+                            aws_access_key_id=access, aws_secret_access_key=secret)
+
+    def disk(self, volume):
+        return Disk(self.cloud.base + 9, volume, host_of(self.cloud))
 
     def command(self, *words):
         return subprocess.check_output([self.cloud.process.program, *words, '--data', self.cloud.data], text=True)
@@ -143,7 +147,7 @@ class Probes:
         return self.client('kms').decrypt(CiphertextBlob=bytes.fromhex(ciphertext))
 
     def observe_disk(self, volume):
-        with Disk(self.cloud.base + 9, volume) as disk:
+        with self.disk(volume) as disk:
             return [disk.read(offset, 2 * MIB) for offset in DISK_OFFSETS]
 
     def observe_new_volume(self, source):

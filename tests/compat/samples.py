@@ -2,7 +2,7 @@
 import json
 import random
 
-from probes import DISK_OFFSETS, MIB, Disk
+from probes import DISK_OFFSETS, MIB
 from testkit.guest_vm import small_image
 
 PREFIXES = {'identity': '/v3', 'volume': '/v3', 'network': '/v2.0', 'compute': '/v2.1'}
@@ -99,7 +99,10 @@ class Samples:
         put('links/static', headers={'X-Symlink-Target': 'links/inline', 'X-Symlink-Target-Etag': etag})
         for container in 'links', 'archive':
             self.read('get', 'swift', account + container + '?format=json')
-        # An administrator's quota, and a name with a version but no current one.
+
+    def swift_unlinked_version(self):
+        """An administrator's quota, and a name with a version but no current one."""
+        account = self.probes.account
         self.probes.call('swift', 'PUT', account + 'unlinked', None,
                          {'X-Versions-Enabled': 'true', 'X-Container-Quota-Bytes': '1000'})
         self.probes.call('swift', 'PUT', account + 'unlinked/o', b'kept')
@@ -146,7 +149,6 @@ class Samples:
             'acl': {'ACL': 'authenticated-read'},
             'policy': {'Policy': policy(Principal='*', Action='s3:GetObject', Resource='arn:aws:s3:::samples/open/*')},
             'cors': {'CORSConfiguration': {'CORSRules': [{'AllowedMethods': ['GET'], 'AllowedOrigins': ['*']}]}},
-            'website': {'WebsiteConfiguration': {'IndexDocument': {'Suffix': 'index.html'}}},
             'lifecycle_configuration': {'LifecycleConfiguration': {'Rules': [
                 {'Status': 'Enabled', 'Filter': {'Prefix': 'tmp/'}, 'Expiration': {'Days': 3}}]}},
         }.items():
@@ -183,7 +185,7 @@ class Samples:
                                extra_specs={'ringstack:storage_policy': storage_policy})
             volume = self.create('volume', 'volume', status='available', size=1, volume_type=kind, metadata={'a': 'b'})
             for step, offset in enumerate(DISK_OFFSETS[:2]):
-                with Disk(self.probes.cloud.base + 9, volume) as disk:
+                with self.probes.disk(volume) as disk:
                     disk.write(offset + 512, content(step, MIB))
                 snapshot = self.create('volume', 'snapshot', status='available', volume_id=volume)
                 backup = self.create('volume', 'backup', status='available', volume_id=volume, incremental=step > 0)
@@ -199,7 +201,7 @@ class Samples:
     def open_volume(self):
         """A flushed write to a volume that stays open is only in the disk log."""
         volume = self.create('volume', 'volume', status='available', size=1)
-        self.disk = Disk(self.probes.cloud.base + 9, volume)
+        self.disk = self.probes.disk(volume)
         self.disk.write(DISK_OFFSETS[2], content(volume, 8192))
         self.disk.request(3, 0, 0)
         self.read('disk', volume)
@@ -229,8 +231,8 @@ class Samples:
         self.read('get', 'image', image['file'])
         return image
 
-    def server(self, network):
-        """Returns the id of a stopped server."""
+    def server_parts(self):
+        """What needs no compute host. Returns the ids of an image and a flavor."""
         image = self.image()
         self.read('new_volume', {'imageRef': image['id']})
         self.probes.call('compute', 'POST', '/v2.1/os-keypairs', {'keypair': {'name': 'key'}}, version='2.1')
@@ -240,8 +242,12 @@ class Samples:
         provider = self.probes.call('placement', 'POST', '/resource_providers', {'name': 'pool'})['uuid']
         self.put('placement', f'/resource_providers/{provider}/inventories',
                  {'resource_provider_generation': 0, 'inventories': {'DISK_GB': {'total': 9}}})
-        flavor = self.create('compute', 'flavor', name='sample', ram=64, vcpus=1, disk=1)
-        return self.stopped_server(name='guest', imageRef=image['id'], flavorRef=flavor, networks=[{'uuid': network}],
+        return image['id'], self.create('compute', 'flavor', name='sample', ram=64, vcpus=1, disk=1)
+
+    def server(self, network):
+        """Returns the id of a stopped server."""
+        image, flavor = self.server_parts()
+        return self.stopped_server(name='guest', imageRef=image, flavorRef=flavor, networks=[{'uuid': network}],
                                    key_name='key', config_drive=True, user_data='aGk=')
 
     def firmware_server(self):

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 
 import kinds
-from probes import DISK_OFFSETS, MIB, Disk
+from probes import DISK_OFFSETS, MIB
 from samples import content
 from stored import Stored
 from testkit.cloud import counter, until
@@ -39,7 +39,7 @@ class StorageSamples:
                            extra_specs={'ringstack:' + key: value for key, value in specs.items()})
 
     def write(self, volume, offset, size):
-        with Disk(self.cloud.base + 9, volume) as disk:
+        with self.probes.disk(volume) as disk:
             disk.write(offset, content(offset, size))
 
     def page_log(self):
@@ -50,14 +50,14 @@ class StorageSamples:
 
         volume = self.volume(size=8, volume_type=self.volume_type('compressed', compression='True'))
         end = TABLE_SEGMENTS * SEGMENT_BYTES
-        with Disk(self.cloud.base + 9, volume) as disk:
+        with self.probes.disk(volume) as disk:
             for offset in range(0, end, SEGMENT_BYTES):
                 is_kept = offset // MIB * MIB in DISK_OFFSETS
                 disk.write(offset, content(offset, SEGMENT_BYTES) if is_kept else b'x' * SEGMENT_BYTES)
             # Small writes go through the drives' disk logs, and replace what is there by bytes that compress.
             for offset in range(end, end + 128 * MIB, SEGMENT_BYTES // 2):
                 disk.write(offset, b'x' * (SEGMENT_BYTES // 2))
-        with Disk(self.cloud.base + 9, volume) as disk:
+        with self.probes.disk(volume) as disk:
             released = count('disk_segments_released')
             for kept, following in zip(DISK_OFFSETS, (*DISK_OFFSETS[1:], disk.size)):
                 for offset in range(kept + MIB, following, 32 * MIB):

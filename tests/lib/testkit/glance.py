@@ -3,7 +3,7 @@ import http.client
 import json
 
 from testkit.cloud import PASSWORD, check, until_seen
-from testkit.keystone import Session
+from testkit.keystone import Session, host_of
 
 MIB = 1024 * 1024
 PATCH = {'Content-Type': 'application/openstack-images-v2.1-json-patch'}
@@ -19,7 +19,7 @@ class Api(Session):
 
     def raw(self, method, path, body=None, headers=None):
         """(status, headers, bytes); a body that is an iterator is sent in chunks."""
-        connection = http.client.HTTPConnection('127.0.0.1', self.port, timeout=60)
+        connection = http.client.HTTPConnection(host_of(self.cloud), self.port, timeout=60)
         try:
             connection.request(method, path, body, {'X-Auth-Token': self.token, **(headers or {})})
             answer = connection.getresponse()

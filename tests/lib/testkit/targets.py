@@ -2,6 +2,7 @@
 import subprocess
 
 from testkit.cloud import PROGRAM, check
+from testkit.keystone import host_of
 
 
 def target(data, *args, secret=None):
@@ -20,4 +21,4 @@ def add_target(data, name, endpoint, keys, *options):
 
 
 def endpoint_of(cloud):
-    return 'http://127.0.0.1:%d' % (cloud.base + 1)
+    return 'http://%s:%d' % (host_of(cloud), cloud.base + 1)
