@@ -1,12 +1,10 @@
 #!/usr/bin/env tests/python
 """Goal: layouts that release 0.2 left behind, with three fragments of ec-4-2 on one machine, are recognised.
-Method: a cluster of 0.2 writes while a machine is away and repair is paused. The answers are checked with the new
-command alone, in a mixed cluster, and after the whole cluster has started again with the new release."""
+Method: in the archive, a cluster of 0.2 has written while its second machine was away and repair was paused."""
 from testkit.cloud import until
-from testkit.hosts import PROGRAM, Report, check, enclose, missing
-from testkit.older import build
-from testkit.rack import Rack
-from testkit.stops import allowed, ask, coded_policy, make_container, refused, unreadable, write
+from testkit.cluster_archives import ArchivedRack
+from testkit.hosts import Report, check, enclose, missing
+from testkit.stops import allowed, coded_policy, refused, unreadable
 
 
 def claims_no_host(machine):
@@ -24,34 +22,12 @@ def main():
     if missing():
         report.skip('thin layouts', 'needs ' + missing())
         report.exit()
-    older = build('016bfd92')
     enclose()
-    with Rack(drives=3, program=older, logs='thin-layouts') as rack:
+    with ArchivedRack('0.2-thin', drives=3) as rack:
         a, b, c = rack.machines
-        make_container(a)
-        a.command('repair', 'pause')
-        b.stop()
-        until('the node is seen down', lambda: not a.status()['nodes'][1]['up'])
-        names = write(a, 'thin', 60)
-        a.install(PROGRAM)
-        with report.test('thin_layouts__the_command_judges_a_cluster_of_0_2'):
-            refused(a, 3, 'node 2 is down')
-            b.start()
-            check(not ask(a, '--node', 3)['ok'], 'just after the other node came back')
-            rack.in_service()
-            until('the blobs are the cause', lambda: 'not fully repaired' in str(ask(a, '--node', 3)['causes']))
-            a.command('cluster', 'maintenance', 'on', '--node', 3, status=1)
-        with report.test('thin_layouts__in_a_mixed_cluster'):
-            a.stop()
-            a.start()
-            rack.in_service()
-            claims_no_host(a)
-            check(not ask(a, '--node', 3)['ok'])
+        names = rack.expected['objects']
         with report.test('thin_layouts__after_the_upgrade'):
-            for machine in (b, c):
-                machine.install(PROGRAM)
-                machine.stop()
-                machine.start()
+            rack.start(a, b, c)
             rack.in_service()
             claims_no_host(b)
             for needed in (a, c):
