@@ -1,16 +1,13 @@
 #!/usr/bin/env tests/python
 """Goal: space comes back as fast as it is used, also while a machine is down, and health warns of a backlog only
 while it grows.
-Method: three machines with a grace period of one second. Counters show that the work was done once and in bulk.
-
-    garbage_test.py [PROGRAM]     the third machine runs PROGRAM, a release without the bulk calls"""
+Method: three machines with a grace period of one second. Counters show that the work was done once and in bulk."""
 import errno
 import json
 import os
 import re
 import signal
 import subprocess
-import sys
 from pathlib import Path
 
 import boto3
@@ -21,7 +18,6 @@ from testkit.hosts import BASE, Report, check, enclose
 from testkit.rack import PASSWORD, PROGRAM, Rack
 
 KEYS, OVERWRITES, EXPIRING, BLOB_BYTES = 50, 1500, 1000, 20000
-OLDER = sys.argv[1] if len(sys.argv) > 1 else None
 
 
 def load(machine, container, *options):
@@ -68,32 +64,31 @@ def warning(machine):
     return next((c['cause'] for c in machine.health()['checks'] if c['name'] == 'gc_backlog_growing'), None)
 
 
-def overwrite(rack, new):
-    finish(load(new[0], 'hot', '--op=put', '--objects', KEYS, '--count', OVERWRITES))
+def overwrite(rack):
+    finish(load(rack.machines[0], 'hot', '--op=put', '--objects', KEYS, '--count', OVERWRITES))
     until('replaced blobs are deleted', lambda: total(rack.machines, 'gc_blobs_deleted') >= OVERWRITES - KEYS)
     until('on every drive', lambda: total(rack.machines, 'blob_chunks_deleted') >= 3 * (OVERWRITES - KEYS))
-    finish(load(new[1], 'hot', '--op=get', '--objects', KEYS, '--sequential', '--verify'))
-    if not OLDER:
-        check(total(new, 'gc_blobs_deleted') < 1.5 * OVERWRITES, 'the replicas do not repeat the work')
-        check(total(new, 'gc_blobs_judged_singly') < OVERWRITES / 2, 'most of it is done in bulk')
+    finish(load(rack.machines[1], 'hot', '--op=get', '--objects', KEYS, '--sequential', '--verify'))
+    check(total(rack.machines, 'gc_blobs_deleted') < 1.5 * OVERWRITES, 'the replicas do not repeat the work')
+    check(total(rack.machines, 'gc_blobs_judged_singly') < OVERWRITES / 2, 'most of it is done in bulk')
 
 
-def expire(rack, new):
-    env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(new[0].data, 's3.env').read_text()))
-    s3 = boto3.client('s3', endpoint_url=f'http://{new[0].address}:{BASE + 1}', region_name='us-east-1',
+def expire(rack):
+    env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(rack.machines[0].data, 's3.env').read_text()))
+    s3 = boto3.client('s3', endpoint_url=f'http://{rack.machines[0].address}:{BASE + 1}', region_name='us-east-1',
                       aws_access_key_id=env['AWS_ACCESS_KEY_ID'], aws_secret_access_key=env['AWS_SECRET_ACCESS_KEY'],
                       config=botocore.client.Config(s3={'addressing_style': 'path'}))
     deleted = total(rack.machines, 'blob_chunks_deleted')
-    finish(load(new[0], 'old', '--op=put', '--count', 10, '--prefix=keep'))
-    finish(load(new[0], 'old', '--op=put', '--count', EXPIRING, '--prefix=go'))
+    finish(load(rack.machines[0], 'old', '--op=put', '--count', 10, '--prefix=keep'))
+    finish(load(rack.machines[0], 'old', '--op=put', '--count', EXPIRING, '--prefix=go'))
     s3.put_bucket_lifecycle_configuration(Bucket='old', LifecycleConfiguration={'Rules': [
         {'ID': 'go', 'Status': 'Enabled', 'Filter': {'Prefix': 'go'}, 'Expiration': {'Days': 1}}]})
-    finish(load(new[1], 'timed', '--op=put', '--count', EXPIRING, '--header', 'X-Delete-After: 2'))
+    finish(load(rack.machines[1], 'timed', '--op=put', '--count', EXPIRING, '--header', 'X-Delete-After: 2'))
     until('the rule is carried out', lambda: s3.list_objects_v2(Bucket='old')['KeyCount'] == 10)
     until('the blobs are deleted', lambda: total(rack.machines, 'blob_chunks_deleted') >= deleted + 6 * EXPIRING)
-    finish(load(new[1], 'old', '--op=get', '--objects', 10, '--prefix=keep', '--sequential', '--verify'))
-    check(OLDER or total(new, 'row_bulk_erased') > EXPIRING, 'most of it is done in bulk')
-    check(warning(new[0]) is None, 'no warning while collection keeps up')
+    finish(load(rack.machines[1], 'old', '--op=get', '--objects', 10, '--prefix=keep', '--sequential', '--verify'))
+    check(total(rack.machines, 'row_bulk_erased') > EXPIRING, 'most of it is done in bulk')
+    check(warning(rack.machines[0]) is None, 'no warning while collection keeps up')
 
 
 def machine_down(rack):
@@ -120,13 +115,11 @@ def main():
     enclose()
     report = Report()
     settings = {'s3-day': 1, 'gc-grace': 1}
-    with Rack(policies='replicated-3', program=[PROGRAM, PROGRAM, OLDER or PROGRAM], logs='garbage',
-              settings=[settings, settings, {'s3-day': 1} if OLDER else settings]) as rack:
-        new = rack.machines[:2] if OLDER else rack.machines
+    with Rack(policies='replicated-3', logs='garbage', settings=settings) as rack:
         with report.test('garbage__overwritten_blobs_are_collected_once_and_in_bulk'):
-            overwrite(rack, new)
+            overwrite(rack)
         with report.test('garbage__expired_objects_are_freed'):
-            expire(rack, new)
+            expire(rack)
         with report.test('garbage__the_drives_get_their_space_back'):
             written = 3 * BLOB_BYTES * (OVERWRITES + 2 * EXPIRING)
             until('holes are punched', lambda: allocated(rack.machines) < written / 4)
