@@ -2,19 +2,19 @@
 """Goal: a cluster is upgraded machine by machine, while it works.
 Method: a cluster of an older version, built from git, under the load that knows what it may be told; the program file is replaced, and each
 process renews itself (SIGUSR2). Half-way both versions are there for a while, among storage hosts as well as proxies.
-  upgrade_test.py [COMMIT]   (default: the last one but one)"""
+  upgrade_test.py [COMMIT]   (default: the previous release)"""
 import subprocess
 import sys
 import time
 
 from testkit.hosts import PROGRAM, PROXIES, TOP, Cluster, Report, enclose, missing
 from testkit.load import Load
-from testkit.older import build
+from testkit.older import PREVIOUS_RELEASE, build
 
 
 def main():
     report = Report()
-    wanted = sys.argv[1] if len(sys.argv) > 1 else 'HEAD~1'
+    wanted = sys.argv[1] if len(sys.argv) > 1 else PREVIOUS_RELEASE
     found = subprocess.run(['git', 'rev-parse', '--short=12', wanted + '^{commit}'], cwd=TOP, capture_output=True, text=True)
     why = missing() or (found.returncode and 'the history of %s' % wanted)
     if why:

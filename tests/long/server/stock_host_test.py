@@ -14,10 +14,10 @@ from testkit.cloud import TOP, Report, check, until, until_seen
 from testkit.failover_lab import reachable
 from testkit.hosts import enclose
 from testkit.network_lab import NetworkHost, Switch, sh
+from testkit.older import PREVIOUS_RELEASE
 from testkit.stock_host import ADDRESS, DRIVES, EXTERNAL_INTERFACE, PATIENCE_S, StockHost
 from testkit.stock_workload import VLAN, Workload, vlan_of_answer
 
-RELEASE_0_2 = '016bfd92'
 BOND_S = 20   # The machine's clock runs at a quarter of the speed. Switches forget a port only after 300 seconds.
 DATA = '/var/lib/ringstack'
 DAEMON_LOGS = {'etcd': 'etcd/log', 'libvirtd': 'servers/log/output', 'dnsmasq': 'network/*-dhcp-*/log',
@@ -83,9 +83,9 @@ class Compute(Drill):
                  self.power_cut, self.late_drive, self.out_of_memory])
 
     def earlier_package(self) -> Path:
-        """That of 0.2, which runs only on Debian 12. Else this build with a lower version."""
+        """On Debian 12, that of the previous release. Else this build with a lower version, which saves a build."""
         if self.codename == 'bookworm':
-            return self.host.built / f'{RELEASE_0_2}.deb'
+            return self.host.built / f'{PREVIOUS_RELEASE}.deb'
         sh(self.site.switch, f'''cd {self.site.dir}; dpkg-deb --raw-extract {self.package} earlier
             sed -i '/^Version:/s/$/~earlier/' earlier/DEBIAN/control; dpkg-deb -Znone --build earlier''')
         return Path(self.site.dir, 'earlier.deb')

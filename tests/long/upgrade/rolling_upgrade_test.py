@@ -3,19 +3,21 @@
 Method: three machines with all roles and three drives each. Clients write and read ec-4-2 objects through every proxy,
 both small and of 12 MiB, and a volume.
 On each machine the program is replaced and the package's restart script runs, with a stand-in for
-systemctl; the next machine follows at once. Before that, a machine was away, so that repair is behind at the start.
-  rolling_upgrade_test.py [together]   together: all machines are upgraded at the same time, without a volume
-FROM=COMMIT in the environment starts from another release."""
+systemctl; the next machine follows at once. Before that, one machine is upgraded and put back, and another is away,
+so that repair is behind at the start. The clients use plain HTTP, which is ended after the upgrade.
+  rolling_upgrade_test.py [together]   together: all machines are upgraded at the same time, without a volume"""
 import concurrent.futures
 import contextlib
 import http.client
 import json
 import os
 import random
+import ssl
 import subprocess
 import sys
 import threading
 import time
+from pathlib import Path
 
 from testkit.cloud import Client, until
 from testkit.hosts import BASE, PROGRAM, ROOM, TOP, Report, address, check, enclose, missing
@@ -25,6 +27,7 @@ from testkit.rack import Rack
 from testkit.stops import CONTAINER, body_of, coded_policy, is_readable, make_container, unreadable, write
 
 NBD_PORT = BASE + 9
+PUBLIC = '10.77.0.100'
 MIB = 1 << 20
 BULK_BYTES, BULK_PAUSE_S = 12 * MIB, 0.5
 SYSTEMCTL = '#!/bin/sh\n[ "$*" = "reload ringstack.service" ] && kill -USR2 "$MAINPID"\n'
@@ -160,12 +163,69 @@ def upgrade(machine):
     check(done.returncode == 0 and os.path.samefile('/proc/%d/exe' % pid, machine.process.program), done)
 
 
+def connect(host, ca=None):
+    client = Client(BASE)
+    client.host = host
+    if ca:
+        trust = ssl.create_default_context(cafile=ca)
+        client.connection = http.client.HTTPSConnection(host, client.port, timeout=60, context=trust)
+    return client
+
+
+def reads(host, ca=None):
+    try:
+        return is_readable(connect(host, ca).login(), 'before0')
+    except (OSError, RuntimeError):
+        return False
+
+
+def plain_http_warnings(machine):
+    return [found for found in machine.health()['checks'] if 'plain HTTP' in found['cause']]
+
+
+def hosts_of(rack):
+    return [machine.address for machine in rack.machines] + [PUBLIC]
+
+
+def test_step_back(rack, older):
+    first = rack.machines[0]
+    for program in PROGRAM, older:
+        first.stop()
+        first.install(program)
+        first.start()
+        rack.in_service()
+        until('all serve plain HTTP', lambda: all(map(reads, hosts_of(rack))))
+        if program == PROGRAM:
+            check('finish the upgrade' in first.command('cluster', 'plain-http', 'end', status=1).stderr)
+
+
+def test_both_protocols(rack):
+    first, ca = rack.machines[0], rack.machines[0].data + '/tls/ca.pem'
+    until('all serve both', lambda: all(reads(host) and reads(host, ca) for host in hosts_of(rack)))
+    until('each proxy is named', lambda: len(plain_http_warnings(first)) == 3)
+    proxies = json.loads(first.command('cluster', 'plain-http', '--json').stdout)['proxies']
+    check(all(('10.77.0.254', 'admin') in [(c['address'], c['user']) for c in p['clients']] for p in proxies))
+
+
+def test_end_of_plain_http(rack):
+    """The first machine is down."""
+    down, up, _ = rack.machines
+    until('the node is missed', lambda: not up.status()['nodes'][0]['up'])
+    check('node 1 is down' in up.command('cluster', 'plain-http', 'end').stdout)
+    down.start()
+    until('all serve HTTPS', lambda: all(reads(host, up.data + '/tls/ca.pem') for host in hosts_of(rack)))
+    check(all(connect(host).raw('GET', '/info')[0] == 400 for host in hosts_of(rack)))
+    until('the warning ends', lambda: not plain_http_warnings(up))
+    openrc, = [path.read_text() for m in rack.machines if (path := Path(m.data, 'openrc')).exists()]
+    check(f'OS_AUTH_URL=https://{PUBLIC}:' in openrc and '\nexport OS_CACERT=' in openrc)
+
+
 def main():
     report = Report()
     if missing():
         report.skip('rolling upgrade', 'needs ' + missing())
         report.exit()
-    older = build(os.environ.get('FROM', PREVIOUS_RELEASE))
+    older = build(PREVIOUS_RELEASE)
     enclose()
     os.mkdir(ROOM + '/bin')
     with open(os.open(ROOM + '/bin/systemctl', os.O_WRONLY | os.O_CREAT, 0o755), 'w') as f:
@@ -175,8 +235,11 @@ def main():
         a, b, c = rack.machines
         make_container(a)
         volume = Volume(a)
+        a.command('cluster', 'set-address', PUBLIC)
+        names = write(a, 'before', 50)
+        with report.test('rolling_upgrade__a_machine_can_step_back_before_the_end', essential=True):
+            test_step_back(rack, older)
         with volume.in_use(c):
-            names = write(a, 'before', 50)
             b.stop()
             names += write(a, 'thin', 300)
             b.start()
@@ -201,12 +264,17 @@ def main():
             check(not objects.failed_writes, 'failed writes: %s' % objects.failed_writes[:20])
             check(objects.reads > 100 and len(names) > 400, 'hardly any load')
             check(a.status()['rebuild']['maintenance'] == [])
+        with report.test('rolling_upgrade__all_serve_https_too_and_health_names_plain_http'):
+            test_both_protocols(rack)
         with report.test('rolling_upgrade__then_a_host_is_tolerated_again'):
             until('a host is tolerated', lambda: coded_policy(b)['tolerates_now']['hosts'] == 1)
             a.kill()
             check(not unreadable(b, names))
             with volume.in_use(c):
                 pass
+        with report.test('rolling_upgrade__one_command_ends_plain_http_also_for_a_proxy_that_is_down'):
+            report.needs('rolling_upgrade__then_a_host_is_tolerated_again')
+            test_end_of_plain_http(rack)
         if report.failed:
             rack.keep_logs()
     report.exit()
