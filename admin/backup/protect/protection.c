@@ -13,11 +13,9 @@ enum {
     SCAN_S = 60,          /* Between looks at the buckets, at least. */
     SCAN_SHARE = 5,       /* The pause after a look is also this many times as long as the look. */
     AHEAD_S = 300,        /* A request that is further in the future is from before the clock was set back. */
-    VERIFY_LOOK_S = 2,    /* Between looks for a verification that is due. */
     FILLS_MS = 10 * 1000, /* Between looks for new disks that were filled, at least. */
     FILLS_SHARE = 50,     /* As SCAN_SHARE. */
     FILLS_PAUSE_MS_MAX = 300 * 1000,
-    VERIFY_NEXT_MS = 1,
 };
 
 static const struct mirror_kind kinds[PROTECTION_KINDS] = {
@@ -85,7 +83,7 @@ static void require_same_plan(struct protection *pr, const char *id, struct txn 
         txn_require(txn, CONTROL_IF_MISSING, 0, "%s%s", kinds[PLAN].prefix, id);
 }
 
-/* A scan leaves a bucket that is being backed up as it is. The job alone then notes a new request, so its
+/* A scan leaves a bucket that is being backed up as it is. The job alone then sees a new request, so its
  * commit must not rest on an older plan. */
 static void fence_job(const struct series_job *job, const Rs__ProtectedBucket *b, struct txn *txn)
 {
@@ -192,8 +190,10 @@ char *protection_text(struct arena *arena, struct slice text)
 
 /* --- Tasks. --- */
 
-static bool has_work(struct protection *pr)
+bool protection_leads(void *protection)
 {
+    struct protection *pr = protection;
+
     return pr->cloud->ready && agent_works(pr->agent) && !protection_is_paused(pr);
 }
 
@@ -206,10 +206,11 @@ static int64_t last_request(struct protection *pr)
     return last;
 }
 
-static void note_failure(const char *what, int rc)
+int protection_log_failure(const char *work, int rc)
 {
     if (rc && rc != -E_CONDITION && rc != -ECANCELED)
-        log_warn("protection.failed", "at=%s error=%s", what, error_name(rc));
+        log_warn("protection.failed", "at=%s error=%s", work, error_name(rc));
+    return rc;
 }
 
 static bool set_place(struct protection *pr, void *record, const void *arg, struct arena *arena)
@@ -245,16 +246,16 @@ WAITS static int follow_plans(void *arg)
 {
     struct protection *pr = arg;
 
-    if (!has_work(pr) || (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
+    if (!protection_leads(pr) || (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
         return 0;
-    note_failure("targets", follow_targets(pr));
+    protection_log_failure("targets", follow_targets(pr));
     pr->plans_request = last_request(pr);
-    note_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
-    note_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
+    protection_log_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
+    protection_log_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
     return 0;
 }
 
-/* Apart from the plans, which a target that does not answer must not hold up. */
+/* Images have their own task, so that a target that does not answer holds up no plan. */
 WAITS static int follow_images(void *arg)
 {
     struct protection *pr = arg;
@@ -262,24 +263,24 @@ WAITS static int follow_images(void *arg)
     bool requested = pr->images_request != last_request(pr), failed = false;
 
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
-    if (!has_work(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
+    if (!protection_leads(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
         return 0;
     pr->images_request = last_request(pr);
-    note_failure("images",
+    protection_log_failure("images",
                  protection_follow_images(pr, requested || env_now(env) >= pr->image_checks_at, &failed));
     if (failed)
         pr->image_checks_at = env_now(env) + RECHECK_S * NS_PER_S;
     return 0;
 }
 
-/* Apart from the plans, which a disk that cannot be read must not hold up. */
+/* This search has its own task, so that a disk that cannot be read holds up no plan. */
 WAITS static int find_filled(void *arg)
 {
     struct protection *pr = arg;
     int64_t began = env_now(pr->cloud->env);
 
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
-    if (has_work(pr))
+    if (protection_leads(pr))
         recovery_find_filled(pr->cloud->services->recovery, protection_plans(pr), TASK_FOREVER);
     int64_t pause_ms = (env_now(pr->cloud->env) - began) / NS_PER_MS * FILLS_SHARE;
     return FILLS_MS + (int)(pause_ms < FILLS_PAUSE_MS_MAX ? pause_ms : FILLS_PAUSE_MS_MAX);
@@ -320,7 +321,7 @@ WAITS static int scan(struct protection *pr)
     return rc;
 }
 
-static void note_change(void *ctx, const char *key)
+static void wake_scan(void *ctx, const char *key)
 {
     struct protection *pr = ctx;
 
@@ -338,37 +339,28 @@ static bool is_scan_due(struct protection *pr)
     return !is_unused(pr) && (env_now(pr->cloud->env) >= pr->scan_at || owes_scan(pr));
 }
 
-/* Apart from the plans, which thousands of buckets must not hold up. */
+/* The scan has its own task, so that thousands of buckets hold up no plan. */
 WAITS static int scan_buckets(void *arg)
 {
     struct protection *pr = arg;
     struct env *env = pr->cloud->env;
 
     event_clear(&pr->plans_changed);
-    if (has_work(pr) && !is_scan_due(pr)) /* An operator's request then waits for no tick. */
+    if (protection_leads(pr) && !is_scan_due(pr)) /* An operator's request then waits for no tick. */
         (void)event_wait(&pr->plans_changed, is_unused(pr) ? env_now(env) + SCAN_S * NS_PER_S : pr->scan_at);
-    if (task_cancelled() || !has_work(pr))
+    if (task_cancelled() || !protection_leads(pr))
         return 0;
     if (is_unused(pr) || is_scan_due(pr))
-        note_failure("keys", protection_destroy_keys(pr));
+        protection_log_failure("keys", protection_destroy_keys(pr));
     if (!is_scan_due(pr))
         return 0;
     int64_t began = env_now(env);
     task_set_job(FLOW_JOB_BACKUP, FLOW_BACKGROUND);
     protection_merge_catalogs(pr);
-    note_failure("buckets", pr->mirror.count ? scan(pr) : 0);
+    protection_log_failure("buckets", pr->mirror.count ? scan(pr) : 0);
     agent_look(pr->series_agent);
     pr->scan_at = env_now(env) + SCAN_S * NS_PER_S + (env_now(env) - began) * SCAN_SHARE;
     return 0;
-}
-
-/* Apart from the backups, which a verification of days must not hold up. */
-WAITS static int verify_buckets(void *pr)
-{
-    int rc = has_work(pr) ? protection_verify_next(pr) : -ENOENT;
-
-    note_failure("verification", rc == -ENOENT ? 0 : rc);
-    return rc ? 0 : VERIFY_NEXT_MS;
 }
 
 WAITS static void follow_records(void *arg)
@@ -376,7 +368,7 @@ WAITS static void follow_records(void *arg)
     mirror_follow(arg);
 }
 
-/* The leading agent only holds the lock, which release 0.4 takes too. */
+/* The leading agent has no jobs. It only holds the lock under which the tasks above work. */
 static bool wants_nothing(void *ctx, const struct mirror_record *record)
 {
     (void)ctx, (void)record;
@@ -406,7 +398,7 @@ int protection_start(struct cloud *cloud, struct error *err)
     cloud->services->protection = pr;
     task_group_init(&pr->tasks, sched);
     kms_set_backups(cloud->services->kms, protection_has_bucket_backups, pr);
-    pr->listener = (struct mirror_listener){.changed = note_change, .ctx = pr};
+    pr->listener = (struct mirror_listener){.changed = wake_scan, .ctx = pr};
     mirror_listen(&pr->mirror, &pr->listener);
     rc = mirror_load(&pr->mirror);
     if (rc == 0)
@@ -426,8 +418,7 @@ int protection_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cloud_job(cloud, &pr->job[JOB_SCAN], "protection.buckets", scan_buckets, pr, TICK_MS, 0);
     if (rc == 0)
-        rc = cloud_job(cloud, &pr->job[JOB_VERIFY], "protection.verify", verify_buckets, pr,
-                       VERIFY_LOOK_S * 1000, 0);
+        rc = task_spawn(sched, &pr->tasks, "protection.verify", protection_verify_run, pr);
     return rc ? error_set(err, rc, "the protection of projects cannot start: %s", error_text(rc)) : 0;
 }
 

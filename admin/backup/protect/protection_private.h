@@ -35,7 +35,6 @@ enum {
     JOB_PLANS,
     JOB_IMAGES,
     JOB_SCAN,
-    JOB_VERIFY,
     JOB_BRING_BACK,
     JOB_PROGRESS,
     JOB_FILLS,
@@ -93,6 +92,8 @@ const Rs__ProtectionPlan *protection_plan(struct protection *pr, const char *pro
 struct protection_plans protection_plans(struct protection *pr);
 uint64_t protection_place(struct protection *pr, const char *target); /* For ProtectionPlan. Never 0. */
 bool protection_is_paused(struct protection *pr); /* During a recovery, and in a rehearsal. */
+bool protection_leads(void *protection); /* This proxy has the leading agent's lock, and may work now. */
+int protection_log_failure(const char *work, int rc); /* Returns 'rc'. A lost lock is no failure. */
 typedef bool protection_editor(struct protection *pr, void *record, const void *arg, struct arena *arena);
 /* Stores what 'edit' makes of a copy of the record, or of an empty one, while this proxy has the lock. 'edit' may be
  * called several times, and returns false to delete the record. Nothing is written if nothing changes. */
@@ -154,8 +155,7 @@ json_t *protection_describe_targets(struct protection *pr); /* For the status. *
 void protection_add_pace_troubles(struct protection *pr, json_t *troubles);
 
 /* protection_verify.c */
-/* Does one step of the verification that is most due. -ENOENT: none is due. */
-WAITS int protection_verify_next(struct protection *pr);
+WAITS void protection_verify_run(void *protection); /* A task that verifies what is due. */
 /* Gives 'b', the record as a backup has left its copy, what verifications have stored meanwhile. False: they found
  * damage of which that backup did not know. */
 bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,

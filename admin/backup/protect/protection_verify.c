@@ -1,8 +1,8 @@
-/* admin/backup/protect/protection_verify.c - verifies the kept snapshots of buckets without being asked, and marks damage.
+/* admin/backup/protect/protection_verify.c - verifies the snapshots of a bucket when the scheduler
+ * (proxy/backup/target/verifier.h) picks its series, and marks damage.
  *
- * One series is verified at a time, in steps whose results the record keeps. Backups of the bucket go on meanwhile,
- * so each of the two takes over what the other has stored. Distances in time are absolute, so that a clock that was set
- * back holds nothing up. */
+ * The series' record keeps the result of each step. Backups of the bucket go on meanwhile, so a verification and a
+ * backup each take over what the other has stored. */
 #include <stdlib.h>
 
 #include "base/schedule/flow_usage.h"
@@ -11,16 +11,14 @@
 #include "base/progress.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/backup/bucket/bucket_backup.h"
-#include "proxy/backup/target/usage.h"
-#include "proxy/backup/target/verification.h"
-#include "proxy/backup/target/verify_queue.h"
+#include "proxy/backup/target/verifier.h"
 
 enum {
     WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
-    PRESENCE_RETRY_MINUTES = 6 * 60,
     TROUBLES_SHOWN = 1000 /* Of each kind. */
 };
 
+/* The distance is absolute, so that a clock that was set back holds nothing up. */
 static bool has_passed(struct protection *pr, int64_t time_us, int64_t distance_us)
 {
     return llabs(protection_now_us(pr) - time_us) > distance_us;
@@ -43,7 +41,7 @@ static void mark_damaged(Rs__BucketSnapshotRef *ref, int64_t now)
     ref->damage_seen = true;
 }
 
-/* --- What is due. --- */
+/* --- What the scheduler needs to know. --- */
 
 /* The objects at a target that was removed, or that another cloud owns, are no longer this cloud's. */
 static bool is_kept(struct protection *pr, const Rs__ProtectedBucket *b)
@@ -85,68 +83,22 @@ static struct damage damage_of(struct protection *pr, const Rs__ProtectedBucket 
     return damage;
 }
 
-/* Any plan counts, since the bucket's project may have none. */
-static bool is_requested(struct protection *pr, int64_t since)
+/* The time of the latest `protect now`. Any plan counts, since the bucket's project may have none. */
+static int64_t find_request(void *ctx)
 {
+    struct protection *pr = ctx;
+    int64_t latest = 0;
+
     for (const struct mirror_record *r = pr->mirror.first[PLAN]; r; r = r->after)
-        if (PLAN_OF(r)->requested_at > since && PLAN_OF(r)->requested_at <= protection_now_us(pr))
-            return true;
-    return false;
+        if (PLAN_OF(r)->requested_at > latest && PLAN_OF(r)->requested_at <= protection_now_us(pr))
+            latest = PLAN_OF(r)->requested_at;
+    return latest;
 }
 
-static bool is_due(struct protection *pr, const Rs__ProtectedBucket *b)
+/* The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the suspicion. */
+static bool is_suspect(const Rs__ProtectedBucket *b, struct damage damage)
 {
-    struct damage damage = damage_of(pr, b);
-    int64_t now = protection_now_us(pr);
-    int64_t damaged_at = b->suspected_since ? b->suspected_since : damage.found_at;
-    struct targets *targets = pr->cloud->services->targets;
-    struct verification v = {.period_days = target_verify_days(targets, b->target),
-                             .verified_us = b->verified_at,
-                             .tried_us = b->check_tried_at,
-                             .damage_age_us = VERIFY_MINUTE_US + llabs(b->check_tried_at - damaged_at),
-                             .target_answered = b->saved_at > b->check_tried_at && b->saved_at <= now};
-
-    /* The chunks of a damaged page were not read, and a repair may not hold, so a repair does not end the suspicion. */
-    if (damage.warns || b->suspected_since)
-        verification_move(&v, VERIFY_ON_DAMAGE);
-    if (verification_has_expired(&v, now))
-        verification_move(&v, VERIFY_ON_EXPIRY);
-    if (b->check_began_at)
-        verification_move(&v, VERIFY_ON_PROGRESS);
-    if (b->check_failure[0])
-        verification_move(&v, b->check_began_at ? VERIFY_ON_ERROR : VERIFY_ON_SKIP);
-    v.requested = v.state != VERIFY_CURRENT && is_requested(pr, b->check_tried_at);
-    return is_kept(pr, b) && verification_is_due(&v, now);
-}
-
-static bool is_urgent(struct protection *pr, const Rs__ProtectedBucket *b)
-{
-    return damage_of(pr, b).warns || b->suspected_since;
-}
-
-/* The series take turns, so one that never ends holds up no other. */
-static bool goes_before(const void *record, const void *other)
-{
-    const Rs__ProtectedBucket *a = record, *b = other;
-
-    if (a->check_tried_at != b->check_tried_at)
-        return a->check_tried_at < b->check_tried_at;
-    return a->verified_at < b->verified_at;
-}
-
-static const Rs__ProtectedBucket *next_due(struct protection *pr)
-{
-    struct verify_queue queue = {.targets = pr->cloud->services->targets, .goes_before = goes_before};
-
-    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
-        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
-        const char *payer = b->check_asked ? "" : b->target;
-
-        if (is_due(pr, b))
-            verify_queue_add(&queue,
-                             (struct verify_step){b, payer, bucket_verify_step_bytes(b), is_urgent(pr, b)});
-    }
-    return verify_queue_pick(&queue);
+    return damage.warns || b->suspected_since;
 }
 
 /* Reading an object back shows its presence too. */
@@ -158,18 +110,30 @@ static bool is_unchecked_for(struct protection *pr, const Rs__ProtectedBucket *b
            has_passed(pr, b->verified_at, periods * days * PROTECTION_DAY_US);
 }
 
-static const Rs__ProtectedBucket *next_unchecked(struct protection *pr)
+static bool describe_series(void *pr, const void *record, struct verification *ret)
 {
-    for (const struct mirror_record *r = pr->mirror.first[PROTECTED_BUCKET]; r; r = r->after) {
-        const Rs__ProtectedBucket *b = PROTECTED_BUCKET_OF(r);
-        bool loss_seen = b->loss_seen_at > b->present_at && b->loss_seen_at <= protection_now_us(pr);
+    const Rs__ProtectedBucket *b = record;
 
-        if (is_kept(pr, b) && (loss_seen || is_unchecked_for(pr, b, 1)) &&
-            (has_passed(pr, b->presence_tried_at, PRESENCE_RETRY_MINUTES * VERIFY_MINUTE_US) ||
-             is_requested(pr, b->presence_tried_at)))
-            return b;
-    }
-    return NULL;
+    if (!is_kept(pr, b))
+        return false;
+    struct damage damage = damage_of(pr, b);
+    int64_t damaged_at = b->suspected_since ? b->suspected_since : damage.found_at;
+    bool loss_seen = b->loss_seen_at > b->present_at && b->loss_seen_at <= protection_now_us(pr);
+    *ret = (struct verification){.target = b->target,
+                                 .step_bytes = bucket_verify_step_bytes(b),
+                                 .verified_us = b->verified_at,
+                                 .tried_us = b->check_tried_at,
+                                 .damage_age_us = VERIFY_MINUTE_US + llabs(b->check_tried_at - damaged_at),
+                                 .answered_us = b->saved_at,
+                                 .under_way = b->check_began_at != 0,
+                                 .failed = b->check_failure[0] && b->check_began_at,
+                                 .skipped = b->check_failure[0] && !b->check_began_at,
+                                 .suspect = is_suspect(b, damage),
+                                 .asked = b->check_asked,
+                                 .urgent = is_suspect(b, damage),
+                                 .wants_presence = loss_seen || is_unchecked_for(pr, b, 1),
+                                 .presence_tried_us = b->presence_tried_at};
+    return true;
 }
 
 /* --- One step. --- */
@@ -210,7 +174,7 @@ static void add_suspects(Rs__ProtectedBucket *b, const struct step *step, struct
 }
 
 /* A snapshot that was made during the step may share the damage of the one that was the newest. */
-static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step,
+static void apply_damage(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step,
                         struct arena *arena)
 {
     int64_t now = protection_now_us(pr);
@@ -233,7 +197,7 @@ static void note_damage(struct protection *pr, Rs__ProtectedBucket *b, const str
 }
 
 /* A snapshot that was made during the step may need the same key as the one that was the newest. */
-static void note_unreadable(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step)
+static void apply_unreadable(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step)
 {
     for (size_t i = 0, at = 0; step->unreadable && i < b->n_snapshots; i++) {
         if (find_snapshot(step->read, b->snapshots[i]->id, &at))
@@ -243,7 +207,7 @@ static void note_unreadable(struct protection *pr, Rs__ProtectedBucket *b, const
     }
 }
 
-/* One that has skipped objects has shown nothing to be whole. */
+/* A verification that has skipped objects has shown nothing to be whole. */
 static void end_verification(Rs__ProtectedBucket *b)
 {
     for (size_t i = 0; i < b->n_snapshots; i++) {
@@ -260,7 +224,7 @@ static void end_verification(Rs__ProtectedBucket *b)
     b->check_skipped = b->check_asked = false;
 }
 
-static bool note_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
+static bool apply_step(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
     const struct step *step = arg;
@@ -270,7 +234,7 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
         return b->id[0];
     b->check_tried_at = step->began_at;
     /* Pauses count from the end, but a request during the step is still to be met. */
-    if (!is_requested(pr, b->check_tried_at))
+    if (find_request(pr) <= b->check_tried_at)
         b->check_tried_at = protection_now_us(pr);
     b->check_step_bytes = step->found.step_bytes;
     b->check_skipped |= step->found.skipped;
@@ -278,24 +242,24 @@ static bool note_step(struct protection *pr, void *record, const void *arg, stru
         b->check_failure = step->failure ? (char *)step->failure : "";
     if (b->check_from.len == 0)
         b->check_began_at = step->began_at;
-    note_damage(pr, b, step, arena);
+    apply_damage(pr, b, step, arena);
     if (progress->state == BUCKET_MOVED)
         b->check_from = pb_data(slice_of(progress->next, BUCKET_ID_BYTES));
-    note_unreadable(pr, b, step);
+    apply_unreadable(pr, b, step);
     if (progress->state == BUCKET_ENDED)
         end_verification(b);
     return true;
 }
 
 /* Only a verification that reads the objects takes a mark away. */
-static bool note_presence(struct protection *pr, void *record, const void *arg, struct arena *arena)
+static bool apply_presence(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
     const struct step *step = arg;
     const struct bucket_progress *progress = &step->found.progress;
 
-    note_damage(pr, b, step, arena);
-    note_unreadable(pr, b, step);
+    apply_damage(pr, b, step, arena);
+    apply_unreadable(pr, b, step);
     for (size_t i = 0; b->check_began_at == 0 && i < b->n_snapshots; i++)
         b->snapshots[i]->damage_seen = false;
     b->check_step_bytes = step->found.step_bytes;
@@ -309,16 +273,17 @@ static bool note_presence(struct protection *pr, void *record, const void *arg, 
     return b->id[0];
 }
 
-WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, bool presence,
-                        struct arena *arena)
+WAITS static int verify_series(void *ctx, const void *copy, bool presence, struct arena *arena)
 {
+    struct protection *pr = ctx;
+    const Rs__ProtectedBucket *b = copy;
     const struct bucket_series series = {pr->cloud->services->objects, pr->cloud->services->targets, b, NULL};
     const struct bucket_check check = {.presence = presence,
                                        .from = pb_slice(presence ? b->presence_from : b->check_from),
                                        .skips =
                                            presence ? b->presence_tried_at != 0 : b->check_failure[0] != '\0',
                                        .asked = b->check_asked,
-                                       .urgent = is_urgent(pr, b)};
+                                       .urgent = is_suspect(b, damage_of(pr, b))};
     struct step *step = arena_new(arena, struct step);
     struct error err = {0};
     size_t damaged = 0;
@@ -326,7 +291,6 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
     if (step == NULL)
         return -ENOMEM;
     *step = (struct step){.read = b, .began_at = protection_now_us(pr), .presence = presence};
-    task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     task_set_flow(flow_for_subject(pr->cloud->env, task_flow(), slice_str(b->project_id), FLOW_SUBJECT_BUCKET,
                                    pb_slice(b->name)));
     progress_begin(pr->cloud->env, "verification", "bucket %s", protection_bucket_name(arena, b));
@@ -339,7 +303,7 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
     if (task_cancelled())
         return -ECANCELED;
     if (step->found.damaged == NULL)
-        return rc;
+        return protection_log_failure("verification", rc);
     if (rc) {
         step->failure = protection_text(arena, slice_str(err.text[0] ? err.text : error_text(rc)));
         log_warn("protection.not_verified", "series=%s error=%s", b->id, error_name(rc));
@@ -348,22 +312,22 @@ WAITS static int verify(struct protection *pr, const Rs__ProtectedBucket *b, boo
         damaged += step->found.damaged[i];
     if (damaged)
         log_warn("protection.damaged", "series=%s snapshots=%zu", b->id, damaged);
-    return protection_edit(pr, PROTECTED_BUCKET, b->id, presence ? note_presence : note_step, step);
+    rc = protection_edit(pr, PROTECTED_BUCKET, b->id, presence ? apply_presence : apply_step, step);
+    return protection_log_failure("verification", rc);
 }
 
-int protection_verify_next(struct protection *pr)
+void protection_verify_run(void *arg)
 {
-    const Rs__ProtectedBucket *unchecked = next_unchecked(pr), *due = unchecked ? unchecked : next_due(pr);
-    struct arena arena;
+    struct protection *pr = arg;
 
-    assert(task_loop() == 0);
-    if (due == NULL)
-        return -ENOENT;
-    arena_init(&arena, PROTECTION_ARENA);
-    const Rs__ProtectedBucket *b = record_copy(&arena, &due->base);
-    int rc = b ? verify(pr, b, unchecked != NULL, &arena) : -ENOMEM;
-    arena_done(&arena);
-    return rc;
+    verifier_run(&(struct verifier){.targets = pr->cloud->services->targets,
+                                    .mirror = &pr->mirror,
+                                    .kind = PROTECTED_BUCKET,
+                                    .runs_here = protection_leads,
+                                    .describe = describe_series,
+                                    .find_request = find_request,
+                                    .run_step = verify_series,
+                                    .ctx = pr});
 }
 
 /* --- After a backup. --- */
@@ -412,25 +376,8 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 
 /* --- Health. --- */
 
-/* 'ringstack protect now' is refused while there is no plan. */
-static const char *advice(struct protection *pr, enum backup_trouble kind, const Rs__ProtectedBucket *b)
-{
-    struct targets *targets = pr->cloud->services->targets;
-    bool planned = pr->mirror.first[PLAN] != NULL;
-
-    if (kind == BACKUP_DAMAGED)
-        return planned ? "bring the objects of the target back if you can, then run 'ringstack protect now'"
-                       : "bring the objects of the target back if you can; they are read again within a week";
-    if (target_budget_wanted_mib(targets, b->target, bucket_verify_step_bytes(b)))
-        return TARGET_SMALL_BUDGET_ADVICE;
-    if (!target_may_verify(targets, b->target, bucket_verify_step_bytes(b), false))
-        return TARGET_BUDGET_ADVICE;
-    return planned ? "see 'ringstack target check NAME', then run 'ringstack protect now'"
-                   : "see 'ringstack target check NAME'; the backups are read again within a week";
-}
-
 /* Takes 'what'. */
-static void add_trouble_with(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
+static void add_trouble(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
                              json_t *what, const char *fix)
 {
     struct arena arena;
@@ -444,12 +391,6 @@ static void add_trouble_with(json_t *troubles, enum backup_trouble kind, const R
                             cause, "fix", fix));
     arena_done(&arena);
     json_decref(what);
-}
-
-static void add_trouble(struct protection *pr, json_t *troubles, enum backup_trouble kind,
-                        const Rs__ProtectedBucket *b, json_t *what)
-{
-    add_trouble_with(troubles, kind, b, what, advice(pr, kind, b));
 }
 
 static json_t *describe_damage(const Rs__ProtectedBucket *b, const struct damage *damage)
@@ -467,6 +408,39 @@ static json_t *describe_damage(const Rs__ProtectedBucket *b, const struct damage
                         damage->snapshots, b->n_snapshots, b->target, newest, id);
 }
 
+/* 'ringstack protect now' is refused while there is no plan. */
+static const char *advise_on_damage(const struct protection *pr)
+{
+    if (pr->mirror.first[PLAN])
+        return "bring the objects of the target back if you can, then run 'ringstack protect now'";
+    return "bring the objects of the target back if you can; they are read again within a week";
+}
+
+/* Returns false if the series is verified on time. */
+static bool add_if_unverified(struct protection *pr, json_t *troubles, const Rs__ProtectedBucket *b)
+{
+    struct verifier_delay delay =
+        verifier_find_delay(pr->cloud->services->targets, b->target, bucket_verify_step_bytes(b),
+                            b->verified_at, protection_now_us(pr));
+    const char *fix = pr->mirror.first[PLAN]
+                          ? "see 'ringstack target check NAME', then run 'ringstack protect now'"
+                          : "see 'ringstack target check NAME'; the backups are read again within a week";
+    json_t *what;
+
+    if (delay.wanted_mib)
+        what = json_sprintf("backups that need a --verify-budget of at least %uM at target %s",
+                            delay.wanted_mib, b->target);
+    else if (delay.overdue_days)
+        what = json_sprintf("backups at target %s that were not verified for %u days%s%s", b->target,
+                            delay.overdue_days, b->check_failure[0] ? ": " : "", b->check_failure);
+    else if (b->presence_tried_at && is_unchecked_for(pr, b, 2))
+        what = json_sprintf("backups at target %s whose presence cannot be checked", b->target);
+    else
+        return false;
+    add_trouble(troubles, BACKUP_UNVERIFIED, b, what, delay.advice ? delay.advice : fix);
+    return true;
+}
+
 void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
 {
     struct protection *pr = cloud->services->protection;
@@ -482,26 +456,14 @@ void protection_add_backup_troubles(struct cloud *cloud, json_t *troubles)
         if (!is_kept(pr, b))
             continue;
         if (damage.warns && damaged++ < TROUBLES_SHOWN)
-            add_trouble(pr, troubles, BACKUP_DAMAGED, b, describe_damage(b, &damage));
+            add_trouble(troubles, BACKUP_DAMAGED, b, describe_damage(b, &damage), advise_on_damage(pr));
         else if (b->snapshots[0]->unreadable[0] && !b->gone_at && damaged++ < TROUBLES_SHOWN)
-            add_trouble_with(
+            add_trouble(
                 troubles, BACKUP_DAMAGED, b,
                 json_sprintf("an unreadable object in its newest backup: %s", b->snapshots[0]->unreadable),
                 "have the bucket's owner enable its key, upload it again or delete it, then run 'ringstack "
                 "protect now'");
-        uint32_t days = verification_overdue_days(target_verify_days(cloud->services->targets, b->target));
-        uint32_t mib =
-            target_budget_wanted_mib(cloud->services->targets, b->target, bucket_verify_step_bytes(b));
-        if (mib && overdue++ < TROUBLES_SHOWN)
-            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
-                        json_sprintf("backups that need a --verify-budget of at least %uM at target %s", mib,
-                                     b->target));
-        else if (has_passed(pr, b->verified_at, days * PROTECTION_DAY_US) && overdue++ < TROUBLES_SHOWN)
-            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
-                        json_sprintf("backups at target %s that were not verified for %u days%s%s", b->target,
-                                     days, b->check_failure[0] ? ": " : "", b->check_failure));
-        else if (b->presence_tried_at && is_unchecked_for(pr, b, 2) && overdue++ < TROUBLES_SHOWN)
-            add_trouble(pr, troubles, BACKUP_UNVERIFIED, b,
-                        json_sprintf("backups at target %s whose presence cannot be checked", b->target));
+        if (overdue < TROUBLES_SHOWN)
+            overdue += add_if_unverified(pr, troubles, b);
     }
 }

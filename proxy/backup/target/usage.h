@@ -6,11 +6,6 @@
 
 #include "proxy/backup/target/target.h"
 
-#define TARGET_BUDGET_ADVICE                                                                                 \
-    "the target's download budget is used up: raise it with 'ringstack target set NAME --verify-budget "     \
-    "SIZE', or give a longer --verify-every"
-#define TARGET_SMALL_BUDGET_ADVICE "raise the budget with 'ringstack target set NAME --verify-budget SIZE'"
-
 enum { TARGET_MONTH_DAYS = 30 };
 
 /* Of the last TARGET_MONTH_DAYS. Other proxies' last minutes may be missing. */

@@ -5,33 +5,63 @@
 #include <stdlib.h>
 
 #define DAY_US (1440 * VERIFY_MINUTE_US)
-#define AT_ONCE INT64_MIN
 
-enum { DAY_S = 86400, GRACE_DAYS = 9, BUDGETED_GRACE_DAYS = 90 };
-
-/* An error makes no backup due that is current, and ends no damage. */
-/* clang-format off */
-static const enum verify_state moves[VERIFY_STATES][VERIFY_EVENTS] = {
-    /*                    ON_EXPIRY         ON_PROGRESS       ON_ERROR        ON_SKIP         ON_DAMAGE */
-    [VERIFY_CURRENT]   = {VERIFY_EXPIRED,   VERIFY_UNDER_WAY, VERIFY_CURRENT, VERIFY_SKIPPED, VERIFY_DAMAGED},
-    [VERIFY_EXPIRED]   = {VERIFY_EXPIRED,   VERIFY_UNDER_WAY, VERIFY_FAILED,  VERIFY_SKIPPED, VERIFY_DAMAGED},
-    [VERIFY_UNDER_WAY] = {VERIFY_UNDER_WAY, VERIFY_UNDER_WAY, VERIFY_FAILED,  VERIFY_SKIPPED, VERIFY_DAMAGED},
-    [VERIFY_FAILED]    = {VERIFY_FAILED,    VERIFY_UNDER_WAY, VERIFY_FAILED,  VERIFY_SKIPPED, VERIFY_DAMAGED},
-    [VERIFY_SKIPPED]   = {VERIFY_SKIPPED,   VERIFY_UNDER_WAY, VERIFY_FAILED,  VERIFY_SKIPPED, VERIFY_DAMAGED},
-    [VERIFY_DAMAGED]   = {VERIFY_EXPIRED,   VERIFY_UNDER_WAY, VERIFY_DAMAGED, VERIFY_SKIPPED, VERIFY_DAMAGED},
+enum {
+    DAY_S = 86400,
+    GRACE_DAYS = 9,
+    BUDGETED_GRACE_DAYS = 90,
+    RETRY_MINUTES = 10,
+    PRESENCE_RETRY_MINUTES = 6 * 60,
+    SKIPPED_DAYS = 3,    /* Long, because the next verification reads all again. */
+    RECHECK_DAYS_MAX = 7 /* Between looks at a damaged backup. */
 };
-/* clang-format on */
 
-void verification_move(struct verification *v, enum verify_event event)
+/* A target that had lost data may get it back. Each pause is as long as the damage is old, so the pauses double. */
+static int64_t choose_recheck_pause(const struct verification *v)
 {
-    assert(v->state < VERIFY_STATES && event < VERIFY_EVENTS);
-    v->state = moves[v->state][event];
+    if (v->damage_age_us < VERIFY_MINUTE_US)
+        return VERIFY_MINUTE_US;
+    return v->damage_age_us < RECHECK_DAYS_MAX * DAY_US ? v->damage_age_us : RECHECK_DAYS_MAX * DAY_US;
 }
 
-bool verification_has_expired(const struct verification *v, int64_t now_us)
+bool verification_is_due(const struct verification *v, uint32_t period_days, int64_t requested_us,
+                         int64_t now_us)
 {
-    assert(v->period_days > 0);
-    return llabs(now_us - v->verified_us) > v->period_days * DAY_US;
+    bool owed = v->under_way || llabs(now_us - v->verified_us) > period_days * DAY_US;
+    int64_t paused_us = llabs(now_us - v->tried_us);
+
+    assert(period_days > 0);
+    if (!owed && !v->skipped && !v->suspect && !v->unusable)
+        return false;
+    if (requested_us > v->tried_us)
+        return true;
+    if (v->skipped)
+        return paused_us > SKIPPED_DAYS * DAY_US;
+    if (v->unusable || !owed)
+        return paused_us > choose_recheck_pause(v);
+    bool target_is_back = v->answered_us > v->tried_us && v->answered_us <= now_us;
+    return !v->failed || target_is_back || paused_us > RETRY_MINUTES * VERIFY_MINUTE_US;
+}
+
+bool verification_presence_is_due(const struct verification *v, int64_t requested_us, int64_t now_us)
+{
+    return v->wants_presence &&
+           (requested_us > v->presence_tried_us ||
+            llabs(now_us - v->presence_tried_us) > PRESENCE_RETRY_MINUTES * VERIFY_MINUTE_US);
+}
+
+/* Backups take turns, so one that keeps failing or never ends holds up no other. */
+bool verification_goes_before(const struct verification *a, const struct verification *b)
+{
+    if (a->unusable != b->unusable)
+        return b->unusable;
+    if (a->tried_us != b->tried_us)
+        return a->tried_us < b->tried_us;
+    if (a->verified_us != b->verified_us)
+        return a->verified_us < b->verified_us;
+    if (a->parts_done != b->parts_done)
+        return a->parts_done > b->parts_done;
+    return a->taken_us > b->taken_us;
 }
 
 /* All first backups come due together, and the default budget spreads them over two months. */
@@ -48,35 +78,4 @@ uint64_t verification_needed_rate(uint64_t stored_bytes, uint32_t period_days)
     uint64_t days = verification_overdue_days(period_days) - period_days;
 
     return 2 * (stored_bytes / ((days < period_days ? days : period_days) * DAY_S));
-}
-
-/* A start that is far ahead is from before the clock was set back, and must hold nothing up. */
-static int64_t end_pause(int64_t start_us, int64_t pause_us, int64_t now_us)
-{
-    return start_us - now_us > pause_us ? AT_ONCE : start_us + pause_us;
-}
-
-/* A target that had lost data may get it back. Each pause is as long as the damage is old, so the pauses double. */
-static int64_t choose_recheck_pause(const struct verification *v)
-{
-    if (v->damage_age_us < VERIFY_MINUTE_US)
-        return VERIFY_MINUTE_US;
-    if (v->damage_age_us > VERIFY_RECHECK_DAYS_MAX * DAY_US)
-        return VERIFY_RECHECK_DAYS_MAX * DAY_US;
-    return v->damage_age_us;
-}
-
-int64_t verification_due_us(const struct verification *v, int64_t now_us)
-{
-    if (v->state == VERIFY_CURRENT)
-        return end_pause(v->verified_us, v->period_days * DAY_US, now_us);
-    if (v->requested)
-        return AT_ONCE;
-    if (v->state == VERIFY_FAILED && !v->target_answered)
-        return end_pause(v->tried_us, VERIFY_RETRY_MINUTES * VERIFY_MINUTE_US, now_us);
-    if (v->state == VERIFY_SKIPPED)
-        return end_pause(v->tried_us, VERIFY_SKIPPED_DAYS * DAY_US, now_us);
-    if (v->state == VERIFY_DAMAGED)
-        return end_pause(v->tried_us, choose_recheck_pause(v), now_us);
-    return AT_ONCE;
 }

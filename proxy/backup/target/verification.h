@@ -1,11 +1,6 @@
-/* proxy/backup/target/verification.h - when backups are verified, of volumes and of buckets alike. Pure.
+/* proxy/backup/target/verification.h - when a backup is due for verification, and which due backup goes first. Pure.
  *
- *   CURRENT -- expiry --> EXPIRED -- progress --> UNDER_WAY -- error --> FAILED
- *                                                     |------- skip ---> SKIPPED
- *                                                     '------- damage -> DAMAGED
- *
- * A record stores no state, but what has happened since its last verification passed. The record's owner starts at
- * CURRENT, and makes a move for each such event. */
+ * Distances in time are absolute, so that a clock that was set back holds nothing up. */
 #ifndef PROXY_BACKUP_TARGET_VERIFICATION_H
 #define PROXY_BACKUP_TARGET_VERIFICATION_H
 
@@ -21,52 +16,39 @@ enum {
     VERIFY_DAYS_MAX = 3650,
     VERIFY_PRESENCE_DAYS = 7,      /* Between checks of the objects' presence and size. */
     VERIFY_URGENT_BYTES = 1 << 30, /* Beyond a default budget, for backups with signs of damage. */
-    VERIFY_RETRY_MINUTES = 10,
-    VERIFY_SKIPPED_DAYS = 3,    /* The next verification reads all again. */
-    VERIFY_RECHECK_DAYS_MAX = 7 /* Between looks at a damaged backup. */
 };
 
-enum verify_state {
-    VERIFY_CURRENT, /* All was read or written within the period. */
-    VERIFY_EXPIRED,
-    VERIFY_UNDER_WAY,
-    VERIFY_FAILED,  /* The last step met an error, which says nothing of the backup. */
-    VERIFY_SKIPPED, /* The last verification ended without some objects. */
-    VERIFY_DAMAGED,
-    VERIFY_STATES
-};
-
-enum verify_event {
-    VERIFY_ON_EXPIRY,
-    VERIFY_ON_PROGRESS,
-    VERIFY_ON_ERROR,
-    VERIFY_ON_SKIP,
-    VERIFY_ON_DAMAGE,
-    VERIFY_EVENTS
-};
-
+/* What the record of a backup says about its verification. Times are Unix microseconds, and 0 is never. */
 struct verification {
-    enum verify_state state;
-    uint32_t period_days;
-    int64_t verified_us;   /* All was read or written since then. */
+    const char *target;    /* "": the backup is in the cluster. */
+    uint64_t step_bytes;   /* About what the next step downloads. */
+    int64_t verified_us;   /* All that the backup needs was read or written since then. */
     int64_t tried_us;      /* The time of the last step. */
-    int64_t damage_age_us; /* At that step. */
-    bool requested;        /* The operator has asked since that step, which ends a pause. */
-    bool target_answered;  /* A backup has succeeded since that step. */
+    int64_t damage_age_us; /* At the last step. */
+    int64_t answered_us;   /* When a backup last succeeded, which shows that the target works. */
+    int64_t taken_us;      /* The time of the backup's contents. */
+    uint32_t parts_done;   /* By the verification under way. */
+    bool under_way;
+    bool failed;   /* The last step met an error, which says nothing about the backup. */
+    bool skipped;  /* The last verification ended without some objects. */
+    bool suspect;  /* Damage was found, and the backup is still in use. */
+    bool unusable; /* Damage has taken the backup out of use, so the period does not apply. */
+    bool asked;    /* A user waits for the result, so the budget does not apply. */
+    bool urgent;   /* For target_may_verify(). */
+
+    bool wants_presence;       /* The objects' presence is due for a check. */
+    int64_t presence_tried_us; /* When such a check last failed. */
 };
 
-void verification_move(struct verification *v, enum verify_event event);
-bool verification_has_expired(const struct verification *v, int64_t now_us);
+/* 'requested_us' is the time of the operator's latest request, which ends the pauses that began before it. */
+bool verification_is_due(const struct verification *v, uint32_t period_days, int64_t requested_us,
+                         int64_t now_us);
+bool verification_presence_is_due(const struct verification *v, int64_t requested_us, int64_t now_us);
+bool verification_goes_before(const struct verification *a, const struct verification *b);
+
 /* Health warns of bytes that were not read for so long. */
 uint32_t verification_overdue_days(uint32_t period_days);
-/* Bytes a second that end a verification of everything well before that. */
+/* Bytes a second that end a verification of everything well before health warns. */
 uint64_t verification_needed_rate(uint64_t stored_bytes, uint32_t period_days);
-/* The next step is due after this time. */
-int64_t verification_due_us(const struct verification *v, int64_t now_us);
-
-static inline bool verification_is_due(const struct verification *v, int64_t now_us)
-{
-    return now_us > verification_due_us(v, now_us);
-}
 
 #endif

@@ -10,8 +10,7 @@
 #include "proxy/block/api/backups.h"
 #include "proxy/block/api/lazy_private.h"
 #include "proxy/backup/target/state.h"
-#include "proxy/backup/target/usage.h"
-#include "proxy/backup/target/verification.h"
+#include "proxy/backup/target/verifier.h"
 #include "proxy/backup/target/pool.h"
 
 enum {
@@ -19,7 +18,7 @@ enum {
     AUDIT_S = 300,
     TROUBLE_S = 15, /* After an audit that has left something to warn of. */
     LEFTOVER_DAYS = 7,
-    PRESENCE_OVERDUE_DAYS = 30, /* Release 0.4 verified within this time, so an upgrade raises no warning. */
+    PRESENCE_OVERDUE_DAYS = 30, /* Several weekly checks may fail before health warns. */
     TROUBLES_SHOWN = 1000       /* Of each kind. */
 };
 
@@ -87,7 +86,7 @@ WAITS static void sweep(struct audit *a)
     a->swept_at = now;
 }
 
-static bool note_audit(Rs__TargetState *state, const void *arg)
+static bool set_audit_result(Rs__TargetState *state, const void *arg)
 {
     const struct audit *a = arg;
     bool changed = state->unknown_backups != a->unknown || (state->failure[0] != 0) != (a->err.text[0] != 0);
@@ -119,7 +118,7 @@ WAITS static void audit(struct audit *a)
     for (char *c = a->err.text; *c; c++) /* A target's words need not be UTF-8. */
         if (*c & 0x80)
             *c = '?';
-    target_state_change(targets, a->target, note_audit, a);
+    target_state_change(targets, a->target, set_audit_result, a);
     a->troubles = rc || a->unknown || holdings_at(a).missing ? a->troubles + 1 : 0;
     if (owned && a->troubles == 0)
         sweep(a);
@@ -233,37 +232,25 @@ static void add_if_unlisted(struct troubles *t, const struct cinder *cinder, con
     add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs objects whose presence was not checked for ", age);
 }
 
-static void add_if_overdue(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
+static void add_if_unverified(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
 {
-    uint32_t days = verification_overdue_days(target_verify_days(cinder->targets, b->target));
     int64_t checked_at = backup_checked_at(b) ? backup_checked_at(b) : b->created_at;
+    struct verifier_delay delay = verifier_find_delay(cinder->targets, b->target, backup_verify_step_bytes(b),
+                                                      checked_at, backup_now_us(cinder));
     size_t at = json_array_size(t->list);
-    char age[32];
+    char figure[TARGET_NAME_MAX + 32];
 
-    if (checked_at >= backup_now_us(cinder) - days * BACKUP_DAY_US) {
+    if (delay.wanted_mib) {
+        snprintf(figure, sizeof figure, "%uM at target %s", delay.wanted_mib, b->target);
+        add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs a --verify-budget of at least ", figure);
+    } else if (delay.overdue_days) {
+        snprintf(figure, sizeof figure, "%u days", delay.overdue_days);
+        add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs data that was not verified for ", figure);
+    } else {
         add_if_unlisted(t, cinder, b, checked_at);
-        return;
     }
-    snprintf(age, sizeof age, "%u days", days);
-    add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs data that was not verified for ", age);
-    if (at < json_array_size(t->list) &&
-        !target_may_verify(cinder->targets, b->target, backup_verify_step_bytes(b), false))
-        json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_BUDGET_ADVICE));
-}
-
-static bool add_if_over_budget(struct troubles *t, const struct cinder *cinder, const Rs__CinderBackup *b)
-{
-    uint32_t mib = target_budget_wanted_mib(cinder->targets, b->target, backup_verify_step_bytes(b));
-    size_t at = json_array_size(t->list);
-    char wanted[TARGET_NAME_MAX + 32];
-
-    if (mib == 0)
-        return false;
-    snprintf(wanted, sizeof wanted, "%uM at target %s", mib, b->target);
-    add_backup_trouble(t, BACKUP_UNVERIFIED, b, "needs a --verify-budget of at least ", wanted);
-    if (at < json_array_size(t->list))
-        json_object_set_new(json_array_get(t->list, at), "fix", json_string(TARGET_SMALL_BUDGET_ADVICE));
-    return true;
+    if (delay.advice && at < json_array_size(t->list))
+        json_object_set_new(json_array_get(t->list, at), "fix", json_string(delay.advice));
 }
 
 static bool has_later(const struct mirror *mirror, const Rs__CinderBackup *b)
@@ -329,8 +316,7 @@ json_t *cinder_backup_troubles(const struct cinder *cinder)
             add_backup_trouble(&t, BACKUP_DAMAGED, b, "cannot be restored: ", b->fail_reason);
         if (!backup_is_whole(b))
             continue;
-        if (!add_if_over_budget(&t, cinder, b))
-            add_if_overdue(&t, cinder, b);
+        add_if_unverified(&t, cinder, b);
         if (b->lock_failure[0] && t.count[BACKUP_UNLOCKED] < TROUBLES_SHOWN && !has_later(mirror, b))
             add_backup_trouble(&t, BACKUP_UNLOCKED, b,
                                "may need objects whose Object Lock ends too early: ", b->lock_failure);

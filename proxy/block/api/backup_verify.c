@@ -1,8 +1,8 @@
-/* proxy/block/api/backup_verify.c - verifies backups without being asked, and marks all that damage reaches.
+/* proxy/block/api/backup_verify.c - verifies a volume backup when the scheduler (proxy/backup/target/verifier.h) picks it.
  *
  * A backup inherits the time of the last check from its parent, so old data comes due however young the backups that
- * need it are. One backup is verified at a time, less what it shares with one that has just passed. That is no job of
- * its record: the backup can be restored or deleted meanwhile. */
+ * need it are. A verification leaves out what the backup shares with one that has just passed. The verification is no
+ * job of the record, so the backup can be restored or deleted meanwhile. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,16 +20,14 @@
 #include "proxy/backup/target/state.h"
 #include "proxy/backup/target/transfer.h"
 #include "proxy/backup/target/usage.h"
-#include "proxy/backup/target/verification.h"
-#include "proxy/backup/target/verify_queue.h"
+#include "proxy/backup/target/verifier.h"
 
 COUNTER(backup_verifications, "Automatic verifications of volume backups that passed.");
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
 
 enum {
-    FRESH_DAYS = 3, /* A check spares a suspect its work for so long. */
-    TICK_MS = 1000,
-    NOTE_S = 60, /* Between notes of the progress. */
+    FRESH_DAYS = 3, /* For so long, a verified backup spares a suspect one the objects that they share. */
+    PROGRESS_S = 60, /* Between stores of the progress. */
     /* Between two chances to pause: a part, and what is in flight of the next. */
     STEP_BYTES_MAX = BACKUP_PART + TRANSFER_MEMORY_BYTES / 3,
     RECORDS_ARENA = 32 * 1024 * 1024
@@ -37,7 +35,7 @@ enum {
 
 /* --- Outcomes. --- */
 
-/* If an unsure transaction did commit, no later one finds the damage new. */
+/* An unsure commit is logged too. If it did succeed, no later transaction would find the damage new and log it. */
 void backup_tell(const char *id, const struct backup_news *news, int rc)
 {
     if (news->project[0] && (rc == 0 || rc == -E_UNSURE))
@@ -95,7 +93,7 @@ struct outcome {
     const char *why;
 };
 
-/* Damage that was found meanwhile counts. A time in the future is from before the clock was set back. */
+/* Damage that was found during the verification outweighs its success. A time in the future is from before the clock was set back. */
 static void settle_passed(Rs__CinderBackup *b, int64_t began_at, int64_t now)
 {
     if (b->damaged_at <= began_at || b->damaged_at > now) {
@@ -193,7 +191,7 @@ WAITS static int check_sharer(struct cinder *cinder, const Rs__CinderBackup *b, 
                                     .why = err.text});
 }
 
-/* The whole one with the next ID after 'after'; NULL: there is none. */
+/* The whole backup with the next ID after 'after' that may share objects with 'b'. NULL: there is none. */
 static const struct mirror_record *next_sharer(const struct mirror *mirror, const Rs__CinderBackup *b,
                                                const char *after)
 {
@@ -227,15 +225,15 @@ int backup_trace_damage(struct cinder *cinder, const Rs__CinderBackup *b, uint32
             break;
         assert(may_share(other, b) && strcmp(other->id, after) > 0); /* So the loop ends. */
         snprintf(after, sizeof after, "%s", other->id);
-        int noted = check_sharer(cinder, other, part);
-        rc = rc ? rc : noted;
+        int marked = check_sharer(cinder, other, part);
+        rc = rc ? rc : marked;
         arena_reset(&arena);
     }
     arena_done(&arena);
     return task_cancelled() ? -ECANCELED : rc;
 }
 
-/* --- What is due. Distances are absolute, so that a clock that was set back holds nothing up. --- */
+/* --- What the scheduler needs to know. --- */
 
 /* Releases before 0.5 did not record the figure. */
 uint64_t cinder_backup_needed_bytes(const Rs__CinderBackup *b)
@@ -258,57 +256,33 @@ static bool is_within_budget(const struct cinder *cinder, const Rs__CinderBackup
                              backup_checked_at(b) == 0);
 }
 
-static bool is_due(const struct cinder *cinder, const Rs__CinderBackup *b, int64_t now)
+static bool leads(void *cinder)
 {
-    struct verification v = {.period_days = target_verify_days(cinder->targets, b->target),
-                             .verified_us = backup_checked_at(b),
-                             .tried_us = b->check_tried_at,
-                             .damage_age_us = llabs(b->check_tried_at - b->damaged_at)};
+    return cinder_leads_backups(cinder);
+}
 
-    if (backup_job_of(b) != RS__CINDER_BACKUP_JOB__BACKUP_NOTHING)
-        return false;
+static bool describe_backup(void *ctx, const void *record, struct verification *ret)
+{
+    const struct cinder *cinder = ctx;
+    const Rs__CinderBackup *b = record;
+
+    *ret = (struct verification){.target = b->target,
+                                 .step_bytes = backup_verify_step_bytes(b),
+                                 .verified_us = backup_checked_at(b),
+                                 .tried_us = b->check_tried_at,
+                                 .damage_age_us = llabs(b->check_tried_at - b->damaged_at),
+                                 .taken_us = b->data_timestamp,
+                                 .parts_done = b->checked_parts,
+                                 .failed = b->check_tried_at != 0,
+                                 .unusable = b->damaged && backup_is_damaged(b),
+                                 .urgent = backup_checked_at(b) == 0};
     if (b->target[0] && (target_find(cinder->targets, b->target) == NULL ||
                          target_state(cinder->targets, b->target)->failure[0]))
         return false;
-    if (verification_has_expired(&v, now))
-        verification_move(&v, VERIFY_ON_EXPIRY);
-    if (b->check_tried_at)
-        verification_move(&v, VERIFY_ON_ERROR);
-    if (b->damaged && backup_is_damaged(b))
-        verification_move(&v, VERIFY_ON_DAMAGE);
-    return (v.state == VERIFY_DAMAGED || backup_is_whole(b)) && verification_is_due(&v, now);
+    return backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_NOTHING && (ret->unusable || backup_is_whole(b));
 }
 
-/* Damaged ones go last, and one that keeps failing holds up no other. */
-static bool goes_before(const void *record, const void *other)
-{
-    const Rs__CinderBackup *a = record, *b = other;
-
-    if (a->damaged != b->damaged)
-        return b->damaged;
-    if (a->check_tried_at != b->check_tried_at)
-        return a->check_tried_at < b->check_tried_at;
-    if (backup_checked_at(a) != backup_checked_at(b))
-        return backup_checked_at(a) < backup_checked_at(b);
-    if (a->checked_parts != b->checked_parts)
-        return a->checked_parts > b->checked_parts;
-    return a->data_timestamp > b->data_timestamp;
-}
-
-static const Rs__CinderBackup *next_due(const struct cinder *cinder)
-{
-    struct verify_queue queue = {.targets = cinder->targets, .goes_before = goes_before};
-    int64_t now = backup_now_us(cinder);
-
-    for (const struct mirror_record *r = cinder->rest.mirror.first[BACKUP]; r; r = r->after) {
-        const Rs__CinderBackup *b = BACKUP_OF(r);
-
-        if (is_due(cinder, b, now))
-            verify_queue_add(&queue, (struct verify_step){b, b->target, backup_verify_step_bytes(b),
-                                                          backup_checked_at(b) == 0});
-    }
-    return verify_queue_pick(&queue);
-}
+/* --- One verification. --- */
 
 /* A budget can stretch the checks of one series over months. */
 static bool was_checked_lately(const Rs__CinderBackup *other, const Rs__CinderBackup *b, int64_t now)
@@ -320,7 +294,7 @@ static bool was_checked_lately(const Rs__CinderBackup *other, const Rs__CinderBa
     return llabs(now - other->verified_at) < FRESH_DAYS * BACKUP_DAY_US;
 }
 
-/* Of those that were checked lately, the one that is nearest in time shares the most. */
+/* Of the backups that were verified lately, the one that is nearest in time shares the most objects with 'b'. */
 static const struct mirror_record *find_checked(const struct cinder *cinder, const Rs__CinderBackup *b)
 {
     const struct mirror_record *best = NULL;
@@ -340,16 +314,14 @@ static const struct mirror_record *find_checked(const struct cinder *cinder, con
     return best;
 }
 
-/* --- One verification. --- */
-
 struct reading {
     struct cinder *cinder;
     const Rs__CinderBackup *b;
-    int64_t began_at, noted;
+    int64_t began_at, stored_at;
     uint32_t first_part;
 };
 
-WAITS static int note_progress(void *ctx, const struct backup_progress *progress)
+WAITS static int store_progress(void *ctx, const struct backup_progress *progress)
 {
     struct reading *v = ctx;
     int64_t now = env_now(v->cinder->options.env);
@@ -360,9 +332,9 @@ WAITS static int note_progress(void *ctx, const struct backup_progress *progress
      * backup is one step. */
     bool pauses = progress->settled > v->first_part && progress->done < progress->size &&
                   backup_verify_step_bytes(v->b) == STEP_BYTES_MAX && !is_within_budget(v->cinder, v->b);
-    if (!pauses && now - v->noted < NOTE_S * NS_PER_S)
+    if (!pauses && now - v->stored_at < PROGRESS_S * NS_PER_S)
         return 0;
-    v->noted = now;
+    v->stored_at = now;
     commit(v->cinder, v->b->id,
            &(struct outcome){.kind = UNDER_WAY, .began_at = v->began_at, .parts = progress->settled});
     return pauses ? -E_GONE : 0;
@@ -384,21 +356,23 @@ int backup_mark_damaged(struct cinder *cinder, const Rs__CinderBackup *b, uint32
               : commit(cinder, b->id, &(struct outcome){.kind = DAMAGED, .damaged_part = part, .why = why});
 }
 
-WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct arena *arena)
+WAITS static int verify_backup(void *ctx, const void *copy, bool presence, struct arena *arena)
 {
+    struct cinder *cinder = ctx;
+    const Rs__CinderBackup *b = copy;
     const struct mirror_record *record = find_checked(cinder, b);
     const Rs__CinderBackup *checked = record ? record_copy(arena, record->message) : NULL;
     struct reading v = {cinder, b, backup_now_us(cinder), env_now(cinder->options.env), 0};
-    struct backup_check check = {.watch = {note_progress, &v, 0}};
+    struct backup_check check = {.watch = {store_progress, &v, 0}};
     struct backup_access access;
     struct error err = {0};
     uint32_t part = 0;
 
+    assert(!presence); /* backup_presence.c checks a whole series at once. */
     assert(backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_NOTHING);
     assert(backup_is_whole(b) || backup_is_damaged(b));
     /* What is skipped was checked by a backup that is whole, and a damaged one is read in full. */
     assert(checked == NULL || (backup_is_whole(checked) && checked->verified_at && !b->damaged));
-    task_set_job(FLOW_JOB_VERIFICATION, FLOW_BACKGROUND);
     task_charge_volume(cinder->options.env, b->project_id, b->volume_id);
     if (b->checked_parts && b->check_began_at <= v.began_at) {
         v.began_at = b->check_began_at;
@@ -437,15 +411,12 @@ WAITS static int verify(struct cinder *cinder, const Rs__CinderBackup *b, struct
 void backup_verify_run(void *arg)
 {
     struct cinder *cinder = arg;
-    bool busy = false;
 
-    while (task_sleep(busy ? NS_PER_MS : TICK_MS * NS_PER_MS) == 0) {
-        const Rs__CinderBackup *due = agent_works(cinder->sealed_backups) ? next_due(cinder) : NULL;
-        struct arena arena;
-
-        arena_init(&arena, RECORDS_ARENA);
-        const Rs__CinderBackup *b = due ? record_copy(&arena, &due->base) : NULL;
-        busy = b && verify(cinder, b, &arena) == 0;
-        arena_done(&arena);
-    }
+    verifier_run(&(struct verifier){.targets = cinder->targets,
+                                    .mirror = &cinder->rest.mirror,
+                                    .kind = BACKUP,
+                                    .runs_here = leads,
+                                    .describe = describe_backup,
+                                    .run_step = verify_backup,
+                                    .ctx = cinder});
 }

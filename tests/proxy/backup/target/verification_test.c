@@ -1,4 +1,4 @@
-/* When a backup is verified, in each state. */
+/* When a backup is verified, and which one goes first. */
 #include "proxy/backup/target/verification.h"
 
 #include "tests/lib/test.h"
@@ -6,68 +6,92 @@
 #define MINUTE VERIFY_MINUTE_US
 #define DAY (1440 * MINUTE)
 #define NOW (20000 * DAY)
+#define AT_ONCE (-1)
 
-static struct verification make_verification(enum verify_state state)
+enum { PERIOD_DAYS = 21 };
+
+static bool is_due(const struct verification *v, int64_t now_us)
 {
-    return (struct verification){.state = state, .period_days = 21, .verified_us = NOW, .tried_us = NOW};
+    return verification_is_due(v, PERIOD_DAYS, 0, now_us);
 }
 
 static void due__each_state_has_its_pause_also_after_the_clock_was_set_back(void **unused)
 {
-    const int64_t pauses[VERIFY_STATES] = {[VERIFY_CURRENT] = 21 * DAY,
-                                           [VERIFY_FAILED] = 10 * MINUTE,
-                                           [VERIFY_SKIPPED] = 3 * DAY,
-                                           [VERIFY_DAMAGED] = MINUTE};
+    const struct {
+        struct verification v;
+        int64_t pause;
+        bool ends_by_answer, ends_by_request;
+    } cases[] = {
+        {{.verified_us = NOW}, PERIOD_DAYS * DAY, false, false},
+        {{.verified_us = NOW, .failed = true}, PERIOD_DAYS * DAY, false, false},
+        {{.verified_us = 0}, AT_ONCE, true, true},
+        {{.verified_us = NOW, .under_way = true}, AT_ONCE, true, true},
+        {{.verified_us = NOW, .under_way = true, .suspect = true}, AT_ONCE, true, true},
+        {{.verified_us = 0, .failed = true}, 10 * MINUTE, true, true},
+        {{.verified_us = NOW, .under_way = true, .failed = true}, 10 * MINUTE, true, true},
+        {{.verified_us = 0, .skipped = true}, 3 * DAY, false, true},
+        {{.verified_us = NOW, .skipped = true, .suspect = true}, 3 * DAY, false, true},
+        {{.verified_us = NOW, .suspect = true}, MINUTE, false, true},
+        {{.verified_us = 0, .suspect = true}, AT_ONCE, true, true},
+        {{.verified_us = 0, .unusable = true, .failed = true}, MINUTE, false, true},
+    };
 
     (void)unused;
-    for (enum verify_state state = 0; state < VERIFY_STATES; state++) {
-        struct verification v = make_verification(state);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct verification v = cases[i].v;
+        int64_t pause = cases[i].pause;
 
-        assert_int_equal(verification_is_due(&v, NOW + pauses[state]), pauses[state] == 0);
-        assert_int_equal(verification_is_due(&v, NOW - pauses[state]), pauses[state] == 0);
-        assert_true(verification_is_due(&v, NOW + pauses[state] + 1));
-        assert_true(verification_is_due(&v, NOW - pauses[state] - 1));
-        v.target_answered = true;
-        assert_int_equal(verification_is_due(&v, NOW), pauses[state] == 0 || state == VERIFY_FAILED);
-        v.requested = true;
-        assert_int_equal(verification_is_due(&v, NOW), state != VERIFY_CURRENT);
+        v.tried_us = NOW;
+        assert_int_equal(is_due(&v, NOW + pause), pause == AT_ONCE);
+        assert_int_equal(is_due(&v, NOW - pause), pause == AT_ONCE);
+        assert_true(is_due(&v, NOW + pause + 1));
+        assert_true(is_due(&v, NOW - pause - 1));
+        assert_int_equal(verification_is_due(&v, PERIOD_DAYS, NOW, NOW + 1), pause == AT_ONCE);
+        assert_int_equal(verification_is_due(&v, PERIOD_DAYS, NOW + 1, NOW + 1), cases[i].ends_by_request);
+        v.answered_us = NOW + 1;
+        assert_int_equal(is_due(&v, NOW), pause == AT_ONCE);
+        assert_int_equal(is_due(&v, NOW + 1), cases[i].ends_by_answer);
     }
 }
 
 static void due__the_pauses_after_damage_double_up_to_a_week(void **unused)
 {
-    struct verification v = make_verification(VERIFY_DAMAGED);
+    struct verification v = {.unusable = true, .tried_us = NOW + MINUTE};
 
     (void)unused;
-    v.tried_us += MINUTE;
-    for (int64_t pause = MINUTE; pause < 100 * DAY; pause *= 2) {
+    for (int64_t doubled = MINUTE; doubled < 100 * DAY; doubled *= 2) {
         v.damage_age_us = v.tried_us - NOW;
-        int64_t due_us = verification_due_us(&v, v.tried_us);
-        assert_int_equal(due_us - v.tried_us, pause < 7 * DAY ? pause : 7 * DAY);
+        int64_t due_us = v.tried_us + (doubled < 7 * DAY ? doubled : 7 * DAY);
+        assert_false(is_due(&v, due_us));
+        assert_true(is_due(&v, due_us + 1));
         v.tried_us = due_us;
     }
 }
 
-static enum verify_state move(enum verify_state state, enum verify_event event)
+static void presence__a_failed_check_waits_for_six_hours_or_a_request(void **unused)
 {
-    struct verification v = make_verification(state);
+    struct verification v = {0};
 
-    verification_move(&v, event);
-    return v.state;
+    (void)unused;
+    assert_false(verification_presence_is_due(&v, NOW, NOW));
+    v.wants_presence = true;
+    assert_true(verification_presence_is_due(&v, 0, NOW));
+    v.presence_tried_us = NOW;
+    assert_false(verification_presence_is_due(&v, NOW, NOW + 360 * MINUTE));
+    assert_true(verification_presence_is_due(&v, 0, NOW + 361 * MINUTE));
+    assert_true(verification_presence_is_due(&v, 0, NOW - 361 * MINUTE));
+    assert_true(verification_presence_is_due(&v, NOW + 1, NOW + 1));
 }
 
-static void moves__no_trouble_makes_a_backup_current_and_no_error_makes_it_damaged(void **unused)
+static void order__backups_take_turns_and_unusable_ones_go_last(void **unused)
 {
+    const struct verification sorted[] = {{.parts_done = 1}, {.taken_us = NOW},   {0}, {.verified_us = NOW},
+                                          {.tried_us = NOW}, {.unusable = true}};
+
     (void)unused;
-    for (enum verify_state state = 0; state < VERIFY_STATES; state++) {
-        for (enum verify_event event = 0; event < VERIFY_EVENTS; event++)
-            assert_int_equal(move(state, event) == VERIFY_CURRENT,
-                             state == VERIFY_CURRENT && event == VERIFY_ON_ERROR);
-        assert_int_equal(move(state, VERIFY_ON_ERROR) == VERIFY_DAMAGED, state == VERIFY_DAMAGED);
-        assert_int_equal(move(state, VERIFY_ON_DAMAGE), VERIFY_DAMAGED);
-    }
-    assert_int_equal(move(VERIFY_EXPIRED, VERIFY_ON_ERROR), VERIFY_FAILED);
-    assert_int_equal(move(VERIFY_UNDER_WAY, VERIFY_ON_ERROR), VERIFY_FAILED);
+    for (size_t a = 0; a < sizeof sorted / sizeof *sorted; a++)
+        for (size_t b = 0; b < sizeof sorted / sizeof *sorted; b++)
+            assert_int_equal(verification_goes_before(&sorted[a], &sorted[b]), a < b);
 }
 
 int main(void)
@@ -75,7 +99,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(due__each_state_has_its_pause_also_after_the_clock_was_set_back),
         cmocka_unit_test(due__the_pauses_after_damage_double_up_to_a_week),
-        cmocka_unit_test(moves__no_trouble_makes_a_backup_current_and_no_error_makes_it_damaged),
+        cmocka_unit_test(presence__a_failed_check_waits_for_six_hours_or_a_request),
+        cmocka_unit_test(order__backups_take_turns_and_unusable_ones_go_last),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
