@@ -6,9 +6,6 @@ from dataclasses import dataclass
 
 OPTION = re.compile(r'  (--[\w-]+)(?: (\S.*?))?  +(.*)')
 SUBCOMMAND = re.compile(r'^  ([a-z][a-z-]*) +\S', re.M)
-# Aliases that no --help lists.
-UNLISTED: dict[tuple[str, ...], list[str]] = {
-    ('backup',): ['schedule', 'target', 'protect', 'volumes', 'control', 'dump', 'recovery-key', 'recover']}
 
 
 @dataclass
@@ -54,9 +51,6 @@ def walk(program: str, words: tuple[str, ...] = (), aliases: bool = False) -> It
         command = parse(words, text)
         if not aliases and command.usage.split()[1:len(words) + 1] != list(words):
             continue   # An alias: the command that it stands for has its own section.
-        if aliases:
-            command.verbs += [verb for verb in UNLISTED.get(words, [])
-                              if verb not in command.verbs and read_help(program, *words, verb)]
         yield command
         for verb in command.verbs if 'COMMAND' in command.usage else ():
             yield from walk(program, (*words, verb), aliases)

@@ -137,7 +137,7 @@ const struct admin_call admin_calls[] = {
     {GET("/protection/erasable", NULL, protection_call_erasable), .members = {M("id", TEXT, 0), M("project", TEXT, 0), M("bucket", TEXT, 0)}},
     {POST("/protection/erase", NULL, protection_call_erase), .members = {M("id", TEXT, 0), M("project", TEXT, 0), M("bucket", TEXT, 0)}},
     {GET("/recovery", NULL, disaster_call_status), .early = true},
-    {POST("/recovery/import", NULL, disaster_call_import), .members = {M("as_of", FLAG, 0)}},
+    {POST("/recovery/import", NULL, disaster_call_import)},
     {POST("/recovery/room", NULL, disaster_call_room), .members = {M("needs", LIST, ADMIN_REQUIRED)}},
     {POST("/recovery/take-over", NULL, disaster_call_take_over)},
     {POST("/recovery/data", NULL, disaster_call_data), .members = {M("give_up", FLAG, 0), M("no_early_start", FLAG, 0)}},

@@ -107,9 +107,6 @@ static int check_needs(struct recovering *x)
     if (!x->checks_space)
         return 0;
     int rc = client_call(c, "POST", "/recovery/room", json_pack("{s:[O]}", "needs", x->needs.bytes), &answer);
-    if (rc == -ENOSYS)
-        return error_set(&c->err, rc,
-                         "the node is too old to check the space; upgrade it, or give --no-space-check");
     if (rc)
         return rc;
     bool fits = flag_of(answer, "fits");
@@ -148,8 +145,7 @@ static int import_records(struct recovering *x, const json_t *status)
     rc = write_records(r, x->file, &c->err);
     keyset_done(&r->records);
     if (rc == 0 && !x->begun)
-        rc = client_call(c, "POST", "/recovery/import",
-                         json_pack("{s:o*}", "as_of", flag_if_set(x->given.as_of != NULL)), NULL);
+        rc = client_call(c, "POST", "/recovery/import", NULL, NULL);
     if (rc)
         delete_file(x);
     if (rc == 0 && !c->json)
@@ -197,10 +193,9 @@ static int steer(struct recovering *x, const json_t *status)
 
     if (rc == 0 && strcmp(string_of(status, "phase"), "backups") == 0)
         rc = import_backups(x, string_of(status, "target"));
-    if (rc == 0) /* An older node may refuse a member that it does not know. */
+    if (rc == 0)
         rc = client_call(&x->client, "POST", "/recovery/data",
-                         json_pack("{s:b, s:o*}", "give_up", x->give_up, "no_early_start",
-                                   x->starts_early ? NULL : json_true()),
+                         json_pack("{s:b, s:b}", "give_up", x->give_up, "no_early_start", !x->starts_early),
                          NULL);
     x->steered = rc == 0;
     return rc;
@@ -325,7 +320,7 @@ static int print_result(struct recovering *x)
         return client_failed(c);
     const json_t *findings = json_object_get(report, "findings");
     size_t count = json_array_size(findings), binned = 0, doubts = 0;
-    /* Most clouds have something in the recycle bin, and no backup of 0.4 is consistent. Neither is a known loss. */
+    /* Neither the contents of the recycle bin nor a backup that was made without a cut is a known loss. */
     for (size_t i = 0; i < count; i++) {
         binned += strcmp(string_of(json_array_get(findings, i), "outcome"), "deleted") == 0;
         doubts += strcmp(string_of(json_array_get(findings, i), "outcome"), "inconsistent") == 0;

@@ -60,8 +60,6 @@ static void print_usage(const json_t *target)
     const json_t *month = json_object_get(target, "last_month");
     char sent[16], received[16], verified[16];
 
-    if (month == NULL) /* The node runs an older release. */
-        return;
     if (string_of(target, "bucket")[0])
         print_verification(target);
     printf("  last month %lld requests, %s sent, %s downloaded, of that %s to verify\n",

@@ -4,6 +4,7 @@
 Each release has an archive made by ./record, and a node configuration with every key that it knew.
 Arguments pick archives by their commits."""
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +17,8 @@ from testkit.cloud import PROGRAM, Cloud, Report, check, make_ca, until
 from testkit.webhook import Receiver, key_of
 
 FIRST_RELEASE = '3adf6de'
+# The archives list these aliases, but no page or --help of 0.5 shows them.
+HIDDEN_ALIAS = re.compile(r'backup (schedule|target|protect|volumes|control|dump|recovery-key|recover)( |$)')
 report = Report()
 
 
@@ -25,7 +28,7 @@ def ringstack(*args, cwd=None):
 
 def test_offline(release, folder, expected):
     with report.test(release + ': commands and flags'):
-        lost = set(expected['flags']) - set(flags(PROGRAM))
+        lost = {flag for flag in expected['flags'] if not HIDDEN_ALIAS.match(flag)} - set(flags(PROGRAM))
         check(not lost, lost)
     with report.test(release + ': config keys'):
         Path(folder, 'password').write_text('sample\n')

@@ -54,6 +54,7 @@ bool disaster_lacks_records(const struct cloud *cloud)
 
 /* --- The other nodes. --- */
 
+/* A node of 0.5 requires "upgraded" of all nodes before a recovery with --as-of. */
 int disaster_call_held(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     (void)request, (void)err;
@@ -64,7 +65,7 @@ int disaster_call_held(struct cloud *cloud, const json_t *request, json_t **ret_
     return 0;
 }
 
-/* 'state' is "held", "ready" or "upgraded". */
+/* 'state' is "held" or "ready". */
 WAITS static int require_of_all(struct cloud *cloud, const char *state, struct error *err)
 {
     int rc = 0;
@@ -312,7 +313,7 @@ int disaster_call_import(struct cloud *cloud, const json_t *request, json_t **re
     char node[16];
     int rc = proxy_call_begin(cloud, err);
 
-    (void)ret_answer;
+    (void)request, (void)ret_answer;
     if (rc)
         return rc;
     arena_init(&arena, PROTECTION_ARENA);
@@ -320,8 +321,6 @@ int disaster_call_import(struct cloud *cloud, const json_t *request, json_t **re
     arena_done(&arena);
     if (rc == 0)
         rc = require_of_all(cloud, "ready", err);
-    if (rc == 0 && json_is_true(json_object_get(request, "as_of"))) /* Release 0.4 would read the present. */
-        rc = require_of_all(cloud, "upgraded", err);
     if (rc == 0)
         rc = load_file(cloud, &records, err);
     keyset_done(&records);

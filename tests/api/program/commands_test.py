@@ -85,8 +85,6 @@ def test_what_a_newcomer_types(cloud):
     check("did you mean 'ringstack cluster drain'?" in command('cluster', 'drian', status=2))
     check('see ringstack cluster --help' in command('cluster', 'Drives', status=2) + command('cluster', 'x', status=2))
     check('\n\nDrives:\n  add-drive ' in command('cluster', '--help'))
-    check('\n  protect ' not in command('backup', '--help'))
-    check(command('backup', 'protect', '--help') == command('protect', '--help'))
     findings = json.loads(on(cloud, 'doctor', '--no-compute', '--json', '--port-base', str(cloud.base)))
     check([finding['status'] for finding in findings if finding['check'] == 'ports'] == ['ok'], findings)
 
