@@ -427,7 +427,7 @@ WAITS static int add_snapshot(struct protection *pr, Rs__ProtectedBucket *b, con
     ref->taken_at = began_us;
     ref->versions = saved->versions;
     ref->bytes = saved->bytes;
-    ref->consistent = saved->consistent;
+    ref->consistent = !saved->cuts_broke;
     ref->records_revision = control_backups_needed_revision(pr->cloud);
     if (saved->summarized && (ref->summary = record_copy(arena, &saved->summary.base)) == NULL)
         return -ENOMEM;
@@ -503,12 +503,6 @@ WAITS static void sweep(struct series_job *job, const struct bucket_series *seri
         (void)series_job_edit(job, set_swept, b);
 }
 
-static bool may_cut(void *ctx)
-{
-    (void)ctx;
-    return true;
-}
-
 static bool is_still_covered(void *ctx, const Rs__ProtectedBucket *b)
 {
     struct protection *pr = ((struct series_job *)ctx)->pr;
@@ -570,7 +564,6 @@ WAITS static int back_up(struct series_job *job, Rs__ProtectedBucket *b, struct 
     bool thorough = (plan && plan->requested_at > b->current_at) || is_older(pr, b->current_at, 1);
     struct bucket_saver saver = {
         .left_out = slice_str(slice_is(c->name, STAGING_CONTAINER) ? STAGING_PREFIX : ""),
-        .may_cut = may_cut,
         .is_wanted = is_still_covered,
         .keep_draft = keep_draft,
         .others_wait = others_wait,

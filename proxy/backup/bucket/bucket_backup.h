@@ -45,16 +45,12 @@ struct bucket_saved {
     bool resent;           /* Objects of earlier snapshots may have been sent again. */
     uint64_t repaired;     /* Objects that were damaged at the target, and were sent again. */
     uint64_t oldest_us; /* When the oldest object that the target had before was written. 0: it had none. */
-    bool consistent;    /* It is a state that the container had. */
     Rs__BucketSummary summary;
     bool summarized; /* That is of all its pages. */
-    bool cuts_broke; /* No cut lasted, so the live container was walked. */
+    bool cuts_broke; /* No cut lasted, so the snapshot may be no state that the container ever had. */
 };
 struct bucket_saver {
     struct slice left_out; /* Names that begin so are not saved, unless it is empty. */
-    /* Does every node know cuts (proxy/object/cut.h)? If not, the live container is walked, and a series
-     * keeps the format of release 0.4. */
-    bool (*may_cut)(void *ctx);
     /* Asked every second. False ends the backup with -ECANCELED. */
     bool (*is_wanted)(void *ctx, const Rs__ProtectedBucket *record);
     /* Makes the draft the record's 'basis'. */

@@ -23,11 +23,7 @@ enum { TINY_VERSIONS = 64, TINY_BYTES = 64 * 1024 * 1024, TINY_OBJECTS = 128 };
 
 WAITS static int check_cut(struct saving *s)
 {
-    if (s->container.cut == 0)
-        return 0;
-    if (!s->saver->may_cut(s->saver->ctx)) /* An older node has joined, whose writes keep nothing. */
-        return -ESTALE;
-    return container_cut_check(s->series.of->objects, &s->container);
+    return s->container.cut ? container_cut_check(s->series.of->objects, &s->container) : 0;
 }
 
 static bool ends_walk(int rc)
@@ -113,10 +109,9 @@ WAITS static int walk_cut(struct saving *s, int broken_cuts, struct error *err)
     for (int i = 0; i < broken_cuts; i++)
         pause_ms *= CUT_PAUSE_GROWTH;
     s->saved->cuts_broke = broken_cuts == CUT_TRIES;
-    s->saved->consistent = !s->saved->cuts_broke && s->saver->may_cut(s->saver->ctx);
-    if (s->saved->consistent) /* Before the cut, so that no write falls between the two. */
+    if (!s->saved->cuts_broke) /* Before the cut, so that no write falls between the two. */
         s->bookmark = container_bookmark(objects, &s->container, &s->cut_arena);
-    if (s->saved->consistent && !named_mutant("bucket-walked-live"))
+    if (!s->saved->cuts_broke && !named_mutant("bucket-walked-live"))
         rc = container_cut_begin(objects, &s->container, pause_ms, &s->cut_arena);
     if (rc == 0)
         rc = walk_watched(s, err);
@@ -126,7 +121,7 @@ WAITS static int walk_cut(struct saving *s, int broken_cuts, struct error *err)
 
 /* --- The base. --- */
 
-/* Release 0.4 and the catalog change the list of snapshots and 'saved_at', and leave the base as it is. */
+/* A merge with the catalog changes the list of snapshots and 'saved_at', and so makes the stored base out of date. */
 static bool has_base(const Rs__ProtectedBucket *record)
 {
     return record->basis && record->basis->saved_at == record->saved_at;

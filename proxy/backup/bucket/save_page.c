@@ -162,7 +162,7 @@ WAITS static int save_bytes(struct paging *p, uint32_t at, const struct stored_v
     if (rc)
         return rc;
     const Rs__BucketVersion *old = find_old(p, &p->row[at], pb_slice(entry->chunks));
-    if (old ? old->pack == NULL : s->flat || v->size > IN_PACK_MAX) {
+    if (old ? old->pack == NULL : v->size > IN_PACK_MAX) {
         Rs__BucketData data = series_data_of(entry);
 
         return saving_put_chunks(s, v, &data, old != NULL, err);
@@ -246,7 +246,7 @@ WAITS static int save_version(struct paging *p, uint32_t at, struct arena *arena
     int rc = read_version(p->saving, &p->row[at], arena, &v, err);
     if (rc)
         return rc;
-    entry.stamp = p->saving->flat ? 0 : p->row[at].stamp;
+    entry.stamp = p->row[at].stamp;
     rc = saving_describe_version(&v, arena, &entry);
     if (rc == 0 && p->saving->saver->kms && manifest_kind(v.meta) != MANIFEST_NONE)
         rc = save_large(p, at, &v, arena, &entry, err);
@@ -456,7 +456,7 @@ WAITS static int start_packs(struct paging *p, struct transfer *transfer, struct
 
 /* --- The page. --- */
 
-/* A page of release 0.4 has no stamps, and a recovery gives all rows new ones. Neither is a reason to send it again. */
+/* A flat snapshot's page has no stamps, and a recovery gives all rows new ones. Neither is a reason to send it again. */
 static bool differs_only_in_stamps(const Rs__BucketPage *page, const Rs__BucketPage *old, struct arena *arena)
 {
     if (old == NULL || old->n_versions != page->n_versions)
@@ -472,7 +472,7 @@ static bool differs_only_in_stamps(const Rs__BucketPage *page, const Rs__BucketP
     return true;
 }
 
-/* A lost page of release 0.4 follows from the rows alone. Sending it again repairs the snapshots that share it. */
+/* A lost page of a flat snapshot follows from the rows alone. Sending it again repairs the snapshots that share it. */
 WAITS static int resend_flat(struct paging *p, const Rs__BucketPage *page, struct transfer *transfer,
                              struct error *err)
 {

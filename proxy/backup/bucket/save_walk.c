@@ -19,7 +19,7 @@ enum {
     PAGE_PACK_BYTES = 4 * 1024 * 1024,     /* so many bytes in packs, */
     PAGE_CHUNK_BYTES = 1024 * 1024 * 1024, /* or so many in chunks. */
     PAGE_ROWS_MAX = 4096,
-    PAGE_BYTES_MAX = 1280 * 1024, /* Above the limit of release 0.4, so that its pages stay whole. */
+    PAGE_BYTES_MAX = 1280 * 1024, /* No page of a flat snapshot is larger, so those pages stay whole. */
     PAGE_PACK_BYTES_MAX = 16 * 1024 * 1024,
     PART_BYTES = 256,      /* Of a part in a page, about. */
     VERSIONS_TOGETHER = 64 /* No hash parts the newest versions of a name. */
@@ -68,7 +68,6 @@ struct walk {
     struct task_group pages;
     struct tree_builder builder;
     struct transfer nodes;
-    struct text flat_ids;
     struct arena arena;
     int64_t began_at, gained_at, drafted_at; /* 'gained_at': when it passed 'draft_end'. */
 };
@@ -111,10 +110,7 @@ WAITS static int append_child(struct walk *w, const Rs__BucketChild *child, stru
         tree_add_summary(&w->saving->saved->summary, child->summary);
     else
         w->saving->saved->summarized = false;
-    if (!w->saving->flat)
-        return tree_append(&w->builder, child, err);
-    text_add(&w->flat_ids, pb_slice(child->id));
-    return 0;
+    return tree_append(&w->builder, child, err);
 }
 
 /* Moves finished children to the index, until at most 'left' are in the queue. */
@@ -234,13 +230,8 @@ static struct slice pack_snapshot(struct walk *w, const struct tree_cursor *rest
 
     snapshot.config = pb_data(record_pack(&w->arena, &c->config->base));
     snapshot.policy = arena_str(&w->arena, slice_str(policy_current(c->data_policy)->name));
-    snapshot.n_pages = w->flat_ids.size / BUCKET_ID_BYTES;
-    snapshot.pages = arena_array(&w->arena, ProtobufCBinaryData, snapshot.n_pages + 1);
-    if (w->flat_ids.failed || !snapshot.config.data || !snapshot.policy || !snapshot.pages)
-        return SLICE_NONE;
-    for (size_t i = 0; i < snapshot.n_pages; i++)
-        snapshot.pages[i] = pb_data(slice_of(w->flat_ids.data + i * BUCKET_ID_BYTES, BUCKET_ID_BYTES));
-    if (!w->saving->flat && (snapshot.root = tree_root(&w->builder, rest, &w->arena)) == NULL)
+    snapshot.root = tree_root(&w->builder, rest, &w->arena);
+    if (!snapshot.config.data || !snapshot.policy || !snapshot.root)
         return SLICE_NONE;
     return tree_pack_snapshot(&w->arena, &snapshot);
 }
@@ -267,8 +258,8 @@ WAITS static int store_draft(struct walk *w, struct error *err)
     uint8_t id[BUCKET_ID_BYTES];
     struct saving_base base;
 
-    /* A draft that did not advance would never end the backup, and release 0.4 reads none. */
-    assert(!s->flat && slice_compare(w->last.name, w->draft_end.name) > 0);
+    /* A draft that did not advance would never end the backup. */
+    assert(slice_compare(w->last.name, w->draft_end.name) > 0);
     int rc = store_snapshot(w, &w->old, id, err);
     if (rc)
         return rc;
@@ -297,7 +288,7 @@ WAITS static int offer_pause(struct walk *w, struct error *err)
         w->gained_at = now;
         return 0;
     }
-    if (s->flat || llabs(now - w->drafted_at) < DRAFT_S * NS_PER_S)
+    if (llabs(now - w->drafted_at) < DRAFT_S * NS_PER_S)
         return 0;
     int rc = store_draft(w, err);
     w->drafted_at = env_wall(s->series.env);
@@ -527,7 +518,6 @@ WAITS static int open_base(struct walk *w, struct error *err)
         if (!record->snapshots[i]->damaged_at)
             rc = tree_open(&w->old, &s->series, record->snapshots[i]->id, err);
     }
-    s->flat = !w->old.indexed && !s->saver->may_cut(s->saver->ctx);
     return rc == -E_CORRUPT ? 0 : rc;
 }
 
@@ -535,8 +525,7 @@ WAITS static int walk_once(struct saving *s, struct error *err)
 {
     struct walk w = {.saving = s,
                      .end = &w.first,
-                     .builder = {.store = store_node, .ctx = &w},
-                     .flat_ids.limit = SERIES_PLAIN_MAX};
+                     .builder = {.store = store_node, .ctx = &w}};
 
     s->saved->versions = s->saved->bytes = s->saved->objects = 0;
     s->saved->summary = (Rs__BucketSummary)RS__BUCKET_SUMMARY__INIT;
@@ -561,7 +550,6 @@ WAITS static int walk_once(struct saving *s, struct error *err)
     reset_plan(&w.plan);
     tree_close(&w.old);
     tree_builder_done(&w.builder);
-    text_done(&w.flat_ids);
     arena_done(&w.arena);
     return rc;
 }

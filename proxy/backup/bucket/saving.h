@@ -31,7 +31,6 @@ struct saving {
     struct container_changes changes; /* Since the base. */
     struct credit memory, versions;
     struct chunk_step *sending; /* The chunks that are under way. */
-    bool flat;                  /* It writes the format of release 0.4. */
     bool probes_all;            /* The target may lack anything of the base. */
     bool repairs;               /* It may lack something. */
     bool any_damage;            /* So a page, node or pack that the target has already is read back. */

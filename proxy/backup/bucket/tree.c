@@ -7,7 +7,7 @@
 #include "proxy/kms/deleted.h"
 #include "proxy/object/replication.h"
 
-/* No message begins with this byte. So release 0.4, which would take the snapshot for an empty one, cannot read it. */
+/* No message begins with this byte, so it tells an indexed snapshot from a flat one, as release 0.4 wrote them. */
 #define INDEXED_MARK "\x0f"
 
 enum {
@@ -54,7 +54,7 @@ int tree_read_snapshot(struct series *s, ProtobufCBinaryData id, struct arena *a
 
 struct slice tree_pack_snapshot(struct arena *arena, const Rs__BucketSnapshot *snapshot)
 {
-    struct slice mark = slice_str(snapshot->root ? INDEXED_MARK : "");
+    struct slice mark = SLICE(INDEXED_MARK);
     size_t size = mark.size + rs__bucket_snapshot__get_packed_size(snapshot);
     uint8_t *bytes = arena_alloc(arena, size);
 

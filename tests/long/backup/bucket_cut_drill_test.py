@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from testkit import nova, older, s3_client
+from testkit import s3_client
 from testkit.bucket_cuts import Churn, differing, during_backup, picture
 from testkit.cloud import PASSWORD, PROGRAM, Report, check, until
 from testkit.fake_s3 import KEYS, FakeS3
@@ -19,7 +19,7 @@ from testkit.protection import ProtectedCloud
 from testkit.rack import Rack
 
 SEED = int(os.environ.get('SEED', random.randrange(1 << 32)))
-WITHOUT_CUTS, SNAPSHOTS, MIB = 'a145e6fa', 6, 1 << 20
+SNAPSHOTS, MIB = 6, 1 << 20
 
 
 class Drill:
@@ -59,13 +59,6 @@ class Drill:
         self.first.command('protect', 'now')
         self.first.command('protect', 'stop', '--all')
 
-    def restart(self, machine, program=None):
-        machine.process.stop()
-        if program:
-            machine.install(program)
-        machine.start()
-        self.rack.in_service()
-
     def restic(self, cloud, *args):
         env = os.environ | {'RESTIC_REPOSITORY': f's3:{self.s3(cloud).meta.endpoint_url}/repository',
                             'RESTIC_PASSWORD': 'secret', 'AWS_ACCESS_KEY_ID': self.keys['access'],
@@ -73,24 +66,6 @@ class Drill:
         done = subprocess.run(['restic', '--no-cache', *args], env=env, capture_output=True, text=True, timeout=300)
         check(done.returncode == 0, (args, done.stdout, done.stderr))
         return done.stdout
-
-    def consistency(self):
-        backups = nova.Api(self.first, 'admin', PASSWORD).ok(200, 'GET', '/backups')['backups']
-        return [one['consistent'] for one in backups if one['source_type'] == 'bucket']
-
-    def upgrade(self):
-        """While a node runs 0.4, backups go on without a cut, and say so"""
-        *upgraded, last = self.rack.machines
-        for machine in upgraded:
-            self.restart(machine, PROGRAM)
-        self.restart(last)   # An upgraded proxy takes up the work.
-        Churn([last.client()], 'mixed', self.rng, 5)
-        self.first.command('protect', 'start', 'far', '--all')
-        check(self.consistency() == [False] and self.total('row_cuts_taken', upgraded) == 0)
-        self.restart(last, PROGRAM)
-        self.rest()
-        # The backup without a cut stays until its keep-until date, behind the new one.
-        check(self.consistency() == [True, False] and self.total('row_cuts_taken') > 0)
 
     def prune(self):
         """restic prunes its repository during the backup, and the restored repository passes check --read-data"""
@@ -168,17 +143,15 @@ class Drill:
 
 
 def main():
-    program = older.build(WITHOUT_CUTS)
     enclose()
     print(f'# SEED={SEED}')
     report = Report()
-    rack = Rack(drives=1, policies='replicated-3', program=program, settings={'gc-grace': '1s', 'shard-rows': 100},
-                logs='bucket-cut')
+    rack = Rack(drives=1, policies='replicated-3', settings={'gc-grace': '1s', 'shard-rows': 100}, logs='bucket-cut')
     rack.machines[1].shift_clock(20)
     rack.machines[2].shift_clock(-20)
     with rack, tempfile.TemporaryDirectory() as folder:
         drill = Drill(rack, folder)
-        for case in drill.upgrade, drill.prune, drill.churn, drill.freeze, drill.kill:
+        for case in drill.prune, drill.churn, drill.freeze, drill.kill:
             with report.test(case.__doc__, essential=True):
                 case()
     report.exit()

@@ -228,22 +228,18 @@ def test_packs(site, rng):
     check(len(model.check().keys['pack']) < 10)
 
 
-def run_release(site, program):
-    site.cloud.process.stop()
-    site.cloud.process.program = program
-    site.cloud.start()
-    site.login()
-
-
 def test_upgrade(site, rng):
-    """a backup of 0.4 restores and is built on, and 0.4 deletes nothing of a newer one"""
+    """a backup of 0.4 restores and is built on after a stopped upgrade"""
     model = BucketModel(site, rng)
     model.put(fresh(rng, 2000))
     # A page with larger versions may be divided and sent again, so the small objects' bytes get pages of their own.
     model.put([PAGE_START, *fresh(rng, 2000, 'small/')], 2000)
     protect(site)
-    before, previous = model.vault.current('bucket-backups/'), site.cloud.process.program
-    run_release(site, PROGRAM)
+    before = model.vault.current('bucket-backups/')
+    site.cloud.process.stop()
+    site.cloud.process.program = PROGRAM
+    site.cloud.start()
+    site.login()
     backup = newest(site.nova, 'bucket')
     check(model.back_up().sent < sum(len(version.body) for version in before.values()) / 10)
     shared = model.check().keys['page'] & before.keys()
@@ -256,19 +252,6 @@ def test_upgrade(site, rng):
     model.put(fresh(rng, 100))
     model.back_up()
     model.check_restore()
-    needed = model.check().needs()
-    run_release(site, previous)
-    for _ in range(3):
-        site.pass_time(3 * DAY_S)
-        site.run('cluster', 'backups', '--now')
-        model.put(fresh(rng, 1))
-        site.run('protect', 'now', '--detach')
-        until('0.4 has made its backup', lambda: any(
-            version.time > site.clock.now() - DAY_S for version in model.vault.current('bucket-backups/').values()))
-    until('0.4 has tried to sweep', lambda: 'old backups cannot be deleted' in site.cloud.log())
-    check(needed <= model.vault.current().keys())
-    run_release(site, PROGRAM)
-    model.back_up()
 
 
 def main():
