@@ -13,11 +13,6 @@ static const char *nbd_host(const struct cloud_plan *plan)
     return listen && strcmp(listen, "0.0.0.0") != 0 && strcmp(listen, "::") != 0 ? listen : NULL;
 }
 
-static bool all_lock_jobs(void *cloud)
-{
-    return cloud != NULL;   /* Of the same release. */
-}
-
 static bool all_upgraded(void *cloud)
 {
     return cluster_at_least(cloud, RELEASE_0_6);
@@ -35,7 +30,7 @@ int cloud_volumes_start(struct cloud *cloud, struct error *err)
     if (rc == 0)
         rc = cinder_start(&options, &cloud->services->cinder, err);
     if (rc == 0)
-        rc = cinder_backups_connect(cloud->services->cinder, cloud->services->kms, cloud->services->targets, all_lock_jobs, cloud, err);
+        rc = cinder_backups_connect(cloud->services->cinder, cloud->services->kms, cloud->services->targets, err);
 
     return rc ? rc : cloud_listen(cloud, RANK_VOLUME, cinder_handle, cloud->services->cinder, err);
 }

@@ -87,7 +87,7 @@ static void require_same_plan(struct protection *pr, const char *id, struct txn 
  * commit must not rest on an older plan. */
 static void fence_job(const struct series_job *job, const Rs__ProtectedBucket *b, struct txn *txn)
 {
-    series_job_fence(job, txn);
+    job_lock_fence(&job->lock, txn);
     require_same_plan(job->pr, b->project_id, txn);
     require_same_plan(job->pr, CLOUD_PLAN, txn);
 }

@@ -12,16 +12,8 @@ enum {
     LOOK_TICKS = 4 /* Between looks at the series whose lock another proxy had. */
 };
 
-/* Release 0.4 ignores the locks of series, and does all jobs under the lock of the leading agent. */
-static bool all_lock_series(const struct protection *pr)
-{
-    return pr != NULL;
-}
-
 static bool belongs_here(struct protection *pr, const Rs__ProtectedBucket *b)
 {
-    if (!all_lock_series(pr))
-        return agent_works(pr->agent);
     return bucket_job_may_run_here(pr->cloud, b->target, b->failure[0] != '\0');
 }
 
@@ -53,13 +45,6 @@ static bool may_run_here(void *ctx)
     const struct mirror_record *record = find_record(job);
 
     return record == NULL || belongs_here(job->pr, PROTECTED_BUCKET_OF(record));
-}
-
-void series_job_fence(const struct series_job *job, struct txn *txn)
-{
-    job_lock_fence(&job->lock, txn);
-    if (!all_lock_series(job->pr))
-        agent_fence(job->pr->agent, txn);
 }
 
 bool series_job_others_wait(const struct series_job *job)
@@ -96,8 +81,7 @@ WAITS static int make(void *ctx, const char *key, uint32_t tries, struct arena *
 WAITS static int recheck_jobs(void *arg)
 {
     struct protection *pr = arg;
-    bool leads =
-        all_lock_series(pr) ? cinder_leads_backups(pr->cloud->services->cinder) : agent_works(pr->agent);
+    bool leads = cinder_leads_backups(pr->cloud->services->cinder);
     bool begins_to_lead = leads && !pr->led_jobs;
 
     if (!pr->cloud->ready)

@@ -120,7 +120,6 @@ void protection_each_bucket(struct protection *pr, protection_visit visit, void 
 
 /* protection_jobs.c */
 int protection_jobs_start(struct protection *pr);
-void series_job_fence(const struct series_job *job, struct txn *txn);
 bool series_job_others_wait(const struct series_job *job); /* For a worker of this proxy. */
 
 /* handover.c */

@@ -62,7 +62,6 @@ struct backup_request {
     const struct backup_place *parent;      /* NULL: a full backup. */
     const struct disk_id      *since;       /* What the parent was made of, if that is still there: then only changes are read. */
     bool                       compress;
-    bool                       no_rewrites; /* Of scattered blocks: a proxy of release 0.4, which makes none, may write the same parts. */
     uint64_t                   time_us;     /* Of the snapshot, since 1970. */
     struct slice               about;       /* JSON of an object, to be found again by backup_look(). */
     struct slice               wrapped_key; /* Sealed ones: for backup_wrapped_key(). */

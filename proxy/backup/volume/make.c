@@ -535,7 +535,7 @@ WAITS static int send_changes(struct mind *m, uint32_t part, uint16_t before, st
     m->index.at = 0;
     m->changed = false;
     int rc = find_changes(m, err);
-    if (rc == 0 && before != BACKUP_PART_NONE && k->own.sealed && !k->r->no_rewrites)
+    if (rc == 0 && before != BACKUP_PART_NONE && k->own.sealed)
         rc = shorten_restore(m, err);
     if (rc == 0 && before != BACKUP_PART_NONE)
         retire(m, before);

@@ -195,7 +195,7 @@ WAITS static int drop_from_container(struct cinder *cinder, const char *project,
 }
 
 /* Members can limit, lock or delete their container, so the document of a protected backup waits in the control store.
- * The container gets a copy if it can, because a proxy of release 0.4 looks only there. */
+ * Up to release 0.5 the container got that document too, and 0.4 stored it only there. */
 #define STAGED_KEY "cinder-document/"
 
 struct staged_key {
@@ -215,7 +215,6 @@ int backup_stage_put(struct cinder *cinder, const char *project, const char *id,
 
     if (!protection)
         return put_in_container(cinder, project, id, document, err);
-    put_in_container(cinder, project, id, document, &(struct error){0});
     return control_put(cinder->options.control, name_staged(id, &key), document, NULL);
 }
 

@@ -1,7 +1,7 @@
 /* proxy/block/api/backup_agents.c - which proxy does which job on a backup, and when.
  *
- * One proxy, the *leader*, holds the lock that release 0.4 takes for all jobs. It chooses each sealed backup's parent
- * and deletes backups. So a deletion knows every backup that is being made, and a series has one deletion at a time.
+ * One proxy, the *leader*, chooses each sealed backup's parent and deletes backups.
+ * So a deletion knows every backup that is being made, and a series has one deletion at a time.
  * Any proxy may move the data of a backup or restore. A job's lock keeps the record's next job from overlapping it. */
 #include "base/progress.h"
 #include "proxy/block/api/backup_private.h"
@@ -44,7 +44,7 @@ bool cinder_leads_backups(const struct cinder *cinder)
     return agent_works(cinder->sealed_backups);
 }
 
-/* Release 0.4 ignores the locks of jobs. A target's limit holds in each process, so only one may use that target. */
+/* A target's limit holds in each process, so only one may use that target. */
 static bool may_run_anywhere(const struct backup_job *j)
 {
     const Rs__Target *target = target_find(j->cinder->targets, j->b->target);
@@ -54,7 +54,7 @@ static bool may_run_anywhere(const struct backup_job *j)
         return false;
     if (j->b->target[0] && (target == NULL || target->bytes_per_s))
         return false;
-    return j->lock && j->cinder->all_lock_jobs(j->cinder->all_lock_jobs_ctx);
+    return j->lock != NULL;
 }
 
 /* Retries stay on the leader, which thus counts them all and can name the job as stalled. */

@@ -248,7 +248,6 @@ WAITS static int write_objects(struct backup_job *j, struct backup_access *acces
         r.parent = &before;
         r.since = BACKUP_OF(parent)->basis[0] ? &since : NULL;
     }
-    r.no_rewrites = !j->cinder->all_lock_jobs(j->cinder->all_lock_jobs_ctx);
     uuid_parse(slice_str(b->id), r.id);
     r.about = backup_describe(j->cinder, b, volume ? VOLUME_OF(volume) : NULL, j->arena);
     if (r.about.data == NULL || before.prefix.data == NULL)
@@ -454,7 +453,7 @@ WAITS static int prune(struct backup_job *j, struct error *err)
     return rc == -ENODEV ? 0 : rc; /* The operator removed the target, and keeps what is there. */
 }
 
-/* An earlier attempt by a proxy of release 0.4 may have deleted objects, so a verification follows. */
+/* An earlier attempt, as before the clock was set back, may have deleted objects. So a verification follows. */
 static int call_off_deletion(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg)
 {
     (void)txn, (void)arg;

@@ -69,7 +69,7 @@ static void end_sweep(struct watcher *w)
     w->sweep_at = env_now(w->cinder->options.env) + SWEEP_S * NS_PER_S;
 }
 
-/* Finds what release 0.4, a crash or a reset of a backup's status has left. */
+/* Frees the snapshots of ended backups that still hold data, as after a crash or a reset of a backup's status. */
 WAITS static void sweep_ended(struct watcher *w)
 {
     const struct mirror *mirror = &w->cinder->rest.mirror;

@@ -630,11 +630,8 @@ int backup_job_run(struct backup_job *j, uint32_t tries, struct error *err)
     return rc;
 }
 
-int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets, bool (*all_lock_jobs)(void *ctx), void *ctx,
-                           struct error *err)
+int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets, struct error *err)
 {
-    cinder->all_lock_jobs = all_lock_jobs;
-    cinder->all_lock_jobs_ctx = ctx;
     cinder->kms = kms;
     cinder->targets = targets;
     int rc = backup_agents_start(cinder);

@@ -13,12 +13,11 @@ enum {
     CINDER_CATALOG_PAGE = 50, /* Backups that one cinder_backup_catalog() looks at. */
 };
 
-/* Once, after cinder_start(): from now on backups work. Borrows its arguments.
- * 'all_lock_jobs': does every node know control/job_lock.h? */
+/* Once, after cinder_start(): from now on backups work. Borrows its arguments. */
 struct kms;
 struct targets;
 WAITS int cinder_backups_connect(struct cinder *cinder, struct kms *kms, struct targets *targets,
-                                 bool (*all_lock_jobs)(void *ctx), void *ctx, struct error *err);
+                                 struct error *err);
 bool cinder_leads_backups(const struct cinder *cinder); /* Is this proxy the leader of backups at targets? */
 
 /* "" and NULL are the same. */

@@ -50,8 +50,6 @@ struct cinder {
     struct backup_duty { struct cinder *cinder; int kind; } backup_duties[4];
     struct job_locks      backup_locks;
     struct credit         backup_counts;
-    bool                (*all_lock_jobs)(void *ctx);
-    void                 *all_lock_jobs_ctx;
     struct kms           *kms;               /* These two come with cinder_backups_connect(). */
     struct targets       *targets;
     struct backup_job    *pruning;           /* Deletions of sealed backups that run now. */

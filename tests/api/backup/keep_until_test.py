@@ -46,8 +46,8 @@ with faulty_site(clock, s3) as site:
         check((good['name'], days_left(good)) == ('ledger', 7))
         had, records = backed_up(), set(vault.current('control-store/'))
     with report.test("extra runs and a shorter retention delete nothing, and no member's quota stops a run"):
-        check(site.cloud.client().raw('POST', f'/v1/AUTH_{demo.project}/volumebackups', None,
-                                      {'X-Auth-Token': demo.token, 'X-Container-Meta-Quota-Count': '0'})[0] == 204)
+        check(site.cloud.client().raw('PUT', f'/v1/AUTH_{demo.project}/volumebackups', None,
+                                      {'X-Auth-Token': demo.token, 'X-Container-Meta-Quota-Count': '0'})[0] == 201)
         site.fill(volume, SIZE, seed=2)
         site.run('protect', 'now')
         site.run('protect', 'start', 'far', '--all', '--keep-daily', '0', '--keep-last', '1')

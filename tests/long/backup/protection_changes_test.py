@@ -62,6 +62,7 @@ with tempfile.TemporaryDirectory() as safe, ProtectedCloud() as old:
         check(settings('start', 'far', '--project', 'demo', '--keep-monthly', '0') == ['2d', '02:30', 1, 0])
     with report.test("a project's full quota stops no backup"):
         account = 'AUTH_' + shop.api.project
+        check(old.call('PUT', account + '/volumebackups')[0] in (201, 202))
         check(old.call('POST', account, headers={'X-Account-Meta-Quota-Bytes': '0'})[0] == 204)
         old.run('protect', 'now')
         check(old.call('PUT', account + '/volumebackups/volume-backups/data/staged/mine', b'refused')[0] == 413)
