@@ -5,7 +5,6 @@
 #include "proto/cinder.pb-c.h"
 #include "proto/cinder_backup.pb-c.h"
 #include "proxy/block/api/lazy_restore.h"
-#include "proxy/block/disk/lazy/lazy.h"
 
 /* '*ret' is NULL if the volume is no longer wanted. */
 WAITS static int read_wanted(struct returning *r, const char *id, Rs__CinderVolume **ret,
