@@ -130,7 +130,7 @@ WAITS static int compare_disk(struct comparison *c, const Rs__RecoveryPart *part
 }
 
 /* False: the schedule stays as it is. */
-static bool note_comparison(Rs__RecoverySchedule *s, const struct comparison *c, int64_t taken_at,
+static bool apply_comparison(Rs__RecoverySchedule *s, const struct comparison *c, int64_t taken_at,
                             int64_t now_us)
 {
     if (!c->watched) {
@@ -172,7 +172,7 @@ WAITS static void compare_source(struct recovery *recovery, struct protection_pl
     txn_begin(&txn, &recovery->rest.mirror, arena);
     s = txn_edit(&txn, SCHEDULE, id);
     if (s == NULL || s->outgrown_point > point->taken_at ||
-        !note_comparison(s, &c, point->taken_at, recovery_now_us(recovery)))
+        !apply_comparison(s, &c, point->taken_at, recovery_now_us(recovery)))
         return;
     if (s->fills >
         FILLS_MAX) /* A disk that is emptied and filled again and again gets one extra run a day. */

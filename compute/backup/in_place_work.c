@@ -137,7 +137,7 @@ struct writing {
     bool noting; /* Several tasks report parts. */
 };
 
-WAITS static int note_written(void *ctx, const struct backup_progress *progress)
+WAITS static int store_progress(void *ctx, const struct backup_progress *progress)
 {
     struct writing *w = ctx;
     int64_t now = env_now(w->a->services->env);
@@ -175,7 +175,7 @@ WAITS static int fill_disk(struct attempt *a, const Rs__RecoveryPart *part, Rs__
     if (rc)
         return rc;
     if (text_is(part->type, "image") || text_is(part->type, "backup")) {
-        const struct backup_watch watch = {note_written, &w, restore->written_parts};
+        const struct backup_watch watch = {store_progress, &w, restore->written_parts};
         if (text_is(part->type, "image"))
             rc = cinder_disk_take_image(a->services->cinder, disk_id, part->id,
                                         life_policy(a->recovery->nova)->name, &watch, attempt_deadline(a),

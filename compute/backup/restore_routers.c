@@ -17,7 +17,7 @@ struct routing {
     bool is_too_open; /* It has a gateway, is up, or would pass a firewall by, unlike the saved one. */
 };
 
-static void note_loss(struct routing *r, const char *what, const char *why)
+static void report_loss(struct routing *r, const char *what, const char *why)
 {
     struct arena *arena = r->call->arena;
 
@@ -34,7 +34,7 @@ WAITS static void change_router(struct routing *r, const char *action, json_t *b
     const char *path = arena_printf(r->call->arena, "/routers/%s%s", r->id, action);
 
     if (rest_ask(neutron_rest(r->neutron), r->call, "PUT", path, body, NULL))
-        note_loss(r, what, r->call->message);
+        report_loss(r, what, r->call->message);
     json_decref(body);
 }
 
@@ -106,7 +106,7 @@ WAITS static int connect_interface(struct routing *r, const Rs__RecoveryPort *in
     if (restore_network_is_chosen(r->call, interface))
         return 0;
     if (restore_find_network(r->call, r->document, interface, r->restore, r->scope, &network_id)) {
-        note_loss(r, what, r->call->message);
+        report_loss(r, what, r->call->message);
         return 0;
     }
     for (size_t i = 0; i < interface->n_subnets; i++) {
@@ -162,7 +162,7 @@ void restore_map_routers(struct rest_call *call, const Rs__RecoveryDocument *doc
                             .id = ""};
 
         if (restore_router(&r))
-            note_loss(&r, "it was not restored", call->message);
+            report_loss(&r, "it was not restored", call->message);
     }
 }
 

@@ -374,7 +374,7 @@ WAITS static int work_stage(struct attempt *a, const Rs__RecoveryRestore *restor
 }
 
 /* Tells the project what holds the restore up, for as long as it does. -EAGAIN: the work goes on as usual. */
-WAITS static int note_delay(struct attempt *a, Rs__RecoveryRestore *restore, int rc)
+WAITS static int report_delay(struct attempt *a, Rs__RecoveryRestore *restore, int rc)
 {
     char *reason = rc == -EAGAIN ? "" : attempt_reason(a, rc);
 
@@ -392,7 +392,7 @@ WAITS static int advance_restore(struct attempt *a, Rs__RecoveryRestore *restore
     if (rc == -ECANCELED)
         return rc;
     if (rc == -EAGAIN || (rc && attempt_may_pass(rc) && a->tries < BUSY_TRIES_MAX))
-        return note_delay(a, restore, rc);
+        return report_delay(a, restore, rc);
     restore->fail_reason = "";
     if (rc) {
         restore->status = "error";

@@ -159,7 +159,7 @@ WAITS static int serve_slot(struct attempt *a, struct txn *txn, Rs__RecoverySche
     return 0;
 }
 
-WAITS static int note_result(struct attempt *a, struct txn *txn, Rs__RecoverySchedule *s)
+WAITS static int store_result(struct attempt *a, struct txn *txn, Rs__RecoverySchedule *s)
 {
     const Rs__RecoveryPoint *point = running_point(a->recovery, s);
 
@@ -274,7 +274,7 @@ int schedule_work(void *ctx, const char *key, uint32_t tries, struct arena *aren
     if (txn == NULL || is_running(recovery, s))
         return 0;
     if (s->running[0])
-        rc = note_result(&a, txn, s);
+        rc = store_result(&a, txn, s);
     else if (project_is_gone(recovery, s->project_id))
         rc = attempt_commit(&a, txn, NULL);
     else if (s->prune)

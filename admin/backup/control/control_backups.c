@@ -339,7 +339,7 @@ WAITS static int watch_changes(void *arg)
             cloud->services->control_backups->routine_revision = change.revision;
         else if (!is_noise(&change, leased))
             cloud->services->control_backups->changed_revision = change.revision;
-        recent_changes_note(cloud, &change);
+        recent_changes_append(cloud, &change);
     }
     control_watch_free(watch);
     json_decref(leased);

@@ -93,7 +93,7 @@ static struct slice noted_value(struct arena *arena, const struct recent_kind *k
 }
 
 /* A line begins with its newline and ends with a dot, so one that was cut short harms no other and is recognised. */
-void recent_changes_note(struct cloud *cloud, const struct control_change *change)
+void recent_changes_append(struct cloud *cloud, const struct control_change *change)
 {
     const struct recent_kind *kind = recent_kinds;
     struct arena arena;

@@ -19,7 +19,7 @@ extern const struct recent_kind recent_kinds[];
 /* Noted in place of the record of a disabled user. */
 #define RECENT_DISABLED "disabled"
 
-WAITS void recent_changes_note(struct cloud *cloud, const struct control_change *change);
+WAITS void recent_changes_append(struct cloud *cloud, const struct control_change *change);
 /* Adds the last change of each key after that time. In an entry, 'version' is 0 if the key was deleted. */
 WAITS void recent_changes_load(struct env *env, const char *data, uint64_t cluster, uint64_t after_us,
                                struct keyset *set);

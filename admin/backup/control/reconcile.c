@@ -45,7 +45,7 @@ struct pass {
 
 /* --- Reading the records. --- */
 
-static int note_uuids(json_t *set, struct slice bytes)
+static int collect_uuids(json_t *set, struct slice bytes)
 {
     uint8_t id[UUID_BYTES];
     char text[UUID_TEXT_MAX];
@@ -69,7 +69,7 @@ static int take_record(struct pass *p, const struct control_entry *entry)
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
         if (slice_starts(entry->key, slice_str(kept[i])))
             keyset_put(&p->records, entry);
-    if (p->records.failed || note_uuids(p->mentioned, entry->key) || note_uuids(p->mentioned, entry->value))
+    if (p->records.failed || collect_uuids(p->mentioned, entry->key) || collect_uuids(p->mentioned, entry->value))
         return -ENOMEM;
     return 0;
 }
@@ -325,7 +325,7 @@ WAITS static int check_bin_entry(struct pass *p, const struct control_entry *sto
 
 static int mention(struct pass *p, const ProtobufCMessage *copy)
 {
-    return note_uuids(p->mentioned, slice_str(record_text(copy, "disk")));
+    return collect_uuids(p->mentioned, slice_str(record_text(copy, "disk")));
 }
 
 /* The entry is a hint. An image that the backup has without data counts too. */

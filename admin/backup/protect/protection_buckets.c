@@ -115,7 +115,7 @@ static int list_changed(struct protection *pr, const Rs__ProtectedBucket *b, boo
 }
 
 /* A write with an earlier ballot can land late and leave the mark as it is, so each bucket gets a daily backup anyway. */
-static bool note_sighting(struct protection *pr, void *record, const void *arg, struct arena *arena)
+static bool apply_sighting(struct protection *pr, void *record, const void *arg, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
     const struct sighting *s = arg;
@@ -176,7 +176,7 @@ WAITS static int scan_container(struct protection *pr, struct scan *scan, const 
         s.scanned_at = plan->scanned_at;
         choose_series(pr, scan, &s, series);
         json_object_set_new(scan->seen, series, json_null());
-        rc = protection_edit(pr, PROTECTED_BUCKET, series, note_sighting, &s);
+        rc = protection_edit(pr, PROTECTED_BUCKET, series, apply_sighting, &s);
     }
     container_unref(c);
     explicit_bzero(s.key, sizeof s.key);

@@ -177,7 +177,7 @@ static bool is_key_needed(void *ctx, const Rs__KmsKey *key)
 }
 
 /* Snapshots from after a key's deletion outlive the key. A check of presence then finds which of them used it. */
-static bool note_lost_keys(struct protection *pr, void *record, const void *keys, struct arena *arena)
+static bool mark_lost_keys(struct protection *pr, void *record, const void *keys, struct arena *arena)
 {
     Rs__ProtectedBucket *b = record;
 
@@ -197,7 +197,7 @@ int protection_destroy_keys(struct protection *pr)
 
     for (size_t i = 0; i < json_array_size(series); i++) {
         int noted = protection_edit(pr, PROTECTED_BUCKET, json_string_value(json_array_get(series, i)),
-                                    note_lost_keys, destruction.keys);
+                                    mark_lost_keys, destruction.keys);
 
         rc = rc ? rc : noted;
     }

@@ -157,8 +157,8 @@ static bool is_recent(struct protection *pr, const Rs__ProtectionErasure *erasur
     return llabs(protection_now_us(pr) - erasure->erased_at) < ERASURE_WARNS_US;
 }
 
-/* The note comes before the deletions, so that no crash leaves an erasure without its alert. */
-WAITS static int note_erasure(struct selection *s)
+/* The record comes before the deletions, so that no crash leaves an erasure without its alert. */
+WAITS static int store_erasure(struct selection *s)
 {
     const json_t *first = json_array_get(s->found, 0);
     Rs__ProtectionErasure erasure = RS__PROTECTION_ERASURE__INIT;
@@ -249,7 +249,7 @@ WAITS static int erase_selected(struct selection *s, struct error *err)
     int rc = check_targets(s, err);
     if (rc)
         return rc;
-    rc = note_erasure(s);
+    rc = store_erasure(s);
     if (rc)
         return error_set(err, rc, "the control store: %s", error_text(rc));
     for (size_t i = 0; rc == 0 && i < json_array_size(s->found); i++)

@@ -17,7 +17,7 @@ struct pace {
 };
 
 /* 'interval_min_s' applies beside the plan's interval. */
-static void note_duration(struct pace *pace, const char *project, int64_t duration_us, int64_t interval_min_s)
+static void count_duration(struct pace *pace, const char *project, int64_t duration_us, int64_t interval_min_s)
 {
     const Rs__ProtectionPlan *plan = protection_plan(pace->pr, project);
     int64_t seconds = duration_us / PROTECTION_SECOND_US;
@@ -80,7 +80,7 @@ static void add_disks(struct pace *pace)
                 next_us = measure_backup(find_backup(cinder, running, disk), now);
         if (strcmp(b->status, "creating") != 0)
             pace->recovery_bytes += cinder_backup_needed_bytes(b);
-        note_duration(pace, b->project_id, last_us > next_us ? last_us : next_us, 0);
+        count_duration(pace, b->project_id, last_us > next_us ? last_us : next_us, 0);
     }
     json_decref(newest);
     json_decref(running);
@@ -99,7 +99,7 @@ static void add_buckets(struct pace *pace)
         /* Changes during a long first backup have waited for no fault of the link. */
         int64_t since = b->wanted_at > b->saved_at ? b->wanted_at : b->saved_at;
         if (b->wanted_at && !b->failure[0])
-            note_duration(pace, b->project_id, protection_now_us(pace->pr) - since, BUCKET_INTERVAL_MIN_S);
+            count_duration(pace, b->project_id, protection_now_us(pace->pr) - since, BUCKET_INTERVAL_MIN_S);
     }
 }
 

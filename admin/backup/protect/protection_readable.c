@@ -70,7 +70,7 @@ static bool may_have_prefix(void *ctx, const Rs__BucketChild *child)
     return child->last.len == 0 || slice_compare(pb_slice(child->last), ((struct search *)ctx)->prefix) >= 0;
 }
 
-WAITS static int note_segment(void *ctx, struct bucket_version *segment, struct arena *arena,
+WAITS static int match_segment(void *ctx, struct bucket_version *segment, struct arena *arena,
                               struct error *err)
 {
     struct search *s = ctx;
@@ -111,7 +111,7 @@ static bool lacks_segments(const struct search *s)
 WAITS static int search_backups(struct search *s, int64_t listed_us, struct arena *arena, struct error *err)
 {
     const struct bucket_loader loader = {.lost = count_loss,
-                                         .place = note_segment,
+                                         .place = match_segment,
                                          .ctx = s,
                                          .selection.prefix = s->prefix,
                                          .expects_damage = true,
@@ -191,7 +191,7 @@ WAITS static int check_version(void *ctx, struct bucket_version *version, struct
 }
 
 /* The first cause ends the load. A lost page is damage, which the verification has marked. */
-WAITS static int note_cause(void *ctx, struct slice name, const char *version, const char *why)
+WAITS static int keep_first_cause(void *ctx, struct slice name, const char *version, const char *why)
 {
     struct audit *a = ctx;
     bool has_version = strcmp(version, "null") != 0;
@@ -229,7 +229,7 @@ int protection_find_unreadable(struct protection *pr, const Rs__ProtectedBucket 
                       .good = json_object(),
                       .visited = json_object()};
     const struct bucket_loader loader = {
-        .lost = note_cause, .place = check_version, .ctx = &a, .expects_damage = true, .wants = needs_check};
+        .lost = keep_first_cause, .place = check_version, .ctx = &a, .expects_damage = true, .wants = needs_check};
     const char **causes = arena_array(arena, const char *, b->n_snapshots);
     int rc = causes && a.good && a.visited ? 0 : -ENOMEM;
 

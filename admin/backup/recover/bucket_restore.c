@@ -91,7 +91,7 @@ WAITS static int overwrite_object(struct bucket_restore *br, struct bucket_versi
     return rc;
 }
 
-WAITS static int note_loss(void *ctx, struct slice name, const char *version, const char *why)
+WAITS static int report_loss(void *ctx, struct slice name, const char *version, const char *why)
 {
     struct bucket_restore *br = ctx;
     Rs__RestoreJob *job = br->record->job;
@@ -254,9 +254,9 @@ WAITS static int complete_version(void *ctx, struct bucket_version *version, str
 }
 
 /* The walk has named the lost pages. */
-WAITS static int note_incomplete(void *ctx, struct slice name, const char *version, const char *why)
+WAITS static int report_incomplete(void *ctx, struct slice name, const char *version, const char *why)
 {
-    return name.size ? note_loss(ctx, name, version, why) : 0;
+    return name.size ? report_loss(ctx, name, version, why) : 0;
 }
 
 static bool has_selected_manifests(void *ctx, const Rs__BucketChild *child)
@@ -271,7 +271,7 @@ static bool has_selected_manifests(void *ctx, const Rs__BucketChild *child)
 WAITS static int complete_large_objects(struct bucket_restore *br, struct error *err)
 {
     const Rs__BucketSummary *summary = br->source.snapshot->summary;
-    const struct bucket_loader loader = {.lost = note_incomplete,
+    const struct bucket_loader loader = {.lost = report_incomplete,
                                          .place = complete_version,
                                          .ctx = br,
                                          .selection = bucket_restore_selection(br->record->job),
@@ -287,7 +287,7 @@ WAITS static int fill_bucket(struct bucket_restore *br, struct error *err)
     static const Rs__BucketPage end = RS__BUCKET_PAGE__INIT;
     Rs__RestoreJob *job = br->record->job;
     struct container *c = br->container;
-    const struct bucket_loader loader = {.lost = note_loss,
+    const struct bucket_loader loader = {.lost = report_loss,
                                          .ctx = br,
                                          .selection = bucket_restore_selection(job),
                                          .first_page = job->position,

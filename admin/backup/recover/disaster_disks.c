@@ -114,7 +114,7 @@ WAITS static int write_note(struct disk_return *d)
     return rc;
 }
 
-WAITS static int note_progress(void *ctx, uint32_t settled, uint64_t done_bytes)
+WAITS static int store_progress(void *ctx, uint32_t settled, uint64_t done_bytes)
 {
     struct protection *pr = ((struct disk_return *)ctx)->r->cloud->services->protection;
     struct disk_return *d = ctx;
@@ -162,7 +162,7 @@ WAITS static int fill_from(struct disk_return *d, const Rs__CinderBackup *backup
             return rc;
     }
     const struct cinder_fill fill = {d->note->backup_id, d->id, d->shape, d->note->settled_parts,
-                                     note_progress,      d,     lazy};
+                                     store_progress,      d,     lazy};
     r->err = (struct error){0};
     int rc = cinder_backup_to_disk(r->cloud->services->cinder, &fill, &r->err);
     return rc == -E_LIMIT && strstr(r->err.text, RESTORE_NO_ROOM) ? -ENOSPC : rc;
@@ -186,7 +186,7 @@ int disaster_count_fill(struct returning *r, const char *disk_id, uint64_t done_
     if (rc || !d.note->done)
         return rc;
     d.done_bytes = d.note->settled_parts * BACKUP_PART;
-    return note_progress(&d, (uint32_t)(done_bytes / BACKUP_PART), done_bytes);
+    return store_progress(&d, (uint32_t)(done_bytes / BACKUP_PART), done_bytes);
 }
 
 /* A backup that was given up, and not found damaged, may hold data that exists nowhere else. No older one stands in
@@ -431,7 +431,7 @@ struct server_return {
     bool root_lost;
 };
 
-static void note_point(struct server_return *s, const Rs__RecoveredDisk *note)
+static void track_point(struct server_return *s, const Rs__RecoveredDisk *note)
 {
     const char *point = note->point_id;
     struct cinder_backup backup;
@@ -465,7 +465,7 @@ WAITS static int check_volume(struct server_return *s, const char *id)
         return error_set(&s->r->err, -ENODATA, "its volume did not return; " DISASTER_NO_SPACE);
     if (!note->done)
         return error_set(&s->r->err, -ENODATA, "its volume did not return");
-    note_point(s, note);
+    track_point(s, note);
     return 0;
 }
 
@@ -491,7 +491,7 @@ WAITS static int return_server_disk(struct server_return *s, const Rs__NovaDisk 
     int rc = return_disk(&d);
     if (rc)
         return rc;
-    note_point(s, d.note);
+    track_point(s, d.note);
     return report_contents(&d, "disk-of-server", s->saved->name);
 }
 

@@ -70,7 +70,7 @@ bool disaster_is_final(const struct returning *r, int rc)
 
 /* --- Earlier versions at the target. --- */
 
-WAITS static int note_reinstated(void *ctx, const char *key, uint64_t copied_bytes)
+WAITS static int store_reinstated(void *ctx, const char *key, uint64_t copied_bytes)
 {
     struct returning *r = ctx;
     char wanted[sizeof DISASTER_WANTED DISASTER_VERSIONS "/" + TARGET_NAME_MAX];
@@ -94,7 +94,7 @@ WAITS static int report_not_reinstated(void *ctx, const char *why)
 
 WAITS static int disaster_versions(struct returning *r)
 {
-    const struct target_reinstatement how = {arena_str(&r->arena, r->saved), note_reinstated,
+    const struct target_reinstatement how = {arena_str(&r->arena, r->saved), store_reinstated,
                                              r->gives_up ? report_not_reinstated : NULL, r};
 
     return how.after ? target_reinstate(r->cloud->services->targets, r->id, &how, &r->err) : -ENOMEM;

@@ -191,7 +191,7 @@ const Rs__RecoveryRestore *bucket_restore_writing(struct cloud *cloud, const cha
     return NULL;
 }
 
-static void note_match(void *ctx, struct slice name, const Rs__ObjectMeta *meta, uint64_t stored)
+static void match_name(void *ctx, struct slice name, const Rs__ObjectMeta *meta, uint64_t stored)
 {
     struct plan *p = ctx;
 
@@ -203,7 +203,7 @@ static void note_match(void *ctx, struct slice name, const Rs__ObjectMeta *meta,
 WAITS static int check_selection(struct plan *p)
 {
     struct bucket_selection selection = bucket_restore_selection(p->restore->job);
-    struct bucket_browser browser = {.prefix = selection.prefix, .limit = 1, .visit = note_match, .ctx = p};
+    struct bucket_browser browser = {.prefix = selection.prefix, .limit = 1, .visit = match_name, .ctx = p};
 
     if (selection.prefix.size == 0)
         return 0;

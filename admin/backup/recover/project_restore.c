@@ -63,7 +63,7 @@ struct unsaved {
     size_t count;
 };
 
-static void note_unsaved(void *ctx, const struct protected_item *item)
+static void report_unsaved(void *ctx, const struct protected_item *item)
 {
     const struct unsaved *u = ctx;
 
@@ -120,9 +120,9 @@ int project_restore_begin(struct cloud *cloud, struct rest_call *call, char *pro
         add_choice(call, &choices[i], &restore);
     struct protection *pr = cloud->services->protection;
     struct unsaved unsaved = {call, &restore, choices, count};
-    recovery_each_source(cloud->services->recovery, protection_plans(pr), note_unsaved, &unsaved);
-    protection_each_image(pr, note_unsaved, &unsaved);
-    protection_each_bucket(pr, note_unsaved, &unsaved);
+    recovery_each_source(cloud->services->recovery, protection_plans(pr), report_unsaved, &unsaved);
+    protection_each_image(pr, report_unsaved, &unsaved);
+    protection_each_bucket(pr, report_unsaved, &unsaved);
     const char *newest_point = find_newest_point(call, choices, count);
     free(choices);
     if (rc || job->pending == NULL || job->roles == NULL)

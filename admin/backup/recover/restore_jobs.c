@@ -117,7 +117,7 @@ WAITS static int end_job(struct cloud *cloud, struct attempt *a, Rs__RecoveryRes
 }
 
 /* Stored once, because each change of the record ends the agent's pause. The failed attempt's counts are dropped. */
-WAITS static void note_obstacle(struct attempt *a, int rc)
+WAITS static void store_obstacle(struct attempt *a, int rc)
 {
     Rs__RecoveryRestore *restore = attempt_open(a);
 
@@ -174,7 +174,7 @@ WAITS static int attempt_job(struct restore_jobs *jobs, const struct job_lock *l
     /* The tries of a project's restore count the seconds that its parts take. */
     if (tries >= TRIES_MAX && restore->job->n_pending == 0)
         return end_job(jobs->cloud, &a, restore, rc);
-    note_obstacle(&a, rc);
+    store_obstacle(&a, rc);
     return rc;
 }
 

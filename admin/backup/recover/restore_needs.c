@@ -59,7 +59,7 @@ static void count_result(struct measuring *m, int rc)
 /* --- The newest backups. --- */
 
 /* 'prefix' is "" if the backup is at another target. */
-static void note_backup(struct measuring *m, const char *disk_id, const char *group, const char *prefix,
+static void count_backup(struct measuring *m, const char *disk_id, const char *group, const char *prefix,
                         int64_t time_us, int64_t stored_bytes)
 {
     const char *source = slice_starts(slice_str(group), SLICE("image ")) ? group : disk_id;
@@ -80,7 +80,7 @@ static const char *bucket_key(struct arena *arena, const Rs__ProtectedBucket *b)
     return arena_printf(arena, "%s/%d/%.*s", b->project_id, b->service, SLICE_ARG(pb_slice(b->name)));
 }
 
-static void note_recorded(struct measuring *m)
+static void count_recorded(struct measuring *m)
 {
     struct arena arena;
 
@@ -91,7 +91,7 @@ static void note_recorded(struct measuring *m)
         if (b && b->target[0] && strcmp(b->status, "deleting") != 0 &&
             (b->stored_bytes || strcmp(b->status, "available") == 0)) {
             set_member(m, m->recorded, b->prefix, json_null());
-            note_backup(m, b->volume_id, b->group_id,
+            count_backup(m, b->volume_id, b->group_id,
                         strcmp(b->target, m->r->target_name) == 0 ? b->prefix : "", b->data_timestamp,
                         b->stored_bytes);
         }
@@ -124,7 +124,7 @@ WAITS static int open_series_key(struct measuring *m, struct slice prefix, struc
 }
 
 /* The recovery also uses backups that are newer than the records. */
-WAITS static int note_listed(void *ctx, struct slice prefix, struct error *err)
+WAITS static int count_listed(void *ctx, struct slice prefix, struct error *err)
 {
     struct measuring *m = ctx;
     uint8_t key[BACKUP_KEY_BYTES] = {0};
@@ -138,7 +138,7 @@ WAITS static int note_listed(void *ctx, struct slice prefix, struct error *err)
     if (name && !json_object_get(m->recorded, name) && open_series_key(m, prefix, &arena, key, err) == 0 &&
         backup_look(&m->tools, &place, &arena, &info, err) == 0 &&
         json_parse(info.about, info.about.size, &about, NULL) == 0)
-        note_backup(m, json_text_of(about, "id"), json_text_of(json_object_get(about, "backup"), "group_id"),
+        count_backup(m, json_text_of(about, "id"), json_text_of(json_object_get(about, "backup"), "group_id"),
                     name, (int64_t)info.time_us, (int64_t)info.stored_bytes);
     json_decref(about);
     explicit_bzero(key, sizeof key);
@@ -238,8 +238,8 @@ WAITS static void measure_wanted(void *arg, uint32_t at)
 
 WAITS static int measure_all(struct measuring *m)
 {
-    note_recorded(m);
-    int rc = backup_each(&m->tools, note_listed, m, &m->r->err);
+    count_recorded(m);
+    int rc = backup_each(&m->tools, count_listed, m, &m->r->err);
 
     for (size_t i = 0; rc == 0 && i < sizeof kinds / sizeof kinds[0]; i++) {
         uint32_t count = 0;

@@ -130,7 +130,7 @@ WAITS static int keep_own_layout(struct restore *r)
 
 /* --- Records that must not be acted on. --- */
 
-static void note(struct editing *e, const struct finding *finding)
+static void add_finding(struct editing *e, const struct finding *finding)
 {
     struct control_entry entry = finding_entry(&e->arena, finding);
 
@@ -147,7 +147,7 @@ static void replace(struct editing *e, struct slice key, const ProtobufCMessage 
     e->records->failed |= !value.data;
     keyset_set(e->records, key, value);
     if (outcome)
-        note(e, &(struct finding){kind, record_text(record, "id"), record_text(record, "name"), outcome});
+        add_finding(e, &(struct finding){kind, record_text(record, "id"), record_text(record, "name"), outcome});
 }
 
 /* A job that overwrites a disk has probably finished since, and running it again would destroy newer data. */
@@ -416,7 +416,7 @@ static void compare_hint(struct editing *e, const struct recent_kind *kind, cons
     if (!id || (stored ? stored->mod_revision == hint->mod_revision : deleted))
         return;
     const char *name = stored ? name_of(e, stored, id) : "";
-    note(e, &(struct finding){kind->word, id, name, stored ? apply_hint(e, stored, hint) : "lost"});
+    add_finding(e, &(struct finding){kind->word, id, name, stored ? apply_hint(e, stored, hint) : "lost"});
 }
 
 /* No API deletes a user and a project in one revision. That is a wipe of the store, and undoing it is what the
@@ -464,7 +464,7 @@ WAITS static void compare_alerts(struct editing *e)
     json_object_del(restored, "sealed_password");
     json_object_del(last, "password");
     if (json_object_size(last) && !json_equal(last, restored))
-        note(e, &(struct finding){"alert-settings", "cluster", "", entry ? "reverted" : "lost"});
+        add_finding(e, &(struct finding){"alert-settings", "cluster", "", entry ? "reverted" : "lost"});
     json_decref(last);
     json_decref(restored);
 }
@@ -518,7 +518,7 @@ static int inherit_recovery(struct editing *e)
 }
 
 /* Targets may hold backups that the records lack, and belong to the cloud that made the records. */
-static void note_for_targets(struct editing *e)
+static void store_target_restore(struct editing *e)
 {
     Rs__TargetRestore restore = RS__TARGET_RESTORE__INIT;
 
@@ -557,7 +557,7 @@ int restore_prepare(struct restore *r)
     edit_each(&e, "cinder/bin/", edit_bin_entry);
     if (r->import)
         edit_each(&e, "protect/bucket/", edit_protected_bucket);
-    note_for_targets(&e);
+    store_target_restore(&e);
     if (!r->adopted_count && !r->recover)
         compare_hints(&e);
     if (!r->recover)

@@ -172,7 +172,7 @@ struct last_hidden {
     uint64_t opened_us; /* When that one was stored. */
 };
 
-static int note_hidden(void *ctx, const struct target_history *history, struct error *err)
+static int track_hidden_dump(void *ctx, const struct target_history *history, struct error *err)
 {
     const char *name = history->key + strlen(SEALED_DUMP_PREFIX);
     struct last_hidden *last = ctx;
@@ -196,7 +196,7 @@ WAITS static bool suggest_as_of(const struct source *s, const char *opened, stru
 {
     struct last_hidden last = {.opened = opened};
     const struct target_history_walk walk = {
-        .prefix = SEALED_DUMP_PREFIX, .visit = note_hidden, .ctx = &last};
+        .prefix = SEALED_DUMP_PREFIX, .visit = track_hidden_dump, .ctx = &last};
     char stored[TIME_ISO_MAX], changed[RESTORE_TIME_MAX];
 
     if (!s->client || s->r->target->as_of_us ||

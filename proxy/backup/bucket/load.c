@@ -267,7 +267,7 @@ WAITS static void load_name(void *arg, uint32_t at)
         if (rc == 0)
             rc = load_version(l, entry, !entry->older, &arena, &err);
         arena_done(&arena);
-        series_note(&l->series, rc, &err);
+        series_keep_error(&l->series, rc, &err);
     }
 }
 

@@ -114,7 +114,7 @@ WAITS static bool visit(struct walk *w, const uint8_t *id, uint64_t size, bool c
     struct need need = {.size = (uint32_t)size, .checked = checked};
 
     if (++w->visits % YIELD_EVERY == 0)
-        series_note(w->series, task_yield(), &(struct error){0});
+        series_keep_error(w->series, task_yield(), &(struct error){0});
     memcpy(need.id, id, BUCKET_ID_BYTES);
     return w->visitor->visit(w->visitor->ctx, &need, w->newest);
 }
@@ -145,7 +145,7 @@ WAITS static bool walk_node(struct walk *w, const Rs__BucketNode *node)
     int rc =
         series_each(w->series, (uint32_t)node->n_children, lowest ? NODES_AT_ONCE : 1, walk_child, &n, &err);
 
-    series_note(w->series, rc, &err);
+    series_keep_error(w->series, rc, &err);
     return n.damaged;
 }
 
@@ -174,7 +174,7 @@ WAITS static void walk_child(void *arg, uint32_t at)
     struct arena arena;
 
     if (child->id.len != BUCKET_ID_BYTES)
-        series_note(w->series, -E_CORRUPT, &(struct error){0});
+        series_keep_error(w->series, -E_CORRUPT, &(struct error){0});
     if (w->series->rc)
         return;
     struct walked *walked = &w->walked[get_u64be(child->id.data) % WALKED_SLOTS];
@@ -214,7 +214,7 @@ void needs_walk(struct series *s, const struct needs_visitor *visitor)
     struct walk w = {.series = s, .visitor = visitor, .walked = calloc(WALKED_SLOTS, sizeof *w.walked)};
 
     if (w.walked == NULL)
-        series_note(s, -ENOMEM, &(struct error){0});
+        series_keep_error(s, -ENOMEM, &(struct error){0});
     for (size_t i = 0; s->rc == 0 && i < s->of->record->n_snapshots; i++) {
         w.newest = i == 0;
         if (walk_snapshot(&w, s->of->record->snapshots[i]->id) && visitor->damaged)

@@ -74,7 +74,7 @@ WAITS static void watch_walk(void *arg)
         if (rc == 0)
             renewed_at = now;
     }
-    series_note(&s->series, error_set(&err, -ESTALE, "its cut has ended"), &err);
+    series_keep_error(&s->series, error_set(&err, -ESTALE, "its cut has ended"), &err);
     container_cut_end(objects, &s->container);
 }
 

@@ -283,7 +283,7 @@ WAITS static void save_job(void *arg, uint32_t at)
     if (rc && rc != -ENOENT) {
         error_set(&err, rc, "%.*s: %s", (int)(name.size < NAME_SHOWN ? name.size : NAME_SHOWN),
                   (const char *)name.data, why.text[0] ? why.text : error_text(rc));
-        series_note(&s->series, rc, &err);
+        series_keep_error(&s->series, rc, &err);
     }
 }
 

@@ -158,7 +158,7 @@ WAITS static void make_page(void *arg)
     struct queued *q = arg;
     struct error err = {0};
 
-    series_note(&q->saving->series, saving_put_page(q->saving, &q->plan, &q->arena, &q->child, &err), &err);
+    series_keep_error(&q->saving->series, saving_put_page(q->saving, &q->plan, &q->arena, &q->child, &err), &err);
     reset_plan(&q->plan);
     credit_give(&q->saving->memory, q->memory);
     event_set(&q->done);

@@ -119,7 +119,7 @@ int64_t series_deadline(const struct series *s)
     return env_now(s->env) + SERIES_STEP_MS * NS_PER_MS;
 }
 
-void series_note(struct series *s, int rc, const struct error *err)
+void series_keep_error(struct series *s, int rc, const struct error *err)
 {
     if (rc && s->rc == 0)
         s->rc = error_set(&s->err, rc, "%s", err->text[0] ? err->text : error_text(rc));
@@ -492,7 +492,7 @@ WAITS static void list_prefix(void *arg, uint32_t at)
     if (rc == 0)
         rc = target_list(client, prefix, false, visit_entry, l, &err);
     series_give(s, client);
-    series_note(s, rc == -ENOENT ? -E_UNAVAILABLE : rc, &err);
+    series_keep_error(s, rc == -ENOENT ? -E_UNAVAILABLE : rc, &err);
 }
 
 int series_list_some(struct series *s, struct id_range *range, series_visit *visit, void *ctx,

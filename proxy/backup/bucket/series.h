@@ -52,7 +52,7 @@ struct series {
 int series_open(struct series *s, const struct bucket_series *of, struct error *err);
 void series_close(struct series *s); /* Also after a failed open. */
 int64_t series_deadline(const struct series *s);
-void series_note(struct series *s, int rc, const struct error *err);
+void series_keep_error(struct series *s, int rc, const struct error *err);
 /* The first failure that was noted, or -ECANCELED. */
 int series_result(const struct series *s, struct error *err);
 /* Runs the jobs, 'width' at a time, and returns series_result(). */

@@ -63,12 +63,12 @@ WAITS static void delete_object(void *arg, uint32_t at)
     struct error err = {0};
 
     if (b->series.rc == 0)
-        series_note(&b->series, series_delete(&b->series, b->id[at], &err), &err);
+        series_keep_error(&b->series, series_delete(&b->series, b->id[at], &err), &err);
 }
 
 static bool end_on_error(void *ctx, int rc, const struct error *err)
 {
-    series_note(&((struct sweep *)ctx)->batch.series, rc, err);
+    series_keep_error(&((struct sweep *)ctx)->batch.series, rc, err);
     return false;
 }
 
@@ -78,7 +78,7 @@ static bool keep_object(void *ctx, const struct need *need, bool newest)
 
     (void)newest;
     if (id_range_has(w->range, need->id) && !id_filter_add(&w->needed, need->id, 0))
-        series_note(&w->batch.series, -EOVERFLOW, &(struct error){0});
+        series_keep_error(&w->batch.series, -EOVERFLOW, &(struct error){0});
     return false;
 }
 
@@ -189,7 +189,7 @@ WAITS static void lock_object(void *arg, uint32_t at)
     arena_init(&arena, XML_ARENA_BYTES);
     int rc = target_retention_extend(b->series.pool, slice_str(key), b->lock, &arena, &err);
     b->met_loss |= rc == -ENOENT;
-    series_note(&b->series, rc == -ENOENT ? 0 : rc, &err);
+    series_keep_error(&b->series, rc == -ENOENT ? 0 : rc, &err);
     arena_done(&arena);
 }
 

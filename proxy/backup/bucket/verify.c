@@ -49,7 +49,7 @@ static bool classify_read(void *ctx, int rc, const struct error *err)
     struct verifying *v = ctx;
 
     if (task_cancelled())
-        series_note(&v->series, -ECANCELED, err);
+        series_keep_error(&v->series, -ECANCELED, err);
     if (rc == 0 || rc == -E_CORRUPT) {
         v->in_a_row = 0;
         return rc == -E_CORRUPT;
@@ -57,7 +57,7 @@ static bool classify_read(void *ctx, int rc, const struct error *err)
     if (v->undecided++ == 0)
         error_set(&v->why, rc, "%s", err->text[0] ? err->text : error_text(rc));
     if (++v->in_a_row >= IN_A_ROW_MAX)
-        series_note(&v->series, rc, err);
+        series_keep_error(&v->series, rc, err);
     return false;
 }
 
@@ -76,7 +76,7 @@ static bool classify_read_within_budget(void *ctx, int rc, const struct error *e
 
     if (v->capped && v->series.rc == 0 && allowance_of(v) == 0) {
         v->walk_cut = true;
-        series_note(&v->series, -E_LIMIT, &(struct error){0});
+        series_keep_error(&v->series, -E_LIMIT, &(struct error){0});
     }
     return damaged;
 }
@@ -91,7 +91,7 @@ static bool collect_need(void *ctx, const struct need *need, bool newest)
     if (need->checked || !id_range_has(v->needs.range, need->id))
         return false;
     if (!v->check.presence || !id_filter_has(&v->listed, need->id, series_sealed_size(need->size)))
-        series_note(&v->series, needs_add(&v->needs, need), &(struct error){0});
+        series_keep_error(&v->series, needs_add(&v->needs, need), &(struct error){0});
     return false;
 }
 
@@ -145,7 +145,7 @@ static bool has_size(const struct need *need, uint64_t sealed)
 }
 
 /* An object that may be archived, or that a full filter leaves out, is asked for. */
-static int note_listed(void *filter, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
+static int add_listed(void *filter, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
                        struct error *err)
 {
     (void)err;
@@ -164,7 +164,7 @@ WAITS static int list_objects(struct verifying *v, struct error *err)
                        env_random64(s->env)))
         return error_set(err, -ENOMEM, "out of memory");
     while (left.from < left.to && v->listed.count < v->listed.capacity - v->listed.capacity / LISTED_SPARE) {
-        int rc = series_list_some(s, &left, note_listed, &v->listed, err);
+        int rc = series_list_some(s, &left, add_listed, &v->listed, err);
 
         if (rc)
             return rc;
@@ -250,7 +250,7 @@ WAITS static void check_objects(struct verifying *v, int64_t until)
         if (count == 0 && (v->capped || s->read_bytes > least_bytes))
             break;
         count = count ? count : 1;
-        series_note(s, series_each(s, count, READS_AT_ONCE, check_object, v, &err), &err);
+        series_keep_error(s, series_each(s, count, READS_AT_ONCE, check_object, v, &err), &err);
         v->batch_at += count;
         if (s->rc == 0 && v->undecided == 0)
             v->decided = progress_of(v);
@@ -269,7 +269,7 @@ WAITS static void trace_damage(struct verifying *v)
     walk(v, (struct needs_visitor){.visit = trace_need, .classify_read = classify_read});
     if (v->series.rc || v->undecided != undecided)
         v->decided.state = BUCKET_STAYED;
-    series_note(&v->series, ended, &v->why);
+    series_keep_error(&v->series, ended, &v->why);
 }
 
 /* One error must not cost a verification of days, so an object is skipped only when the step is repeated. */

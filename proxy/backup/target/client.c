@@ -283,7 +283,7 @@ WAITS static int give(void *ctx, uint64_t offset, struct slice *ret_bytes, struc
     return throttle(a->client, &a->client->link->send, ret_bytes->size);
 }
 
-static int note_head(struct attempt *a)
+static int parse_head(struct attempt *a)
 {
     if (a->answer->status || !a->exchange.status)
         return 0;
@@ -318,7 +318,7 @@ WAITS static int receive_body(void *ctx, struct slice bytes, struct error *err)
     struct attempt *a = ctx;
     const struct target_call *call = a->call;
     bool success = a->exchange.status / 100 == 2;
-    int rc = note_head(a);
+    int rc = parse_head(a);
 
     counter_add(target_received_bytes, bytes.size);
     a->moved.received_bytes += bytes.size;
@@ -403,7 +403,7 @@ WAITS static int transfer(struct attempt *a, const struct target_payload *payloa
     rc = http_exchange(client->session, &a->exchange, &why);
     count_traffic(a, rc);
     if (rc == 0)
-        rc = note_head(a);
+        rc = parse_head(a);
     if (rc == 0)
         return 0;
     const char *text = why.text[0] ? why.text : error_text(rc);

@@ -187,7 +187,7 @@ static bool is_listing_due(struct targets *targets, const char *name)
 }
 
 /* A target can be up without its data. So a fall to under half counts only when the next listing shows it too. */
-WAITS static int note_listing(struct targets *targets, const char *name, const struct target_usage *listed)
+WAITS static int store_listing(struct targets *targets, const char *name, const struct target_usage *listed)
 {
     const Rs__TargetUsage *stored = find_stored(targets, name);
     struct target_link *link = target_link_of(targets, name);
@@ -217,7 +217,7 @@ int target_measure_stored(struct targets *targets, const char *name, struct erro
     target_client_free(client);
     if (rc || !lists || target_find(targets, name) == NULL)
         return rc;
-    return note_listing(targets, name, &listed);
+    return store_listing(targets, name, &listed);
 }
 
 /* --- Verification. --- */

@@ -41,7 +41,7 @@ struct batch {
     struct error err;
 };
 
-static void note_result(struct batch *b, int rc, const struct error *err)
+static void keep_first_error(struct batch *b, int rc, const struct error *err)
 {
     if (rc && b->rc == 0)
         b->rc = error_set(&b->err, rc, "%s", err->text[0] ? err->text : error_text(rc));
@@ -219,7 +219,7 @@ WAITS static void write_run(void *arg, uint32_t i)
     struct error err = {0};
 
     if (p->batch->rc == 0 && sink->write)
-        note_result(p->batch, sink->write(sink->ctx, p->run[i].offset, &bytes, &err), &err);
+        keep_first_error(p->batch, sink->write(sink->ctx, p->run[i].offset, &bytes, &err), &err);
     if (p->batch->rc == 0)
         counter_add(backup_restored_bytes, bytes.size);
 }
@@ -250,13 +250,13 @@ WAITS static void write_pieces(void *arg, uint32_t unpacker)
 
     (void)unpacker;
     if (p == NULL || (p->zstd = ZSTD_createDCtx()) == NULL) {
-        note_result(b, -ENOMEM, &(struct error){0});
+        keep_first_error(b, -ENOMEM, &(struct error){0});
         free(p);
         return;
     }
     p->batch = b;
     while (b->rc == 0 && b->next < b->plan.entries && !task_cancelled())
-        note_result(b, write_next_piece(p), &p->err);
+        keep_first_error(b, write_next_piece(p), &p->err);
     for (uint32_t i = 0; i < BACKUP_CHAIN_MAX; i++)
         gcm_free(p->gcm[i]);
     ZSTD_freeDCtx(p->zstd);
@@ -301,7 +301,7 @@ WAITS static void read_stripe(void *arg, uint32_t i)
     int rc = stored_read(b->fetch->b, s->object, range->offset + from, end - from, b->packed[s->range] + from,
                          &err);
 
-    note_result(b, rc, &err);
+    keep_first_error(b, rc, &err);
 }
 
 WAITS static void read_range(void *arg, uint32_t i)
@@ -325,7 +325,7 @@ WAITS static void read_range(void *arg, uint32_t i)
     if (rc == 0)
         task_each(f->b->env->sched, "backup.stripe", stripes.count, stripes.count, read_stripe, &stripes);
     arena_done(&arena);
-    note_result(b, rc, &err);
+    keep_first_error(b, rc, &err);
 }
 
 static uint32_t count_unpackers(const struct batch *b)

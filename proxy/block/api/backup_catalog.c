@@ -266,7 +266,7 @@ static int mark_missing(struct rest_call *call)
     b->status = "error";
     b->fail_reason = BACKUP_MISSING_TEXT;
     b->verified_at = b->checked_at = 0;
-    backup_note_damage(call->txn, b, news);
+    backup_report_damage(call->txn, b, news);
     return rest_put(call, record, &b->base);
 }
 

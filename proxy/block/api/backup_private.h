@@ -150,7 +150,7 @@ void       backup_set_damaged(struct txn *txn, Rs__CinderBackup *backup, struct 
 void       backup_inherit_checks(Rs__CinderBackup *backup, const Rs__CinderBackup *parent);
 uint64_t   backup_verify_step_bytes(const Rs__CinderBackup *backup);   /* For target_may_verify(). */
 void       backup_set_intact(Rs__CinderBackup *backup, int64_t checked_at);
-void       backup_note_damage(struct txn *txn, const Rs__CinderBackup *backup, struct backup_news *news);
+void       backup_report_damage(struct txn *txn, const Rs__CinderBackup *backup, struct backup_news *news);
 /* After a try, whose result 'rc' is. */
 void       backup_tell(const char *id, const struct backup_news *news, int rc);
 

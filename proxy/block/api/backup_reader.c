@@ -13,7 +13,7 @@ struct cinder_backup_reader {
 };
 
 /* Damage that a reader meets must show in the backup's status too. */
-WAITS static int note_damage(const struct cinder_backup_reader *r, int rc)
+WAITS static int verify_if_damaged(const struct cinder_backup_reader *r, int rc)
 {
     if (backup_shows_damage(rc))
         (void)cinder_backup_verify(r->cinder, r->record->id, &(struct error){0});
@@ -36,7 +36,7 @@ int cinder_backup_reader_open(struct cinder *cinder, const char *id, struct cind
     int rc = r->record ? backup_access_open(cinder, r->record, &r->access, err) : -ENOMEM;
     if (rc == 0)
         rc =
-            note_damage(r, backup_reader_open(&r->access.tools, &r->access.place, &r->reader, ret_size, err));
+            verify_if_damaged(r, backup_reader_open(&r->access.tools, &r->access.place, &r->reader, ret_size, err));
     if (rc) {
         cinder_backup_reader_close(r);
         return rc;
@@ -48,7 +48,7 @@ int cinder_backup_reader_open(struct cinder *cinder, const char *id, struct cind
 int cinder_backup_reader_read(struct cinder_backup_reader *reader, uint64_t offset, uint32_t size,
                               uint8_t *to, struct error *err)
 {
-    return note_damage(reader, backup_reader_read(reader->reader, offset, size, to, err));
+    return verify_if_damaged(reader, backup_reader_read(reader->reader, offset, size, to, err));
 }
 
 void cinder_backup_reader_close(struct cinder_backup_reader *reader)

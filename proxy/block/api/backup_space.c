@@ -228,7 +228,7 @@ static bool any_policy_is_short(const struct cinder *cinder)
     return false;
 }
 
-static void note_running(struct followed *f, struct disk_id disk, int64_t now)
+static void mark_running(struct followed *f, struct disk_id disk, int64_t now)
 {
     uint32_t at = 0;
 
@@ -266,7 +266,7 @@ void backup_space_hold_writers(void *arg)
         for (const struct mirror_record *r = first; r; r = r->after) {
             if (!is_running(BACKUP_OF(r)))
                 continue;
-            note_running(f, disk_id_of(BACKUP_OF(r)->volume_id), now);
+            mark_running(f, disk_id_of(BACKUP_OF(r)->volume_id), now);
             if (is_short)
                 disk_expect_room(cinder->options.disks);
         }

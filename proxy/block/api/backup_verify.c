@@ -43,7 +43,7 @@ void backup_tell(const char *id, const struct backup_news *news, int rc)
                             .failed = true));
 }
 
-void backup_note_damage(struct txn *txn, const Rs__CinderBackup *b, struct backup_news *news)
+void backup_report_damage(struct txn *txn, const Rs__CinderBackup *b, struct backup_news *news)
 {
     snprintf(news->project, sizeof news->project, "%s", b->project_id);
     cinder_message_add(txn, &(struct cinder_message){b->project_id, b->request_id, "VOLUME_BACKUP", b->id,
@@ -56,7 +56,7 @@ void backup_set_damaged(struct txn *txn, Rs__CinderBackup *b, struct backup_news
     if (b->damaged_at == 0)
         b->damaged_at = b->check_tried_at;
     if (!b->damaged)
-        backup_note_damage(txn, b, news);
+        backup_report_damage(txn, b, news);
     b->damaged = true;
     b->status = "error";
     b->verified_at = b->checked_at = b->check_began_at = b->checked_parts = 0;

@@ -77,7 +77,7 @@ WAITS static int store(void *ctx, uint64_t offset, const struct buf_part *bytes,
     return rc;
 }
 
-WAITS static int note_moved(void *ctx, const struct backup_progress *progress)
+WAITS static int store_progress(void *ctx, const struct backup_progress *progress)
 {
     struct fill *f = ctx;
     int64_t now = env_now(f->cinder->options.env);
@@ -174,7 +174,7 @@ WAITS static int fill_parts(struct fill *f, struct target_turn *turn, struct err
     transfer_expect_guests(tools.target);
     while (rc == 0 && f->part < parts && !still_damaged) {
         rc = backup_restore_to(&tools, &f->source->access.place, &sink,
-                               &(struct backup_watch){note_moved, f, f->part}, err);
+                               &(struct backup_watch){store_progress, f, f->part}, err);
         if (rc == 0)
             f->part = parts;
         else if (backup_shows_damage(rc))
@@ -260,7 +260,7 @@ WAITS static int run_attempt(struct fill *f, uint32_t tries, struct arena *arena
     disk_filler_close(f->filler);
     if (rc == 0 || rc == -E_GONE) /* The change begins the attempt that drops the record. */
         return lazy_record_change(f->cinder, f->lazy->id, set_progress, f);
-    lazy_note_failure(f->cinder, f->lazy->id, tries, rc, err);
+    lazy_store_failure(f->cinder, f->lazy->id, tries, rc, err);
     return rc;
 }
 

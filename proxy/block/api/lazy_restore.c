@@ -162,7 +162,7 @@ static void set_failure(Rs__CinderLazyRestore *lazy, void *arg)
     lazy->no_room = f->why.code == -ENOSPC;
 }
 
-void lazy_note_failure(struct cinder *cinder, const char *disk_id, uint32_t tries, int rc,
+void lazy_store_failure(struct cinder *cinder, const char *disk_id, uint32_t tries, int rc,
                        const struct error *why)
 {
     const Rs__CinderLazyRestore *lazy = find_lazy(cinder, disk_id);
@@ -183,7 +183,7 @@ static void set_read_failure(Rs__CinderLazyRestore *lazy, void *arg)
     lazy->read_failed_at = f->at;
 }
 
-void lazy_note_read(struct cinder *cinder, const char *disk_id, int rc, const struct error *why)
+void lazy_store_read(struct cinder *cinder, const char *disk_id, int rc, const struct error *why)
 {
     const Rs__CinderLazyRestore *lazy = find_lazy(cinder, disk_id);
     struct failure f = rc ? failure_of(cinder, rc, why) : (struct failure){0};

@@ -151,7 +151,7 @@ WAITS static void report_slow_read(void *arg)
 
     error_set(&why, -ETIMEDOUT, "the target has taken over %d seconds for a read", SLOW_READ_S);
     while (task_sleep(SLOW_READ_S * NS_PER_S) == 0)
-        lazy_note_read(read->cinder, read->disk_id, -ETIMEDOUT, &why);
+        lazy_store_read(read->cinder, read->disk_id, -ETIMEDOUT, &why);
 }
 
 int lazy_source_fetch(void *ctx, const struct disk_fetch *fetch, struct error *err)
@@ -175,6 +175,6 @@ int lazy_source_fetch(void *ctx, const struct disk_fetch *fetch, struct error *e
     task_set_flow(former);
     if (task_cancelled())
         return -ECANCELED;
-    lazy_note_read(cinder, disk_id, rc == -E_CORRUPT ? 0 : rc, &why);
+    lazy_store_read(cinder, disk_id, rc == -E_CORRUPT ? 0 : rc, &why);
     return rc ? error_set(err, rc, "%s", why.text) : 0;
 }

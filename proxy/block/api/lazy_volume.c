@@ -120,7 +120,7 @@ WAITS static int make_volume(struct cinder *cinder, const Rs__CinderLazyRestore 
         rc = make_disk(cinder, v, source, arena, &info, err);
     lazy_source_give(cinder, source, rc);
     if (rc && (!is_final(rc, tries) || find_earlier_disk(cinder, lazy->id) != -E_GONE)) {
-        lazy_note_failure(cinder, lazy->id, tries, rc, err);
+        lazy_store_failure(cinder, lazy->id, tries, rc, err);
         return rc;
     }
     inside.arg = &info;
