@@ -270,15 +270,15 @@ static int list_restores(int argc, char **argv)
 
 static int show_backup(int argc, char **argv)
 {
-    return recovery_by_id(&backups, "GET", "ringstack backup show", "Show what a backup holds." RECOVERY_LOGIN, argc,
-                       argv);
+    return recovery_by_id(&backups, "GET", "ringstack backup show",
+                          "Show what a backup holds." RECOVERY_LOGIN, argc, argv);
 }
 
 static int delete_backup(int argc, char **argv)
 {
     return recovery_by_id(&backups, "DELETE", "ringstack backup delete",
-                       "Start deleting a recovery point with its backups or snapshots." RECOVERY_LOGIN, argc,
-                       argv);
+                          "Start deleting a recovery point with its backups or snapshots." RECOVERY_LOGIN,
+                          argc, argv);
 }
 
 int cmd_backup(int argc, char **argv)

@@ -131,7 +131,7 @@ WAITS static int compare_disk(struct comparison *c, const Rs__RecoveryPart *part
 
 /* False: the schedule stays as it is. */
 static bool apply_comparison(Rs__RecoverySchedule *s, const struct comparison *c, int64_t taken_at,
-                            int64_t now_us)
+                             int64_t now_us)
 {
     if (!c->watched) {
         s->settled_point = taken_at;

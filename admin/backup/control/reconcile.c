@@ -69,7 +69,8 @@ static int take_record(struct pass *p, const struct control_entry *entry)
     for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++)
         if (slice_starts(entry->key, slice_str(kept[i])))
             keyset_put(&p->records, entry);
-    if (p->records.failed || collect_uuids(p->mentioned, entry->key) || collect_uuids(p->mentioned, entry->value))
+    if (p->records.failed || collect_uuids(p->mentioned, entry->key) ||
+        collect_uuids(p->mentioned, entry->value))
         return -ENOMEM;
     return 0;
 }

@@ -246,12 +246,14 @@ WAITS static int follow_plans(void *arg)
 {
     struct protection *pr = arg;
 
-    if (!protection_leads(pr) || (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
+    if (!protection_leads(pr) ||
+        (pr->job[JOB_PLANS].runs % FOLLOW_S && pr->plans_request == last_request(pr)))
         return 0;
     protection_log_failure("targets", follow_targets(pr));
     pr->plans_request = last_request(pr);
     protection_log_failure("dates", recovery_follow_dates(pr->cloud->services->recovery));
-    protection_log_failure("schedules", recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
+    protection_log_failure("schedules",
+                           recovery_follow_plans(pr->cloud->services->recovery, protection_plans(pr)));
     return 0;
 }
 
@@ -266,8 +268,8 @@ WAITS static int follow_images(void *arg)
     if (!protection_leads(pr) || (pr->job[JOB_IMAGES].runs % FOLLOW_S && !requested))
         return 0;
     pr->images_request = last_request(pr);
-    protection_log_failure("images",
-                 protection_follow_images(pr, requested || env_now(env) >= pr->image_checks_at, &failed));
+    protection_log_failure(
+        "images", protection_follow_images(pr, requested || env_now(env) >= pr->image_checks_at, &failed));
     if (failed)
         pr->image_checks_at = env_now(env) + RECHECK_S * NS_PER_S;
     return 0;

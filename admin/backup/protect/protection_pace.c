@@ -17,7 +17,8 @@ struct pace {
 };
 
 /* 'interval_min_s' applies beside the plan's interval. */
-static void count_duration(struct pace *pace, const char *project, int64_t duration_us, int64_t interval_min_s)
+static void count_duration(struct pace *pace, const char *project, int64_t duration_us,
+                           int64_t interval_min_s)
 {
     const Rs__ProtectionPlan *plan = protection_plan(pace->pr, project);
     int64_t seconds = duration_us / PROTECTION_SECOND_US;

@@ -71,7 +71,7 @@ static bool may_have_prefix(void *ctx, const Rs__BucketChild *child)
 }
 
 WAITS static int match_segment(void *ctx, struct bucket_version *segment, struct arena *arena,
-                              struct error *err)
+                               struct error *err)
 {
     struct search *s = ctx;
     const struct stored_version *v = &segment->stored;
@@ -228,8 +228,11 @@ int protection_find_unreadable(struct protection *pr, const Rs__ProtectedBucket 
                       .source.series = {pr->cloud->services->objects, pr->cloud->services->targets, b, NULL},
                       .good = json_object(),
                       .visited = json_object()};
-    const struct bucket_loader loader = {
-        .lost = keep_first_cause, .place = check_version, .ctx = &a, .expects_damage = true, .wants = needs_check};
+    const struct bucket_loader loader = {.lost = keep_first_cause,
+                                         .place = check_version,
+                                         .ctx = &a,
+                                         .expects_damage = true,
+                                         .wants = needs_check};
     const char **causes = arena_array(arena, const char *, b->n_snapshots);
     int rc = causes && a.good && a.visited ? 0 : -ENOMEM;
 

@@ -14,7 +14,7 @@
 #include "proxy/backup/target/verifier.h"
 
 enum {
-    WARN_DAYS = 30, /* No backup of the control store leads to a replaced snapshot for longer. */
+    WARN_DAYS = 30,       /* No backup of the control store leads to a replaced snapshot for longer. */
     TROUBLES_SHOWN = 1000 /* Of each kind. */
 };
 
@@ -175,7 +175,7 @@ static void add_suspects(Rs__ProtectedBucket *b, const struct step *step, struct
 
 /* A snapshot that was made during the step may share the damage of the one that was the newest. */
 static void apply_damage(struct protection *pr, Rs__ProtectedBucket *b, const struct step *step,
-                        struct arena *arena)
+                         struct arena *arena)
 {
     int64_t now = protection_now_us(pr);
 
@@ -378,7 +378,7 @@ bool protection_keep_findings(struct protection *pr, Rs__ProtectedBucket *b,
 
 /* Takes 'what'. */
 static void add_trouble(json_t *troubles, enum backup_trouble kind, const Rs__ProtectedBucket *b,
-                             json_t *what, const char *fix)
+                        json_t *what, const char *fix)
 {
     struct arena arena;
 

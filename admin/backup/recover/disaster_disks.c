@@ -162,7 +162,7 @@ WAITS static int fill_from(struct disk_return *d, const Rs__CinderBackup *backup
             return rc;
     }
     const struct cinder_fill fill = {d->note->backup_id, d->id, d->shape, d->note->settled_parts,
-                                     store_progress,      d,     lazy};
+                                     store_progress,     d,     lazy};
     r->err = (struct error){0};
     int rc = cinder_backup_to_disk(r->cloud->services->cinder, &fill, &r->err);
     return rc == -E_LIMIT && strstr(r->err.text, RESTORE_NO_ROOM) ? -ENOSPC : rc;

@@ -60,7 +60,7 @@ static void count_result(struct measuring *m, int rc)
 
 /* 'prefix' is "" if the backup is at another target. */
 static void count_backup(struct measuring *m, const char *disk_id, const char *group, const char *prefix,
-                        int64_t time_us, int64_t stored_bytes)
+                         int64_t time_us, int64_t stored_bytes)
 {
     const char *source = slice_starts(slice_str(group), SLICE("image ")) ? group : disk_id;
 
@@ -92,8 +92,8 @@ static void count_recorded(struct measuring *m)
             (b->stored_bytes || strcmp(b->status, "available") == 0)) {
             set_member(m, m->recorded, b->prefix, json_null());
             count_backup(m, b->volume_id, b->group_id,
-                        strcmp(b->target, m->r->target_name) == 0 ? b->prefix : "", b->data_timestamp,
-                        b->stored_bytes);
+                         strcmp(b->target, m->r->target_name) == 0 ? b->prefix : "", b->data_timestamp,
+                         b->stored_bytes);
         }
         arena_reset(&arena);
     }
@@ -139,7 +139,7 @@ WAITS static int count_listed(void *ctx, struct slice prefix, struct error *err)
         backup_look(&m->tools, &place, &arena, &info, err) == 0 &&
         json_parse(info.about, info.about.size, &about, NULL) == 0)
         count_backup(m, json_text_of(about, "id"), json_text_of(json_object_get(about, "backup"), "group_id"),
-                    name, (int64_t)info.time_us, (int64_t)info.stored_bytes);
+                     name, (int64_t)info.time_us, (int64_t)info.stored_bytes);
     json_decref(about);
     explicit_bzero(key, sizeof key);
     arena_done(&arena);

@@ -147,7 +147,8 @@ static void replace(struct editing *e, struct slice key, const ProtobufCMessage 
     e->records->failed |= !value.data;
     keyset_set(e->records, key, value);
     if (outcome)
-        add_finding(e, &(struct finding){kind, record_text(record, "id"), record_text(record, "name"), outcome});
+        add_finding(e,
+                    &(struct finding){kind, record_text(record, "id"), record_text(record, "name"), outcome});
 }
 
 /* A job that overwrites a disk has probably finished since, and running it again would destroy newer data. */

@@ -158,7 +158,8 @@ WAITS static void make_page(void *arg)
     struct queued *q = arg;
     struct error err = {0};
 
-    series_keep_error(&q->saving->series, saving_put_page(q->saving, &q->plan, &q->arena, &q->child, &err), &err);
+    series_keep_error(&q->saving->series, saving_put_page(q->saving, &q->plan, &q->arena, &q->child, &err),
+                      &err);
     reset_plan(&q->plan);
     credit_give(&q->saving->memory, q->memory);
     event_set(&q->done);
@@ -523,9 +524,7 @@ WAITS static int open_base(struct walk *w, struct error *err)
 
 WAITS static int walk_once(struct saving *s, struct error *err)
 {
-    struct walk w = {.saving = s,
-                     .end = &w.first,
-                     .builder = {.store = store_node, .ctx = &w}};
+    struct walk w = {.saving = s, .end = &w.first, .builder = {.store = store_node, .ctx = &w}};
 
     s->saved->versions = s->saved->bytes = s->saved->objects = 0;
     s->saved->summary = (Rs__BucketSummary)RS__BUCKET_SUMMARY__INIT;

@@ -146,7 +146,7 @@ static bool has_size(const struct need *need, uint64_t sealed)
 
 /* An object that may be archived, or that a full filter leaves out, is asked for. */
 static int add_listed(void *filter, const uint8_t id[BUCKET_ID_BYTES], const struct target_entry *entry,
-                       struct error *err)
+                      struct error *err)
 {
     (void)err;
     if (entry->archive_class == NULL)

@@ -85,7 +85,8 @@ static const struct mirror_record *find_next(const struct verifier *verifier, bo
         if (*ret_presence)
             return r;
         step.payer = step.v.asked ? "" : step.v.target;
-        if (verification_is_due(&step.v, target_verify_days(queue.targets, step.v.target), requested_us, now_us))
+        if (verification_is_due(&step.v, target_verify_days(queue.targets, step.v.target), requested_us,
+                                now_us))
             add_step(&queue, &step);
     }
     return pick_head(&queue);

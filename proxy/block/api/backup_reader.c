@@ -35,8 +35,8 @@ int cinder_backup_reader_open(struct cinder *cinder, const char *id, struct cind
     r->record = record_copy(&r->arena, record->message);
     int rc = r->record ? backup_access_open(cinder, r->record, &r->access, err) : -ENOMEM;
     if (rc == 0)
-        rc =
-            verify_if_damaged(r, backup_reader_open(&r->access.tools, &r->access.place, &r->reader, ret_size, err));
+        rc = verify_if_damaged(
+            r, backup_reader_open(&r->access.tools, &r->access.place, &r->reader, ret_size, err));
     if (rc) {
         cinder_backup_reader_close(r);
         return rc;

@@ -26,7 +26,7 @@ COUNTER(backup_verifications, "Automatic verifications of volume backups that pa
 COUNTER(backups_damaged, "Volume backups in which damage was found.");
 
 enum {
-    FRESH_DAYS = 3, /* For so long, a verified backup spares a suspect one the objects that they share. */
+    FRESH_DAYS = 3,  /* For so long, a verified backup spares a suspect one the objects that they share. */
     PROGRESS_S = 60, /* Between stores of the progress. */
     /* Between two chances to pause: a part, and what is in flight of the next. */
     STEP_BYTES_MAX = BACKUP_PART + TRANSFER_MEMORY_BYTES / 3,

@@ -23,7 +23,7 @@ WAITS int lazy_record_change(struct cinder *cinder, const char *disk_id,
                              void (*change)(Rs__CinderLazyRestore *record, void *arg), void *arg);
 /* These tell health why the fill, or a client's read, has failed. The second takes 0 too. */
 WAITS void lazy_store_failure(struct cinder *cinder, const char *disk_id, uint32_t tries, int rc,
-                             const struct error *why);
+                              const struct error *why);
 WAITS void lazy_store_read(struct cinder *cinder, const char *disk_id, int rc, const struct error *why);
 void lazy_add_troubles(const struct cinder *cinder, json_t *troubles);
 

@@ -163,7 +163,7 @@ static void set_failure(Rs__CinderLazyRestore *lazy, void *arg)
 }
 
 void lazy_store_failure(struct cinder *cinder, const char *disk_id, uint32_t tries, int rc,
-                       const struct error *why)
+                        const struct error *why)
 {
     const Rs__CinderLazyRestore *lazy = find_lazy(cinder, disk_id);
     struct failure f = failure_of(cinder, rc, why);

@@ -85,8 +85,8 @@ static void presence__a_failed_check_waits_for_six_hours_or_a_request(void **unu
 
 static void order__backups_take_turns_and_unusable_ones_go_last(void **unused)
 {
-    const struct verification sorted[] = {{.parts_done = 1}, {.taken_us = NOW},   {0}, {.verified_us = NOW},
-                                          {.tried_us = NOW}, {.unusable = true}};
+    const struct verification sorted[] = {{.parts_done = 1},    {.taken_us = NOW}, {0},
+                                          {.verified_us = NOW}, {.tried_us = NOW}, {.unusable = true}};
 
     (void)unused;
     for (size_t a = 0; a < sizeof sorted / sizeof *sorted; a++)
