@@ -140,6 +140,18 @@ static void auto_restart__is_on_by_an_empty_record(void **state)
     close_world();
 }
 
+static void load_sample(struct lease *l, struct slice sample)
+{
+    struct file *file;
+
+    *l = (struct lease){.options = {.env = &world.process->env.env, .directory = "srv"}};
+    assert_int_equal(env_open(l->options.env, "srv/host-lease", FILE_CREATE, &file), 0);
+    assert_int_equal(file_write(file, sample.data, sample.size, 0), 0);
+    file_close(file);
+    arena_init(&l->arena, ARENA_LIMIT_DEFAULT);
+    lease_note_load(l);
+}
+
 static void load_note(void *arg)
 {
     static const char sample[] = "\x9d\xe0\x33\xef\x17\x4c\x02\x8c"
@@ -147,15 +159,10 @@ static void load_note(void *arg)
                                  "b:1\x1a\x03"
                                  "c:1\x1a\x03"
                                  "d:1\x22\x01\x02\x28\x03";
-    struct lease l = {.options = {.env = &world.process->env.env, .directory = "srv"}};
     struct request *r = arg;
-    struct file *file;
+    struct lease l;
 
-    assert_int_equal(env_open(l.options.env, "srv/host-lease", FILE_CREATE, &file), 0);
-    assert_int_equal(file_write(file, sample, sizeof sample - 1, 0), 0);
-    file_close(file);
-    arena_init(&l.arena, ARENA_LIMIT_DEFAULT);
-    lease_note_load(&l);
+    load_sample(&l, slice_of(sample, sizeof sample - 1));
     assert_compare(l.stored.count, ==, 2);
     assert_compare(l.stored.witness[1], ==, 3);
     assert_compare(l.proposed.count, ==, 1);
@@ -176,6 +183,27 @@ static void note__of_a_host_between_two_sets_of_witnesses(void **state)
     close_world();
 }
 
+static void load_brief_note(void *arg)
+{
+    struct request *r = arg;
+    struct lease l;
+
+    load_sample(&l, SLICE("\x88\x8d\x9f\xdb\x26\x2b\xbf\xb4\x22\x05\x82\x80\x80\x80\x08\x30\x01"));
+    assert_true(l.found->brief);
+    assert_compare(l.ward_count, ==, 1);
+    assert_compare(l.ward[0], ==, 2);
+    arena_done(&l.arena);
+    r->made = r->done = true;
+}
+
+static void note__of_release_0_5_has_a_bit_in_its_wards(void **state)
+{
+    (void)state;
+    prepare();
+    request(load_brief_note, (struct request){0});
+    close_world();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +216,7 @@ int main(void)
         cmocka_unit_test(server__with_an_abandoned_part),
         cmocka_unit_test(auto_restart__is_on_by_an_empty_record),
         cmocka_unit_test(note__of_a_host_between_two_sets_of_witnesses),
+        cmocka_unit_test(note__of_release_0_5_has_a_bit_in_its_wards),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

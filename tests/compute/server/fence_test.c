@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/rpc_private.h"
 #include "compute/server/life/lease_private.h"
 #include "compute/server/life/relocate.h"
 #include "tests/lib/compare.h"
@@ -312,6 +313,18 @@ static void fence__a_host_that_stops_with_its_guests_closes_its_gate(void **stat
     close_cloud(state);
 }
 
+/* A node that has lost its compute role answers a plea with -ENOSYS. */
+static void fence__a_witness_without_the_call_does_not_vouch(void **state)
+{
+    open_cloud(3, 1);
+    cut(1, STORE);
+    for (uint32_t n = 2; n <= 3; n++)
+        nodes[n].rpc->methods[METHOD_HOST_VOUCH].handler = NULL;
+    pass(LEASE_S + 10);
+    assert_true(is_fenced(1) && !is_open(1));
+    close_cloud(state);
+}
+
 static void fence__not_for_an_outage_of_the_store(void **state)
 {
     open_cloud(3, 1);
@@ -542,6 +555,7 @@ int main(void)
         cmocka_unit_test(fence__a_crash_loop_until_a_process_lasts),
         cmocka_unit_test(fence__stays_until_the_host_has_cleaned_up),
         cmocka_unit_test(fence__a_host_that_stops_with_its_guests_closes_its_gate),
+        cmocka_unit_test(fence__a_witness_without_the_call_does_not_vouch),
         cmocka_unit_test(fence__not_for_an_outage_of_the_store),
         cmocka_unit_test(fence__a_stopped_node_has_five_minutes),
         cmocka_unit_test(fence__a_start_that_fails_keeps_the_lease_of_a_stop),
