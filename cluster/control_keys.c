@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "cluster/cloud.h"
 #include "cluster/cluster.h"
 #include "cluster/drive_classes.h"
 #include "control/large_txn.h"
@@ -132,4 +133,9 @@ void control_key_prefixes(enum key_trait trait, const char *ret_prefixes[CONTROL
         if (row->traits & trait)
             *ret_prefixes++ = row->prefix;
     *ret_prefixes = NULL;
+}
+
+bool control_key_may_write_members(const struct cloud_plan *plan)
+{
+    return plan->control || !plan->stored || (plan->etcd.members && !plan->etcd_own);
 }

@@ -68,4 +68,8 @@ bool control_key_is(struct slice key, enum key_trait trait);
 /* The prefixes of the rows with this trait, and then NULL. */
 void control_key_prefixes(enum key_trait trait, const char *ret_prefixes[CONTROL_KEYS_MAX]);
 
+struct cloud_plan;
+/* Can this node write every key below "cluster/"? Roles limit that only in a cluster with its own store. */
+bool control_key_may_write_members(const struct cloud_plan *plan);
+
 #endif

@@ -6,7 +6,7 @@
 #include "base/log.h"
 #include "base/rpc_tcp.h"
 #include "cluster/cloud_private.h"
-#include "proto/cluster.pb-c.h"
+#include "cluster/control_keys.h"
 
 enum { LOOK_MS = 1000 };
 
@@ -26,13 +26,11 @@ static bool all_run_own_release(const struct cloud *cloud)
     return !cloud->tcp || !rpc_tcp_has_older_peer(cloud->tcp);
 }
 
-/* A static configuration may have no control node. A reloaded proxy has an ID of its own, and must not shut out
- * the process that it replaces, which may still be answering requests. */
+/* A reloaded proxy has an ID of its own. It must not shut out the process that it replaces, which may still be
+ * answering requests. */
 static bool may_raise(const struct cloud *cloud)
 {
-    const struct cloud_plan *plan = cloud->plan;
-
-    return plan->control || (!plan->stored && cloud->env->node_id == plan->node_id);
+    return control_key_may_write_members(cloud->plan) && cloud->env->node_id == cloud->plan->node_id;
 }
 
 /* '*ret_revision' is 0 if no version is stored. */

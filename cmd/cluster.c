@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/release.h"
 #include "base/config.h"
 #include "base/log.h"
 #include "cmd/client.h"
@@ -110,6 +111,8 @@ static void print_status(const json_t *status)
                number_of(control, "revision"));
     else
         printf("control store: %s (%s), DOWN: %s\n", string_of(control, "kind"), string_of(control, "where"), string_of(control, "why"));
+    if (*string_of(status, "version") && release_parse(string_of(status, "version")) < RELEASE_OWN)
+        printf("cluster version: %s, until every node has been seen running a later release\n", string_of(status, "version"));
     print_public_address(status);
     if (json_object_get(status, "health"))
         health_print(json_object_get(status, "health"));

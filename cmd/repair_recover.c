@@ -227,8 +227,7 @@ static json_t *await_recovery(struct client *c)
         left = number_of(plan, "partitions");
         json_decref(plan);
         if (waited == HINT_S)
-            fputs("Still copying; see 'ringstack ring status'. The new drives must be in service, on "
-                  "upgraded nodes. "
+            fputs("Still copying; see 'ringstack ring status'. The new drives must be in service. "
                   "Recovery goes on if you interrupt this command.\n",
                   stderr);
         poll(NULL, 0, 1000);

@@ -19,7 +19,8 @@
 #include "admin/api/operator.h"
 #include "admin/services.h"
 #include "cluster/members/access.h"
-#include "cluster/version.h"
+#include "base/json.h"
+#include "base/release.h"
 #include "identity/token.h"
 
 enum { PLACE_MAX = 65535 };
@@ -174,12 +175,13 @@ static int choose_naming(const struct cloud *cloud, Rs__ClusterNode *node, struc
     return 0;
 }
 
-/* A request without a version is of 0.5 at the latest. The hello tells a still older node. */
-static int check_release(const struct cloud *cloud, const json_t *request, struct error *err)
+/* Requests of 0.1 to 0.5 have no version and look alike. A member that the hello then refuses would hold the cluster's version back. */
+static int check_release(const json_t *request, struct error *err)
 {
-    const char *version = json_string_value(json_object_get(request, "version"));
-
-    return release_admit(cloud->members->version, version ? release_parse(version) : RELEASE_0_5, "the joining machine", err);
+    if (release_parse(json_text_of(request, "version")) >= RELEASE_OWN)
+        return 0;
+    return error_set(err, -E_CONFLICT, "the joining machine runs release " RELEASE_FORMAT " or earlier, but this node runs " RELEASE_FORMAT
+                     "; install " RELEASE_FORMAT " there", RELEASE_ARGS(RELEASE_PREVIOUS), RELEASE_ARGS(RELEASE_OWN), RELEASE_ARGS(RELEASE_OWN));
 }
 
 /* Whoever replaces a node removes it, so the token has to grant that node's roles too. */
@@ -222,7 +224,7 @@ WAITS static int admit(struct cloud *cloud, const json_t *request, uint32_t dead
     if (rc == 0)
         rc = choose_naming(cloud, &member.node, err);
     if (rc == 0)
-        rc = check_release(cloud, request, err);
+        rc = check_release(request, err);
     if (rc == 0)
         rc = read_compute(cloud, request, &member, err);
     member.node.serial = serial;

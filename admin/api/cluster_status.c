@@ -4,6 +4,7 @@
 
 #include "admin/health/drive_reports.h"
 #include "admin/machine_name.h"
+#include "base/release.h"
 #include "base/counter.h"
 #include "cluster/drives/class_calls.h"
 #include "cluster/drives/drives.h"
@@ -167,6 +168,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
     snprintf(id, sizeof id, "%016" PRIx64, cloud->cluster_id);
     json_t *answer = json_pack("{s:s, s:I, s:o, s:o, s:o, s:o}", "cluster", id, "node", (json_int_t)plan->node_id, "control", control, "nodes",
                                nodes, "devices", devices, "rings", list);
+    rc |= json_object_set_new(answer, "version", json_sprintf(RELEASE_FORMAT, RELEASE_ARGS(release_oldest(cloud->members->version))));
     rc |= json_object_set_new(answer, "joinable", json_boolean(plan->stored));
     rc |= json_object_set_new(answer, "public_address", cluster_public_address_json(cloud));
     rc |= json_object_set_new(answer, "policies", ring_report_policies(cloud));

@@ -8,6 +8,7 @@
 #include "base/record.h"
 #include "cluster/drive_classes.h"
 #include "cluster/members/cluster_members.h"
+#include "cluster/version.h"
 #include "control/large_value.h"
 #include "proto/cluster.pb-c.h"
 
@@ -47,6 +48,8 @@ static uint64_t age_of(const struct keyset *set, struct slice key)
     } else if (slice_is(key, MEMBER_SETTINGS)) {
         const Rs__ClusterSettings *settings = RECORD_UNPACK(&arena, rs__cluster_settings, entry->value);
         age = settings ? strlen(settings->policies) : 0;
+    } else if (slice_is(key, CLUSTER_VERSION_KEY) && !slice_u64(entry->value, &age)) {
+        age = 0;
     }
     arena_done(&arena);
     return age;

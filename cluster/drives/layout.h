@@ -1,8 +1,8 @@
 /* cluster/drives/layout.h - the records that lead to the data: rings, nodes, drives and policies.
  *
  * Drives keep a copy of them (cloud_copy.c). They never go back: epochs only rise, the records of members are never
- * deleted, members never return, and the list of policies only grows. So of two versions one can tell the newer
- * without a clock. */
+ * deleted, members never return, and the list of policies and the cluster's version only grow. So of two copies one
+ * can tell the newer without a clock. */
 #ifndef CLUSTER_DRIVES_LAYOUT_H
 #define CLUSTER_DRIVES_LAYOUT_H
 

@@ -104,11 +104,6 @@ WAITS static int write_difference(struct cloud *cloud, const struct keyset *stor
     return rc ? rc : flush(cloud, b);
 }
 
-static bool may_write_members(const struct cloud_plan *plan)
-{
-    return plan->control || !plan->stored || (plan->etcd.members && !plan->etcd_own);
-}
-
 WAITS static int raise_once(struct cloud *cloud, const char *directory, const struct keyset *copy)
 {
     struct text text = {.limit = LAYOUT_BYTES_MAX};
@@ -119,7 +114,8 @@ WAITS static int raise_once(struct cloud *cloud, const char *directory, const st
     if (rc == 0)
         rc = keyset_load(&stored, text_slice(&text), NULL);
     if (rc == 0 && layout_ahead(&stored, copy)) {
-        rc = may_write_members(cloud->plan) ? keyset_load(&wanted, text_slice(&text), NULL) : -E_FORBIDDEN;
+        rc = control_key_may_write_members(cloud->plan) ? keyset_load(&wanted, text_slice(&text), NULL)
+                                                        : -E_FORBIDDEN;
         if (rc == 0) {
             layout_merge(&wanted, copy);
             rc = write_difference(cloud, &stored, &wanted);

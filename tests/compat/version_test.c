@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/version.h"
+#include "cluster/drives/layout.h"
 #include "tests/lib/cloud_model.h"
 #include "tests/lib/test.h"
 
@@ -38,6 +39,29 @@ static void version__rises_once_all_members_were_heard(struct cloud_model *m)
     assert_true(is_upgraded_with(m, RINGSTACK_VERSION));
     assert_true(is_upgraded_with(m, ""));
     assert_stored(m, "6");
+}
+
+static void version__rises_without_a_control_node_only_with_an_external_etcd(struct cloud_model *m)
+{
+    m->plan.stored = m->plan.etcd_own = true;
+    m->plan.control = false;
+    m->plan.etcd.members = "https://etcd:2379";
+    assert_int_equal(cluster_version_start(&m->cloud, NULL), 0);
+    assert_false(is_upgraded_with(m, RINGSTACK_VERSION));
+    m->plan.etcd_own = false;
+    assert_true(is_upgraded_with(m, RINGSTACK_VERSION));
+}
+
+static void restore__takes_the_version_of_a_drive_even_from_an_earlier_copy(void **state)
+{
+    struct keyset dump = {.summary.time_us = 2}, copy = {.summary.time_us = 1};
+
+    (void)state;
+    keyset_put(&copy, &(struct control_entry){.key = KEY, .value = SLICE("6")});
+    layout_merge(&dump, &copy);
+    assert_true(keyset_find(&dump, KEY) && slice_is(keyset_find(&dump, KEY)->value, "6"));
+    keyset_done(&dump);
+    keyset_done(&copy);
 }
 
 static void sample__answers_at_the_start_for_a_member_that_is_down(struct cloud_model *m)
@@ -80,6 +104,8 @@ int main(void)
         CLOUD_MODEL_TEST(sample__answers_at_the_start_for_a_member_that_is_down, "abc"),
         CLOUD_MODEL_TEST(version__never_falls, "abc"),
         CLOUD_MODEL_TEST(start__is_refused_in_a_cluster_of_a_later_release, "abc"),
+        CLOUD_MODEL_TEST(version__rises_without_a_control_node_only_with_an_external_etcd, "abc"),
+        cmocka_unit_test(restore__takes_the_version_of_a_drive_even_from_an_earlier_copy),
         cmocka_unit_test(own_release__is_that_of_the_program),
     };
 

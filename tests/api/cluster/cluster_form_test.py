@@ -119,15 +119,15 @@ def test_strangers(report, top, a, other):
         check('node 1 is at' in run('join', token, *other.options('--address', '127.0.0.1:%d' % (a.base + RANKS + 2)), status=1), 'a machine twice')
     with report.test('cluster_form__nonsense_at_the_door'):
         context = ssl.create_default_context(cafile=os.path.join(a.data, 'tls/ca.pem'))
-        good = {'token': secret, 'request': 'x', 'address': '127.0.0.1:1', 'roles': 'storage'}
-        for change in ({'token': '0' * 32}, {'token': 1}, {'request': 'x'}, {'address': 'a b:1'}, {'address': 'x:1\n[self]'}, {'roles': 'control'}, {'roles': ''},
+        good = {'token': secret, 'request': 'x', 'address': '127.0.0.1:1', 'roles': 'storage', 'version': '0.6.0'}
+        for change in ({'version': None}, {'version': '0.5.0'}, {'token': '0' * 32}, {'token': 1}, {'request': 'x'}, {'address': 'a b:1'}, {'address': 'x:1\n[self]'}, {'roles': 'control'}, {'roles': ''},
                        {'drives': ['relative']}, {'drives': ['/a\nb']}, {'drives': ['/x'] * 101}, {'zone': 0}, {'weight': -1}, {'host': '"'}):
             request = urllib.request.Request('https://%s/join' % address, json.dumps(dict(good, **change)).encode())
             try:
                 urllib.request.urlopen(request, context=context, timeout=60)
                 raise AssertionError('%s was taken' % change)
             except urllib.error.HTTPError as e:
-                check(e.code in (400, 401), '%s: %d' % (change, e.code))
+                check(e.code in ((409,) if 'version' in change else (400, 401)), '%s: %d' % (change, e.code))
     with report.test('cluster_form__a_false_server_gets_no_secret'):
         make_ca(top, 'false')
         make_cert(top, 'false', 'liar')

@@ -103,7 +103,7 @@ def main():
         for machine in a, b:
             with open(machine.dir + '/conf', 'a') as conf:
                 conf.write('\n[webhook hook]\nurl = http://127.0.0.1:9/\n')
-        until('the version is stored', lambda: any('event=cloud.version' in m.log() for m in rack.machines))
+        until('the version is stored', lambda: a.status()['version'] == '0.6')
         restart_without(rack, away)
         a.public_address = a.address   # The clients of testkit connect there.
         api = cinder.Api(a)

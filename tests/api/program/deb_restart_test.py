@@ -19,7 +19,7 @@ if echo "$2 $3:$(grep -cx "$2 $3" calls)" | grep -qxf failing; then
 fi
 case "$2 $3" in
 status*) printf 'cluster c, seen by node 2\n\nNODE ADDRESS STATE SINCE VERSION CLOCK ROLES\n'
-    echo "1 a:1 up 0 0.5 +0.1 ms control storage proxy"
+    echo "1 a:1 up 0 $(cat release) +0.1 ms control storage proxy"
     echo "2 b:1 up $(wc -l <reloads) 0.5 - $(cat roles)"
     [ ! -e reloading ] || mv reloading reloads ;;
 "maintenance on") grep -q 'storage\|proxy\|control' roles && [ ! -e refuse ] && touch maintenance ;;
@@ -41,7 +41,7 @@ def machine(roles='control storage proxy'):
     with tempfile.TemporaryDirectory(prefix='ringstack-test-') as name:
         top = pathlib.Path(name)
         for file, text in (('ringstack', RINGSTACK), ('systemctl', SYSTEMCTL), ('roles', roles), ('reloads', ''),
-                           ('failing', ''), ('conf', 'data = %s\n' % top)):
+                           ('failing', ''), ('release', '0.5.0'), ('conf', 'data = %s\n' % top)):
             (top / file).write_text(text)
             (top / file).chmod(0o755)
         yield top
@@ -74,6 +74,9 @@ with report.test('deb_restart__a_refusal_claims_no_later_maintenance'), machine(
     (m / 'refuse').unlink()
     (m / 'maintenance').touch()
     expect(restart(m), True, ['reserved'], True)
+with report.test('deb_restart__is_refused_beside_a_node_before_0_5'), machine() as m:
+    (m / 'release').write_text('0.4.0+a145e6fa')
+    expect(restart(m), False, [], False)
 with report.test('deb_preinst__refuses_to_replace_a_running_node_before_0_5'), machine() as m:
     (m / 'run/systemd/system').mkdir(parents=True)
     for old, running, refused in (('0.4.0+20260901', True, True), ('0.1.0', True, True),
