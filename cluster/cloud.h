@@ -156,7 +156,7 @@ int cloud_set_classes(struct cloud_plan *plan, const char *classes, struct error
 /* Words at the end of the list: "OLD>NEW" begins a removal, and "-OLD" ends it. Releases that cannot follow moved data refuse them. */
 enum { POLICY_MOVES_TO = '>', POLICY_REMOVED = '-' };
 /* In the list of policies, a word before those that came later. Accounts and virtual disks stay on the widest index ring of the first
- * ones. Release 3adf6de would look for them on another, and refuses this word. */
+ * ones. */
 #define POLICIES_ADDED "+"
 /* Of that index ring. */
 uint8_t cloud_root_replicas(const struct cloud_plan *plan);

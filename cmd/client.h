@@ -1,7 +1,7 @@
 /* cmd/client.h - commands that ask a running node, through the socket of operator.h.
  *
  * A command supplies options, a request and a printer. --data, --json, the error line and the exit status are here.
- * Everything blocks, and is for use outside of tasks. The node may run an older release than the command. */
+ * Everything blocks, and is for use outside of tasks. The node may run the release before that of the command. */
 #ifndef CMD_CLIENT_H
 #define CMD_CLIENT_H
 
@@ -59,7 +59,7 @@ int subcommand_unknown(const char *name, const struct subcommand *table, const c
 int run_subcommand(const char *name, const char *summary, const struct subcommand *table, int argc,
                    char **argv);
 
-/* For "s:o*" of json_pack(): true, or no member, since an older node refuses a member that it does not know. */
+/* For "s:o*" of json_pack(): true, or no member, since a node refuses a member that it does not know. */
 static inline json_t *flag_if_set(bool flag)
 {
     return flag ? json_true() : NULL;

@@ -65,7 +65,7 @@ struct flow task_set_job(enum flow_job job, enum flow_class flow_class);
 /* The flow for a client's request of 'bytes': a large request is not interactive. */
 struct flow flow_of_request(struct flow flow, uint64_t bytes);
 /* The same for one frame or drive operation, which may hold headers and several small requests. It keeps
- * unmarked transfers, such as those of release 0.4, out of the interactive class. */
+ * unmarked transfers out of the interactive class. */
 struct flow flow_of_transfer(struct flow flow, uint64_t bytes);
 
 uint32_t flow_project_key(struct slice project_id); /* 0 only for an empty ID. */
