@@ -116,7 +116,7 @@ with tempfile.TemporaryDirectory() as top:
         check(rows(release('turn_')) == {'turn_hang': 'not run', 'turn_other': 'not run'})
         release('turn_')
         check(ran() == ['turn_other', 'turn_hang'])
-    with report.test('rows share the machine, the longest first, and a row that measures has it alone'):
+    with report.test('rows share the machine, the largest first, and a row that measures has it alone'):
         drill('pool_long', meets='pool_first pool_second')
         drill('pool_first', meets='pool_long')
         drill('pool_second', after='pool_first')
