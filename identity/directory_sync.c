@@ -548,19 +548,21 @@ WAITS static int take_turn(struct identity *identity, const struct mirror_record
     return rc;
 }
 
+WAITS static int try_confirm(struct identity *identity, const char *domain, struct arena *arena,
+                             struct error *err)
+{
+    const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, domain);
+
+    return record ? take_turn(identity, record, true, arena, err)
+                  : error_set(err, -ENOENT, "the directory was removed");
+}
+
 int directory_confirm(struct identity *identity, const char *domain, struct error *err)
 {
     struct arena arena;
-    int rc = -E_CONDITION;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        const struct mirror_record *record = mirror_get(&identity->model, MODEL_DIRECTORY, domain);
-
-        arena_reset(&arena);
-        rc = record ? take_turn(identity, record, true, &arena, err)
-                    : error_set(err, -ENOENT, "the directory was removed");
-    }
+    int rc = txn_retry_in(&arena, try_confirm(identity, domain, &arena, err));
     arena_done(&arena);
     return rc;
 }

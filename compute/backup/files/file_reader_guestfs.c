@@ -7,6 +7,7 @@
 
 #include "base/http/http.h"
 #include "base/json.h"
+#include "base/utf8.h"
 #include "compute/backup/files/file_reader_process.h"
 #include "proxy/rest/rest.h"
 
@@ -93,9 +94,7 @@ static json_t *shown_name(const char *name)
     if (shown)
         return shown;
     snprintf(ascii, sizeof ascii, "%s", name);
-    for (char *c = ascii; *c; c++)
-        if ((unsigned char)*c >= 0x80)
-            *c = '?';
+    utf8_repair(ascii);
     return json_string(ascii);
 }
 
