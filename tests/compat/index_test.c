@@ -121,7 +121,6 @@ WAITS static void votes(struct row_cluster *c, void *arg)
     struct device *reader = c->device[0], *writer = c->device[1];
 
     (void)arg;
-    c->hlc.fences = false;
     promise(writer, c->shard.id, (struct ballot){hlc_of_ms(MS_2026) + 5, 7});
     promise(writer, c->shard.id, (struct ballot){hlc_of_ms(MS_2200) + 6, 8});
     row_cluster_reopen(writer);
