@@ -93,13 +93,6 @@ bool node_answers(const struct cloud *cloud, uint32_t node)
     return view && (node == cloud->plan->node_id || view->up);
 }
 
-bool node_predates(const struct cloud *cloud, uint32_t node, const char *release)
-{
-    const struct node_view *view = cloud_node_view(cloud, node);
-
-    return view && view->version[0] && strverscmp(view->version, release) < 0;
-}
-
 WAITS static int call_node(struct cloud *cloud, json_int_t node, uint16_t method, const char *name,
                            int64_t timeout_ms, const json_t *request, json_t **ret_answer, struct error *err)
 {

@@ -10,8 +10,6 @@ struct rpc;
 void node_calls_init(struct cloud *cloud, struct rpc *rpc);
 
 bool node_answers(const struct cloud *cloud, uint32_t node); /* As far as the failure detector knows. */
-/* Did the node last tell of a release before this one, such as "0.5"? */
-bool node_predates(const struct cloud *cloud, uint32_t node, const char *release);
 /* Runs the call with this name between nodes, on that node or this one. Borrows 'request'. */
 WAITS int node_ask(struct cloud *cloud, json_int_t node, const char *name, int64_t timeout_ms,
                    json_t *request, json_t **ret_answer, struct error *err);

@@ -114,8 +114,8 @@ static int set_authorities(json_t *request, const struct cli_list *paths, struct
     return rc;
 }
 
-/* The webhooks of one command replace those of an earlier one. A node of release 0.4 knows only the first. */
-static int set_webhooks(struct client *c, json_t *request, const struct set_options *o, const json_t *before)
+/* The webhooks of one command replace those of an earlier one. */
+static int set_webhooks(struct client *c, json_t *request, const struct set_options *o)
 {
     if (o->webhooks.count + o->webhook_files.count == 0)
         return 0;
@@ -126,12 +126,6 @@ static int set_webhooks(struct client *c, json_t *request, const struct set_opti
         return -E_SYNTAX;
     json_object_set(request, "webhook", json_array_get(urls, 0));
     json_array_remove(urls, 0);
-    if (json_object_get(before, "destinations"))
-        return 0;
-    if (json_array_size(urls))
-        return error_set(&c->err, -ENOSYS,
-                         "the running node's release takes only one webhook; upgrade and restart it");
-    json_object_del(request, "more_webhooks");
     return 0;
 }
 
@@ -197,7 +191,7 @@ static int send_settings(struct client *c, struct set_options *o)
         request_set_text(r, "heartbeat", o->heartbeat, &c->err) ||
         request_set_file(r, "heartbeat", o->heartbeat_file, &c->err) ||
         request_set_text(r, "format", o->format, &c->err) || set_authorities(r, &o->ca_files, &c->err) ||
-        set_webhooks(c, r, o, before)) {
+        set_webhooks(c, r, o)) {
         json_decref(r);
         json_decref(before);
         return client_failed(c);

@@ -17,7 +17,6 @@ void health_print(const json_t *report)
 
     printf("health: %s\n", string_of(report, "status"));
     json_array_foreach(json_object_get(report, "checks"), i, check) {
-        /* A node of release 0.4 passes users' names on as they are. */
         printf("%-6s %s: ", string_of(check, "status"), string_of(check, "name"));
         print_plain(stdout, string_of(check, "cause"));
         fputs("\n       fix: ", stdout);

@@ -208,7 +208,7 @@ WAITS static void write_entries(struct activity *a, const json_t *queues, enum a
         json_t *entry = json_array_get(entries, i);
 
         add_names(a->cloud->services->identity, entry);
-        project_alerts_note(a->cloud, entry);
+        project_alerts_take_entry(a->cloud, entry);
         char *line = json_dumps(entry, LINE_FLAGS);
         if (!line) {
             count_lost(a, 1);
@@ -303,6 +303,5 @@ void activity_stop(struct cloud *cloud)
     periodic_stop(&a->writer);
     write_waiting(a, NULL);
     alert_watch_done(&a->health);
-    json_decref(a->problems);
-    a->problems = NULL;
+    told_done(&a->logged);
 }

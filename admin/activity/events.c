@@ -9,7 +9,7 @@ static void set_text(json_t *entry, const char *member, const char *text)
     activity_set(entry, member, text ? slice_str(text) : SLICE_NONE);
 }
 
-static void note_event(void *a, const struct log_event *event, const char *pairs)
+static void take_event(void *a, const struct log_event *event, const char *pairs)
 {
     json_t *entry = activity_entry(a, "cluster", event->event, event->failed ? "failed" : "ok");
 
@@ -22,28 +22,25 @@ static void note_event(void *a, const struct log_event *event, const char *pairs
     activity_add(a, entry);
 }
 
-static void note_finding(struct activity *a, const json_t *finding, const char *result, const char *detail)
+static void log_finding(struct activity *a, const struct health_finding *f, const char *result,
+                        const char *detail)
 {
-    json_t *entry = activity_entry(a, "health", json_text_of(finding, "name"), result);
+    json_t *entry = activity_entry(a, "health", f->name, result);
 
-    set_text(entry, "subject_kind", json_text_of(finding, "subject_kind"));
-    set_text(entry, "subject", json_text_of(finding, "subject_id"));
-    set_text(entry, "detail", json_text_of(finding, detail));
+    set_text(entry, "subject_kind", subject_kind_names[f->subject.kind]);
+    set_text(entry, "subject", f->subject.id);
+    set_text(entry, "detail", detail);
     activity_add(a, entry);
 }
 
-static void note_health(struct activity *a, const json_t *news)
+static void log_news(struct activity *a, const struct news *news)
 {
-    const json_t *problems = json_object_get(news, "problems"), *resolved = json_object_get(news, "resolved");
+    char subject[SUBJECT_TEXT_MAX];
 
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        const json_t *problem = json_array_get(problems, i);
-        bool error = strcmp(json_text_of(problem, "status"), "ERROR") == 0;
-
-        note_finding(a, problem, error ? "error" : "warning", "cause");
-    }
-    for (size_t i = 0; i < json_array_size(resolved); i++)
-        note_finding(a, json_array_get(resolved, i), "cleared", "subject");
+    for (const struct health_finding *f = news->problems.first; f; f = f->next)
+        log_finding(a, f, f->level == HEALTH_ERROR ? "error" : "warning", f->cause);
+    for (const struct health_finding *f = news->resolved.first; f; f = f->next)
+        log_finding(a, f, "cleared", subject_format(&f->subject, subject));
 }
 
 /* Every proxy watches, so that the next one goes on where the first has failed. */
@@ -51,26 +48,23 @@ static int watch_health(void *arg)
 {
     struct cloud *cloud = arg;
     struct activity *a = cloud->services->activity;
-    json_t *report = cloud->ready ? health_report(cloud) : NULL, *news = NULL;
+    struct health_report report;
+    struct news news = {0};
 
-    if (!report)
+    if (!cloud->ready || health_report(cloud, &report) != 0)
         return 0;
-    alert_watch_note(&a->health, report, env_now(cloud->env) / NS_PER_S, HEALTH_DELAY_S);
-    json_t *next =
-        alert_news(&a->health, a->problems, env_wall(cloud->env) / NS_PER_S, HEALTH_DELAY_S, &news);
-    json_decref(a->problems);
-    a->problems = next;
-    if (cluster_first_proxy(cloud) == cloud->plan->node_id)
-        note_health(a, news);
-    json_decref(news);
-    json_decref(report);
+    alert_watch_update(&a->health, report, env_now(cloud->env) / NS_PER_S, HEALTH_DELAY_S);
+    int rc = news_gather(&news, &a->health, &a->logged, env_wall(cloud->env) / NS_PER_S, HEALTH_DELAY_S);
+    if (rc == 0 && cluster_first_proxy(cloud) == cloud->plan->node_id)
+        log_news(a, &news);
+    news_done(&news);
     return 0;
 }
 
 int activity_events_start(struct activity *a)
 {
     a->health.ungrouped = true;
-    a->tap = (struct log_tap){.take = note_event, .ctx = a};
+    a->tap = (struct log_tap){.take = take_event, .ctx = a};
     log_set_tap(&a->tap);
     if (!a->cloud->plan->proxy)
         return 0;

@@ -33,7 +33,7 @@ struct activity {
     bool failing;
     struct activity_searches searches;
     struct alert_watch health;
-    json_t *problems; /* As alert_news() keeps them. */
+    struct told logged; /* The problems of health whose end the log does not have yet. */
 };
 
 /* activity.c. These four work on any thread, and accept a NULL entry. Adding takes the entry. */

@@ -5,15 +5,13 @@
 #include "admin/alerts/alerts.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "admin/alerts/changes.h"
 #include "admin/alerts/deliver.h"
-#include "admin/alerts/destinations.h"
 #include "admin/alerts/formats.h"
-#include "admin/alerts/merge.h"
-#include "admin/alerts/news.h"
-#include "admin/alerts/outbox.h"
 #include "admin/alerts/records.h"
 #include "admin/alerts/webhook.h"
 #include "admin/health/health.h"
@@ -22,8 +20,10 @@
 #include "admin/services.h"
 #include "base/json.h"
 #include "base/log.h"
+#include "base/printable.h"
 #include "base/task_each.h"
 #include "control/store.h"
+#include "control/txn.h"
 
 #define SENT_KEY "alerts/sent"
 
@@ -33,24 +33,32 @@ enum { TEST_S = OPERATOR_CALL_MS / 1000 - 12 }; /* The answer must reach the com
 /* Each destination is served by a task of its own, so that a slow one holds up no other. */
 struct courier {
     struct alerts *alerts;
-    json_t *destination; /* NULL: the place is free. It does not change while the job runs. */
-    struct periodic job; /* One turn. */
-    json_t *outbox;
+    struct alert_settings *settings; /* Which 'destination' borrows from. NULL: the place is free. */
+    struct destination destination;  /* Does not change while the job runs. */
+    struct periodic job;             /* One turn. */
+    struct outbox outbox;
     int64_t due_s, outbox_s;
+};
+
+/* What the destination of one name was told. A wait may free a channel. */
+struct channel {
+    struct channel *next;
+    char name[DESTINATION_NAME_MAX + 1];
+    struct sent_state state;
+    struct sent_state base; /* The state as it was last taken from the store. */
+    bool unsaved;           /* The state is newer than the store. */
+    bool leading;           /* This proxy was the sender when it last read the store. */
 };
 
 struct alerts {
     struct cloud *cloud;
     struct periodic look, sync;
-    /* Both are replaced, never changed, so a reference is safe across a wait. */
-    json_t *settings;
-    json_t *sent;    /* By channel, the name of a destination; docs/formats/alerts.md has the members. */
-    json_t *base;    /* What 'sent' was when it was last taken from the store. */
-    json_t *unsaved; /* The channels of which 'sent' is newer than the store. */
-    json_t *leading; /* By channel: true if this proxy was the sender when it last read the store. */
-    json_t *copied;  /* The settings as they are in ALERT_COPY_FILE. */
+    struct alert_settings *settings; /* Replaced, never changed, so a reference is safe across a wait. */
+    json_t *copied;                  /* The settings as they are in ALERT_COPY_FILE. */
+    struct channel *channels;
+    uint64_t changes; /* Of the channels, so far. */
     struct alert_watch watch;
-    json_t *report; /* Of health, at the last look. */
+    bool watching; /* The watch has the report of the last look. */
     struct courier couriers[DESTINATIONS_MAX];
 };
 
@@ -65,13 +73,49 @@ static void replace(json_t **old, json_t *next)
     *old = next;
 }
 
-/* Is this the first ready proxy from 'turn' on, in the order of IDs? Release 0.3 sends nothing, and 0.4 knows only the basic
- * destinations. Each lacks the feature that stands for the next release here. */
-static bool is_first(const struct cloud *cloud, const char *channel, uint32_t turn)
+static bool has_settings(const struct alerts *a)
+{
+    return json_object_size(a->settings->record) > 0;
+}
+
+/* --- Channels. --- */
+
+static struct channel *find_channel(const struct alerts *a, const char *name)
+{
+    struct channel *channel = a->channels;
+
+    while (channel && strcmp(channel->name, name) != 0)
+        channel = channel->next;
+    return channel;
+}
+
+/* NULL: no memory. */
+static struct channel *add_channel(struct channel **list, const char *name)
+{
+    struct channel *channel = calloc(1, sizeof *channel);
+
+    if (!channel)
+        return NULL;
+    snprintf(channel->name, sizeof channel->name, "%s", name);
+    channel->next = *list;
+    *list = channel;
+    return channel;
+}
+
+static void free_channels(struct channel *list)
+{
+    for (struct channel *next; list; list = next) {
+        next = list->next;
+        told_done(&list->state.told);
+        told_done(&list->base.told);
+        free(list);
+    }
+}
+
+/* Is this the first ready proxy from 'turn' on, in the order of IDs? */
+static bool is_first(const struct cloud *cloud, uint32_t turn)
 {
     uint32_t own = cloud->plan->node_id;
-
-    (void)channel;
 
     for (uint32_t i = 0; i < cloud->plan->node_count; i++) {
         const struct node_view *view = &cloud->detector->view[i];
@@ -86,102 +130,121 @@ static bool is_first(const struct cloud *cloud, const char *channel, uint32_t tu
 }
 
 /* A failure passes the channel's turn on, since it may be that proxy's own. */
-static bool is_sender(const struct alerts *a, const char *channel)
+static bool is_sender(const struct alerts *a, const char *name)
 {
-    uint32_t turn = (uint32_t)json_number_of(json_object_get(a->sent, channel), "turn");
+    const struct channel *channel = find_channel(a, name);
 
-    if (json_object_get(a->unsaved, channel) && turn == a->cloud->plan->node_id + 1)
-        return true; /* The others do not know that yet. */
-    return is_first(a->cloud, channel, turn);
+    if (channel && channel->unsaved && channel->state.turn == a->cloud->plan->node_id + 1)
+        return true; /* The others do not know yet that the turn has passed on. */
+    return is_first(a->cloud, channel ? channel->state.turn : 0);
 }
 
 /* --- The store, and the copy. --- */
 
 WAITS static void keep_copy(struct alerts *a)
 {
-    json_t *settings = json_incref(a->settings);
+    json_t *record = json_incref(a->settings->record);
 
-    if (!json_equal(settings, a->copied) &&
-        json_file_save(a->cloud->env, a->cloud->plan->data, ALERT_COPY_FILE, settings) == 0)
-        replace(&a->copied, json_incref(settings));
-    json_decref(settings);
+    if (!json_equal(record, a->copied) &&
+        json_file_save(a->cloud->env, a->cloud->plan->data, ALERT_COPY_FILE, record) == 0)
+        replace(&a->copied, json_incref(record));
+    json_decref(record);
 }
 
-/* Two proxies that reach the store but not each other both send, and see different problems. If each went by what the
+/* Puts what this proxy knows of a channel into the record of all channels.
+ *
+ * Two rivals, which reach the store but not each other, both send and see different problems. If each went by what the
  * other has told, they would tell and clear those problems in turn without end. */
-static bool is_of_rival(const struct alerts *a, const char *channel, const json_t *stored)
+static int contribute(const struct alerts *a, const struct channel *channel, json_t *record)
 {
-    return json_is_true(json_object_get(a->leading, channel)) && stored &&
-           !node_answers(a->cloud, (uint32_t)json_number_of(stored, "by")) &&
-           is_first(a->cloud, channel, (uint32_t)json_number_of(stored, "turn"));
+    const json_t *member = json_object_get(record, channel->name);
+    struct sent_state stored = sent_state_decode(member), mine = sent_state_copy(&channel->state);
+    bool of_rival =
+        channel->leading && member && !node_answers(a->cloud, stored.by) && is_first(a->cloud, stored.turn);
+    int rc = 0;
+
+    if (!of_rival && channel->unsaved)
+        sent_state_merge(&mine, &stored, &channel->base, a->cloud->plan->node_id);
+    if ((of_rival || channel->unsaved) &&
+        json_object_set_new(record, channel->name, sent_state_encode(&mine)) != 0)
+        rc = -ENOMEM;
+    told_done(&mine.told);
+    told_done(&stored.told);
+    return rc;
 }
 
 /* Drops the states of listed destinations that were removed. Returns whether there were any. */
-static bool drop_removed(json_t *sent, const json_t *settings)
+static bool drop_removed(json_t *record, const struct alert_settings *settings)
 {
-    json_t *destinations = destinations_of(settings);
-    size_t before = json_object_size(sent);
+    size_t before = json_object_size(record);
+    struct destination destination;
 
-    for (void *at = json_object_iter(sent), *next; at && destinations; at = next) {
-        const char *channel = json_object_iter_key(at);
+    for (void *at = json_object_iter(record), *next; at; at = next) {
+        const char *name = json_object_iter_key(at);
 
-        next = json_object_iter_next(sent, at);
-        if (!destination_is_basic(channel) && !json_object_get(destinations, channel))
-            json_object_del(sent, channel);
+        next = json_object_iter_next(record, at);
+        if (!destination_is_basic(name) && !destination_find(settings, name, &destination))
+            json_object_del(record, name);
     }
-    json_decref(destinations);
-    return json_object_size(sent) < before;
+    return json_object_size(record) < before;
+}
+
+static int load_channels(struct alerts *a, json_t *record)
+{
+    struct channel *loaded = NULL;
+
+    for (void *at = json_object_iter(record); at; at = json_object_iter_next(record, at)) {
+        struct channel *channel = add_channel(&loaded, json_object_iter_key(at));
+
+        if (channel) {
+            channel->state = sent_state_decode(json_object_iter_value(at));
+            channel->base = sent_state_copy(&channel->state);
+            channel->leading = is_first(a->cloud, channel->state.turn);
+        }
+        if (!channel || channel->base.told.failed) {
+            free_channels(loaded);
+            return -ENOMEM;
+        }
+    }
+    free_channels(a->channels);
+    a->channels = loaded;
+    return 0;
 }
 
 WAITS static int sync_sent(struct alerts *a)
 {
-    json_t *stored = NULL;
+    json_t *record = NULL;
     uint64_t revision;
-    int rc = alert_record_read(a->cloud, SENT_KEY, &stored, &revision, NULL);
+    int rc = alert_record_read(a->cloud, SENT_KEY, &record, &revision, NULL);
+    uint64_t changes = a->changes;
+    bool unsaved = false;
 
-    if (rc)
-        return rc;
-    json_t *mine = json_incref(a->sent);
-    for (void *at = json_object_iter(mine); at; at = json_object_iter_next(mine, at)) {
-        const char *channel = json_object_iter_key(at);
-        json_t *own = json_object_iter_value(at), *theirs = json_object_get(stored, channel);
-
-        if (is_of_rival(a, channel, theirs))
-            json_object_set(stored, channel, own);
-        else if (json_object_get(a->unsaved, channel))
-            json_object_set_new(
-                stored, channel,
-                alert_state_merge(own, theirs, json_object_get(a->base, channel), a->cloud->plan->node_id));
+    for (const struct channel *channel = a->channels; rc == 0 && channel; channel = channel->next) {
+        rc = contribute(a, channel, record);
+        unsaved |= channel->unsaved;
     }
-    if (drop_removed(stored, a->settings) || json_object_size(a->unsaved))
-        rc = alert_record_write(a->cloud, SENT_KEY, stored, revision);
-    if (rc == 0 && mine == a->sent) {
-        json_object_clear(a->unsaved);
-        json_object_clear(a->leading);
-        replace(&a->sent, json_incref(stored));
-        replace(&a->base, json_incref(stored));
-        for (void *at = json_object_iter(stored); at; at = json_object_iter_next(stored, at))
-            json_object_set_new(a->leading, json_object_iter_key(at),
-                                json_boolean(is_sender(a, json_object_iter_key(at))));
-    }
-    json_decref(stored);
-    json_decref(mine);
+    if (rc == 0 && (drop_removed(record, a->settings) || unsaved))
+        rc = alert_record_write(a->cloud, SENT_KEY, record, revision);
+    if (rc == 0 && changes == a->changes)
+        rc = load_channels(a, record);
+    json_decref(record);
     return rc;
 }
 
 WAITS static int sync_records(void *arg)
 {
     struct alerts *a = arg;
-    json_t *settings = NULL;
+    struct alert_settings *settings = NULL;
     uint64_t revision;
 
     assert(cloud_on_control_loop(a->cloud));
     int rc = alert_settings_read(a->cloud, &settings, &revision, NULL);
     if (rc)
         return rc;
-    replace(&a->settings, settings);
+    alert_settings_unref(a->settings);
+    a->settings = settings;
     keep_copy(a);
-    return json_object_size(a->settings) ? sync_sent(a) : 0;
+    return has_settings(a) ? sync_sent(a) : 0;
 }
 
 WAITS static int sync_job(void *arg)
@@ -193,201 +256,175 @@ WAITS static int sync_job(void *arg)
 
 /* --- Sending. --- */
 
-static json_t *alert_of(struct cloud *cloud, const json_t *report, json_t *news, bool test)
+static struct alert *begin_alert(struct cloud *cloud, enum health_level status, bool test)
 {
-    json_t *alert = alert_new(cloud->env, cloud->cluster_id, json_text_of(report, "status"), test);
+    struct alert *alert = alert_new(cloud->env, cloud->cluster_id, status, test);
 
-    json_object_set_new(alert, "node", json_integer(cloud->plan->node_id));
-    json_object_update(alert, news);
+    if (alert)
+        alert->node = cloud->plan->node_id;
     return alert;
 }
 
 /* Tells one destination from another, without keeping a token. Another severity or format counts as a change. */
-static json_t *hash_destination(const json_t *destination)
+static void hash_destination(const struct destination *d, char hash[DESTINATION_HASH_BYTES])
 {
-    const char *name = json_text_of(destination, "name");
-    json_t *address =
-        destination_is_basic(name) && !json_text_of(destination, "format")[0]
-            ? json_incref(json_object_get(destination, name))
-            : json_pack("[O?, O?, s, s]", json_object_get(destination, "mail"),
-                        json_object_get(destination, "webhook"), json_text_of(destination, "severity"),
-                        json_text_of(destination, "format"));
-    char *text = json_dumps(address, JSON_ENCODE_ANY);
-    json_t *hash = json_sprintf("%016" PRIx64, text ? (uint64_t)XXH3_64bits(text, strlen(text)) : 0);
+    json_t *address = recipients_encode(&d->mail);
 
+    if (!destination_is_basic(d->name) || d->webhook.format)
+        address = json_pack("[o?, s?, s, s]", address, d->webhook.url, severity_names[d->severity],
+                            d->webhook.format ? d->webhook.format : "");
+    else if (!address)
+        address = json_string(d->heartbeat ? d->heartbeat : d->webhook.url);
+    char *text = json_dumps(address, JSON_ENCODE_ANY);
+    snprintf(hash, DESTINATION_HASH_BYTES, "%016" PRIx64,
+             text ? (uint64_t)XXH3_64bits(text, strlen(text)) : 0);
     free(text);
     json_decref(address);
-    return hash;
 }
 
-/* What the destination was told; NULL: nothing. */
-static json_t *state_of(const struct alerts *a, const json_t *destination)
+/* A copy of what the destination was told. A changed destination hears of all problems anew, but what it had open must still
+ * be closed. */
+static struct sent_state copy_state(const struct alerts *a, const struct destination *destination)
 {
-    json_t *state = json_object_get(a->sent, json_text_of(destination, "name")),
-           *to = hash_destination(destination);
-    bool same = json_equal(to, json_object_get(state, "to"));
+    const struct channel *channel = find_channel(a, destination->name);
+    struct sent_state fresh = {0};
 
-    json_decref(to);
-    return same ? state : NULL;
+    hash_destination(destination, fresh.to);
+    if (channel && strcmp(channel->state.to, fresh.to) == 0)
+        return sent_state_copy(&channel->state);
+    if (channel)
+        memcpy(fresh.open, channel->state.open, sizeof fresh.open);
+    return fresh;
 }
 
-static json_t *copy_object(const json_t *object)
+static void log_failure(const char *channel, const char *why)
 {
-    return object ? json_deep_copy(object) : json_object();
-}
-
-/* A changed destination hears of all problems anew. What it had open must still be closed. */
-static json_t *copy_state(const struct alerts *a, const json_t *destination)
-{
-    const json_t *state = state_of(a, destination),
-                 *earlier = json_object_get(a->sent, json_text_of(destination, "name"));
-
-    return state ? json_deep_copy(state)
-                 : json_pack("{s:o}", "open", copy_object(json_object_get(earlier, "open")));
-}
-
-/* 'told' has "checks", "open" and perhaps "delivery_id", or is NULL. 'rc' and 'error' are the outcome of the attempt. */
-static void note_sent(struct alerts *a, const json_t *destination, const json_t *told, int rc,
-                      const char *error)
-{
-    const char *channel = json_text_of(destination, "name");
-    json_t *why = json_string(rc < 0 && !error[0] ? error_text(rc) : error), *next = json_copy(a->sent);
-    json_int_t node = a->cloud->plan->node_id;
     char escaped[2 * ERROR_TEXT_MAX];
 
-    json_object_set_new(next, channel,
-                        json_pack("{s:o, s:o, s:o, s:b, s:o, s:I, s:I}", "checks",
-                                  copy_object(json_object_get(told, "checks")), "open",
-                                  copy_object(json_object_get(told, "open")), "error",
-                                  why ? why : json_string("it failed"), "partly", rc == ALERT_PARTLY_SENT,
-                                  "to", hash_destination(destination), "by", node, "turn", node + (rc < 0)));
-    json_object_set(json_object_get(next, channel), "delivery_id", json_object_get(told, "delivery_id"));
-    if (!next || json_equal(next, a->sent)) {
-        json_decref(next);
+    log_warn("alerts.failed", "channel=%s why=\"%s\"", channel,
+             log_escape(escaped, sizeof escaped, why, strlen(why)));
+}
+
+/* Makes a copy of 'state' the channel's, with 'rc' and 'error' as the outcome of an attempt. */
+static void record_attempt(struct alerts *a, const char *name, const struct sent_state *state, int rc,
+                           const char *error)
+{
+    struct channel *channel = find_channel(a, name);
+    struct sent_state next = sent_state_copy(state);
+
+    printable_copy(next.error, sizeof next.error, slice_str(rc < 0 && !error[0] ? error_text(rc) : error));
+    next.partly = rc == ALERT_PARTLY_SENT;
+    next.by = a->cloud->plan->node_id;
+    next.turn = next.by + (rc < 0);
+    json_t *before = channel ? sent_state_encode(&channel->state) : NULL, *after = sent_state_encode(&next);
+    bool changed = after && !json_equal(before, after);
+    json_decref(before);
+    json_decref(after);
+    if (changed && !channel)
+        channel = add_channel(&a->channels, name);
+    if (!changed || !channel) {
+        told_done(&next.told);
         return;
     }
-    error = json_text_of(json_object_get(next, channel), "error");
     if (rc)
-        log_warn("alerts.failed", "channel=%s why=\"%s\"", channel,
-                 log_escape(escaped, sizeof escaped, error, strlen(error)));
-    replace(&a->sent, next);
-    json_object_set_new(a->unsaved, channel, json_true());
+        log_failure(name, next.error);
+    told_done(&channel->state.told);
+    channel->state = next;
+    channel->unsaved = true;
+    a->changes++;
 }
 
-static int64_t delay_of(const json_t *settings)
+/* For an attempt that has told nothing new. */
+static void record_outcome(struct alerts *a, const struct destination *destination, int rc, const char *error)
 {
-    return json_object_get(settings, "delay") ? json_number_of(settings, "delay") : DELAY_S;
+    struct sent_state state = copy_state(a, destination);
+
+    record_attempt(a, destination->name, &state, rc, error);
+    told_done(&state.told);
 }
 
-static bool has_finding(const json_t *report, const char *name)
+static int64_t delay_of(const struct alert_settings *settings)
 {
-    const json_t *findings = json_object_get(report, "checks");
-
-    for (size_t i = 0; i < json_array_size(findings); i++)
-        if (strcmp(json_text_of(json_array_get(findings, i), "name"), name) == 0)
-            return true;
-    return false;
+    return settings->delay_s >= 0 ? settings->delay_s : DELAY_S;
 }
 
-/* 'checks' lacks an open incident after a delivery that failed half-way, or after a change of the destination. */
-static void clear_orphans(const json_t *report, const json_t *open, const json_t *checks, json_t **io_news)
+/* A pager's incident is open without a told problem after a delivery that failed half-way, or after a change of the destination. */
+static void clear_orphans(const struct health_report *report, const struct sent_state *state,
+                          struct news *news)
 {
-    for (void *at = json_object_iter((json_t *)open); at; at = json_object_iter_next((json_t *)open, at)) {
-        const char *name = json_object_iter_key(at);
+    bool told[HEALTH_CHECK_COUNT] = {0};
 
-        if (json_object_get(checks, name) || has_finding(report, name) ||
-            json_has_text(json_object_get(*io_news, "cleared"), name))
-            continue;
-        if (!*io_news)
-            *io_news = json_pack("{s:[], s:[], s:[]}", "problems", "cleared", "recovered");
-        json_array_append_new(json_object_get(*io_news, "cleared"), json_string(name));
-    }
+    for (size_t i = 0; i < state->told.count; i++)
+        told[state->told.problems[i].check] = true;
+    for (enum health_check check = 0; check < HEALTH_CHECK_COUNT; check++)
+        if (state->open[check] && !told[check] && report->by_check[check] == HEALTH_OK &&
+            !finding_list_has(&news->cleared, check))
+            finding_list_append(&news->cleared, &(struct health_finding){.check = check});
 }
 
-static bool has_error(const json_t *report, const char *name)
+/* Gives the alert its news, and makes 'state' what the destination knows after them. Returns 1 if there is any news. */
+static int fill_alert(const struct courier *c, struct sent_state *state, struct alert *alert)
 {
-    const json_t *findings = json_object_get(report, "checks");
+    const struct alerts *a = c->alerts;
+    const struct health_report *report = &a->watch.report;
+    struct news *news = &alert->news;
+    int rc = news_gather(news, &a->watch, &state->told, alert->time_s, delay_of(a->settings));
 
-    for (size_t i = 0; i < json_array_size(findings); i++)
-        if (strcmp(json_text_of(json_array_get(findings, i), "name"), name) == 0 &&
-            strcmp(json_text_of(json_array_get(findings, i), "status"), "ERROR") == 0)
-            return true;
-    return false;
-}
-
-/* An incident for errors that stayed open for the sake of mere warnings would swallow the next error. */
-static void list_ended_errors(const json_t *report, json_t *news)
-{
-    const json_t *recovered = json_object_get(news, "recovered");
-    json_t *names = json_array();
-
-    for (size_t i = 0; i < json_array_size(recovered); i++) {
-        const json_t *ending = json_array_get(recovered, i);
-        const char *name = json_text_of(ending, "name");
-
-        if (strcmp(json_text_of(ending, "status"), "ERROR") == 0 && !has_error(report, name) &&
-            !json_has_text(names, name))
-            json_array_append_new(names, json_string(name));
-    }
-    json_object_set_new(news, "errors_ended", names);
+    if (rc)
+        return rc;
+    if (format_has_incidents(&c->destination.webhook) && !a->watch.blind)
+        clear_orphans(report, state, news);
+    /* An incident for errors that stayed open for the sake of mere warnings would swallow the next error. */
+    for (const struct health_finding *f = news->recovered.first; f; f = f->next)
+        alert->errors_ended[f->check] |=
+            f->level == HEALTH_ERROR && report->by_check[f->check] != HEALTH_ERROR;
+    return news_filter(news, c->destination.severity, state->open);
 }
 
 WAITS static void tell(struct courier *c)
 {
     struct alerts *a = c->alerts;
-    json_t *state = copy_state(a, c->destination), *news = NULL, *alert = NULL;
-    json_t *checks = alert_news(&a->watch, json_object_get(state, "checks"),
-                                env_wall(a->cloud->env) / NS_PER_S, delay_of(a->settings), &news);
-    json_t *open = copy_object(json_object_get(state, "open")),
-           *next = json_pack("{s:o, s:o}", "checks", checks, "open", open);
-    bool pager = format_has_incidents(c->destination);
+    struct sent_state before = copy_state(a, &c->destination), after = sent_state_copy(&before);
+    struct alert *alert = begin_alert(a->cloud, a->watch.report.level, false);
     struct error err = {0};
-    int rc = next ? 0 : -ENOMEM;
+    int rc = alert ? fill_alert(c, &after, alert) : -ENOMEM;
 
-    if (rc == 0 && pager && !a->watch.blind)
-        clear_orphans(a->report, open, checks, &news);
-    if (pager && news)
-        list_ended_errors(a->report, news);
-    if (rc == 0 && news && destination_filter_news(c->destination, news, open)) {
-        alert = alert_of(a->cloud, a->report, news, false);
-        alert_identify(a->cloud->env, alert, state);
-        rc = alert ? outbox_send(c->outbox, a->cloud->env, c->destination, alert, &err) : -ENOMEM;
-    } else if (json_is_true(json_object_get(state, "partly"))) {
+    if (rc > 0) {
+        alert_identify(a->cloud->env, alert, &before.delivery_id);
+        rc = outbox_send(&c->outbox, a->cloud->env, &c->destination, alert, &err);
+    } else if (rc == 0 && before.partly) {
         /* Only the next message shows whether a refused recipient is back. */
         rc = ALERT_PARTLY_SENT;
-        error_set(&err, -E_UNAVAILABLE, "%s", json_text_of(state, "error"));
+        error_set(&err, -E_UNAVAILABLE, "%s", before.error);
     }
     if (rc >= 0) {
-        note_sent(a, c->destination, next, rc, rc ? err.text : "");
+        after.delivery_id = 0;
+        record_attempt(a, c->destination.name, &after, rc, rc ? err.text : "");
     } else if (rc != -ECANCELED) {
-        if (pager && next) {
-            json_object_update(open, json_object_get(state, "open"));
-            json_object_set(state, "open", open);
-        }
-        note_sent(a, c->destination, state, rc, err.text);
+        /* A pager may have opened some of the incidents. */
+        bool pager = format_has_incidents(&c->destination.webhook);
+        for (enum health_check check = 0; pager && check < HEALTH_CHECK_COUNT; check++)
+            before.open[check] |= after.open[check];
+        record_attempt(a, c->destination.name, &before, rc, err.text);
         c->due_s = now_s(a) + RETRY_S;
     }
-    json_decref(alert);
-    json_decref(news);
-    json_decref(next);
-    json_decref(state);
+    alert_unref(alert);
+    told_done(&after.told);
+    told_done(&before.told);
 }
 
 WAITS static void send_deferred(struct courier *c)
 {
     struct alerts *a = c->alerts;
-    const char *channel = json_text_of(c->destination, "name");
     struct error err = {0};
-    char escaped[2 * ERROR_TEXT_MAX];
 
     c->outbox_s = now_s(a) + OUTBOX_RETRY_S;
-    if (outbox_retry(c->outbox, a->cloud->env, c->destination, &err) == 0)
+    if (outbox_retry(&c->outbox, a->cloud->env, &c->destination, &err) == 0)
         return;
-    if (is_sender(a, channel))
-        note_sent(a, c->destination, state_of(a, c->destination), ALERT_PARTLY_SENT, err.text);
+    if (is_sender(a, c->destination.name))
+        record_outcome(a, &c->destination, ALERT_PARTLY_SENT, err.text);
     else
-        log_warn("alerts.failed", "channel=%s why=\"%s\"", channel,
-                 log_escape(escaped, sizeof escaped, err.text, strlen(err.text)));
+        log_failure(c->destination.name, err.text);
 }
 
 WAITS static void beat(struct courier *c)
@@ -395,78 +432,98 @@ WAITS static void beat(struct courier *c)
     struct error err = {0};
 
     c->due_s = now_s(c->alerts) + HEARTBEAT_S;
-    int rc = webhook_fetch_heartbeat(c->alerts->cloud->env, c->destination, &err);
+    int rc = webhook_fetch_heartbeat(c->alerts->cloud->env, &c->destination, &err);
     if (rc != -ECANCELED)
-        note_sent(c->alerts, c->destination, NULL, rc, err.text);
+        record_outcome(c->alerts, &c->destination, rc, err.text);
 }
 
 WAITS static int courier_job(void *arg)
 {
     struct courier *c = arg;
     struct alerts *a = c->alerts;
-    bool due = now_s(a) >= c->due_s && is_sender(a, json_text_of(c->destination, "name"));
+    bool due = now_s(a) >= c->due_s && is_sender(a, c->destination.name);
 
     assert(cloud_on_control_loop(a->cloud));
-    if (due && json_object_get(c->destination, "heartbeat"))
+    if (due && c->destination.heartbeat)
         beat(c);
-    else if (due && a->report)
+    else if (due && a->watching)
         tell(c);
     if (now_s(a) >= c->outbox_s)
         send_deferred(c);
     return PERIODIC_END;
 }
 
-/* Takes the courier's destination out of 'unserved'. A delivery by settings that have changed is given up. */
-static void update_courier(struct courier *c, json_t *unserved)
+/* 'destination' is of the present settings. NULL frees the courier's place. */
+static void assign_courier(struct courier *c, const struct destination *destination)
 {
-    json_t *present = json_incref(json_object_get(unserved, json_text_of(c->destination, "name")));
-
-    json_object_del(unserved, json_text_of(c->destination, "name"));
-    if (json_equal(present, c->destination)) {
-        json_decref(present);
-    } else if (periodic_running(&c->job)) {
-        periodic_cancel(&c->job);
-        json_decref(present);
-    } else {
-        replace(&c->destination, present);
-        c->due_s = 0;
-        if (!json_object_get(present, "mail"))
-            json_object_clear(c->outbox);
-    }
+    alert_settings_unref(c->settings);
+    c->settings = destination ? alert_settings_ref(c->alerts->settings) : NULL;
+    c->destination = destination ? *destination : (struct destination){0};
+    c->due_s = 0;
+    if (!c->destination.mail.count)
+        outbox_clear(&c->outbox);
 }
 
+/* A delivery by settings that have changed is given up. */
+static void update_courier(struct courier *c)
+{
+    struct destination present;
+    bool exists = destination_find(c->alerts->settings, c->destination.name, &present);
+
+    if (exists && destination_equal(&present, &c->destination))
+        return;
+    if (periodic_running(&c->job))
+        periodic_cancel(&c->job);
+    else
+        assign_courier(c, exists ? &present : NULL);
+}
+
+/* The name "" finds a free place. */
+static struct courier *find_courier(struct alerts *a, const char *name)
+{
+    for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++)
+        if (strcmp(c->destination.name, name) == 0)
+            return c;
+    return NULL;
+}
+
+/* What cannot start now starts at the next look. */
 static void dispatch_couriers(struct alerts *a)
 {
-    json_t *unserved = destinations_of(a->settings);
+    struct destination destination;
 
-    for (struct courier *c = a->couriers; unserved && c < a->couriers + DESTINATIONS_MAX; c++)
-        if (c->destination)
-            update_courier(c, unserved);
-    void *at = json_object_iter(unserved);
-    for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++) {
-        if (!c->destination && at) {
-            c->destination = json_incref(json_object_iter_value(at));
-            at = json_object_iter_next(unserved, at);
-        }
-        if (c->destination && !periodic_running(&c->job))
-            cloud_job(a->cloud, &c->job, "alerts.send", courier_job, c, LOOK_MS,
-                      RUN_AT_ONCE); /* Or at the next look. */
+    for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++)
+        if (c->settings)
+            update_courier(c);
+    for (uint32_t i = 0; destination_at(a->settings, i, &destination); i++) {
+        struct courier *c = find_courier(a, destination.name);
+
+        if (!c && (c = find_courier(a, "")))
+            assign_courier(c, &destination);
+        if (c && c->settings && !periodic_running(&c->job))
+            cloud_job(a->cloud, &c->job, "alerts.send", courier_job, c, LOOK_MS, RUN_AT_ONCE);
     }
-    json_decref(unserved);
 }
 
-/* Of the destinations that exist. */
-static json_t *errors_of(const struct alerts *a, const json_t *settings)
+/* NULL: the last attempt has reached everybody, or was for another destination of this name. */
+static const char *find_error(const struct alerts *a, const struct destination *destination)
 {
-    json_t *errors = json_object(), *destinations = destinations_of(settings);
+    const struct channel *channel = find_channel(a, destination->name);
+    char hash[DESTINATION_HASH_BYTES];
 
-    for (void *at = json_object_iter(destinations); at; at = json_object_iter_next(destinations, at)) {
-        json_t *error = json_object_get(state_of(a, json_object_iter_value(at)), "error");
+    if (!channel || !channel->state.error[0])
+        return NULL;
+    hash_destination(destination, hash);
+    return strcmp(hash, channel->state.to) == 0 ? channel->state.error : NULL;
+}
 
-        if (json_string_length(error))
-            json_object_set(errors, json_object_iter_key(at), error);
-    }
-    json_decref(destinations);
+static json_t *list_errors(const struct alerts *a, const struct alert_settings *settings)
+{
+    json_t *errors = json_object();
+    struct destination destination;
+
+    for (uint32_t i = 0; destination_at(settings, i, &destination); i++)
+        json_object_set_new(errors, destination.name, json_string(find_error(a, &destination)));
     return errors;
 }
 
@@ -474,13 +531,13 @@ static json_t *errors_of(const struct alerts *a, const json_t *settings)
 WAITS static int look_job(void *arg)
 {
     struct alerts *a = arg;
+    struct health_report report;
 
     assert(cloud_on_control_loop(a->cloud));
-    replace(&a->cloud->services->alert_errors, errors_of(a, a->settings));
-    json_t *report = json_object_size(a->settings) ? health_report(a->cloud) : NULL;
-    if (report)
-        alert_watch_note(&a->watch, report, now_s(a), delay_of(a->settings));
-    replace(&a->report, report);
+    replace(&a->cloud->services->alert_errors, list_errors(a, a->settings));
+    a->watching = has_settings(a) && health_report(a->cloud, &report) == 0;
+    if (a->watching)
+        alert_watch_update(&a->watch, report, now_s(a), delay_of(a->settings));
     dispatch_couriers(a);
     return 0;
 }
@@ -493,16 +550,17 @@ int alerts_start(struct cloud *cloud)
     if (!cloud->plan->proxy)
         return 0;
     struct alerts *a = cloud_alloc(cloud, sizeof *a);
-    if (a && json_file_load(cloud->env, cloud->plan->data, ALERT_COPY_FILE, &copy) != 0)
-        copy = json_object(); /* The control store has the settings too. */
-    if (!copy)
+    if (!a)
         return -ENOMEM;
-    *a = (struct alerts){.cloud = cloud, .settings = copy, .sent = json_object()};
+    if (json_file_load(cloud->env, cloud->plan->data, ALERT_COPY_FILE, &copy) != 0)
+        copy = json_object(); /* The control store has the settings too. */
+    a->settings = alert_settings_decode(copy);
+    if (!a->settings)
+        return -ENOMEM;
+    a->cloud = cloud;
+    a->copied = json_incref(copy);
     for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++)
-        *c = (struct courier){.alerts = a, .outbox = json_object()};
-    a->unsaved = json_object();
-    a->leading = json_object();
-    a->copied = json_deep_copy(a->settings);
+        c->alerts = a;
     cloud->services->alerts = a;
     int rc = cloud_job(cloud, &a->sync, "alerts.sync", sync_job, a, SYNC_MS, RUN_AT_ONCE);
     if (rc)
@@ -516,11 +574,9 @@ WAITS static void stop_couriers(struct alerts *a)
         periodic_cancel(&c->job);
     for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++) {
         periodic_stop(&c->job);
-        if (json_object_size(c->outbox))
-            log_warn("alerts.failed", "channel=%s why=\"deferred mail is dropped, since the node stops\"",
-                     json_text_of(c->destination, "name"));
-        json_decref(c->outbox);
-        json_decref(c->destination);
+        if (c->outbox.letters)
+            log_failure(c->destination.name, "deferred mail is dropped, since the node stops");
+        assign_courier(c, NULL);
     }
 }
 
@@ -536,14 +592,10 @@ void alerts_stop(struct cloud *cloud)
     stop_couriers(a);
     assert(!periodic_running(&a->look) && !periodic_running(&a->sync));
     replace(&cloud->services->alert_errors, NULL);
-    json_decref(a->settings);
-    json_decref(a->sent);
-    json_decref(a->base);
-    json_decref(a->unsaved);
-    json_decref(a->leading);
+    alert_settings_unref(a->settings);
     json_decref(a->copied);
+    free_channels(a->channels);
     alert_watch_done(&a->watch);
-    json_decref(a->report);
 }
 
 /* --- Admin calls. --- */
@@ -555,44 +607,38 @@ static int require_alerts(const struct cloud *cloud, struct error *err)
                : error_set(err, -EINVAL, "run this command on a node with the proxy role");
 }
 
-static json_t *describe(const struct alerts *a, const json_t *settings)
+struct alert_settings *alerts_settings(struct cloud *cloud)
 {
-    json_t *shown = alert_settings_shown(settings);
-
-    json_object_set_new(shown, "delay", json_integer(delay_of(settings)));
-    json_object_set_new(shown, "errors", errors_of(a, settings));
-    if (!json_object_get(shown, "destinations"))
-        json_object_set_new(shown, "destinations", json_array());
-    return shown;
-}
-
-json_t *alerts_settings(struct cloud *cloud)
-{
-    json_t *settings = NULL;
+    struct alert_settings *settings = NULL;
     uint64_t revision;
 
     if (alert_settings_read(cloud, &settings, &revision, NULL) == 0)
         return settings;
-    return cloud->services->alerts ? json_incref(cloud->services->alerts->settings) : NULL;
+    return cloud->services->alerts ? alert_settings_ref(cloud->services->alerts->settings) : NULL;
 }
 
 int alerts_call_show(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    json_t *settings = cloud->services->alerts ? alerts_settings(cloud) : NULL;
+    struct alert_settings *settings = cloud->services->alerts ? alerts_settings(cloud) : NULL;
     int rc = require_alerts(cloud, err);
 
     (void)request;
-    if (rc == 0)
-        *ret_answer = describe(cloud->services->alerts, settings);
-    json_decref(settings);
+    if (rc == 0 && settings) {
+        *ret_answer = alert_settings_show(settings);
+        json_object_set_new(*ret_answer, "delay", json_integer(delay_of(settings)));
+        json_object_set_new(*ret_answer, "errors", list_errors(cloud->services->alerts, settings));
+        if (settings->listed_count == 0)
+            json_object_set_new(*ret_answer, "destinations", json_array());
+    }
+    alert_settings_unref(settings);
     return rc;
 }
 
-typedef int edit_fn(json_t *settings, const json_t *request, struct error *err);
+typedef int edit_fn(struct alert_settings *settings, const json_t *request, struct error *err);
 
 WAITS static int try_change(struct cloud *cloud, edit_fn *edit, const json_t *request, struct error *err)
 {
-    json_t *settings = NULL;
+    struct alert_settings *settings = NULL;
     uint64_t revision;
     int rc = alert_settings_read(cloud, &settings, &revision, err);
 
@@ -602,7 +648,7 @@ WAITS static int try_change(struct cloud *cloud, edit_fn *edit, const json_t *re
         rc = alert_settings_admit(cloud, settings, err);
     if (rc == 0)
         rc = alert_settings_write(cloud, settings, revision, err);
-    json_decref(settings);
+    alert_settings_unref(settings);
     return rc;
 }
 
@@ -611,11 +657,8 @@ WAITS static int change(struct cloud *cloud, edit_fn *edit, const json_t *reques
 {
     int rc = require_alerts(cloud, err);
 
-    if (rc)
-        return rc;
-    rc = -E_CONDITION;
-    for (int tries = 0; rc == -E_CONDITION && tries < ALERT_SET_TRIES; tries++)
-        rc = try_change(cloud, edit, request, err);
+    if (rc == 0)
+        rc = txn_retry(try_change(cloud, edit, request, err));
     return rc ? rc : alerts_call_show(cloud, NULL, ret_answer, err);
 }
 
@@ -634,63 +677,60 @@ int alerts_call_remove(struct cloud *cloud, const json_t *request, json_t **ret_
     return change(cloud, destinations_remove, request, ret_answer, err);
 }
 
-/* A test that has reached everybody ends the warning of health. */
-static void forget_error(struct alerts *a, const json_t *destination)
-{
-    const json_t *state = a ? state_of(a, destination) : NULL;
-
-    if (state && json_text_of(state, "error")[0])
-        note_sent(a, destination, state, 0, "");
-}
-
 struct trial {
     struct cloud *cloud;
-    json_t *alert, *destinations, *results;
-    void *next;
+    struct alert_settings *settings;
+    const char *only; /* The name of the one destination to test; "": all. */
+    struct alert *alert;
+    json_t *results;
     int64_t deadline;
 };
 
-WAITS static void test_next(void *arg, uint32_t index)
+WAITS static void test_destination(void *arg, uint32_t index)
 {
     struct trial *t = arg;
-    const json_t *destination = json_object_iter_value(t->next);
-    const char *name = json_object_iter_key(t->next);
+    struct destination destination;
     struct error why = {0};
 
-    (void)index;
-    t->next = json_object_iter_next(t->destinations, t->next);
-    json_object_set_new(t->results, name,
-                        json_object()); /* The results keep the order of the destinations. */
-    int rc = alert_send_test(t->cloud->env, destination, t->alert, t->deadline, &why);
-    if (rc == 0)
-        forget_error(t->cloud->services->alerts, destination);
-    json_object_set_new(t->results, name,
+    if (!destination_at(t->settings, index, &destination) ||
+        (t->only[0] && strcmp(t->only, destination.name) != 0))
+        return;
+    /* The results keep the order of the destinations. */
+    json_object_set_new(t->results, destination.name, json_object());
+    int rc = alert_send_test(t->cloud->env, &destination, t->alert, t->deadline, &why);
+    /* A test that has reached everybody ends the warning of health. */
+    struct alerts *a = t->cloud->services->alerts;
+    if (rc == 0 && a && find_error(a, &destination))
+        record_outcome(a, &destination, 0, "");
+    json_object_set_new(t->results, destination.name,
                         json_pack("{s:b, s:o*}", "sent", rc == 0, "error", json_string(why.text)));
 }
 
 int alerts_call_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int64_t deadline = env_now(cloud->env) + TEST_S * NS_PER_S;
-    const char *only = json_text_of(request, "name");
+    struct trial t = {cloud, .only = json_text_of(request, "name"),
+                      .deadline = env_now(cloud->env) + TEST_S * NS_PER_S};
+    struct health_report report;
     int rc = require_alerts(cloud, err);
 
     if (rc)
         return rc;
-    json_t *settings = alerts_settings(cloud), *all = destinations_of(settings);
-    json_t *chosen = only[0] ? json_pack("{s:O}", only, json_object_get(all, only)) : json_incref(all);
-    json_decref(all);
-    json_decref(settings);
-    if (!chosen)
+    t.settings = alerts_settings(cloud);
+    health_report(cloud, &report);
+    t.alert = begin_alert(cloud, report.level, true);
+    health_report_done(&report);
+    t.results = t.settings && t.alert ? json_object() : NULL;
+    if (t.results)
+        task_each(cloud->env->sched, "alerts.test", t.settings->listed_count + DESTINATIONS_BASIC,
+                  DESTINATIONS_MAX, test_destination, &t);
+    alert_unref(t.alert);
+    alert_settings_unref(t.settings);
+    if (!t.results)
+        return -ENOMEM;
+    if (t.only[0] && json_object_size(t.results) == 0) {
+        json_decref(t.results);
         return error_set(err, -ENOENT, "there is no such destination; see 'ringstack alerts show'");
-    json_t *report = health_report(cloud);
-    struct trial t = {
-        cloud,   alert_of(cloud, report, NULL, true), chosen, json_object(), json_object_iter(chosen),
-        deadline};
-    task_each(cloud->env->sched, "alerts.test", (uint32_t)json_object_size(chosen), DESTINATIONS_MAX,
-              test_next, &t);
-    json_decref(chosen);
-    json_decref(t.alert);
-    json_decref(report);
+    }
     *ret_answer = t.results;
-    return t.results ? 0 : -ENOMEM;
+    return 0;
 }

@@ -4,18 +4,26 @@
 
 #include "admin/alerts/mail.h"
 
-/* An alert without problems, to which the caller adds 'node' or 'project'. NULL: no memory. */
-json_t *alert_new(struct env *env, uint64_t cluster_id, const char *status, bool test);
-
-/* Gives 'alert' the "delivery_id" of 'pending', which gets one if it has none. The caller removes it from 'pending' once the
- * message has gone out. */
-void alert_identify(struct env *env, json_t *alert, json_t *pending);
-
-/* For mail, as mail_send(). 'deferred' may be NULL for a webhook. */
-WAITS int alert_send(struct env *env, const json_t *destination, const json_t *alert, json_t *deferred,
-                     struct error *err);
 /* A test, which is never repeated: a deferred recipient counts as a refused one. Also for the heartbeat. */
-WAITS int alert_send_test(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline,
-                          struct error *err);
+WAITS int alert_send_test(struct env *env, const struct destination *destination, const struct alert *alert,
+                          int64_t deadline, struct error *err);
+
+enum { OUTBOX_LETTERS_MAX = 16 /* For one address. */, OUTBOX_RETRY_S = 60, OUTBOX_KEEP_S = 6 * 3600 };
+
+/* Mail for recipients that the server has deferred while it took others, as greylisting does. To repeat the whole message
+ * would send it to the others twice. An outbox starts as zeros, is only in memory, and is used by one task at a time. */
+struct outbox {
+    struct letter *letters; /* The oldest first. */
+};
+
+void outbox_clear(struct outbox *outbox);
+
+/* Sends now, and returns as mail_send() does. A recipient that is deferred, now or with an earlier letter, gets the alert by outbox_retry(). */
+WAITS int outbox_send(struct outbox *outbox, struct env *env, const struct destination *destination,
+                      struct alert *alert, struct error *err);
+
+/* Drops the letters for addresses that 'destination' no longer has, and tries the others. An error: letters were given up. */
+WAITS int outbox_retry(struct outbox *outbox, struct env *env, const struct destination *destination,
+                       struct error *err);
 
 #endif

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "admin/alerts/message.h"
 #include "base/http/http.h"
 #include "base/json.h"
 
@@ -36,7 +35,7 @@ struct writer {
     const struct format *format;
     const char *url;
     struct url_parts parts;
-    const json_t *alert;
+    const struct alert *alert;
     json_t *text;
     char title[MESSAGE_TITLE_MAX];
     uint64_t random;
@@ -57,7 +56,7 @@ struct format {
     bool common_shape; /* Other servers have such paths too, so the first parameter must be there. */
     enum mixing mixing;
     /* For a pager. 'incident' is an alert with one check's problems of one status; NULL closes the incident. */
-    void (*write_incident)(struct writer *w, const char *key, const json_t *incident);
+    void (*write_incident)(struct writer *w, const char *key, const struct alert *incident);
 };
 
 /* --- URLs. --- */
@@ -169,12 +168,10 @@ static void fit_lists(json_t *body)
 /* Takes 'own', the members of the service, and returns them with those of the plain JSON. */
 static json_t *mix_members(const struct writer *w, json_t *own)
 {
-    json_t *body = json_deep_copy(w->alert);
-    bool whole_text = w->old && !json_is_true(json_object_get(w->alert, "test"));
+    json_t *body = alert_encode(w->alert);
+    bool whole_text = w->old && !w->alert->test;
 
-    json_object_del(body, "delivery_id");
-    if (json_object_set_new(body, "problems", message_sort_problems(w->alert)) != 0 ||
-        json_object_set_new(body, "text",
+    if (json_object_set_new(body, "text",
                             whole_text ? message_write_text(w->alert, &plain_style) : json_incref(w->text)) !=
             0 ||
         json_object_update(body, own) != 0) {
@@ -210,14 +207,9 @@ static void add_header(struct writer *w, struct format_request *request, const c
 }
 
 /* A message about a warning or a recovery is not urgent, even while the cluster has an error. */
-static bool has_error(const json_t *alert)
+static bool has_error(const struct alert *alert)
 {
-    const json_t *problems = json_object_get(alert, "problems");
-
-    for (size_t i = 0; i < json_array_size(problems); i++)
-        if (strcmp(json_text_of(json_array_get(problems, i), "status"), "ERROR") == 0)
-            return true;
-    return false;
+    return alert->news.problems.last_error != NULL;
 }
 
 /* --- Chat and push services. --- */
@@ -303,21 +295,20 @@ static void write_telegram(struct writer *w)
  * that changes between two tries. */
 static uint64_t choose_transaction(const struct writer *w)
 {
-    static const char *const lists[] = {"problems", "resolved"}, *const members[] = {"name", "status",
-                                                                                     "subject"};
-    uint64_t id = (uint64_t)json_number_of(w->alert, "delivery_id");
+    const struct finding_list *lists[] = {&w->alert->news.problems, &w->alert->news.resolved};
+    uint64_t id = w->alert->delivery_id;
+    char subject[SUBJECT_TEXT_MAX];
 
     if (id == 0)
         return w->random;
     for (size_t l = 0; l < sizeof lists / sizeof *lists; l++) {
-        const json_t *list = json_object_get(w->alert, lists[l]);
+        for (const struct health_finding *f = lists[l]->first; f; f = f->next) {
+            const char *texts[] = {f->name, health_level_names[f->level],
+                                   subject_format(&f->subject, subject)};
 
-        for (size_t i = 0; i < json_array_size(list); i++)
-            for (size_t m = 0; m < sizeof members / sizeof *members; m++) {
-                const char *text = json_text_of(json_array_get(list, i), members[m]);
-
-                id = XXH3_64bits_withSeed(text, strlen(text), id + l);
-            }
+            for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+                id = XXH3_64bits_withSeed(texts[i], strlen(texts[i]), id + l);
+        }
     }
     return id;
 }
@@ -344,12 +335,10 @@ static void write_pushover(struct writer *w)
 /* --- Pagers. A check has one incident for its warnings and one for its errors, so that a warning which somebody has
  * acknowledged does not swallow the error that follows it. --- */
 
-static json_t *write_summary(const json_t *incident, const char *title)
+static json_t *write_summary(const struct alert *incident, const char *title)
 {
     static const struct message_style style = {MARKUP_NONE, .bytes_max = MESSAGE_BYTES_MIN};
-    json_t *text = json_array_size(json_object_get(incident, "problems"))
-                       ? message_write_text(incident, &style)
-                       : json_string(title);
+    json_t *text = incident->news.problems.count ? message_write_text(incident, &style) : json_string(title);
     struct slice rest = json_slice(text), line = slice_cut(&rest, '\n');
     json_t *summary = text ? json_stringn((const char *)line.data, line.size) : NULL;
 
@@ -357,7 +346,7 @@ static json_t *write_summary(const json_t *incident, const char *title)
     return summary;
 }
 
-static void write_pagerduty(struct writer *w, const char *key, const json_t *incident)
+static void write_pagerduty(struct writer *w, const char *key, const struct alert *incident)
 {
     json_t *event = json_pack("{s:s, s:s, s:s}", "routing_key", needed(w, 0), "dedup_key", key,
                               "event_action", incident ? "trigger" : "resolve");
@@ -366,13 +355,13 @@ static void write_pagerduty(struct writer *w, const char *key, const json_t *inc
         w->failed |= json_object_set_new(
                          event, "payload",
                          json_pack("{s:o, s:s+, s:s, s:{s:o}}", "summary", write_summary(incident, w->title),
-                                   "source", "ringstack-", json_text_of(incident, "cluster"), "severity",
+                                   "source", "ringstack-", incident->cluster, "severity",
                                    has_error(incident) ? "critical" : "warning", "custom_details", "text",
                                    message_write_text(incident, &w->format->style))) != 0;
     add_json(w, arena_str(w->arena, w->parts.base), event);
 }
 
-static void write_opsgenie(struct writer *w, const char *key, const json_t *incident)
+static void write_opsgenie(struct writer *w, const char *key, const struct alert *incident)
 {
     struct format_request *request;
     char title[MESSAGE_TITLE_MAX];
@@ -395,63 +384,60 @@ static void write_opsgenie(struct writer *w, const char *key, const json_t *inci
 
 static const char *write_key(struct writer *w, const char *check, const char *detail)
 {
-    const char *key =
-        arena_printf(w->arena, "ringstack-%s-%.64s-%.64s", json_text_of(w->alert, "cluster"), check, detail);
+    const char *key = arena_printf(w->arena, "ringstack-%s-%.64s-%.64s", w->alert->cluster, check, detail);
 
     w->failed |= !key;
     return key ? key : "";
 }
 
 /* A project's problems never clear, so each of its subjects has an incident. */
-static json_t *group_incidents(struct writer *w)
+static const char *name_incident(const struct writer *w, const struct health_finding *problem)
 {
-    json_t *problems = message_sort_problems(w->alert), *incidents = json_object();
-    const char *detail = json_object_get(w->alert, "project") ? "subject" : "status";
+    return w->alert->project ? problem->subject.id : health_level_names[problem->level];
+}
 
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        json_t *problem = json_array_get(problems, i);
-        const char *key = write_key(w, json_text_of(problem, "name"), json_text_of(problem, detail));
+static bool share_incident(const struct writer *w, const struct health_finding *a,
+                           const struct health_finding *b)
+{
+    return strcmp(a->name, b->name) == 0 && strcmp(name_incident(w, a), name_incident(w, b)) == 0;
+}
 
-        if (!json_object_get(incidents, key)) {
-            json_t *incident = json_copy((json_t *)w->alert);
+/* Writes the incident that 'problem' is the first of, if there is one. */
+static void open_incident(struct writer *w, const struct health_finding *problem)
+{
+    struct alert incident = *w->alert;
 
-            json_object_del(incident, "cleared");
-            json_object_del(incident, "recovered");
-            json_object_set_new(incident, "problems", json_array());
-            json_object_set_new(incidents, key, incident);
-        }
-        w->failed |=
-            json_array_append(json_object_get(json_object_get(incidents, key), "problems"), problem) != 0;
-    }
-    json_decref(problems);
-    return incidents;
+    for (const struct health_finding *f = w->alert->news.problems.first; f != problem; f = f->next)
+        if (share_incident(w, f, problem))
+            return;
+    incident.news = (struct news){0};
+    for (const struct health_finding *f = problem; f; f = f->next)
+        if (share_incident(w, f, problem))
+            finding_list_append(&incident.news.problems, f);
+    w->failed |= incident.news.problems.failed;
+    w->format->write_incident(w, write_key(w, problem->name, name_incident(w, problem)), &incident);
+    news_done(&incident.news);
 }
 
 static void write_incidents(struct writer *w)
 {
-    const json_t *cleared = json_object_get(w->alert, "cleared");
-    const json_t *calmed =
-        json_object_get(w->alert, "errors_ended"); /* Checks that have only warnings left. */
-    json_t *incidents = group_incidents(w);
+    const struct alert *alert = w->alert;
 
-    if (json_is_true(json_object_get(w->alert, "test"))) {
-        const char *key = write_key(w, "test", json_text_of(w->alert, "project_id"));
+    if (alert->test) {
+        const char *key = write_key(w, "test", alert->project_id ? alert->project_id : "");
 
-        w->format->write_incident(w, key, w->alert);
+        w->format->write_incident(w, key, alert);
         w->format->write_incident(w, key, NULL);
     }
-    for (void *at = json_object_iter(incidents); at; at = json_object_iter_next(incidents, at))
-        w->format->write_incident(w, json_object_iter_key(at), json_object_iter_value(at));
-    for (size_t i = 0; i < json_array_size(cleared); i++) {
-        const char *check = json_string_value(json_array_get(cleared, i));
-
-        w->format->write_incident(w, write_key(w, check, "ERROR"), NULL);
-        w->format->write_incident(w, write_key(w, check, "WARN"), NULL);
+    for (const struct health_finding *f = alert->news.problems.first; f; f = f->next)
+        open_incident(w, f);
+    for (const struct health_finding *f = alert->news.cleared.first; f; f = f->next) {
+        w->format->write_incident(w, write_key(w, f->name, "ERROR"), NULL);
+        w->format->write_incident(w, write_key(w, f->name, "WARN"), NULL);
     }
-    for (size_t i = 0; i < json_array_size(calmed); i++)
-        w->format->write_incident(w, write_key(w, json_string_value(json_array_get(calmed, i)), "ERROR"),
-                                  NULL);
-    json_decref(incidents);
+    for (enum health_check check = 0; check < HEALTH_CHECK_COUNT; check++)
+        if (alert->errors_ended[check])
+            w->format->write_incident(w, write_key(w, health_check_names[check], "ERROR"), NULL);
 }
 
 /* --- The table. Where a service takes more than a person reads in a chat, the size is 4,000. --- */
@@ -519,41 +505,25 @@ static const struct format *recognize(const char *url)
     return formats;
 }
 
-/* Release 0.4 keeps the members that it does not know when it changes the URL. It also shows them, so the number is too
- * short to confirm a guess at a secret. */
-static json_int_t checksum_url(const json_t *destination)
+/* A record that release 0.4 has changed may have the recognized format of an earlier URL. The checksum is stored in the open,
+ * so it is too short to confirm a guess at a secret. */
+static uint32_t checksum_url(const char *url)
 {
-    const char *url = json_text_of(destination, "webhook");
-
-    return (json_int_t)(XXH3_64bits(url, strlen(url)) & UINT16_MAX);
+    return XXH3_64bits(url, strlen(url)) & UINT16_MAX;
 }
 
-void format_recognize(json_t *destination)
+void format_recognize(struct alert_webhook *webhook)
 {
-    const char *url = json_text_of(destination, "webhook");
-
-    json_object_del(destination, "recognized");
-    if (url[0])
-        json_object_set_new(
-            destination, "recognized",
-            json_pack("{s:s, s:I}", "format", recognize(url)->name, "url_sum", checksum_url(destination)));
+    webhook->recognized = webhook->url ? recognize(webhook->url)->name : NULL;
+    webhook->url_sum = webhook->url ? checksum_url(webhook->url) : 0;
 }
 
-void format_copy(json_t *destination, const json_t *from)
+/* NULL: the URL is from release 0.4. */
+static const char *stored_name(const struct alert_webhook *webhook)
 {
-    json_object_set(destination, "format", json_object_get(from, "format"));
-    json_object_set(destination, "recognized", json_object_get(from, "recognized"));
-}
-
-/* "": the URL is from release 0.4. */
-static const char *stored_name(const json_t *destination)
-{
-    const json_t *recognized = json_object_get(destination, "recognized");
-    const char *chosen = json_text_of(destination, "format");
-
-    if (chosen[0] || json_number_of(recognized, "url_sum") != checksum_url(destination))
-        return chosen;
-    return json_text_of(recognized, "format");
+    if (webhook->format || webhook->url_sum != checksum_url(webhook->url))
+        return webhook->format;
+    return webhook->recognized;
 }
 
 /* The plain JSON may have worked at such a URL, so only a format that keeps its members will do. */
@@ -570,36 +540,36 @@ static const struct format *choose_for_old(const char *url)
     return format->mixing == MIX_OLD || format->mixing == MIX_BOTH ? format : formats;
 }
 
-static bool is_mixed(const struct writer *w, const json_t *destination)
+static bool is_mixed(const struct writer *w, const struct alert_webhook *webhook)
 {
-    if (json_text_of(destination, "format")[0] || !has_shape_of(w->format, w->parts.path))
+    if (webhook->format || !has_shape_of(w->format, w->parts.path))
         return false;
     return w->format->mixing == MIX_BOTH || w->format->mixing == (w->old ? MIX_OLD : MIX_RECOGNIZED);
 }
 
-/* NULL: the destination names a format that this release lacks. */
-static const struct format *find_format(const json_t *destination)
+/* NULL: the webhook names a format that this release lacks. */
+static const struct format *find_format(const struct alert_webhook *webhook)
 {
-    const char *name = stored_name(destination);
+    const char *name = stored_name(webhook);
 
-    return name[0] ? find_named(name) : choose_for_old(json_text_of(destination, "webhook"));
+    return name ? find_named(name) : choose_for_old(webhook->url);
 }
 
-const char *format_name(const json_t *destination)
+const char *format_name(const struct alert_webhook *webhook)
 {
-    const struct format *format = find_format(destination);
+    const struct format *format = find_format(webhook);
 
-    return format ? format->name : stored_name(destination);
+    return format ? format->name : stored_name(webhook);
 }
 
-bool format_is_guessed(const json_t *destination)
+bool format_is_guessed(const struct alert_webhook *webhook)
 {
-    return stored_name(destination)[0] == '\0';
+    return !stored_name(webhook);
 }
 
-bool format_has_incidents(const json_t *destination)
+bool format_has_incidents(const struct alert_webhook *webhook)
 {
-    const struct format *format = find_format(destination);
+    const struct format *format = webhook->url ? find_format(webhook) : NULL;
 
     return format && format->write_incident;
 }
@@ -613,10 +583,10 @@ static int refuse_unknown(struct error *err)
     return error_set(err, -EINVAL, "the format must be one of:%.200s", names);
 }
 
-int format_check(const json_t *destination, struct error *err)
+int format_check(const struct alert_webhook *webhook, struct error *err)
 {
-    const struct format *format = find_format(destination);
-    struct slice query = split_url(json_text_of(destination, "webhook")).query;
+    const struct format *format = find_format(webhook);
+    struct slice query = split_url(webhook->url).query;
     struct arena arena;
     int rc = 0;
 
@@ -631,20 +601,19 @@ int format_check(const json_t *destination, struct error *err)
     return rc;
 }
 
-int format_write_requests(const json_t *destination, const json_t *alert, uint64_t random,
+int format_write_requests(const struct alert_webhook *webhook, const struct alert *alert, uint64_t random,
                           struct arena *arena, struct format_request **ret_first, struct error *err)
 {
-    const char *url = json_text_of(destination, "webhook");
-    struct writer w = {find_format(destination), url,           split_url(url), alert,
-                       .random = random,         .arena = arena};
-    int rc = format_check(destination, err);
+    const char *url = webhook->url;
+    struct writer w = {find_format(webhook), url, split_url(url), alert, .random = random, .arena = arena};
+    int rc = format_check(webhook, err);
 
     if (rc)
         return rc;
     assert(w.format);
     w.last = &w.first;
-    w.old = !stored_name(destination)[0];
-    w.mixed = is_mixed(&w, destination);
+    w.old = !stored_name(webhook);
+    w.mixed = is_mixed(&w, webhook);
     message_write_title(alert, w.title);
     w.text = message_write_text(alert, &w.format->style);
     if (w.text)

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/alerts/message.h"
 #include "admin/alerts/webhook.h"
 #include "base/json.h"
 #include "base/printable.h"
@@ -37,7 +36,8 @@ static const int64_t patience_s[] = {
     [CONNECTING] = 30, [CONNECTED] = 300, [GREETED] = 300, [SUBMITTED] = 600, [ENDED] = 2};
 
 struct mail {
-    const json_t *settings;
+    const struct destination *destination;
+    const struct mail_server *server;
     const char *token;      /* For XOAUTH2, or NULL. */
     const char *mechanisms; /* Those that the login may use, in libcurl's form. */
     struct curl_slist *recipients, *headers;
@@ -75,11 +75,11 @@ static bool append(struct curl_slist **list, const char *name, struct slice valu
 }
 
 /* Large providers refuse a mail without a Message-ID, and relays need not add one. */
-static bool write_headers(struct mail *m, const json_t *alert, uint64_t random)
+static bool write_headers(struct mail *m, const struct alert *alert, uint64_t random)
 {
-    const json_t *to = json_object_get(m->settings, "mail");
-    time_t now = (time_t)json_number_of(alert, "time");
-    const char *domain = strchr(json_text_of(m->settings, "from"), '@');
+    const struct recipients *to = &m->destination->mail;
+    time_t now = (time_t)alert->time_s;
+    const char *domain = strchr(m->server->from, '@');
     char date[64], id[HEADER_MAX], title[MESSAGE_TITLE_MAX];
     struct tm tm;
 
@@ -88,15 +88,15 @@ static bool write_headers(struct mail *m, const json_t *alert, uint64_t random)
     bool ok = append(&m->headers, "Subject: ", slice_str(message_write_title(alert, title))) &&
               append(&m->headers, "Date: ", slice_str(date)) &&
               append(&m->headers, "Message-ID: ", slice_str(id)) &&
-              append(&m->headers, "From: ", slice_str(json_text_of(m->settings, "from"))) &&
-              append(&m->headers, "To: ", json_slice(json_array_get(to, 0))) &&
+              append(&m->headers, "From: ", slice_str(m->server->from)) &&
+              append(&m->headers, "To: ", slice_str(to->address[0])) &&
               append(&m->headers, "Auto-Submitted: ", SLICE("auto-generated"));
-    for (size_t i = 0; i < json_array_size(to) && ok; i++)
-        ok = append(&m->recipients, "", json_slice(json_array_get(to, i)));
+    for (size_t i = 0; i < to->count && ok; i++)
+        ok = append(&m->recipients, "", slice_str(to->address[i]));
     return ok;
 }
 
-static bool write_body(struct mail *m, const json_t *alert)
+static bool write_body(struct mail *m, const struct alert *alert)
 {
     static const struct message_style style = {MARKUP_NONE, BODY_BYTES_MAX, .line_bytes = 1};
     json_t *text = message_write_text(alert, &style);
@@ -111,7 +111,7 @@ static bool write_body(struct mail *m, const json_t *alert)
 
 /* --- The dialogue, on its thread. libcurl shows the server's answers only in its trace. --- */
 
-static void note_command(struct mail *m, struct slice line)
+static void trace_command(struct mail *m, struct slice line)
 {
     if (slice_starts(line, SLICE("RCPT TO:")))
         snprintf(m->offered, sizeof m->offered, "%.*s", SLICE_ARG(slice_from(line, strlen("RCPT TO:"))));
@@ -120,7 +120,7 @@ static void note_command(struct mail *m, struct slice line)
         m->stage = ENDED;
 }
 
-static void note_recipient(struct mail *m)
+static void take_recipient_reply(struct mail *m)
 {
     if (m->reply[0] == '4' && m->answers < MAIL_RECIPIENTS_MAX)
         m->deferred |= UINT32_C(1) << m->answers;
@@ -131,7 +131,7 @@ static void note_recipient(struct mail *m)
     m->offered[0] = '\0';
 }
 
-static void note_reply(struct mail *m, struct slice line)
+static void trace_reply(struct mail *m, struct slice line)
 {
     size_t size = strlen(m->reply);
 
@@ -154,7 +154,7 @@ static void note_reply(struct mail *m, struct slice line)
     else if (m->reply[0] == '2' || slice_starts(line, SLICE("354")))
         m->refusal[0] = '\0';
     if (m->offered[0])
-        note_recipient(m);
+        take_recipient_reply(m);
     if (m->stage == SUBMITTED) {
         m->accepted = m->reply[0] == '2';
         m->stage = ENDED;
@@ -168,9 +168,9 @@ static int trace_dialogue(CURL *curl, curl_infotype kind, char *data, size_t siz
 {
     (void)curl;
     if (kind == CURLINFO_HEADER_OUT)
-        note_command(arg, slice_trim(slice_of(data, size)));
+        trace_command(arg, slice_trim(slice_of(data, size)));
     if (kind == CURLINFO_HEADER_IN)
-        note_reply(arg, slice_trim(slice_of(data, size)));
+        trace_reply(arg, slice_trim(slice_of(data, size)));
     return 0;
 }
 
@@ -198,17 +198,17 @@ static bool set_server(CURL *curl, const char *url)
 
 static bool set_security(CURL *curl, const struct mail *m)
 {
-    const char *ca = json_text_of(m->settings, "ca"), *user = json_text_of(m->settings, "user");
-    struct curl_blob blob = {(void *)ca, strlen(ca), CURL_BLOB_COPY};
+    const char *ca = m->destination->ca, *user = m->server->user;
+    struct curl_blob blob = {(void *)ca, slice_str(ca).size, CURL_BLOB_COPY};
 
-    if (ca[0] && !(SET(CAINFO, NULL) && SET(CAINFO_BLOB, &blob)))
+    if (ca && !(SET(CAINFO, NULL) && SET(CAINFO_BLOB, &blob)))
         return false;
-    if (user[0] && !(SET(USERNAME, user) && SET(LOGIN_OPTIONS, m->mechanisms)))
+    if (user && !(SET(USERNAME, user) && SET(LOGIN_OPTIONS, m->mechanisms)))
         return false;
-    if (user[0] &&
-        !(m->token ? SET(XOAUTH2_BEARER, m->token) : SET(PASSWORD, json_text_of(m->settings, "password"))))
+    if (user && !(m->token ? SET(XOAUTH2_BEARER, m->token)
+                           : SET(PASSWORD, m->server->password ? m->server->password : "")))
         return false;
-    return json_is_true(json_object_get(m->settings, "plain")) || SET(USE_SSL, (long)CURLUSESSL_ALL);
+    return m->server->plain || SET(USE_SSL, (long)CURLUSESSL_ALL);
 }
 
 static bool set_watch(CURL *curl, struct mail *m)
@@ -228,10 +228,9 @@ static void post_mail(struct mail *m)
     bool ready = part && curl_mime_data(part, m->body.data, m->body.size) == CURLE_OK &&
                  curl_mime_type(part, "text/plain; charset=utf-8") == CURLE_OK &&
                  curl_mime_encoder(part, "quoted-printable") == CURLE_OK &&
-                 set_server(curl, json_text_of(m->settings, "smtp")) && set_watch(curl, m) &&
-                 SET(MAIL_FROM, json_text_of(m->settings, "from")) && SET(MAIL_RCPT, m->recipients) &&
-                 SET(MAIL_RCPT_ALLLOWFAILS, 1L) && SET(HTTPHEADER, m->headers) && SET(MIMEPOST, mime) &&
-                 set_security(curl, m);
+                 set_server(curl, m->server->smtp) && set_watch(curl, m) && SET(MAIL_FROM, m->server->from) &&
+                 SET(MAIL_RCPT, m->recipients) && SET(MAIL_RCPT_ALLLOWFAILS, 1L) &&
+                 SET(HTTPHEADER, m->headers) && SET(MIMEPOST, mime) && set_security(curl, m);
 
     m->code = ready ? curl_easy_perform(curl) : CURLE_OUT_OF_MEMORY;
     curl_easy_cleanup(curl);
@@ -285,12 +284,12 @@ static void probe_tls(void *arg)
 
 static bool begins_with_tls(const struct mail *m)
 {
-    return slice_starts_nocase(slice_str(json_text_of(m->settings, "smtp")), SLICE("smtps:"));
+    return slice_starts_nocase(slice_str(m->server->smtp), SLICE("smtps:"));
 }
 
 WAITS static int check_scheme(struct env *env, const struct mail *m, struct error *err)
 {
-    struct probe probe = {.url = json_text_of(m->settings, "smtp")};
+    struct probe probe = {.url = m->server->smtp};
 
     if (begins_with_tls(m) || env_work(env, WORK_IO, probe_tls, &probe) != 0 || !probe.speaks_tls)
         return 0;
@@ -395,16 +394,18 @@ WAITS static int converse(struct env *env, struct mail *m, int64_t deadline, str
     return rc ? error_set(err, rc, "%s", why.text) : explain_failure(m, err);
 }
 
-int mail_send(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline,
-              json_t *deferred, struct error *err)
+int mail_send(struct env *env, const struct destination *destination, const struct alert *alert,
+              int64_t deadline, struct recipients *deferred, struct error *err)
 {
-    struct mail m = {.settings = destination, .body = {.limit = 2 * BODY_BYTES_MAX}};
+    struct mail m = {destination, &destination->server, .body = {.limit = 2 * BODY_BYTES_MAX}};
     struct arena arena;
     int rc = 0;
 
-    assert(err && json_object_get(destination, "mail"));
+    assert(err && destination->mail.count);
+    if (!m.server->smtp || !m.server->from)
+        return error_set(err, -E_CONFLICT, "the operator has set no mail server");
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    if (json_object_get(destination, "oauth_url"))
+    if (m.server->oauth_url)
         rc = webhook_fetch_token(env, destination, &arena, &m.token, err);
     if (rc && rc != -ECANCELED)
         rc = -E_UNAVAILABLE; /* The guard's -E_FORBIDDEN would read as a refused recipient. */
@@ -412,9 +413,9 @@ int mail_send(struct env *env, const json_t *destination, const json_t *alert, i
         rc = error_set(err, -ENOMEM, "no memory");
     if (rc == 0)
         rc = converse(env, &m, deadline, err);
-    for (uint32_t i = 0; i < MAIL_RECIPIENTS_MAX; i++)
+    for (uint32_t i = 0; i < destination->mail.count; i++)
         if (m.deferred >> i & 1)
-            json_array_append(deferred, json_array_get(json_object_get(destination, "mail"), i));
+            deferred->address[deferred->count++] = destination->mail.address[i];
     curl_slist_free_all(m.recipients);
     curl_slist_free_all(m.headers);
     text_done(&m.body);

@@ -2,17 +2,15 @@
 #ifndef ADMIN_ALERTS_MAIL_H
 #define ADMIN_ALERTS_MAIL_H
 
-#include <jansson.h>
+#include "admin/alerts/destinations.h"
+#include "admin/alerts/message.h"
 
-#include "base/env.h"
-
-enum { MAIL_RECIPIENTS_MAX = 32 };
 enum { ALERT_PARTLY_SENT = 1 }; /* Some recipients have the message, and 'err' names one that has not. */
 
-/* 'destination' has the list "mail", and the settings of the mail server. Adds to 'deferred' the recipients that the server
- * will only take later. May return ALERT_PARTLY_SENT. -E_FORBIDDEN: the only recipient is refused for good.
+/* Adds to 'deferred', which has room for them, the recipients that the server will only take later.
+ * May return ALERT_PARTLY_SENT. -E_FORBIDDEN: the only recipient is refused for good.
  * Until the deadline, the server gets the minutes that RFC 5321 allows for each answer. */
-WAITS int mail_send(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline,
-                    json_t *deferred, struct error *err);
+WAITS int mail_send(struct env *env, const struct destination *destination, const struct alert *alert,
+                    int64_t deadline, struct recipients *deferred, struct error *err);
 
 #endif

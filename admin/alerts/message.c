@@ -3,9 +3,11 @@
 
 #include <assert.h>
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <unicode/utf8.h>
 
-#include "base/json.h"
 #include "base/printable.h"
 
 #define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
@@ -26,34 +28,59 @@ struct draft {
     size_t lines;
 };
 
-static bool is_error(const json_t *problem)
+struct alert *alert_new(struct env *env, uint64_t cluster_id, enum health_level status, bool test)
 {
-    return strcmp(json_text_of(problem, "status"), "ERROR") == 0;
+    struct alert *alert = malloc(sizeof *alert);
+
+    if (!alert)
+        return NULL;
+    *alert =
+        (struct alert){.references = 1, .status = status, .time_s = env_wall(env) / NS_PER_S, .test = test};
+    snprintf(alert->cluster, sizeof alert->cluster, "%016" PRIx64, cluster_id);
+    return alert;
 }
 
-json_t *message_sort_problems(const json_t *alert)
+void alert_unref(struct alert *alert)
 {
-    const json_t *problems = json_object_get(alert, "problems");
-    json_t *sorted = json_array();
-    size_t errors = 0;
-
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        json_t *problem = json_array_get(problems, i);
-
-        json_array_insert(sorted, is_error(problem) ? errors++ : i, problem);
-    }
-    return sorted;
+    if (!alert || --alert->references)
+        return;
+    news_done(&alert->news);
+    free(alert->project);
+    free(alert->project_id);
+    free(alert);
 }
 
-/* Does an earlier problem, from 'first' on, belong to the same check? */
-static bool repeats_check(const json_t *problems, size_t first, size_t index)
+void alert_identify(struct env *env, struct alert *alert, uint64_t *pending)
 {
-    const char *name = json_text_of(json_array_get(problems, index), "name");
+    if (*pending == 0)
+        *pending = env_random64(env) >> 11 | 1; /* 53 bits, which every reader of JSON keeps. */
+    alert->delivery_id = *pending;
+}
 
-    for (size_t i = index; i > first; i--)
-        if (strcmp(json_text_of(json_array_get(problems, i - 1), "name"), name) == 0)
-            return true;
-    return false;
+json_t *alert_encode(const struct alert *alert)
+{
+    const struct news *news = &alert->news;
+    json_t *cleared = json_array();
+
+    for (const struct health_finding *f = news->cleared.first; f; f = f->next)
+        json_array_append_new(cleared, json_string(f->name));
+    return json_pack("{s:s, s:s, s:I, s:b, s:o, s:o, s:o, s:o*, s:o*, s:s*, s:s*}", "cluster", alert->cluster,
+                     "status", health_level_names[alert->status], "time", (json_int_t)alert->time_s, "test",
+                     alert->test, "problems", finding_list_encode(&news->problems), "cleared", cleared,
+                     "recovered", finding_list_encode(&news->recovered), "node",
+                     alert->project ? NULL : json_integer(alert->node), "resolved",
+                     alert->project || alert->test ? NULL : finding_list_encode(&news->resolved),
+                     "project_id", alert->project_id, "project", alert->project);
+}
+
+/* --- The title. --- */
+
+/* Does a problem from 'first' on, and before 'problem', belong to the same check? */
+static bool repeats_check(const struct health_finding *first, const struct health_finding *problem)
+{
+    while (strcmp(first->name, problem->name) != 0)
+        first = first->next;
+    return first != problem;
 }
 
 static void append(char *line, size_t capacity, const char *first, const char *second)
@@ -64,27 +91,27 @@ static void append(char *line, size_t capacity, const char *first, const char *s
 }
 
 /* Appends ": a, b, c" for the first checks of the problems from 'first' on. */
-static void append_checks(char *line, size_t capacity, const json_t *problems, size_t first)
+static void append_checks(char *line, size_t capacity, const struct health_finding *first)
 {
-    for (size_t i = first, named = 0; i < json_array_size(problems) && named < TITLE_CHECKS; i++)
-        if (!repeats_check(problems, first, i))
-            append(line, capacity, named++ ? ", " : ": ", json_text_of(json_array_get(problems, i), "name"));
+    size_t named = 0;
+
+    for (const struct health_finding *f = first; f && named < TITLE_CHECKS; f = f->next)
+        if (!repeats_check(first, f))
+            append(line, capacity, named++ ? ", " : ": ", f->name);
 }
 
-const char *message_write_title(const json_t *alert, char title[MESSAGE_TITLE_MAX])
+const char *message_write_title(const struct alert *alert, char title[MESSAGE_TITLE_MAX])
 {
-    json_t *problems = message_sort_problems(alert);
+    const struct news *news = &alert->news;
 
-    snprintf(title, MESSAGE_TITLE_MAX, "Ringstack %s%s", json_text_of(alert, "status"),
-             json_is_true(json_object_get(alert, "test")) ? ": test" : "");
-    append_checks(title, MESSAGE_TITLE_MAX, problems, 0);
-    if (!json_array_size(problems) && (json_array_size(json_object_get(alert, "cleared")) ||
-                                       json_array_size(json_object_get(alert, "recovered"))))
+    snprintf(title, MESSAGE_TITLE_MAX, "Ringstack %s%s", health_level_names[alert->status],
+             alert->test ? ": test" : "");
+    append_checks(title, MESSAGE_TITLE_MAX, news->problems.first);
+    if (!news->problems.count && (news->cleared.count || news->recovered.count))
         append(title, MESSAGE_TITLE_MAX, ": ", "a problem has cleared");
     for (char *c = title; *c; c++)
         if (!isalnum((uint8_t)*c) && !strchr(" :,_-", *c))
             *c = '?';
-    json_decref(problems);
     return title;
 }
 
@@ -155,7 +182,7 @@ static void add_escaped(struct draft *d, struct slice words, size_t bytes_max)
     for (const char *at = text; *at; at++) {
         const char *escape = escape_character(d->style->markup, text, at);
 
-        if (d->text.size >= end && ((uint8_t)*at & 0xc0) != 0x80) {
+        if (d->text.size >= end && !U8_IS_TRAIL(*at)) {
             add(d, "...");
             return;
         }
@@ -163,11 +190,10 @@ static void add_escaped(struct draft *d, struct slice words, size_t bytes_max)
     }
 }
 
-static void add_member(struct draft *d, const char *before, const json_t *object, const char *name,
-                       size_t bytes_max)
+static void add_field(struct draft *d, const char *before, const char *words, size_t bytes_max)
 {
     add(d, before);
-    add_escaped(d, slice_str(json_text_of(object, name)), bytes_max);
+    add_escaped(d, slice_str(words), bytes_max);
 }
 
 /* Takes back what was added since 'before' if the draft has grown past 'limit'. */
@@ -180,87 +206,87 @@ static bool keep_if_fits(struct draft *d, const struct draft *before, size_t lim
     return false;
 }
 
-/* Returns how many problems fit. Without 'all_fixes', only the first problem of each check has its fix. */
-static size_t add_problems(struct draft *d, const json_t *problems, bool all_fixes, size_t limit)
+/* Returns the first problem that does not fit, or NULL. Without 'all_fixes', only the first problem of each check has its fix. */
+static const struct health_finding *add_problems(struct draft *d, const struct health_finding *first,
+                                                 bool all_fixes, size_t limit)
 {
     size_t field_max = (limit - size_of(d)) / 3;
 
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        const json_t *problem = json_array_get(problems, i);
+    for (const struct health_finding *f = first; f; f = f->next) {
         const struct draft before = *d;
 
-        add_member(d, "", problem, "status", NAME_BYTES_MAX);
-        add_member(d, " ", problem, "name", NAME_BYTES_MAX);
-        add_member(d, ": ", problem, "cause", field_max);
-        if (all_fixes || !repeats_check(problems, 0, i))
-            add_member(d, "\n  fix: ", problem, "fix", field_max);
+        add(d, health_level_names[f->level]);
+        add_field(d, " ", f->name, NAME_BYTES_MAX);
+        add_field(d, ": ", f->cause, field_max);
+        if (all_fixes || !repeats_check(first, f))
+            add_field(d, "\n  fix: ", f->fix, field_max);
         add(d, "\n");
         if (!keep_if_fits(d, &before, limit))
-            return i;
+            return f;
     }
-    return json_array_size(problems);
+    return NULL;
 }
 
-static void fit_problems(struct draft *d, const json_t *alert, size_t limit)
+static void fit_problems(struct draft *d, const struct alert *alert, size_t limit)
 {
-    json_t *problems = message_sort_problems(alert);
+    const struct health_finding *first = alert->news.problems.first;
     const struct draft before = *d;
-    size_t count = json_array_size(problems), shown = add_problems(d, problems, true, limit);
+    char line[OMITTED_BYTES_MAX - 16];
+    size_t count = 0;
 
-    if (shown < count) {
-        keep_if_fits(d, &before, 0);
-        shown = add_problems(d, problems, false, limit - OMITTED_BYTES_MAX - d->style->line_bytes);
-    }
-    if (shown < count) {
-        char line[OMITTED_BYTES_MAX - 16];
-
-        snprintf(line, sizeof line, "and %zu more%s", count - shown,
-                 json_object_get(alert, "project") ? "" : " (see 'ringstack health')");
-        append_checks(line, sizeof line, problems, shown);
-        add_escaped(d, slice_str(line), sizeof line);
-        add(d, "\n");
-    }
-    json_decref(problems);
-}
-
-static void fit_recoveries(struct draft *d, const json_t *alert, size_t limit)
-{
-    const json_t *cleared = json_object_get(alert, "cleared"),
-                 *recovered = json_object_get(alert, "recovered");
-    size_t checks = json_array_size(cleared), count = checks + json_array_size(recovered);
-
-    for (size_t i = 0; i < count; i++) {
-        const struct draft before = *d;
-        char line[48];
-
-        if (i < checks) {
-            add(d, "cleared: ");
-            add_escaped(d, json_slice(json_array_get(cleared, i)), NAME_BYTES_MAX);
-        } else {
-            add_member(d, "cleared for ", json_array_get(recovered, i - checks), "subject", NAME_BYTES_MAX);
-            add_member(d, " only: ", json_array_get(recovered, i - checks), "name", NAME_BYTES_MAX);
-        }
-        add(d, "\n");
-        if (keep_if_fits(d, &before, limit - sizeof line - d->style->line_bytes))
-            continue;
-        snprintf(line, sizeof line, "cleared: %zu more\n", count - i);
-        add(d, line);
+    if (!add_problems(d, first, true, limit))
         return;
+    keep_if_fits(d, &before, 0);
+    const struct health_finding *omitted =
+        add_problems(d, first, false, limit - OMITTED_BYTES_MAX - d->style->line_bytes);
+    if (!omitted)
+        return;
+    for (const struct health_finding *f = omitted; f; f = f->next)
+        count++;
+    snprintf(line, sizeof line, "and %zu more%s", count, alert->project ? "" : " (see 'ringstack health')");
+    append_checks(line, sizeof line, omitted);
+    add_field(d, "", line, sizeof line);
+    add(d, "\n");
+}
+
+static void fit_recoveries(struct draft *d, const struct news *news, size_t limit)
+{
+    const struct finding_list *lists[] = {&news->cleared, &news->recovered};
+    size_t left = news->cleared.count + news->recovered.count;
+    char subject[SUBJECT_TEXT_MAX], line[48];
+
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
+        for (const struct health_finding *f = lists[i]->first; f; f = f->next, left--) {
+            const struct draft before = *d;
+
+            if (lists[i] == &news->cleared) {
+                add_field(d, "cleared: ", f->name, NAME_BYTES_MAX);
+            } else {
+                add_field(d, "cleared for ", subject_format(&f->subject, subject), NAME_BYTES_MAX);
+                add_field(d, " only: ", f->name, NAME_BYTES_MAX);
+            }
+            add(d, "\n");
+            if (keep_if_fits(d, &before, limit - sizeof line - d->style->line_bytes))
+                continue;
+            snprintf(line, sizeof line, "cleared: %zu more\n", left);
+            add(d, line);
+            return;
+        }
     }
 }
 
-static void add_origin(struct draft *d, const json_t *alert)
+static void add_origin(struct draft *d, const struct alert *alert)
 {
-    if (json_object_get(alert, "project")) {
-        assert(!json_object_get(alert, "node")); /* Tenants learn of no node. */
-        add_member(d, "This alert is for the project ", alert, "project", NAME_BYTES_MAX);
+    if (alert->project) {
+        assert(!alert->node); /* Tenants learn of no node. */
+        add_field(d, "This alert is for the project ", alert->project, NAME_BYTES_MAX);
         add(d, ".\n");
         return;
     }
-    add_member(d, "The health of cluster ", alert, "cluster", NAME_BYTES_MAX);
-    add_member(d, " is ", alert, "status", NAME_BYTES_MAX);
+    add_field(d, "The health of cluster ", alert->cluster, NAME_BYTES_MAX);
+    add_field(d, " is ", health_level_names[alert->status], NAME_BYTES_MAX);
     add(d, ", as node ");
-    text_number(&d->text, (uint64_t)json_number_of(alert, "node"));
+    text_number(&d->text, alert->node);
     add(d, " sees it.\n");
 }
 
@@ -275,7 +301,7 @@ static void fill_test(struct draft *d, size_t limit)
     }
 }
 
-json_t *message_write_text(const json_t *alert, const struct message_style *style)
+json_t *message_write_text(const struct alert *alert, const struct message_style *style)
 {
     struct draft d = {style, .text = {.limit = style->bytes_max + 8 * FIELD_BYTES_MAX}}, end = d;
     const char *fence = style->markup == MARKUP_CODE ? FENCE : "";
@@ -288,14 +314,13 @@ json_t *message_write_text(const json_t *alert, const struct message_style *styl
     }
     add(&d, fence[0] ? FENCE "\n" : "");
     /* The end is written first, since what has cleared is told only once and must not be crowded out. */
-    bool has_problems = json_array_size(json_object_get(alert, "problems")) > 0;
-    fit_recoveries(&end, alert, style->bytes_max / (has_problems ? 5 : 2));
+    fit_recoveries(&end, &alert->news, style->bytes_max / (alert->news.problems.count ? 5 : 2));
     add_origin(&end, alert);
     size_t others = size_of(&end) + strlen(fence);
     fit_problems(&d, alert, style->bytes_max - others);
     text_add(&d.text, text_slice(&end.text));
     d.lines += end.lines;
-    if (json_is_true(json_object_get(alert, "test")))
+    if (alert->test)
         fill_test(&d, (style->bytes_max < MESSAGE_TEST_MAX ? style->bytes_max : MESSAGE_TEST_MAX) -
                           strlen(fence));
     add(&d, fence);

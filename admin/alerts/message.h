@@ -1,13 +1,32 @@
-/* admin/alerts/message.h - the text of an alert, in the size and markup that a destination takes. Pure.
- *
- * An alert has cluster, node, status, time, test, problems, cleared and recovered. A project's alert has project and
- * project_id in place of node. "delivery_id" is a number that stays the same while a message is tried again. */
+/* admin/alerts/message.h - an alert, and its text in the size and markup that a destination takes. Pure. */
 #ifndef ADMIN_ALERTS_MESSAGE_H
 #define ADMIN_ALERTS_MESSAGE_H
 
-#include <jansson.h>
-
+#include "admin/alerts/news.h"
+#include "base/env.h"
 #include "base/text.h"
+
+/* One message. The letters of an outbox share it, so it counts its references. */
+struct alert {
+    uint32_t references;
+    char cluster[17]; /* The ID, in hex. */
+    enum health_level status;
+    int64_t time_s;
+    bool test;
+    uint32_t node;              /* The sender. 0 in a project's alert, since tenants learn of no node. */
+    char *project, *project_id; /* On the heap. NULL in the operator's alert. */
+    uint64_t delivery_id;       /* Stays the same while a message is tried again. 0 in a test. */
+    struct news news;
+    bool errors_ended[HEALTH_CHECK_COUNT]; /* For a pager: the check has only warnings left. */
+};
+
+/* An alert without news, to which the caller adds the node or the project. NULL: no memory. */
+struct alert *alert_new(struct env *env, uint64_t cluster_id, enum health_level status, bool test);
+void alert_unref(struct alert *alert); /* Accepts NULL. */
+/* Gives the alert the delivery ID '*pending', which is chosen if it is 0. The caller zeroes it once the message has gone out. */
+void alert_identify(struct env *env, struct alert *alert, uint64_t *pending);
+/* The plain JSON of a webhook, without "text" (docs/reference/alert-formats.md). */
+json_t *alert_encode(const struct alert *alert);
 
 enum { MESSAGE_TITLE_MAX = 130 /* With its NUL. */, MESSAGE_BYTES_MIN = 1000, MESSAGE_TEST_MAX = 16000 };
 
@@ -27,11 +46,9 @@ struct message_style {
     uint32_t line_bytes; /* What the service adds for each line. */
 };
 
-/* The alert's problems with the errors first. The caller's. */
-json_t *message_sort_problems(const json_t *alert);
 /* Only letters, digits and simple punctuation, so that the title is safe in a header and in any markup. */
-const char *message_write_title(const json_t *alert, char title[MESSAGE_TITLE_MAX]);
+const char *message_write_title(const struct alert *alert, char title[MESSAGE_TITLE_MAX]);
 /* A JSON string, which is the caller's. What does not fit is counted, and a test is filled up. NULL: no memory. */
-json_t *message_write_text(const json_t *alert, const struct message_style *style);
+json_t *message_write_text(const struct alert *alert, const struct message_style *style);
 
 #endif

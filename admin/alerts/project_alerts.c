@@ -2,18 +2,18 @@
 #include "admin/alerts/project_alerts.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "admin/alerts/alerts.h"
+#include "admin/alerts/changes.h"
 #include "admin/alerts/deliver.h"
-#include "admin/alerts/destinations.h"
-#include "admin/alerts/formats.h"
-#include "admin/alerts/outbox.h"
 #include "admin/alerts/records.h"
 #include "admin/proxy_call.h"
 #include "admin/services.h"
 #include "base/json.h"
 #include "base/log_event.h"
 #include "base/task_each.h"
+#include "control/txn.h"
 
 #define PREFIX "alerts/projects/"
 
@@ -27,28 +27,38 @@ enum {
     DAY_S = 86400,
     PROJECTS_AT_ONCE = 16,
     PROBLEMS_MAX = 50, /* In one message. */
-    PROJECTS_MAX = 4096,
-    RECIPIENTS_MAX = 8,
-    URL_BYTES_MAX = 2048,
     KEY_BYTES = sizeof PREFIX + IDENTITY_ID_MAX
 };
 
-enum { MAIL, WEBHOOK, CHANNELS };
+enum channel_kind { MAIL, WEBHOOK, CHANNELS };
 static const char *const channel_names[CHANNELS] = {"mail", "webhook"};
+
+/* What waits for one project on one channel. */
+struct queue {
+    struct queue *next;
+    char project[IDENTITY_ID_MAX];
+    struct finding_list problems;
+    struct outbox outbox;
+    int64_t due_s;
+    int64_t give_up_s;    /* After a failure; else 0. */
+    uint64_t delivery_id; /* Likewise. */
+    bool unwanted;        /* When its settings were last read, the project did not use the channel. */
+};
 
 /* Each channel has a job of its own, since a mail server may take minutes. */
 struct channel {
     struct cloud *cloud;
-    const char *name; /* Also the member of a project's settings that turns the channel on. */
+    enum channel_kind kind;
     uint32_t at_once;
     struct periodic job;
-    json_t *
-        waiting; /* By project: "problems", "outbox", "due", its settings as "own"; after a failure, "give_up" and "delivery_id". */
+    struct queue *queues;
+    uint32_t queue_count;
+    struct queue *unserved; /* The next one of the job's round. */
 };
 
 struct project_alerts {
     struct channel channels[CHANNELS];
-    json_t *tested; /* By project: when its "next" test may go, and the "count" of tests until "day_ends". */
+    struct test_count *tests; /* From the first test on. */
 };
 
 static const struct {
@@ -76,204 +86,225 @@ static const char *key_of(const char *project, char key[KEY_BYTES])
     return key;
 }
 
-static void enqueue(struct channel *channel, const char *project, json_t *problem)
+WAITS static int read_own(struct cloud *cloud, const char *project, struct alert_settings **ret_own,
+                          uint64_t *ret_revision, struct error *err)
 {
-    if (!json_object_get(channel->waiting, project) && json_object_size(channel->waiting) < PROJECTS_MAX)
-        json_object_set_new(channel->waiting, project, json_pack("{s:[], s:{}}", "problems", "outbox"));
-    json_t *problems = json_object_get(json_object_get(channel->waiting, project), "problems");
-    if (json_array_size(problems) < PROBLEMS_MAX)
-        json_array_append(problems, problem);
+    char key[KEY_BYTES];
+    json_t *record = NULL;
+    int rc = alert_record_read(cloud, key_of(project, key), &record, ret_revision, err);
+
+    if (rc)
+        return rc;
+    *ret_own = alert_settings_decode(record);
+    return *ret_own ? 0 : -ENOMEM;
 }
 
-void project_alerts_note(struct cloud *cloud, const json_t *entry)
+/* New queues go to the end, so a round that is under way meets the queues that it began with. */
+static void enqueue(struct channel *channel, const char *project, const struct health_finding *problem)
+{
+    struct queue **link = &channel->queues;
+
+    while (*link && strcmp((*link)->project, project) != 0)
+        link = &(*link)->next;
+    if (!*link && channel->queue_count < PROJECT_ALERTS_MAX && (*link = calloc(1, sizeof **link))) {
+        snprintf((*link)->project, sizeof(*link)->project, "%s", project);
+        channel->queue_count++;
+    }
+    if (*link && (*link)->problems.count < PROBLEMS_MAX)
+        finding_list_append(&(*link)->problems, problem);
+}
+
+void project_alerts_take_entry(struct cloud *cloud, const json_t *entry)
 {
     struct project_alerts *p = cloud->services->project_alerts;
     const char *project = json_text_of(entry, "project_id"), *subject = json_text_of(entry, "subject");
+    const char *action = json_text_of(entry, "action");
+    char cause[FINDING_TEXT_MAX], fix[FINDING_TEXT_MAX];
 
     assert(cloud_on_control_loop(cloud));
     for (size_t i = 0; p && project[0] && i < sizeof worth / sizeof *worth; i++) {
-        if (strcmp(json_text_of(entry, "action"), worth[i].action) != 0)
+        if (strcmp(action, worth[i].action) != 0)
             continue;
-        json_t *problem =
-            json_pack("{s:s, s:s, s:s, s:o, s:o}", "name", worth[i].name, "status", "WARN", "subject",
-                      subject, "cause", json_sprintf("%s %s %s", worth[i].noun, subject, worth[i].verb),
-                      "fix", json_sprintf("see '%s %s'", worth[i].command, subject));
+        const struct health_finding problem = {.name = worth[i].name,
+                                               .level = HEALTH_WARN,
+                                               .subject = subject_named(KIND_NONE, "%s", subject),
+                                               .cause = cause,
+                                               .fix = fix};
+        snprintf(cause, sizeof cause, "%s %s %s", worth[i].noun, subject, worth[i].verb);
+        snprintf(fix, sizeof fix, "see '%s %s'", worth[i].command, subject);
         for (struct channel *channel = p->channels; channel < p->channels + CHANNELS; channel++)
-            enqueue(channel, project, problem);
-        json_decref(problem);
+            enqueue(channel, project, &problem);
     }
 }
 
 /* --- Sending. --- */
 
-/* Mail goes by the operator's server. A webhook gets the tenants' guard, and none of the operator's secrets. */
-static json_t *settings_for(const char *channel, const json_t *own, const json_t *operators)
+static bool is_wanted(enum channel_kind kind, const struct alert_settings *own)
 {
-    if (strcmp(channel, "webhook") == 0) {
-        json_t *destination =
-            json_pack("{s:O, s:s, s:s}", "webhook", json_object_get(own, "webhook"), "tenant_origins",
-                      json_text_of(operators, "project_webhooks"), "ca", json_text_of(operators, "ca"));
+    return kind == MAIL ? own->basic.mail.count > 0 : own->basic.webhook.url != NULL;
+}
 
-        format_copy(destination, own);
-        return destination;
+/* Mail goes by the operator's server. A webhook gets the tenants' guard, and none of the operator's secrets.
+ * 'operators' may be NULL. */
+static struct destination make_destination(enum channel_kind kind, const struct alert_settings *own,
+                                           const struct alert_settings *operators)
+{
+    struct destination d = {.ca = operators ? operators->basic.ca : NULL};
+
+    if (kind == WEBHOOK) {
+        d.webhook = own->basic.webhook;
+        d.tenant_origins = operators && operators->project_webhooks ? operators->project_webhooks : "";
+        return d;
     }
-    json_t *settings = json_deep_copy(operators);
-    json_object_del(settings, "mail");
-    json_object_set(settings, "mail", json_object_get(own, "mail"));
-    return settings;
+    d.mail = own->basic.mail;
+    if (operators)
+        d.server = operators->basic.server;
+    return d;
 }
 
-static bool has_mail_server(const json_t *operators)
+WAITS static bool has_mail_server(struct cloud *cloud)
 {
-    return json_text_of(operators, "smtp")[0] && json_text_of(operators, "from")[0];
+    struct alert_settings *operators = alerts_settings(cloud);
+    bool has = operators && operators->basic.server.smtp && operators->basic.server.from;
+
+    alert_settings_unref(operators);
+    return has;
 }
 
-static json_t *alert_of(struct cloud *cloud, const char *project, json_t *problems)
+/* 'queue' is NULL for a test. NULL: no memory. */
+static struct alert *make_alert(struct cloud *cloud, const char *project, struct queue *queue)
 {
     struct identity_project known = {.name = project};
-    json_t *alert = alert_new(cloud->env, cloud->cluster_id, problems ? "WARN" : "OK", !problems);
+    struct alert *alert = alert_new(cloud->env, cloud->cluster_id, queue ? HEALTH_WARN : HEALTH_OK, !queue);
 
+    if (!alert)
+        return NULL;
     if (!cloud->services->identity || identity_project(cloud->services->identity, slice_str(project), &known))
         known.name = project;
-    json_object_set_new(alert, "project_id", json_string(project));
-    json_object_set_new(alert, "project", json_string(known.name));
-    json_array_extend(json_object_get(alert, "problems"), problems);
-    return alert;
+    alert->project_id = strdup(project);
+    alert->project = strdup(known.name);
+    if (queue) {
+        alert_identify(cloud->env, alert, &queue->delivery_id);
+        for (const struct health_finding *f = queue->problems.first; f; f = f->next)
+            finding_list_append(&alert->news.problems, f);
+    }
+    if (alert->project_id && alert->project && !alert->news.problems.failed)
+        return alert;
+    alert_unref(alert);
+    return NULL;
 }
 
 /* 'queue' is NULL for a test. */
-WAITS static int send_one(struct cloud *cloud, json_t *queue, const char *channel, const char *project,
-                          const json_t *own, struct error *err)
+WAITS static int send_one(struct cloud *cloud, struct queue *queue, enum channel_kind kind,
+                          const char *project, const struct alert_settings *own, struct error *err)
 {
-    json_t *problems = json_object_get(queue, "problems"), *outbox = json_object_get(queue, "outbox");
-    json_t *alert = alert_of(cloud, project, problems), *operators = alerts_settings(cloud);
-    json_t *settings = settings_for(channel, own, operators);
-    bool mail = strcmp(channel, "mail") == 0;
-    int rc = -ENOMEM;
+    struct alert *alert = make_alert(cloud, project, queue);
 
-    if (queue)
-        alert_identify(cloud->env, alert, queue);
-    if (mail && !has_mail_server(operators))
-        rc = error_set(err, -E_CONFLICT, "the operator has set no mail server");
-    else if (alert && settings && !problems)
-        rc = alert_send_test(cloud->env, settings, alert, env_now(cloud->env) + TEST_S * NS_PER_S, err);
-    else if (alert && settings)
-        rc = outbox_send(outbox, cloud->env, settings, alert, err);
-    json_decref(settings);
-    json_decref(operators);
-    json_decref(alert);
+    if (!alert)
+        return -ENOMEM;
+    struct alert_settings *operators = alerts_settings(cloud);
+    const struct destination d = make_destination(kind, own, operators);
+    int rc = queue ? outbox_send(&queue->outbox, cloud->env, &d, alert, err)
+                   : alert_send_test(cloud->env, &d, alert, env_now(cloud->env) + TEST_S * NS_PER_S, err);
+    alert_settings_unref(operators);
+    alert_unref(alert);
     return rc;
 }
 
-/* Problems that come while a message is under way stay for the next one. Returns whether the message went out. */
-WAITS static bool send_queue(struct channel *channel, const char *project, json_t *queue, const json_t *own)
+/* The project's activity log shows these lines. */
+static void log_failure(const struct channel *channel, const struct queue *queue, const char *why)
 {
-    json_t *problems = json_object_get(queue, "problems");
-    size_t count = json_array_size(problems);
+    log_event(LOG_EVENT(LOG_WARN, "alerts.project_failed", .kind = "channel",
+                        .id = channel_names[channel->kind], .project = queue->project, .failed = true,
+                        .why = why));
+}
+
+/* Problems that come while a message is under way stay for the next one. Returns whether the message went out. */
+WAITS static bool send_queue(struct channel *channel, struct queue *queue, const struct alert_settings *own)
+{
+    size_t count = queue->problems.count;
     struct error err = {0};
     int rc = 0;
 
-    if (count && json_object_get(own, channel->name))
-        rc = send_one(channel->cloud, queue, channel->name, project, own, &err);
-    if (rc && rc != -ECANCELED && !json_object_get(queue, "give_up"))
-        log_event(LOG_EVENT(LOG_WARN, "alerts.project_failed", .kind = "channel", .id = channel->name,
-                            .project = project, .failed = true, .why = err.text));
-    assert(json_array_size(problems) >= count);
+    if (count && !queue->unwanted)
+        rc = send_one(channel->cloud, queue, channel->kind, queue->project, own, &err);
+    if (rc && rc != -ECANCELED && !queue->give_up_s)
+        log_failure(channel, queue, err.text);
+    assert(queue->problems.count >= count);
     while (rc >= 0 && count--)
-        json_array_remove(problems, 0);
+        finding_list_remove(&queue->problems, queue->problems.first);
     return rc >= 0;
 }
 
-static bool is_empty(const json_t *queue)
+WAITS static void send_deferred(struct channel *channel, struct queue *queue,
+                                const struct alert_settings *own)
 {
-    return json_array_size(json_object_get(queue, "problems")) == 0 &&
-           json_object_size(json_object_get(queue, "outbox")) == 0;
-}
-
-WAITS static void send_deferred(struct cloud *cloud, const char *project, json_t *outbox, const json_t *own)
-{
-    if (json_object_size(outbox) == 0)
+    if (!queue->outbox.letters)
         return;
-    json_t *operators = alerts_settings(cloud), *settings = settings_for("mail", own, operators);
-    struct error err = {0};
-    if (settings && outbox_retry(outbox, cloud->env, settings, &err) != 0)
-        log_event(LOG_EVENT(LOG_WARN, "alerts.project_failed", .kind = "channel", .id = "mail",
-                            .project = project, .failed = true, .why = "deferred mail is given up"));
-    json_decref(settings);
-    json_decref(operators);
+    struct alert_settings *operators = alerts_settings(channel->cloud);
+    const struct destination d = make_destination(MAIL, own, operators);
+    if (outbox_retry(&queue->outbox, channel->cloud->env, &d, &(struct error){0}) != 0)
+        log_failure(channel, queue, "deferred mail is given up");
+    alert_settings_unref(operators);
 }
 
-/* The project's activity log shows these lines. */
-static void log_dropped(const char *channel, const char *project, const json_t *queue, const char *why)
+/* 'why' is logged if the project misses something. */
+static void drop_queue(struct channel *channel, struct queue *queue, const char *why)
 {
-    const json_t *own = json_object_get(queue, "own");
-    bool wanted = !own || json_object_get(own, channel);
+    struct queue **link = &channel->queues;
 
-    if (json_object_size(json_object_get(queue, "outbox")) || (wanted && !is_empty(queue)))
-        log_event(LOG_EVENT(LOG_WARN, "alerts.project_failed", .kind = "channel", .id = channel,
-                            .project = project, .failed = true, .why = why));
+    if (queue->outbox.letters || (queue->problems.count && !queue->unwanted))
+        log_failure(channel, queue, why);
+    while (*link != queue)
+        link = &(*link)->next;
+    *link = queue->next;
+    channel->queue_count--;
+    finding_list_done(&queue->problems);
+    outbox_clear(&queue->outbox);
+    free(queue);
 }
 
 /* An empty queue stays until it is due, which keeps the pause. */
-WAITS static void serve(struct channel *channel, const char *project, json_t *queue)
-{
-    struct cloud *cloud = channel->cloud;
-    json_int_t began_s = now_s(cloud), give_up_s = json_number_of(queue, "give_up");
-    char key[KEY_BYTES];
-    json_t *own = NULL;
-    uint64_t revision;
-
-    if (began_s < json_number_of(queue, "due"))
-        return;
-    if (is_empty(queue) || (give_up_s && began_s >= give_up_s)) {
-        log_dropped(channel->name, project, queue,
-                    "waiting alerts are dropped, since sending has failed for an hour");
-        json_object_del(channel->waiting, project);
-        return;
-    }
-    int rc = alert_record_read(cloud, key_of(project, key), &own, &revision, NULL);
-    if (rc == 0) {
-        json_object_set(queue, "own", own);
-        send_deferred(cloud, project, json_object_get(queue, "outbox"), own);
-    }
-    bool sent = rc == 0 && send_queue(channel, project, queue, own);
-    if (sent) {
-        json_object_del(queue, "give_up");
-        json_object_del(queue, "delivery_id");
-    } else if (!give_up_s) {
-        json_object_set_new(queue, "give_up", json_integer(began_s + GIVE_UP_S));
-    }
-    json_object_set_new(
-        queue, "due",
-        json_integer(sent && !json_object_get(own, channel->name) ? 0 : now_s(cloud) + PAUSE_S));
-    json_decref(own);
-}
-
-struct round {
-    struct channel *channel;
-    json_t *queues; /* A copy, since the original changes during a wait. */
-    void *next;
-};
-
 WAITS static void serve_next(void *arg, uint32_t index)
 {
-    struct round *r = arg;
-    void *at = r->next;
+    struct channel *channel = arg;
+    struct queue *queue = channel->unserved;
+    int64_t began_s = now_s(channel->cloud);
+    struct alert_settings *own = NULL;
+    uint64_t revision;
+    bool sent = false;
 
     (void)index;
-    r->next = json_object_iter_next(r->queues, at);
-    serve(r->channel, json_object_iter_key(at), json_object_iter_value(at));
+    channel->unserved = queue->next;
+    if (began_s < queue->due_s)
+        return;
+    if ((!queue->problems.count && !queue->outbox.letters) ||
+        (queue->give_up_s && began_s >= queue->give_up_s)) {
+        drop_queue(channel, queue, "waiting alerts are dropped, since sending has failed for an hour");
+        return;
+    }
+    if (read_own(channel->cloud, queue->project, &own, &revision, NULL) == 0) {
+        queue->unwanted = !is_wanted(channel->kind, own);
+        send_deferred(channel, queue, own);
+        sent = send_queue(channel, queue, own);
+    }
+    if (sent) {
+        queue->give_up_s = 0;
+        queue->delivery_id = 0;
+    } else if (!queue->give_up_s) {
+        queue->give_up_s = began_s + GIVE_UP_S;
+    }
+    queue->due_s = sent && queue->unwanted ? 0 : now_s(channel->cloud) + PAUSE_S;
+    alert_settings_unref(own);
 }
 
 WAITS static int send_job(void *arg)
 {
     struct channel *channel = arg;
-    struct round r = {.channel = channel, .queues = json_copy(channel->waiting)};
 
-    r.next = json_object_iter(r.queues);
-    task_each(channel->cloud->env->sched, "alerts.project", (uint32_t)json_object_size(r.queues),
-              channel->at_once, serve_next, &r);
-    json_decref(r.queues);
+    channel->unserved = channel->queues;
+    task_each(channel->cloud->env->sched, "alerts.project", channel->queue_count, channel->at_once,
+              serve_next, channel);
     return 0;
 }
 
@@ -286,10 +317,8 @@ int project_alerts_start(struct cloud *cloud)
     struct project_alerts *p = cloud_alloc(cloud, sizeof *p);
     if (!p)
         return -ENOMEM;
-    p->tested = json_object();
-    p->channels[MAIL] = (struct channel){cloud, channel_names[MAIL], MAILS_AT_ONCE, .waiting = json_object()};
-    p->channels[WEBHOOK] =
-        (struct channel){cloud, channel_names[WEBHOOK], PROJECTS_AT_ONCE, .waiting = json_object()};
+    p->channels[MAIL] = (struct channel){cloud, MAIL, .at_once = MAILS_AT_ONCE};
+    p->channels[WEBHOOK] = (struct channel){cloud, WEBHOOK, .at_once = PROJECTS_AT_ONCE};
     cloud->services->project_alerts = p;
     for (struct channel *c = p->channels; rc == 0 && c < p->channels + CHANNELS; c++)
         rc = cloud_job(cloud, &c->job, "alerts.projects", send_job, c, SEND_MS, 0);
@@ -305,66 +334,49 @@ void project_alerts_stop(struct cloud *cloud)
     cloud->services->project_alerts = NULL;
     for (struct channel *c = p->channels; c < p->channels + CHANNELS; c++) {
         periodic_stop(&c->job);
-        for (void *at = json_object_iter(c->waiting); at; at = json_object_iter_next(c->waiting, at))
-            log_dropped(c->name, json_object_iter_key(at), json_object_iter_value(at),
-                        "waiting alerts are dropped, since the node stops");
-        json_decref(c->waiting);
+        while (c->queues)
+            drop_queue(c, c->queues, "waiting alerts are dropped, since the node stops");
     }
-    json_decref(p->tested);
+    free(p->tests);
 }
 
 /* --- Calls. --- */
 
 int project_alerts_show(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    char key[KEY_BYTES];
-    json_t *own = NULL;
+    struct alert_settings *own = NULL;
     uint64_t revision;
-    int rc = alert_record_read(cloud, key_of(json_text_of(request, "project"), key), &own, &revision, err);
+    int rc = read_own(cloud, json_text_of(request, "project"), &own, &revision, err);
 
     if (rc)
         return rc;
-    json_t *operators = alerts_settings(cloud);
-    *ret_answer = alert_settings_shown(own);
-    json_object_set_new(*ret_answer, "mail_server", json_boolean(has_mail_server(operators)));
-    json_decref(operators);
-    json_decref(own);
+    *ret_answer = alert_settings_show(own);
+    json_object_set_new(*ret_answer, "mail_server", json_boolean(has_mail_server(cloud)));
+    alert_settings_unref(own);
     return 0;
 }
 
-WAITS static int check(struct cloud *cloud, const json_t *own, const json_t *request, struct error *err)
+WAITS static int try_change(struct cloud *cloud, const json_t *request, struct error *err)
 {
-    if (json_array_size(json_object_get(own, "mail")) > RECIPIENTS_MAX)
-        return error_set(err, -EINVAL, "mail can go to at most %d addresses", RECIPIENTS_MAX);
-    if (strlen(json_text_of(own, "webhook")) > URL_BYTES_MAX)
-        return error_set(err, -EINVAL, "a webhook's URL has at most %d bytes", URL_BYTES_MAX);
-    json_t *operators = alerts_settings(cloud);
-    bool can_mail = has_mail_server(operators);
-    json_decref(operators);
-    if (json_array_size(json_object_get(request, "mail")) && !can_mail)
-        return error_set(err, -E_CONFLICT, "the operator has set no mail server");
-    return alert_check_destinations(own, err);
-}
-
-WAITS static int change(struct cloud *cloud, const json_t *request, struct error *err)
-{
+    const char *project = json_text_of(request, "project");
+    struct alert_settings *own = NULL;
     char key[KEY_BYTES];
-    json_t *own = NULL;
     uint64_t revision;
-    int rc = alert_record_read(cloud, key_of(json_text_of(request, "project"), key), &own, &revision, err);
+    int rc = read_own(cloud, project, &own, &revision, err);
 
-    if (rc == 0) {
-        alert_settings_apply(own, request);
-        json_object_del(own, "project");
-        rc = destination_update_format(own, request, err);
-    }
     if (rc == 0)
-        rc = check(cloud, own, request, err);
+        rc = destinations_set_for_project(own, request, err);
+    if (rc == 0 && json_array_size(json_object_get(request, "mail")) && !has_mail_server(cloud))
+        rc = error_set(err, -E_CONFLICT, "the operator has set no mail server");
     if (rc == 0)
         rc = alert_settings_admit(cloud, own, err);
-    if (rc == 0)
-        rc = alert_record_write(cloud, key, own, revision);
-    json_decref(own);
+    if (rc == 0) {
+        json_t *record = alert_settings_encode(own);
+
+        rc = record ? alert_record_write(cloud, key_of(project, key), record, revision) : -ENOMEM;
+        json_decref(record);
+    }
+    alert_settings_unref(own);
     return rc;
 }
 
@@ -392,35 +404,47 @@ WAITS static void forget_deleted_projects(struct cloud *cloud)
 
 int project_alerts_set(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
-    int rc = -E_CONDITION;
+    int rc = txn_retry(try_change(cloud, request, err));
 
-    for (int tries = 0; rc == -E_CONDITION && tries < ALERT_SET_TRIES; tries++)
-        rc = change(cloud, request, err);
     if (rc)
         return rc;
     forget_deleted_projects(cloud);
     return project_alerts_show(cloud, request, ret_answer, err);
 }
 
-int project_alerts_take_test(json_t *tested, const char *project, int64_t seconds, struct error *err)
+/* In a full table, the project takes the place whose day ends first. */
+static struct test_count *find_or_add_count(struct test_count counts[PROJECT_ALERTS_MAX], const char *project)
 {
-    const json_t *last = json_object_get(tested, project);
-    json_int_t day_ends = json_number_of(last, "day_ends"), count = json_number_of(last, "count");
+    struct test_count *place = counts;
 
-    if (seconds >= day_ends) {
-        day_ends = seconds + DAY_S;
-        count = 0;
+    for (struct test_count *c = counts; c < counts + PROJECT_ALERTS_MAX && place->project[0]; c++) {
+        if (strcmp(c->project, project) == 0)
+            return c;
+        if (c->day_ends_s < place->day_ends_s)
+            place = c;
     }
-    if (count >= PROJECT_ALERTS_DAILY_TESTS)
+    *place = (struct test_count){0};
+    snprintf(place->project, sizeof place->project, "%s", project);
+    return place;
+}
+
+int project_alerts_take_test(struct test_count counts[PROJECT_ALERTS_MAX], const char *project,
+                             int64_t seconds, struct error *err)
+{
+    struct test_count *tests = find_or_add_count(counts, project);
+
+    if (seconds >= tests->day_ends_s) {
+        tests->day_ends_s = seconds + DAY_S;
+        tests->count = 0;
+    }
+    if (tests->count >= PROJECT_ALERTS_DAILY_TESTS)
         return error_set(err, -E_CONFLICT, "a project can send at most %d tests a day",
                          PROJECT_ALERTS_DAILY_TESTS);
-    if (seconds < json_number_of(last, "next"))
+    if (seconds < tests->next_s)
         return error_set(err, -E_CONFLICT, "wait %d seconds between two tests", TEST_PAUSE_S);
-    if (json_object_size(tested) >= PROJECTS_MAX)
-        json_object_clear(tested);
-    json_t *record = json_pack("{s:I, s:I, s:I}", "next", (json_int_t)seconds + TEST_PAUSE_S, "count",
-                               count + 1, "day_ends", day_ends);
-    return json_object_set_new(tested, project, record) ? -ENOMEM : 0;
+    tests->next_s = seconds + TEST_PAUSE_S;
+    tests->count++;
+    return 0;
 }
 
 static int take_test(struct cloud *cloud, const char *project, struct error *err)
@@ -429,34 +453,34 @@ static int take_test(struct cloud *cloud, const char *project, struct error *err
 
     if (!p)
         return error_set(err, -E_UNAVAILABLE, "the node is stopping");
-    return project_alerts_take_test(p->tested, project, now_s(cloud), err);
+    if (!p->tests && !(p->tests = calloc(PROJECT_ALERTS_MAX, sizeof *p->tests)))
+        return -ENOMEM;
+    return project_alerts_take_test(p->tests, project, now_s(cloud), err);
 }
 
 int project_alerts_test(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     const char *project = json_text_of(request, "project");
-    char key[KEY_BYTES];
-    json_t *own = NULL;
+    struct alert_settings *own = NULL;
     uint64_t revision;
-    int rc = alert_record_read(cloud, key_of(project, key), &own, &revision, err);
+    int rc = read_own(cloud, project, &own, &revision, err);
 
-    if (rc == 0 && json_object_size(own))
+    if (rc == 0 && (is_wanted(MAIL, own) || is_wanted(WEBHOOK, own)))
         rc = take_test(cloud, project, err);
     if (rc == 0)
         *ret_answer = json_object();
-    for (uint32_t i = 0; rc == 0 && i < CHANNELS; i++) {
-        const char *channel = channel_names[i];
+    for (enum channel_kind kind = 0; rc == 0 && kind < CHANNELS; kind++) {
         struct error why = {0};
 
-        if (!json_object_get(own, channel))
+        if (!is_wanted(kind, own))
             continue;
-        int failure = send_one(cloud, NULL, channel, project, own, &why);
+        int failure = send_one(cloud, NULL, kind, project, own, &why);
         /* The words of a mail error name the operator's server. */
-        if ((failure == -E_UNAVAILABLE || failure == -E_FORBIDDEN) && i == MAIL)
+        if ((failure == -E_UNAVAILABLE || failure == -E_FORBIDDEN) && kind == MAIL)
             error_set(&why, failure, "the operator's mail server did not take the message");
-        json_object_set_new(*ret_answer, channel,
+        json_object_set_new(*ret_answer, channel_names[kind],
                             json_pack("{s:b, s:o*}", "sent", failure == 0, "error", json_string(why.text)));
     }
-    json_decref(own);
+    alert_settings_unref(own);
     return rc;
 }

@@ -5,17 +5,26 @@
 #define ADMIN_ALERTS_PROJECT_ALERTS_H
 
 #include "admin/call.h"
+#include "identity/identity.h"
 
 /* Both do nothing on a node without the proxy role. */
 int project_alerts_start(struct cloud *cloud);
 WAITS void project_alerts_stop(struct cloud *cloud);
 
-/* Takes note of an entry of the activity log, if that is worth an alert. */
-void project_alerts_note(struct cloud *cloud, const json_t *entry);
+/* Queues an alert for an entry of the activity log, if the entry is worth one. */
+void project_alerts_take_entry(struct cloud *cloud, const json_t *entry);
 
-enum { PROJECT_ALERTS_DAILY_TESTS = 20 };
-/* Counts a test in 'tested', or refuses it: the button must not become a way to flood somebody's mailbox. */
-int project_alerts_take_test(json_t *tested, const char *project, int64_t seconds, struct error *err);
+enum { PROJECT_ALERTS_DAILY_TESTS = 20, PROJECT_ALERTS_MAX = 4096 /* Projects that are known at once. */ };
+
+struct test_count {
+    char project[IDENTITY_ID_MAX]; /* "": unused, as are all after this one. */
+    uint32_t count;                /* Of the tests until 'day_ends_s'. */
+    int64_t day_ends_s, next_s;
+};
+
+/* Counts a test, or refuses it: the button must not become a way to flood somebody's mailbox. */
+int project_alerts_take_test(struct test_count counts[PROJECT_ALERTS_MAX], const char *project,
+                             int64_t seconds, struct error *err);
 
 /* Calls of the project that the member 'project' names. */
 WAITS int project_alerts_show(struct cloud *cloud, const json_t *request, json_t **ret_answer,

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "admin/alerts/destinations.h"
 #include "admin/json_record.h"
 #include "admin/rehearsal.h"
 #include "admin/services.h"
@@ -40,7 +39,7 @@ int alert_record_write(struct cloud *cloud, const char *key, const json_t *recor
     return rc;
 }
 
-/* --- Secrets: the password, and the URLs of listed destinations, which release 0.4 would show. --- */
+/* --- Secrets: the password, and the URLs of listed destinations. --- */
 
 /* The password is bound to its servers, so that whoever can edit the record cannot send it elsewhere. */
 static struct slice password_context(const json_t *settings, struct arena *arena)
@@ -78,27 +77,29 @@ WAITS static int open_member(struct cloud *cloud, json_t *object, const char *na
     return json_object_set_new(object, name, json_string(secret)) ? -ENOMEM : 0;
 }
 
-int alert_settings_read(struct cloud *cloud, json_t **ret_settings, uint64_t *ret_revision, struct error *err)
+int alert_settings_read(struct cloud *cloud, struct alert_settings **ret_settings, uint64_t *ret_revision,
+                        struct error *err)
 {
-    json_t *settings = NULL;
+    json_t *record = NULL;
     struct arena arena;
-    int rc = alert_record_read(cloud, ALERT_SETTINGS_KEY, &settings, ret_revision, err);
-    const json_t *listed = json_object_get(settings, "destinations");
+    int rc = alert_record_read(cloud, ALERT_SETTINGS_KEY, &record, ret_revision, err);
+    const json_t *listed = json_object_get(record, "destinations");
 
     arena_init(&arena, SECRETS_BYTES_MAX);
     if (rc == 0)
-        rc = open_member(cloud, settings, "password", "sealed_password", password_context(settings, &arena),
+        rc = open_member(cloud, record, "password", "sealed_password", password_context(record, &arena),
                          &arena, err);
-    json_object_del(settings, "sealed_password");
+    json_object_del(record, "sealed_password");
     for (size_t i = 0; rc == 0 && i < json_array_size(listed); i++)
         rc = open_member(cloud, json_array_get(listed, i), "webhook", "sealed_webhook", SLICE(URL_CONTEXT),
                          &arena, err);
     arena_done(&arena);
-    if (rc)
-        json_decref(settings);
-    else
-        *ret_settings = settings;
-    return rc;
+    if (rc) {
+        json_decref(record);
+        return rc;
+    }
+    *ret_settings = alert_settings_decode(record);
+    return *ret_settings ? 0 : -ENOMEM;
 }
 
 static int seal_member(struct cloud *cloud, json_t *object, const char *name, const char *sealed_name,
@@ -122,18 +123,17 @@ static int seal_member(struct cloud *cloud, json_t *object, const char *name, co
     return json_object_set_new(object, sealed_name, json_string(text)) ? -ENOMEM : 0;
 }
 
-int alert_settings_admit(struct cloud *cloud, const json_t *settings, struct error *err)
+int alert_settings_admit(struct cloud *cloud, const struct alert_settings *settings, struct error *err)
 {
-    json_t *destinations = destinations_of(settings);
-    bool silent = destinations && json_object_size(destinations) == 0;
+    struct destination first;
 
-    json_decref(destinations);
-    return silent ? 0 : rehearsal_refuse(cloud, "sends no alerts", err);
+    return destination_at(settings, 0, &first) ? rehearsal_refuse(cloud, "sends no alerts", err) : 0;
 }
 
-int alert_settings_write(struct cloud *cloud, const json_t *settings, uint64_t revision, struct error *err)
+int alert_settings_write(struct cloud *cloud, const struct alert_settings *settings, uint64_t revision,
+                         struct error *err)
 {
-    json_t *record = json_deep_copy(settings);
+    json_t *record = alert_settings_encode(settings);
     const json_t *listed = json_object_get(record, "destinations");
     struct arena arena;
 

@@ -2,11 +2,10 @@
 #ifndef ADMIN_ALERTS_RECORDS_H
 #define ADMIN_ALERTS_RECORDS_H
 
+#include "admin/alerts/destinations.h"
 #include "admin/call.h"
 #include "admin/json_file.h"
 #include "cluster/control_keys.h"
-
-enum { ALERT_SET_TRIES = 5 /* Of a change that others get ahead of. */ };
 
 /* A key that is missing gives an empty object, and the revision 0. */
 WAITS int alert_record_read(struct cloud *cloud, const char *key, json_t **ret_record, uint64_t *ret_revision,
@@ -15,11 +14,11 @@ WAITS int alert_record_read(struct cloud *cloud, const char *key, json_t **ret_r
 WAITS int alert_record_write(struct cloud *cloud, const char *key, const json_t *record, uint64_t revision);
 
 /* The operator's settings, whose secrets are sealed in the store and open in memory. */
-WAITS int alert_settings_read(struct cloud *cloud, json_t **ret_settings, uint64_t *ret_revision,
-                              struct error *err);
-WAITS int alert_settings_write(struct cloud *cloud, const json_t *settings, uint64_t revision,
+WAITS int alert_settings_read(struct cloud *cloud, struct alert_settings **ret_settings,
+                              uint64_t *ret_revision, struct error *err);
+WAITS int alert_settings_write(struct cloud *cloud, const struct alert_settings *settings, uint64_t revision,
                                struct error *err);
 /* Before the operator's or a project's settings are stored. A rehearsal begins without destinations, and gets none. */
-WAITS int alert_settings_admit(struct cloud *cloud, const json_t *settings, struct error *err);
+WAITS int alert_settings_admit(struct cloud *cloud, const struct alert_settings *settings, struct error *err);
 
 #endif

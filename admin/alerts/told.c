@@ -1,274 +1,220 @@
-/* admin/alerts/told.c - reads and writes what a recipient was told. docs/formats/alerts.md has the format.
- *
- * Release 0.4 keeps only a count for each check, and the subjects of some. Either release may send next during an upgrade,
- * so a record has both forms. Release 0.4 drops the member "told" when it changes a record. */
-#include <string.h>
+/* admin/alerts/told.c - see told.h. */
+#include "admin/alerts/told.h"
 
-#include "admin/alerts/news_private.h"
-#include "admin/health/health_checks.h"
+#include <stdlib.h>
+
 #include "base/json.h"
+#include "base/printable.h"
 
-enum { OLD_LISTED_MAX = 10 /* Release 0.4 knows no more findings about tenants' resources. */ };
-
-/* The subjects that release 0.4 keeps, as the kind, a blank, the ID and the suffix. */
-static const struct old_form {
-    enum health_check check;
-    const char *kind, *suffix;
-} old_forms[] = {
-    {CHECK_STARTING, "node", ""},
-    {CHECK_NODE_DOWN, "node", ""},
-    {CHECK_ETCD_MEMBER_DOWN, "node", ""},
-    {CHECK_DRIVE_DOWN, "drive", ""},
-    {CHECK_DRIVE_FULL, "drive", ""},
-    {CHECK_DRIVE_NEARLY_FULL, "drive", ""},
-    {CHECK_DATA_UNAVAILABLE, "policy", ":"},
-    {CHECK_DATA_ENDANGERED, "policy", ":"},
-    {CHECK_DATA_DEGRADED, "policy", ":"},
-    {CHECK_DISPERSION, "policy", ":"},
-    {CHECK_SERVERS_STRANDED, "server", ""},
-    {CHECK_SERVERS_CRASHED, "server", ""},
-    {CHECK_SERVERS_UNREACHABLE, "server", ""},
-    {CHECK_HYPERVISOR_DOWN, "host", ""},
-    {CHECK_REPLICATION_BEHIND, "target", ""},
-    {CHECK_BACKUPS_UNKNOWN, "target", ""},
-    {CHECK_BACKUPS_BEHIND, "target", ""},
-};
-
-static const struct old_form *find_old_form(const char *check)
+void told_add(struct told *told, const struct told_problem *problem)
 {
-    for (size_t i = 0; i < sizeof old_forms / sizeof *old_forms; i++)
-        if (strcmp(health_check_names[old_forms[i].check], check) == 0)
-            return &old_forms[i];
-    return NULL;
+    if (told->count == told->capacity) {
+        size_t capacity = 2 * told->capacity + 4;
+        struct told_problem *grown = realloc(told->problems, capacity * sizeof *grown);
+
+        told->failed |= !grown;
+        if (!grown)
+            return;
+        told->problems = grown;
+        told->capacity = capacity;
+    }
+    told->problems[told->count++] = *problem;
 }
 
-struct news_check *news_table_find(const struct news_table *table, const char *name)
+void told_done(struct told *told)
 {
-    for (struct news_check *check = table->checks; check; check = check->next)
-        if (strcmp(check->name, name) == 0)
-            return check;
-    return NULL;
+    free(told->problems);
+    *told = (struct told){0};
 }
 
-static struct news_check *find_or_add_check(struct news_table *table, const char *name)
+struct sent_state sent_state_copy(const struct sent_state *state)
 {
-    struct news_check *check = news_table_find(table, name);
+    struct sent_state copy = *state;
 
-    if (check)
-        return check;
-    check = arena_array(&table->arena, struct news_check, 1);
-    table->failed |= !check;
-    if (!check)
-        return NULL;
-    *check = (struct news_check){.name = name, .end = &check->items};
-    *table->end = check;
-    table->end = &check->next;
-    return check;
+    copy.told.problems = NULL;
+    copy.told.count = copy.told.capacity = 0;
+    for (size_t i = 0; i < state->told.count; i++)
+        told_add(&copy.told, &state->told.problems[i]);
+    return copy;
 }
 
-static struct news_item *add_item(struct news_table *table, struct news_check *check, struct problem_key key)
+/* -1: the problem has no open alert. */
+static int64_t find_told_at(const struct told *told, const struct told_problem *problem)
 {
-    struct news_item *item = check ? arena_array(&table->arena, struct news_item, 1) : NULL;
-
-    table->failed |= !item;
-    if (!item)
-        return NULL;
-    *item = (struct news_item){.key = key};
-    *check->end = item;
-    check->end = &item->next;
-    return item;
+    for (size_t i = 0; i < told->count; i++)
+        if (told->problems[i].check == problem->check &&
+            subject_equal(&told->problems[i].subject, &problem->subject))
+            return told->problems[i].at;
+    return -1;
 }
 
-static struct news_item *find_or_add_item(struct news_table *table, struct news_check *check,
-                                          const char *kind, const char *id)
+/* What 'base' had and 'mine' lacks, this node has cleared. To take that back would clear it again, and two proxies could
+ * go on so without end. */
+void sent_state_merge(struct sent_state *mine, const struct sent_state *stored, const struct sent_state *base,
+                      uint32_t node)
 {
-    struct problem_key key = problem_key_of(check->name, kind, id);
+    if (stored->by == node || strcmp(mine->to, stored->to) != 0)
+        return;
+    mine->told.failed |= stored->told.failed || base->told.failed;
+    for (enum health_check check = 0; check < HEALTH_CHECK_COUNT; check++) {
+        mine->open[check] |= stored->open[check] && !base->open[check];
+        mine->told.overflowed[check] |= stored->told.overflowed[check] && !base->told.overflowed[check];
+    }
+    for (size_t i = 0; i < stored->told.count; i++) {
+        const struct told_problem *theirs = &stored->told.problems[i];
 
-    for (struct news_item *item = check->items; item; item = item->next)
-        if (problem_key_equal(&item->key, &key))
-            return item;
-    return add_item(table, check, key);
+        if (find_told_at(&mine->told, theirs) < 0 && theirs->at > find_told_at(&base->told, theirs))
+            told_add(&mine->told, theirs);
+    }
 }
 
 /* --- Reading. --- */
 
-static void read_told(struct news_table *table, struct news_check *check, const json_t *list)
+/* Release 0.4 stored a count for each check. For these checks it also stored the subjects, as in "node 2" or "policy p:". */
+static const enum subject_kind old_kinds[HEALTH_CHECK_COUNT] = {
+    [CHECK_STARTING] = KIND_NODE,
+    [CHECK_NODE_DOWN] = KIND_NODE,
+    [CHECK_ETCD_MEMBER_DOWN] = KIND_NODE,
+    [CHECK_DRIVE_DOWN] = KIND_DRIVE,
+    [CHECK_DRIVE_FULL] = KIND_DRIVE,
+    [CHECK_DRIVE_NEARLY_FULL] = KIND_DRIVE,
+    [CHECK_DATA_UNAVAILABLE] = KIND_POLICY,
+    [CHECK_DATA_ENDANGERED] = KIND_POLICY,
+    [CHECK_DATA_DEGRADED] = KIND_POLICY,
+    [CHECK_DISPERSION] = KIND_POLICY,
+    [CHECK_SERVERS_STRANDED] = KIND_SERVER,
+    [CHECK_SERVERS_CRASHED] = KIND_SERVER,
+    [CHECK_SERVERS_UNREACHABLE] = KIND_SERVER,
+    [CHECK_HYPERVISOR_DOWN] = KIND_HOST,
+    [CHECK_REPLICATION_BEHIND] = KIND_TARGET,
+    [CHECK_BACKUPS_UNKNOWN] = KIND_TARGET,
+    [CHECK_BACKUPS_BEHIND] = KIND_TARGET,
+};
+
+static void decode_old_check(struct told *told, enum health_check check, const json_t *record)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *told = json_array_get(list, i);
-        struct news_item *item =
-            find_or_add_item(table, check, json_text_of(told, "kind"), json_text_of(told, "id"));
+    struct told_problem problem = {check, SUBJECT_CLUSTER,
+                                   json_number_of(record, "errors") ? HEALTH_ERROR : HEALTH_WARN,
+                                   .at = json_number_of(record, "at")};
+    json_t *subjects = json_object_get(record, "subjects");
+    enum subject_kind kind = old_kinds[check];
+    size_t before = told->count, suffix = kind == KIND_POLICY ? strlen(":") : 0;
 
-        if (!item)
-            return;
-        item->told = json_is_true(json_object_get(told, "error")) ? HEALTH_ERROR : HEALTH_WARN;
-        item->eased = json_is_true(json_object_get(told, "eased"));
-        item->relapsed = json_is_true(json_object_get(told, "relapsed"));
-        item->told_at = json_number_of(told, "at");
-        if (!item->node)
-            item->node = (uint32_t)json_number_of(told, "node");
-    }
-    check->overflowed = json_is_true(json_object_get(check->record, "more"));
-}
+    for (void *at = json_object_iter(subjects); at && kind != KIND_NONE;
+         at = json_object_iter_next(subjects, at)) {
+        struct slice id = slice_str(json_object_iter_key(at));
 
-static void adopt_item(const struct news_check *check, struct news_item *item)
-{
-    if (!item)
-        return;
-    bool is_warning = news_item_is_present(item) && item->watched->level == HEALTH_WARN;
-    item->told = json_number_of(check->record, "errors") && !is_warning ? HEALTH_ERROR : HEALTH_WARN;
-    item->told_at = json_number_of(check->record, "at");
-}
-
-/* The ID in a key of the member "subjects". Its data is NULL if the key has another form. */
-static struct slice read_old_id(const struct old_form *form, const char *key)
-{
-    struct slice id = slice_str(key), kind = slice_cut(&id, ' ');
-
-    if (!form || !slice_is(kind, form->kind) || id.size <= strlen(form->suffix))
-        return SLICE_NONE;
-    return slice_of(id.data, id.size - strlen(form->suffix));
-}
-
-/* Where release 0.4 kept no subjects, the present ones count as told unless there are more than it counted. */
-static void read_old_record(struct news_table *table, struct news_check *check)
-{
-    const struct old_form *form = find_old_form(check->name);
-    json_t *subjects = json_object_get(check->record, "subjects");
-    json_int_t count = json_number_of(check->record, "count"), present = 0;
-    bool was_cut = count >= OLD_LISTED_MAX;
-
-    for (const struct news_item *item = check->items; item; item = item->next)
-        present += news_item_is_present(item);
-    for (struct news_item *item = check->items; item; item = item->next) {
-        bool named = form && strcmp(form->kind, item->key.kind) == 0;
-        bool covered = named ? was_cut && strcmp(form->kind, "server") == 0 : was_cut || present <= count;
-
-        if (news_item_is_present(item) && covered)
-            adopt_item(check, item);
-    }
-    for (void *at = json_object_iter(subjects); at; at = json_object_iter_next(subjects, at)) {
-        struct slice id = read_old_id(form, json_object_iter_key(at));
-        const char *copy = id.data ? arena_str(&table->arena, id) : NULL;
-
-        table->failed |= id.data && !copy;
-        if (!copy)
+        if (!slice_is(slice_cut(&id, ' '), subject_kind_names[kind]) || id.size <= suffix)
             continue;
-        adopt_item(check, find_or_add_item(table, check, form->kind, copy));
-        present++;
+        problem.subject = subject_named(kind, "%.*s", SLICE_ARG(slice_of(id.data, id.size - suffix)));
+        told_add(told, &problem);
     }
-    if (present == 0) /* Something must stand for the check, so that its end is told. */
-        adopt_item(check, find_or_add_item(table, check, "cluster", ""));
+    problem.unnamed = (uint32_t)json_number_of(record, "count");
+    if (told->count == before)
+        told_add(told, &problem);
 }
 
-void news_table_init(struct news_table *table, const struct alert_watch *watch, const json_t *sent)
+static void decode_check(struct told *told, enum health_check check, const json_t *record)
 {
-    json_t *records = (json_t *)sent;
+    const json_t *list = json_object_get(record, "told");
 
-    *table = (struct news_table){.end = &table->checks};
-    arena_init(&table->arena, ARENA_LIMIT_DEFAULT);
-    for (size_t i = 0; i < watch->count; i++) {
-        const struct watched_problem *watched = &watch->problems[i];
-        struct news_item *item = add_item(table, find_or_add_check(table, watched->key.check), watched->key);
+    if (!list)
+        decode_old_check(told, check, record);
+    told->overflowed[check] = json_is_true(json_object_get(record, "more"));
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        struct told_problem p = {.check = check};
+        const char *kind = "", *id = "";
+        json_int_t at = 0, node = 0;
+        int error = 0, eased = 0, relapsed = 0;
 
-        if (!item)
-            return;
-        item->watched = watched;
-        item->node = watched->node;
-    }
-    for (void *at = json_object_iter(records); at; at = json_object_iter_next(records, at)) {
-        struct news_check *check = find_or_add_check(table, json_object_iter_key(at));
-
-        if (!check)
-            return;
-        check->record = json_object_iter_value(at);
-        if (json_object_get(check->record, "told"))
-            read_told(table, check, json_object_get(check->record, "told"));
-        else
-            read_old_record(table, check);
+        json_unpack(json_array_get(list, i), "{s:s, s:s, s:I, s?I, s?b, s?b, s?b}", "kind", &kind, "id", &id,
+                    "at", &at, "node", &node, "error", &error, "eased", &eased, "relapsed", &relapsed);
+        p.subject = subject_on((uint32_t)node, subject_named(subject_kind_parse(kind), "%s", id));
+        p.level = error ? HEALTH_ERROR : HEALTH_WARN;
+        p.at = at;
+        p.eased = eased;
+        p.relapsed = relapsed;
+        if (p.subject.kind != KIND_NONE)
+            told_add(told, &p);
     }
 }
 
-void news_table_done(struct news_table *table)
+struct sent_state sent_state_decode(const json_t *record)
 {
-    arena_done(&table->arena);
+    struct sent_state state = {.partly = json_is_true(json_object_get(record, "partly")),
+                               .by = (uint32_t)json_number_of(record, "by"),
+                               .turn = (uint32_t)json_number_of(record, "turn"),
+                               .delivery_id = (uint64_t)json_number_of(record, "delivery_id")};
+    json_t *checks = json_object_get(record, "checks"), *open = json_object_get(record, "open");
+
+    printable_copy(state.to, sizeof state.to, slice_str(json_text_of(record, "to")));
+    printable_copy(state.error, sizeof state.error, slice_str(json_text_of(record, "error")));
+    for (enum health_check check = 0; check < HEALTH_CHECK_COUNT; check++)
+        state.open[check] = json_object_get(open, health_check_names[check]) != NULL;
+    for (void *at = json_object_iter(checks); at; at = json_object_iter_next(checks, at)) {
+        enum health_check check = health_check_parse(json_object_iter_key(at));
+
+        if (check < HEALTH_CHECK_COUNT)
+            decode_check(&state.told, check, json_object_iter_value(at));
+    }
+    return state;
 }
 
 /* --- Writing. --- */
 
-static json_t *encode_item(const struct news_item *item)
+static json_t *true_or_none(bool flag)
 {
-    return json_pack("{s:s, s:s, s:I, s:o*, s:o*, s:o*, s:o*}", "kind", item->key.kind, "id", item->key.id,
-                     "at", (json_int_t)item->told_at, "node", item->node ? json_integer(item->node) : NULL,
-                     "error", item->told == HEALTH_ERROR ? json_true() : NULL, "eased",
-                     item->eased ? json_true() : NULL, "relapsed", item->relapsed ? json_true() : NULL);
+    return flag ? json_true() : NULL;
 }
 
-/* Keys that only release 0.4 can match, such as a bucket's name in quotes, stay for as long as the record does. */
-static json_t *encode_old_subjects(const struct news_check *check)
+static json_t *encode_problem(const struct told_problem *p)
 {
-    const struct old_form *form = find_old_form(check->name);
-    json_t *before = json_object_get(check->record, "subjects"), *subjects = json_object();
-
-    for (void *at = json_object_iter(before); at; at = json_object_iter_next(before, at))
-        if (!read_old_id(form, json_object_iter_key(at)).data)
-            json_object_set_new(subjects, json_object_iter_key(at), json_true());
-    for (const struct news_item *item = check->items; form && item; item = item->next) {
-        if (!news_item_stays_open(item) || strcmp(item->key.kind, form->kind) != 0)
-            continue;
-        json_t *key = json_sprintf("%s %s%s", form->kind, item->key.id, form->suffix);
-        json_object_set_new(subjects, json_string_value(key), json_true());
-        json_decref(key);
-    }
-    return subjects;
+    return json_pack("{s:s, s:s, s:I, s:o*, s:o*, s:o*, s:o*}", "kind", subject_kind_names[p->subject.kind],
+                     "id", p->subject.id, "at", (json_int_t)p->at, "node",
+                     p->subject.node ? json_integer(p->subject.node) : NULL, "error",
+                     true_or_none(p->level == HEALTH_ERROR), "eased", true_or_none(p->eased), "relapsed",
+                     true_or_none(p->relapsed));
 }
 
-/* NULL: the check has no open alert. */
-static json_t *encode_check(const struct news_check *check)
+/* 'first' is the check's first problem. Problems whose subjects are not known yet stay a count. */
+static json_t *encode_check(const struct told *told, const struct told_problem *first)
 {
-    json_t *told = json_array();
-    json_int_t count = 0, errors = 0, at = 0;
+    json_t *list = json_array();
+    json_int_t at = 0;
 
-    for (const struct news_item *item = check->items; item; item = item->next) {
-        if (!news_item_stays_open(item))
+    for (const struct told_problem *p = first; p < told->problems + told->count; p++) {
+        if (p->check != first->check)
             continue;
-        json_int_t findings = item->watched ? (json_int_t)json_array_size(item->watched->findings) : 1;
-        json_array_append_new(told, encode_item(item));
-        count += findings;
-        errors += item->told == HEALTH_ERROR ? findings : 0;
-        at = item->told_at > at ? item->told_at : at;
+        json_array_append_new(list, encode_problem(p));
+        at = p->at > at ? p->at : at;
     }
-    if (count == 0) {
-        json_decref(told);
+    if (!first->unnamed || json_array_size(list) > 1)
+        return json_pack("{s:I, s:o, s:o*}", "at", at, "told", list, "more",
+                         true_or_none(told->overflowed[first->check]));
+    json_decref(list);
+    return json_pack("{s:I, s:I, s:i}", "at", at, "count", (json_int_t)first->unnamed, "errors",
+                     first->level == HEALTH_ERROR);
+}
+
+json_t *sent_state_encode(const struct sent_state *state)
+{
+    if (state->told.failed)
         return NULL;
+    json_t *checks = json_object(), *open = json_object();
+    bool encoded[HEALTH_CHECK_COUNT] = {0};
+
+    for (size_t i = 0; i < state->told.count; i++) {
+        const struct told_problem *p = &state->told.problems[i];
+
+        if (!encoded[p->check])
+            json_object_set_new(checks, health_check_names[p->check], encode_check(&state->told, p));
+        encoded[p->check] = true;
     }
-    return json_pack("{s:I, s:I, s:o, s:I, s:o, s:o*}", "count", count, "errors", errors, "subjects",
-                     encode_old_subjects(check), "at", at, "told", told, "more",
-                     check->overflowed ? json_true() : NULL);
-}
-
-/* A record of release 0.4 is converted only when its problems are known. */
-static bool keeps_record(const struct news_check *check, bool settled)
-{
-    bool any_told = false;
-
-    for (const struct news_item *item = check->items; item; item = item->next) {
-        if (item->move != MOVE_NONE)
-            return false;
-        any_told |= item->told != HEALTH_OK;
-    }
-    return check->record && (!settled || (!any_told && !json_object_get(check->record, "told")));
-}
-
-json_t *news_table_encode(const struct news_table *table, bool settled)
-{
-    json_t *sent = json_object();
-
-    for (const struct news_check *check = table->checks; check; check = check->next) {
-        json_t *record = keeps_record(check, settled) ? json_deep_copy(check->record) : encode_check(check);
-
-        if (record)
-            json_object_set_new(sent, check->name, record);
-    }
-    return sent;
+    for (enum health_check check = 0; check < HEALTH_CHECK_COUNT; check++)
+        if (state->open[check])
+            json_object_set_new(open, health_check_names[check], json_true());
+    return json_pack("{s:o, s:o, s:s, s:b, s:s, s:I, s:I, s:o*}", "checks", checks, "open", open, "error",
+                     state->error, "partly", state->partly, "to", state->to, "by", (json_int_t)state->by,
+                     "turn", (json_int_t)state->turn, "delivery_id",
+                     state->delivery_id ? json_integer((json_int_t)state->delivery_id) : NULL);
 }

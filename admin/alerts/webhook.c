@@ -40,14 +40,14 @@ static int keep_answer(void *ctx, struct slice bytes, struct error *err)
 }
 
 /* Returns 0 if the server gave a status. The caller ends 't->answer'. */
-WAITS static int exchange(struct env *env, const json_t *destination, const struct format_request *request,
-                          int64_t deadline, struct transfer *t, struct error *err)
+WAITS static int exchange(struct env *env, const struct destination *destination,
+                          const struct format_request *request, int64_t deadline, struct transfer *t,
+                          struct error *err)
 {
-    const char *ca = json_text_of(destination, "ca");
-    const char *origins = json_string_value(json_object_get(destination, "tenant_origins"));
+    const char *origins = destination->tenant_origins;
     struct http_session_options options = {.allowed = origins ? http_tenant_guard : http_operator_guard,
                                            .ctx = (void *)origins,
-                                           .ca = ca[0] ? ca : NULL,
+                                           .ca = destination->ca,
                                            .system_too = true};
     struct http_session *session = http_session_new(env, &options);
 
@@ -138,36 +138,36 @@ static bool is_connector_failure(const struct transfer *t)
            (answer.size && memmem(answer.data, answer.size, words, strlen(words)) && answer.data[0] != '{');
 }
 
-int webhook_send(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline,
-                 struct error *err)
+int webhook_send(struct env *env, const struct destination *destination, const struct alert *alert,
+                 int64_t deadline, struct error *err)
 {
-    const char *url = json_text_of(destination, "webhook");
-    bool plain = strcmp(format_name(destination), "json") == 0 || format_is_guessed(destination);
+    const struct alert_webhook *webhook = &destination->webhook;
     struct format_request *request = NULL;
     struct arena arena;
 
-    if (!url[0])
+    if (!webhook->url)
         return error_set(err, -E_CORRUPT, "the stored URL cannot be decrypted; add the destination again");
+    bool plain = strcmp(format_name(webhook), "json") == 0 || format_is_guessed(webhook);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = format_write_requests(destination, alert, env_random64(env), &arena, &request, err);
+    int rc = format_write_requests(webhook, alert, env_random64(env), &arena, &request, err);
     for (; rc == 0 && request; request = request->next) {
         struct transfer t;
 
         rc = exchange(env, destination, request, deadline, &t, err);
         if (rc == 0 && (t.status / 100 != 2 || is_connector_failure(&t) || (!plain && denies_success(&t))))
-            rc = report_refusal("the server", &t, url, err);
+            rc = report_refusal("the server", &t, webhook->url, err);
         text_done(&t.answer);
     }
     arena_done(&arena);
     return rc;
 }
 
-int webhook_fetch_heartbeat(struct env *env, const json_t *destination, struct error *err)
+int webhook_fetch_heartbeat(struct env *env, const struct destination *destination, struct error *err)
 {
-    const struct format_request request = {"GET", json_text_of(destination, "heartbeat"), .body = ""};
+    const struct format_request request = {"GET", destination->heartbeat, .body = ""};
     struct transfer t;
 
-    assert(!json_object_get(destination, "tenant_origins"));
+    assert(!destination->tenant_origins);
     int rc = exchange(env, destination, &request, env_now(env) + FETCH_S * NS_PER_S, &t, err);
     if (rc == 0 && t.status / 100 != 2)
         rc = report_refusal("the server", &t, request.url, err);
@@ -197,17 +197,18 @@ static int read_token(struct transfer *t, const char *secret_url, struct arena *
     return rc;
 }
 
-int webhook_fetch_token(struct env *env, const json_t *destination, struct arena *arena,
+int webhook_fetch_token(struct env *env, const struct destination *destination, struct arena *arena,
                         const char **ret_token, struct error *err)
 {
-    const char *named = json_text_of(destination, "oauth_scope");
-    struct slice id = http_quote(arena, slice_str(json_text_of(destination, "oauth_client_id")), NULL);
-    struct slice secret = http_quote(arena, slice_str(json_text_of(destination, "password")), NULL);
-    struct slice scope = http_quote(arena, slice_str(named[0] ? named : MICROSOFT_SCOPE), NULL);
+    const struct mail_server *server = &destination->server;
+    struct slice id = http_quote(arena, slice_str(server->oauth_client_id), NULL);
+    struct slice secret = http_quote(arena, slice_str(server->password), NULL);
+    struct slice scope =
+        http_quote(arena, slice_str(server->oauth_scope ? server->oauth_scope : MICROSOFT_SCOPE), NULL);
     const char *secret_url = arena_printf(arena, "?secret=%.*s", SLICE_ARG(secret));
     const struct format_request request = {
         "POST",
-        json_text_of(destination, "oauth_url"),
+        server->oauth_url,
         arena_printf(arena, "grant_type=client_credentials&client_id=%.*s&client_secret=%.*s&scope=%.*s",
                      SLICE_ARG(id), SLICE_ARG(secret), SLICE_ARG(scope)),
         {"Content-Type: application/x-www-form-urlencoded"},

@@ -1,19 +1,15 @@
-/* admin/alerts/webhook.h - the HTTP requests of alerts. A URL may hold a token, so no error repeats one.
- *
- * A destination may have "ca". One with "tenant_origins" is a project's, and gets the guard for tenants. */
+/* admin/alerts/webhook.h - the HTTP requests of alerts. A URL may hold a token, so no error repeats one. */
 #ifndef ADMIN_ALERTS_WEBHOOK_H
 #define ADMIN_ALERTS_WEBHOOK_H
 
-#include <jansson.h>
+#include "admin/alerts/destinations.h"
+#include "admin/alerts/message.h"
 
-#include "base/arena.h"
-#include "base/env.h"
-
-WAITS int webhook_send(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline,
-                       struct error *err);
-WAITS int webhook_fetch_heartbeat(struct env *env, const json_t *destination, struct error *err);
+WAITS int webhook_send(struct env *env, const struct destination *destination, const struct alert *alert,
+                       int64_t deadline, struct error *err);
+WAITS int webhook_fetch_heartbeat(struct env *env, const struct destination *destination, struct error *err);
 /* An access token for the mail server, by OAuth 2.0 client credentials. The token is in the arena. */
-WAITS int webhook_fetch_token(struct env *env, const json_t *destination, struct arena *arena,
+WAITS int webhook_fetch_token(struct env *env, const struct destination *destination, struct arena *arena,
                               const char **ret_token, struct error *err);
 
 #endif

@@ -177,7 +177,7 @@ int cluster_status(struct cloud *cloud, const json_t *request, json_t **ret_answ
         rc |= json_object_set_new(answer, "rebuild", rebuild);
         add_classes(cloud, answer);
     }
-    rc |= json_object_set_new(answer, "health", health_abridge(health_report(cloud)));
+    rc |= json_object_set_new(answer, "health", health_describe(cloud));
     if (rc || !answer) {
         json_decref(answer);
         return error_set(err, -ENOMEM, "no memory");

@@ -255,20 +255,6 @@ static void count_errors(struct cloud *cloud, struct own_drive *own, const struc
             (unsigned long long)(errors->count[DEVICE_ERROR_CHECKSUM] + errors->count[DEVICE_ERROR_IO]));
 }
 
-/* A control node of an earlier release shows these keys only to proxies and control nodes, and logs each refusal. */
-static bool may_use_store(const struct cloud *cloud)
-{
-    const struct cloud_plan *plan = cloud->plan;
-
-    for (uint32_t i = 0; !plan->proxy && !plan->control && i < plan->node_count; i++) {
-        const struct node_view *view = &cloud->detector->view[i];
-
-        if (view->up && (view->roles & NODE_CONTROL) && node_predates(cloud, plan->nodes[i].id, "0.5"))
-            return false;
-    }
-    return true;
-}
-
 WAITS static int update_reports(void *arg)
 {
     struct drive_monitor *monitor = arg;
@@ -276,7 +262,7 @@ WAITS static int update_reports(void *arg)
     int rc = 0;
 
     if (!monitor->following) {
-        monitor->following = may_use_store(cloud) && drive_reports_follow(cloud) == 0;
+        monitor->following = drive_reports_follow(cloud) == 0;
         if (!monitor->following)
             return 0;
     }

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "admin/health/told_faults.h"
 #include "base/progress.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/cluster_survey.h"
@@ -14,7 +13,6 @@
 #include "cluster/drives/healing.h"
 #include "admin/backup/control/control_backups.h"
 #include "admin/health/health_checks.h"
-#include "admin/health/health_reach.h"
 #include "admin/health/health_requests.h"
 #include "admin/health/host_calls.h"
 #include "admin/projects/orphans.h"
@@ -25,7 +23,6 @@
 #include "admin/health/probes.h"
 #include "admin/backup/protect/protection.h"
 #include "admin/backup/control/reconcile.h"
-#include "admin/health/health_data_directory.h"
 #include "admin/health/policy_keys.h"
 #include "admin/services.h"
 #include "admin/health/space.h"
@@ -97,29 +94,19 @@ WAITS static void ask_members(struct cloud *cloud, struct health_facts *facts)
     }
 }
 
-static void replace_facts(struct health *health, const struct health_facts *facts)
+static void release_facts(struct health_facts *f)
 {
-    json_decref(health->facts.control_backups);
-    json_decref(health->facts.restore);
-    json_decref(health->facts.repair);
-    json_decref(health->facts.rebuild);
-    json_decref(health->facts.classes);
-    json_decref(health->facts.space);
-    json_decref(health->facts.schedules);
-    json_decref(health->facts.failures);
-    json_decref(health->facts.stalled_jobs);
-    json_decref(health->facts.volume_backups);
-    json_decref(health->facts.protection);
-    json_decref(health->facts.uncompared);
-    json_decref(health->facts.hosts);
-    json_decref(health->facts.unreachable);
-    json_decref(health->facts.addresses);
-    json_decref(health->facts.orphans);
-    json_decref(health->facts.policy_keys);
-    free(health->facts.told);
-    free(health->facts.webhooks);
-    free(health->facts.replication);
-    health->facts = *facts;
+    json_t *answers[] = {f->control_backups, f->restore,    f->repair,     f->rebuild,
+                         f->classes,         f->space,      f->schedules,  f->volume_backups,
+                         f->protection,      f->uncompared, f->hosts,      f->unreachable,
+                         f->addresses,       f->orphans,    f->policy_keys};
+
+    for (size_t i = 0; i < sizeof answers / sizeof *answers; i++)
+        json_decref(answers[i]);
+    told_faults_free(f->told);
+    free(f->webhooks);
+    free(f->replication);
+    *f = (struct health_facts){0};
 }
 
 struct gathering {
@@ -180,27 +167,22 @@ WAITS static int gather(void *arg)
                                               facts.replication, &facts.replication_count);
     if (cloud->operable && cloud->plan->proxy) /* Only a proxy may ask. */
         (void)disk_maintenance_totals(cloud, &facts.disks, &err);
-    facts.stalled_jobs = json_array();
-    facts.told = calloc(1, sizeof *facts.told);
     if (cloud->operable)
-        facts.failures = health_requests_gather(cloud, facts.stalled_jobs, facts.told);
+        facts.told = health_requests_gather(cloud);
     if (cloud->ready && !cloud->stopping && cloud_heard_all(cloud))
         space_sample(cloud->services->health->space, cloud);
-    if (facts.control_code != -ECANCELED) {
-        facts.space = cloud->operable ? health_space(cloud) : NULL;
-        /* At one moment, or a server whose host is just being given up would be in neither list. */
-        if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
-            facts.unreachable = health_reach_gather(cloud, facts.failures);
-        if (cloud->ready && cloud->plan->proxy && cloud->services->neutron)
-            facts.addresses = neutron_address_conflicts(cloud->services->neutron);
-        replace_facts(cloud->services->health, &facts);
+    if (facts.control_code == -ECANCELED) {
+        release_facts(&facts);
         return 0;
     }
-    json_decref(facts.failures);
-    json_decref(facts.stalled_jobs);
-    free(facts.told);
-    free(facts.webhooks);
-    free(facts.replication);
+    facts.space = cloud->operable ? health_space(cloud) : NULL;
+    /* Both lists are of one moment, or a server whose host is just being given up would be in neither. */
+    if (facts.control_code == 0 && host_call_status(cloud, NULL, &facts.hosts, &err) == 0)
+        facts.unreachable = health_reach_gather(cloud, facts.told);
+    if (cloud->ready && cloud->plan->proxy && cloud->services->neutron)
+        facts.addresses = neutron_address_conflicts(cloud->services->neutron);
+    release_facts(&cloud->services->health->facts);
+    cloud->services->health->facts = facts;
     return 0;
 }
 
@@ -227,25 +209,28 @@ void health_stop(struct cloud *cloud)
         return;
     probes_stop(cloud);
     periodic_stop(&health->job);
-    replace_facts(health, &(struct health_facts){0});
+    release_facts(&health->facts);
 }
 
-json_t *health_report(struct cloud *cloud)
+int health_report(struct cloud *cloud, struct health_report *ret_report)
 {
-    json_t *errors = json_array(), *warnings = json_array(), *near = json_array(), *report = NULL;
-    struct health_verdict verdict = {.findings = {[HEALTH_WARN] = warnings, [HEALTH_ERROR] = errors},
-                                     .near = near};
+    *ret_report = (struct health_report){0};
+    health_judge(cloud, &cloud->services->health->facts, ret_report);
+    if (mutant(MUTANT_HEALTH_MILD) && ret_report->level == HEALTH_ERROR)
+        ret_report->level = HEALTH_WARN;
+    if (!ret_report->findings.failed && !ret_report->near.failed)
+        return 0;
+    health_report_done(ret_report);
+    return -ENOMEM;
+}
 
-    health_judge(cloud, &cloud->services->health->facts, &verdict);
-    if (mutant(MUTANT_HEALTH_MILD) && verdict.level == HEALTH_ERROR)
-        verdict.level = HEALTH_WARN;
-    if (json_array_extend(errors, warnings) == 0)
-        report = json_pack("{s:s, s:O, s:O}", "status", health_level_names[verdict.level], "checks", errors,
-                           "near", near);
-    json_decref(errors);
-    json_decref(warnings);
-    json_decref(near);
-    return report;
+json_t *health_describe(struct cloud *cloud)
+{
+    struct health_report report;
+    json_t *json = health_report(cloud, &report) == 0 ? health_report_encode(&report) : NULL;
+
+    health_report_done(&report);
+    return json;
 }
 
 json_t *health_space(struct cloud *cloud)
@@ -292,21 +277,21 @@ static void backlog_metrics(const struct health_facts *facts, struct text *text)
 
 void health_metrics(struct cloud *cloud, struct text *text)
 {
-    struct health_verdict verdict = {0};
+    struct health_report report = {.levels_only = true};
 
-    health_judge(cloud, &cloud->services->health->facts, &verdict);
+    health_judge(cloud, &cloud->services->health->facts, &report);
     text_lit(text,
              "# HELP ringstack_health_status The verdict of 'ringstack health': 0 OK, 1 WARN, 2 ERROR.\n"
              "# TYPE ringstack_health_status gauge\n"
              "ringstack_health_status ");
-    text_number(text, verdict.level);
+    text_number(text, report.level);
     text_lit(text, "\n# HELP ringstack_health_check The result of one health check: 0 OK, 1 WARN, 2 ERROR.\n"
                    "# TYPE ringstack_health_check gauge\n");
     for (int check = 0; check < HEALTH_CHECK_COUNT; check++) {
         text_lit(text, "ringstack_health_check{check=\"");
         text_add(text, slice_str(health_check_names[check]));
         text_lit(text, "\"} ");
-        text_number(text, verdict.by_check[check]);
+        text_number(text, report.by_check[check]);
         text_lit(text, "\n");
     }
     control_backups_metrics(cloud, cloud->services->health->facts.control_backups, text);
@@ -317,7 +302,7 @@ void health_metrics(struct cloud *cloud, struct text *text)
 int health_verdict(struct cloud *cloud, const json_t *request, json_t **ret_answer, struct error *err)
 {
     (void)request;
-    *ret_answer = health_abridge(health_report(cloud));
+    *ret_answer = health_describe(cloud);
     return *ret_answer ? 0 : error_set(err, -ENOMEM, "no memory");
 }
 

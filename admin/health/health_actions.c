@@ -178,7 +178,7 @@ void health_check_actions(const struct judging *j)
         const struct told_action *action = &told->actions[i];
 
         found(j, CHECK_ACTION_NEEDED, HEALTH_WARN,
-              subject_on(action->node, subject_named("fault", "%u/%s", action->node, action->id)),
+              subject_on(action->node, subject_named(KIND_FAULT, "%u/%s", action->node, action->id)),
               action->fix, "node %u %s", action->node, action->cause);
     }
 }

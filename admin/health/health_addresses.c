@@ -1,8 +1,7 @@
-/* admin/health/health_addresses.c - see health_addresses.h. */
-#include "admin/health/health_addresses.h"
-
+/* admin/health/health_addresses.c - names the ports that have an address which the cluster itself uses. */
 #include <stdio.h>
 
+#include "admin/health/health_judging.h"
 #include "base/json.h"
 #include "compute/network/router.h"
 
@@ -51,18 +50,19 @@ static const char *advise(const json_t *conflict, char command[WORDS_MAX], const
     return "port";
 }
 
-void health_addresses(const json_t *conflicts, health_finding_fn found, const void *arg)
+void health_check_addresses(const struct judging *j)
 {
-    char command[WORDS_MAX], cause[WORDS_MAX], fix[2 * WORDS_MAX];
+    const json_t *conflicts = j->facts->addresses;
+    char command[WORDS_MAX], fix[2 * WORDS_MAX];
 
     for (size_t i = 0; i < json_array_size(conflicts); i++) {
         const json_t *conflict = json_array_get(conflicts, i);
         const char *address = json_text_of(conflict, "address"), *project = json_text_of(conflict, "project");
         const char *id, *kind = advise(conflict, command, &id);
 
-        snprintf(cause, sizeof cause, "%s is %s, but %s %s%s%s has it too, and may get its traffic", address,
-                 json_text_of(conflict, "use"), kind, id, project[0] ? " of project " : "", project);
         snprintf(fix, sizeof fix, "give the machine another address, or run 'openstack %s'", command);
-        found(arg, CHECK_ADDRESS_CONFLICT, HEALTH_ERROR, subject_named("address", "%s", address), fix, cause);
+        found(j, CHECK_ADDRESS_CONFLICT, HEALTH_ERROR, subject_named(KIND_ADDRESS, "%s", address), fix,
+              "%s is %s, but %s %s%s%s has it too, and may get its traffic", address,
+              json_text_of(conflict, "use"), kind, id, project[0] ? " of project " : "", project);
     }
 }

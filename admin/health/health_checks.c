@@ -2,15 +2,10 @@
 #include "admin/health/health_checks.h"
 
 #include <assert.h>
+#include <stdarg.h>
 #include <stdio.h>
 
-#include "admin/health/health_data_directory.h"
-#include "admin/health/health_gc.h"
 #include "admin/health/health_judging.h"
-#include "admin/health/health_logins.h"
-#include "admin/health/health_addresses.h"
-#include "admin/health/health_reach.h"
-#include "admin/health/health_servers.h"
 #include "admin/health/space.h"
 #include "admin/health/told_faults.h"
 #include "admin/services.h"
@@ -31,6 +26,51 @@ enum {
     FIRST_BACKUP_GRACE_S = DAY_S,
 };
 
+PRINTF_LIKE(3, 0)
+static void add_finding(struct health_report *report, struct health_finding finding, const char *format,
+                        va_list args)
+{
+    char cause[FINDING_TEXT_MAX];
+
+    assert(finding.level != HEALTH_OK && finding.subject.kind != KIND_NONE);
+    if (finding.level > report->by_check[finding.check])
+        report->by_check[finding.check] = finding.level;
+    if (finding.level > report->level)
+        report->level = finding.level;
+    if (report->levels_only)
+        return;
+    vsnprintf(cause, sizeof cause, format, args);
+    finding.cause = cause;
+    finding_list_insert(&report->findings, &finding);
+}
+
+void found(const struct judging *j, enum health_check check, enum health_level level,
+           struct health_subject subject, const char *fix, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    add_finding(j->report, (struct health_finding){check, level, subject, .fix = fix}, format, args);
+    va_end(args);
+}
+
+void found_routine(const struct judging *j, enum health_check check, uint32_t grace_s,
+                   struct health_subject subject, const char *fix, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    add_finding(j->report, (struct health_finding){check, HEALTH_WARN, subject, fix, .grace_s = grace_s},
+                format, args);
+    va_end(args);
+}
+
+void found_near(const struct judging *j, enum health_check check, struct health_subject subject)
+{
+    if (!j->report->levels_only)
+        finding_list_append(&j->report->near, &(struct health_finding){check, .subject = subject});
+}
+
 /* --- The control store --- */
 
 /* The earliest time at which the cluster is known to have existed. */
@@ -47,18 +87,13 @@ static int64_t existed_s(const struct judging *j)
     return (ms == INT64_MAX ? j->cloud->detector->started_ms : ms) / 1000;
 }
 
-static void found_elsewhere(const void *j, enum health_check check, enum health_level level,
-                            struct health_subject subject, const char *fix, const char *cause)
-{
-    found(j, check, level, subject, fix, "%s", cause);
-}
-
 /* Lower modules report troubles as JSON, since they do not know health's types. */
 static struct health_subject subject_of_trouble(const json_t *trouble)
 {
-    const char *kind = json_text_of(trouble, "subject_kind");
+    enum subject_kind kind = subject_kind_parse(json_text_of(trouble, "subject_kind"));
 
-    return kind[0] ? subject_named(kind, "%s", json_text_of(trouble, "subject_id")) : SUBJECT_CLUSTER;
+    return kind == KIND_NONE ? SUBJECT_CLUSTER
+                             : subject_named(kind, "%s", json_text_of(trouble, "subject_id"));
 }
 
 static void check_control_store(const struct judging *j)
@@ -66,7 +101,7 @@ static void check_control_store(const struct judging *j)
     const struct health_facts *facts = j->facts;
     unsigned percent = (unsigned)(facts->etcd_bytes * 100 / cluster_etcd_quota_bytes());
     int64_t days = (j->now_s - (facts->backup_s ? facts->backup_s : existed_s(j))) / DAY_S;
-    bool full = health_data_directories(j->cloud, found_elsewhere, j);
+    bool full = health_check_data_directories(j);
 
     if (facts->control_code)
         found(j, CHECK_CONTROL_STORE_DOWN, HEALTH_ERROR, SUBJECT_CLUSTER,
@@ -85,7 +120,7 @@ static void check_control_store(const struct judging *j)
               "delete unused servers, volumes, snapshots and ports, and empty the recycle bin",
               "etcd's database uses %u%% of its quota", percent);
     else if (percent >= ETCD_WARN_PERCENT - NEAR_PERCENT)
-        health_note_near(j->verdict, CHECK_ETCD_QUOTA, SUBJECT_CLUSTER);
+        found_near(j, CHECK_ETCD_QUOTA, SUBJECT_CLUSTER);
     if (facts->backup_known && days >= BACKUP_OVERDUE_DAYS)
         found(j, CHECK_BACKUP_OVERDUE, HEALTH_WARN, SUBJECT_CLUSTER, "ringstack cluster backup FILE",
               "the control store has not been backed up to a file or a target for %lld days",
@@ -105,7 +140,7 @@ static void check_control_backups(const struct judging *j)
 
         if (json_text_of(d, "error")[0])
             found(j, CHECK_CONTROL_BACKUP_FAILING, HEALTH_WARN,
-                  subject_named("destination", "%s", json_text_of(d, "name")),
+                  subject_named(KIND_DESTINATION, "%s", json_text_of(d, "name")),
                   "remove the cause; 'ringstack cluster backups --now' tries again",
                   "the control store cannot be backed up to %s: %s", json_text_of(d, "name"),
                   json_text_of(d, "error"));
@@ -124,7 +159,7 @@ static void check_alerts(const struct judging *j)
         bool numbered =
             slice_starts(name, SLICE("webhook-")) && slice_u64(slice_from(name, strlen("webhook-")), &number);
 
-        found(j, CHECK_ALERTS_FAILING, HEALTH_WARN, subject_named("destination", "%s", channel),
+        found(j, CHECK_ALERTS_FAILING, HEALTH_WARN, subject_named(KIND_DESTINATION, "%s", channel),
               !basic && !numbered
                   ? "correct the destination with 'ringstack alerts add', or its mail server with 'ringstack "
                     "alerts set', then run 'ringstack alerts test'"
@@ -140,8 +175,8 @@ static void check_acme(const struct judging *j)
     if (problem)
         found(j, CHECK_ACME_FAILING,
               json_is_true(json_object_get(problem, "expired")) ? HEALTH_ERROR : HEALTH_WARN,
-              subject_named("certificate", "acme"), "remove the cause, then run 'ringstack acme renew'", "%s",
-              json_text_of(problem, "cause"));
+              subject_named(KIND_CERTIFICATE, "acme"), "remove the cause, then run 'ringstack acme renew'",
+              "%s", json_text_of(problem, "cause"));
 }
 
 static void check_restore(const struct judging *j)
@@ -178,7 +213,7 @@ static void check_policy_file(const struct judging *j)
     while (set && policy_warning_at(set, count))
         count++;
     if (count)
-        found(j, CHECK_POLICY_FILE, HEALTH_WARN, subject_named("file", "%s", j->plan->policy_file),
+        found(j, CHECK_POLICY_FILE, HEALTH_WARN, subject_named(KIND_FILE, "%s", j->plan->policy_file),
               "correct the file and reload; 'ringstack policy list --file FILE' prints every warning",
               "%s has %u warning%s, first: %s", j->plan->policy_file, count, count == 1 ? "" : "s",
               policy_warning_at(set, 0));
@@ -189,7 +224,7 @@ static void check_replication(const struct judging *j, const struct event_report
     const char *why = queue->served ? queue->failure : "no proxy works on them";
 
     if (*why || queue->oldest_s >= REPLICATION_BEHIND_S)
-        found(j, CHECK_REPLICATION_BEHIND, HEALTH_WARN, subject_named("target", "%s", queue->target),
+        found(j, CHECK_REPLICATION_BEHIND, HEALTH_WARN, subject_named(KIND_TARGET, "%s", queue->target),
               "check the target and the destination bucket, or remove the bucket's replication rule",
               "target %s lacks %llu change%s, the oldest for %llu s%s%s", queue->target,
               (unsigned long long)queue->count, queue->count == 1 ? "" : "s",
@@ -203,11 +238,11 @@ static void check_webhook(const struct judging *j, const struct event_report *we
     const char *why = webhook->served ? webhook->failure : "no running proxy has it configured";
 
     if (webhook->count >= webhook->limit)
-        found(j, CHECK_WEBHOOK_FULL, HEALTH_ERROR, subject_named("webhook", "%s", webhook->target), fix,
+        found(j, CHECK_WEBHOOK_FULL, HEALTH_ERROR, subject_named(KIND_WEBHOOK, "%s", webhook->target), fix,
               "webhook %s has a full backlog of %llu events, so writes that would notify it are refused%s%s",
               webhook->target, (unsigned long long)webhook->count, *why ? ": " : "", why);
     else if (*why || webhook->oldest_s >= WEBHOOK_BEHIND_S)
-        found(j, CHECK_WEBHOOK_BEHIND, HEALTH_WARN, subject_named("webhook", "%s", webhook->target), fix,
+        found(j, CHECK_WEBHOOK_BEHIND, HEALTH_WARN, subject_named(KIND_WEBHOOK, "%s", webhook->target), fix,
               "webhook %s has %llu of at most %llu events waiting%s%s", webhook->target,
               (unsigned long long)webhook->count, (unsigned long long)webhook->limit, *why ? ": " : "", why);
 }
@@ -228,7 +263,7 @@ static void check_orphans(const struct judging *j)
                                      (long long)json_integer_value(json_object_get(kind, "count")));
         }
         log_escape(id, sizeof id, project, strlen(project));
-        found(j, CHECK_ORPHANED_RESOURCES, HEALTH_WARN, subject_named("project", "%s", project),
+        found(j, CHECK_ORPHANED_RESOURCES, HEALTH_WARN, subject_named(KIND_PROJECT, "%s", project),
               "see 'ringstack project show ID', then run 'ringstack project remove ID --yes'",
               "project %s does not exist, but has resources (%s)", id, kinds);
     }
@@ -240,29 +275,20 @@ static void check_filling(const struct judging *j)
     /* Policies share drives, and the one that fills first changes, so the subject is the cluster. */
     bool filling = space_filling(j->facts->space, SPACE_WARN_DAYS, cause, sizeof cause) != NULL;
 
-    if (j->verdict->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && filling)
+    if (j->report->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && filling)
         found(j, CHECK_DRIVES_FILLING, HEALTH_WARN, SUBJECT_CLUSTER,
               "delete data, or add a drive with 'ringstack cluster add-drive PATH'", "%s", cause);
     else if (space_filling(j->facts->space, 2 * SPACE_WARN_DAYS, cause, sizeof cause))
-        health_note_near(j->verdict, CHECK_DRIVES_FILLING, SUBJECT_CLUSTER);
+        found_near(j, CHECK_DRIVES_FILLING, SUBJECT_CLUSTER);
     const struct outage_room *outage = &j->facts->disks.outage;
-    if (j->verdict->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && outage->fill_percent > OUTAGE_FILL_PERCENT_MAX)
+    if (j->report->by_check[CHECK_DRIVE_FULL] == HEALTH_OK && outage->fill_percent > OUTAGE_FILL_PERCENT_MAX)
         found(j, CHECK_OUTAGE_CAPACITY, HEALTH_WARN, SUBJECT_CLUSTER,
               "add a machine, add drives with 'ringstack cluster add-drive PATH', or delete data",
               "writes can fail while the machine of node %u is away: overwriting the volumes "
               "would then need %u%% of the drives in the machine of node %u",
               outage->away_node, outage->fill_percent, outage->fullest_node);
     else if (outage->fill_percent > OUTAGE_FILL_PERCENT_MAX - NEAR_PERCENT)
-        health_note_near(j->verdict, CHECK_OUTAGE_CAPACITY, SUBJECT_CLUSTER);
-}
-
-static void check_gc(const struct judging *j)
-{
-    char cause[CAUSE_MAX];
-    const char *fix;
-
-    if (health_gc_behind(j->cloud, cause, sizeof cause, &fix))
-        found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, SUBJECT_CLUSTER, fix, "%s", cause);
+        found_near(j, CHECK_OUTAGE_CAPACITY, SUBJECT_CLUSTER);
 }
 
 static void check_bin(const struct judging *j)
@@ -309,10 +335,8 @@ static void check_protection(const struct judging *j)
         const json_t *trouble = json_array_get(j->facts->protection, i);
         bool first = json_is_true(json_object_get(trouble, "awaits_first_backup"));
 
-        found_as(j,
-                 &(struct health_finding){CHECK_UNPROTECTED, HEALTH_WARN, subject_of_trouble(trouble),
-                                          json_text_of(trouble, "fix"), first ? FIRST_BACKUP_GRACE_S : 0},
-                 "%s", json_text_of(trouble, "cause"));
+        found_routine(j, CHECK_UNPROTECTED, first ? FIRST_BACKUP_GRACE_S : 0, subject_of_trouble(trouble),
+                      json_text_of(trouble, "fix"), "%s", json_text_of(trouble, "cause"));
     }
 }
 
@@ -339,10 +363,10 @@ static void check_policy_keys(const struct judging *j)
     }
 }
 
-void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_verdict *verdict)
+void health_judge(struct cloud *cloud, const struct health_facts *facts, struct health_report *report)
 {
     const struct cloud_plan *plan = cloud->plan;
-    struct judging j = {cloud, plan, facts, verdict, env_wall(cloud->env) / NS_PER_S};
+    struct judging j = {cloud, plan, facts, report, env_wall(cloud->env) / NS_PER_S};
 
     check_control_store(&j);
     health_check_paths(&j);
@@ -364,16 +388,16 @@ void health_judge(struct cloud *cloud, const struct health_facts *facts, struct 
     health_check_actions(&j);
     health_check_scrub(&j);
     check_filling(&j);
-    check_gc(&j);
+    health_check_gc(&j);
     check_bin(&j);
     check_schedules(&j);
     check_protection(&j);
     check_volume_backups(&j);
-    health_servers(facts->hosts, found_elsewhere, &j);
-    health_reach(facts->unreachable, found_elsewhere, &j);
-    health_addresses(facts->addresses, found_elsewhere, &j);
+    health_check_servers(&j);
+    health_check_reach(&j);
+    health_check_addresses(&j);
     check_policy_file(&j);
-    health_logins(cloud->services->identity, found_elsewhere, &j);
+    health_check_logins(&j);
     check_policy_keys(&j);
     check_orphans(&j);
     for (uint32_t i = 0; i < facts->webhook_count; i++)

@@ -2,8 +2,8 @@
 #include <stdio.h>
 
 #include "admin/health/drive_reports.h"
-#include "admin/health/health_jobs.h"
 #include "admin/health/health_judging.h"
+#include "admin/health/told_faults.h"
 #include "admin/services.h"
 #include "base/failures.h"
 #include "base/json.h"
@@ -57,36 +57,31 @@ static void check_policy(const struct judging *j, const struct policy *policy)
     uint32_t partitions = policy_partitions(j->cloud, policy);
     if (t.unavailable)
         found(
-            j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, subject_named("policy", "%s", policy->name),
+            j, CHECK_DATA_UNAVAILABLE, HEALTH_ERROR, subject_named(KIND_POLICY, "%s", policy->name),
             "bring back the nodes and drives that are down; if they are lost for good, replace them and run "
             "'ringstack repair recover'",
             POLICY_PARTITIONS "have too few drives in service to be read", policy->name, t.unavailable,
             partitions);
     else if (t.endangered)
-        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN, subject_named("policy", "%s", policy->name),
+        found(j, CHECK_DATA_ENDANGERED, HEALTH_WARN, subject_named(KIND_POLICY, "%s", policy->name),
               "bring back or replace what is down, and stop no other node",
               POLICY_PARTITIONS "become unreadable if one more drive fails", policy->name, t.endangered,
               partitions);
     if (t.degraded)
-        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN, subject_named("policy", "%s", policy->name),
+        found(j, CHECK_DATA_DEGRADED, HEALTH_WARN, subject_named(KIND_POLICY, "%s", policy->name),
               "bring back or replace what is down; 'ringstack ring status' shows a rebuild's progress",
               POLICY_PARTITIONS "have a replica on a drive that is down", policy->name, t.degraded,
               partitions);
     else if (cluster_survey_warns(j->cloud, policy, cause))
-        found_as(j,
-                 &(struct health_finding){
-                     CHECK_DATA_DEGRADED, HEALTH_WARN, subject_named("policy", "%s", policy->name),
-                     "wait for repair, and run 'ringstack cluster ok-to-stop' before you stop a node",
-                     repair_grace_s(j)},
-                 "%s", cause);
+        found_routine(
+            j, CHECK_DATA_DEGRADED, repair_grace_s(j), subject_named(KIND_POLICY, "%s", policy->name),
+            "wait for repair, and run 'ringstack cluster ok-to-stop' before you stop a node", "%s", cause);
     uint32_t undispersed = policy_undispersed(j->cloud, policy);
     if (undispersed)
-        found_as(j,
-                 &(struct health_finding){
-                     CHECK_DISPERSION, HEALTH_WARN, subject_named("policy", "%s", policy->name),
-                     "ringstack ring disperse", is_rebalancing(j) ? REBALANCE_GRACE_S : 0},
-                 POLICY_PARTITIONS "have more replicas on one machine, zone or region than necessary",
-                 policy->name, undispersed, partitions);
+        found_routine(j, CHECK_DISPERSION, is_rebalancing(j) ? REBALANCE_GRACE_S : 0,
+                      subject_named(KIND_POLICY, "%s", policy->name), "ringstack ring disperse",
+                      POLICY_PARTITIONS "have more replicas on one machine, zone or region than necessary",
+                      policy->name, undispersed, partitions);
 }
 
 /* Up to as many as a policy can use. */
@@ -152,7 +147,7 @@ static void check_outgrown(const struct judging *j, const struct policy *standar
             continue;
         snprintf(fix, sizeof fix, "ringstack cluster remove-policy %s --move-to %s", old->name,
                  standard->name);
-        found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named("policy", "%s", old->name),
+        found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named(KIND_POLICY, "%s", old->name),
               old->successor ? "wait for its removal; 'ringstack cluster migrations' shows the progress"
                              : fix,
               "what is still stored in policy %s tolerates no failure%s", old->name,
@@ -175,7 +170,7 @@ static void check_too_wide(const struct judging *j, const struct policy *standar
         snprintf(fix, sizeof fix,
                  "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s", safer,
                  standard->name, safer);
-    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named("policy", "%s", standard->name),
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named(KIND_POLICY, "%s", standard->name),
           safer ? fix : "ringstack cluster add-policy replicated-3",
           "the default policy %s does not survive the loss of one of the %u machines, and another one would",
           standard->name, hosts);
@@ -213,7 +208,7 @@ static void check_single_copy(const struct judging *j)
     }
     if (count_hosts(objects) < SAFE_HOSTS) {
         if (has_safe_machines(j->plan))
-            found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named("policy", "%s", standard->name),
+            found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named(KIND_POLICY, "%s", standard->name),
                   "ringstack ring add DRIVE... && ringstack ring apply # 'cluster status' lists the drives",
                   "the default policy %s tolerates no failure, and its ring lacks the drives of machines "
                   "that would allow a safer one",
@@ -223,7 +218,7 @@ static void check_single_copy(const struct judging *j)
     snprintf(fix, sizeof fix,
              "ringstack cluster set-default %s && ringstack cluster remove-policy %s --move-to %s",
              safest->name, standard->name, safest->name);
-    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named("policy", "%s", standard->name),
+    found(j, CHECK_SINGLE_COPY, HEALTH_WARN, subject_named(KIND_POLICY, "%s", standard->name),
           policy_losses(safest) > 0 ? fix : "ringstack cluster add-policy replicated-3",
           "the default policy %s tolerates no failure, and there are machines enough for one that does",
           standard->name);
@@ -271,19 +266,13 @@ static void check_repair(const struct judging *j)
               "bring back what is down; 'ringstack repair lost' lists what is affected",
               "%lld blobs have too few fragments in service to be read", (long long)unreadable);
     if (endangered)
-        found_as(j,
-                 &(struct health_finding){
-                     CHECK_DATA_ENDANGERED, HEALTH_WARN, SUBJECT_CLUSTER,
-                     "stop no node; if repair has a rate limit, 'ringstack repair limit none' lifts it",
-                     ENDANGERED_GRACE_S},
-                 "%lld blobs have no redundancy left", (long long)endangered);
+        found_routine(j, CHECK_DATA_ENDANGERED, ENDANGERED_GRACE_S, SUBJECT_CLUSTER,
+                      "stop no node; if repair has a rate limit, 'ringstack repair limit none' lifts it",
+                      "%lld blobs have no redundancy left", (long long)endangered);
     if (degraded)
-        found_as(
-            j,
-            &(struct health_finding){CHECK_DATA_DEGRADED, HEALTH_WARN, SUBJECT_CLUSTER,
-                                     "bring back what is down; 'ringstack repair status' shows the progress",
-                                     repair_grace_s(j)},
-            "%lld blobs have a fragment missing or out of place", (long long)degraded);
+        found_routine(j, CHECK_DATA_DEGRADED, repair_grace_s(j), SUBJECT_CLUSTER,
+                      "bring back what is down; 'ringstack repair status' shows the progress",
+                      "%lld blobs have a fragment missing or out of place", (long long)degraded);
     if (json_is_true(json_object_get(json_object_get(status, "repair"), "paused")))
         found(j, CHECK_REPAIR_PAUSED, HEALTH_WARN, SUBJECT_CLUSTER, "ringstack repair resume",
               "repair is paused, so missing replicas and fragments are not rebuilt");
@@ -297,16 +286,15 @@ static void check_rebuild(const struct judging *j)
     json_array_foreach(json_object_get(j->facts->rebuild, "rings"), i, ring) {
         if (json_array_size(json_object_get(ring, "held_back")))
             found(j, CHECK_REBUILD_HELD_BACK, HEALTH_WARN,
-                  subject_named("ring", "%s", json_text_of(ring, "name")),
+                  subject_named(KIND_RING, "%s", json_text_of(ring, "name")),
                   "bring back or replace what is down", "ring %s is not being rebuilt: %s",
                   json_string_value(json_object_get(ring, "name")),
                   json_string_value(json_object_get(ring, "why")));
     }
     if (json_array_size(json_object_get(j->facts->rebuild, "maintenance")))
-        found_as(j,
-                 &(struct health_finding){CHECK_MAINTENANCE, HEALTH_WARN, SUBJECT_CLUSTER,
-                                          "ringstack cluster maintenance off", MAINTENANCE_GRACE_S},
-                 "maintenance mode is on, so drives that stay down may not be rebuilt");
+        found_routine(j, CHECK_MAINTENANCE, MAINTENANCE_GRACE_S, SUBJECT_CLUSTER,
+                      "ringstack cluster maintenance off",
+                      "maintenance mode is on, so drives that stay down may not be rebuilt");
 }
 
 /* An index ring whose class cannot hold a majority uses all drives, as in a cluster without SSDs. One
@@ -325,7 +313,8 @@ static void check_classes(const struct judging *j)
         if (json_is_true(json_object_get(ring, "metadata")) &&
             (lacking > replicas / 2 || replicas - lacking >= VOLUME_JOURNALS))
             continue;
-        found(j, CHECK_CLASS_TOO_SMALL, HEALTH_WARN, subject_named("ring", "%s", json_text_of(ring, "name")),
+        found(j, CHECK_CLASS_TOO_SMALL, HEALTH_WARN,
+              subject_named(KIND_RING, "%s", json_text_of(ring, "name")),
               "add or replace drives of that class, or choose another with 'ringstack cluster bind'",
               "ring %s borrows other drives: class %s has drives and failure domains for only %lld of %lld "
               "replicas",
@@ -361,25 +350,19 @@ static void check_failures(const struct judging *j)
     const char *fix =
         "fix what the other checks name; if there is nothing, read 'journalctl -u ringstack' on "
         "that node";
-    const json_t *failure;
-    size_t i;
 
-    json_array_foreach(j->facts->failures, i, failure) {
-        const char *subject = json_string_value(json_object_get(failure, "subject"));
-        const char *cause = json_string_value(json_object_get(failure, "cause"));
-        long long node = json_number_of(failure, "node"), seconds = json_number_of(failure, "seconds");
-        long long requests = json_number_of(failure, "requests");
-
-        if (requests == 0)
+    for (const struct told_failure *f = j->facts->told ? j->facts->told->failures : NULL; f; f = f->next) {
+        if (f->requests == 0)
             found(j, CHECK_PROBE_FAILING, HEALTH_ERROR,
-                  subject_on((uint32_t)node, subject_named("probe", "%lld/%s", node, subject)), fix,
-                  "the probe of %s through node %lld has failed for %lld s, at %s", subject, node, seconds,
-                  cause);
+                  subject_on(f->node, subject_named(KIND_PROBE, "%u/%s", f->node, f->subject)), fix,
+                  "the probe of %s through node %u has failed for %u s, at %s", f->subject, f->node,
+                  f->seconds, f->cause);
         else
-            found(j, CHECK_REQUESTS_FAILING, 2 * seconds >= FAILURES_WINDOW_S ? HEALTH_ERROR : HEALTH_WARN,
-                  subject_on((uint32_t)node, subject_named("service", "%lld/%s", node, subject)), fix,
-                  "the %s service on node %lld failed %lld request%s in the last %d s, most recently: %s",
-                  subject, node, requests, requests == 1 ? "" : "s", FAILURES_WINDOW_S, cause);
+            found(j, CHECK_REQUESTS_FAILING,
+                  2 * (int64_t)f->seconds >= FAILURES_WINDOW_S ? HEALTH_ERROR : HEALTH_WARN,
+                  subject_on(f->node, subject_named(KIND_SERVICE, "%u/%s", f->node, f->subject)), fix,
+                  "the %s service on node %u failed %u request%s in the last %d s, most recently: %s",
+                  f->subject, f->node, f->requests, f->requests == 1 ? "" : "s", FAILURES_WINDOW_S, f->cause);
     }
 }
 

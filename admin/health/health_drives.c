@@ -44,9 +44,9 @@ static void check_space(const struct judging *j, uint32_t place)
         found(j, CHECK_DRIVE_NEARLY_FULL, HEALTH_WARN, subject_drive(d->id, d->node), fix, "%s is %u%% full",
               drive_name(j->cloud, d, NULL, name), percent);
     else if (percent >= RECOVERED_PERCENT)
-        health_note_near(j->verdict, CHECK_DRIVE_NEARLY_FULL, subject_drive(d->id, d->node));
+        found_near(j, CHECK_DRIVE_NEARLY_FULL, subject_drive(d->id, d->node));
     if (left >= device_default_reserve(size) && left < device_default_reserve(size) * 3 / 2)
-        health_note_near(j->verdict, CHECK_DRIVE_FULL, subject_drive(d->id, d->node));
+        found_near(j, CHECK_DRIVE_FULL, subject_drive(d->id, d->node));
 }
 
 /* A replacement cannot be undone, so a drive that may return gets its chance first. */

@@ -1,10 +1,9 @@
-/* See health_gc.h. Each drive judges its own trend (storage/gc/gc_backlog.c); this sums them up. */
-#include "admin/health/health_gc.h"
-
+/* admin/health/health_gc.c - sums up the backlog of garbage collection. Each drive judges its own trend (storage/gc/gc_backlog.c). */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "admin/health/drive_reports.h"
+#include "admin/health/health_judging.h"
 #include "cluster/cloud_private.h"
 #include "storage/gc/gc.h"
 
@@ -21,8 +20,9 @@ static void name_kinds(uint32_t kinds, char text[KINDS_TEXT_MAX])
                                      gc_backlog_names[kind]);
 }
 
-bool health_gc_behind(struct cloud *cloud, char *cause, size_t size, const char **ret_fix)
+void health_check_gc(const struct judging *j)
 {
+    struct cloud *cloud = j->cloud;
     const struct cloud_device *worst = NULL;
     uint64_t worst_backlog = 0;
     uint32_t kinds = 0, drives = 0;
@@ -47,15 +47,14 @@ bool health_gc_behind(struct cloud *cloud, char *cause, size_t size, const char 
         }
     }
     if (!worst)
-        return false;
+        return;
     name_kinds(kinds, names);
-    snprintf(cause, size,
-             "garbage collection is falling behind on %u drive%s (%s); %s has the most, "
-             "%" PRIu64 " overdue entries",
-             drives, drives == 1 ? "" : "s", names, drive_name(cloud, worst, NULL, name), worst_backlog);
-    *ret_fix =
-        all_up ? "look for a slow drive or an overloaded node in 'ringstack cluster status'; else overwrite "
-                 "and delete less, or add drives"
-               : "bring back or replace the drives that are out of service";
-    return true;
+    found(j, CHECK_GC_BACKLOG_GROWING, HEALTH_WARN, SUBJECT_CLUSTER,
+          all_up
+              ? "look for a slow drive or an overloaded node in 'ringstack cluster status'; else overwrite "
+                "and delete less, or add drives"
+              : "bring back or replace the drives that are out of service",
+          "garbage collection is falling behind on %u drive%s (%s); %s has the most, %" PRIu64
+          " overdue entries",
+          drives, drives == 1 ? "" : "s", names, drive_name(cloud, worst, NULL, name), worst_backlog);
 }

@@ -1,8 +1,6 @@
-/* admin/health/health_jobs.c - see health_jobs.h. */
-#include "admin/health/health_jobs.h"
-
+/* admin/health/health_jobs.c - the check of stalled jobs; see told_faults.h. */
 #include "admin/health/health_judging.h"
-#include "base/json.h"
+#include "admin/health/told_faults.h"
 #include "base/printable.h"
 #include "base/progress.h"
 #include "base/record.h"
@@ -45,30 +43,38 @@ int health_tell_jobs(const struct rpc_request *request, struct arena *arena, Rs_
     return 0;
 }
 
-void health_take_jobs(json_t *list, uint32_t node, const Rs__ProxyFailuresReply *reply)
+void health_take_jobs(struct told_faults *told, uint32_t node, const Rs__ProxyFailuresReply *reply)
 {
-    for (size_t i = 0; i < reply->n_stalled && i < NAMED_MAX; i++) {
-        const Rs__StalledJob *told = reply->stalled[i];
+    struct arena *arena = &told->arena;
+    struct told_job **end = &told->jobs;
 
-        json_array_append_new(list, json_pack("{s:I, s:s, s:s, s:s, s:I}", "node", (json_int_t)node, "job",
-                                              told->job, "subject", told->subject, "error", told->error,
-                                              "seconds", (json_int_t)told->seconds));
+    while (*end)
+        end = &(*end)->next;
+    for (size_t i = 0; i < reply->n_stalled && i < NAMED_MAX; i++) {
+        const Rs__StalledJob *stalled = reply->stalled[i];
+        const struct told_job job = {NULL,
+                                     node,
+                                     stalled->seconds,
+                                     arena_str(arena, slice_str(stalled->job)),
+                                     arena_str(arena, slice_str(stalled->subject)),
+                                     arena_str(arena, slice_str(stalled->error))};
+
+        if (!job.job || !job.subject || !job.error || !(*end = arena_new(arena, struct told_job)))
+            return;
+        **end = job;
+        end = &(*end)->next;
     }
 }
 
 void health_check_jobs(const struct judging *j)
 {
-    for (size_t i = 0; i < json_array_size(j->facts->stalled_jobs); i++) {
-        const json_t *job = json_array_get(j->facts->stalled_jobs, i);
-        const char *subject = json_text_of(job, "subject"), *error = json_text_of(job, "error");
-        uint32_t node = (uint32_t)json_number_of(job, "node");
-
+    for (const struct told_job *t = j->facts->told ? j->facts->told->jobs : NULL; t; t = t->next)
         found(j, CHECK_JOB_STALLED, HEALTH_WARN,
-              subject_on(node, subject_named("job", "%u/%s/%s", node, json_text_of(job, "job"), subject)),
-              error[0] ? "remove the cause of the error; the job then goes on by itself"
-                       : "look for a drive, link or target that hangs; if there is none, restart that node",
-              "the %s%s%s on node %u has made no progress for %lld minutes%s%s", json_text_of(job, "job"),
-              subject[0] ? " of " : "", subject, node, (long long)json_number_of(job, "seconds") / 60,
-              error[0] ? ": " : "", error);
-    }
+              subject_on(t->node, subject_named(KIND_JOB, "%u/%s/%s", t->node, t->job, t->subject)),
+              t->error[0]
+                  ? "remove the cause of the error; the job then goes on by itself"
+                  : "look for a drive, link or target that hangs; if there is none, restart that node",
+              "the %s%s%s on node %u has made no progress for %u minutes%s%s", t->job,
+              t->subject[0] ? " of " : "", t->subject, t->node, t->seconds / 60, t->error[0] ? ": " : "",
+              t->error);
 }

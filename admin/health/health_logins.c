@@ -1,30 +1,26 @@
-/* admin/health/health_logins.c - see health_logins.h. */
-#include "admin/health/health_logins.h"
-
+/* admin/health/health_logins.c - the checks of the directories of company logins. */
 #include <stdio.h>
 
+#include "admin/health/health_judging.h"
+#include "admin/services.h"
 #include "base/json.h"
 #include "identity/logins.h"
 
-enum { CAUSE_MAX = 1024 };
-
-static void check_readable(const json_t *directory, health_finding_fn found, const void *arg)
+static void check_readable(const struct judging *j, const json_t *directory)
 {
     const char *why = json_text_of(directory, "error");
     bool locked_out = json_is_true(json_object_get(directory, "locked_out"));
-    char cause[CAUSE_MAX];
 
     if (!locked_out && !why[0])
         return;
-    snprintf(cause, sizeof cause, "the directory of domain %s cannot be read%s%s%s",
-             json_text_of(directory, "name"), locked_out ? ", so its users are locked out" : "",
-             why[0] ? ": " : "", why);
-    found(arg, CHECK_DIRECTORY_DOWN, locked_out ? HEALTH_ERROR : HEALTH_WARN,
-          subject_named("directory", "%s", json_text_of(directory, "name")),
-          "bring it back, or correct its settings with 'ringstack login ldap'", cause);
+    found(j, CHECK_DIRECTORY_DOWN, locked_out ? HEALTH_ERROR : HEALTH_WARN,
+          subject_named(KIND_DIRECTORY, "%s", json_text_of(directory, "name")),
+          "bring it back, or correct its settings with 'ringstack login ldap'",
+          "the directory of domain %s cannot be read%s%s%s", json_text_of(directory, "name"),
+          locked_out ? ", so its users are locked out" : "", why[0] ? ": " : "", why);
 }
 
-static void check_complete(const json_t *directory, health_finding_fn found, const void *arg)
+static void check_complete(const struct judging *j, const json_t *directory)
 {
     const json_t *missing = json_object_get(directory, "missing");
     const char *domain = json_text_of(directory, "name");
@@ -47,34 +43,33 @@ static void check_complete(const json_t *directory, health_finding_fn found, con
         return;
     snprintf(fix, sizeof fix,
              "repair the directory, or if the change is meant, run 'ringstack login confirm %s'", domain);
-    found(arg, CHECK_DIRECTORY_SHRANK, locked_out || lapsed ? HEALTH_ERROR : HEALTH_WARN,
-          subject_named("directory", "%s", domain), fix, cause);
+    found(j, CHECK_DIRECTORY_SHRANK, locked_out || lapsed ? HEALTH_ERROR : HEALTH_WARN,
+          subject_named(KIND_DIRECTORY, "%s", domain), fix, "%s", cause);
 }
 
-static void check_iam_groups(const json_t *directory, health_finding_fn found, const void *arg)
+static void check_iam_groups(const struct judging *j, const json_t *directory)
 {
     const char *group = json_text_of(directory, "unmatched_iam_group");
-    char cause[CAUSE_MAX];
 
     if (!group[0])
         return;
-    snprintf(cause, sizeof cause,
-             "the IAM group %s of project %s is named after no group or user of its login", group,
-             json_text_of(directory, "s3_project"));
-    found(arg, CHECK_POLICY_KEYS, HEALTH_WARN,
-          subject_named("directory", "%s", json_text_of(directory, "name")),
-          "rename the IAM group as its entry was renamed, or delete it", cause);
+    found(j, CHECK_POLICY_KEYS, HEALTH_WARN,
+          subject_named(KIND_DIRECTORY, "%s", json_text_of(directory, "name")),
+          "rename the IAM group as its entry was renamed, or delete it",
+          "the IAM group %s of project %s is named after no group or user of its login", group,
+          json_text_of(directory, "s3_project"));
 }
 
-void health_logins(struct identity *identity, health_finding_fn found, const void *arg)
+void health_check_logins(const struct judging *j)
 {
+    struct identity *identity = j->cloud->services->identity;
     json_t *logins = identity ? logins_describe(identity) : NULL;
     const json_t *directories = json_object_get(logins, "directories");
 
     for (size_t i = 0; i < json_array_size(directories); i++) {
-        check_readable(json_array_get(directories, i), found, arg);
-        check_complete(json_array_get(directories, i), found, arg);
-        check_iam_groups(json_array_get(directories, i), found, arg);
+        check_readable(j, json_array_get(directories, i));
+        check_complete(j, json_array_get(directories, i));
+        check_iam_groups(j, json_array_get(directories, i));
     }
     json_decref(logins);
 }

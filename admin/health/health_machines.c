@@ -26,11 +26,11 @@ static void check_certificate(const struct judging *j, uint32_t node, const stru
         return;
     if (left_s <= 0)
         found(j, CHECK_CERTIFICATE_EXPIRY, HEALTH_ERROR,
-              subject_on(node, subject_named("certificate", "%u/%s", node, view->certificate.file)), fix,
+              subject_on(node, subject_named(KIND_CERTIFICATE, "%u/%s", node, view->certificate.file)), fix,
               "certificate %s on node %u has expired", view->certificate.file, node);
     else
         found(j, CHECK_CERTIFICATE_EXPIRY, HEALTH_WARN,
-              subject_on(node, subject_named("certificate", "%u/%s", node, view->certificate.file)), fix,
+              subject_on(node, subject_named(KIND_CERTIFICATE, "%u/%s", node, view->certificate.file)), fix,
               "certificate %s on node %u expires in %lld days", view->certificate.file, node,
               (long long)(left_s / DAY_S));
 }
@@ -58,10 +58,8 @@ static void check_node(const struct judging *j, uint32_t place)
                  "TOKEN "
                  "--replace %u' on a new machine",
                  node->id);
-        found_as(j,
-                 &(struct health_finding){CHECK_NODE_DOWN, HEALTH_WARN, subject_node(node->id), fix,
-                                          is_in_maintenance(j, node->id) ? REBOOT_GRACE_S : 0},
-                 "node %u (%s) does not answer", node->id, node->address);
+        found_routine(j, CHECK_NODE_DOWN, is_in_maintenance(j, node->id) ? REBOOT_GRACE_S : 0,
+                      subject_node(node->id), fix, "node %u (%s) does not answer", node->id, node->address);
         return;
     }
     health_check_drives(j, node->id);
@@ -154,7 +152,7 @@ static void check_public_address(const struct judging *j)
 {
     if (j->cloud->address->ip[0] && !public_vote_holder(j->cloud))
         found(j, CHECK_PUBLIC_ADDRESS_DOWN, HEALTH_ERROR,
-              subject_named("address", "%s", j->cloud->address->ip),
+              subject_named(KIND_ADDRESS, "%s", j->cloud->address->ip),
               "bring back most storage and proxy nodes; see cloud.public_address in the proxies' logs",
               "no proxy holds the public address %s", j->cloud->address->ip);
 }

@@ -60,7 +60,7 @@ static void report_path(const struct judging *j, const struct broken_path *path)
              "link set INTERFACE "
              "mtu %u' and put that MTU in their network configuration",
              path->dropped_bytes, path->passed_bytes);
-    found(j, CHECK_LARGE_PACKETS_DROPPED, HEALTH_WARN, subject_named("path", "%u-%u", low, high), fix,
+    found(j, CHECK_LARGE_PACKETS_DROPPED, HEALTH_WARN, subject_named(KIND_PATH, "%u-%u", low, high), fix,
           "the path between %s and %s drops packets of %u bytes and passes those of %u, so transfers hang",
           name_end(j, low, first), name_end(j, high, second), path->dropped_bytes, path->passed_bytes);
 }

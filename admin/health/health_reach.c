@@ -1,9 +1,8 @@
-/* admin/health/health_reach.c - see health_reach.h. */
-#include "admin/health/health_reach.h"
-
+/* admin/health/health_reach.c - names the servers that a stopped node, a lost link or missing drives affect. */
 #include <assert.h>
-#include <stdio.h>
 
+#include "admin/health/health_judging.h"
+#include "admin/health/told_faults.h"
 #include "admin/services.h"
 #include "cluster/drive_classes.h"
 #include "base/json.h"
@@ -11,11 +10,9 @@
 #include "cluster/ring_report.h"
 #include "compute/server/reach.h"
 
-enum { CAUSE_MAX = 1024 };
-
 struct sight {
     struct cloud *cloud;
-    const json_t *failures;
+    const struct told_faults *told;
     bool unavailable; /* Some partitions, as this node sees the drives. */
 };
 
@@ -40,11 +37,11 @@ static bool holds_disks(const struct cloud *cloud, const struct policy *policy)
     return false;
 }
 
-static bool is_probe_of_disks(const struct cloud *cloud, const json_t *failure)
+static bool is_probe_of_disks(const struct cloud *cloud, const struct told_failure *failure)
 {
-    struct slice subject = slice_str(json_text_of(failure, "subject")), prefix = SLICE("policy ");
+    struct slice subject = slice_str(failure->subject), prefix = SLICE("policy ");
 
-    if (json_number_of(failure, "requests") != 0 || !slice_starts(subject, prefix))
+    if (failure->requests != 0 || !slice_starts(subject, prefix))
         return false;
     for (uint32_t i = 0; i < cloud->plan->policy_count; i++)
         if (slice_is(slice_from(subject, prefix.size), cloud->plan->policies[i].name) &&
@@ -61,13 +58,10 @@ static bool lacks_storage(const void *ctx, uint32_t node)
     bool through_here =
         node == sight->cloud->plan->node_id || (view && view->roles && !(view->roles & NODE_PROXY));
 
-    for (size_t i = 0; i < json_array_size(sight->failures); i++) {
-        const json_t *failure = json_array_get(sight->failures, i);
-
-        if (json_number_of(failure, "node") == (through_here ? sight->cloud->plan->node_id : node) &&
-            is_probe_of_disks(sight->cloud, failure))
+    for (const struct told_failure *f = sight->told ? sight->told->failures : NULL; f; f = f->next)
+        if (f->node == (through_here ? sight->cloud->plan->node_id : node) &&
+            is_probe_of_disks(sight->cloud, f))
             return true;
-    }
     return through_here && sight->unavailable;
 }
 
@@ -86,9 +80,9 @@ static bool is_any_partition_unavailable(struct cloud *cloud)
     return false;
 }
 
-json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
+json_t *health_reach_gather(struct cloud *cloud, const struct told_faults *told)
 {
-    struct sight sight = {cloud, failures, false};
+    struct sight sight = {cloud, told, false};
 
     assert(cloud->plan->proxy && cloud->services->nova);
     if (named_mutant("unreachable-unnamed"))
@@ -98,8 +92,9 @@ json_t *health_reach_gather(struct cloud *cloud, const json_t *failures)
                                     &(struct reach_sight){silent_since, lacks_storage, &sight});
 }
 
-void health_reach(const json_t *servers, health_finding_fn found, const void *arg)
+void health_check_reach(const struct judging *j)
 {
+    const json_t *servers = j->facts->unreachable;
     static const char *const fixes[REACH_FAULTS] = {
         [REACH_NODE] =
             "run 'systemctl restart ringstack' on the host that is missing or halted, or repair its network",
@@ -107,18 +102,16 @@ void health_reach(const json_t *servers, health_finding_fn found, const void *ar
         [REACH_NETWORK] = "check the cables, the switch ports and the firewalls of those hosts",
         [REACH_RESTART] = "wait: the servers of a dead host restart a few at a time",
     };
-    char cause[CAUSE_MAX];
 
     for (size_t i = 0; i < json_array_size(servers); i++) {
         const json_t *server = json_array_get(servers, i);
         json_int_t fault = json_number_of(server, "fault");
 
         assert(fault >= 0 && fault < REACH_FAULTS);
-        snprintf(cause, sizeof cause, "server %s on host %s may be unreachable: %s",
-                 json_text_of(server, "id"), json_text_of(server, "host"), json_text_of(server, "why"));
-        found(arg, CHECK_SERVERS_UNREACHABLE, HEALTH_WARN,
+        found(j, CHECK_SERVERS_UNREACHABLE, HEALTH_WARN,
               subject_on((uint32_t)json_number_of(server, "node"),
-                         subject_named("server", "%s", json_text_of(server, "id"))),
-              fixes[fault], cause);
+                         subject_named(KIND_SERVER, "%s", json_text_of(server, "id"))),
+              fixes[fault], "server %s on host %s may be unreachable: %s", json_text_of(server, "id"),
+              json_text_of(server, "host"), json_text_of(server, "why"));
     }
 }

@@ -1,7 +1,8 @@
 /* admin/health/health_requests.c - see health_requests.h. */
 #include "admin/health/health_requests.h"
 
-#include "admin/health/health_jobs.h"
+#include <stdlib.h>
+
 #include "admin/health/told_faults.h"
 #include "base/attention.h"
 #include "base/failures.h"
@@ -93,26 +94,46 @@ static bool is_asked(const struct cloud *cloud, uint32_t place)
     return cloud->plan->proxy || cloud->plan->control || (view->roles & (NODE_PROXY | NODE_STORAGE));
 }
 
-static void take_failures(json_t *list, uint32_t node, const Rs__ProxyFailuresReply *head)
+static void take_failures(struct told_faults *told, uint32_t node, const Rs__ProxyFailuresReply *head)
 {
+    struct arena *arena = &told->arena;
+    struct told_failure **end = &told->failures;
+
+    while (*end)
+        end = &(*end)->next;
     for (size_t i = 0; i < head->n_failures; i++) {
         const Rs__ProxyFailure *f = head->failures[i];
-        json_t *cause = json_string(f->cause); /* NULL unless it is UTF-8. */
+        const struct told_failure failure = {NULL,
+                                             node,
+                                             f->seconds,
+                                             f->requests,
+                                             arena_str(arena, slice_str(f->subject)),
+                                             arena_str(arena, slice_str(f->cause))};
 
-        json_array_append_new(list, json_pack("{s:I, s:s, s:o, s:I, s:I}", "node", (json_int_t)node,
-                                              "subject", f->subject, "cause",
-                                              cause ? cause : json_string("see its log"), "seconds",
-                                              (json_int_t)f->seconds, "requests", (json_int_t)f->requests));
+        if (!failure.subject || !failure.cause || !(*end = arena_new(arena, struct told_failure)))
+            return;
+        **end = failure;
+        end = &(*end)->next;
     }
 }
 
-WAITS json_t *health_requests_gather(struct cloud *cloud, json_t *stalled_jobs, struct told_faults *told)
+void told_faults_free(struct told_faults *told)
 {
-    struct rpc_message *message = rpc_message_new();
-    json_t *list = json_array();
+    if (told)
+        arena_done(&told->arena);
+    free(told);
+}
+
+struct told_faults *health_requests_gather(struct cloud *cloud)
+{
+    struct told_faults *told = calloc(1, sizeof *told);
     const struct rpc_reply *reply;
     struct rpc_fan fan;
 
+    if (!told)
+        return NULL;
+    arena_init(&told->arena, ARENA_LIMIT_DEFAULT);
+    struct rpc_message *message = rpc_message_new();
     if (message)
         message->head = record_new(&message->arena, &rs__proxy_failures__descriptor);
     rpc_fan_open(&fan, cloud->rpc, env_now(cloud->env) + ASK_MS * NS_PER_MS);
@@ -129,14 +150,12 @@ WAITS json_t *health_requests_gather(struct cloud *cloud, json_t *stalled_jobs, 
         uint32_t node = cloud->plan->nodes[reply->tag].id;
 
         if (is_proxy(cloud, reply->tag))
-            take_failures(list, node, head);
-        health_take_jobs(stalled_jobs, node, head);
-        if (told) {
-            health_take_paths(told, node, head);
-            health_take_actions(told, node, head);
-        }
+            take_failures(told, node, head);
+        health_take_jobs(told, node, head);
+        health_take_paths(told, node, head);
+        health_take_actions(told, node, head);
     }
     rpc_fan_close(&fan);
     rpc_message_unref(message);
-    return list;
+    return told;
 }

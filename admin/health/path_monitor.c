@@ -27,9 +27,7 @@ static bool find_peer(const struct cloud *cloud, uint32_t node, char address[CON
 {
     const char *planned = cloud_node_address(cloud->plan, node);
 
-    /* An earlier release would log each probe as a failed handshake. */
-    if (!planned || node == cloud->plan->node_id || cluster_left(cloud->plan, node) ||
-        node_predates(cloud, node, "0.5"))
+    if (!planned || node == cloud->plan->node_id || cluster_left(cloud->plan, node))
         return false;
     return (size_t)snprintf(address, CONN_ADDRESS_MAX, "%s", planned) < CONN_ADDRESS_MAX;
 }

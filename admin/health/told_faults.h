@@ -1,5 +1,6 @@
 /* admin/health/told_faults.h - the faults that only a node itself can see, and tells the others for their verdicts:
- * paths that drop large packets (path_monitor.h), and what needs a person (base/attention.h). */
+ * failing probes and requests, stalled jobs (base/progress.h), paths that drop large packets (path_monitor.h), and
+ * what needs a person (base/attention.h). */
 #ifndef ADMIN_HEALTH_TOLD_FAULTS_H
 #define ADMIN_HEALTH_TOLD_FAULTS_H
 
@@ -19,11 +20,32 @@ struct told_action {
     char id[192], cause[512], fix[256];
 };
 
+/* As ProxyFailure of proto/health.proto. */
+struct told_failure {
+    struct told_failure *next;
+    uint32_t node, seconds, requests;
+    const char *subject, *cause;
+};
+
+struct told_job {
+    struct told_job *next;
+    uint32_t node, seconds;
+    const char *job, *subject, *error;
+};
+
 struct told_faults {
+    struct arena arena; /* Holds the two lists. */
+    struct told_failure *failures;
+    struct told_job *jobs;
     uint32_t path_count, action_count;
     struct broken_path paths[TOLD_PATHS_MAX];
     struct told_action actions[TOLD_ACTIONS_MAX];
 };
+
+/* health_jobs.c */
+int health_tell_jobs(const struct rpc_request *request, struct arena *arena, Rs__ProxyFailuresReply *reply);
+void health_take_jobs(struct told_faults *told, uint32_t node, const Rs__ProxyFailuresReply *reply);
+void health_check_jobs(const struct judging *j);
 
 /* health_paths.c */
 int health_tell_paths(const struct cloud *cloud, struct arena *arena, Rs__ProxyFailuresReply *reply);

@@ -3,9 +3,7 @@
 #include <stdlib.h>
 
 #include "admin/alerts/alerts.h"
-#include "admin/alerts/destinations.h"
 #include "admin/alerts/formats.h"
-#include "admin/alerts/news.h"
 #include "admin/alerts/project_alerts.h"
 #include "admin/alerts/records.h"
 #include "admin/services.h"
@@ -39,57 +37,83 @@ WAITS static void put_samples(struct control *control, const char *path)
     json_decref(samples);
 }
 
-static json_t *report_of(const char *node)
+static struct health_report report_of(uint32_t node)
 {
-    return json_pack("{s:[{s:s, s:s, s:s, s:s}]}", "checks", "name", "node_down", "status", "WARN",
-                     "subject_kind", "node", "subject_id", node);
+    struct health_report report = {.level = HEALTH_WARN, .by_check[CHECK_NODE_DOWN] = HEALTH_WARN};
+
+    finding_list_insert(&report.findings, &(struct health_finding){CHECK_NODE_DOWN, HEALTH_WARN,
+                                                                   .subject = subject_node(node)});
+    return report;
 }
 
-/* Has the sample's recipient to hear of this finding? */
-static bool is_news(const json_t *told, const char *node)
+/* Has the recipient of this record to hear that the node is down? */
+static bool is_news(const json_t *record, uint32_t node)
 {
-    json_t *report = report_of(node);
+    struct told told = sent_state_decode(record).told;
     struct alert_watch watch = {0};
-    json_t *news = NULL;
+    struct news news = {0};
 
-    alert_watch_note(&watch, report, 0, 0);
-    json_decref(alert_news(&watch, told, SENT_AT_S + 60, 0, &news));
-    bool any = news != NULL;
-    json_decref(news);
+    alert_watch_update(&watch, report_of(node), 0, 0);
+    assert_int_equal(news_gather(&news, &watch, &told, SENT_AT_S + 60, 0), 0);
+    bool any = news.problems.count || news.resolved.count;
+    news_done(&news);
+    told_done(&told);
     alert_watch_done(&watch);
-    json_decref(report);
     return any;
 }
 
 WAITS static void read_destinations(struct cloud *cloud)
 {
-    json_t *settings = json_load_file("tests/compat/alert-destinations.json", 0, NULL);
+    json_t *record = json_load_file("tests/compat/alert-destinations.json", 0, NULL);
+    struct alert_settings *settings = NULL;
+    struct destination oncall, office;
     struct error err = {0};
     uint64_t revision;
 
-    assert_non_null(settings);
+    assert_non_null(record);
     assert_int_equal(control_delete(cloud->control, SLICE("alerts/settings"), NULL), 0);
-    assert_int_equal(alert_record_write(cloud, "alerts/settings", settings, 0), 0);
-    json_decref(settings);
+    assert_int_equal(alert_record_write(cloud, "alerts/settings", record, 0), 0);
+    json_decref(record);
     assert_int_equal(alert_settings_read(cloud, &settings, &revision, &err), 0);
-    json_t *all = destinations_of(settings);
-    const json_t *oncall = json_object_get(all, "oncall");
-    assert_string_equal(json_text_of(oncall, "webhook"),
-                        "https://pager.example.com/v2/enqueue?routing_key=sample");
-    assert_string_equal(json_text_of(oncall, "severity"), "error");
-    assert_string_equal(json_text_of(oncall, "format"), "pagerduty");
-    assert_null(json_object_get(oncall, "password"));
-    assert_string_equal(json_text_of(json_object_get(all, "office"), "password"), "sample secret");
-    assert_string_equal(json_text_of(json_object_get(all, "office"), "oauth_client_id"), "app");
-    json_decref(all);
-    json_decref(settings);
+    assert_true(destination_find(settings, "oncall", &oncall));
+    assert_string_equal(oncall.webhook.url, "https://pager.example.com/v2/enqueue?routing_key=sample");
+    assert_int_equal(oncall.severity, HEALTH_ERROR);
+    assert_string_equal(oncall.webhook.format, "pagerduty");
+    assert_null(oncall.server.password);
+    assert_true(destination_find(settings, "office", &office));
+    assert_string_equal(office.server.password, "sample secret");
+    assert_string_equal(office.server.oauth_client_id, "app");
+    record = alert_settings_encode(settings);
+    assert_true(json_equal(record, settings->record));
+    json_decref(record);
+    alert_settings_unref(settings);
+}
+
+/* Release 0.5 reads all of the sample but the members that it wrote for release 0.4. */
+static void sent__is_written_as_it_was_read(void **state)
+{
+    json_t *samples = json_load_file("tests/compat/alert-channels.json", 0, NULL);
+    json_t *sample = json_object_get(json_object_get(samples, "alerts/sent"), "oncall");
+    json_t *check = json_object_get(json_object_get(sample, "checks"), "node_down");
+    struct sent_state sent = sent_state_decode(sample);
+    json_t *written = sent_state_encode(&sent);
+
+    (void)state;
+    assert_int_equal(json_object_del(check, "count") | json_object_del(check, "errors") |
+                         json_object_del(check, "subjects"),
+                     0);
+    assert_true(json_equal(written, sample));
+    json_decref(written);
+    told_done(&sent.told);
+    json_decref(samples);
 }
 
 WAITS static void read_samples(struct env *env, void *dir)
 {
     static struct services services;
     static struct cloud cloud = {.services = &services};
-    json_t *settings = NULL, *sent = NULL, *own = NULL;
+    struct alert_settings *settings = NULL;
+    json_t *record = NULL, *sent = NULL;
     struct error err = {0};
     uint64_t revision;
 
@@ -99,35 +123,36 @@ WAITS static void read_samples(struct env *env, void *dir)
     assert_int_equal(crypt_keys_open(env, cloud.control, &services.object_keys, &err), 0);
 
     assert_int_equal(alert_settings_read(&cloud, &settings, &revision, &err), 0);
-    assert_string_equal(json_text_of(settings, "password"), "sample password");
-    json_decref(settings);
+    assert_string_equal(settings->basic.server.password, "sample password");
+    alert_settings_unref(settings);
 
     /* The password does not follow to another server. */
-    assert_int_equal(alert_record_read(&cloud, "alerts/settings", &settings, &revision, &err), 0);
-    json_object_set_new(settings, "smtp", json_string("smtps://other.example.com"));
-    assert_int_equal(alert_record_write(&cloud, "alerts/settings", settings, revision), 0);
-    json_decref(settings);
+    assert_int_equal(alert_record_read(&cloud, "alerts/settings", &record, &revision, &err), 0);
+    json_object_set_new(record, "smtp", json_string("smtps://other.example.com"));
+    assert_int_equal(alert_record_write(&cloud, "alerts/settings", record, revision), 0);
+    json_decref(record);
     assert_int_equal(alert_settings_read(&cloud, &settings, &revision, &err), 0);
-    assert_null(json_object_get(settings, "password"));
-    json_decref(settings);
+    assert_null(settings->basic.server.password);
+    alert_settings_unref(settings);
 
     assert_int_equal(alert_record_read(&cloud, "alerts/sent", &sent, &revision, &err), 0);
-    const json_t *told = json_object_get(json_object_get(sent, "mail"), "checks");
-    assert_false(is_news(told, "2"));
-    assert_true(is_news(told, "3"));
-    json_t *by_subject = json_load_file("tests/compat/alert-told.json", 0, NULL);
-    assert_false(is_news(by_subject, "2"));
-    assert_true(is_news(by_subject, "3"));
+    assert_false(is_news(json_object_get(sent, "mail"), 2));
+    assert_true(is_news(json_object_get(sent, "mail"), 3));
+    json_t *by_subject =
+        json_pack("{s:o}", "checks", json_load_file("tests/compat/alert-told.json", 0, NULL));
+    assert_false(is_news(by_subject, 2));
+    assert_true(is_news(by_subject, 3));
     json_decref(by_subject);
     json_decref(sent);
 
-    assert_int_equal(
-        alert_record_read(&cloud, "alerts/projects/5d41402abc4b2a76b9719d911017c592", &own, &revision, &err),
-        0);
-    json_t *shown = alert_settings_shown(own);
+    assert_int_equal(alert_record_read(&cloud, "alerts/projects/5d41402abc4b2a76b9719d911017c592", &record,
+                                       &revision, &err),
+                     0);
+    settings = alert_settings_decode(record);
+    json_t *shown = alert_settings_show(settings);
     assert_string_equal(json_text_of(shown, "webhook"), "https://chat.example.com");
     json_decref(shown);
-    json_decref(own);
+    alert_settings_unref(settings);
     read_destinations(&cloud);
 
     crypt_keys_close(services.object_keys);
@@ -146,35 +171,39 @@ static void records__settings_what_was_sent_and_a_project(void **state)
 
 /* --- A proxy that starts on the samples, on virtual time. The Makefile links the next three in. --- */
 
-json_t *stand_in_report(struct cloud *cloud) __asm__("__wrap_health_report");
-json_t *stand_in_report(struct cloud *cloud)
+int stand_in_report(struct cloud *cloud, struct health_report *ret_report) __asm__("__wrap_health_report");
+int stand_in_report(struct cloud *cloud, struct health_report *ret_report)
 {
     (void)cloud;
-    return report_of("2");
+    *ret_report = report_of(2);
+    return 0;
 }
 
-static json_t *mails, *calls; /* The alerts that were tried. A call also has its destination's "format". */
-static uint32_t refusals;     /* Of the next calls. */
+static json_t *mails,
+    *calls;               /* The alerts that were tried. A call also has its "delivery_id" and "format". */
+static uint32_t refusals; /* Of the next calls. */
 
 /* A server that never finishes. */
-WAITS int stand_in_mail(struct env *env, const json_t *destination, const json_t *alert,
+WAITS int stand_in_mail(struct env *env, const struct destination *destination, const struct alert *alert,
                         int64_t deadline) __asm__("__wrap_mail_send");
-int stand_in_mail(struct env *env, const json_t *destination, const json_t *alert, int64_t deadline)
+int stand_in_mail(struct env *env, const struct destination *destination, const struct alert *alert,
+                  int64_t deadline)
 {
     (void)destination;
-    json_array_append_new(mails, json_deep_copy(alert));
+    json_array_append_new(mails, alert_encode(alert));
     assert_in_range(deadline - env_now(env), 900 * NS_PER_S, 1800 * NS_PER_S);
     return task_sleep(deadline - env_now(env)) ? -ECANCELED : -E_UNAVAILABLE;
 }
 
-int stand_in_call(struct env *env, const json_t *destination,
-                  const json_t *alert) __asm__("__wrap_webhook_send");
-int stand_in_call(struct env *env, const json_t *destination, const json_t *alert)
+int stand_in_call(struct env *env, const struct destination *destination,
+                  const struct alert *alert) __asm__("__wrap_webhook_send");
+int stand_in_call(struct env *env, const struct destination *destination, const struct alert *alert)
 {
-    json_t *call = json_deep_copy(alert);
+    json_t *call = alert_encode(alert);
 
     (void)env;
-    json_object_set_new(call, "format", json_string(format_name(destination)));
+    json_object_set_new(call, "delivery_id", json_integer((json_int_t)alert->delivery_id));
+    json_object_set_new(call, "format", json_string(format_name(&destination->webhook)));
     json_array_append_new(calls, call);
     if (refusals == 0)
         return 0;
@@ -309,7 +338,7 @@ WAITS static void crash_server(struct cloud *cloud, int64_t wait_s)
                               "5d41402abc4b2a76b9719d911017c592", "subject", "s");
 
     assert_int_equal(project_alerts_start(cloud), 0);
-    project_alerts_note(cloud, entry);
+    project_alerts_take_entry(cloud, entry);
     assert_int_equal(task_sleep(wait_s * NS_PER_S), 0);
     project_alerts_stop(cloud);
     json_decref(entry);
@@ -349,6 +378,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records__settings_what_was_sent_and_a_project),
+        cmocka_unit_test(sent__is_written_as_it_was_read),
         cmocka_unit_test(partly__keeps_the_warning_while_there_is_nothing_to_send),
         cmocka_unit_test(open__closes_an_incident_in_the_delivery_that_had_failed),
         cmocka_unit_test(open__outlasts_a_change_of_the_destination),

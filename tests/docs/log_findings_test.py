@@ -45,6 +45,6 @@ with report.test('every log line that asks for action has a health check'):
     paths = [path for room in ROOMS for path in Path(TOP, room).rglob('*.c')]
     events = {event for path in paths for event in unanswered(path.read_text())}
     check(events == COVERED.keys() | NO_FAULT.keys(), events ^ (COVERED.keys() | NO_FAULT.keys()))
-    checks = re.findall(r'\] = "([a-z_]+)"', Path(TOP, 'admin/health/health_names.c').read_text())
+    checks = re.findall(r'X\(CHECK_\w+, "([a-z_]+)"', Path(TOP, 'admin/health/finding.h').read_text())
     check(set(COVERED.values()) <= set(checks), set(COVERED.values()) - set(checks))
 report.exit()

@@ -19,8 +19,8 @@ report = Report()
 with report.test('only a with statement counts'):
     check(followed('with a, following(node, one="x"):\n  following(node, two="x")  # three="x"') == {'one'})
 with report.test('the advice of every health check is followed by a test'):
-    checks = set(re.findall(r'\] = "([a-z_]+)"', Path(TOP, 'admin/health/health_names.c').read_text()))
-    check(len(checks) == Path(TOP, 'admin/health/health_checks.h').read_text().count('\n    CHECK_'))
+    checks = set(re.findall(r'X\(CHECK_\w+, "([a-z_]+)"', Path(TOP, 'admin/health/finding.h').read_text()))
+    check(len(checks) == Path(TOP, 'admin/health/finding.h').read_text().count('X(CHECK_'))
     checks.add('no_answer')   # Of the command, not of a node.
     sources = [path.read_text() for path in Path(TOP, 'tests').rglob('*_test.py')]
     tested = set().union(*(followed(source) for source in sources if 'following(' in source))

@@ -142,14 +142,14 @@ WAITS static int read_object(struct cloud *cloud, uint32_t number, struct error 
 
 static void expect_error(struct cloud *cloud, uint32_t number, const struct error *why)
 {
-    json_t *report = health_report(cloud);
-    const char *status = json_string_value(json_object_get(report, "status"));
+    struct health_report report;
 
-    if (strcmp(status, "ERROR") != 0)
+    health_report(cloud, &report);
+    if (report.level != HEALTH_ERROR)
         sim_fail(&site_run_of(cloud)->site.sim,
                  "node %u could not read object %u for %d s (%s), and its health is %s", cloud->plan->node_id,
-                 number, UNREADABLE_S, why->text, status);
-    json_decref(report);
+                 number, UNREADABLE_S, why->text, health_level_names[report.level]);
+    health_report_done(&report);
 }
 
 void site_reader(void *arg)

@@ -391,11 +391,9 @@ static void begin(struct site_run *run)
 }
 
 /* The site has one control node and makes no backups, and is told so. */
-static bool is_of_the_site(const json_t *check)
+static bool is_of_the_site(enum health_check check)
 {
-    const char *name = json_string_value(json_object_get(check, "name"));
-
-    return strcmp(name, "recovery_key_missing") == 0 || strcmp(name, "single_control_node") == 0;
+    return check == CHECK_RECOVERY_KEY_MISSING || check == CHECK_SINGLE_CONTROL_NODE;
 }
 
 /* Returns whether some node is not well, and says why. */
@@ -405,17 +403,14 @@ static bool find_complaint(struct site_run *run, struct error *ret_why)
 
     for (uint32_t id = 1; id <= run->site.shape.nodes && !found; id++) {
         struct cloud *cloud = &run->site.node[id].process->cloud;
-        json_t *report = health_report(cloud), *checks = json_object_get(report, "checks");
+        struct health_report report;
 
-        for (size_t i = 0; i < json_array_size(checks) && !found; i++) {
-            const json_t *check = json_array_get(checks, i);
-
-            found = !is_of_the_site(check);
-            error_set(ret_why, -EAGAIN, "node %u says %s: %s", id,
-                      json_string_value(json_object_get(check, "name")),
-                      json_string_value(json_object_get(check, "cause")));
+        health_report(cloud, &report);
+        for (const struct health_finding *f = report.findings.first; f && !found; f = f->next) {
+            found = !is_of_the_site(f->check);
+            error_set(ret_why, -EAGAIN, "node %u says %s: %s", id, f->name, f->cause);
         }
-        json_decref(report);
+        health_report_done(&report);
         if (!found && !readiness_ready(cloud))
             found = error_set(ret_why, -EAGAIN, "node %u is not ready", id);
     }

@@ -204,30 +204,25 @@ void site_watch_start(struct site_watch *watch, struct site *site)
 
 /* --- What health says. --- */
 
-/* NULL: the node cannot be asked. */
-static json_t *findings_of(const struct site *site, uint32_t id)
+/* The report is empty if the node cannot be asked. */
+static struct health_report ask_health(const struct site *site, uint32_t id)
 {
     struct site_process *p = site->node[id].process;
+    struct health_report report = {0};
 
-    if (!p || site->node[id].loop->frozen || !p->cloud.services->health)
-        return NULL;
-    json_t *report = health_report(&p->cloud), *checks = json_incref(json_object_get(report, "checks"));
-    json_decref(report);
-    return checks;
+    if (p && !site->node[id].loop->frozen && p->cloud.services->health)
+        health_report(&p->cloud, &report);
+    return report;
 }
 
 static bool says(const struct site *site, uint32_t id, const char *check, const char *words)
 {
-    json_t *checks = findings_of(site, id);
+    struct health_report report = ask_health(site, id);
     bool found = false;
 
-    for (size_t i = 0; i < json_array_size(checks); i++) {
-        const json_t *finding = json_array_get(checks, i);
-
-        found |= strcmp(json_text_of(finding, "name"), check) == 0 &&
-                 strstr(json_text_of(finding, "cause"), words);
-    }
-    json_decref(checks);
+    for (const struct health_finding *f = report.findings.first; f; f = f->next)
+        found |= strcmp(f->name, check) == 0 && strstr(f->cause, words);
+    health_report_done(&report);
     return found;
 }
 
@@ -433,12 +428,11 @@ const char *site_server_obstacle(const struct site *site, uint32_t server)
 
 static void note_findings(struct site *site, uint32_t id)
 {
-    json_t *checks = findings_of(site, id);
+    struct health_report report = ask_health(site, id);
 
-    for (size_t i = 0; i < json_array_size(checks); i++)
-        sim_note(&site->sim, "node %u says %s: %s", id, json_text_of(json_array_get(checks, i), "name"),
-                 json_text_of(json_array_get(checks, i), "cause"));
-    json_decref(checks);
+    for (const struct health_finding *f = report.findings.first; f; f = f->next)
+        sim_note(&site->sim, "node %u says %s: %s", id, f->name, f->cause);
+    health_report_done(&report);
 }
 
 /* A finding that a server may be unreachable counts only together with one of the true cause. */

@@ -51,7 +51,7 @@ static void searches__of_projects_leave_room_for_others_and_for_admins(void **st
 
 static void test_alerts__have_a_daily_limit_for_each_project(void **state)
 {
-    json_t *tested = json_object();
+    static struct test_count tested[PROJECT_ALERTS_MAX];
     struct error err = {0};
     int sent = 0;
 
@@ -61,7 +61,6 @@ static void test_alerts__have_a_daily_limit_for_each_project(void **state)
     assert_int_equal(sent, PROJECT_ALERTS_DAILY_TESTS);
     assert_int_equal(project_alerts_take_test(tested, "b", 86399, &err), 0);
     assert_int_equal(project_alerts_take_test(tested, "a", 86400, &err), 0);
-    json_decref(tested);
 }
 
 int main(void)

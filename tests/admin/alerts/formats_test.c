@@ -1,24 +1,28 @@
 /* An alert fits each service, begins with the worst problem, and keeps users' names as text. */
 #include "admin/alerts/formats.h"
 
-#include "admin/alerts/destinations.h"
-#include "admin/alerts/message.h"
+#include <stdlib.h>
+
+#include "admin/alerts/changes.h"
 #include "base/json.h"
 #include "tests/lib/test.h"
 
 #define FORGED                                                                                               \
     "x\nERROR forged: <!channel> <users/all> @everyone @room ``` [a](http://b) \x1b[2J \xe2\x80\xae"
 
-static json_t *alert_with(size_t warnings, const char *cause)
+static struct alert *alert_with(size_t warnings, const char *cause)
 {
-    json_t *alert = json_pack("{s:s, s:s, s:i, s:[], s:[s]}", "cluster", "c1", "status", "ERROR", "node", 1,
-                              "problems", "cleared", "node_down");
+    struct alert *alert = malloc(sizeof *alert);
+    struct health_finding problem = {CHECK_DRIVE_DOWN, HEALTH_WARN, .fix = cause, .cause = cause};
 
-    for (size_t i = 0; i <= warnings; i++)
-        json_array_append_new(json_object_get(alert, "problems"),
-                              json_pack("{s:s, s:s, s:s, s:s}", "name",
-                                        i < warnings ? "drive_down" : "data_lost", "status",
-                                        i < warnings ? "WARN" : "ERROR", "cause", cause, "fix", cause));
+    assert_non_null(alert);
+    *alert = (struct alert){.references = 1, .cluster = "c1", .status = HEALTH_ERROR, .node = 1};
+    finding_list_append(&alert->news.cleared, &(struct health_finding){.check = CHECK_NODE_DOWN});
+    for (size_t i = 0; i < warnings; i++)
+        finding_list_insert(&alert->news.problems, &problem);
+    problem.name = "data_lost";
+    problem.level = HEALTH_ERROR;
+    finding_list_insert(&alert->news.problems, &problem);
     return alert;
 }
 
@@ -37,7 +41,8 @@ static void text__fits_with_the_error_first_and_keeps_what_has_cleared(void **st
         for (size_t i = 0; i < lengths[n / 12 % 3]; i++)
             text_add(&cause, slice_str(letters[n % 4]));
         text_add(&cause, slice_of("", 1));
-        json_t *alert = alert_with(counts[n / 4 % 3], cause.data), *text = message_write_text(alert, &style);
+        struct alert *alert = alert_with(counts[n / 4 % 3], cause.data);
+        json_t *text = message_write_text(alert, &style);
         assert_non_null(text); /* It is UTF-8. */
         const char *words = json_string_value(text), *error = strstr(words, "ERROR data_lost: ");
         const char *warning = strstr(words, "WARN drive_down: ");
@@ -47,14 +52,14 @@ static void text__fits_with_the_error_first_and_keeps_what_has_cleared(void **st
         if (counts[n / 4 % 3] == 300 && style.bytes_max <= 2000)
             assert_non_null(strstr(words, " more (see 'ringstack health'): drive_down\n"));
         json_decref(text);
-        json_decref(alert);
+        alert_unref(alert);
         text_done(&cause);
     }
 }
 
 static void text__a_name_forges_no_line_mention_or_markup(void **state)
 {
-    json_t *alert = alert_with(0, FORGED);
+    struct alert *alert = alert_with(0, FORGED);
 
     (void)state;
     for (enum message_markup markup = MARKUP_NONE; markup <= MARKUP_CODE; markup++) {
@@ -69,7 +74,7 @@ static void text__a_name_forges_no_line_mention_or_markup(void **state)
             assert_ptr_equal(strstr(words + 3, "```"), words + strlen(words) - 3);
         json_decref(text);
     }
-    json_decref(alert);
+    alert_unref(alert);
 }
 
 static void format__comes_from_the_shape_of_the_url(void **state)
@@ -92,13 +97,12 @@ static void format__comes_from_the_shape_of_the_url(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        json_t *destination = json_pack("{s:s}", "webhook", cases[i][0]);
+        struct alert_webhook webhook = {.url = cases[i][0]};
 
-        format_recognize(destination);
-        assert_string_equal(format_name(destination), cases[i][1]);
-        json_object_set_new(destination, "format", json_string("json"));
-        assert_string_equal(format_name(destination), "json");
-        json_decref(destination);
+        format_recognize(&webhook);
+        assert_string_equal(format_name(&webhook), cases[i][1]);
+        webhook.format = "json";
+        assert_string_equal(format_name(&webhook), "json");
     }
 }
 
@@ -107,21 +111,20 @@ static void format__comes_from_the_shape_of_the_url(void **state)
 #define TEMPLATE "https://ntfy.sh/T?tpl=yes&m={{.text}}"
 
 /* The request's URL, and its body as JSON or else null. 'old': as release 0.4 has stored the URL. */
-static json_t *request_to(const char *url, bool old, const json_t *alert)
+static json_t *request_to(const char *url, bool old, const struct alert *alert)
 {
     static uint64_t random;
-    json_t *destination = json_pack("{s:s}", "webhook", url);
+    struct alert_webhook webhook = {.url = url};
     struct format_request *request = NULL;
     struct error err = {0};
     struct arena arena;
 
     if (!old)
-        format_recognize(destination);
+        format_recognize(&webhook);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    assert_int_equal(format_write_requests(destination, alert, ++random, &arena, &request, &err), 0);
+    assert_int_equal(format_write_requests(&webhook, alert, ++random, &arena, &request, &err), 0);
     json_t *made = json_pack("{s:s, s:o?}", "url", request->url, "body", json_loads(request->body, 0, NULL));
     arena_done(&arena);
-    json_decref(destination);
     return made;
 }
 
@@ -141,7 +144,7 @@ static void upgrade__a_stored_url_keeps_every_member(void **state)
                                        "https://a.test/bot1/sendMessage?chat_id=1",
                                        "https://a.webhook.office.com/webhookb2/a",
                                        "https://a.test/v1/spaces/a/messages"};
-    json_t *alert = alert_with(500, "cause");
+    struct alert *alert = alert_with(500, "cause");
 
     (void)state;
     for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
@@ -154,7 +157,7 @@ static void upgrade__a_stored_url_keeps_every_member(void **state)
         assert_true(i != 0 || json_object_get(body, "attachments"));
         json_decref(request);
     }
-    json_decref(alert);
+    alert_unref(alert);
 }
 
 static void script__behind_a_new_url_gets_the_members_that_fit(void **state)
@@ -163,8 +166,8 @@ static void script__behind_a_new_url_gets_the_members_that_fit(void **state)
 
     (void)state;
     for (size_t i = 0; i < 8; i++) {
-        json_t *alert = alert_with(i < 4 ? 7 : 500, "cause"),
-               *request = request_to(urls[i % 4], false, alert);
+        struct alert *alert = alert_with(i < 4 ? 7 : 500, "cause");
+        json_t *request = request_to(urls[i % 4], false, alert);
         const json_t *body = json_object_get(request, "body"), *problems = json_object_get(body, "problems");
 
         assert_string_equal(json_text_of(json_array_get(problems, 0), "name"), "data_lost");
@@ -173,23 +176,23 @@ static void script__behind_a_new_url_gets_the_members_that_fit(void **state)
         assert_in_range(json_dumpb(body, NULL, 0, JSON_COMPACT), 1, 28000);
         assert_true(i % 4 == 0 || strlen(json_text_of(body, "text")) <= 4000);
         json_decref(request);
-        json_decref(alert);
+        alert_unref(alert);
     }
 }
 
 static void plain__text_is_whole_and_only_mentions_change(void **state)
 {
-    json_t *alert = alert_with(500, "a < b && <c> [d](e) `f` g@h.test <!channel> @here");
+    struct alert *alert = alert_with(500, "a < b && <c> [d](e) `f` g@h.test <!channel> @here");
 
     (void)state;
-    json_object_set_new(alert, "delivery_id", json_integer(1));
+    alert->delivery_id = 1;
     json_t *request = request_to("https://a.test/", false, alert), *body = json_object_get(request, "body");
     const char *text = json_text_of(body, "text");
     assert_non_null(strstr(text, ": a < b && <c> [d](e) `f` g@h.test <"));
     assert_false(strstr(text, "<!channel") || strstr(text, "@here") || strstr(text, " more (see"));
     assert_false(json_object_get(body, "delivery_id") || json_object_get(body, "truncated"));
     json_decref(request);
-    json_decref(alert);
+    alert_unref(alert);
 }
 
 static void matrix__only_a_retry_has_the_same_transaction(void **state)
@@ -198,30 +201,34 @@ static void matrix__only_a_retry_has_the_same_transaction(void **state)
 
     (void)state;
     for (size_t i = 0; i < 4; i++) {
-        json_t *alert = alert_with(i == 2, i == 1 ? "for 90 s" : "for 60 s");
+        struct alert *alert = alert_with(i == 2, i == 1 ? "for 90 s" : "for 60 s");
 
-        json_object_set_new(alert, "delivery_id", json_integer(i == 3 ? 8 : 7));
+        alert->delivery_id = i == 3 ? 8 : 7;
         requests[i] = request_to(
             "https://a.test/_matrix/client/v3/rooms/r/send/m.room.message?access_token=a", false, alert);
         assert_int_equal(strcmp(json_text_of(requests[0], "url"), json_text_of(requests[i], "url")) == 0,
                          i < 2);
-        json_decref(alert);
+        alert_unref(alert);
     }
     for (size_t i = 0; i < 4; i++)
         json_decref(requests[i]);
 }
 
-/* Takes 'request', which is for 'alerts add' if it has a name. */
-static void change(json_t *settings, json_t *request, const char *name, const char *format)
+/* Returns the record after the request, which is for 'alerts add' if it has a name. Takes both. */
+static json_t *change(json_t *record, json_t *request, const char *name, const char *format)
 {
+    struct alert_settings *settings = alert_settings_decode(record);
+    struct destination destination;
     struct error err = {0};
 
     assert_int_equal(
         (json_object_get(request, "name") ? destinations_add : destinations_set)(settings, request, &err), 0);
-    json_t *all = destinations_of(settings);
-    assert_string_equal(format_name(json_object_get(all, name)), format);
-    json_decref(all);
+    assert_true(destination_find(settings, name, &destination));
+    assert_string_equal(format_name(&destination.webhook), format);
+    json_t *changed = alert_settings_encode(settings);
+    alert_settings_unref(settings);
     json_decref(request);
+    return changed;
 }
 
 static void format__stays_until_it_is_changed(void **state)
@@ -229,17 +236,17 @@ static void format__stays_until_it_is_changed(void **state)
     json_t *s = json_pack("{s:s}", "webhook", "https://ntfy.sh/T");
 
     (void)state;
-    change(s, json_pack("{s:i}", "delay", 1), "webhook", "json");
-    change(s, json_pack("{s:s}", "webhook", "https://ntfy.sh/T"), "webhook", "ntfy");
-    json_object_set_new(s, "webhook", json_string(HOOK)); /* As a node of release 0.4 does. */
-    change(s, json_object(), "webhook", "json");
-    change(s, json_pack("{s:s, s:[s]}", "format", "slack", "more_webhooks", FLOW), "webhook-2", "slack");
-    change(s, json_pack("{s:s}", "webhook", FLOW), "webhook", "slack");
-    change(s, json_pack("{s:s}", "format", ""), "webhook-2", "teams");
-    change(s, json_pack("{s:s, s:s, s:s}", "name", "push", "webhook", HOOK, "format", "ntfy"), "push",
-           "ntfy");
-    change(s, json_pack("{s:s, s:s}", "name", "push", "webhook", "https://a.test/new"), "push", "ntfy");
-    change(s, json_pack("{s:s, s:s}", "name", "push", "format", ""), "push", "json");
+    s = change(s, json_pack("{s:i}", "delay", 1), "webhook", "json");
+    s = change(s, json_pack("{s:s}", "webhook", "https://ntfy.sh/T"), "webhook", "ntfy");
+    json_object_set_new(s, "webhook", json_string(HOOK)); /* As release 0.4 has left a record. */
+    s = change(s, json_object(), "webhook", "json");
+    s = change(s, json_pack("{s:s, s:[s]}", "format", "slack", "more_webhooks", FLOW), "webhook-2", "slack");
+    s = change(s, json_pack("{s:s}", "webhook", FLOW), "webhook", "slack");
+    s = change(s, json_pack("{s:s}", "format", ""), "webhook-2", "teams");
+    s = change(s, json_pack("{s:s, s:s, s:s}", "name", "push", "webhook", HOOK, "format", "ntfy"), "push",
+               "ntfy");
+    s = change(s, json_pack("{s:s, s:s}", "name", "push", "webhook", "https://a.test/new"), "push", "ntfy");
+    s = change(s, json_pack("{s:s, s:s}", "name", "push", "format", ""), "push", "json");
     json_decref(s);
 }
 
@@ -252,24 +259,42 @@ static void secrets__are_hidden_and_other_words_stay(void **state)
     assert_string_equal(answer, "Unknown webhooks: ****, **** and ******** at *********************");
 }
 
-static void severity__error_hears_only_of_errors_and_of_their_end(void **state)
+static void assert_body(const struct alert *alert, const char *wanted)
 {
-    json_t *destination = json_pack("{s:s}", "severity", "error"), *open = json_object();
-    json_t *news = alert_with(2, "cause"),
-           *end = json_pack("{s:[s, s]}", "cleared", "drive_down", "data_lost");
+    json_t *body = alert_encode(alert), *json = json_loads(wanted, 0, NULL);
+
+    if (!json_equal(body, json))
+        fail_msg("%s", json_dumps(body, 0));
+    json_decref(json);
+    json_decref(body);
+}
+
+static void plain__has_the_members_that_scripts_read(void **state)
+{
+    struct alert alert = {.cluster = "c1", .status = HEALTH_WARN, .time_s = 5, .node = 1, .delivery_id = 7};
+    const struct health_finding ending = {CHECK_DRIVE_DOWN, HEALTH_ERROR, .subject = subject_drive(3, 0)};
 
     (void)state;
-    assert_true(destination_filter_news(destination, news, open));
-    assert_int_equal(json_array_size(json_object_get(news, "problems")), 1);
-    assert_int_equal(json_array_size(json_object_get(news, "cleared")), 0);
-    assert_true(destination_filter_news(destination, end, open));
-    assert_int_equal(json_array_size(json_object_get(end, "cleared")), 1);
-    assert_true(json_has_text(json_object_get(end, "cleared"), "data_lost"));
-    assert_false(destination_filter_news(destination, end, open));
-    json_decref(end);
-    json_decref(news);
-    json_decref(open);
-    json_decref(destination);
+    finding_list_append(&alert.news.resolved, &ending);
+    finding_list_append(&alert.news.cleared, &ending);
+    assert_body(&alert,
+                "{\"cluster\": \"c1\", \"status\": \"WARN\", \"time\": 5, \"test\": false, \"node\": 1,"
+                " \"problems\": [], \"cleared\": [\"drive_down\"], \"recovered\": [], \"resolved\": [{"
+                "\"name\": \"drive_down\", \"status\": \"ERROR\", \"subject\": \"drive 3\","
+                " \"subject_kind\": \"drive\", \"subject_id\": \"3\"}]}");
+    news_done(&alert.news);
+    alert = (struct alert){
+        .cluster = "c1", .status = HEALTH_WARN, .time_s = 5, .project = "p", .project_id = "9"};
+    finding_list_append(
+        &alert.news.problems,
+        &(struct health_finding){
+            .name = "server_crashed", .level = HEALTH_WARN, .subject.id = "s", .cause = "c", .fix = "f"});
+    assert_body(
+        &alert,
+        "{\"cluster\": \"c1\", \"status\": \"WARN\", \"time\": 5, \"test\": false, \"project\": \"p\","
+        " \"project_id\": \"9\", \"cleared\": [], \"recovered\": [], \"problems\": [{\"name\":"
+        " \"server_crashed\", \"status\": \"WARN\", \"subject\": \"s\", \"cause\": \"c\", \"fix\": \"f\"}]}");
+    news_done(&alert.news);
 }
 
 int main(void)
@@ -284,7 +309,7 @@ int main(void)
         cmocka_unit_test(matrix__only_a_retry_has_the_same_transaction),
         cmocka_unit_test(format__stays_until_it_is_changed),
         cmocka_unit_test(secrets__are_hidden_and_other_words_stay),
-        cmocka_unit_test(severity__error_hears_only_of_errors_and_of_their_end)};
+        cmocka_unit_test(plain__has_the_members_that_scripts_read)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,18 +12,32 @@ enum { DELAY_S = 60, GRACE_S = 5000 };
 
 struct story {
     struct alert_watch watch;
-    json_t *sent, *last_news;
+    struct told told;
+    struct news last_news;
     int64_t now_s;
     unsigned wording;
 };
 
+/* The stories call two checks "a" and "b", which cause nothing and follow from nothing. */
+static const enum health_check plain_checks[] = {CHECK_POLICY_FILE, CHECK_ACME_FAILING};
+
+static const char *name_check(enum health_check check)
+{
+    if (check == plain_checks[0])
+        return "a";
+    return check == plain_checks[1] ? "b" : health_check_names[check];
+}
+
 /* "a=2" is about node 2, and "a=drive:3@2" about drive 3 on node 2. Before that, '!' makes an error, '~' routine work,
  * and '?' a subject that is only near the threshold. */
-static void add_finding(json_t *report, struct slice word)
+static void add_finding(struct health_report *report, struct slice word, const char *cause)
 {
     char mark = strchr("!~?", word.data[0]) ? (char)word.data[0] : 0;
     struct slice node = slice_from(word, mark != 0), name = slice_cut(&node, '='), id = slice_cut(&node, '@');
     struct slice kind = id.size ? SLICE("node") : SLICE("cluster");
+    struct health_finding f = {.level = mark == '!' ? HEALTH_ERROR : HEALTH_WARN,
+                               .cause = cause,
+                               .grace_s = mark == '~' ? GRACE_S : 0};
     uint64_t number = 0;
 
     if (id.size && memchr(id.data, ':', id.size))
@@ -31,67 +45,73 @@ static void add_finding(json_t *report, struct slice word)
     else
         node = id;
     slice_u64(node, &number);
-    json_array_append_new(json_object_get(report, mark == '?' ? "near" : "checks"),
-                          json_pack("{s:s%, s:s, s:s%, s:o, s:I, s:i}", "name", name.data, name.size,
-                                    "status", mark == '!' ? "ERROR" : "WARN", "subject_kind", kind.data,
-                                    kind.size, "subject_id",
-                                    json_sprintf("%.*s", (int)id.size, id.size ? (const char *)id.data : ""),
-                                    "node", (json_int_t)number, "grace_seconds", mark == '~' ? GRACE_S : 0));
+    f.subject = subject_on((uint32_t)number, subject_named(KIND_NONE, "%.*s", (int)id.size,
+                                                           id.size ? (const char *)id.data : ""));
+    while (f.check < HEALTH_CHECK_COUNT && !slice_is(name, name_check(f.check)))
+        f.check++;
+    while (f.subject.kind < SUBJECT_KINDS && !slice_is(kind, subject_kind_names[f.subject.kind]))
+        f.subject.kind++;
+    assert_true(f.check < HEALTH_CHECK_COUNT && f.subject.kind < SUBJECT_KINDS);
+    finding_list_append(mark == '?' ? &report->near : &report->findings, &f);
 }
 
 /* Every story has new words at every look, and words that name another subject. */
-static void reword(struct story *s, const json_t *report)
+static struct health_report make_report(struct story *s, const char *checks)
 {
-    const json_t *findings = json_object_get(report, "checks");
+    struct health_report report = {0};
+    char cause[32];
 
-    for (size_t i = 0; i < json_array_size(findings); i++)
-        json_object_set_new(json_array_get(findings, i), "cause",
-                            json_sprintf("node %u is down", s->wording++));
+    for (struct slice rest = slice_str(checks); rest.size;) {
+        snprintf(cause, sizeof cause, "node %u is down", s->wording++);
+        add_finding(&report, slice_cut(&rest, ' '), cause);
+    }
+    return report;
 }
 
-static void describe_news(const json_t *news, struct text *told)
+static void describe_list(const struct finding_list *list, const char *sign, bool subjects, struct text *told)
 {
-    const json_t *problems = json_object_get(news, "problems"), *cleared = json_object_get(news, "cleared");
-    const json_t *recovered = json_object_get(news, "recovered");
+    char subject[SUBJECT_TEXT_MAX];
 
-    for (size_t i = 0; i < json_array_size(problems); i++) {
-        text_lit(told, "+");
-        text_add(told, json_slice(json_object_get(json_array_get(problems, i), "name")));
-    }
-    for (size_t i = 0; i < json_array_size(cleared); i++) {
-        text_lit(told, "-");
-        text_add(told, json_slice(json_array_get(cleared, i)));
-    }
-    for (size_t i = 0; i < json_array_size(recovered); i++) {
-        text_lit(told, "-");
-        text_add(told, json_slice(json_object_get(json_array_get(recovered, i), "name")));
+    for (const struct health_finding *f = list->first; f; f = f->next) {
+        text_add(told, slice_str(sign));
+        text_add(told, slice_str(name_check(f->check)));
+        if (!subjects)
+            continue;
         text_lit(told, "/");
-        text_add(told, json_slice(json_object_get(json_array_get(recovered, i), "subject")));
+        text_add(told, slice_str(subject_format(&f->subject, subject)));
     }
-    text_lit(told, ";");
+}
+
+/* What a recipient was told goes through its record between two looks. */
+static void store_and_load(struct told *told)
+{
+    json_t *record = sent_state_encode(&(struct sent_state){.told = *told});
+
+    told_done(told);
+    *told = sent_state_decode(record).told;
+    json_decref(record);
 }
 
 /* Health has these findings for so long. Each message is "+check", "-check" or "-check/subject", and a ';'. NULL: any. */
 static void expect(struct story *s, const char *checks, int64_t seconds, const char *messages)
 {
-    json_t *report = json_pack("{s:[], s:[]}", "checks", "near"), *news;
     struct text told = {.limit = 65536};
 
-    for (struct slice rest = slice_str(checks); rest.size;)
-        add_finding(report, slice_cut(&rest, ' '));
     for (int64_t end_s = s->now_s + seconds; s->now_s < end_s; s->now_s += 10) {
-        reword(s, report);
-        alert_watch_note(&s->watch, report, s->now_s, DELAY_S);
-        json_t *next = alert_news(&s->watch, s->sent, s->now_s, DELAY_S, &news);
-        json_decref(s->sent);
-        s->sent = next;
-        if (!news)
+        struct news news = {0};
+
+        alert_watch_update(&s->watch, make_report(s, checks), s->now_s, DELAY_S);
+        assert_int_equal(news_gather(&news, &s->watch, &s->told, s->now_s, DELAY_S), 0);
+        store_and_load(&s->told);
+        if (!news.problems.count && !news.resolved.count)
             continue;
-        describe_news(news, &told);
-        json_decref(s->last_news);
+        describe_list(&news.problems, "+", false, &told);
+        describe_list(&news.cleared, "-", false, &told);
+        describe_list(&news.recovered, "-", true, &told);
+        text_lit(&told, ";");
+        news_done(&s->last_news);
         s->last_news = news;
     }
-    json_decref(report);
     text_add(&told, slice_of("", 1));
     if (messages)
         assert_string_equal(told.data, messages);
@@ -106,13 +126,8 @@ static void restart(struct story *s)
 static void end(struct story *s)
 {
     restart(s);
-    json_decref(s->sent);
-    json_decref(s->last_news);
-}
-
-static size_t count_last(const struct story *s, const char *list)
-{
-    return json_array_size(json_object_get(s->last_news, list));
+    told_done(&s->told);
+    news_done(&s->last_news);
 }
 
 static void problem__is_told_once_then_daily_then_as_cleared(void **state)
@@ -155,8 +170,7 @@ static void problem__is_told_again_when_it_gets_worse(void **state)
     expect(&s, "!a=1", 100, "+a;");
     expect(&s, "a=1", 100, "");
     expect(&s, "", 100, "-a;");
-    assert_string_equal(json_text_of(json_array_get(json_object_get(s.last_news, "resolved"), 0), "status"),
-                        "ERROR");
+    assert_int_equal(s.last_news.resolved.first->level, HEALTH_ERROR);
     expect(&s, "b=2", 100, "+b;");
     expect(&s, "b=3", 100, "+b-b/node 2;");
     end(&s);
@@ -205,12 +219,14 @@ static void subjects__past_the_limit_are_counted_and_named_later(void **state)
         rest = i == 30 ? strlen(words) : rest;
     }
     expect(&s, words, 100, NULL);
-    assert_int_equal(count_last(&s, "problems"), ALERT_SUBJECTS_MAX + 1);
+    assert_int_equal(s.last_news.problems.count, ALERT_SUBJECTS_MAX + 1);
+    expect(&s, words, 1000, "");
+    restart(&s);
     expect(&s, words, 1000, "");
     expect(&s, words + rest, DELAY_S + 10, NULL);
-    assert_int_equal(count_last(&s, "recovered"), 30);
+    assert_int_equal(s.last_news.recovered.count, 30);
     expect(&s, words + rest, 100, NULL);
-    assert_int_equal(count_last(&s, "problems"), 20);
+    assert_int_equal(s.last_news.problems.count, 20);
     end(&s);
 }
 
@@ -323,16 +339,15 @@ static void cause__hides_nothing_for_long(void **state)
 static void watch__that_is_full_still_takes_a_fault(void **state)
 {
     struct story s = {0};
-    json_t *report = json_pack("{s:[], s:[]}", "checks", "near");
+    struct health_report report = {0};
     char word[32];
 
     (void)state;
     for (int i = 0; i < 17000; i++) {
         snprintf(word, sizeof word, "~a=volume:%d", i);
-        add_finding(report, slice_str(word));
+        add_finding(&report, slice_str(word), "");
     }
-    alert_watch_note(&s.watch, report, 0, DELAY_S);
-    json_decref(report);
+    alert_watch_update(&s.watch, report, 0, DELAY_S);
     s.now_s = 10;
     expect(&s, "node_down=1", DELAY_S + 20, "+node_down;");
     end(&s);
@@ -356,32 +371,59 @@ static void value__that_hovers_does_not_flap(void **state)
     end(&s);
 }
 
+static struct story begin_with(const char *checks)
+{
+    json_t *record = json_pack("{s:o}", "checks", json_loads(checks, 0, NULL));
+    struct story s = {.told = sent_state_decode(record).told};
+
+    assert_non_null(record);
+    json_decref(record);
+    return s;
+}
+
 static void record__of_release_0_4_repeats_nothing_and_clears(void **state)
 {
     const char *open = "drive_down=drive:1 data_degraded=policy:p backup_damaged=backup:b";
-    struct story s = {
-        .sent = json_loads(
-            "{\"drive_down\": {\"count\": 2, \"subjects\": {\"drive 1\": true, \"drive 2\": true}},"
-            " \"data_degraded\": {\"count\": 1, \"subjects\": {\"policy p:\": true}},"
-            " \"backup_damaged\": {\"count\": 1}, \"repair_paused\": {\"count\": 1}}",
-            0, NULL)};
+    struct story s =
+        begin_with("{\"drive_down\": {\"count\": 2, \"subjects\": {\"drive 1\": true, \"drive 2\": true}},"
+                   " \"data_degraded\": {\"count\": 1, \"subjects\": {\"policy p:\": true}},"
+                   " \"backup_damaged\": {\"count\": 1}, \"repair_paused\": {\"count\": 1}}");
 
     (void)state;
     expect(&s, "", 10, "");
     expect(&s, open, 1000, "-repair_paused-drive_down/drive 2;");
-
-    /* Release 0.4 finds its own form, and drops ours when it sends next. */
-    for (void *at = json_object_iter(s.sent); at; at = json_object_iter_next(s.sent, at)) {
-        assert_int_equal(json_number_of(json_object_iter_value(at), "count"), 1);
-        assert_int_equal(json_object_del(json_object_iter_value(at), "told"), 0);
-    }
-    json_t *drives = json_object_get(json_object_get(s.sent, "drive_down"), "subjects");
-    assert_true(json_object_size(drives) == 1 && json_object_get(drives, "drive 1"));
-    assert_non_null(
-        json_object_get(json_object_get(json_object_get(s.sent, "data_degraded"), "subjects"), "policy p:"));
     restart(&s);
     expect(&s, open, 1000, "");
     expect(&s, "", 1000, "-drive_down-data_degraded-backup_damaged;");
+    end(&s);
+}
+
+static void record__of_release_0_4_hides_no_problem_beyond_its_count(void **state)
+{
+    struct story s = begin_with("{\"backup_damaged\": {\"count\": 1}}");
+
+    (void)state;
+    expect(&s, "backup_damaged=backup:b backup_damaged=backup:c", 1000, "+backup_damaged+backup_damaged;");
+    expect(&s, "", 1000, "-backup_damaged;");
+    assert_int_equal(s.last_news.resolved.count, 2);
+    end(&s);
+}
+
+static void severity__error_hears_only_of_errors_and_of_their_end(void **state)
+{
+    bool open[HEALTH_CHECK_COUNT] = {0};
+    struct story s = {0};
+
+    (void)state;
+    expect(&s, "b=1 repair_paused", 100, NULL);
+    expect(&s, "!a=1 b=2 b=3", 70, "+a+b+b-repair_paused-b/node 1;");
+    assert_true(news_filter(&s.last_news, HEALTH_ERROR, open));
+    assert_int_equal(s.last_news.problems.count, 1);
+    assert_int_equal(s.last_news.cleared.count + s.last_news.recovered.count + s.last_news.resolved.count, 0);
+    expect(&s, "", 100, "-b-a;");
+    assert_true(news_filter(&s.last_news, HEALTH_ERROR, open));
+    assert_true(s.last_news.cleared.count == 1 && finding_list_has(&s.last_news.cleared, plain_checks[0]));
+    assert_false(news_filter(&s.last_news, HEALTH_ERROR, open));
     end(&s);
 }
 
@@ -421,6 +463,8 @@ int main(void)
         cmocka_unit_test(watch__that_is_full_still_takes_a_fault),
         cmocka_unit_test(value__that_hovers_does_not_flap),
         cmocka_unit_test(record__of_release_0_4_repeats_nothing_and_clears),
+        cmocka_unit_test(record__of_release_0_4_hides_no_problem_beyond_its_count),
+        cmocka_unit_test(severity__error_hears_only_of_errors_and_of_their_end),
         cmocka_unit_test(problem__clears_only_in_plain_sight),
     };
 

@@ -26,27 +26,28 @@ static inline bool says(const json_t *findings, const char *part)
 static inline void judge(struct cloud_model *m, const struct health_facts *facts, const char *wanted,
                          const char *part)
 {
-    json_t *findings = json_array();
-    struct health_verdict verdict = {.findings = {[HEALTH_WARN] = findings, [HEALTH_ERROR] = findings}};
+    struct health_report report = {0};
     char fired[1024] = "";
     size_t size = 0;
 
-    health_judge(&m->cloud, facts, &verdict);
+    health_judge(&m->cloud, facts, &report);
+    json_t *findings = finding_list_encode(&report.findings);
     for (int check = 0; check < HEALTH_CHECK_COUNT; check++) {
-        if (verdict.by_check[check] == HEALTH_OK)
+        if (report.by_check[check] == HEALTH_OK)
             continue;
         has_fired[check] = true;
         assert_true(says(findings, health_check_names[check]));
         size += (size_t)snprintf(fired + size, sizeof fired - size, "%s%s %s", size ? ", " : "",
-                                 health_check_names[check], health_level_names[verdict.by_check[check]]);
+                                 health_check_names[check], health_level_names[report.by_check[check]]);
     }
     for (size_t i = 0; i < json_array_size(findings); i++)
         assert_true(json_string_length(json_object_get(json_array_get(findings, i), "subject_kind")));
     assert_string_equal(fired, wanted);
-    assert_int_equal(verdict.level, strstr(wanted, "ERROR") ? HEALTH_ERROR : *wanted != 0);
+    assert_int_equal(report.level, strstr(wanted, "ERROR") ? HEALTH_ERROR : *wanted != 0);
     if (!says(findings, part))
         fail_msg("'%s' is not in %s", part, json_dumps(findings, 0));
     json_decref(findings);
+    health_report_done(&report);
     json_decref(facts->control_backups);
     json_decref(facts->restore);
     json_decref(facts->repair);
@@ -56,14 +57,12 @@ static inline void judge(struct cloud_model *m, const struct health_facts *facts
     json_decref(facts->schedules);
     json_decref(facts->protection);
     json_decref(facts->volume_backups);
-    json_decref(facts->failures);
     json_decref(facts->hosts);
     json_decref(facts->unreachable);
     json_decref(facts->addresses);
     json_decref(facts->orphans);
     json_decref(facts->policy_keys);
     json_decref(facts->uncompared);
-    json_decref(facts->stalled_jobs);
 }
 
 #define FACTS(...) (&(struct health_facts){__VA_ARGS__})

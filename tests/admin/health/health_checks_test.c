@@ -7,6 +7,7 @@
 #include "base/record.h"
 #include "admin/policies/growth.h"
 #include "admin/health/health_checks.h"
+#include "admin/health/told_faults.h"
 #include "cluster/cluster_clock.h"
 #include "cluster/cluster_survey.h"
 #include "cluster/members/cluster_etcd.h"
@@ -179,24 +180,27 @@ static void restored(struct cloud_model *m)
 
 /* --- Requests. --- */
 
-static json_t *failure(int seconds, int requests)
+static struct told_faults *failure(uint32_t seconds, uint32_t requests)
 {
-    return json_pack("[{s:i, s:s, s:s, s:i, s:i}]", "node", 2, "subject", "swift", "cause", "no quorum",
-                     "seconds", seconds, "requests", requests);
+    static struct told_failure one;
+    static struct told_faults told = {.failures = &one};
+
+    one = (struct told_failure){NULL, 2, seconds, requests, "swift", "no quorum"};
+    return &told;
 }
 
 static void probe_failing(struct cloud_model *m)
 {
-    quiet_with(m, FACTS(.failures = json_array()));
-    judge(m, FACTS(.failures = failure(12, 0)), "probe_failing ERROR",
+    quiet_with(m, FACTS(.told = &(struct told_faults){.failures = NULL}));
+    judge(m, FACTS(.told = failure(12, 0)), "probe_failing ERROR",
           "node 2 has failed for 12 s, at no quorum");
 }
 
 static void requests_failing__is_an_error_when_it_goes_on(struct cloud_model *m)
 {
-    judge(m, FACTS(.failures = failure(1, 1)), "requests_failing WARN", "node 2 failed 1 request in");
-    judge(m, FACTS(.failures = failure(9, 500)), "requests_failing WARN", "500 requests");
-    judge(m, FACTS(.failures = failure(10, 10)), "requests_failing ERROR", "no quorum");
+    judge(m, FACTS(.told = failure(1, 1)), "requests_failing WARN", "node 2 failed 1 request in");
+    judge(m, FACTS(.told = failure(9, 500)), "requests_failing WARN", "500 requests");
+    judge(m, FACTS(.told = failure(10, 10)), "requests_failing ERROR", "no quorum");
 }
 
 static const struct health_facts *with_webhook(struct event_report report)
@@ -445,11 +449,12 @@ static void repair_stalled(struct cloud_model *m)
 
 static void job_stalled(struct cloud_model *m)
 {
-    quiet_with(m, FACTS(.stalled_jobs = model_json("[]")));
-    judge(m,
-          FACTS(.stalled_jobs = model_json("[{'node': 2, 'job': 'scrub', 'subject': 'drive 4', "
-                                           "'error': 'it broke', 'seconds': 960}]")),
-          "job_stalled WARN", "the scrub of drive 4 on node 2 has made no progress for 16 minutes: it broke");
+    struct told_faults told = {0};
+
+    quiet_with(m, FACTS(.told = &told));
+    told.jobs = &(struct told_job){NULL, 2, 960, "scrub", "drive 4", "it broke"};
+    judge(m, FACTS(.told = &told), "job_stalled WARN",
+          "the scrub of drive 4 on node 2 has made no progress for 16 minutes: it broke");
 }
 
 static void rebuild_held_back_and_maintenance(struct cloud_model *m)
@@ -665,11 +670,11 @@ static void clock_leap__on_one_machine(struct cloud_model *m)
 
 static void mixed_versions__once_no_node_has_started_for_an_hour(struct cloud_model *m)
 {
-    snprintf(m->cloud.detector->view[2].version, NODE_VERSION_MAX, "0.2.0");
+    snprintf(m->cloud.detector->view[2].version, NODE_VERSION_MAX, "0.5.7");
     m->cloud.detector->view[1].started_ms = (now_s(m) - HOUR_S + 1) * 1000;
     quiet(m);
     model_pass(1);
-    expect(m, "mixed_versions WARN", "node 3 runs 0.2.0");
+    expect(m, "mixed_versions WARN", "node 3 runs 0.5.7");
     m->cloud.detector->view[2].up = false;
     expect(m, "node_down WARN", "node 3");
 }

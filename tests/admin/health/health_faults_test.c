@@ -16,16 +16,17 @@
 static void judge(struct cloud_model *m, const struct health_facts *facts, const char *wanted,
                   const char *part)
 {
-    json_t *findings = json_array();
-    struct health_verdict verdict = {.findings = {[HEALTH_WARN] = findings, [HEALTH_ERROR] = findings}};
+    struct health_report report = {0};
 
-    health_judge(&m->cloud, facts, &verdict);
+    health_judge(&m->cloud, facts, &report);
+    json_t *findings = finding_list_encode(&report.findings);
     char *text = json_dumps(findings, 0);
     if (json_array_size(findings) != (*wanted != 0) || !strstr(text, wanted) || !strstr(text, part))
         fail_msg("wanted '%s' with '%s': %s", wanted, part, text);
-    assert_int_equal(verdict.level, *wanted ? HEALTH_WARN : HEALTH_OK);
+    assert_int_equal(report.level, *wanted ? HEALTH_WARN : HEALTH_OK);
     free(text);
     json_decref(findings);
+    health_report_done(&report);
 }
 
 static void expect(struct cloud_model *m, const char *wanted, const char *part)

@@ -3,9 +3,18 @@
 #include <stdlib.h>
 
 #include "admin/alerts/formats.h"
-#include "base/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* URLs and names reach the formats from JSON. */
+static bool is_utf8(const char *text)
+{
+    json_t *string = json_string(text);
+    bool valid = string != NULL;
+
+    json_decref(string);
+    return valid;
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -17,13 +26,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     char *url = strndup(line.size ? (const char *)line.data : "", line.size);
     char *words = strndup(rest.size ? (const char *)rest.data : "", rest.size);
-    json_t *destination = json_pack("{s:s}", "webhook", url);
-    json_t *alert = json_pack("{s:s, s:[{s:s, s:s, s:s, s:s}], s:[s]}", "project", words, "problems", "name",
-                              words, "status", "ERROR", "cause", words, "fix", words, "cleared", words);
-    if (destination && size % 2)
-        format_recognize(destination);
-    if (destination && alert) {
-        int rc = format_write_requests(destination, alert, 1, &arena, &request, &err);
+    const struct health_finding problem = {
+        .name = words, .level = HEALTH_ERROR, .cause = words, .fix = words};
+    struct alert alert = {.project = words, .project_id = words};
+    struct alert_webhook webhook = {.url = url};
+
+    finding_list_append(&alert.news.problems, &problem);
+    finding_list_append(&alert.news.cleared, &problem);
+    if (size % 2)
+        format_recognize(&webhook);
+    if (is_utf8(url) && is_utf8(words)) {
+        int rc = format_write_requests(&webhook, &alert, 1, &arena, &request, &err);
 
         assert(rc == 0 || rc == -EINVAL);
     }
@@ -31,8 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         for (uint32_t i = 0; i < request->header_count; i++)
             assert(!strpbrk(request->headers[i], "\r\n"));
     format_hide_secrets(url, words);
-    json_decref(alert);
-    json_decref(destination);
+    news_done(&alert.news);
     free(words);
     free(url);
     arena_done(&arena);

@@ -128,18 +128,19 @@ def test_starting(rack, a, b, c):
 
 def test_versions(rack, a, b, c):
     """mixed_versions"""
-    earlier = Path(ROOM, 'earlier')   # This program under another number.
-    earlier.write_bytes(Path(PROGRAM).read_bytes().replace(OWN_VERSION.encode(), b'0.3.9'))
-    earlier.chmod(0o755)
+    other = Path(ROOM, 'other')   # This program under another number of its release, which the cluster admits.
+    version = OWN_VERSION[:-1] + '9'
+    other.write_bytes(Path(PROGRAM).read_bytes().replace(OWN_VERSION.encode(), version.encode()))
+    other.chmod(0o755)
 
     def install(program):
         c.install(program)
         c.renew()
         rack.in_service()
-    install(earlier)
+    install(other)
     shift_all(rack.machines, 2 * HOUR_S)
     with following(a, mixed_versions=['finish the upgrade', 'ringstack cluster status']) as advice:
-        check('0.3.9' in advice.run())
+        check(version in advice.run())
         install(PROGRAM)
         shift_all(rack.machines, 4 * HOUR_S)   # Any start silences the check for an hour.
 

@@ -1,19 +1,24 @@
 #!/usr/bin/env tests/python
-"""Goal: destinations get each alert once, beside proxies of 0.4, from a very slow mail server, and when it is long."""
+"""Goal: destinations get each alert once, during an upgrade, from a very slow mail server, and when it is long.
+The argument 'upgrade' leaves the last two out."""
+import json
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from pathlib import Path
 
 from testkit import older
-from testkit.chats import KEY, SERVICES, chat_server, incidents, shown
+from testkit.chats import SERVICES, chat_server, incidents, shown
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.members import Machine, start, wait
-from testkit.receivers import mail_server, mailed, told, webhook_server
+from testkit.receivers import calls, mail_server, mailed, told, webhook_server
 
-OLD = older.build('a145e6fa')
+OLD = older.build(older.PREVIOUS_RELEASE)
 ROLES = '--roles', 'control storage proxy'
+DELAY = '15'      # Longer than a proxy that starts takes to read what was told.
+QUIET_S = 30      # A proxy that has started sends what is due within this time.
 RECEIPT_S = 130   # Longer than libcurl waits by itself.
 report, chats = Report(), chat_server()
 
@@ -28,6 +33,21 @@ def saw(name, words):
     return [text for text in shown[name] if words in text]
 
 
+def restart(machine, program):
+    machine.process.stop()
+    machine.process.program = program
+    wait(start(machine))
+
+
+def run_repair(machine, verb):
+    subprocess.run([machine.process.program, 'repair', verb, '--data', machine.data], check=True, timeout=120,
+                   stdout=subprocess.DEVNULL)
+
+
+def list_paused(member):
+    return [one for call in calls for one in call[member] if one['name'] == 'repair_paused']
+
+
 def mixed_releases(a, b, c):
     token = a.init('--machines', '3', *ROLES)
     started = [start(a)]
@@ -38,21 +58,34 @@ def mixed_releases(a, b, c):
         until('it has no vote', lambda: 'has all changes, and a vote' in machine.log(), 60)
     for one in started:
         wait(one)
-    alerts(OLD, a.data, 'set', '--webhook', f'http://127.0.0.1:{webhook_server().server_address[1]}/')
-    b.process.stop()
-    b.process.program = PROGRAM
-    wait(start(b))
-    with report.test('a proxy of 0.4 keeps the list, and shows none of its secrets'):
-        alerts(PROGRAM, b.data, 'add', 'team', '--webhook', chats.origin + SERVICES['slack'][2])
-        check(KEY not in alerts(OLD, a.data, 'set', '--delay', '3', '--json'))
-        check(alerts(PROGRAM, b.data, 'test') == 'webhook: sent\nteam: sent\n')
-    with report.test('the first proxy, of 0.4, sends to the webhook, and the upgraded one to the list'):
-        c.process.stop()
-        until('nothing is sent', lambda: told('node_down') and saw('slack', 'node_down: node 3'), 90)
-        wait(start(c))
-        until('it does not clear', lambda: told('node_down', 'cleared') and saw('slack', 'cleared: node_down'), 420)
-        check([call['node'] for call in told('node_down')] == [1], told('node_down'))
-        check(len(saw('slack', 'node_down: node 3')) == 1, shown['slack'])
+    alerts(OLD, a.data, 'set', '--webhook', f'http://127.0.0.1:{webhook_server().server_address[1]}/',
+           '--delay', DELAY)
+    alerts(OLD, a.data, 'add', 'team', '--webhook', chats.origin + SERVICES['slack'][2])
+    run_repair(a, 'pause')
+    until('nothing is sent', lambda: told('repair_paused') and saw('slack', 'WARN repair_paused'), 90)
+    time.sleep(QUIET_S)
+    with report.test('both releases show the same settings, whichever has stored them', essential=True):
+        restart(a, PROGRAM)
+        before = json.loads(alerts(OLD, b.data, 'show', '--json'))
+        check(json.loads(alerts(PROGRAM, a.data, 'set', '--delay', DELAY, '--json')) == before, before)
+        check(json.loads(alerts(OLD, b.data, 'show', '--json')) == before, before)
+    with report.test('this release ends an alert that the previous one has sent, and repeats nothing'):
+        time.sleep(QUIET_S)
+        run_repair(a, 'resume')
+        until('it does not clear', lambda: list_paused('resolved') and saw('slack', 'cleared: repair_paused'), 90)
+        check(len(list_paused('problems')) == len(saw('slack', 'WARN repair_paused')) == 1, calls)
+    with report.test('the previous release ends an alert that this one has sent, in the same JSON'):
+        run_repair(a, 'pause')
+        until('nothing is sent', lambda: len(list_paused('problems')) == 2, 90)
+        time.sleep(QUIET_S)
+        restart(a, OLD)
+        time.sleep(QUIET_S)
+        run_repair(a, 'resume')
+        until('it does not clear', lambda: len(list_paused('resolved')) == 2, 120)
+        for member in 'problems', 'resolved':
+            first, second = list_paused(member)
+            check(first == second, calls)
+        check(all(call.keys() == calls[0].keys() for call in calls), calls)
 
 
 def missing_drives(cloud):
@@ -78,8 +111,9 @@ def missing_drives(cloud):
         check(len(mailed(first)) == 1 and 'alerts.failed' not in cloud.log())
 
 
-with Cloud('--no-compute', '--drives', '24') as dev:
-    missing_drives(dev)
+if 'upgrade' not in sys.argv:
+    with Cloud('--no-compute', '--drives', '24') as dev:
+        missing_drives(dev)
 shown.clear()
 top = tempfile.mkdtemp(prefix='ringstack-test-')
 machines = [Machine(top, name, OLD) for name in 'abc']

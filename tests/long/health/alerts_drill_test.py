@@ -9,8 +9,8 @@ import sys
 import time
 from pathlib import Path
 
-from testkit import fake_s3, older
-from testkit.cloud import PROGRAM, Report, check, payload, until
+from testkit import fake_s3
+from testkit.cloud import Report, check, payload, until
 from testkit.hosts import DRIVE_MIB, enclose, run
 from testkit.lab import settle
 from testkit.rack import Rack, mount_drive
@@ -200,23 +200,7 @@ def test_packets(rack, a, b, c):
     clears('large_packets_dropped', 'path 2-3')
 
 
-def test_upgrade(rack, a, b, c):
-    """an open alert is not repeated while senders of the previous release and of this one take turns"""
-    a.command('repair', 'pause')
-    one_message('problems', 'repair_paused')
-    for program in older.build(older.PREVIOUS_RELEASE), PROGRAM:
-        a.stop()
-        a.install(program)
-        a.start()
-        time.sleep(QUIET_S)
-        check(not any('repair_paused' in json.dumps(call) for call in calls), list(map(summary, calls)))
-    expect_silence()
-    a.command('repair', 'resume')
-    clears('repair_paused')
-
-
-CASES = (test_routine, test_pool, test_backup, test_upgrade, test_clock, test_machine, test_drives, test_checksums,
-         test_packets)
+CASES = (test_routine, test_pool, test_backup, test_clock, test_machine, test_drives, test_checksums, test_packets)
 
 enclose()
 far = fake_s3.FakeS3(host=HERE)
