@@ -14,6 +14,7 @@
 #include "admin/backup/control/reconcile.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
+#include "control/txn.h"
 #include "proto/protection.pb-c.h"
 #include "proxy/backup/target/state.h"
 
@@ -32,7 +33,6 @@ enum {
     STOP_MS = 5000, /* A task on a hung drive is left behind. */
     SERIES_RECORD_ARENA = 16 * 1024 * 1024,
     DUMP_TRIES = 3,
-    STATUS_TRIES = 5,
     NAME_BYTES = sizeof TARGET + TARGET_NAME_MAX,
     KEY_BYTES = sizeof BACKUP_STATUS_PREFIX + NAME_BYTES
 };
@@ -105,32 +105,32 @@ WAITS static int write_status(struct cloud *cloud, struct status *s, bool claim)
     return rc;
 }
 
+WAITS static int try_update_status(struct cloud *cloud, const char *destination, const struct status *claim,
+                                   struct status next)
+{
+    bool succeeded = !next.begun_s && !next.failure.text[0];
+    struct status now;
+    char time[24];
+
+    snprintf(time, sizeof time, "%lld", next.done_s);
+    int rc = read_status(cloud, destination, &now);
+    if (rc || (now.done_s != claim->done_s && now.done_s > claim->attempt_s))
+        return rc;
+    next.stored_at = now.stored_at;
+    if (!succeeded) {
+        next.done_s = now.done_s;
+        next.revision = now.revision;
+    } else if (target_of(destination)) {
+        rc = control_put(cloud->control, SLICE(BACKUP_TIME_KEY), slice_str(time), NULL);
+    }
+    return rc ? rc : write_status(cloud, &next, true);
+}
+
 /* Writes nothing if a backup that began after 'claim' has succeeded meanwhile. */
 WAITS static int update_status(struct cloud *cloud, const char *destination, const struct status *claim,
                                struct status next)
 {
-    bool succeeded = !next.begun_s && !next.failure.text[0];
-    int rc = -E_CONDITION;
-    char time[24];
-
-    snprintf(time, sizeof time, "%lld", next.done_s);
-    for (int i = 0; rc == -E_CONDITION && i < STATUS_TRIES; i++) {
-        struct status now;
-
-        rc = read_status(cloud, destination, &now);
-        if (rc || (now.done_s != claim->done_s && now.done_s > claim->attempt_s))
-            return rc;
-        next.stored_at = now.stored_at;
-        if (!succeeded) {
-            next.done_s = now.done_s;
-            next.revision = now.revision;
-        } else if (target_of(destination)) {
-            rc = control_put(cloud->control, SLICE(BACKUP_TIME_KEY), slice_str(time), NULL);
-        }
-        if (rc == 0)
-            rc = write_status(cloud, &next, true);
-    }
-    return rc;
+    return txn_retry(try_update_status(cloud, destination, claim, next));
 }
 
 /* --- One backup. --- */

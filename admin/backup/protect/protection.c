@@ -4,6 +4,7 @@
 #include "base/schedule/flow.h"
 #include "base/log.h"
 #include "admin/backup/protect/protection_private.h"
+#include "base/utf8.h"
 #include "proxy/kms/project.h"
 
 enum {
@@ -179,13 +180,11 @@ const char *protection_bucket_name(struct arena *arena, const Rs__ProtectedBucke
 char *protection_text(struct arena *arena, struct slice text)
 {
     char *copy = arena_str(arena, text);
-    json_t *valid = copy ? json_string(copy) : NULL;
 
-    for (char *c = copy; c && *c && !valid; c++)
-        if (*c & 0x80)
-            *c = '?';
-    json_decref(valid);
-    return copy ? copy : "";
+    if (!copy)
+        return "";
+    utf8_repair(copy);
+    return copy;
 }
 
 /* --- Tasks. --- */

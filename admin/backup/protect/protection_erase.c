@@ -180,27 +180,21 @@ WAITS static int store_erasure(struct selection *s)
     return txn_commit(&txn);
 }
 
-WAITS static int erase_series(struct selection *s, const char *id)
+WAITS static int try_erase_series(struct selection *s, const char *id)
 {
+    const struct mirror_record *record = mirror_get(&s->pr->mirror, PROTECTED_BUCKET, id);
     struct txn txn;
-    int rc = -E_CONDITION;
 
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        const struct mirror_record *record = mirror_get(&s->pr->mirror, PROTECTED_BUCKET, id);
-        if (record == NULL ||
-            (PROTECTED_BUCKET_OF(record)->erased && !PROTECTED_BUCKET_OF(record)->failure[0]))
-            return 0;
-        Rs__ProtectedBucket b = *PROTECTED_BUCKET_OF(record);
-        b.erased = true;
-        b.n_snapshots = 0;
-        b.current_at = 0;
-        b.failure = "";
-        arena_reset(&s->arena);
-        txn_begin(&txn, &s->pr->mirror, &s->arena);
-        txn_replace(&txn, record, &b.base);
-        rc = txn_commit(&txn);
-    }
-    return rc;
+    if (record == NULL || (PROTECTED_BUCKET_OF(record)->erased && !PROTECTED_BUCKET_OF(record)->failure[0]))
+        return 0;
+    Rs__ProtectedBucket b = *PROTECTED_BUCKET_OF(record);
+    b.erased = true;
+    b.n_snapshots = 0;
+    b.current_at = 0;
+    b.failure = "";
+    txn_begin(&txn, &s->pr->mirror, &s->arena);
+    txn_replace(&txn, record, &b.base);
+    return txn_commit(&txn);
 }
 
 WAITS static int erase_one(struct selection *s, const json_t *one, struct error *err)
@@ -209,7 +203,7 @@ WAITS static int erase_one(struct selection *s, const json_t *one, struct error 
     int rc;
 
     if (strcmp(kind, "bucket") == 0)
-        rc = erase_series(s, json_text_of(one, "series"));
+        rc = txn_retry_in(&s->arena, try_erase_series(s, json_text_of(one, "series")));
     else if (rest_is_word("image disk", slice_str(kind)))
         rc = cinder_backup_erase(s->pr->cloud->services->cinder, id, err);
     else

@@ -1,5 +1,6 @@
 /* admin/backup/recover/kind_bucket.c - buckets in the table of kinds: their backups, and the requests for restores. */
 #include <stdio.h>
+#include <unicode/utf8.h>
 
 #include "base/bytes.h"
 #include "base/hex.h"
@@ -246,7 +247,7 @@ WAITS static int choose_name(struct plan *p, bool whole)
     int stem = (int)strnlen(restore->source_name, NAME_STEM_MAX);
     int rc = whole ? check_name(p, restore->name) : -EEXIST;
 
-    while (stem > 1 && ((restore->source_name[stem] & 0xc0) == 0x80 || restore->source_name[stem - 1] == '.'))
+    while (stem > 1 && (U8_IS_TRAIL(restore->source_name[stem]) || restore->source_name[stem - 1] == '.'))
         stem--;
     for (int n = 1; rc == -EEXIST && n <= NAME_TRIES_MAX; n++) {
         char number[sizeof "-2147483648"] = "";

@@ -98,35 +98,37 @@ struct target_usage target_usage_of(struct targets *targets, const char *name)
 
 /* --- Storing. --- */
 
+WAITS static int try_store_usage(struct targets *targets, const char *name,
+                                 const struct target_traffic *traffic, const struct target_usage *listed,
+                                 struct arena *arena)
+{
+    const struct mirror_record *target = mirror_get(&targets->mirror, RECORD, name);
+    struct target_ledger ledger;
+    struct txn txn;
+
+    if (target == NULL)
+        return 0;
+    target_ledger_make(&ledger, find_stored(targets, name), traffic, now_us_of(targets));
+    if (listed) {
+        ledger.record.stored_bytes = listed->stored_bytes;
+        ledger.record.stored_objects = listed->stored_objects;
+        ledger.record.listed_at = listed->listed_us;
+    }
+    txn_begin(&txn, &targets->mirror, arena);
+    txn_require_same(&txn, target);
+    txn_set(&txn, USAGE, name, &ledger.record.base);
+    return txn_commit(&txn);
+}
+
 /* 'listed' may be NULL. */
 WAITS static int store_usage(struct targets *targets, const char *name, const struct target_traffic *traffic,
                              const struct target_usage *listed)
 {
     struct arena arena;
-    int rc = -E_CONDITION;
 
     assert(task_loop() == 0);
     arena_init(&arena, TARGET_ARENA_BYTES);
-    for (int i = 0; i < TXN_TRIES_MAX && rc == -E_CONDITION; i++) {
-        const struct mirror_record *target = mirror_get(&targets->mirror, RECORD, name);
-        struct target_ledger ledger;
-        struct txn txn;
-
-        rc = 0;
-        if (target == NULL)
-            break;
-        target_ledger_make(&ledger, find_stored(targets, name), traffic, now_us_of(targets));
-        if (listed) {
-            ledger.record.stored_bytes = listed->stored_bytes;
-            ledger.record.stored_objects = listed->stored_objects;
-            ledger.record.listed_at = listed->listed_us;
-        }
-        arena_reset(&arena);
-        txn_begin(&txn, &targets->mirror, &arena);
-        txn_require_same(&txn, target);
-        txn_set(&txn, USAGE, name, &ledger.record.base);
-        rc = txn_commit(&txn);
-    }
+    int rc = txn_retry_in(&arena, try_store_usage(targets, name, traffic, listed, &arena));
     arena_done(&arena);
     return rc;
 }

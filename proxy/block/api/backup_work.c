@@ -59,33 +59,28 @@ static Rs__CinderBackup *reopen(struct backup_job *j, struct txn *txn, const str
     return copy;
 }
 
+WAITS static int try_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
+                            const void *arg, struct arena *arena)
+{
+    const struct mirror_record *record;
+    struct txn                  txn = { .arena = arena };
+    int                         rc;
+    Rs__CinderBackup           *b = reopen(j, &txn, &record, &rc);
+
+    if (b == NULL)
+        return rc ? rc : -E_GONE;
+    rc = change(j, &txn, b, arg);
+    txn_replace(&txn, record, &b->base);
+    return rc ? rc : txn_commit(&txn);
+}
+
 int backup_job_change(struct backup_job *j, int (*change)(struct backup_job *j, struct txn *txn, Rs__CinderBackup *b, const void *arg),
                       const void *arg)
 {
     struct arena arena;
-    int          rc = -E_CONDITION;
 
     arena_init(&arena, BACKUP_JOB_ARENA);
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        const struct mirror_record *record;
-
-        arena_reset(&arena);
-        struct txn *txn = arena_new(&arena, struct txn);
-        if (txn == NULL) {
-            rc = -ENOMEM;
-            break;
-        }
-        txn->arena = &arena;
-        Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
-        if (b == NULL) {
-            rc = rc ? rc : -E_GONE;
-            break;
-        }
-        rc = change(j, txn, b, arg);
-        txn_replace(txn, record, &b->base);
-        if (rc == 0)
-            rc = txn_commit(txn);
-    }
+    int rc = txn_retry_in(&arena, try_change(j, change, arg, &arena));
     arena_done(&arena);
     return rc;
 }
@@ -460,29 +455,31 @@ static void explain(struct backup_job *j, struct txn *txn)
                                                        words[job].detail });
 }
 
+WAITS static int try_report(struct backup_job *j, int result, const struct error *err)
+{
+    const struct mirror_record *record;
+    struct txn                  txn = { .arena = j->arena };
+    int                         rc;
+    Rs__CinderBackup           *b = reopen(j, &txn, &record, &rc);
+
+    if (b == NULL)
+        return rc;   /* Who changed the job has taken care of the volume, or will. */
+    bool gone = result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
+    rc = backup_let_go(&txn, b, result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE, j->about);
+    struct backup_news news = { 0 };
+    settle(j, &txn, b, result, err, &news);
+    txn_replace(&txn, record, gone ? NULL : &b->base);
+    if (result)
+        explain(j, &txn);
+    if (rc == 0)
+        rc = txn_commit(&txn);
+    backup_tell(j->b->id, &news, rc);
+    return rc;
+}
+
 WAITS static int report(struct backup_job *j, int result, const struct error *err)
 {
-    struct txn                 *txn = arena_new(j->arena, struct txn);
-    const struct mirror_record *record;
-    int                         rc = txn ? -E_CONDITION : -ENOMEM;
-
-    for (int tries = 0; rc == -E_CONDITION && tries < TXN_TRIES_MAX; tries++) {
-        txn->arena = j->arena;
-        Rs__CinderBackup *b = reopen(j, txn, &record, &rc);
-        if (b == NULL)
-            return rc;   /* Who changed the job has taken care of the volume, or will. */
-        bool gone = result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_DELETE;
-        rc = backup_let_go(txn, b, result == 0 && backup_job_of(b) == RS__CINDER_BACKUP_JOB__BACKUP_RESTORE, j->about);
-        struct backup_news news = { 0 };
-        settle(j, txn, b, result, err, &news);
-        txn_replace(txn, record, gone ? NULL : &b->base);
-        if (result)
-            explain(j, txn);
-        if (rc == 0)
-            rc = txn_commit(txn);
-        backup_tell(j->b->id, &news, rc);
-    }
-    return rc;
+    return txn_retry(try_report(j, result, err));
 }
 
 static const char *name_job(Rs__CinderBackupJob job)
