@@ -99,7 +99,7 @@ void cluster_print_classes(const json_t *report)
 
 /* --- Commands. --- */
 
-#define FORCE_HELP "even if drives, failure domains or space are short, or a node has not answered"
+#define FORCE_HELP "even if drives, failure domains or space are short"
 
 static void print_changed(const json_t *answer)
 {
