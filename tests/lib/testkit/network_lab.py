@@ -85,7 +85,7 @@ class NetworkHost:
                               self.config, '--port-base', str(BASE)], capture_output=True, text=True, timeout=120)
 
     def form(self, *args):
-        done = self.cluster(*args, *(plain_http(options=args) if args[0] == 'init' else ()))
+        done = self.cluster(*args, *(plain_http(PROGRAM, args) if args[0] == 'init' else ()))
         check(done.returncode == 0, done.stderr)
         answer = json.loads(done.stdout)
         self.host = answer.get('host_name', self.host)
