@@ -14,7 +14,7 @@ from testkit.cloud import Report, check, until
 from testkit.cluster_archives import ArchivedRack
 from testkit.control_records import control_records
 from testkit.hosts import enclose
-from testkit.older import OWN_VERSION
+from testkit.older import OWN_RELEASE
 
 COMMITS = {'0.1': '3adf6de', '0.2': '016bfd92', '0.3': '6ceb09c3', '0.4': 'a145e6fa', '0.5': '8b7ba77e'}
 DEFAULT_ARCHIVES = ['0.1']
@@ -59,8 +59,6 @@ def test_changes(name, rack):
 
 def test_archive(name, rack):
     first, second, third = rack.machines
-    major, minor, _ = map(int, OWN_VERSION.split('.'))
-    version = major * 100 + minor
     if name.startswith('0.1'):   # The upgrade's step for clients that open a disk by its ID. 0.1 lacks the key.
         for machine in rack.machines:
             machine.configure({'nbd-credentials': 'false'})
@@ -68,11 +66,11 @@ def test_archive(name, rack):
         with report.test(name + ': two machines return all, and the version waits for the third', essential=True):
             rack.start(first, second)
             check_reads(probes_of(rack, second), rack.expected)
-            check(stored_version(first) < version)
+            check(stored_version(first) < OWN_RELEASE)
     with report.test(f'{name}: all machines start, and the version rises', essential=True):
         rack.start(*(machine for machine in rack.machines if not machine.running()))
         rack.in_service()
-        until('the version rises', lambda: stored_version(first) == version)
+        until('the version rises', lambda: stored_version(first) == OWN_RELEASE)
     with report.test('%s: %d reads of stored data' % (name, len(rack.expected['reads']))):
         check_reads(probes_of(rack, third), rack.expected)
     if name == '0.1':

@@ -5,6 +5,8 @@ import socket
 import ssl
 import struct
 
+from testkit.older import OWN_RELEASE
+
 XXH = ctypes.CDLL('libxxhash.so.0').XXH3_64bits_withSeed
 XXH.argtypes, XXH.restype = [ctypes.c_char_p, ctypes.c_size_t, ctypes.c_uint64], ctypes.c_uint64
 SUCCESSOR = 1 << 19   # A node's next process calls under this plus twice the node's id, beside the running one.
@@ -78,7 +80,7 @@ class Peer:
         self.cluster, self.to = int(setting(to, 'id'), 16), int(setting(to, 'node'))
         self.id, self.calls = SUCCESSOR + 2 * (node or int(setting(who, 'node'))), 0
         self.socket = tls.wrap_socket(socket.create_connection(address_of(to), 30))
-        hello = struct.pack('<8sIIQIII16s4x', b'RSHELLO', 1, 1, self.cluster, self.id, self.to,
+        hello = struct.pack('<8sIIQIII16s4x', b'RSHELLO', 1, OWN_RELEASE, self.cluster, self.id, self.to,
                             bool(stream), stream or b'')
         self.socket.sendall(hello + struct.pack('<Q', xxh(hello)))
         self.read(64)

@@ -10,6 +10,8 @@ from testkit.hosts import TOP, check
 
 PREVIOUS_RELEASE = '8b7ba77e'
 OWN_VERSION = re.search(r'RINGSTACK_VERSION "(.*)"', Path(TOP, 'base/version.h').read_text())[1]
+# As the hello and the cluster's version have it.
+OWN_RELEASE = 100 * int(OWN_VERSION.split('.')[0]) + int(OWN_VERSION.split('.')[1])
 
 
 def build(commit):
