@@ -81,7 +81,8 @@ def mixed_releases(a, b, c):
         restart(a, OLD)
         time.sleep(QUIET_S)
         run_repair(a, 'resume')
-        until('it does not clear', lambda: len(list_paused('resolved')) == 2, 120)
+        # A problem that has returned so soon must stay away for ten delays.
+        until('it does not clear', lambda: len(list_paused('resolved')) == 2, 10 * int(DELAY) + 90)
         for member in 'problems', 'resolved':
             first, second = list_paused(member)
             check(first == second, calls)
