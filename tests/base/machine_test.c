@@ -2,7 +2,6 @@
 #include "base/buf.h"
 #include "base/machine.h"
 
-#include <ftw.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 #include "base/budget_node.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (UINT64_C(1) << 30)
@@ -26,18 +26,11 @@ static int make_root(void **state)
     return mkdtemp(root) ? 0 : -1;
 }
 
-static int remove_one(const char *path, const struct stat *status, int kind, struct FTW *walk)
-{
-    (void)status;
-    (void)kind;
-    (void)walk;
-    return remove(path);
-}
-
 static int remove_root(void **state)
 {
     (void)state;
-    return nftw(root, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    test_remove_tree(root);
+    return 0;
 }
 
 static void put(const char *name, const char *text)

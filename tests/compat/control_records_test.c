@@ -7,8 +7,7 @@
 #include "admin/services.h"
 #include "admin/backup/control/reconcile.h"
 #include "cluster/drives/layout.h"
-#include "tests/lib/test.h"
-#include "tests/lib/tree.h"
+#include "tests/lib/cases.h"
 
 WAITS static void put_samples(struct control *control)
 {
@@ -25,7 +24,7 @@ WAITS static void put_samples(struct control *control)
     json_decref(samples);
 }
 
-WAITS static void read_samples(struct env *env, void *dir)
+WAITS static void records__an_unfinished_backup_and_a_pending_restore(struct env *env, void *dir)
 {
     static struct cloud_plan plan = {.proxy = true};
     static struct services services;
@@ -55,16 +54,6 @@ WAITS static void read_samples(struct env *env, void *dir)
     control_close(cloud.control);
 }
 
-static void records__an_unfinished_backup_and_a_pending_restore(void **state)
-{
-    char dir[] = "/tmp/control_records_sample.XXXXXX";
-
-    (void)state;
-    assert_non_null(mkdtemp(dir));
-    assert_int_equal(kernel_main(NULL, read_samples, dir), 0);
-    test_remove_tree(dir);
-}
-
 WAITS static void read_copy(struct env *env, void *arg)
 {
     struct keyset copy = {0};
@@ -87,7 +76,7 @@ static void copy__takes_the_newer_ring_beside_it(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(records__an_unfinished_backup_and_a_pending_restore),
+    const struct CMUnitTest tests[] = {KERNEL_CASE(records__an_unfinished_backup_and_a_pending_restore),
                                        cmocka_unit_test(copy__takes_the_newer_ring_beside_it)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

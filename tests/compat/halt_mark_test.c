@@ -1,5 +1,5 @@
 /* The hypervisor's mark of a halted guest (docs/design/fencing.md) keeps its name and meaning. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -7,10 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/env_kernel.h"
 #include "compute/server/hypervisor/private.h"
 #include "compute/server/hypervisor/virt_helper.h"
-#include "tests/lib/tree.h"
 
 #define GUEST_ID "11111111-1111-4111-8111-111111111111"
 #define MARK "11111111-1111-4111-8111-111111111111.halted"
@@ -38,7 +36,7 @@ static bool ended_itself(struct hypervisor *h)
     return own;
 }
 
-static void halt_and_start(struct env *env, void *directory)
+static void mark__is_an_empty_file_until_the_next_start(struct env *env, void *directory)
 {
     const struct hypervisor_options options = {
         .env = env, .directory = directory, .virt_type = "test", .uri = "test:///default"};
@@ -62,19 +60,9 @@ static void halt_and_start(struct env *env, void *directory)
     hypervisor_stop(h);
 }
 
-static void mark__is_an_empty_file_until_the_next_start(void **state)
-{
-    char directory[] = "/tmp/rs-halt-XXXXXX";
-
-    (void)state;
-    assert_non_null(mkdtemp(directory));
-    assert_int_equal(kernel_main(NULL, halt_and_start, directory), 0);
-    test_remove_tree(directory);
-}
-
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(mark__is_an_empty_file_until_the_next_start)};
+    const struct CMUnitTest tests[] = {KERNEL_CASE(mark__is_an_empty_file_until_the_next_start)};
 
     virt_helper_run(argc, argv);
     return cmocka_run_group_tests(tests, NULL, NULL);

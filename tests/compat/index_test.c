@@ -1,4 +1,5 @@
 /* The fixed entries of index-entries.txt mean to a drive what docs/formats/rows.md says. */
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 #include <xxhash.h>
@@ -116,11 +117,10 @@ WAITS static void promise(struct device *device, const uint8_t *shard, struct ba
     arena_done(&arena);
 }
 
-WAITS static void votes(struct row_cluster *c, void *arg)
+WAITS static void index__has_the_highest_votes_of_a_drive_and_of_a_shard(struct row_cluster *c)
 {
     struct device *reader = c->device[0], *writer = c->device[1];
 
-    (void)arg;
     promise(writer, c->shard.id, (struct ballot){hlc_of_ms(MS_2026) + 5, 7});
     promise(writer, c->shard.id, (struct ballot){hlc_of_ms(MS_2200) + 6, 8});
     row_cluster_reopen(writer);
@@ -136,12 +136,6 @@ WAITS static void votes(struct row_cluster *c, void *arg)
     expect_ballot(highest_vote(reader, c->shard.id), MS_2200, 6, 8);
 }
 
-static void index__has_the_highest_votes_of_a_drive_and_of_a_shard(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, votes, NULL);
-}
-
 /* --- Garbage. --- */
 
 static const struct ring *ring_of_policy_1(void *ctx, uint16_t index)
@@ -150,11 +144,10 @@ static const struct ring *ring_of_policy_1(void *ctx, uint16_t index)
     return find_ring(ctx, index);
 }
 
-WAITS static void deferred(struct row_cluster *c, void *arg)
+WAITS static void index__a_deferred_deletion_goes_to_its_drive(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     f.blobs->directory.ring = ring_of_policy_1;
     store_blob(c);
@@ -167,19 +160,12 @@ WAITS static void deferred(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void index__a_deferred_deletion_goes_to_its_drive(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, deferred, NULL);
-}
-
-WAITS static void first_seen(struct row_cluster *c, void *arg)
+WAITS static void index__garbage_of_a_future_ballot_ages_from_when_it_was_first_seen(struct row_cluster *c)
 {
     struct sample sample;
     struct gc_item item;
     struct fixture f;
 
-    (void)arg;
     load("first-seen", &sample);
     assert_true(gc_item_decode(GC_GARBAGE, sample.key, sample.value, &item));
     assert_int_equal(item.since_ms, MS_2026);
@@ -194,12 +180,6 @@ WAITS static void first_seen(struct row_cluster *c, void *arg)
     for (uint32_t i = 0; i < c->devices; i++)
         assert_int_equal(keys(c->device[i], 'b') + keys(c->device[i], 'g'), 0);
     teardown(&f);
-}
-
-static void index__garbage_of_a_future_ballot_ages_from_when_it_was_first_seen(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, first_seen, NULL);
 }
 
 /* --- Probes. --- */
@@ -222,13 +202,12 @@ WAITS static uint64_t shards_without_quorum(struct row_cluster *c)
     return loss.shards;
 }
 
-WAITS static void probe(struct row_cluster *c, void *arg)
+WAITS static void index__the_shard_of_a_probe_is_readable_and_nobodys_data(struct row_cluster *c)
 {
     struct shard shard = {.id = "rs-probe\0\0\0\0\0\1\0\0", .ring = c->ring};
     struct row_state row;
     struct arena arena;
 
-    (void)arg;
     for (uint32_t i = 0; i < c->devices; i++) {
         plant(c->device[i], "probe-head");
         plant(c->device[i], "probe-data");
@@ -251,19 +230,13 @@ WAITS static void probe(struct row_cluster *c, void *arg)
     assert_int_equal(shards_without_quorum(c), 1);
 }
 
-static void index__the_shard_of_a_probe_is_readable_and_nobodys_data(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, probe, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(index__has_the_highest_votes_of_a_drive_and_of_a_shard),
-        cmocka_unit_test(index__a_deferred_deletion_goes_to_its_drive),
-        cmocka_unit_test(index__garbage_of_a_future_ballot_ages_from_when_it_was_first_seen),
-        cmocka_unit_test(index__the_shard_of_a_probe_is_readable_and_nobodys_data),
+        ROW_CASE(index__has_the_highest_votes_of_a_drive_and_of_a_shard, 3),
+        ROW_CASE(index__a_deferred_deletion_goes_to_its_drive, 3),
+        ROW_CASE(index__garbage_of_a_future_ballot_ages_from_when_it_was_first_seen, 3),
+        ROW_CASE(index__the_shard_of_a_probe_is_readable_and_nobodys_data, 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* Goal: a drive's class is that of the physical disks below it. Method: a directory laid out as sysfs is. */
 #include "tests/lib/test.h"
+#include "tests/lib/tree.h"
 
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,14 +86,6 @@ static void encryption__is_found_below_other_layers(void **state)
     assert_true(drive_is_encrypted_blocking(place("volume", "")));
 }
 
-static int remove_one(const char *path, const struct stat *status, int type, struct FTW *walk)
-{
-    (void)status;
-    (void)type;
-    (void)walk;
-    return remove(path);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -105,6 +97,6 @@ int main(void)
     if (!mkdtemp(top))
         return 1;
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    nftw(top, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    test_remove_tree(top);
     return failed;
 }

@@ -3,8 +3,8 @@
 /* The disk module has private names that the image module uses too. */
 #define INDEXES_MAX DISK_INDEXES_MAX
 #define view disk_view
+#include "tests/lib/cases.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { PAUSES_MAX = 200 };
 
@@ -37,7 +37,7 @@ bool __wrap_resume_await_retry(struct env *env, int rc, uint32_t patience_s, int
 }
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
-static void resize_late(struct disk_cluster *f)
+static void unpacking__skips_only_complete_slices(struct disk_cluster *f)
 {
     static struct glance g;
     const uint64_t gib = 1 << 30;
@@ -60,12 +60,6 @@ static void resize_late(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void unpacking__skips_only_complete_slices(void **state)
-{
-    (void)state;
-    disk_cluster_run(resize_late);
-}
-
 static int count_pauses(struct model *m, int info)
 {
     struct image_sums sums;
@@ -78,7 +72,7 @@ static int count_pauses(struct model *m, int info)
     return pauses;
 }
 
-static void sum_unreadable(struct disk_cluster *f)
+static void checksum__gives_up_on_missing_data(struct disk_cluster *f)
 {
     struct model m;
 
@@ -92,16 +86,10 @@ static void sum_unreadable(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void checksum__gives_up_on_missing_data(void **state)
-{
-    (void)state;
-    disk_cluster_run(sum_unreadable);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(unpacking__skips_only_complete_slices),
-                                       cmocka_unit_test(checksum__gives_up_on_missing_data)};
+    const struct CMUnitTest tests[] = {DISK_CASE(unpacking__skips_only_complete_slices),
+                                       DISK_CASE(checksum__gives_up_on_missing_data)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* tests/proxy/object/changes_test.c - the change logs name every change, or say that they cannot. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "proxy/object/changes.h"
 #include "storage/row/row_change_log.h"
@@ -114,15 +114,7 @@ static void overflow_only_for_the_busy_shard(struct object_cluster *f)
     row_change_logs_free(logs);
 }
 
-static void run_case(void **state)
-{
-    object_cluster_run((void (*)(struct object_cluster *)) * state);
-}
-
-#define CASE(test)                                                                                           \
-    {                                                                                                        \
-        .name = "changes__" #test, .test_func = run_case, .initial_state = (void *)(test)                    \
-    }
+#define CASE(test) TEST_CASE("changes__" #test, .on_objects = (test))
 
 int main(void)
 {

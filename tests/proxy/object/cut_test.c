@@ -1,5 +1,5 @@
 /* tests/proxy/object/cut_test.c - what a cut shows, holds and costs. The simulator's rows-cuts have the races. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "base/bytes.h"
 #include "base/counter.h"
@@ -447,15 +447,7 @@ static void stays_with_a_write_when_the_ring_changes(struct object_cluster *f)
     client->rings = row_rings_free(client->rings);
 }
 
-static void run_case(void **state)
-{
-    object_cluster_run((void (*)(struct object_cluster *)) * state);
-}
-
-#define CASE(test)                                                                                           \
-    {                                                                                                        \
-        .name = "cut__" #test, .test_func = run_case, .initial_state = (void *)(test)                        \
-    }
+#define CASE(test) TEST_CASE("cut__" #test, .on_objects = (test))
 
 int main(void)
 {

@@ -1,5 +1,5 @@
 /* An abandoned intent is judged for good: a write that only one replica has cannot appear after its intent went. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "proxy/object/event.h"
 #include "proxy/object/version.h"
@@ -64,18 +64,12 @@ static void judge(struct object_cluster *f, const char *bucket, enum event_type 
     container_unref(c);
 }
 
-static void every_quorum(struct object_cluster *f)
+static void intent__every_later_quorum_agrees_with_its_verdict(struct object_cluster *f)
 {
     for (uint32_t absent = 0; absent < REPLICAS; absent++) {
         judge(f, arena_printf(&f->arena, "put-%u", absent), EVENT_PUT, absent);
         judge(f, arena_printf(&f->arena, "delete-%u", absent), EVENT_DELETE, absent);
     }
-}
-
-static void intent__every_later_quorum_agrees_with_its_verdict(void **state)
-{
-    (void)state;
-    object_cluster_run(every_quorum);
 }
 
 static const struct ring *ring_of(void *f)
@@ -112,7 +106,7 @@ static void hold_on_one(struct object_cluster *f, const struct version_ref *vers
                      -E_UNSURE);
 }
 
-static void settle_noncurrent(struct object_cluster *f)
+static void replication__an_interrupted_edit_of_a_noncurrent_version_is_settled(struct object_cluster *f)
 {
     struct event_queues queues = {
         .env = f->rows->env, .rows = f->rows->client, .ring = ring_of, .ring_ctx = f};
@@ -169,17 +163,11 @@ static void settle_noncurrent(struct object_cluster *f)
     container_unref(c);
 }
 
-static void replication__an_interrupted_edit_of_a_noncurrent_version_is_settled(void **state)
-{
-    (void)state;
-    object_cluster_run(settle_noncurrent);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(intent__every_later_quorum_agrees_with_its_verdict),
-        cmocka_unit_test(replication__an_interrupted_edit_of_a_noncurrent_version_is_settled)};
+        OBJECT_CASE(intent__every_later_quorum_agrees_with_its_verdict),
+        OBJECT_CASE(replication__an_interrupted_edit_of_a_noncurrent_version_is_settled)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 /* Gathered parts of erasure-coded objects: every range gives its own bytes, also when the reader is renewed. */
 #include "proxy/object/gather.h"
 #include "proxy/object/version.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/object_cluster.h"
-#include "tests/lib/test.h"
 
 enum { FRAGMENT = 256 * 1024, SEGMENT = 4 * FRAGMENT, SIZE = 2 * SEGMENT + FRAGMENT + 1000, SEED = 5 };
 
@@ -51,7 +51,7 @@ static uint32_t read_range(struct object_cluster *f, const struct object *o, con
     return gathers;
 }
 
-static void ranges(struct object_cluster *f)
+static void gather__gives_each_range_one_segment_at_a_time(struct object_cluster *f)
 {
     static const uint64_t borders[] = {0, 1, FRAGMENT, FRAGMENT + 1, SEGMENT - 1, SEGMENT, SIZE - 1, SIZE};
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
@@ -74,16 +74,10 @@ static void ranges(struct object_cluster *f)
     container_unref(c);
 }
 
-static void gather__gives_each_range_one_segment_at_a_time(void **state)
-{
-    (void)state;
-    object_cluster_run(ranges);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gather__gives_each_range_one_segment_at_a_time),
+        OBJECT_CASE(gather__gives_each_range_one_segment_at_a_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,9 +5,9 @@
 
 #include "base/counter.h"
 #include "proxy/object/migration.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/object_cluster.h"
-#include "tests/lib/test.h"
 
 enum { MIB = 1024 * 1024, SIZE = BLOB_SIZE_MAX + 4 * MIB, OUTAGE_S = 1200, SAVE_S = 3 };
 
@@ -80,7 +80,7 @@ static uint64_t steer(void *arg)
     return UINT64_MAX;
 }
 
-static void migrate_through_outage(struct object_cluster *f)
+static void migration__shows_and_keeps_its_progress(struct object_cluster *f)
 {
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
     struct trial t = {.f = f};
@@ -100,15 +100,9 @@ static void migrate_through_outage(struct object_cluster *f)
     container_unref(c);
 }
 
-static void migration__shows_and_keeps_its_progress(void **state)
-{
-    (void)state;
-    object_cluster_run(migrate_through_outage);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(migration__shows_and_keeps_its_progress)};
+    const struct CMUnitTest tests[] = {OBJECT_CASE(migration__shows_and_keeps_its_progress)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 /* The move of a large object repeats only steps that are safe and may yet succeed. */
 #include "base/resume.h"
 #include "proxy/object/upload.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/object_cluster.h"
-#include "tests/lib/test.h"
 
 enum { SIZE = BLOB_SIZE_MAX + 1024 * 1024, PAUSES_MAX = RESUME_PATIENCE_S * 1000 / RESUME_PAUSE_MS };
 
@@ -61,7 +61,7 @@ static int move_object(struct object_cluster *f, const struct container *c)
                        NULL);
 }
 
-static void lose_outcome(struct object_cluster *f)
+static void move__proposes_its_copies_once(struct object_cluster *f)
 {
     struct container *c = store_object(f);
 
@@ -71,13 +71,7 @@ static void lose_outcome(struct object_cluster *f)
     container_unref(c);
 }
 
-static void move__proposes_its_copies_once(void **state)
-{
-    (void)state;
-    object_cluster_run(lose_outcome);
-}
-
-static void lose_source(struct object_cluster *f)
+static void move__gives_up_on_missing_data(struct object_cluster *f)
 {
     struct container *c = store_object(f);
 
@@ -92,16 +86,10 @@ static void lose_source(struct object_cluster *f)
     container_unref(c);
 }
 
-static void move__gives_up_on_missing_data(void **state)
-{
-    (void)state;
-    object_cluster_run(lose_source);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(move__proposes_its_copies_once),
-                                       cmocka_unit_test(move__gives_up_on_missing_data)};
+    const struct CMUnitTest tests[] = {OBJECT_CASE(move__proposes_its_copies_once),
+                                       OBJECT_CASE(move__gives_up_on_missing_data)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

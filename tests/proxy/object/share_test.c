@@ -1,5 +1,5 @@
 /* Copies that share blobs: the bytes go with their last user. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include <stdio.h>
 
@@ -61,7 +61,7 @@ static void delete_and_collect(struct object_cluster *f, struct container *c, co
     assert_int_equal(object_cluster_blobs(f), blobs_left);
 }
 
-static void last_user(struct object_cluster *f)
+static void share__blobs_go_with_the_last_object_that_uses_them(struct object_cluster *f)
 {
     struct container *a = container_with_source(f, "a", VERSIONING_OFF);
     struct container *b = object_cluster_container(f, "b", VERSIONING_OFF);
@@ -81,13 +81,7 @@ static void last_user(struct object_cluster *f)
     container_unref(b);
 }
 
-static void share__blobs_go_with_the_last_object_that_uses_them(void **state)
-{
-    (void)state;
-    object_cluster_run(last_user);
-}
-
-static void version(struct object_cluster *f)
+static void share__outlives_the_noncurrent_version_it_was_made_from(struct object_cluster *f)
 {
     struct container *a = container_with_source(f, "a", VERSIONING_ENABLED);
     struct object source = read_object(f, a, "source");
@@ -105,13 +99,7 @@ static void version(struct object_cluster *f)
     container_unref(a);
 }
 
-static void share__outlives_the_noncurrent_version_it_was_made_from(void **state)
-{
-    (void)state;
-    object_cluster_run(version);
-}
-
-static void refusals(struct object_cluster *f)
+static void share__that_is_refused_leaves_no_holder(struct object_cluster *f)
 {
     struct container *a = container_with_source(f, "a", VERSIONING_OFF);
     struct object source = read_object(f, a, "source");
@@ -126,13 +114,7 @@ static void refusals(struct object_cluster *f)
     container_unref(a);
 }
 
-static void share__that_is_refused_leaves_no_holder(void **state)
-{
-    (void)state;
-    object_cluster_run(refusals);
-}
-
-static void many(struct object_cluster *f)
+static void share__ends_when_the_row_of_holders_is_full(struct object_cluster *f)
 {
     struct container *a = container_with_source(f, "a", VERSIONING_OFF);
     struct object source = read_object(f, a, "source");
@@ -148,19 +130,13 @@ static void many(struct object_cluster *f)
     container_unref(a);
 }
 
-static void share__ends_when_the_row_of_holders_is_full(void **state)
-{
-    (void)state;
-    object_cluster_run(many);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(share__blobs_go_with_the_last_object_that_uses_them),
-        cmocka_unit_test(share__outlives_the_noncurrent_version_it_was_made_from),
-        cmocka_unit_test(share__that_is_refused_leaves_no_holder),
-        cmocka_unit_test(share__ends_when_the_row_of_holders_is_full),
+        OBJECT_CASE(share__blobs_go_with_the_last_object_that_uses_them),
+        OBJECT_CASE(share__outlives_the_noncurrent_version_it_was_made_from),
+        OBJECT_CASE(share__that_is_refused_leaves_no_holder),
+        OBJECT_CASE(share__ends_when_the_row_of_holders_is_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -61,7 +61,7 @@ WAITS static void end(struct world *w, struct blob_cache *cache)
     assert_int_equal(counter_value("object_cache_bytes"), 0);
 }
 
-WAITS static void second_read_task(void *arg)
+WAITS static void blob_cache__a_second_read_needs_no_drive(void *arg)
 {
     struct world *w = arg;
     struct blob_cache *cache = begin(w, 16 * MIB);
@@ -81,7 +81,7 @@ WAITS static void second_read_task(void *arg)
     end(w, cache);
 }
 
-WAITS static void damage_task(void *arg)
+WAITS static void blob_cache__damaged_memory_is_read_again(void *arg)
 {
     struct world *w = arg;
     struct blob_cache *cache = begin(w, 16 * MIB);
@@ -102,7 +102,7 @@ WAITS static void damage_task(void *arg)
     end(w, cache);
 }
 
-WAITS static void limit_task(void *arg)
+WAITS static void blob_cache__keeps_its_limit_and_what_is_hot(void *arg)
 {
     struct world *w = arg;
     struct blob_cache *cache = begin(w, 4 * MIB);
@@ -121,7 +121,7 @@ WAITS static void limit_task(void *arg)
 }
 
 /* The cache's misses count the segments that the reader has asked for. */
-WAITS static void ahead_task(void *arg)
+WAITS static void blob_reader__reads_further_ahead_only_after_a_wait(void *arg)
 {
     struct world *w = arg;
     struct blob_cache *cache = begin(w, 16 * MIB);
@@ -142,40 +142,16 @@ WAITS static void ahead_task(void *arg)
     end(w, cache);
 }
 
-static void run(void (*task)(void *))
+static void run(void **state)
 {
     static const char *const policies[] = {"replicated-3", "ec-4-2"};
 
     for (size_t i = 0; i < sizeof policies / sizeof policies[0]; i++) {
         struct world w = {.t = test_env_new(), .name = policies[i], .devices = 6};
 
-        test_env_run(w.t, task, &w);
+        test_env_run(w.t, (task_fn)*state, &w);
         test_env_free(w.t);
     }
-}
-
-static void blob_cache__a_second_read_needs_no_drive(void **state)
-{
-    (void)state;
-    run(second_read_task);
-}
-
-static void blob_cache__damaged_memory_is_read_again(void **state)
-{
-    (void)state;
-    run(damage_task);
-}
-
-static void blob_cache__keeps_its_limit_and_what_is_hot(void **state)
-{
-    (void)state;
-    run(limit_task);
-}
-
-static void blob_reader__reads_further_ahead_only_after_a_wait(void **state)
-{
-    (void)state;
-    run(ahead_task);
 }
 
 /* Reads segments of a blob in order, as a reader does. All share one buffer. Returns the hits. */
@@ -234,13 +210,15 @@ static void blob_cache__grows_before_it_evicts_once_clients_reread(void **state)
     blob_cache_free(cache);
 }
 
+#define CASE(test) ((struct CMUnitTest){#test, run, NULL, NULL, (void *)(test)})
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(blob_cache__a_second_read_needs_no_drive),
-        cmocka_unit_test(blob_cache__damaged_memory_is_read_again),
-        cmocka_unit_test(blob_cache__keeps_its_limit_and_what_is_hot),
-        cmocka_unit_test(blob_reader__reads_further_ahead_only_after_a_wait),
+        CASE(blob_cache__a_second_read_needs_no_drive),
+        CASE(blob_cache__damaged_memory_is_read_again),
+        CASE(blob_cache__keeps_its_limit_and_what_is_hot),
+        CASE(blob_reader__reads_further_ahead_only_after_a_wait),
         cmocka_unit_test(blob_cache__grows_only_for_what_is_read_again),
         cmocka_unit_test(blob_cache__grows_before_it_evicts_once_clients_reread),
     };

@@ -1,5 +1,6 @@
 /* tests/storage/gc/gc_class_test.c - collection is background work until space is short. */
 #include "storage/gc/gc_private.h"
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 static struct flow seen;
@@ -11,11 +12,10 @@ static int note_flow(void *ctx, const struct shard *shard, struct slice name, st
     return -EAGAIN; /* The row stays due. */
 }
 
-static void check_classes(struct row_cluster *c, void *arg)
+static void gc__rises_to_bulk_when_space_is_short(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     for (uint32_t i = 0; i < f.gc->count; i++)
         f.gc->worker[i]->o.expire = note_flow;
@@ -30,15 +30,9 @@ static void check_classes(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__rises_to_bulk_when_space_is_short(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, check_classes, NULL);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(gc__rises_to_bulk_when_space_is_short)};
+    const struct CMUnitTest tests[] = {ROW_CASE(gc__rises_to_bulk_when_space_is_short, 3)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

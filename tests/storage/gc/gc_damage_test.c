@@ -1,4 +1,5 @@
 /* Garbage entries that a drive cannot read. */
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 static bool blank_entry(void *batch, struct slice key, struct slice value)
@@ -8,7 +9,7 @@ static bool blank_entry(void *batch, struct slice key, struct slice value)
 }
 
 /* The index returns an entry that it cannot read as empty. */
-static void damaged_entry(struct row_cluster *c, void *arg)
+static void gc__another_replica_collects_a_damaged_entry(struct row_cluster *c)
 {
     struct kv_batch *batch = kv_batch_new();
     struct kv *kv = row_cluster_holder(c, 0)->kv;
@@ -16,7 +17,6 @@ static void damaged_entry(struct row_cluster *c, void *arg)
     struct fixture f;
     struct arena arena;
 
-    (void)arg;
     setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     size_t count = write_blob(&f, &arena, "a", &extents);
@@ -34,16 +34,10 @@ static void damaged_entry(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__another_replica_collects_a_damaged_entry(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, damaged_entry, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gc__another_replica_collects_a_damaged_entry),
+        ROW_CASE(gc__another_replica_collects_a_damaged_entry, 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* Damaged records: the replica abstains, gets them back from the others, and stays in service up to a bound. */
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
-#include "tests/lib/test.h"
 
 #include <stdio.h>
 
@@ -100,13 +100,12 @@ WAITS static void expect_same_sums(struct row_cluster *c, struct device *one, st
     assert_null(one->rows->damage.first);
 }
 
-WAITS static void every_kind(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__brings_back_every_kind_of_record(struct row_cluster *c)
 {
     struct device *weak = row_cluster_holder(c, 0), *other = row_cluster_holder(c, 1);
     struct row_page page;
     struct arena arena;
 
-    (void)arg;
     put(c, "head", "one", 0);
     put(c, "data", "two", 0);
     put(c, "whole", "three", 0);
@@ -145,18 +144,11 @@ WAITS static void every_kind(struct row_cluster *c, void *arg)
     expect_same_sums(c, weak, other);
 }
 
-static void gc_restore__brings_back_every_kind_of_record(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, every_kind, NULL);
-}
-
-WAITS static void second_fault(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises(struct row_cluster *c)
 {
     struct device *weak = row_cluster_holder(c, 0), *holder = row_cluster_holder(c, 1);
     struct device *laggard = row_cluster_holder(c, 2);
 
-    (void)arg;
     put(c, "row", "old", 0);
     row_cluster_down(laggard);
     put(c, "row", "new", 0);
@@ -175,12 +167,6 @@ WAITS static void second_fault(struct row_cluster *c, void *arg)
     /* The proposer who holds the lost promise can get no other. */
     for (uint32_t i = 0; i < 3; i++)
         assert_int_equal(prepare(c, row_cluster_holder(c, i), "row", promise), -E_OUTBID);
-}
-
-static void gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, second_fault, NULL);
 }
 
 /* An accept that reaches this replica only. */
@@ -230,11 +216,10 @@ WAITS static void expect_read(struct row_cluster *c, struct device *away, struct
 
 enum { S, A, B, C, D, FIVE };
 
-WAITS static void two_unfinished_writes(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__a_value_that_it_makes_readable_stays(struct row_cluster *c)
 {
     struct device *on[FIVE];
 
-    (void)arg;
     for (uint32_t i = 0; i < FIVE; i++)
         on[i] = row_cluster_holder(c, i);
     put(c, "row", "v0", 0);
@@ -255,23 +240,16 @@ WAITS static void two_unfinished_writes(struct row_cluster *c, void *arg)
     assert_int_equal(accept_on(c, on[S], "row", "v2", second), -E_OUTBID);
 }
 
-static void gc_restore__a_value_that_it_makes_readable_stays(void **state)
-{
-    (void)state;
-    row_cluster_run(FIVE, FIVE, two_unfinished_writes, NULL);
-}
-
 static struct ballot years_ahead(struct row_cluster *c)
 {
     return (struct ballot){hlc_next(&c->hlc) + hlc_of_ms(UINT64_C(1000) * 86400 * 1000), 9};
 }
 
-WAITS static void failed_write_ahead(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__does_not_spread_a_failed_write_that_is_ahead(struct row_cluster *c)
 {
     struct ballot ahead = years_ahead(c);
     struct device *on[FIVE];
 
-    (void)arg;
     for (uint32_t i = 0; i < FIVE; i++)
         on[i] = row_cluster_holder(c, i);
     assert_int_equal(accept_on(c, on[A], "row", "failed", ahead), 0);
@@ -290,12 +268,6 @@ WAITS static void failed_write_ahead(struct row_cluster *c, void *arg)
         assert_int_equal(accept_on(c, on[i], "row", "chosen", ahead), 0);
     restore(c, on[S]);
     expect(c, on[S], "row", "chosen");
-}
-
-static void gc_restore__does_not_spread_a_failed_write_that_is_ahead(void **state)
-{
-    (void)state;
-    row_cluster_run(FIVE, FIVE, failed_write_ahead, NULL);
 }
 
 /* Of the row's promise and the floor, once the shard's record and then the row are rebuilt. */
@@ -319,12 +291,11 @@ WAITS static struct ballot highest_after_repair(struct row_cluster *c, struct de
     return found.highest;
 }
 
-WAITS static void vote_ahead(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__a_vote_that_is_ahead_counts_for_its_shard_only(struct row_cluster *c)
 {
     struct device *weak = row_cluster_holder(c, 0);
     struct ballot ahead = years_ahead(c);
 
-    (void)arg;
     put(c, "row", "value", 0);
     assert_int_equal(prepare(c, weak, "row", ahead), 0);
     row_cluster_reopen(weak);
@@ -335,12 +306,6 @@ WAITS static void vote_ahead(struct row_cluster *c, void *arg)
     assert_compare(ballot_compare(highest_after_repair(c, weak), ahead), >, 0);
 }
 
-static void gc_restore__a_vote_that_is_ahead_counts_for_its_shard_only(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, vote_ahead, NULL);
-}
-
 static bool count_entry(void *arg, struct slice key, struct slice value)
 {
     (void)key;
@@ -349,13 +314,12 @@ static bool count_entry(void *arg, struct slice key, struct slice value)
     return true;
 }
 
-WAITS static void only_replica(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__an_only_replica_fails_that_row_until_it_is_overwritten(struct row_cluster *c)
 {
     struct device *device = c->device[0];
     struct shard_stats stats;
     int expiring = 0;
 
-    (void)arg;
     put(c, "row", "lost", UINT32_MAX);
     put(c, "other", "kept", 0);
     spoil(c, device, ROW_KEY_HEAD, "row");
@@ -373,18 +337,11 @@ WAITS static void only_replica(struct row_cluster *c, void *arg)
     assert_int_equal(expiring, 0);
 }
 
-static void gc_restore__an_only_replica_fails_that_row_until_it_is_overwritten(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, only_replica, NULL);
-}
-
-WAITS static void too_many(struct row_cluster *c, void *arg)
+WAITS static void gc_restore__too_many_condemn_the_drive(struct row_cluster *c)
 {
     struct device *device = c->device[0];
     char name[16];
 
-    (void)arg;
     for (int i = 0; i <= ROW_DAMAGE_MAX; i++) {
         assert_int_equal(device->state, DEVICE_IN_SERVICE);
         snprintf(name, sizeof name, "%d", i);
@@ -394,22 +351,16 @@ WAITS static void too_many(struct row_cluster *c, void *arg)
     assert_int_equal(device->state, DEVICE_FAILED);
 }
 
-static void gc_restore__too_many_condemn_the_drive(void **state)
-{
-    (void)state;
-    row_cluster_run(1, 1, too_many, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gc_restore__brings_back_every_kind_of_record),
-        cmocka_unit_test(gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises),
-        cmocka_unit_test(gc_restore__a_value_that_it_makes_readable_stays),
-        cmocka_unit_test(gc_restore__does_not_spread_a_failed_write_that_is_ahead),
-        cmocka_unit_test(gc_restore__a_vote_that_is_ahead_counts_for_its_shard_only),
-        cmocka_unit_test(gc_restore__an_only_replica_fails_that_row_until_it_is_overwritten),
-        cmocka_unit_test(gc_restore__too_many_condemn_the_drive),
+        ROW_CASE(gc_restore__brings_back_every_kind_of_record, 3),
+        ROW_CASE(gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises, 3),
+        ROW_CASE(gc_restore__a_value_that_it_makes_readable_stays, FIVE),
+        ROW_CASE(gc_restore__does_not_spread_a_failed_write_that_is_ahead, FIVE),
+        ROW_CASE(gc_restore__a_vote_that_is_ahead_counts_for_its_shard_only, 3),
+        ROW_CASE(gc_restore__an_only_replica_fails_that_row_until_it_is_overwritten, 1),
+        ROW_CASE(gc_restore__too_many_condemn_the_drive, 1),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

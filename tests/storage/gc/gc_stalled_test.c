@@ -1,6 +1,7 @@
 /* Health hears of a compaction that hangs, and of a row-sync that keeps failing while its peers answer. */
 #include "base/progress.h"
 #include "storage/blob/blob_store_private.h"
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
 static uint32_t count_stalled(struct fixture *f)
@@ -14,13 +15,12 @@ static uint32_t count_stalled(struct fixture *f)
     return found;
 }
 
-static void fail_walks(struct row_cluster *c, void *arg)
+static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(struct row_cluster *c)
 {
     struct rpc_method *range = &c->rpc->methods[METHOD_ROW_RANGE];
     rpc_handler handler = range->handler;
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     row_cluster_down(row_cluster_holder(c, 1));
     assert_int_equal(put(c, "missed", "one", NULL, 0, 0), 0);
@@ -36,12 +36,6 @@ static void fail_walks(struct row_cluster *c, void *arg)
     range->handler = handler;
     assert_int_equal(count_stalled(&f), 0);
     teardown(&f);
-}
-
-static void row_sync__is_stalled_only_if_it_fails_with_all_replicas_present(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, fail_walks, NULL);
 }
 
 static bool is_compaction_watched(struct row_cluster *c)
@@ -62,14 +56,13 @@ static void release_compaction(void *arg)
     index_unlock(c->device[0]->blobs);
 }
 
-static void hang_compaction(struct row_cluster *c, void *arg)
+static void compaction__is_watched_until_it_ends(struct row_cluster *c)
 {
     struct blob_store *store = c->device[0]->blobs;
     struct fixture f;
     struct arena arena;
     bool done;
 
-    (void)arg;
     setup(&f, c);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     for (int i = 0; i < 4; i++) {
@@ -94,17 +87,11 @@ static void hang_compaction(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void compaction__is_watched_until_it_ends(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, hang_compaction, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(compaction__is_watched_until_it_ends),
-        cmocka_unit_test(row_sync__is_stalled_only_if_it_fails_with_all_replicas_present)};
+        ROW_CASE(compaction__is_watched_until_it_ends, 3),
+        ROW_CASE(row_sync__is_stalled_only_if_it_fails_with_all_replicas_present, 3)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

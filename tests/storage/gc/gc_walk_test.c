@@ -1,11 +1,11 @@
 /* Which shards the background work of a drive visits. */
+#include "tests/lib/cases.h"
 #include "tests/storage/gc/gc_fixture.h"
 
-static void emptied(struct row_cluster *c, void *arg)
+static void gc__compares_an_emptied_shard_only_when_it_has_rows_again(struct row_cluster *c)
 {
     struct fixture f;
 
-    (void)arg;
     setup(&f, c);
     assert_int_equal(put(c, "a", "one", NULL, 0, 0), 0);
     assert_int_equal(erase(c, "a"), 0);
@@ -24,16 +24,10 @@ static void emptied(struct row_cluster *c, void *arg)
     teardown(&f);
 }
 
-static void gc__compares_an_emptied_shard_only_when_it_has_rows_again(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, emptied, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gc__compares_an_emptied_shard_only_when_it_has_rows_again),
+        ROW_CASE(gc__compares_an_emptied_shard_only_when_it_has_rows_again, 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,16 +4,8 @@
 
 enum { OLD = 5000, MISSED = 30 };
 
-static void run(const char *name, uint32_t devices, void (*fn)(void *))
-{
-    struct world w = {.t = test_env_new(), .name = name, .devices = devices};
-
-    test_env_run(w.t, fn, &w);
-    test_env_free(w.t);
-}
-
 /* The time window is short, so only the backlog knows of the blobs when the drive returns. */
-static void outage_task(void *arg)
+static void catch_up__costs_what_was_missed(void *arg)
 {
     struct mend_options options = {.small_fragments = 100, .again_ms = 300};
     struct world *w = arg;
@@ -39,12 +31,6 @@ static void outage_task(void *arg)
     assert_compare(counter_value("mend_blobs_checked") - checked, <, OLD);
     mend_free(mend);
     teardown(w);
-}
-
-static void catch_up__costs_what_was_missed(void **state)
-{
-    (void)state;
-    run("replicated-3", 3, outage_task);
 }
 
 static const uint8_t named_ahead[BLOB_ID_BYTES] = {[7] = 1}; /* Far older than its fragments. */
@@ -88,7 +74,7 @@ WAITS static uint64_t count_lost(struct world *w, struct mend_options options)
 }
 
 /* With a drive out, only one has its fragment when repair looks. Once the others never come, once they do. */
-static void in_flight_task(void *arg)
+static void count__a_blob_being_written_is_not_lost(void *arg)
 {
     struct world *w = arg;
     uint32_t chunks;
@@ -103,12 +89,6 @@ static void in_flight_task(void *arg)
     teardown(w);
 }
 
-static void count__a_blob_being_written_is_not_lost(void **state)
-{
-    (void)state;
-    run("ec-4-2", 6, in_flight_task);
-}
-
 WAITS static int named_unless_failing(void *ctx, const uint8_t blob[BLOB_ID_BYTES],
                                       const struct blob_owner *owner, bool *ret_named)
 {
@@ -118,7 +98,7 @@ WAITS static int named_unless_failing(void *ctx, const uint8_t blob[BLOB_ID_BYTE
     return *(int *)ctx;
 }
 
-static void unknown_need_task(void *arg)
+static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(void *arg)
 {
     static const int codes[] = {0, -ETIMEDOUT, -EAGAIN, -E_UNAVAILABLE, 0};
     struct world *w = arg;
@@ -143,12 +123,6 @@ static void unknown_need_task(void *arg)
     teardown(w);
 }
 
-static void count__an_unreadable_blob_that_may_be_needed_is_not_healthy(void **state)
-{
-    (void)state;
-    run("ec-4-2", 6, unknown_need_task);
-}
-
 /* The cursor's time of the next scan, and nothing else in it. */
 WAITS static void postpone_scan(struct world *w, struct device *device, uint64_t ms)
 {
@@ -165,7 +139,7 @@ WAITS static void postpone_scan(struct world *w, struct device *device, uint64_t
     kv_batch_free(batch);
 }
 
-static void clock_back_task(void *arg)
+static void scan__keeps_its_period_when_clocks_are_set_back(void *arg)
 {
     const int64_t error = NS_PER_S * 40 * 86400;
     struct mend_options options = {.pass_ms = 1500, .again_ms = 300};
@@ -199,19 +173,13 @@ static void clock_back_task(void *arg)
     env->clock = NULL;
 }
 
-static void scan__keeps_its_period_when_clocks_are_set_back(void **state)
-{
-    (void)state;
-    run("replicated-3", 3, clock_back_task);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(catch_up__costs_what_was_missed),
-        cmocka_unit_test(count__a_blob_being_written_is_not_lost),
-        cmocka_unit_test(count__an_unreadable_blob_that_may_be_needed_is_not_healthy),
-        cmocka_unit_test(scan__keeps_its_period_when_clocks_are_set_back),
+        WORLD_CASE(catch_up__costs_what_was_missed, "replicated-3", 3),
+        WORLD_CASE(count__a_blob_being_written_is_not_lost, "ec-4-2", 6),
+        WORLD_CASE(count__an_unreadable_blob_that_may_be_needed_is_not_healthy, "ec-4-2", 6),
+        WORLD_CASE(scan__keeps_its_period_when_clocks_are_set_back, "replicated-3", 3),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,7 +37,7 @@ static bool is_surveyed(struct mend *mend, struct survey *ret_survey)
     return mend_survey(mend, 0, ret_survey) != 0;
 }
 
-static void return_task(void *arg)
+static void findings__end_when_a_drive_returns(void *arg)
 {
     struct world *w = arg;
     struct gate gate = {.closed = false};
@@ -91,7 +91,7 @@ WAITS static bool surveys_unreadable(struct world *w)
     return survey.policy[0].unreadable;
 }
 
-static void lost_blobs_task(void *arg)
+static void survey__counts_lost_blobs_that_a_row_names(void *arg)
 {
     struct world *w = arg;
 
@@ -125,7 +125,7 @@ WAITS static struct survey_policy survey_later(struct world *w, struct mend *men
     return survey.policy[0];
 }
 
-static void unknown_rows_task(void *arg)
+static void survey__waits_for_the_row_of_an_unreadable_blob(void *arg)
 {
     struct world *w = arg;
     struct survey survey;
@@ -158,7 +158,7 @@ static int silence_a_drive(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const s
     return 0;
 }
 
-static void silent_drive_task(void *arg)
+static void survey__waits_for_a_silent_drive(void *arg)
 {
     struct mend_options options = {.manual = true, .ctx = arg, .current = silence_a_drive};
     struct world *w = arg;
@@ -212,7 +212,7 @@ WAITS static uint32_t backlogs(struct world *w)
     return count;
 }
 
-static void garbage_task(void *arg)
+static void backlog__loses_garbage_and_keeps_uploads(void *arg)
 {
     struct world *w = arg;
     struct blob_alive upload;
@@ -253,7 +253,7 @@ static int count_question(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const st
 }
 
 /* Each question follows the read of a chunk's header. */
-static void rebuild_questions_task(void *arg)
+static void rebuild__does_not_ask_about_each_blob_at_each_drive(void *arg)
 {
     enum { MANY = 100 };
     struct world *w = arg;
@@ -284,7 +284,7 @@ static int answer_slowly(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const str
     return task_sleep(NS_PER_S);
 }
 
-static void slow_batch_task(void *arg)
+static void walk__drops_a_slow_batch_when_drives_return(void *arg)
 {
     enum { MANY = 300 };
     struct world *w = arg;
@@ -332,7 +332,7 @@ static struct ring *moving_ring(const struct ring *before)
     return ring;
 }
 
-static void leaving_drive_task(void *arg)
+static void findings__count_what_a_leaving_drive_holds_for_others(void *arg)
 {
     struct world *w = arg;
     Rs__Extent **extents = NULL;
@@ -361,73 +361,17 @@ static void leaving_drive_task(void *arg)
     teardown(w);
 }
 
-static void run(void (*fn)(void *))
-{
-    struct world w = {.t = test_env_new(), .name = "ec-4-2", .devices = DRIVES};
-
-    test_env_run(w.t, fn, &w);
-    test_env_free(w.t);
-}
-
-static void findings__end_when_a_drive_returns(void **state)
-{
-    (void)state;
-    run(return_task);
-}
-
-static void survey__counts_lost_blobs_that_a_row_names(void **state)
-{
-    (void)state;
-    run(lost_blobs_task);
-}
-
-static void survey__waits_for_the_row_of_an_unreadable_blob(void **state)
-{
-    (void)state;
-    run(unknown_rows_task);
-}
-
-static void survey__waits_for_a_silent_drive(void **state)
-{
-    (void)state;
-    run(silent_drive_task);
-}
-
-static void backlog__loses_garbage_and_keeps_uploads(void **state)
-{
-    (void)state;
-    run(garbage_task);
-}
-
-static void walk__drops_a_slow_batch_when_drives_return(void **state)
-{
-    (void)state;
-    run(slow_batch_task);
-}
-
-static void findings__count_what_a_leaving_drive_holds_for_others(void **state)
-{
-    (void)state;
-    run(leaving_drive_task);
-}
-
-static void rebuild__does_not_ask_about_each_blob_at_each_drive(void **state)
-{
-    (void)state;
-    run(rebuild_questions_task);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(findings__end_when_a_drive_returns),
-        cmocka_unit_test(findings__count_what_a_leaving_drive_holds_for_others),
-        cmocka_unit_test(survey__counts_lost_blobs_that_a_row_names),
-        cmocka_unit_test(survey__waits_for_the_row_of_an_unreadable_blob),
-        cmocka_unit_test(survey__waits_for_a_silent_drive),
-        cmocka_unit_test(walk__drops_a_slow_batch_when_drives_return),
-        cmocka_unit_test(rebuild__does_not_ask_about_each_blob_at_each_drive),
-        cmocka_unit_test(backlog__loses_garbage_and_keeps_uploads),
+        WORLD_CASE(findings__end_when_a_drive_returns, "ec-4-2", DRIVES),
+        WORLD_CASE(findings__count_what_a_leaving_drive_holds_for_others, "ec-4-2", DRIVES),
+        WORLD_CASE(survey__counts_lost_blobs_that_a_row_names, "ec-4-2", DRIVES),
+        WORLD_CASE(survey__waits_for_the_row_of_an_unreadable_blob, "ec-4-2", DRIVES),
+        WORLD_CASE(survey__waits_for_a_silent_drive, "ec-4-2", DRIVES),
+        WORLD_CASE(walk__drops_a_slow_batch_when_drives_return, "ec-4-2", DRIVES),
+        WORLD_CASE(rebuild__does_not_ask_about_each_blob_at_each_drive, "ec-4-2", DRIVES),
+        WORLD_CASE(backlog__loses_garbage_and_keeps_uploads, "ec-4-2", DRIVES),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,10 @@ WAITS static void run_task(void *arg)
     teardown(&f->w);
 }
 
-static void run(void (*test)(struct fixture *f))
+static void run(void **state)
 {
-    struct fixture f = {.w = {.t = test_env_new(), .name = "ec-2-2", .devices = 4}, .test = test};
+    struct fixture f = {.w = {.t = test_env_new(), .name = "ec-2-2", .devices = 4},
+                        .test = (void (*)(struct fixture *)) * state};
 
     test_env_run(f.w.t, run_task, &f);
     test_env_free(f.w.t);
@@ -100,7 +101,7 @@ WAITS static void occupy_workers(struct fixture *f)
     AWAIT(f->ended == MEND_WORKERS);
 }
 
-WAITS static void check_workers(struct fixture *f)
+WAITS static void transfer__workers_do_not_queue_for_a_silent_receiver(struct fixture *f)
 {
     occupy_workers(f);
     assert_int_equal(f->steps, 2); /* One finds the silence, and one tries again. */
@@ -111,13 +112,7 @@ WAITS static void check_workers(struct fixture *f)
     occupy_workers(f);
 }
 
-static void transfer__workers_do_not_queue_for_a_silent_receiver(void **state)
-{
-    (void)state;
-    run(check_workers);
-}
-
-WAITS static void check_stall(struct fixture *f)
+WAITS static void transfer__other_receivers_hide_no_stall(struct fixture *f)
 {
     for (int i = 0; i < 3; i++) {
         assert_int_equal(outage_status(f->mend).seconds_stalled, 0);
@@ -131,13 +126,7 @@ WAITS static void check_stall(struct fixture *f)
     assert_int_equal(outage_status(f->mend).seconds_stalled, 0);
 }
 
-static void transfer__other_receivers_hide_no_stall(void **state)
-{
-    (void)state;
-    run(check_stall);
-}
-
-WAITS static void check_rebuild(struct fixture *f)
+WAITS static void transfer__a_rebuild_outlasts_one_of_its_targets(struct fixture *f)
 {
     Rs__Extent **extents;
     struct mend_look look;
@@ -159,13 +148,7 @@ WAITS static void check_rebuild(struct fixture *f)
     assert_int_equal(get(&f->w, extents, count, 0, size), 0);
 }
 
-static void transfer__a_rebuild_outlasts_one_of_its_targets(void **state)
-{
-    (void)state;
-    run(check_rebuild);
-}
-
-WAITS static void check_limit(struct fixture *f)
+WAITS static void transfer__a_high_limit_does_not_shorten_steps(struct fixture *f)
 {
     f->mend->o.bytes_per_s = 1024 * MIB;
     f->tick = NS_PER_MS; /* The limit makes nobody wait. */
@@ -173,13 +156,7 @@ WAITS static void check_limit(struct fixture *f)
     assert_int_equal(f->steps, 1);
 }
 
-static void transfer__a_high_limit_does_not_shorten_steps(void **state)
-{
-    (void)state;
-    run(check_limit);
-}
-
-WAITS static void check_estimate(struct fixture *f)
+WAITS static void transfer__the_first_step_gives_an_estimate(struct fixture *f)
 {
     f->step_s = 1;
     f->mend->working = 2;
@@ -191,19 +168,15 @@ WAITS static void check_estimate(struct fixture *f)
     assert_in_range(f->seconds_left[3], 5, 6);
 }
 
-static void transfer__the_first_step_gives_an_estimate(void **state)
-{
-    (void)state;
-    run(check_estimate);
-}
+#define CASE(test) ((struct CMUnitTest){#test, run, NULL, NULL, (void *)(test)})
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(transfer__the_first_step_gives_an_estimate),
-                                       cmocka_unit_test(transfer__workers_do_not_queue_for_a_silent_receiver),
-                                       cmocka_unit_test(transfer__other_receivers_hide_no_stall),
-                                       cmocka_unit_test(transfer__a_rebuild_outlasts_one_of_its_targets),
-                                       cmocka_unit_test(transfer__a_high_limit_does_not_shorten_steps)};
+    const struct CMUnitTest tests[] = {CASE(transfer__the_first_step_gives_an_estimate),
+                                       CASE(transfer__workers_do_not_queue_for_a_silent_receiver),
+                                       CASE(transfer__other_receivers_hide_no_stall),
+                                       CASE(transfer__a_rebuild_outlasts_one_of_its_targets),
+                                       CASE(transfer__a_high_limit_does_not_shorten_steps)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

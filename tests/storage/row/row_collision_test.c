@@ -1,5 +1,5 @@
 /* Writers of one row: their queues, and how one whose ballot collided learns its outcome. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "base/record.h"
 #include "storage/row/row_store_private.h"
@@ -88,11 +88,10 @@ static void update_without(struct row_cluster *c, uint32_t slot)
     arena_done(&arena);
 }
 
-static void outcomes(struct row_cluster *c, void *arg)
+static void collision__a_write_takes_effect_exactly_once(struct row_cluster *c)
 {
     struct partial w;
 
-    (void)arg;
     write_all(c, "old");
     begin_partial(c, &w); /* Nobody saw it: it is written again. */
     update_without(c, 0);
@@ -113,17 +112,10 @@ static void outcomes(struct row_cluster *c, void *arg)
     assert_value(c, "mine");
 }
 
-static void collision__a_write_takes_effect_exactly_once(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, outcomes, NULL);
-}
-
-static void gaps(struct row_cluster *c, void *arg)
+static void collision__stays_unknown_without_the_whole_history(struct row_cluster *c)
 {
     struct partial w;
 
-    (void)arg;
     begin_partial(c, &w);
     write_all(c, "other");
     row_cluster_reopen(row_cluster_holder(c, 1));
@@ -141,12 +133,6 @@ static void gaps(struct row_cluster *c, void *arg)
         row_history_add(&row_cluster_holder(c, 1)->rows->history, &(struct row_history_entry){.key = i});
     assert_int_equal(resolve(c, &w), -E_UNSURE);
     assert_value(c, "other");
-}
-
-static void collision__stays_unknown_without_the_whole_history(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, gaps, NULL);
 }
 
 struct line {
@@ -167,11 +153,10 @@ static void wait_in_line(void *arg)
     wait_group_done(&line->done);
 }
 
-static void queue(struct row_cluster *c, void *arg)
+static void queue__serves_urgent_writers_first_and_the_rest_in_order(struct row_cluster *c)
 {
     static struct line line;
 
-    (void)arg;
     line.c = c;
     assert_int_equal(row_queue_enter(&line.queues, c->env, 7, 99, false, TASK_FOREVER), 0);
     assert_int_equal(row_queue_enter(&line.queues, c->env, 7, 99, false, TASK_FOREVER), 0);
@@ -191,18 +176,12 @@ static void queue(struct row_cluster *c, void *arg)
     assert_int_equal(line.queues.count, 0);
 }
 
-static void queue__serves_urgent_writers_first_and_the_rest_in_order(void **state)
-{
-    (void)state;
-    row_cluster_run(3, 3, queue, NULL);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(collision__a_write_takes_effect_exactly_once),
-        cmocka_unit_test(collision__stays_unknown_without_the_whole_history),
-        cmocka_unit_test(queue__serves_urgent_writers_first_and_the_rest_in_order),
+        ROW_CASE(collision__a_write_takes_effect_exactly_once, 3),
+        ROW_CASE(collision__stays_unknown_without_the_whole_history, 3),
+        ROW_CASE(queue__serves_urgent_writers_first_and_the_rest_in_order, 3),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,12 +2,10 @@
  * Method: fixed status records (docs/formats/control-dump.md) in an embedded store. */
 #include <stdlib.h>
 
-#include "base/env_kernel.h"
 #include "base/json.h"
 #include "admin/backup/control/control_backups.h"
 #include "admin/services.h"
-#include "tests/lib/test.h"
-#include "tests/lib/tree.h"
+#include "tests/lib/cases.h"
 
 static const struct {
     const char *record, *error;
@@ -20,7 +18,7 @@ static const struct {
     {"{\"attempt\":200,\"begun\":10,\"time\":9,\"revision\":1,\"error\":\"full\"}", "full", 9},
 };
 
-WAITS static void read_cases(struct env *env, void *dir)
+WAITS static void status__tells_of_backups_that_are_not_made(struct env *env, void *dir)
 {
     static struct cloud_plan plan = {.proxy = true};
     static struct services services;
@@ -43,19 +41,9 @@ WAITS static void read_cases(struct env *env, void *dir)
     control_close(cloud.control);
 }
 
-static void status__tells_of_backups_that_are_not_made(void **state)
-{
-    char dir[] = "/tmp/control_backups_test.XXXXXX";
-
-    (void)state;
-    assert_non_null(mkdtemp(dir));
-    assert_int_equal(kernel_main(NULL, read_cases, dir), 0);
-    test_remove_tree(dir);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(status__tells_of_backups_that_are_not_made)};
+    const struct CMUnitTest tests[] = {KERNEL_CASE(status__tells_of_backups_that_are_not_made)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

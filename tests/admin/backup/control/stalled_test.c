@@ -1,10 +1,8 @@
 /* A backup that has lost its claim leaves a later backup's status alone. */
 #include "admin/backup/control/control_backups.c" // NOLINT(bugprone-suspicious-include)
-#include "base/env_kernel.h"
-#include "tests/lib/test.h"
-#include "tests/lib/tree.h"
+#include "tests/lib/cases.h"
 
-WAITS static void end_late(struct env *env, void *dir)
+WAITS static void status__keeps_the_later_success(struct env *env, void *dir)
 {
     static struct cloud cloud;
     struct status claim, now;
@@ -23,19 +21,9 @@ WAITS static void end_late(struct env *env, void *dir)
     control_close(cloud.control);
 }
 
-static void status__keeps_the_later_success(void **state)
-{
-    char dir[] = "/tmp/stalled_test.XXXXXX";
-
-    (void)state;
-    assert_non_null(mkdtemp(dir));
-    assert_int_equal(kernel_main(NULL, end_late, dir), 0);
-    test_remove_tree(dir);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(status__keeps_the_later_success)};
+    const struct CMUnitTest tests[] = {KERNEL_CASE(status__keeps_the_later_success)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,9 @@
 #include "base/progress.h"
 #include "proxy/block/disk/shared/shared.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { SIZE = 4 * MIB, BLOCKS = SIZE / BLOCK_BYTES };
 
@@ -35,7 +35,7 @@ static struct disk_usage maintain(struct disk_cluster *f, const struct disk_id *
     return usage;
 }
 
-static void read_only(struct disk_cluster *f)
+static void clean__a_reader_outlives_the_defragmentation_of_its_disk(struct disk_cluster *f)
 {
     int64_t followed = counter_value("disk_views_followed");
     struct model m;
@@ -53,13 +53,7 @@ static void read_only(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void clean__a_reader_outlives_the_defragmentation_of_its_disk(void **state)
-{
-    (void)state;
-    disk_cluster_run(read_only);
-}
-
-static void in_use(struct disk_cluster *f)
+static void clean__takes_a_disk_only_from_a_writer_that_is_gone(struct disk_cluster *f)
 {
     struct disk_usage usage;
     struct model m;
@@ -79,12 +73,6 @@ static void in_use(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void clean__takes_a_disk_only_from_a_writer_that_is_gone(void **state)
-{
-    (void)state;
-    disk_cluster_run(in_use);
-}
-
 WAITS static void open_during_maintenance(void *model)
 {
     int64_t before = counter_value("disk_maintenances");
@@ -94,7 +82,8 @@ WAITS static void open_during_maintenance(void *model)
     model_open(model);
 }
 
-static void taken_over(struct disk_cluster *f)
+/* After -EBUSY, the caller takes the time for that of a look, and rests fifty times as long. */
+static void clean__a_turn_that_a_user_ends_counts_as_work(struct disk_cluster *f)
 {
     struct disk_usage usage;
     struct model m;
@@ -112,13 +101,6 @@ static void taken_over(struct disk_cluster *f)
     assert_int_equal(rc, -EAGAIN);
 }
 
-/* After -EBUSY, the caller takes the time for that of a look, and rests fifty times as long. */
-static void clean__a_turn_that_a_user_ends_counts_as_work(void **state)
-{
-    (void)state;
-    disk_cluster_run(taken_over);
-}
-
 static void expect_watched_cleaner(void *env)
 {
     struct stalled_job job;
@@ -127,7 +109,7 @@ static void expect_watched_cleaner(void *env)
     assert_string_equal(job.job, "cleaning");
 }
 
-static void turn(struct disk_cluster *f)
+static void clean__a_scan_does_not_use_up_the_turn(struct disk_cluster *f)
 {
     struct model m;
 
@@ -147,12 +129,6 @@ static void turn(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void clean__a_scan_does_not_use_up_the_turn(void **state)
-{
-    (void)state;
-    disk_cluster_run(turn);
-}
-
 static void check_snapshot(struct model *m, const struct disk_id *snapshot, uint8_t *bytes)
 {
     struct model then = *m;
@@ -164,7 +140,7 @@ static void check_snapshot(struct model *m, const struct disk_id *snapshot, uint
     model_end(&then);
 }
 
-static void shared(struct disk_cluster *f)
+static void clean__keeps_blocks_shared_and_unchanged_for_a_snapshot(struct disk_cluster *f)
 {
     const struct disk_id snapshot = {{7}};
     struct disk_extent changed;
@@ -197,12 +173,6 @@ static void shared(struct disk_cluster *f)
     }
 }
 
-static void clean__keeps_blocks_shared_and_unchanged_for_a_snapshot(void **state)
-{
-    (void)state;
-    disk_cluster_run(shared);
-}
-
 static bool nearly_full(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t *ret_total)
 {
     (void)ctx;
@@ -212,7 +182,7 @@ static bool nearly_full(void *ctx, uint16_t device, uint64_t *ret_room, uint64_t
     return true;
 }
 
-static void abandoned(struct disk_cluster *f)
+static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(struct disk_cluster *f)
 {
     const struct disk_id snapshot = {{7}};
     struct model m;
@@ -228,12 +198,6 @@ static void abandoned(struct disk_cluster *f)
     assert_int_equal(disk_keep(m.disk, token, &snapshot, 1, f->soon, NULL), -ETIMEDOUT);
     model_check_all(&m);
     model_end(&m);
-}
-
-static void clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives(void **state)
-{
-    (void)state;
-    disk_cluster_run(abandoned);
 }
 
 /* A burst changes two thirds of the allowance, so two bursts together would start the cleaner. */
@@ -323,7 +287,7 @@ static void clean__works_between_bursts_of_writes(void **state)
     disk_cluster_run(bursts_and_closes);
 }
 
-static void one_discard(struct disk_cluster *f)
+static void clean__works_in_the_pause_after_a_single_change(struct disk_cluster *f)
 {
     struct model m;
 
@@ -336,23 +300,17 @@ static void one_discard(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void clean__works_in_the_pause_after_a_single_change(void **state)
-{
-    (void)state;
-    disk_cluster_run(one_discard);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(clean__a_reader_outlives_the_defragmentation_of_its_disk),
-        cmocka_unit_test(clean__takes_a_disk_only_from_a_writer_that_is_gone),
-        cmocka_unit_test(clean__a_turn_that_a_user_ends_counts_as_work),
-        cmocka_unit_test(clean__a_scan_does_not_use_up_the_turn),
-        cmocka_unit_test(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
-        cmocka_unit_test(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
+        DISK_CASE(clean__a_reader_outlives_the_defragmentation_of_its_disk),
+        DISK_CASE(clean__takes_a_disk_only_from_a_writer_that_is_gone),
+        DISK_CASE(clean__a_turn_that_a_user_ends_counts_as_work),
+        DISK_CASE(clean__a_scan_does_not_use_up_the_turn),
+        DISK_CASE(clean__keeps_blocks_shared_and_unchanged_for_a_snapshot),
+        DISK_CASE(clean__an_abandoned_snapshot_does_not_stop_it_on_nearly_full_drives),
         cmocka_unit_test(clean__works_between_bursts_of_writes),
-        cmocka_unit_test(clean__works_in_the_pause_after_a_single_change),
+        DISK_CASE(clean__works_in_the_pause_after_a_single_change),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

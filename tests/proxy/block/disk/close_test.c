@@ -1,5 +1,5 @@
 /* Closing a virtual disk that is no longer this process's. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "tests/lib/disk_cluster.h"
 
@@ -17,7 +17,7 @@ WAITS static void stuck_task(void *arg)
     disk_task_ends(stuck->disk);
 }
 
-static void taken_over(struct disk_cluster *f)
+static void close__cancels_the_background_work_of_a_disk_that_was_taken_over(struct disk_cluster *f)
 {
     struct disk_service *other = disk_cluster_service(f);
     struct disk_shape shape = {.size = 1 << 20};
@@ -36,16 +36,10 @@ static void taken_over(struct disk_cluster *f)
     disk_service_free(other);
 }
 
-static void close__cancels_the_background_work_of_a_disk_that_was_taken_over(void **state)
-{
-    (void)state;
-    disk_cluster_run(taken_over);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(close__cancels_the_background_work_of_a_disk_that_was_taken_over),
+        DISK_CASE(close__cancels_the_background_work_of_a_disk_that_was_taken_over),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,12 +1,12 @@
 /* Forwarding rows are written and erased while devices fail. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "proxy/block/disk/forward.h"
 #include "tests/lib/disk_cluster.h"
 
 enum { MIB = 1024 * 1024 };
 
-static void stored_for_a_guest(struct disk_cluster *f)
+static void removal__a_mover_waits_for_lost_devices_and_a_guest_does_not(struct disk_cluster *f)
 {
     struct blob_ref segment = {.id = {1}, .size = BLOCK_BYTES}, moved;
     struct buf_part part = {f->service->zeros, 0, BLOCK_BYTES};
@@ -33,12 +33,6 @@ static void stored_for_a_guest(struct disk_cluster *f)
         row_cluster_up(f->rows->device[i]);
 }
 
-static void removal__a_mover_waits_for_lost_devices_and_a_guest_does_not(void **state)
-{
-    (void)state;
-    disk_cluster_run(stored_for_a_guest);
-}
-
 static bool has_row(struct disk_cluster *f, uint64_t number)
 {
     struct disk_id id = {.bytes = {1}};
@@ -59,7 +53,7 @@ static void interrupt_erasure(void *arg)
         row_cluster_down(f->rows->device[i]);
 }
 
-static void erased_in_steps(struct disk_cluster *f)
+static void removal__many_rows_are_erased_in_several_attempts(struct disk_cluster *f)
 {
     enum { ROWS = 1100 };
     struct disk_id id = {.bytes = {1}};
@@ -83,17 +77,11 @@ static void erased_in_steps(struct disk_cluster *f)
         assert_false(has_row(f, i));
 }
 
-static void removal__many_rows_are_erased_in_several_attempts(void **state)
-{
-    (void)state;
-    disk_cluster_run(erased_in_steps);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(removal__a_mover_waits_for_lost_devices_and_a_guest_does_not),
-        cmocka_unit_test(removal__many_rows_are_erased_in_several_attempts),
+        DISK_CASE(removal__a_mover_waits_for_lost_devices_and_a_guest_does_not),
+        DISK_CASE(removal__many_rows_are_erased_in_several_attempts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

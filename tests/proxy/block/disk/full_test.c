@@ -7,9 +7,9 @@
 #include "proxy/block/disk/usage.h"
 #include "storage/blob/blob_private.h"
 #include "storage/blob/blob_room.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { SIZE = 8 * MIB, WRITERS = 4, WRITE_BYTES = 128 * 1024, REFUSED_AT = SIZE / 2 };
 
@@ -92,17 +92,17 @@ static void discard(struct disk_cluster *f, uint64_t offset, uint64_t end)
     end_after_a_kill(&m);
 }
 
-static void whole_blocks(struct disk_cluster *f)
+static void full__a_discard_passes_refused_writes(struct disk_cluster *f)
 {
     discard(f, REFUSED_AT + BLOCK_BYTES, SIZE);
 }
 
-static void part_of_a_block(struct disk_cluster *f)
+static void full__so_does_one_that_begins_and_ends_inside_blocks(struct disk_cluster *f)
 {
     discard(f, REFUSED_AT + DISK_SECTOR, SIZE - DISK_SECTOR);
 }
 
-static void early_discard(struct disk_cluster *f)
+static void full__a_discard_saves_the_writes_that_still_wait(struct disk_cluster *f)
 {
     struct writers w;
     struct model m;
@@ -137,7 +137,7 @@ static void report_full(struct model *m, bool full)
     m->disk->space.full_seen_at = now;
 }
 
-static void endless_ends(struct disk_cluster *f)
+static void full__zeroing_parts_of_blocks_has_a_limit(struct disk_cluster *f)
 {
     struct model m;
 
@@ -174,7 +174,7 @@ static void assert_writer_waits(struct model *m)
     wait_group_wait_shielded(&w.done);
 }
 
-static void renewed_wait(struct disk_cluster *f)
+static void full__a_discard_renews_the_wait_of_writers_once_in_20_seconds(struct disk_cluster *f)
 {
     struct model m;
 
@@ -191,7 +191,7 @@ static void renewed_wait(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
-static void ends_in_full_journals(struct disk_cluster *f)
+static void full__zeroed_parts_count_while_only_the_journals_refuse(struct disk_cluster *f)
 {
     struct model m;
     uint64_t block = 0;
@@ -209,7 +209,7 @@ static void ends_in_full_journals(struct disk_cluster *f)
     end_after_a_kill(&m);
 }
 
-static void large_after_small(struct disk_cluster *f)
+static void full__so_does_a_large_discard_after_small_ones(struct disk_cluster *f)
 {
     struct model m;
 
@@ -260,7 +260,7 @@ static struct ring *ring_without(const struct shard *shard, uint16_t gone)
     return ring;
 }
 
-static void awaited_drive(struct disk_cluster *f)
+static void full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring(struct disk_cluster *f)
 {
     struct error err = {0};
     struct model m;
@@ -286,7 +286,7 @@ static void awaited_drive(struct disk_cluster *f)
     ring_unref(replaced);
 }
 
-static void expected_room(struct disk_cluster *f)
+static void full__writers_wait_for_room_that_is_expected(struct disk_cluster *f)
 {
     struct model m;
 
@@ -316,7 +316,7 @@ static bool room_at_second_look(void *ctx, uint16_t device, uint64_t *ret_room, 
     return true;
 }
 
-static void second_shortage(struct disk_cluster *f)
+static void full__uploads_wait_anew_only_after_room_has_come(struct disk_cluster *f)
 {
     struct blob_places places = {.policy = &f->policies[0], .ring = f->rows->ring, .count = 1, .alive = 1};
     struct blob_room *room = &f->blobs->room;
@@ -358,7 +358,7 @@ static void let_cleaner_look(struct disk *disk)
 }
 
 /* The lock holds the round up, as a long scan would. */
-static void long_freeing(struct disk_cluster *f)
+static void full__writers_wait_as_long_as_the_freeing_advances(struct disk_cluster *f)
 {
     struct model m;
 
@@ -401,7 +401,7 @@ static void await_cleaner(struct disk *disk)
     } while (disk->cleaning || clean_due(disk));
 }
 
-static void discarded_draft(struct disk_cluster *f)
+static void full__blocks_discarded_before_their_segment_is_stored_are_freed(struct disk_cluster *f)
 {
     struct model m;
 
@@ -442,7 +442,7 @@ static struct ring *ring_apart(const struct disk_cluster *f)
     return ring;
 }
 
-static void freeing_elsewhere(struct disk_cluster *f)
+static void full__writers_wait_only_for_freeing_on_their_drives(struct disk_cluster *f)
 {
     struct ring *shared = f->wide, *apart = ring_apart(f);
     struct model m;
@@ -485,7 +485,7 @@ static bool listed_up(void *ctx, uint16_t device)
     return device < drives_up;
 }
 
-static void lacks_with_drives_down(struct disk_cluster *f)
+static void full__a_policy_with_a_machine_away_lacks_room_only_near_the_end(struct disk_cluster *f)
 {
     const struct blob_directory real = f->service->o.directory;
     const uint16_t coded = 1;
@@ -502,7 +502,7 @@ static void lacks_with_drives_down(struct disk_cluster *f)
     f->service->o.directory = real;
 }
 
-static void lacks(struct disk_cluster *f)
+static void full__a_policy_with_a_silent_drive_lacks_no_room(struct disk_cluster *f)
 {
     const uint16_t coded = 1;
 
@@ -518,30 +518,24 @@ static void lacks(struct disk_cluster *f)
     f->service->o.directory.device_room = NULL;
 }
 
-static void run(void **state)
-{
-    disk_cluster_run((void (*)(struct disk_cluster *)) * state);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        {"full__a_discard_passes_refused_writes", run, NULL, NULL, whole_blocks},
-        {"full__so_does_one_that_begins_and_ends_inside_blocks", run, NULL, NULL, part_of_a_block},
-        {"full__a_discard_saves_the_writes_that_still_wait", run, NULL, NULL, early_discard},
-        {"full__zeroing_parts_of_blocks_has_a_limit", run, NULL, NULL, endless_ends},
-        {"full__a_discard_renews_the_wait_of_writers_once_in_20_seconds", run, NULL, NULL, renewed_wait},
-        {"full__so_does_a_large_discard_after_small_ones", run, NULL, NULL, large_after_small},
-        {"full__zeroed_parts_count_while_only_the_journals_refuse", run, NULL, NULL, ends_in_full_journals},
-        {"full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring", run, NULL, NULL, awaited_drive},
-        {"full__writers_wait_for_room_that_is_expected", run, NULL, NULL, expected_room},
-        {"full__uploads_wait_anew_only_after_room_has_come", run, NULL, NULL, second_shortage},
-        {"full__writers_wait_as_long_as_the_freeing_advances", run, NULL, NULL, long_freeing},
-        {"full__writers_wait_only_for_freeing_on_their_drives", run, NULL, NULL, freeing_elsewhere},
-        {"full__blocks_discarded_before_their_segment_is_stored_are_freed", run, NULL, NULL, discarded_draft},
-        {"full__a_policy_with_a_silent_drive_lacks_no_room", run, NULL, NULL, lacks},
-        {"full__a_policy_with_a_machine_away_lacks_room_only_near_the_end", run, NULL, NULL,
-         lacks_with_drives_down},
+        DISK_CASE(full__a_discard_passes_refused_writes),
+        DISK_CASE(full__so_does_one_that_begins_and_ends_inside_blocks),
+        DISK_CASE(full__a_discard_saves_the_writes_that_still_wait),
+        DISK_CASE(full__zeroing_parts_of_blocks_has_a_limit),
+        DISK_CASE(full__a_discard_renews_the_wait_of_writers_once_in_20_seconds),
+        DISK_CASE(full__so_does_a_large_discard_after_small_ones),
+        DISK_CASE(full__zeroed_parts_count_while_only_the_journals_refuse),
+        DISK_CASE(full__the_wait_for_a_journal_ends_when_its_drive_leaves_the_ring),
+        DISK_CASE(full__writers_wait_for_room_that_is_expected),
+        DISK_CASE(full__uploads_wait_anew_only_after_room_has_come),
+        DISK_CASE(full__writers_wait_as_long_as_the_freeing_advances),
+        DISK_CASE(full__writers_wait_only_for_freeing_on_their_drives),
+        DISK_CASE(full__blocks_discarded_before_their_segment_is_stored_are_freed),
+        DISK_CASE(full__a_policy_with_a_silent_drive_lacks_no_room),
+        DISK_CASE(full__a_policy_with_a_machine_away_lacks_room_only_near_the_end),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

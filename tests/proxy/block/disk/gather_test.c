@@ -2,8 +2,8 @@
 #include "base/counter.h"
 #include "proxy/block/disk/private.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum {
     SIZE = 8 * MIB,
@@ -56,7 +56,7 @@ static int64_t copy(struct model *m)
     return drive_reads() - before;
 }
 
-static void every_layout(struct disk_cluster *f)
+static void gather__spares_the_seeks_of_segments_bundles_and_frames(struct disk_cluster *f)
 {
     const uint16_t policies[] = {0, 1, 1 | COMPRESSED};
     struct model m;
@@ -68,13 +68,7 @@ static void every_layout(struct disk_cluster *f)
     }
 }
 
-static void gather__spares_the_seeks_of_segments_bundles_and_frames(void **state)
-{
-    (void)state;
-    disk_cluster_run(every_layout);
-}
-
-static void little_memory(struct disk_cluster *f)
+static void gather__stays_within_the_memory_of_the_cache(struct disk_cluster *f)
 {
     struct model m;
 
@@ -86,13 +80,7 @@ static void little_memory(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void gather__stays_within_the_memory_of_the_cache(void **state)
-{
-    (void)state;
-    disk_cluster_run(little_memory);
-}
-
-static void flattened(struct disk_cluster *f)
+static void gather__serves_the_copy_of_a_clone(struct disk_cluster *f)
 {
     const struct disk_id clone = {{8}};
     struct model m;
@@ -110,18 +98,12 @@ static void flattened(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void gather__serves_the_copy_of_a_clone(void **state)
-{
-    (void)state;
-    disk_cluster_run(flattened);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(gather__spares_the_seeks_of_segments_bundles_and_frames),
-        cmocka_unit_test(gather__stays_within_the_memory_of_the_cache),
-        cmocka_unit_test(gather__serves_the_copy_of_a_clone),
+        DISK_CASE(gather__spares_the_seeks_of_segments_bundles_and_frames),
+        DISK_CASE(gather__stays_within_the_memory_of_the_cache),
+        DISK_CASE(gather__serves_the_copy_of_a_clone),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,8 +1,8 @@
 /* What repair and health learn about a virtual disk whose segments are lost. */
 #include "proxy/block/disk/needs.h"
 
+#include "tests/lib/cases.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 WAITS static int delete_segment(void *ctx, const struct group_about *group, const struct blob_ref *segment)
 {
@@ -14,7 +14,7 @@ WAITS static int delete_segment(void *ctx, const struct group_about *group, cons
     return blob_delete(f->service->o.blobs, &extent, f->soon, NULL);
 }
 
-static void inspect_lost(struct disk_cluster *f)
+static void needs__a_lost_disk_is_told_without_waiting_for_its_bytes(struct disk_cluster *f)
 {
     struct model m;
 
@@ -32,16 +32,10 @@ static void inspect_lost(struct disk_cluster *f)
     assert_in_range((env_now(f->service->env) - began) / NS_PER_MS, 0, READ_MS / 3);
 }
 
-static void needs__a_lost_disk_is_told_without_waiting_for_its_bytes(void **state)
-{
-    (void)state;
-    disk_cluster_run(inspect_lost);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(needs__a_lost_disk_is_told_without_waiting_for_its_bytes),
+        DISK_CASE(needs__a_lost_disk_is_told_without_waiting_for_its_bytes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

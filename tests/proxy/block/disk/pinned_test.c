@@ -1,9 +1,9 @@
 /* A snapshot that keeps only its map. */
 #include "proxy/block/disk/freeing.h"
 #include "proxy/block/disk/pinned.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { SIZE = 8 * MIB, CHANGED = 3 * MIB };
 
@@ -22,7 +22,7 @@ static uint64_t count_snapshot_bytes(struct model *m)
     return usage.snapshot_bytes;
 }
 
-static void drop_data(struct disk_cluster *f)
+static void pinned__a_snapshot_without_data_still_tells_the_changes(struct disk_cluster *f)
 {
     struct model m;
     uint64_t bytes;
@@ -68,12 +68,6 @@ static void drop_data(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void pinned__a_snapshot_without_data_still_tells_the_changes(void **state)
-{
-    (void)state;
-    disk_cluster_run(drop_data);
-}
-
 #define TIB (UINT64_C(1) << 40)
 
 /* A guest overwrites 4 TiB beside a snapshot, on drives of 7 TiB. Returns the room at which the snapshot is given up, or 0. */
@@ -116,7 +110,7 @@ static void pinned__a_reboot_costs_no_backup(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pinned__a_snapshot_without_data_still_tells_the_changes),
+        DISK_CASE(pinned__a_snapshot_without_data_still_tells_the_changes),
         cmocka_unit_test(pinned__data_is_given_up_a_scan_before_the_drives_are_full),
         cmocka_unit_test(pinned__a_reboot_costs_no_backup),
     };

@@ -1,6 +1,6 @@
 /* tests/proxy/block/disk/pressure_test.c - many busy disks stay within the memory that they share. */
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
-#include "tests/lib/test.h"
 
 #include "base/counter.h"
 #include "tests/lib/disk_cluster.h"
@@ -98,7 +98,7 @@ static void run_load(struct load *l, struct disk_limits limits)
 }
 
 /* By itself each disk would keep all of its 4 MiB. */
-static void write_buffers(struct disk_cluster *f)
+static void pressure__write_buffers_are_shared(struct disk_cluster *f)
 {
     struct load l = {.f = f,
                      .disks = DISKS,
@@ -112,7 +112,7 @@ static void write_buffers(struct disk_cluster *f)
 }
 
 /* Each write is in a leaf of its own, which makes the checkpoint slower than the writers. */
-static void map_changes(struct disk_cluster *f)
+static void pressure__map_changes_slow_writers(struct disk_cluster *f)
 {
     struct load l = {
         .f = f, .disks = 1, .writes = 8000, .bytes = BLOCK_BYTES, .stride = MAP_ROOT_BYTES, .tasks = 64};
@@ -124,7 +124,7 @@ static void map_changes(struct disk_cluster *f)
     assert_compare(counter_value("disk_writes_paced"), >, paced);
 }
 
-static void map_changes_of_many(struct disk_cluster *f)
+static void pressure__map_changes_are_shared(struct disk_cluster *f)
 {
     struct load l = {
         .f = f, .disks = 4, .writes = 3000, .bytes = BLOCK_BYTES, .stride = 4 * MIB, .tasks = 128};
@@ -133,17 +133,12 @@ static void map_changes_of_many(struct disk_cluster *f)
     assert_in_range(l.changes_peak, MIB / 2, MIB);
 }
 
-static void run(void **state)
-{
-    disk_cluster_run((void (*)(struct disk_cluster *)) * state);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        {"pressure__write_buffers_are_shared", run, NULL, NULL, write_buffers},
-        {"pressure__map_changes_slow_writers", run, NULL, NULL, map_changes},
-        {"pressure__map_changes_are_shared", run, NULL, NULL, map_changes_of_many},
+        DISK_CASE(pressure__write_buffers_are_shared),
+        DISK_CASE(pressure__map_changes_slow_writers),
+        DISK_CASE(pressure__map_changes_are_shared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,5 +1,5 @@
 /* A call that needs a disk's writer deposes no client that is opening the disk. */
-#include "tests/lib/test.h"
+#include "tests/lib/cases.h"
 
 #include "tests/lib/disk_cluster.h"
 
@@ -15,7 +15,7 @@ static int name_other_node(void *node, bool exists, struct head *head, struct er
     return 0;
 }
 
-static void claimed_meanwhile(struct disk_cluster *f)
+static void reach__yields_to_a_node_that_came_after_the_search(struct disk_cluster *f)
 {
     uint32_t other = f->rows->env->node_id + 1;
     struct disk_info info;
@@ -43,7 +43,7 @@ static int ask(struct disk_cluster *f)
     return disk_ask_owner(f->service, &id, f->rows->env->node_id, RS__DISK_ASK__WHAT__NOTHING, NULL);
 }
 
-static void asked_while_opening(struct disk_cluster *f)
+static void reach__an_opening_node_does_not_deny_the_disk(struct disk_cluster *f)
 {
     struct disk *disk;
 
@@ -57,7 +57,7 @@ static void asked_while_opening(struct disk_cluster *f)
     disk_close(disk);
 }
 
-static void closed_meanwhile(struct disk_cluster *f)
+static void reach__a_writer_that_has_closed_is_no_missing_disk(struct disk_cluster *f)
 {
     struct found found = {.node = f->rows->env->node_id};
     struct ask hold = {.what = RS__DISK_ASK__WHAT__HOLD};
@@ -66,30 +66,12 @@ static void closed_meanwhile(struct disk_cluster *f)
     assert_int_equal(found_ask(f->service, &found, &id, &hold, f->soon, NULL), -E_UNAVAILABLE);
 }
 
-static void reach__a_writer_that_has_closed_is_no_missing_disk(void **state)
-{
-    (void)state;
-    disk_cluster_run(closed_meanwhile);
-}
-
-static void reach__yields_to_a_node_that_came_after_the_search(void **state)
-{
-    (void)state;
-    disk_cluster_run(claimed_meanwhile);
-}
-
-static void reach__an_opening_node_does_not_deny_the_disk(void **state)
-{
-    (void)state;
-    disk_cluster_run(asked_while_opening);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reach__a_writer_that_has_closed_is_no_missing_disk),
-        cmocka_unit_test(reach__yields_to_a_node_that_came_after_the_search),
-        cmocka_unit_test(reach__an_opening_node_does_not_deny_the_disk),
+        DISK_CASE(reach__a_writer_that_has_closed_is_no_missing_disk),
+        DISK_CASE(reach__yields_to_a_node_that_came_after_the_search),
+        DISK_CASE(reach__an_opening_node_does_not_deny_the_disk),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /* tests/proxy/block/disk/read_test.c - clones of one image share what they read from the drives. */
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
-#include "tests/lib/test.h"
 
 #include <stdlib.h>
 
@@ -252,7 +252,7 @@ static void segment_tables_take_memory_from_the_cache(struct host *h)
     model_check(last, 0, MIB);
 }
 
-static void replicated(struct disk_cluster *f)
+static void read__twenty_clones_read_the_drives_once(struct disk_cluster *f)
 {
     struct host h;
 
@@ -268,7 +268,7 @@ static void replicated(struct disk_cluster *f)
     host_end(&h);
 }
 
-static void erasure_coded_and_compressed(struct disk_cluster *f)
+static void read__the_same_erasure_coded_and_compressed(struct disk_cluster *f)
 {
     struct host h;
 
@@ -278,16 +278,11 @@ static void erasure_coded_and_compressed(struct disk_cluster *f)
     host_end(&h);
 }
 
-static void run(void **state)
-{
-    disk_cluster_run((void (*)(struct disk_cluster *)) * state);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        {"read__twenty_clones_read_the_drives_once", run, NULL, NULL, replicated},
-        {"read__the_same_erasure_coded_and_compressed", run, NULL, NULL, erasure_coded_and_compressed},
+        DISK_CASE(read__twenty_clones_read_the_drives_once),
+        DISK_CASE(read__the_same_erasure_coded_and_compressed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

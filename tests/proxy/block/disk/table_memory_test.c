@@ -9,9 +9,9 @@
 #undef node_view
 #include "proxy/block/disk/table_memory.h"
 #include "storage/device/kv_rocks.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { OPEN_TIB = 100, RUN_BLOCKS = MIB / BLOCK_BYTES };
 
@@ -40,7 +40,7 @@ static void fit_caches(struct cloud *cloud, struct disk_service *s)
     cloud_lend_memory(cloud, tables_excess_bytes(s));
 }
 
-static void open_many_tib(struct disk_cluster *f)
+static void tables__of_100_tib_fit_the_budget(struct disk_cluster *f)
 {
     uint64_t shares = budget_share(BUDGET_DISK_CACHE) + budget_share(BUDGET_DISK_WRITES) +
                       budget_share(BUDGET_ROW_CACHE) + budget_share(BUDGET_INDEX_CACHE);
@@ -66,12 +66,6 @@ static void open_many_tib(struct disk_cluster *f)
     free(cloud);
 }
 
-static void tables__of_100_tib_fit_the_budget(void **state)
-{
-    (void)state;
-    disk_cluster_run(open_many_tib);
-}
-
 static int64_t count_own_segments(struct model *m, uint64_t table_mib)
 {
     int64_t before = counter_value("disk_writes_direct");
@@ -83,7 +77,7 @@ static int64_t count_own_segments(struct model *m, uint64_t table_mib)
     return counter_value("disk_writes_direct") - before;
 }
 
-static void write_beside_large_table(struct disk_cluster *f)
+static void writes__share_segments_once_the_table_is_oversized(struct disk_cluster *f)
 {
     struct model m;
 
@@ -97,16 +91,10 @@ static void write_beside_large_table(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void writes__share_segments_once_the_table_is_oversized(void **state)
-{
-    (void)state;
-    disk_cluster_run(write_beside_large_table);
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(tables__of_100_tib_fit_the_budget),
-                                       cmocka_unit_test(writes__share_segments_once_the_table_is_oversized)};
+    const struct CMUnitTest tests[] = {DISK_CASE(tables__of_100_tib_fit_the_budget),
+                                       DISK_CASE(writes__share_segments_once_the_table_is_oversized)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,9 +1,9 @@
 /* How many reads a client of a virtual disk waits for. */
 #include "base/counter.h"
 #include "storage/blob/blob_private.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { LEAF_BYTES = NODE_SPOTS * BLOCK_BYTES, LEAVES = 600, SNAPSHOTS = 40, FETCHES = 30 };
 #define LARGE_BYTES (UINT64_C(2) << 40)
@@ -59,7 +59,7 @@ static void check_discarded(struct disk *disk)
         assert_int_equal(read_block(disk, leaf), 0);
 }
 
-static void discard_partition(struct disk_cluster *f)
+static void discard__makes_no_client_wait_for_the_old_leaves(struct disk_cluster *f)
 {
     struct disk *disk = create_disk(f);
 
@@ -91,13 +91,7 @@ static void discard_partition(struct disk_cluster *f)
     disk_close(disk);
 }
 
-static void discard__makes_no_client_wait_for_the_old_leaves(void **state)
-{
-    (void)state;
-    disk_cluster_run(discard_partition);
-}
-
-static void reopen_with_snapshots(struct disk_cluster *f)
+static void close__loads_no_snapshots(struct disk_cluster *f)
 {
     struct disk *disk = create_disk(f);
 
@@ -119,13 +113,7 @@ static void reopen_with_snapshots(struct disk_cluster *f)
     }
 }
 
-static void close__loads_no_snapshots(void **state)
-{
-    (void)state;
-    disk_cluster_run(reopen_with_snapshots);
-}
-
-static void reopen_after_indexes(struct disk_cluster *f)
+static void open__reads_few_of_many_indexes(struct disk_cluster *f)
 {
     enum { INDEXES = 180, PER_OPEN = 20, OVERWRITTEN = INDEXES };
     struct disk *disk = create_disk(f);
@@ -150,13 +138,7 @@ static void reopen_after_indexes(struct disk_cluster *f)
     assert_compare(reads / 2, <=, 16); /* The last open's. Each is counted twice. */
 }
 
-static void open__reads_few_of_many_indexes(void **state)
-{
-    (void)state;
-    disk_cluster_run(reopen_after_indexes);
-}
-
-static void close_after_scattered_writes(struct disk_cluster *f)
+static void close__waits_for_no_checkpoint_of_many_roots(struct disk_cluster *f)
 {
     struct disk *disk = create_disk(f);
 
@@ -171,12 +153,6 @@ static void close_after_scattered_writes(struct disk_cluster *f)
     assert_false(checkpoint_may_delay_close(disk, LARGE_BYTES / LEAF_BYTES));
     disk->indexes -= 4 * INDEXES_MAX;
     disk_close(disk);
-}
-
-static void close__waits_for_no_checkpoint_of_many_roots(void **state)
-{
-    (void)state;
-    disk_cluster_run(close_after_scattered_writes);
 }
 
 static bool say_yes(void *ctx, uint16_t device)
@@ -217,7 +193,7 @@ static uint32_t count_busiest_share(struct disk_cluster *f, const struct blob_re
     return most;
 }
 
-static void fetch_from_replicas(struct disk_cluster *f)
+static void fetch__spreads_over_hard_disks_and_busy_drives_only(struct disk_cluster *f)
 {
     struct disk *disk = create_disk(f);
     struct blob_ref blob;
@@ -232,20 +208,14 @@ static void fetch_from_replicas(struct disk_cluster *f)
     assert_compare(count_busiest_share(f, &blob, true, 1), ==, FETCHES / 3);
 }
 
-static void fetch__spreads_over_hard_disks_and_busy_drives_only(void **state)
-{
-    (void)state;
-    disk_cluster_run(fetch_from_replicas);
-}
-
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(discard__makes_no_client_wait_for_the_old_leaves),
-        cmocka_unit_test(open__reads_few_of_many_indexes),
-        cmocka_unit_test(close__loads_no_snapshots),
-        cmocka_unit_test(close__waits_for_no_checkpoint_of_many_roots),
-        cmocka_unit_test(fetch__spreads_over_hard_disks_and_busy_drives_only),
+        DISK_CASE(discard__makes_no_client_wait_for_the_old_leaves),
+        DISK_CASE(open__reads_few_of_many_indexes),
+        DISK_CASE(close__loads_no_snapshots),
+        DISK_CASE(close__waits_for_no_checkpoint_of_many_roots),
+        DISK_CASE(fetch__spreads_over_hard_disks_and_busy_drives_only),
     };
 
     if (argc > 1)

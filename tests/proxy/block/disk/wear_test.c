@@ -1,9 +1,9 @@
 /* What is written for the map of a virtual disk, and for its defragmentation. */
 #include "base/counter.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum {
     LEAF_BYTES = NODE_SPOTS * BLOCK_BYTES,
@@ -45,7 +45,7 @@ static int64_t write_below_each_root(struct disk *disk, uint32_t round)
     return (counter_value("disk_drive_write_bytes") - before) / ROOTS;
 }
 
-static void scatter_writes(struct disk_cluster *f)
+static void checkpoint__of_scattered_writes_is_smaller_than_they_are(struct disk_cluster *f)
 {
     struct disk_shape shape = {.size = ROOTS * MAP_ROOT_BYTES};
     struct disk_id id = {{1}};
@@ -70,12 +70,6 @@ static void scatter_writes(struct disk_cluster *f)
     disk_close(disk);
 }
 
-static void checkpoint__of_scattered_writes_is_smaller_than_they_are(void **state)
-{
-    (void)state;
-    disk_cluster_run(scatter_writes);
-}
-
 static void fill_disk(struct model *m, struct disk_cluster *f)
 {
     model_start(m, f, SIZE, 0);
@@ -97,7 +91,7 @@ static void patch_all_leaves(struct model *m, uint32_t block)
     assert_compare(counter_value("disk_nodes_patched") - patched, ==, LEAVES);
 }
 
-static void clean_and_flatten(struct disk_cluster *f)
+static void patch__keeps_its_base_until_a_clone_is_flattened(struct disk_cluster *f)
 {
     struct disk_id snapshot = {{7}};
     struct model m;
@@ -120,19 +114,13 @@ static void clean_and_flatten(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void patch__keeps_its_base_until_a_clone_is_flattened(void **state)
-{
-    (void)state;
-    disk_cluster_run(clean_and_flatten);
-}
-
 static void scatter_leaf(struct model *m, uint32_t leaf)
 {
     for (uint32_t at = 0; at < LEAF_BYTES; at += 16 * BLOCK_BYTES)
         model_write(m, leaf * LEAF_BYTES + at, BLOCK_BYTES);
 }
 
-static void defragment_in_turns(struct disk_cluster *f)
+static void defragment__keeps_its_place_over_a_scan_and_a_close(struct disk_cluster *f)
 {
     struct model m;
 
@@ -177,7 +165,7 @@ static uint64_t count_defragmented(struct model *m, struct disk_service *s, uint
     return counter_value("disk_blocks_defragmented") - before;
 }
 
-static void defragment_beside_a_short_drive(struct disk_cluster *f)
+static void defragment__leaves_each_drive_its_margin(struct disk_cluster *f)
 {
     struct model m;
 
@@ -193,19 +181,7 @@ static void defragment_beside_a_short_drive(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void defragment__leaves_each_drive_its_margin(void **state)
-{
-    (void)state;
-    disk_cluster_run(defragment_beside_a_short_drive);
-}
-
-static void defragment__keeps_its_place_over_a_scan_and_a_close(void **state)
-{
-    (void)state;
-    disk_cluster_run(defragment_in_turns);
-}
-
-static void write_slowly(struct disk_cluster *f)
+static void pressure__stores_no_segment_for_each_slow_write(struct disk_cluster *f)
 {
     struct model m;
 
@@ -222,13 +198,7 @@ static void write_slowly(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void pressure__stores_no_segment_for_each_slow_write(void **state)
-{
-    (void)state;
-    disk_cluster_run(write_slowly);
-}
-
-static void open_long_table(struct disk_cluster *f)
+static void open__reads_compressed_table_pages_at_once(struct disk_cluster *f)
 {
     enum { GROUPS = 4, SEGMENTS = GROUPS * GROUP_SEGMENTS };
     struct model m;
@@ -250,21 +220,15 @@ static void open_long_table(struct disk_cluster *f)
     model_end(&m);
 }
 
-static void open__reads_compressed_table_pages_at_once(void **state)
-{
-    (void)state;
-    disk_cluster_run(open_long_table);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(checkpoint__of_scattered_writes_is_smaller_than_they_are),
-        cmocka_unit_test(patch__keeps_its_base_until_a_clone_is_flattened),
-        cmocka_unit_test(defragment__leaves_each_drive_its_margin),
-        cmocka_unit_test(defragment__keeps_its_place_over_a_scan_and_a_close),
-        cmocka_unit_test(open__reads_compressed_table_pages_at_once),
-        cmocka_unit_test(pressure__stores_no_segment_for_each_slow_write),
+        DISK_CASE(checkpoint__of_scattered_writes_is_smaller_than_they_are),
+        DISK_CASE(patch__keeps_its_base_until_a_clone_is_flattened),
+        DISK_CASE(defragment__leaves_each_drive_its_margin),
+        DISK_CASE(defragment__keeps_its_place_over_a_scan_and_a_close),
+        DISK_CASE(open__reads_compressed_table_pages_at_once),
+        DISK_CASE(pressure__stores_no_segment_for_each_slow_write),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

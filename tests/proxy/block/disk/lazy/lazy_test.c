@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "proxy/block/disk/missing.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum { SIZE = 6 * MIB, SOURCE_BYTES = 5 * MIB + 1536, PIECE = 128 * 1024, STEPS = 80 };
 
@@ -165,7 +165,7 @@ static void step(struct world *w)
     }
 }
 
-static void run_model(struct disk_cluster *f)
+static void lazy__changes_survive_the_fill_and_crashes(struct disk_cluster *f)
 {
     for (uint64_t seed = first_seed; seed < first_seed + seeds; seed++) {
         struct world w;
@@ -190,14 +190,8 @@ static void run_model(struct disk_cluster *f)
     }
 }
 
-static void lazy__changes_survive_the_fill_and_crashes(void **state)
-{
-    (void)state;
-    disk_cluster_run(run_model);
-}
-
 /* Once a request's blocks are fetched, the request itself never asks the source. */
-static void fetch_first(struct disk_cluster *f)
+static void lazy__a_client_can_fetch_before_its_request(struct disk_cluster *f)
 {
     const struct disk_access accesses[] = {{DISK_SECTOR, (uint64_t)2 * MIB, true},
                                            {(uint64_t)5 * MIB, DISK_SECTOR, true},
@@ -224,13 +218,7 @@ static void fetch_first(struct disk_cluster *f)
     end(&w);
 }
 
-static void lazy__a_client_can_fetch_before_its_request(void **state)
-{
-    (void)state;
-    disk_cluster_run(fetch_first);
-}
-
-static void fail_source(struct disk_cluster *f)
+static void lazy__an_outage_delays_a_read_and_only_damage_fails_it(struct disk_cluster *f)
 {
     struct buf_part *parts;
     struct arena arena;
@@ -257,12 +245,6 @@ static void fail_source(struct disk_cluster *f)
     end(&w);
 }
 
-static void lazy__an_outage_delays_a_read_and_only_damage_fails_it(void **state)
-{
-    (void)state;
-    disk_cluster_run(fail_source);
-}
-
 static void check_hidden_view(const struct disk *disk, int64_t deadline)
 {
     struct row_state row;
@@ -277,7 +259,7 @@ static void check_hidden_view(const struct disk *disk, int64_t deadline)
     arena_done(&arena);
 }
 
-static void manage(struct disk_cluster *f)
+static void lazy__nothing_copies_the_holes_and_a_filler_is_in_nobodys_way(struct disk_cluster *f)
 {
     struct world w;
 
@@ -299,20 +281,14 @@ static void manage(struct disk_cluster *f)
     end(&w);
 }
 
-static void lazy__nothing_copies_the_holes_and_a_filler_is_in_nobodys_way(void **state)
-{
-    (void)state;
-    disk_cluster_run(manage);
-}
-
 /* The arguments FIRST COUNT choose other seeds. */
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lazy__changes_survive_the_fill_and_crashes),
-        cmocka_unit_test(lazy__a_client_can_fetch_before_its_request),
-        cmocka_unit_test(lazy__an_outage_delays_a_read_and_only_damage_fails_it),
-        cmocka_unit_test(lazy__nothing_copies_the_holes_and_a_filler_is_in_nobodys_way)};
+        DISK_CASE(lazy__changes_survive_the_fill_and_crashes),
+        DISK_CASE(lazy__a_client_can_fetch_before_its_request),
+        DISK_CASE(lazy__an_outage_delays_a_read_and_only_damage_fails_it),
+        DISK_CASE(lazy__nothing_copies_the_holes_and_a_filler_is_in_nobodys_way)};
 
     if (argc == 3) {
         first_seed = strtoull(argv[1], NULL, 10);

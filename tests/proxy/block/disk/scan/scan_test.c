@@ -2,9 +2,9 @@
 #include "base/counter.h"
 #include "proxy/block/disk/scan/scan.h"
 #include "proxy/block/disk/usage.h"
+#include "tests/lib/cases.h"
 #include "tests/lib/compare.h"
 #include "tests/lib/disk_model.h"
-#include "tests/lib/test.h"
 
 enum {
     LEAF_BYTES = NODE_SPOTS * BLOCK_BYTES,
@@ -123,7 +123,7 @@ static void check_untouched(struct volume *v, uint32_t first)
     disk_close(v->disk);
 }
 
-static void crash_and_rotate(struct disk_cluster *f)
+static void scan__does_not_follow_a_crash_or_a_small_snapshot(struct disk_cluster *f)
 {
     for (uint32_t leaves = SMALL_LEAVES; leaves <= LARGE_LEAVES; leaves *= 10) {
         struct volume v = fill(f, leaves, false);
@@ -145,12 +145,6 @@ static void crash_and_rotate(struct disk_cluster *f)
     }
 }
 
-static void scan__does_not_follow_a_crash_or_a_small_snapshot(void **state)
-{
-    (void)state;
-    disk_cluster_run(crash_and_rotate);
-}
-
 static int64_t count_after_changes(struct disk_cluster *f, uint32_t leaves, bool direct)
 {
     struct volume v = fill(f, leaves, direct);
@@ -166,7 +160,7 @@ static int64_t count_after_changes(struct disk_cluster *f, uint32_t leaves, bool
     return nodes;
 }
 
-static void change_little(struct disk_cluster *f)
+static void scan__reads_only_the_leaves_near_changes(struct disk_cluster *f)
 {
     for (int direct = 0; direct < 2; direct++) {
         int64_t small = count_after_changes(f, SMALL_LEAVES, direct);
@@ -176,13 +170,7 @@ static void change_little(struct disk_cluster *f)
     }
 }
 
-static void scan__reads_only_the_leaves_near_changes(void **state)
-{
-    (void)state;
-    disk_cluster_run(change_little);
-}
-
-static void patch_every_leaf(struct disk_cluster *f)
+static void scan__reads_no_patch_whose_base_stays_anyway(struct disk_cluster *f)
 {
     struct volume v = fill(f, LARGE_LEAVES, false);
     uint64_t ref;
@@ -199,12 +187,6 @@ static void patch_every_leaf(struct disk_cluster *f)
     check_untouched(&v, 0);
 }
 
-static void scan__reads_no_patch_whose_base_stays_anyway(void **state)
-{
-    (void)state;
-    disk_cluster_run(patch_every_leaf);
-}
-
 static int drop_charges(void *ctx, bool exists, struct head *head, struct error *err)
 {
     (void)ctx;
@@ -215,7 +197,7 @@ static int drop_charges(void *ctx, bool exists, struct head *head, struct error 
     return 0;
 }
 
-static void delete_large_snapshot(struct disk_cluster *f)
+static void scan__follows_the_deletion_that_frees_much(struct disk_cluster *f)
 {
     for (int earlier_release = 0; earlier_release < 2; earlier_release++) {
         struct volume v = fill(f, SMALL_LEAVES, true);
@@ -243,12 +225,6 @@ static void delete_large_snapshot(struct disk_cluster *f)
         assert_compare(read_usage(&v).snapshot_bytes, ==, 0);
         check_untouched(&v, SMALL_LEAVES / 2);
     }
-}
-
-static void scan__follows_the_deletion_that_frees_much(void **state)
-{
-    (void)state;
-    disk_cluster_run(delete_large_snapshot);
 }
 
 /* Returns the reads of roots, table pages and indexes. */
@@ -286,17 +262,11 @@ static int64_t count_with_snapshots(struct disk_cluster *f, uint8_t snapshots)
     return reads;
 }
 
-static void keep_snapshots(struct disk_cluster *f)
+static void snapshots__cost_clients_and_checkpoints_no_reads(struct disk_cluster *f)
 {
     int64_t few = count_with_snapshots(f, FEW_SNAPSHOTS);
 
     assert_compare(count_with_snapshots(f, MANY_SNAPSHOTS), <=, few);
-}
-
-static void snapshots__cost_clients_and_checkpoints_no_reads(void **state)
-{
-    (void)state;
-    disk_cluster_run(keep_snapshots);
 }
 
 static struct disk_id snapshot_id(uint32_t number)
@@ -331,7 +301,7 @@ static int ignore_segment(void *ctx, const struct group_about *group, const stru
     return 0;
 }
 
-static void snapshot_often(struct disk_cluster *f)
+static void scan__costs_each_snapshot_only_its_own_changes(struct disk_cluster *f)
 {
     enum { WRITES = 2 };
     struct volume v = fill(f, 1, false);
@@ -361,12 +331,6 @@ static void snapshot_often(struct disk_cluster *f)
         assert_compare(counter_value("disk_passages_read") - reads, <, 4 * count);
     }
     disk_close(v.disk);
-}
-
-static void scan__costs_each_snapshot_only_its_own_changes(void **state)
-{
-    (void)state;
-    disk_cluster_run(snapshot_often);
 }
 
 /* After a revert, a block may be charged to another of the snapshots that need it. */
@@ -415,7 +379,7 @@ static void change_at_random(struct volume *v, struct rng *rng)
         assert_int_equal(disk_checkpoint(v->disk, NULL), 0);
 }
 
-static void snapshot_at_random(struct disk_cluster *f)
+static void scan__of_a_series_marks_exactly_what_its_snapshots_need(struct disk_cluster *f)
 {
     for (uint32_t seed = 1; seed <= 3; seed++) {
         struct volume v = fill(f, 4, true);
@@ -440,14 +404,8 @@ static void snapshot_at_random(struct disk_cluster *f)
     }
 }
 
-static void scan__of_a_series_marks_exactly_what_its_snapshots_need(void **state)
-{
-    (void)state;
-    disk_cluster_run(snapshot_at_random);
-}
-
 /* The second round cleans the bundle that the first has made. */
-static void clean_oldest_segment(struct disk_cluster *f)
+static void scan__reads_only_the_leaves_of_an_old_segment(struct disk_cluster *f)
 {
     enum { OLD_LEAVES = 16, OLD_BLOCKS = 128, DISCARDED = 7, ROUNDS = 2, YOUNG_BLOCKS = 1000 };
 
@@ -473,12 +431,6 @@ static void clean_oldest_segment(struct disk_cluster *f)
     }
 }
 
-static void scan__reads_only_the_leaves_of_an_old_segment(void **state)
-{
-    (void)state;
-    disk_cluster_run(clean_oldest_segment);
-}
-
 static void scan__trusts_no_index_that_lacks_a_block(void **state)
 {
     static const uint8_t sums[2 * sizeof(uint32_t)];
@@ -496,7 +448,7 @@ static void scan__trusts_no_index_that_lacks_a_block(void **state)
     text_done(&records);
 }
 
-static void discard_everything(struct disk_cluster *f)
+static void scan__reads_no_leaf_after_a_whole_discard(struct disk_cluster *f)
 {
     for (uint32_t leaves = SMALL_LEAVES; leaves <= LARGE_LEAVES; leaves *= 10) {
         struct volume v = fill(f, leaves, false);
@@ -510,13 +462,7 @@ static void discard_everything(struct disk_cluster *f)
     }
 }
 
-static void scan__reads_no_leaf_after_a_whole_discard(void **state)
-{
-    (void)state;
-    disk_cluster_run(discard_everything);
-}
-
-static void delete_snapshot_of_clone(struct disk_cluster *f)
+static void scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot(struct disk_cluster *f)
 {
     struct volume parent = fill(f, SMALL_LEAVES, false), clone = {.f = f, .id = {{0, 1}}};
     struct disk_shape shape = {
@@ -539,13 +485,7 @@ static void delete_snapshot_of_clone(struct disk_cluster *f)
     assert_compare(read_usage(&parent).needed_bytes, <, data / 4);
 }
 
-static void scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot(void **state)
-{
-    (void)state;
-    disk_cluster_run(delete_snapshot_of_clone);
-}
-
-static void write_during_scan(struct disk_cluster *f)
+static void scan__holds_up_no_writer(struct disk_cluster *f)
 {
     struct volume v = fill(f, SMALL_LEAVES, false);
     int64_t throttled = counter_value("disk_writes_throttled");
@@ -562,27 +502,21 @@ static void write_during_scan(struct disk_cluster *f)
     disk_close(v.disk);
 }
 
-static void scan__holds_up_no_writer(void **state)
-{
-    (void)state;
-    disk_cluster_run(write_during_scan);
-}
-
 int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scan__does_not_follow_a_crash_or_a_small_snapshot),
-        cmocka_unit_test(scan__reads_only_the_leaves_near_changes),
-        cmocka_unit_test(scan__follows_the_deletion_that_frees_much),
-        cmocka_unit_test(snapshots__cost_clients_and_checkpoints_no_reads),
-        cmocka_unit_test(scan__reads_no_patch_whose_base_stays_anyway),
-        cmocka_unit_test(scan__reads_no_leaf_after_a_whole_discard),
-        cmocka_unit_test(scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot),
-        cmocka_unit_test(scan__costs_each_snapshot_only_its_own_changes),
-        cmocka_unit_test(scan__of_a_series_marks_exactly_what_its_snapshots_need),
-        cmocka_unit_test(scan__reads_only_the_leaves_of_an_old_segment),
+        DISK_CASE(scan__does_not_follow_a_crash_or_a_small_snapshot),
+        DISK_CASE(scan__reads_only_the_leaves_near_changes),
+        DISK_CASE(scan__follows_the_deletion_that_frees_much),
+        DISK_CASE(snapshots__cost_clients_and_checkpoints_no_reads),
+        DISK_CASE(scan__reads_no_patch_whose_base_stays_anyway),
+        DISK_CASE(scan__reads_no_leaf_after_a_whole_discard),
+        DISK_CASE(scan__of_a_deleted_parent_follows_the_deletion_of_a_clones_snapshot),
+        DISK_CASE(scan__costs_each_snapshot_only_its_own_changes),
+        DISK_CASE(scan__of_a_series_marks_exactly_what_its_snapshots_need),
+        DISK_CASE(scan__reads_only_the_leaves_of_an_old_segment),
         cmocka_unit_test(scan__trusts_no_index_that_lacks_a_block),
-        cmocka_unit_test(scan__holds_up_no_writer),
+        DISK_CASE(scan__holds_up_no_writer),
     };
 
     if (argc > 1)
