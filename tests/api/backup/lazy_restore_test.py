@@ -5,6 +5,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cinder import Api
 from testkit.cloud import Report, check, until
 from testkit.fake_s3 import FakeS3
@@ -31,9 +32,7 @@ def until_half_done(subject):
     until(lambda: job(subject), lambda: 50 <= job(subject).get('percent', 0) < 100)
 
 
-if missing():
-    report.skip('lazy_restore', missing())
-    report.exit()
+require(report, 'lazy_restore', missing())
 far.make('vault')
 with ProtectedCloud(compute=True) as cloud:
     cloud.add_target(far, cloud.dir)

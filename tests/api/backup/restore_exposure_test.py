@@ -4,6 +4,7 @@ from pathlib import Path
 from urllib.error import HTTPError
 
 from testkit import cinder, guest_vm, small_drives
+from testkit.cases import require
 from testkit.cloud import Cloud, Report, check, until
 from testkit.keystone import request
 from testkit.networking import Networking
@@ -169,9 +170,7 @@ def test_project():
         check(admin.ok(200, 'GET', '/recovery-points?all_tenants=1')['recovery_points'] == [])
 
 
-if missing():
-    report.skip('restore_exposure', missing())
-    report.exit()
+require(report, 'restore_exposure', missing())
 with Cloud() as cloud:
     admin, lab, small = Api(cloud), ServerLab(cloud, None), Path(cloud.dir, 'small.raw')
     lab.new_flavor('s')

@@ -9,6 +9,7 @@ import threading
 import time
 
 from testkit.balancer_lab import QUICK, Octavia, serve
+from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
 from testkit.failover_lab import EXTERNAL, set_links
 from testkit.guest_net import run, usable
@@ -175,14 +176,10 @@ class Lab(Octavia):
 
 
 def main():
-    if usable():
-        report.skip('load balancers', usable())
-        report.exit()
+    require(report, 'load balancers', usable())
     with Switch() as site:
         lab = Lab(site)
-        for test in (test for name, test in vars(Lab).items() if name.startswith('test_')):
-            with report.test(test.__doc__):
-                test(lab)
+        run_each(report, (test for name, test in vars(Lab).items() if name.startswith('test_')), lab)
         if report.failed:
             print(*('# ' + line for m in lab.machines for line in m.logged('warn')[-10:]), sep='')
     with report.test('no HAProxy is left behind'):

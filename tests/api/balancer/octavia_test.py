@@ -5,6 +5,7 @@ import json
 import os
 from pathlib import Path
 
+from testkit.cases import run_each
 from testkit.cloud import PASSWORD, Cloud, Report, check, make_ca, openssl
 from testkit.glance import Api as Base
 from testkit.neutron import Api as Neutron
@@ -118,9 +119,8 @@ def test_client(api):
 def main():
     with Cloud('--no-compute') as cloud:
         api = Api(cloud)
-        for test in test_batch_update, test_tags, test_refusals, test_acl, test_costly_certificate, test_client:
-            with report.test(test.__doc__):
-                test(api)
+        run_each(report, [test_batch_update, test_tags, test_refusals, test_acl, test_costly_certificate, test_client],
+                 api)
     report.exit()
 
 

@@ -4,6 +4,7 @@ Method: a control node with the drives, a proxy with a guest that only halts, an
 from pathlib import Path
 
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cloud import PASSWORD, PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
 from testkit.full_hosts import FullHost, enclose
@@ -29,9 +30,7 @@ def boot(host):
 
 
 report = Report()
-if why := missing():
-    report.skip('guards', why)
-    report.exit()
+require(report, 'guards', missing())
 enclose()
 with Switch() as site:
     Path(site.dir, 'password').write_text(PASSWORD)

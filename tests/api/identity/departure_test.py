@@ -16,6 +16,7 @@ from keystoneclient.v3 import client as keystone_client
 from keystoneauth1.token_endpoint import Token
 
 from testkit.aws import S3_FULL, policy, service
+from testkit.cases import run_each
 from testkit.cloud import PROGRAM, Client, Cloud, Report, check, until
 from testkit.keystone import Session, keystone, password_auth, request
 from testkit.nova import Api
@@ -418,8 +419,6 @@ with Cloud() as cloud:
     projects = {name: create('project', name=name) for name in ('team', 'closing')}
     outsider, bob = create('user', name='outsider', password='outsider'), Member('bob')
     add_realm(cloud, 'self', cloud.base + 1, REALM_KEY, '--all-projects')
-    for case in (test_deletion, test_suspension, test_makers, test_new_bucket, test_revocation, test_sessions,
-                 test_volume_transfer, test_disabled_project):
-        with report.test(case.__doc__):
-            case()
+    run_each(report, [test_deletion, test_suspension, test_makers, test_new_bucket, test_revocation, test_sessions,
+                      test_volume_transfer, test_disabled_project])
 report.exit()

@@ -6,6 +6,7 @@ import urllib.error
 from pathlib import Path
 
 from testkit import s3_client
+from testkit.cases import run_each
 from testkit.cloud import Report, check, until
 from testkit.keystone import Session, keystone, password_auth, request
 from testkit.lab import Lab, on
@@ -161,7 +162,5 @@ with Lab() as lab:
     c.process.stop()
     Path(c.config).write_text(Path(c.config).read_text().replace('[self]\n', '[self]\npassword-rules = failures=3\n'))
     c.process.start()
-    for case in test_plain, test_only_local, test_damage, test_deleted, test_other_ways_in, test_absent:
-        with report.test(case.__doc__):
-            case()
+    run_each(report, [test_plain, test_only_local, test_damage, test_deleted, test_other_ways_in, test_absent])
 report.exit()

@@ -5,6 +5,7 @@ tests/bench/failover_bench.py measures how long it takes."""
 import signal
 import time
 
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.failover_lab import Routed, form, reachable, set_links
 from testkit.guest_net import usable
@@ -88,12 +89,9 @@ def everything(site):
 
 
 def main():
-    why = usable()
-    if why:
-        report.skip('failover', why)
-    else:
-        with Switch() as site:
-            everything(site)
+    require(report, 'failover', usable())
+    with Switch() as site:
+        everything(site)
     report.exit()
 
 

@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
+from testkit.cases import require
 from testkit.cloud import Report, check, until_seen
 from testkit.failover_lab import EXTERNAL
 from testkit.guest_net import usable
@@ -124,9 +125,7 @@ def everything(site):
     test_names(lab, resolv)
 
 
-if why := usable():
-    report.skip('defaults of hosts', why)
-else:
-    with Switch() as made:
-        everything(made)
+require(report, 'defaults of hosts', usable())
+with Switch() as made:
+    everything(made)
 report.exit()

@@ -10,6 +10,7 @@ import urllib.error
 
 from testkit import stock
 from testkit.advice import findings, following, ringstack
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
 from testkit.network_lab import NetworkHost, Neutron, Switch, sh
@@ -162,15 +163,12 @@ def test_tunnels(site, neutron, one, two, three):
 
 
 def main():
-    why = usable()
-    if why:
-        report.skip('machines', why)
-    else:
-        with Switch() as site:
-            one, two, three = form(site)
-            neutron = Neutron(one)
-            test_pools(neutron, one, three)
-            test_tunnels(site, neutron, one, two, three)
+    require(report, 'machines', usable())
+    with Switch() as site:
+        one, two, three = form(site)
+        neutron = Neutron(one)
+        test_pools(neutron, one, three)
+        test_tunnels(site, neutron, one, two, three)
     report.exit()
 
 

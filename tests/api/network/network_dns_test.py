@@ -5,6 +5,7 @@ import socket
 import struct
 import subprocess
 
+from testkit.cases import require
 from testkit.cloud import Report, check, until, until_seen
 from testkit.guest_net import usable
 from testkit.network_lab import Switch
@@ -132,9 +133,7 @@ def everything(site):
 
 
 if __name__ == '__main__':
-    if why := usable():
-        report.skip('DNS for guests', why)
-    else:
-        with Switch() as made:
-            everything(made)
+    require(report, 'DNS for guests', usable())
+    with Switch() as made:
+        everything(made)
     report.exit()

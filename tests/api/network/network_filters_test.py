@@ -3,6 +3,7 @@
 import errno
 import select
 
+from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
 from testkit.network_lab import Switch
@@ -138,17 +139,13 @@ TESTS = [test_firewall_rules, test_firewall_reject, test_firewall_floating, test
 
 
 def main():
-    if why := usable():
-        report.skip('filters', why)
-        report.exit()
+    require(report, 'filters', usable())
     with Switch() as site:
         lab = PacketLab(site)
         net = Routed(lab)
         lab.expect([Probe(net.b, address, 'icmp', 0) for address in (net.a.ip, net.a.ip6, net.floating)], [])
         wall = Firewall(lab, net.a)
-        for test in TESTS:
-            with report.test(test.__doc__):
-                test(lab, net, wall)
+        run_each(report, TESTS, lab, net, wall)
     report.exit()
 
 

@@ -8,6 +8,7 @@ import select
 import socket
 import struct
 
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Switch, sh
@@ -275,9 +276,7 @@ def test_stray_reset(lab, net):
 
 
 def main():
-    if why := usable():
-        report.skip('flows', why)
-        report.exit()
+    require(report, 'flows', usable())
     with Switch() as site:
         lab = PacketLab(site)
         net = Routed(lab)

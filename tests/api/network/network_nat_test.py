@@ -3,6 +3,7 @@
 import socket
 import subprocess
 
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import BASE, NetworkHost, Neutron, Switch, sh
@@ -78,12 +79,9 @@ def everything(site):
 
 
 def main():
-    why = usable()
-    if why:
-        report.skip('network nat', why)
-    else:
-        with Switch() as site:
-            everything(site)
+    require(report, 'network nat', usable())
+    with Switch() as site:
+        everything(site)
     report.exit()
 
 

@@ -3,6 +3,7 @@
 import os
 import signal
 
+from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Switch, sh
@@ -92,16 +93,13 @@ def test_ikev1(lab, net, vpn):
 
 
 def main():
-    if why := usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'):
-        report.skip('vpn', why)
-        report.exit()
+    require(report, 'vpn', usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'))
     with Switch() as site:
         lab = PacketLab(site)
         net = Routed(lab)
         vpn = Vpn(lab, net)
-        for test in test_traffic, test_secret, test_firewall, test_wrong_key, test_restart, test_ikev1:
-            with report.test(test.__doc__):
-                test(lab, net, vpn)
+        run_each(report, [test_traffic, test_secret, test_firewall, test_wrong_key, test_restart, test_ikev1], lab, net,
+                 vpn)
     report.exit()
 
 

@@ -3,6 +3,7 @@
 import json
 import os
 
+from testkit.cases import run_each
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import ResourceApi as Base
@@ -156,9 +157,8 @@ def test_dscp(admin, demo):
 def main():
     with Cloud('--no-compute') as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for test in test_rules, test_order, test_sharing, test_groups, test_client, test_quota, test_dscp:
-            with report.test(test.__doc__):
-                test(admin, demo)
+        run_each(report, [test_rules, test_order, test_sharing, test_groups, test_client, test_quota, test_dscp], admin,
+                 demo)
     report.exit()
 
 

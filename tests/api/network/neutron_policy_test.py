@@ -2,6 +2,7 @@
 """The API of group-based policy and of the trace. network_filters_test.py sends the packets."""
 from concurrent.futures import ThreadPoolExecutor
 
+from testkit.cases import run_each
 from testkit.cloud import Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import ResourceApi as Base
@@ -120,9 +121,7 @@ def test_trace_access(admin, demo):
 def main():
     with Cloud('--no-compute') as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for test in test_implicit, test_contracts, test_parallel, test_refusals, test_trace_access:
-            with report.test(test.__doc__):
-                test(admin, demo)
+        run_each(report, [test_implicit, test_contracts, test_parallel, test_refusals, test_trace_access], admin, demo)
     report.exit()
 
 

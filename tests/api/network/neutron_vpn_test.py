@@ -3,6 +3,7 @@
 import json
 import os
 
+from testkit.cases import run_each
 from testkit.cloud import PASSWORD, Cloud, Report, check
 from testkit.keystone import demo_password
 from testkit.neutron import ResourceApi as Base
@@ -146,9 +147,7 @@ def test_client(admin, demo):
 def main():
     with Cloud('--no-compute') as cloud:
         admin, demo = Api(cloud), Api(cloud, 'demo', password=demo_password(cloud))
-        for test in test_policies, test_connections, test_in_use, test_client:
-            with report.test(test.__doc__):
-                test(admin, demo)
+        run_each(report, [test_policies, test_connections, test_in_use, test_client], admin, demo)
     report.exit()
 
 

@@ -5,6 +5,7 @@ import socket
 from pathlib import Path
 
 from testkit.advice import ringstack
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.failover_lab import EXTERNAL, Routed, move_router, reachable
 from testkit.fake_s3 import KEYS, FakeS3
@@ -116,12 +117,9 @@ def everything(site):
 
 
 def main():
-    why = usable()
-    if why:
-        report.skip('rehearsal', why)
-    else:
-        with Switch() as site:
-            everything(site)
+    require(report, 'rehearsal', usable())
+    with Switch() as site:
+        everything(site)
     report.exit()
 
 

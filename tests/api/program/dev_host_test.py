@@ -6,6 +6,7 @@ import signal
 import subprocess
 
 from testkit.agent_lab import space_of
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.guest_net import usable
 from testkit.server_lab import ServerLab
@@ -77,10 +78,7 @@ def everything(cloud):
 
 
 def main():
-    why = usable()
-    if why:
-        report.skip('dev host', why)
-        report.exit()
+    require(report, 'dev host', usable())
     cloud = Cloud('--virt-type', 'qemu', '--drives', '3')
     try:
         everything(cloud)

@@ -8,6 +8,7 @@ import tempfile
 from pathlib import Path
 
 from testkit import private_mounts
+from testkit.cases import require
 from testkit.cloud import PASSWORD, TOP, Report, check, until
 from testkit.guest_net import usable
 from testkit.members import Machine, run
@@ -62,9 +63,7 @@ def everything(top, machine):
 
 
 def main():
-    if why := usable():
-        report.skip('machine stop', why)
-        report.exit()
+    require(report, 'machine stop', usable())
     private_mounts.enter(report, 'machine stop')
     subprocess.run(['mount', '-nt', 'tmpfs', '-o', 'mode=755', 'run', '/run'], check=True)
     with tempfile.TemporaryDirectory(prefix='ringstack-test-') as name:

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from botocore.auth import S3SigV4Auth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
+from testkit.cases import run_each
 from testkit.cloud import PASSWORD, PROGRAM, Cloud, Report, check, free_base, make_ca, make_cert, until
 from testkit.keystone import password_auth
 
@@ -143,7 +144,5 @@ cloud.process.args += certificate
 with cloud:
     with report.test(publish.__doc__, essential=True):
         token, account = publish()
-    for case in test_hosts, test_origin, test_plain, test_accounting, test_refusals:
-        with report.test(case.__doc__):
-            case()
+    run_each(report, [test_hosts, test_origin, test_plain, test_accounting, test_refusals])
 report.exit()

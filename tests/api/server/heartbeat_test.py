@@ -6,6 +6,7 @@ import signal
 import time
 
 from testkit import nova
+from testkit.cases import require
 from testkit.cloud import PASSWORD, Cloud, Report, check, until
 from testkit.server_lab import missing
 
@@ -20,9 +21,7 @@ def last_heartbeat(api):
 
 def main():
     report = Report()
-    if why := missing():
-        report.skip('heartbeats', why)
-        report.exit()
+    require(report, 'heartbeats', missing())
     with Cloud() as cloud, report.test('A heartbeat that fell due while the node was frozen is sent at its return'):
         api, pid = nova.Api(cloud, 'admin', PASSWORD), cloud.process.process.pid
         until('the host has started', lambda: api.ok(200, 'GET', '/os-services?binary=nova-compute')['services'])

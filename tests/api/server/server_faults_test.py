@@ -15,6 +15,7 @@ import urllib.parse
 
 from testkit import images
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.guest_faults import await_new_guest, crashes, daemon_of
 from testkit.hypervisors import client_of
@@ -154,9 +155,7 @@ def test_console_maker(lab, server):
 
 def main():
     report = Report()
-    if why := missing():
-        report.skip('faults of servers', why)
-        report.exit()
+    require(report, 'faults of servers', missing())
     with Cloud() as cloud:
         lab = ServerLab(cloud, images.path('guest.raw'))
         server = lab.create()

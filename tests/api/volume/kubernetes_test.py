@@ -6,6 +6,7 @@ import signal
 import urllib.parse
 
 from testkit.action_pairs import REST_S, halting_lab, play_pairs
+from testkit.cases import require, run_each
 from testkit.cloud import Cloud, Report, check, until, until_seen
 from testkit.nova import demo_of
 from testkit.server_lab import missing
@@ -253,9 +254,7 @@ def test_busy_root():
 
 
 report = Report()
-if why := missing():
-    report.skip('the CSI controller', why)
-    report.exit()
+require(report, 'the CSI controller', missing())
 with Cloud() as cloud:
     lab = halting_lab(cloud)
     host = lab.admin.ok(200, 'GET', '/os-services?binary=nova-compute')['services'][0]['host']
@@ -264,10 +263,8 @@ with Cloud() as cloud:
     node = lab.create(imageRef=None, networks='none', block_device_mapping_v2=[
         mapping(0, 'image', lab.image, volume_size=1, delete_on_termination=True)])
     lab.reach(node, 'ACTIVE')
-    for case in (test_zones, test_sources, test_listing, test_group_zones, test_expansion,
-                 test_expansion_behind_detaches, test_overdue_expansion, test_failed_growth, test_failed_build,
-                 test_mapped_disks, test_busy_root):
-        with report.test(case.__doc__):
-            case()
+    run_each(report, [test_zones, test_sources, test_listing, test_group_zones, test_expansion,
+                      test_expansion_behind_detaches, test_overdue_expansion, test_failed_growth, test_failed_build,
+                      test_mapped_disks, test_busy_root])
     play_pairs(lab, report, [f'stopped attached detach {work}' for work in ('extend', 'backup')], at_once=1)
 report.exit()

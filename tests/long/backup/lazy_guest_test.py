@@ -3,6 +3,7 @@
 its node and of the filler's, an outage of the target, and a live migration."""
 import time
 
+from testkit.cases import require
 from testkit.cinder import Api
 from testkit.cloud import Report, check, payload, until
 from testkit.compute_hosts import open_lab
@@ -46,9 +47,7 @@ def home():
     return next(host for host in hosts if host.name == lab.show(server)['OS-EXT-SRV-ATTR:host'])
 
 
-if missing():
-    report.skip('lazy_guest', missing())
-    report.exit()
+require(report, 'lazy_guest', missing())
 enclose()
 with Switch() as site:
     hosts = form(site)

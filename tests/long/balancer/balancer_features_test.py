@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 from testkit.balancer_lab import QUICK, Client, Octavia, listener, serve
+from testkit.cases import require
 from testkit.cloud import Report, check, make_ca, make_cert, openssl, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Switch, sh
@@ -449,9 +450,7 @@ class Features(Octavia):
 
 
 def main():
-    if why := usable():
-        report.skip('load balancer features', why)
-        report.exit()
+    require(report, 'load balancer features', usable())
     with Switch() as site:
         features = Features(site)
         for name, test in vars(Features).items():

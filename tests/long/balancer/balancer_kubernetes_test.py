@@ -6,6 +6,7 @@ import dataclasses
 import ssl
 
 from testkit.balancer_lab import QUICK, Client, Octavia, serve
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
 from testkit.network_lab import Switch
@@ -261,9 +262,7 @@ def test_sharing(controller, site):
 
 
 def main():
-    if why := usable():
-        report.skip('Kubernetes Services', why)
-        report.exit()
+    require(report, 'Kubernetes Services', usable())
     with Switch() as site:
         lab = PacketLab(site)
         network = lab.neutron.create('network')

@@ -9,6 +9,7 @@ import subprocess
 
 from testkit import images
 from testkit.automation import PREFIX, credentials, missing
+from testkit.cases import require
 from testkit.cloud import TOP, Cloud, Report, check
 from testkit.nova import Api
 
@@ -47,10 +48,7 @@ def play(cloud):
 
 
 def main():
-    why = missing('ansible-playbook')
-    if why:
-        report.skip('Ansible', why)
-        report.exit()
+    require(report, 'Ansible', missing('ansible-playbook'))
     with Cloud() as cloud:
         with report.test('the first run creates everything'):
             changed, _ = play(cloud)

@@ -10,6 +10,7 @@ import subprocess
 
 from testkit import images
 from testkit.automation import PREFIX, credentials, missing
+from testkit.cases import require
 from testkit.cloud import Cloud, Report, check
 from testkit.nbd_client import Disk
 from testkit.nova import Api
@@ -101,10 +102,7 @@ def exercise(cloud, stack):
 
 
 def main():
-    why = missing('tofu')
-    if why:
-        report.skip('OpenTofu', why)
-        report.exit()
+    require(report, 'OpenTofu', missing('tofu'))
     with Cloud() as cloud:
         exercise(cloud, Stack(cloud, images.path('guest.raw')))
     report.exit()

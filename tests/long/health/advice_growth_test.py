@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 from testkit.advice import carry_out, findings, following, names, picked
+from testkit.cases import run_each
 from testkit.cloud import Nodes, Report, check, until
 from testkit.lab import Lab
 from testkit.members import start, wait
@@ -54,7 +55,5 @@ def test_key():
 
 
 report = Report()
-for case in picked(test_key, test_single):
-    with report.test(case.__doc__):
-        case()
+run_each(report, picked(test_key, test_single))
 report.exit()

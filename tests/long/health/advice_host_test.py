@@ -9,6 +9,7 @@ import threading
 from pathlib import Path
 
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
 from testkit.full_hosts import enclose, form, settle
@@ -92,9 +93,7 @@ def test_suspended(lab, hosts, server, broken):
 
 def main():
     report = Report()
-    if why := missing():
-        report.skip('advice for hosts', why)
-        report.exit()
+    require(report, 'advice for hosts', missing())
     enclose()
     with Switch() as site:
         systemctl = Path(site.dir, 'bin/systemctl')   # A shutdown that is not interrupted in time switches nothing off.

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from testkit import aws, s3_client, webhook
 from testkit.advice import carry_out, following, names, picked
+from testkit.cases import run_each
 from testkit.cloud import PASSWORD, PROGRAM, Client, Report, check, counter, openssl, payload, until
 from testkit.compute_hosts import configure
 from testkit.directory import BASE, READER, Directory, group, person
@@ -236,15 +237,11 @@ def test_etcd_quota(lab):
 def main():
     report = Report()
     with Lab() as lab:
-        for case in picked(test_etcd_quota):
-            with report.test(case.__doc__):
-                case(lab)
+        run_each(report, picked(test_etcd_quota), lab)
         node = form(lab, 'one', '--etcd', 'none')
         # The last three move the node's clock away from that of boto3.
-        for case in picked(test_policy_file, test_certificate, test_webhook, test_alerts, test_policy_keys,
-                           test_orphans, test_directory, test_space, test_forecast, test_overdue, test_leap):
-            with report.test(case.__doc__):
-                case(node)
+        run_each(report, picked(test_policy_file, test_certificate, test_webhook, test_alerts, test_policy_keys,
+                                test_orphans, test_directory, test_space, test_forecast, test_overdue, test_leap), node)
     report.exit()
 
 

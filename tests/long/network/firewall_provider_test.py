@@ -3,6 +3,7 @@
 
 The provider that opentofu_test.py can install is older than these resources, so this replays the newer one's requests.
 A plan is empty when each attribute reads back as it is configured."""
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import usable
 from testkit.network_lab import Switch
@@ -138,9 +139,7 @@ def exercise(lab, net):
 
 
 def main():
-    if why := usable():
-        report.skip('the firewall resources of OpenTofu', why)
-        report.exit()
+    require(report, 'the firewall resources of OpenTofu', usable())
     with Switch() as site:
         lab = PacketLab(site)
         exercise(lab, Routed(lab))

@@ -5,6 +5,7 @@ import re
 import shlex
 from pathlib import Path
 
+from testkit.cases import require
 from testkit.cloud import Cloud, Report, check, make_ca
 from testkit.guest_net import usable
 from testkit.stock import openstack
@@ -127,9 +128,7 @@ def run(script, env, names):
 
 
 def main():
-    if why := usable():
-        report.skip('network clients', why)
-        report.exit()
+    require(report, 'network clients', usable())
     with Cloud() as cloud:
         env = dict(re.findall(r"export (\w+)='?([^'\n]*)", Path(cloud.data, 'openrc-demo').read_text()),
                    PATH=os.environ['PATH'])

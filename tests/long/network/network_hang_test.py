@@ -4,6 +4,7 @@ import os
 import signal
 
 from testkit.balancer_lab import Octavia, listener, serve
+from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
 from testkit.failover_lab import Routed, form
 from testkit.guest_net import run, usable
@@ -73,14 +74,10 @@ class Lab(Octavia):
 
 def main():
     report = Report()
-    if why := usable():
-        report.skip('hangs of network services', why)
-        report.exit()
+    require(report, 'hangs of network services', usable())
     with Switch() as site:
         lab = Lab(site)
-        for test in lab.test_hangs, lab.test_hangs_at_start:
-            with report.test(test.__doc__):
-                test()
+        run_each(report, [lab.test_hangs, lab.test_hangs_at_start])
     report.exit()
 
 

@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 from testkit.balancer_lab import Client, Octavia, listener, serve
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Switch, namespaces, sh
@@ -191,9 +192,7 @@ class Drill:
 
 
 def main():
-    if why := usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'):
-        report.skip('killed agents', why)
-        report.exit()
+    require(report, 'killed agents', usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'))
     for name in sys.argv[1:] or ('firewall', 'group_policy', 'vpn', 'balancer'):
         with Switch() as site, report.test(name + ': an agent that is killed at any step converges'):
             drill = Drill(site)

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 from testkit.balancer_lab import QUICK, Octavia
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.guest_net import run, usable
 from testkit.network_lab import Switch, namespaces, sh
@@ -184,9 +185,7 @@ class Texts(Octavia):
 
 
 def main():
-    if why := usable():
-        report.skip('text in fields', why)
-        report.exit()
+    require(report, 'text in fields', usable())
     with Switch() as site:
         texts = Texts(site)
         for name in sys.argv[1:] or ('firewalls', 'vpns', 'balancers', 'group_policy'):

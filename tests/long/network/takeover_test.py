@@ -10,6 +10,7 @@ import socket
 import time
 
 from testkit.balancer_lab import Octavia, listener, serve
+from testkit.cases import require, run_each
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.failover_lab import Routed, form, reachable, set_links
 from testkit.guest_net import open_tap, run, usable
@@ -267,15 +268,11 @@ def yielded(machine):
 
 def main():
     report = Report()
-    if why := usable():
-        report.skip('takeovers', why)
-        report.exit()
+    require(report, 'takeovers', usable())
     with Switch() as site:
         lab = Lab(site)
-        for test in (lab.test_link, lab.test_blocked, lab.test_doubt, lab.test_dead_and_cut_off, lab.test_late_link,
-                     lab.test_false_claim, lab.test_wrong_vlan):
-            with report.test(test.__doc__):
-                test()
+        run_each(report, [lab.test_link, lab.test_blocked, lab.test_doubt, lab.test_dead_and_cut_off,
+                          lab.test_late_link, lab.test_false_claim, lab.test_wrong_vlan])
     report.exit()
 
 

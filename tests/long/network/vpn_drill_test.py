@@ -7,6 +7,7 @@ import signal
 import time
 from socket import AF_INET, SOCK_DGRAM
 
+from testkit.cases import require, run_each
 from testkit.cloud import Report, check, until
 from testkit.failover_lab import set_links
 from testkit.guest_net import usable
@@ -129,17 +130,13 @@ def test_failover(lab, net, vpn):
 
 
 def main():
-    if why := usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'):
-        report.skip('vpn', why)
-        report.exit()
+    require(report, 'vpn', usable() or (not os.path.exists(CHARON) and 'strongSwan is not installed'))
     with Switch() as site:
         lab = PacketLab(site)
         net = Routed(lab)
         vpn = Vpn(lab, net)
-        for test in (test_same_peer, test_dead_peer, test_response_only, test_failed_daemon, test_killed_agent,
-                     test_many, test_failover):
-            with report.test(test.__doc__):
-                test(lab, net, vpn)
+        run_each(report, [test_same_peer, test_dead_peer, test_response_only, test_failed_daemon, test_killed_agent,
+                          test_many, test_failover], lab, net, vpn)
     report.exit()
 
 

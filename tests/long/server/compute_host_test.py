@@ -9,6 +9,7 @@ import socket
 import uuid
 
 from testkit import images, node_rpc as rpc
+from testkit.cases import require
 from testkit.cloud import Report, check, until
 from testkit.compute_hosts import SHARED_USER, attached, configure, form_first, guest_opens, open_lab, qemu
 from testkit.network_lab import BASE, NetworkHost, Switch
@@ -133,9 +134,7 @@ def test_hosts(site):
 
 
 if __name__ == '__main__':
-    if missing():
-        report.skip('compute_host', missing())
-        report.exit()
+    require(report, 'compute_host', missing())
     with Switch() as here:
         try:
             test_hosts(here)

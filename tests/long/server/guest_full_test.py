@@ -5,6 +5,7 @@ import re
 import time
 
 from testkit import images
+from testkit.cases import require
 from testkit.cloud import Cloud, Report, check, md5, until
 from testkit.nbd_client import Disk
 from testkit.server_lab import SLOW_S, ServerLab, missing
@@ -62,9 +63,7 @@ def fill_with_objects():
 
 
 report = Report()
-if missing():
-    report.skip('guest_full', missing())
-    report.exit()
+require(report, 'guest_full', missing())
 private_mounts()
 cloud = Cloud('--no-access-log')
 with on_small_drives(cloud, dev_drives(cloud), 256):

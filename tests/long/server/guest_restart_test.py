@@ -3,6 +3,7 @@
 import os
 import subprocess
 
+from testkit.cases import require
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
@@ -31,9 +32,7 @@ def answers(count: int) -> bool:
                for space in namespaces('rs-') if '-dhcp-' in space)
 
 
-if missing():
-    report.skip('guest_restart', missing())
-    report.exit()
+require(report, 'guest_restart', missing())
 enclose()
 with Switch() as site:
     one, two, three = hosts = form(site, build(PREVIOUS_RELEASE))

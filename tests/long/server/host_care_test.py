@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import open_lab
 from testkit.failover_lab import set_links
@@ -88,9 +89,7 @@ def all_hosts_are_up():
     return [host['state'] for host in one.command('auto-restart')['hosts']] == ['up'] * 3
 
 
-if missing():
-    report.skip('host care', missing())
-    report.exit()
+require(report, 'host care', missing())
 enclose()
 with Switch() as site:
     asked, systemctl = Path(site.dir, 'asked'), Path(site.dir, 'bin/systemctl')

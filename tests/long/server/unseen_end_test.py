@@ -7,6 +7,7 @@ import signal
 import time
 
 from testkit import images
+from testkit.cases import require, run_each
 from testkit.cloud import Cloud, Report, check, until
 from testkit.guest_faults import await_new_guest, crashes, daemon_of
 from testkit.server_lab import SLOW_S, ServerLab, missing
@@ -128,17 +129,13 @@ def test_no_network(lab):
 
 def main():
     report = Report()
-    if why := missing():
-        report.skip('unseen ends of guests', why)
-        report.exit()
+    require(report, 'unseen ends of guests', missing())
     with Cloud() as cloud:
         lab = ServerLab(cloud, images.path('guest.raw'))
         server = lab.create()
         lab.reach(server, 'ACTIVE')
         lab.says(server, 'login:')
-        for case in test_panic, test_killed, test_shutdown, test_suspended, test_undefined:
-            with report.test(case.__doc__):
-                case(lab, server)
+        run_each(report, [test_panic, test_killed, test_shutdown, test_suspended, test_undefined], lab, server)
         lab.delete(server)
         with report.test(test_no_network.__doc__):
             test_no_network(lab)

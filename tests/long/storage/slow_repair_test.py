@@ -8,6 +8,7 @@ import json
 import time
 
 from testkit.advice import following, names, picked
+from testkit.cases import run_each
 from testkit.cloud import Report, check, payload, until
 from testkit.hosts import enclose, run
 from testkit.rack import Rack
@@ -89,7 +90,5 @@ def lost_packets(rack):
 enclose()
 report = Report()
 with Rack(drives=1, policies='replicated-3', drive_mib=1000, logs='slow_repair') as machines:
-    for case in picked(slow_link, small_objects, lost_packets):
-        with report.test(case.__doc__):
-            case(machines)
+    run_each(report, picked(slow_link, small_objects, lost_packets), machines)
 report.exit()

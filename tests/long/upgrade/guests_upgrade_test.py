@@ -14,6 +14,7 @@ import time
 from pathlib import Path
 
 from testkit import older
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.compute_hosts import configure, open_lab
 from testkit.failover_lab import set_links
@@ -204,9 +205,7 @@ def test_fencing():
         cut_off(two, server)
 
 
-if missing():
-    report.skip('guests in an upgrade', missing())
-    report.exit()
+require(report, 'guests in an upgrade', missing())
 OLD = older.build(older.PREVIOUS_RELEASE)
 enclose()
 with Switch() as site, concurrent.futures.ThreadPoolExecutor() as pool:

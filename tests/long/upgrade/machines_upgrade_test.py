@@ -2,6 +2,7 @@
 """Tunnels and the machines' addresses during a rolling upgrade from 0.5."""
 from testkit import cloud, network_lab, older
 from testkit.advice import following
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Report, check, until
 from testkit.failover_lab import EXTERNAL
 from testkit.guest_net import run, usable
@@ -53,11 +54,8 @@ def test_upgrade(site):
         check(far.ping(near.ip))
 
 
-why = usable()
-if why:
-    report.skip('machines in an upgrade', why)
-else:
-    cloud.PROGRAM = network_lab.PROGRAM = older.build(older.PREVIOUS_RELEASE)
-    with Switch() as lab:
-        test_upgrade(lab)
+require(report, 'machines in an upgrade', usable())
+cloud.PROGRAM = network_lab.PROGRAM = older.build(older.PREVIOUS_RELEASE)
+with Switch() as lab:
+    test_upgrade(lab)
 report.exit()

@@ -5,6 +5,7 @@ import os
 import subprocess
 
 from testkit import network_lab
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Process, Report, check, until
 from testkit.compute_hosts import SHARED_USER, attached, configure, form_first, guest_opens, open_lab, qemu
 from testkit.nbd_client import Disk
@@ -89,9 +90,7 @@ def test_upgrade(site, older):
 
 
 if __name__ == '__main__':
-    if missing():
-        report.skip('roles_upgrade', missing())
-        report.exit()
+    require(report, 'roles_upgrade', missing())
     release = build('3adf6de')
     with Switch() as here:
         test_upgrade(here, release)

@@ -2,6 +2,7 @@
 """Volumes that release 0.4 has left stuck recover in an upgrade."""
 from testkit import older
 from testkit.action_pairs import ACTIONS, Scene, halting_lab
+from testkit.cases import require
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
 from testkit.server_lab import missing
 
@@ -18,9 +19,7 @@ def stick_volume():
 
 
 report = Report()
-if why := missing():
-    report.skip('stuck volumes', why)
-    report.exit()
+require(report, 'stuck volumes', missing())
 with Cloud(program=older.build('a145e6fa')) as cloud:
     lab = halting_lab(cloud)
     server = lab.create(networks='none')
