@@ -156,15 +156,13 @@ def test_all(rack, report, stored):
 def main():
     enclose()
     report = Report()
-    with Rack(drives=2, settings=SETTINGS, logs='clock') as rack:
+    with Rack(drives=2, settings=SETTINGS, logs='clock', report=report) as rack:
         user = User(rack.machines[0])
         user.make_containers(rack.machines[0])
         user.make_volume(rack.machines[0])
         user.write_all(rack.machines[0])
         test_minority(rack, report, user)
         test_all(rack, report, user)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -121,7 +121,7 @@ def main():
         report.skip('ok-to-stop', 'needs ' + missing())
         report.exit()
     enclose()
-    with Rack(logs='ok-to-stop') as rack:
+    with Rack(logs='ok-to-stop', report=report) as rack:
         a, b, c = rack.machines
         make_container(a)
         names = write(a, 'o', 12)
@@ -138,8 +138,6 @@ def main():
             test_away(rack, spoiled, names)
         with report.test('ok_to_stop__yes_again_after_repair'):
             test_repaired(rack, spoiled, names)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -64,12 +64,11 @@ def isolation(rack: Rack, token: str, account: str) -> None:
 
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', init=['--public-address', PUBLIC], logs='one_cloud') as rack:
+    with Rack(drives=1, policies='replicated-3', init=['--public-address', PUBLIC], logs='one_cloud',
+              report=report) as rack:
         client = rack.machines[1].client()
         agreement(rack, client.token, client.path)
         isolation(rack, client.token, client.path)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -81,14 +81,12 @@ def main():
     enclose()
     settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false'} for node in (1, 2, 3)]
     settings[0]['loops'] = 1   # Each loop judges for itself which drives are slow.
-    with Rack(drives=int(os.environ.get('DRIVES', 3)), settings=settings, logs='placement') as rack:
+    with Rack(drives=int(os.environ.get('DRIVES', 3)), settings=settings, logs='placement', report=report) as rack:
         first = rack.machines[0]
         first.command('repair', 'pause')
         make_places(first)
         slow_machine(report, rack)
         rolling_restart(report, rack)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -98,7 +98,8 @@ def operations(a, api):
 
 def main():
     enclose()
-    with Rack(drives=2, policies='replicated-3', settings={'shard-rows': SHARD_ROWS}, logs='machine_away') as rack:
+    with Rack(drives=2, policies='replicated-3', settings={'shard-rows': SHARD_ROWS}, logs='machine_away',
+              report=report) as rack:
         a, b, away = rack.machines
         for machine in a, b:
             with open(machine.dir + '/conf', 'a') as conf:
@@ -110,8 +111,6 @@ def main():
         objects(a, b, api)
         volumes(a, api)
         operations(a, api)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

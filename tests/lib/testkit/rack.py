@@ -197,16 +197,18 @@ class Rack:
 
     'drives', 'program', 'roles' and 'settings' (keys of [self]) are for all machines, or lists with an entry for each.
     'init' has more options of `cluster init`. fail_reads() needs uring=False. Clocks can be shifted before the `with`.
-    'classes' has the class of each machine's first drive, second drive, and so on."""
+    'classes' has the class of each machine's first drive, second drive, and so on.
+    The machines' logs are kept if the `with` ends in an exception, or if a case of 'report' has failed."""
 
     cut, lose, heal = Cluster.cut, Cluster.lose, Cluster.heal
 
     def __init__(self, machines=3, drives=2, policies='replicated-3 ec-4-2', program=PROGRAM, settings=None, init=(),
-                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack', classes=(), roles='control storage proxy'):
+                 drive_mib=DRIVE_MIB, xfs=False, uring=True, logs='rack', classes=(), roles='control storage proxy',
+                 report=None):
         check(os.path.exists(FAULTS), 'run: make ' + os.path.relpath(FAULTS, TOP))
         make_bridge()
         self.policies, self.init, self.settings = policies, init, each(settings or {}, machines)
-        self.classes, self.roles = classes, roles
+        self.classes, self.roles, self.report = classes, roles, report
         self.logs = os.path.join(TOP, os.environ.get('B', 'build'), 'logs', logs)
         layouts = zip(each(drives, machines), each(program, machines))
         self.machines = [RackMachine(i + 1, *layout, drive_mib, xfs, uring) for i, layout in enumerate(layouts)]
@@ -278,5 +280,5 @@ class Rack:
         return self
 
     def __exit__(self, kind, *_):
-        if kind or os.environ.get('KEEP'):
+        if kind or os.environ.get('KEEP') or (self.report and self.report.failed):
             self.keep_logs()

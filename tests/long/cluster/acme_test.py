@@ -272,7 +272,7 @@ def off(a):
 enclose()
 Path(ROOM, 'resolv.conf').write_text(f'nameserver {HERE}\n')
 run('mount', '--bind', ROOM + '/resolv.conf', '/etc/resolv.conf')
-with Rack(drives=1, policies='replicated-3', init=['--https'], logs='acme') as rack:
+with Rack(drives=1, policies='replicated-3', init=['--https'], logs='acme', report=report) as rack:
     authority = Authority(ROOM, HERE)
     authority.start()
     first_certificate(*rack.machines[:2])
@@ -282,6 +282,4 @@ with Rack(drives=1, policies='replicated-3', init=['--https'], logs='acme') as r
     restores(rack.machines[0])
     many_names(rack.machines[0])
     off(rack.machines[0])
-    if report.failed:
-        rack.keep_logs()
 report.exit()

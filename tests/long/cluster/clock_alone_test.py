@@ -11,7 +11,8 @@ from testkit.rack import Rack
 def main():
     enclose()
     report = Report()
-    with Rack(machines=1, drives=6, settings=SETTINGS, init=['--etcd', 'none'], logs='clock_alone') as rack:
+    with Rack(machines=1, drives=6, settings=SETTINGS, init=['--etcd', 'none'], logs='clock_alone',
+              report=report) as rack:
         machine, = rack.machines
         user = User(machine)
         user.make_containers(machine)
@@ -47,8 +48,6 @@ def main():
             machine.start()
             user.token = User(machine).token
             user.swift(machine, (404,), 'GET', '/ec-4-2/expires')
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -19,7 +19,7 @@ def kept(machine):
 def main():
     enclose()
     report = Report()
-    with Rack(drives=2, settings=SETTINGS, logs='clock_missed') as rack:
+    with Rack(drives=2, settings=SETTINGS, logs='clock_missed', report=report) as rack:
         a, b, c = rack.machines
         with report.test('a machine that missed a correction goes by the earlier clock'):
             now = datetime.datetime.now(datetime.timezone.utc)
@@ -42,8 +42,6 @@ def main():
             status = b.client().query('DELETE', '/locked/kept', 'version-id=' + version)[0]
             check(status == 403, status)
             check(user.swift(b, (200,), 'GET', '/ec-4-2/expires') == b'x' * 40000)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -15,7 +15,7 @@ def is_proper(machine):
 def main():
     enclose()
     report = Report()
-    with Rack(drives=2, settings=SETTINGS, logs='clock_years') as rack:
+    with Rack(drives=2, settings=SETTINGS, logs='clock_years', report=report) as rack:
         a, b, c = rack.machines
         user = User(a)
         user.make_containers(a)
@@ -48,8 +48,6 @@ def main():
             for _ in range(3):
                 user.write_all(a)
             until('fragments are deleted', lambda: blobs() >= before + 40, 400)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -92,15 +92,13 @@ def faults(rack: Rack) -> None:
 
 def main() -> None:
     enclose()
-    with Rack(drives=1, policies='replicated-3', init=['--https'], logs='public_address') as rack:
+    with Rack(drives=1, policies='replicated-3', init=['--https'], logs='public_address', report=report) as rack:
         before = files(rack)
         setting(rack)
         faults(rack)
         with report.test('it is removed'):
             rack.machines[0].command('cluster', 'set-address', 'none')
             until('all is as before', lambda: not holders(rack) and files(rack) == before, 30)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -63,7 +63,7 @@ def main():
     enclose()
     os.makedirs('/run/ringstack', exist_ok=True)
     run('mount', '-t', 'tmpfs', 'none', '/run/ringstack')
-    with Rack(logs='reboot') as rack:
+    with Rack(logs='reboot', report=report) as rack:
         a, b, c = rack.machines
         make_container(a)
         names = write(a, 'o', 12)
@@ -89,8 +89,6 @@ def main():
         with report.test('a node that was forced into maintenance does not wait'):
             b.command('cluster', 'maintenance', 'on', '--node', b.node, '--force')
             check(WAITS not in stop(b, 'reboot'))
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

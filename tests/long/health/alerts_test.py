@@ -118,7 +118,7 @@ def hung_mail_server(a, c):
 
 
 enclose()
-with Rack(drives=1, policies='replicated-3', logs='alerts') as rack:
+with Rack(drives=1, policies='replicated-3', logs='alerts', report=report) as rack:
     first, second, third = rack.machines
     set_up(first)
     refused_address(first, second)
@@ -126,6 +126,4 @@ with Rack(drives=1, policies='replicated-3', logs='alerts') as rack:
     deferred_address(first)
     two_senders(first)
     hung_mail_server(first, third)
-    if report.failed:
-        rack.keep_logs()
 report.exit()

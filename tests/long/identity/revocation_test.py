@@ -162,14 +162,12 @@ def nbd_names(rack: Rack, kept: Credentials) -> None:
 def main() -> None:
     enclose()
     settings = [{'nbd-listen': address(node)} for node in (1, 2, 3)]
-    with Rack(drives=1, policies='replicated-3', settings=settings, logs='revocation') as rack:
+    with Rack(drives=1, policies='replicated-3', settings=settings, logs='revocation', report=report) as rack:
         kept = Credentials(rack.machines[0])
         settle(rack, kept)
         nbd_names(rack, kept)
         stalls(rack, kept)
         second_faults(rack, kept)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -110,10 +110,8 @@ def main():
     enclose()
     report = Report()
     settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false'} for node in (1, 2, 3)]
-    with Rack(drives=3, classes=('ssd', 'hdd', 'hdd'), settings=settings, logs='drive-classes') as rack:
+    with Rack(drives=3, classes=('ssd', 'hdd', 'hdd'), settings=settings, logs='drive-classes', report=report) as rack:
         run(report, rack)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -93,7 +93,7 @@ def case(name, transfer, addresses, pause=0, expected=(0.4, 0.6)):
 
 enclose()
 report = Report()
-with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares') as rack:
+with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares', report=report) as rack:
     machine = rack.machines[0]
     machine.public_address = machine.address
     add_admin_project(machine, 'greedy')
@@ -113,6 +113,4 @@ with Rack(drives=2, policies='ec-4-2', drive_mib=1000, logs='link_shares') as ra
     case('slow readers leave their share to the others', Stream.download, one, pause=0.1, expected=(0.01, 0.2))
     case('uploads', Stream.upload, two)
     case('a crowd of uploads', Stream.upload, ADDRESSES[:1] * 100)
-    if report.failed:
-        rack.keep_logs()
 report.exit()

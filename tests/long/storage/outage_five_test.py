@@ -42,11 +42,9 @@ def main() -> None:
     enclose()
     report = Report()
     settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false'} for node in range(1, 6)]
-    with Rack(machines=5, drive_mib=DRIVE_MIB, settings=settings, logs='outage-five') as rack:
+    with Rack(machines=5, drive_mib=DRIVE_MIB, settings=settings, logs='outage-five', report=report) as rack:
         with report.test('volume__takes_writes_without_one_of_five_machines'):
             run(rack)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -26,7 +26,7 @@ def at_once(machine, method, body=None):
 
 enclose()
 report = Report()
-with Rack(drives=2, policies=POLICY, drive_mib=1000, logs='slow_transfers') as rack:
+with Rack(drives=2, policies=POLICY, drive_mib=1000, logs='slow_transfers', report=report) as rack:
     a = rack.machines[0]
     check(a.client().call('PUT', '/c')[0] == 201)
     run('tc', '-n', a.link, 'qdisc', 'replace', 'dev', 'eth0', *LIMIT)
@@ -39,6 +39,4 @@ with Rack(drives=2, policies=POLICY, drive_mib=1000, logs='slow_transfers') as r
         check(all(answer[2] == DATA for answer in at_once(a, 'GET')))
     with report.test('no drive is called slow'):
         check([line for line in a.log().splitlines() if 'device.slow ' in line] == [])
-    if report.failed:
-        rack.keep_logs()
 report.exit()

@@ -331,7 +331,7 @@ def main():
     old = older.build(older.PREVIOUS_RELEASE)
     enclose()
     report = Report()
-    with Rack(policies='replicated-3', program=old, logs='half-upgraded') as rack:
+    with Rack(policies='replicated-3', program=old, logs='half-upgraded', report=report) as rack:
         a, b, c = rack.machines
         run_all(report, 'new_commands_old_nodes', Operator(rack, PROGRAM, [4, 5, 6]))
         for machine in a, b:
@@ -351,8 +351,6 @@ def main():
             test_moving(a, b, c)
         with report.test('half_upgraded__health_warns_after_an_hour'):
             test_versions(rack)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 

@@ -231,7 +231,8 @@ def main():
     with open(os.open(ROOM + '/bin/systemctl', os.O_WRONLY | os.O_CREAT, 0o755), 'w') as f:
         f.write(SYSTEMCTL)
     settings = [{'nbd-listen': address(node), 'nbd-credentials': 'false'} for node in (1, 2, 3)]
-    with Rack(drives=3, program=older, settings=settings, drive_mib=1024, logs='rolling-upgrade') as rack:
+    with Rack(drives=3, program=older, settings=settings, drive_mib=1024, logs='rolling-upgrade',
+              report=report) as rack:
         a, b, c = rack.machines
         make_container(a)
         volume = Volume(a)
@@ -275,8 +276,6 @@ def main():
         with report.test('rolling_upgrade__one_command_ends_plain_http_also_for_a_proxy_that_is_down'):
             report.needs('rolling_upgrade__then_a_host_is_tolerated_again')
             test_end_of_plain_http(rack)
-        if report.failed:
-            rack.keep_logs()
     report.exit()
 
 
