@@ -4,10 +4,10 @@ import json
 import re
 import subprocess
 import tempfile
-import urllib.request
 from pathlib import Path
 
 from testkit.cloud import Cloud, Report, check
+from testkit.small_drives import metrics
 
 TOP = Path(__file__).resolve().parents[2]
 SHIPPED = TOP / 'tools/monitoring'
@@ -30,8 +30,7 @@ with report.test("monitoring: the board's queries parse"), tempfile.NamedTempora
     promtool('check', 'rules', rules.name)
 with report.test('monitoring: every metric that is queried exists'), Cloud('--no-compute') as cloud:
     cloud.client().call('PUT', '/box')
-    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
-        served = set(re.findall(r'^(?:# TYPE )?(ringstack_\w+)', answer.read().decode(), re.M))
+    served = set(re.findall(r'^(?:# TYPE )?(ringstack_\w+)', metrics(cloud.base), re.M))
     queried = {name for path in SHIPPED.iterdir() for name in re.findall(r'ringstack_\w+', path.read_text())}
     check(queried and queried <= served, queried - served)
 report.exit()

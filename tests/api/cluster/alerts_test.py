@@ -3,22 +3,16 @@
 import json
 import shutil
 import ssl
-import subprocess
 import tempfile
 from pathlib import Path
 
-from testkit.cloud import PROGRAM, TOP, Report, check, make_ca, make_cert, until
+from testkit.cloud import TOP, Report, check, make_ca, make_cert, until
+from testkit.lab import on
 from testkit.members import Machine, start, wait
 from testkit.receivers import PASSWORD, calls, mail_server, mailed, mails, told, unknown, webhook_server
 
 ROLES = '--roles', 'control storage proxy'
 report = Report()
-
-
-def ringstack(machine, *words, status=0):
-    done = subprocess.run([PROGRAM, *words, '--data', machine.data], capture_output=True, text=True, timeout=120)
-    check(status in (None, done.returncode), done)
-    return done.stdout + done.stderr
 
 
 def test_settings(top, a):
@@ -30,25 +24,25 @@ def test_settings(top, a):
     Path(top, 'password').write_text(PASSWORD + '\n')
     login = '--user', 'cloud', '--password-file', top + '/password'
     with report.test('alerts: settings that cannot work or are unsafe are refused'):
-        check('no alerts' in ringstack(a, 'alerts', 'test', status=1))
+        check('no alerts' in on(a, 'alerts', 'test', status=1))
         for why, options in (('needs --smtp', ['--mail', 'a@b']), ('mail address', ['--from', 'a@b\r\nBcc: c@d']),
                              ('http://', ['--webhook', 'file:///etc/passwd']),
                              ('without TLS', ['--smtp', plain, '--plain', *login])):
-            check(why in ringstack(a, 'alerts', 'set', *options, status=1), options)
+            check(why in on(a, 'alerts', 'set', *options, status=1), options)
     with report.test('alerts: mail goes only over TLS to a server that is trusted', essential=True):
-        ringstack(a, 'alerts', 'set', '--mail', 'a@example.com', '--mail', 'b@example.com',
-                  '--from', 'c@example.com', '--smtp', plain)
-        check('STARTTLS' in ringstack(a, 'alerts', 'test', status=1))
-        ringstack(a, 'alerts', 'set', '--smtp', secure, *login)
-        check('certificate' in ringstack(a, 'alerts', 'test', status=1) and not mails)
-        check('again' in ringstack(a, 'alerts', 'set', '--smtp', plain, status=1))
-        ringstack(a, 'alerts', 'set', '--ca-file', top + '/ca.pem')
-        ringstack(a, 'alerts', 'test')
+        on(a, 'alerts', 'set', '--mail', 'a@example.com', '--mail', 'b@example.com',
+           '--from', 'c@example.com', '--smtp', plain)
+        check('STARTTLS' in on(a, 'alerts', 'test', status=1))
+        on(a, 'alerts', 'set', '--smtp', secure, *login)
+        check('certificate' in on(a, 'alerts', 'test', status=1) and not mails)
+        check('again' in on(a, 'alerts', 'set', '--smtp', plain, status=1))
+        on(a, 'alerts', 'set', '--ca-file', top + '/ca.pem')
+        on(a, 'alerts', 'test')
         check(mails[0][0] == ['a@example.com', 'b@example.com'] and mails[0][1].endswith(': test'), mails)
         check(mails[0][3].endswith('@example.com>'))
     with report.test('alerts: an address that the server refuses is named, and the others get the mail'):
         unknown.add('a@example.com')
-        check('refused <a@example.com> with status 550' in ringstack(a, 'alerts', 'test', status=1))
+        check('refused <a@example.com> with status 550' in on(a, 'alerts', 'test', status=1))
         check(mails[-1][0] == ['b@example.com'])
         unknown.clear()
 
@@ -57,8 +51,8 @@ def test_faults(a, b, c):
     hook = webhook_server()
     url = f'http://127.0.0.1:{hook.server_address[1]}'
     with report.test('alerts: the heartbeat goes out, and no secret is shown', essential=True):
-        shown = ringstack(b, 'alerts', 'set', '--webhook', url + '/token', '--heartbeat', url + '/beat',
-                          '--delay', '3', '--json')
+        shown = on(b, 'alerts', 'set', '--webhook', url + '/token', '--heartbeat', url + '/beat',
+                   '--delay', '3', '--json')
         check(PASSWORD not in shown and 'token' not in shown, shown)
         until('nothing is sent', lambda: '/beat' in calls)
         copies = [Path(machine.data, 'alerts.json') for machine in (a, b, c)]
@@ -71,7 +65,7 @@ def test_faults(a, b, c):
         until('no mail is sent', lambda: mailed('node_down: node 1'))
         check('fix: ' in mailed('node_down: node 1')[0][2])
     with report.test('activity: the changes of a machine that is down are found in a copy'):
-        found = json.loads(ringstack(b, 'activity', 'alerts/set', '--json').split('\nringstack activity')[0])
+        found = json.loads(on(b, 'activity', 'alerts/set', '--json').split('\nringstack activity')[0])
         check(found['silent_nodes'] == [1] and {entry['node'] for entry in found['entries']} == {1, 2}, found)
     with report.test('alerts: they go out without the control store, and again when all is well'):
         b.process.stop()
@@ -82,7 +76,7 @@ def test_faults(a, b, c):
         hook.status = 500
         c.process.stop()
         until('nothing is sent', lambda: mailed('the webhook does not go out'))
-        until('the failure is not shown', lambda: 'status 500' in ringstack(a, 'alerts', 'show'))
+        until('the failure is not shown', lambda: 'status 500' in on(a, 'alerts', 'show'))
         until('no other proxy tries', lambda: all('alerts.failed channel=webhook' in m.log() for m in (a, b)))
     with report.test('alerts: the stored password is sealed'):
         stored = [path.read_bytes() for path in Path(a.data, 'etcd').rglob('*.wal')]

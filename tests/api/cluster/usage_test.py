@@ -4,12 +4,12 @@ import json
 import re
 import subprocess
 import time
-import urllib.request
 from pathlib import Path
 
 from testkit.cloud import PROGRAM, TOP, Cloud, Report, check, payload, until, until_seen
 from testkit.glance import Api
 from testkit.nbd_client import Disk
+from testkit.small_drives import metrics
 
 MIB = 1 << 20
 report = Report()
@@ -30,11 +30,6 @@ def policies(cloud):
 def findings(cloud):
     done = subprocess.run([PROGRAM, 'health', '--json', '--data', cloud.data], capture_output=True)
     return {finding['name']: finding['cause'] for finding in json.loads(done.stdout)['checks']}
-
-
-def metrics(cloud):
-    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
-        return answer.read().decode()
 
 
 with Cloud('--no-compute') as cloud:
@@ -72,7 +67,7 @@ with Cloud('--no-compute') as cloud:
         check(0 < copies['free_bytes'] < copies['capacity_bytes'] < coded['capacity_bytes'])
         check(copies['overcommit'] == coded['overcommit'] == (7 << 30) / copies['capacity_bytes'])
         check(copies['full_in_seconds'] is None and 'drives_filling' not in findings(cloud))
-        check(f'ringstack_policy_provisioned_bytes{{policy="replicated-3"}} {7 << 30}\n' in metrics(cloud))
+        check(f'ringstack_policy_provisioned_bytes{{policy="replicated-3"}} {7 << 30}\n' in metrics(cloud.base))
     with report.test('space: what a volume needs, and what only its snapshot keeps'):
         with Disk(cloud.base + 9, volume) as disk:
             disk.write(0, payload(1, 8 * MIB))
@@ -100,7 +95,7 @@ with Cloud('--no-compute') as cloud:
         check(copies['full_in_seconds'] == copies['free_bytes'] * 86400 // 10**15)
         check(policies(cloud)['ec-4-2']['growth_bytes_per_day'] is None)
         check('policy replicated-3 are full in' in findings(cloud)['drives_filling'])
-        check('ringstack_policy_full_in_seconds{policy="replicated-3"} ' in metrics(cloud))
+        check('ringstack_policy_full_in_seconds{policy="replicated-3"} ' in metrics(cloud.base))
         check(re.search(r'7.0 GiB .*x .* days  replicated-3$', usage(cloud), re.M), usage(cloud))
     with report.test('each figure ends under the end of its heading'):
         head, row = (re.search(f'^.*(?=  {last}$)', usage(cloud), re.M)[0] for last in ('POLICY', 'replicated-3'))

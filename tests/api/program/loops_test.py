@@ -15,6 +15,7 @@ from testkit.cloud import PROGRAM, Client, Cloud, Report, check, payload, until
 from testkit.keystone import Session, keystone
 from testkit.lab import Lab
 from testkit.nbd_client import Disk
+from testkit.small_drives import metrics
 
 LOOPS, CONNECTIONS, MIB = 8, 16, 1 << 20
 LUKS = {'provider': 'luks', 'control_location': 'front-end', 'cipher': 'aes-xts-plain64', 'key_size': 256}
@@ -22,8 +23,7 @@ report = Report()
 
 
 def metric(base, name):
-    with urllib.request.urlopen(f'http://127.0.0.1:{base + 12}/metrics') as answer:
-        return int(re.search(rf'^ringstack_{name} (\d+)', answer.read().decode(), re.M).group(1))
+    return int(re.search(rf'^ringstack_{name} (\d+)', metrics(base), re.M).group(1))
 
 
 def like(login):

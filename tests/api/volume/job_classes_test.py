@@ -2,20 +2,19 @@
 """The bytes of a volume's jobs reach the drives under the job's name, class and volume."""
 import json
 import os
-import urllib.request
 
 from testkit import cinder
 from testkit.cloud import Cloud, Report, check, payload, until
 from testkit.lab import on
 from testkit.nbd_client import Disk
+from testkit.small_drives import metrics
 
 SIZE = 4 << 20
 
 
 def written(cloud, flow_class):
     name = f'ringstack_class_bytes_total{{class="{flow_class}",resource="drive_write"}}'
-    with urllib.request.urlopen(f'http://127.0.0.1:{cloud.base + 12}/metrics') as answer:
-        return sum(float(line.split()[1]) for line in answer.read().decode().splitlines() if line.startswith(name))
+    return sum(float(line.split()[1]) for line in metrics(cloud.base).splitlines() if line.startswith(name))
 
 
 def check_job(cloud, start, job, flow_class, volume):

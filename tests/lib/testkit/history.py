@@ -7,12 +7,9 @@ import ssl
 
 from testkit.cloud import RANKS, check
 from testkit.members import Machine
+from testkit.node_rpc import varint
 
 TXN_OPS = 128
-
-
-def varint(number: int) -> bytes:
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
 
 
 def serial(node: int) -> str:

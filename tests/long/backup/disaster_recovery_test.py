@@ -216,9 +216,6 @@ class Shop(ServerLab):
             status, answer = self.api.call('GET', path, service=service)
             return next(iter(answer.values())) if status == 200 else None
 
-    def is_in(self, status, path, service='compute'):
-        return (self.look(path, service) or {}).get('status') == status
-
     def settle(self, path, passing, wanted, service='compute'):
         thing = until_seen(path, lambda: self.look(path, service), lambda seen: seen and seen['status'] != passing,
                            2 * SLOW_S, pause=0.5)
