@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "compute/image/private.h"
 
 enum { WINDOW_BYTES = INSPECT_BYTES };
@@ -85,15 +86,10 @@ int glance_note_disk(struct arena *arena, Rs__GlanceImage *image, const struct i
     if (!disk->uefi || rest_pair(image->properties, image->n_properties, "hw_firmware_type") ||
         image->n_properties >= REST_PAIRS_MAX)
         return 0;
-    Rs__RestPair **all = arena_array(arena, Rs__RestPair *, image->n_properties + 1);
     Rs__RestPair *pair = record_new(arena, &rs__rest_pair__descriptor);
-    if (!all || !pair)
+    if (!pair)
         return -ENOMEM;
-    for (size_t i = 0; i < image->n_properties; i++)
-        all[i] = image->properties[i];
     pair->name = "hw_firmware_type";
     pair->value = "uefi";
-    all[image->n_properties++] = pair;
-    image->properties = all;
-    return 0;
+    return ARRAY_APPEND(arena, image->properties, image->n_properties, pair);
 }

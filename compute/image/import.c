@@ -5,9 +5,11 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/schedule/flow_usage.h"
 #include "base/log.h"
 #include "base/progress.h"
+#include "base/text.h"
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
 #include "base/http/fetch.h"
@@ -47,15 +49,7 @@ static int plan(void *ctx, struct txn *txn, Rs__GlanceImage *image)
 
 static int add_copy(struct arena *arena, Rs__GlanceImage *image, Rs__GlanceCopy *copy)
 {
-    Rs__GlanceCopy **all = arena_array(arena, Rs__GlanceCopy *, image->n_copies + 1);
-
-    if (all == NULL)
-        return -ENOMEM;
-    if (image->n_copies)
-        memcpy(all, image->copies, image->n_copies * sizeof *all);
-    all[image->n_copies++] = copy;
-    image->copies = all;
-    return 0;
+    return ARRAY_APPEND(arena, image->copies, image->n_copies, copy);
 }
 
 /* Nothing of it counts: what came so far goes, unless it was staged, to be imported again. */
@@ -126,13 +120,8 @@ static int done(void *ctx, struct txn *txn, Rs__GlanceImage *image)
             return -ENOMEM;
         image->staged = s->adopted ? NULL : image->staged;
     } else {
-        char **failed = arena_array(txn->arena, char *, import->n_failed + 1);
-        if (failed == NULL)
+        if (texts_add(txn->arena, &import->failed, &import->n_failed, store))
             return -ENOMEM;
-        if (import->n_failed)
-            memcpy(failed, import->failed, import->n_failed * sizeof *failed);
-        failed[import->n_failed++] = store;
-        import->failed = failed;
         if (!s->adopted)
             glance_trash(txn, env, s->copy, "");
     }

@@ -1,4 +1,5 @@
 /* compute/image/member_api.c - /images/ID/members: projects that a shared image is shown to, and whether they want to see it. */
+#include "base/array.h"
 #include "compute/image/private.h"
 
 static json_t *show(const Rs__GlanceImage *image, const Rs__GlanceMember *m)
@@ -70,7 +71,6 @@ int glance_member_add(struct rest_call *call)
     Rs__GlanceImage            *image = open_image(call, &record);
     char                       *id = rest_text(call, "member");
     Rs__GlanceMember           *m = image ? arena_new(call->arena, Rs__GlanceMember) : NULL;
-    Rs__GlanceMember          **all = image ? arena_array(call->arena, Rs__GlanceMember *, image->n_members + 1) : NULL;
 
     if (image == NULL)
         return call->status;
@@ -80,16 +80,12 @@ int glance_member_add(struct rest_call *call)
         return rest_fail(call, 409, "Member %s is duplicated for image %s", id, image->id);
     if (image->n_members >= GLANCE_MEMBERS_MAX)
         return rest_fail(call, 413, "The limit has been exceeded on the number of allowed image members for this image. Maximum: %d", GLANCE_MEMBERS_MAX);
-    if (m == NULL || all == NULL)
+    if (m == NULL || ARRAY_APPEND(call->arena, image->members, image->n_members, m))
         return -ENOMEM;
     rs__glance_member__init(m);
     m->project_id = id;
     m->status = "pending";
     m->created_at = m->updated_at = rest_now_us(call);
-    if (image->n_members)
-        memcpy(all, image->members, image->n_members * sizeof *all);
-    all[image->n_members++] = m;
-    image->members = all;
     txn_replace(call->txn, record, &image->base);   /* The image itself did not change. */
     return rest_answer(call, show(image, m));
 }

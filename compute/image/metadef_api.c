@@ -2,6 +2,7 @@
  * properties, tags, and types of resources that they are for; all four are definitions with a name, and have the same calls. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "compute/image/metadef.h"
 
 enum { DEFINITIONS_MAX = 1000, NAMESPACE_BYTES_MAX = 256 * 1024 };
@@ -115,9 +116,8 @@ static int fill(struct rest_call *call, const Rs__GlanceNamespace *n, Rs__Glance
 static Rs__GlanceDefinition *add(struct rest_call *call, Rs__GlanceNamespace *n, uint32_t kind, json_t *value)
 {
     Rs__GlanceDefinition  *d = arena_new(call->arena, Rs__GlanceDefinition);
-    Rs__GlanceDefinition **all = arena_array(call->arena, Rs__GlanceDefinition *, n->n_definitions + 1);
 
-    if (d == NULL || all == NULL) {
+    if (d == NULL) {
         rest_no_memory(call);
         return NULL;
     }
@@ -126,10 +126,10 @@ static Rs__GlanceDefinition *add(struct rest_call *call, Rs__GlanceNamespace *n,
     d->created_at = rest_now_us(call);
     if (fill(call, n, d, value))
         return NULL;
-    if (n->n_definitions)
-        memcpy(all, n->definitions, n->n_definitions * sizeof *all);
-    all[n->n_definitions++] = d;
-    n->definitions = all;
+    if (ARRAY_APPEND(call->arena, n->definitions, n->n_definitions, d)) {
+        rest_no_memory(call);
+        return NULL;
+    }
     return d;
 }
 

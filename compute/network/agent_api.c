@@ -261,23 +261,15 @@ static int serve(struct rest_call *call, const char *network_id, bool on)
     Rs__NeutronAgent            agent;
     const struct mirror_record *host = find(call, HOST_DHCP, &agent), *record;
     Rs__NeutronNetwork         *network = host ? neutron_change(call, NETWORK, network_id, "Network", &record) : NULL;
-    size_t                      kept = 0;
 
     if (network == NULL)
         return call->status;
     if (serves(NETWORK_HOST_OF(host), network) == on)
         return on ? rest_fail_as(call, 409, "NetworkHostedByDHCPAgent", "The network %s has been already hosted by the DHCP Agent %s.", network->id, agent.id)
                   : rest_fail_as(call, 409, "NetworkNotHostedByDhcpAgent", "The network %s is not hosted by the DHCP agent %s.", network->id, agent.id);
-    char **without = arena_array(call->arena, char *, network->n_without_dhcp + 1);
-    if (without == NULL)
+    texts_drop(network->without_dhcp, &network->n_without_dhcp, agent.host);
+    if (!on && texts_add(call->arena, &network->without_dhcp, &network->n_without_dhcp, agent.host))
         return -ENOMEM;
-    for (size_t i = 0; i < network->n_without_dhcp; i++)
-        if (strcmp(network->without_dhcp[i], agent.host) != 0)
-            without[kept++] = network->without_dhcp[i];
-    if (!on)
-        without[kept++] = agent.host;
-    network->without_dhcp = without;
-    network->n_without_dhcp = kept;
     txn_replace(call->txn, record, &network->base);
     return on ? rest_answer(call, json_null()) : 0;
 }

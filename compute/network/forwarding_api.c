@@ -1,5 +1,6 @@
 /* compute/network/forwarding_api.c - /floatingips/ID/port_forwardings: single ports of an address outside lead to ports inside. They are in the floating
  * IP's record. */
+#include "base/array.h"
 #include "compute/network/floating.h"
 
 enum { FORWARDINGS_MAX = 500 };   /* Of one floating IP. */
@@ -119,13 +120,8 @@ static int create(struct rest_call *call)
         return rest_fail_as(call, 409, "OverQuota", "A floating IP has at most %d port forwardings.", FORWARDINGS_MAX);
     if (neutron_new(call, &forwarding.base, NULL) || set_end(call, floating, &forwarding) || check_only(call, floating, &forwarding))
         return call->status;
-    Rs__NeutronForwarding **all = arena_array(call->arena, Rs__NeutronForwarding *, floating->n_forwardings + 1);
-    if (all == NULL)
+    if (ARRAY_APPEND(call->arena, floating->forwardings, floating->n_forwardings, &forwarding))
         return -ENOMEM;
-    if (floating->n_forwardings)
-        memcpy(all, floating->forwardings, floating->n_forwardings * sizeof *all);
-    all[floating->n_forwardings++] = &forwarding;
-    floating->forwardings = all;
     neutron_save(call, record, &floating->base);
     return rest_answer_one(call, "port_forwarding", forwarding_show(call, &forwarding, false));
 }

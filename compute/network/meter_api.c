@@ -1,5 +1,6 @@
 /* compute/network/meter_api.c - /metering: labels under which hosts count what a project's routers send and get, by the address outside. Rules are in their
  * label's record. The counts are metrics of the hosts (agent/meter.c). */
+#include "base/array.h"
 #include "base/ip.h"
 #include "compute/network/private.h"
 
@@ -132,12 +133,8 @@ static int rule_create(struct rest_call *call)
     rule.direction = "ingress";
     if (neutron_new(call, &rule.base, NULL) || check_rule(call, label, &rule))
         return call->status;
-    Rs__NeutronMeterRule **rules = arena_array(call->arena, Rs__NeutronMeterRule *, label->n_rules + 1);
-    if (rules == NULL)
+    if (ARRAY_APPEND(call->arena, label->rules, label->n_rules, &rule))
         return -ENOMEM;
-    memcpy(rules, label->rules, label->n_rules * sizeof *rules);
-    rules[label->n_rules++] = &rule;
-    label->rules = rules;
     txn_replace(call->txn, record, &label->base);
     return rest_answer_one(call, "metering_label_rule", show_rule(call, &rule.base));
 }

@@ -1,4 +1,5 @@
 /* compute/network/qos_api.c - /qos/policies: bandwidth limits for ports and networks. Rules are in their policy's record. */
+#include "base/array.h"
 #include "compute/network/private.h"
 
 /* --- What clients see. --- */
@@ -266,12 +267,8 @@ static int rule_create(struct rest_call *call)
     rule.direction = "egress";
     if (neutron_new(call, &rule.base, NULL) || check_rule(call, policy, &rule))
         return call->status;
-    Rs__NeutronQosRule **rules = arena_array(call->arena, Rs__NeutronQosRule *, policy->n_rules + 1);
-    if (rules == NULL)
+    if (ARRAY_APPEND(call->arena, policy->rules, policy->n_rules, &rule))
         return -ENOMEM;
-    memcpy(rules, policy->rules, policy->n_rules * sizeof *rules);
-    rules[policy->n_rules++] = &rule;
-    policy->rules = rules;
     neutron_save(call, record, &policy->base);
     return rest_answer_one(call, member_of(call), show_rule(call, &rule.base));
 }

@@ -6,6 +6,8 @@
 
 #include <math.h>
 
+#include "base/array.h"
+
 /* --- Judging. --- */
 
 static Rs__PlacementInventory *find(Rs__PlacementInventory *const *entries, size_t count, const char *resource_class)
@@ -58,18 +60,13 @@ bool placement_fits(const Rs__PlacementProvider *provider, const struct placemen
 /* Adds to what is used of the provider, which is a copy in the arena. */
 static int add_used(struct arena *arena, Rs__PlacementProvider *provider, const char *resource_class, int64_t amount)
 {
-    Rs__PlacementInventory *used = find(provider->used, provider->n_used, resource_class), **all;
+    Rs__PlacementInventory *used = find(provider->used, provider->n_used, resource_class);
 
     if (used == NULL) {
         used = record_new(arena, &rs__placement_inventory__descriptor);
-        all = arena_array(arena, Rs__PlacementInventory *, provider->n_used + 1);
-        if (used == NULL || all == NULL)
+        if (used == NULL || ARRAY_APPEND(arena, provider->used, provider->n_used, used))
             return -ENOMEM;
-        if (provider->n_used)
-            memcpy(all, provider->used, provider->n_used * sizeof *all);
         used->resource_class = (char *)(uintptr_t)resource_class;
-        all[provider->n_used++] = used;
-        provider->used = all;
     }
     used->total += amount;
     if (used->total <= 0) {   /* A class that nobody has leaves the list. */

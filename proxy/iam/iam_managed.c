@@ -1,6 +1,7 @@
 /* proxy/iam/iam_managed.c - managed policies: their versions, and who has them. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "proxy/iam/iam.h"
 
 static Rs__IamPolicy *new_version(struct aws_call *c, struct arena *arena, uint32_t number, const char *document)
@@ -222,17 +223,13 @@ static void write_version(struct aws_call *c, struct text *xml, const char *elem
 static int add_version(void *arg, struct arena *arena, Rs__IamEntity *policy)
 {
     struct version_edit *e = arg;
-    Rs__IamPolicy      **all = arena_array(arena, Rs__IamPolicy *, policy->n_policies + 1);
 
     if (policy->n_policies == IAM_VERSIONS_MAX)
         return aws_error(e->c, 409, "LimitExceeded", "A managed policy can have up to %d versions. Before you create a new "
                          "version, you must delete an existing version.", IAM_VERSIONS_MAX);
     e->made = new_version(e->c, arena, policy->versions_made + 1, e->document);
-    if (!all || !e->made)
+    if (!e->made || ARRAY_APPEND(arena, policy->policies, policy->n_policies, e->made))
         return -ENOMEM;
-    memcpy(all, policy->policies, policy->n_policies * sizeof *all);
-    all[policy->n_policies++] = e->made;
-    policy->policies = all;
     policy->versions_made++;
     policy->changed_s = e->made->created_s;
     if (e->make_default)

@@ -1,4 +1,5 @@
 /* proxy/kms/api_alias.c - names of keys. An alias has a record of its own, and its key knows it: both change together. */
+#include "base/text.h"
 #include "proxy/kms/api.h"
 
 static int alias_name(struct kms_call *k, struct slice *ret)
@@ -32,17 +33,13 @@ static void drop_name(Rs__KmsKey *key, struct slice name)
 
 static int add_name(struct kms_call *k, Rs__KmsKey *key, struct slice name)
 {
-    char **names = arena_array(k->arena, char *, key->n_aliases + 1);
+    const char *copy = arena_str(k->arena, name);
 
     if (key->n_aliases >= KMS_ALIASES_MAX)
         return error_set(k->err, KMS_LIMIT_EXCEEDED, "A key has at most %d aliases.", KMS_ALIASES_MAX);
-    if (!names)
+    if (!copy || texts_add(k->arena, &key->aliases, &key->n_aliases, copy))
         return error_set(k->err, -ENOMEM, "out of memory");
-    if (key->n_aliases)
-        memcpy(names, key->aliases, key->n_aliases * sizeof *names);
-    names[key->n_aliases++] = arena_str(k->arena, name);
-    key->aliases = names;
-    return names[key->n_aliases - 1] ? 0 : error_set(k->err, -ENOMEM, "out of memory");
+    return 0;
 }
 
 /* The key that an alias is to name: one of the requester's own project that stays. */

@@ -1,4 +1,5 @@
 /* proxy/kms/api_grant.c - grants: what others than the key's project may do with it. They are part of the key's record. */
+#include "base/array.h"
 #include "base/base64.h"
 #include "base/hex.h"
 #include "proxy/kms/api.h"
@@ -90,13 +91,12 @@ static const Rs__KmsGrant *same(const Rs__KmsKey *key, const Rs__KmsGrant *grant
 int kms_create_grant(struct kms_call *k)
 {
     Rs__KmsKey         *key = k->key.record;
-    Rs__KmsGrant       *grant = arena_new(k->arena, Rs__KmsGrant), **all;
+    Rs__KmsGrant       *grant = arena_new(k->arena, Rs__KmsGrant);
     uint8_t            *id = arena_alloc(k->arena, GRANT_ID_BYTES);
     const Rs__KmsGrant *old;
     int                 rc;
 
-    all = arena_array(k->arena, Rs__KmsGrant *, key->n_grants + 1);
-    if (!grant || !id || !all)
+    if (!grant || !id)
         return error_set(k->err, -ENOMEM, "out of memory");
     rs__kms_grant__init(grant);
     rc = read_grant(k, grant);
@@ -114,10 +114,8 @@ int kms_create_grant(struct kms_call *k)
     env_random(k->kms->options.env, id, GRANT_ID_BYTES);
     grant->id = (ProtobufCBinaryData) { GRANT_ID_BYTES, id };
     grant->created_s = kms_now_s(k->kms);
-    if (key->n_grants)
-        memcpy(all, key->grants, key->n_grants * sizeof *all);
-    all[key->n_grants++] = grant;
-    key->grants = all;
+    if (ARRAY_APPEND(k->arena, key->grants, key->n_grants, grant))
+        return error_set(k->err, -ENOMEM, "out of memory");
     rc = kms_key_store(k);
     if (rc == 0)
         put_token(k, grant);

@@ -3,6 +3,7 @@
  * A blob: format (1 byte), number of the material (4, big-endian), project and id of the key (each with its length, 16 bits,
  * little-endian), salt (16 bytes), and a box (proxy/object/crypt.h) by the key that follows from material and salt, so that no
  * key ever seals twice. All before the salt, and the encryption context, are authenticated with it. */
+#include "base/array.h"
 #include "base/loops.h"
 #include "control/txn.h"
 #include "proxy/kms/deleted.h"
@@ -31,14 +32,13 @@ static struct slice material_context(const Rs__KmsKey *key, size_t number, uint8
 
 int kms_material_add(struct kms *kms, Rs__KmsKey *key, bool on_demand, struct arena *arena)
 {
-    Rs__KmsMaterial **all = arena_array(arena, Rs__KmsMaterial *, key->n_materials + 1), *made;
+    Rs__KmsMaterial  *made = arena_new(arena, Rs__KmsMaterial);
     uint8_t          *bytes = arena_alloc(arena, CRYPT_KEY_ID_BYTES + CRYPT_SALT_BYTES + CRYPT_WRAPPED_BYTES);
     uint8_t           context[128 + HEAD_MAX], nonce[CRYPT_NONCE_BYTES], *salt, *sealed;
     struct crypt_key  master, by, material;
     int               rc;
 
-    made = arena_new(arena, Rs__KmsMaterial);
-    if (!all || !bytes || !made)
+    if (!bytes || !made)
         return -ENOMEM;
     salt = bytes + CRYPT_KEY_ID_BYTES;
     sealed = salt + CRYPT_SALT_BYTES;
@@ -60,11 +60,7 @@ int kms_material_add(struct kms *kms, Rs__KmsKey *key, bool on_demand, struct ar
     made->sealed = (ProtobufCBinaryData) { CRYPT_WRAPPED_BYTES, sealed };
     made->created_s = kms_now_s(kms);
     made->on_demand = on_demand;
-    if (key->n_materials)
-        memcpy(all, key->materials, key->n_materials * sizeof *all);
-    all[key->n_materials++] = made;
-    key->materials = all;
-    return 0;
+    return ARRAY_APPEND(arena, key->materials, key->n_materials, made);
 }
 
 /* The key that follows from a material and a blob's salt. */

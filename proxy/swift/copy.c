@@ -2,6 +2,7 @@
  *
  * A whole plain object shares the source's blobs where it can (object_put_share()). The copy of a large object is a plain
  * one with an MD5 of its own, so its bytes are written again. */
+#include "base/array.h"
 #include "base/mutant.h"
 #include "proxy/swift/cors.h"
 #include "proxy/swift/slo.h"
@@ -114,12 +115,8 @@ WAITS static int copy_meta(struct call *c, struct upload *u, const struct source
     /* A manifest is copied as a manifest. */
     for (size_t i = 0; where.size && i < from->n_headers; i++)
         if (slice_equal(slice_of(from->headers[i]->name.data, from->headers[i]->name.len), SLICE("x-object-manifest"))) {
-            Rs__MetaItem **all = arena_array(c->arena, Rs__MetaItem *, u->meta.n_headers + 1);
-            if (!all)
+            if (ARRAY_APPEND(c->arena, u->meta.headers, u->meta.n_headers, from->headers[i]))
                 return -ENOMEM;
-            memcpy(all, u->meta.headers, u->meta.n_headers * sizeof *all);
-            all[u->meta.n_headers++] = from->headers[i];
-            u->meta.headers = all;
         }
     return 0;
 }

@@ -3,6 +3,8 @@
 
 #include <xxhash.h>
 
+#include "base/array.h"
+
 enum { ETAG_CACHE_MS = 2000, ACCOUNT_READ_MS = 1000, ACCOUNT_ARENA_MAX = 1024 * 1024 };
 
 #define SETTING SLICE("swift-quoted-etags") /* A container document. */
@@ -34,14 +36,7 @@ int etag_container_changes(struct call *c, struct config_changes *changes)
 
     if (!asked(c, "X-Container-Rfc-Compliant-Etags", "X-Remove-Container-Rfc-Compliant-Etags", &change.value))
         return 0;
-    struct meta_change *all = arena_array(c->arena, struct meta_change, changes->document_count + 1);
-    if (!all)
-        return -ENOMEM;
-    for (uint32_t i = 0; i < changes->document_count; i++)
-        all[i] = changes->documents[i];
-    all[changes->document_count++] = change;
-    changes->documents = all;
-    return 0;
+    return ARRAY_APPEND(c->arena, changes->documents, changes->document_count, change);
 }
 
 struct slice etag_setting(const struct container *container)

@@ -1,6 +1,7 @@
 /* See quota.h. The object service enforces the quota (proxy/object/guard.h). */
 #include "proxy/swift/quota.h"
 
+#include "base/array.h"
 #include "proxy/object/guard.h"
 
 enum { QUOTA_DIGITS_MAX = 18 };
@@ -14,15 +15,7 @@ static const struct quota {
 
 static int add_document(struct call *c, struct config_changes *changes, struct meta_change change)
 {
-    struct meta_change *documents = arena_array(c->arena, struct meta_change, changes->document_count + 1);
-
-    if (!documents)
-        return -ENOMEM;
-    for (uint32_t i = 0; i < changes->document_count; i++)
-        documents[i] = changes->documents[i];
-    documents[changes->document_count++] = change;
-    changes->documents = documents;
-    return 0;
+    return ARRAY_APPEND(c->arena, changes->documents, changes->document_count, change);
 }
 
 int quota_changes(struct call *c, struct config_changes *changes)

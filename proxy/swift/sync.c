@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <openssl/crypto.h>
 
+#include "base/array.h"
 #include "identity/maker.h"
 #include "proxy/swift/account_acl.h"
 #include "proxy/swift/made_keys.h"
@@ -59,16 +60,9 @@ static int check_to(struct call *c, struct slice text)
 
 static int add_document(struct call *c, struct config_changes *changes, struct slice name, struct slice value)
 {
-    struct meta_change *all = arena_array(c->arena, struct meta_change, changes->document_count + 1);
+    const struct meta_change change = {name, value};
 
-    if (!all)
-        return -ENOMEM;
-    for (uint32_t i = 0; i < changes->document_count; i++)
-        all[i] = changes->documents[i];
-    if (value.data)
-        all[changes->document_count++] = (struct meta_change){name, value};
-    changes->documents = all;
-    return 0;
+    return value.data ? ARRAY_APPEND(c->arena, changes->documents, changes->document_count, change) : 0;
 }
 
 /* Checks 'text', or the container's own if that is not given, against the container as it is. */

@@ -3,6 +3,7 @@
  * A request writes into the server's record what should be; the agent of its host does it, and then the part is attached, or gone. */
 #include "compute/server/api/create.h"
 
+#include "base/array.h"
 #include "base/text.h"
 #include "compute/server/machine.h"
 
@@ -137,8 +138,8 @@ WAITS static int volume_attach(struct rest_call *call)
     if (begin_volume(call, ACT_ATTACH_VOLUME, &edit))
         return call->status;
     Rs__NovaServer *s = edit.server;
-    Rs__NovaDisk   *disk = record_new(call->arena, &rs__nova_disk__descriptor), **disks = arena_array(call->arena, Rs__NovaDisk *, s->n_disks + 1);
-    if (disk == NULL || disks == NULL)
+    Rs__NovaDisk   *disk = record_new(call->arena, &rs__nova_disk__descriptor);
+    if (disk == NULL)
         return -ENOMEM;
     if (cinder_volume_get(nova_of(call)->options.cinder, id, call->arena, &volume) || (strcmp(volume.project, call->project) != 0 && !call->admin))
         return rest_fail(call, 404, "Volume %s could not be found.", id);
@@ -153,10 +154,8 @@ WAITS static int volume_attach(struct rest_call *call)
     disk->tag = rest_text(call, "tag");
     disk->delete_on_termination = rest_bool(call, "delete_on_termination", false);
     disk->state = WANTED;
-    if (s->n_disks)
-        memcpy(disks, s->disks, s->n_disks * sizeof *disks);
-    disks[s->n_disks++] = disk;
-    s->disks = disks;
+    if (ARRAY_APPEND(call->arena, s->disks, s->n_disks, disk))
+        return -ENOMEM;
     server_put(call, &edit);
     int rc = server_reserve_volumes(call, s, s->n_disks - 1);
     if (rc)
@@ -308,8 +307,8 @@ WAITS static int nic_attach(struct rest_call *call)
         return call->status;
     }
     Rs__NovaServer *s = edit.server;
-    Rs__NovaNic    *nic = record_new(call->arena, &rs__nova_nic__descriptor), **nics = arena_array(call->arena, Rs__NovaNic *, s->n_nics + 1);
-    if (nic == NULL || nics == NULL)
+    Rs__NovaNic    *nic = record_new(call->arena, &rs__nova_nic__descriptor);
+    if (nic == NULL)
         return -ENOMEM;
     if (want.port_id && nic_of(s, want.port_id))
         return rest_fail(call, 409, "Port %s is still in use.", want.port_id);
@@ -321,10 +320,8 @@ WAITS static int nic_attach(struct rest_call *call)
     nic->fixed_ip = rest_str(call, want.fixed_ip ? want.fixed_ip : "");
     nic->tag = rest_text(call, "tag");
     nic->state = WANTED;
-    if (s->n_nics)
-        memcpy(nics, s->nics, s->n_nics * sizeof *nics);
-    nics[s->n_nics++] = nic;
-    s->nics = nics;
+    if (ARRAY_APPEND(call->arena, s->nics, s->n_nics, nic))
+        return -ENOMEM;
     want.port_id = nic->port_id;
     if (!nic->own)   /* A port that is deleted just now is not made again. */
         want.network_id = NULL;

@@ -148,12 +148,9 @@ int server_tags(struct rest_call *call, const json_t *tags, Rs__NovaServer *s)
         return CANNOT(call);
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *tag = json_string_value(json_array_get(tags, i));
-        bool        there = false;
         if (server_tag_check(call, tag))
             return call->status;
-        for (size_t k = 0; k < s->n_tags; k++)
-            there |= strcmp(s->tags[k], tag) == 0;
-        if (!there)
+        if (!texts_have(s->tags, s->n_tags, tag))
             s->tags[s->n_tags++] = rest_str(call, tag);
     }
     return 0;

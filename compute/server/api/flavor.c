@@ -263,13 +263,8 @@ static int access_add(struct rest_call *call)
         return rest_fail(call, 409, "Can not add access to a public flavor.");
     if (texts_have(f->projects, f->n_projects, project))
         return rest_fail(call, 409, "Flavor access already exists for flavor %s and project %s combination.", f->id, project);
-    char **projects = arena_array(call->arena, char *, f->n_projects + 1);
-    if (projects == NULL)
+    if (texts_add(call->arena, &f->projects, &f->n_projects, rest_str(call, project)))
         return -ENOMEM;
-    if (f->n_projects)
-        memcpy(projects, f->projects, f->n_projects * sizeof *projects);
-    projects[f->n_projects++] = rest_str(call, project);
-    f->projects = projects;
     txn_replace(call->txn, record, &f->base);
     return answer_access(call, f);
 }
@@ -279,16 +274,11 @@ static int access_remove(struct rest_call *call)
     const char                 *project = rest_text(call, "tenant");
     const struct mirror_record *record;
     Rs__NovaFlavor             *f = change(call, &record);
-    size_t                      kept = 0;
 
     if (f == NULL)
         return call->status;
-    for (size_t i = 0; i < f->n_projects; i++)
-        if (strcmp(f->projects[i], project) != 0)
-            f->projects[kept++] = f->projects[i];
-    if (kept == f->n_projects)
+    if (!texts_drop(f->projects, &f->n_projects, project))
         return rest_fail(call, 404, "Flavor access not found for %s / %.100s combination.", f->id, project);
-    f->n_projects = kept;
     txn_replace(call->txn, record, &f->base);
     return answer_access(call, f);
 }

@@ -118,15 +118,10 @@ static int tag_add(struct rest_call *call)
         call->code = 204;
         return 0;
     }
-    char **tags = arena_array(call->arena, char *, s->n_tags + 1);
     if (s->n_tags >= SERVER_TAGS_MAX)
         return rest_fail(call, 400, "The number of tags exceeded the per-server limit %d", SERVER_TAGS_MAX);
-    if (tags == NULL)
+    if (texts_add(call->arena, &s->tags, &s->n_tags, rest_str(call, call->param[1])))
         return -ENOMEM;
-    if (s->n_tags)
-        memcpy(tags, s->tags, s->n_tags * sizeof *tags);
-    tags[s->n_tags++] = rest_str(call, call->param[1]);
-    s->tags = tags;
     rest_header(call, "Location", rest_url(call, "servers/%s/tags/%s", s->id, call->param[1]));
     return server_put(call, &edit);
 }

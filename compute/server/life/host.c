@@ -9,6 +9,7 @@
 #include "base/budget.h"
 #include "base/budget_node.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "compute/network/agent/agent.h"
 #include "compute/server/life/lease.h"
 #include "compute/server/life/relocate.h"
@@ -450,19 +451,8 @@ static void reserve_memory(Rs__PlacementInventory *memory, Rs__NovaHost *host, i
 /* Other traits are the admin's. */
 static int set_trait(Rs__PlacementProvider *p, char *trait, bool present, struct arena *arena)
 {
-    char **traits = arena_array(arena, char *, p->n_traits + 1);
-    size_t count = 0;
-
-    if (traits == NULL)
-        return -ENOMEM;
-    for (size_t i = 0; i < p->n_traits; i++)
-        if (strcmp(p->traits[i], trait) != 0)
-            traits[count++] = p->traits[i];
-    if (present)
-        traits[count++] = trait;
-    p->traits = traits;
-    p->n_traits = count;
-    return 0;
+    texts_drop(p->traits, &p->n_traits, trait);
+    return present ? texts_add(arena, &p->traits, &p->n_traits, trait) : 0;
 }
 
 static int put_provider(const struct nova *nova, struct txn *txn, Rs__NovaHost *host, int64_t now_us)

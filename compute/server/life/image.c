@@ -3,6 +3,7 @@
  * Images and disks of servers are the same (proxy/block/disk/disk.h): none of this copies data. */
 #include <stdio.h>
 
+#include "base/array.h"
 #include "base/log.h"
 #include "compute/server/host_rights.h"
 #include "compute/server/image_wait.h"
@@ -148,17 +149,13 @@ static char *new_id(struct work *w)
 static int change_root(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
     Rs__NovaDisk  *root = server_root(s), *old = root ? record_copy(w->arena, &root->base) : NULL;
-    Rs__NovaDisk **disks = arena_array(w->arena, Rs__NovaDisk *, s->n_disks + 1);
 
     (void)txn, (void)arg;
-    if (old == NULL || disks == NULL || (root->disk_id = new_id(w)) == NULL)
+    if (old == NULL || (root->disk_id = new_id(w)) == NULL || ARRAY_APPEND(w->arena, s->disks, s->n_disks, old))
         return -ENOMEM;
-    memcpy(disks, s->disks, s->n_disks * sizeof *disks);
     old->state = RS__NOVA_PART_STATE__NOVA_LEAVING;
     old->boot_index = -1;
     old->device = "";
-    disks[s->n_disks++] = old;
-    s->disks = disks;
     root->state = RS__NOVA_PART_STATE__NOVA_WANTED;
     root->image_id = server_iso(s) ? "" : s->job_image;
     root->size = root->size > s->flavor->disk ? root->size : s->flavor->disk;

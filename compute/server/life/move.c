@@ -11,6 +11,7 @@
  *
  * A guest runs only where 'host' says. What a live migration that was cut short leaves on the target is paused, and is thrown away. */
 #include "base/log.h"
+#include "base/text.h"
 #include "compute/server/life/life.h"
 
 static const struct placement_kinds kinds = { PROVIDER, CONSUMER };
@@ -259,15 +260,9 @@ int life_migrate(struct work *w)
 
 static int elsewhere(struct work *w, struct txn *txn, Rs__NovaServer *s, const void *arg)
 {
-    char **tried = arena_array(w->arena, char *, s->n_tried_hosts + 1);
-
     (void)arg;
-    if (tried == NULL)
+    if (texts_add(w->arena, &s->tried_hosts, &s->n_tried_hosts, s->host))
         return -ENOMEM;
-    if (s->n_tried_hosts)
-        memcpy(tried, s->tried_hosts, s->n_tried_hosts * sizeof *tried);
-    tried[s->n_tried_hosts++] = s->host;
-    s->tried_hosts = tried;
     if (s->job == RS__NOVA_JOB__NOVA_EVACUATE) {
         s->step = 0;
         return 0;

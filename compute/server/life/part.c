@@ -1,4 +1,5 @@
 /* compute/server/life/part.c - disks and interfaces that come and go while a server has no job: one at a time, live when its guest runs. */
+#include "base/text.h"
 #include "compute/server/life/lease.h"
 
 /* --- Names of disks in the guest. --- */
@@ -299,13 +300,8 @@ static int part_abandoned(struct work *w, struct txn *txn, Rs__NovaServer *s, co
     const struct mirror_record *host = mirror_get(txn->mirror, SERVER_HOST, s->host);
 
     if (host) {
-        char **ids = arena_array(w->arena, char *, s->n_abandoned + 1);
-        if (ids == NULL)
+        if (texts_add(w->arena, &s->abandoned, &s->n_abandoned, p->disk ? p->disk : p->port))
             return -ENOMEM;
-        for (size_t i = 0; i < s->n_abandoned; i++)
-            ids[i] = s->abandoned[i];
-        ids[s->n_abandoned++] = (char *)(uintptr_t)(p->disk ? p->disk : p->port);
-        s->abandoned = ids;
     }
     if (s->job == RS__NOVA_JOB__NOVA_NOTHING && rest_is_word("active paused", slice_str(s->vm_state))) {
         s->job = RS__NOVA_JOB__NOVA_REBOOT;

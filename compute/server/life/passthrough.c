@@ -5,6 +5,7 @@
  * store, keeps its device: the reset fails while a process has the device open. */
 #include <assert.h>
 
+#include "base/array.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "compute/placement/claim.h"
@@ -373,8 +374,7 @@ static int add_offer(struct change *c, const void *arg)
 {
     const struct offer *o = arg;
     Rs__NovaPciDevice *d = record_new(c->arena, &rs__nova_pci_device__descriptor);
-    Rs__NovaPciDevice **all = arena_array(c->arena, Rs__NovaPciDevice *, c->host->n_pci_devices + 1);
-    int rc = d && all ? check_offer(c, o) : -ENOMEM;
+    int rc = d ? check_offer(c, o) : -ENOMEM;
 
     if (rc)
         return rc;
@@ -385,11 +385,7 @@ static int add_offer(struct change *c, const void *arg)
         if (texts_add(c->arena, &d->functions, &d->n_functions, o->probe.group.function[k].address) ||
             texts_add(c->arena, &d->products, &d->n_products, o->probe.group.function[k].product))
             return -ENOMEM;
-    for (size_t i = 0; i < c->host->n_pci_devices; i++)
-        all[i] = c->host->pci_devices[i];
-    all[c->host->n_pci_devices++] = d;
-    c->host->pci_devices = all;
-    return 0;
+    return ARRAY_APPEND(c->arena, c->host->pci_devices, c->host->n_pci_devices, d);
 }
 
 WAITS static int probe_offer(struct change *c, struct offer *o, bool reset, host_edit then)

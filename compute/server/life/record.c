@@ -1,4 +1,5 @@
 /* compute/server/life/record.c - a server's record during an attempt: read, changed as it is at that moment, and ended. */
+#include "base/array.h"
 #include "base/log_event.h"
 #include "compute/server/life/life.h"
 
@@ -78,20 +79,15 @@ void life_event_add(struct txn *txn, const Rs__NovaServer *s, const char *reques
     const char     *key = arena_printf(txn->arena, "%s/%s", s->id, id);
     Rs__NovaAction *action = id[0] && key ? txn_edit(txn, ACTION, key) : NULL;
     Rs__NovaEvent  *added = action ? record_new(txn->arena, &rs__nova_event__descriptor) : NULL;
-    Rs__NovaEvent **events = added ? arena_array(txn->arena, Rs__NovaEvent *, action->n_events + 1) : NULL;
 
-    if (events == NULL)
+    if (added == NULL || ARRAY_APPEND(txn->arena, action->events, action->n_events, added))
         return;   /* What was asked without an action has none to tell of. */
-    if (action->n_events)
-        memcpy(events, action->events, action->n_events * sizeof *events);
     added->event = (char *)(uintptr_t)event->event;
     added->started_at = event->started_us;
     added->finished_at = now_us;
     added->result = event->rc ? "Error" : "Success";
     added->host = (char *)(uintptr_t)host;
     added->details = (char *)(uintptr_t)(event->rc ? event->why : "");
-    events[action->n_events++] = added;
-    action->events = events;
     action->message = event->rc ? "Error" : action->message;
     action->updated_at = now_us;
     txn_set(txn, ACTION, key, &action->base);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/text.h"
 #include "proxy/block/api/lazy_restore.h"
 
 const Rs__CinderAttachment *attachment_of(const struct mirror *mirror, const Rs__CinderVolume *volume, size_t i)
@@ -119,12 +120,7 @@ int attachment_put(struct rest_call *call, struct attaching *a, bool settle)
 
 int attachment_drop(struct rest_call *call, struct attaching *a)
 {
-    size_t kept = 0;
-
-    for (size_t i = 0; i < a->volume->n_attachments; i++)
-        if (strcmp(a->volume->attachments[i], a->attachment->id) != 0)
-            a->volume->attachments[kept++] = a->volume->attachments[i];
-    a->volume->n_attachments = kept;
+    texts_drop(a->volume->attachments, &a->volume->n_attachments, a->attachment->id);
     connection_end_attachment(a->volume, a->attachment);
     cinder_status_set_use(a->volume, attachment_volume_status(call->mirror, a->volume, NULL));
     txn_replace(call->txn, a->record, NULL);

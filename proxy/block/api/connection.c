@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/array.h"
 #include "proxy/block/api/attachment.h"
 
 enum { CONNECTIONS_MAX = 2 * ATTACHMENTS_MAX };
@@ -36,19 +37,13 @@ const char *connection_add(struct rest_call *call, Rs__CinderVolume *volume, con
                   CONNECTIONS_MAX);
         return NULL;
     }
-    Rs__CinderConnection **list = arena_array(call->arena, Rs__CinderConnection *, count + 1);
     Rs__CinderConnection *connection = record_new(call->arena, &rs__cinder_connection__descriptor);
-    if (!list || !connection) {
+    if (!connection || ARRAY_APPEND(call->arena, volume->connections, volume->n_connections, connection)) {
         rest_no_memory(call);
         return NULL;
     }
-    for (size_t i = 0; i < count; i++)
-        list[i] = volume->connections[i];
     connection->id = rest_new_id(call);
     connection->client = rest_str(call, client);
-    list[count] = connection;
-    volume->connections = list;
-    volume->n_connections = count + 1;
     return connection->id;
 }
 

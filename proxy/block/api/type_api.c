@@ -193,28 +193,20 @@ static int change_access(struct rest_call *call, bool add)
     const struct mirror_record *record;
     Rs__CinderType             *type = type_copy(call, &record);
     char                       *project = rest_text(call, "project");
-    size_t                      at = 0;
 
     if (type == NULL)
         return call->status;
     if (type->is_public)
         return rest_fail(call, 400, "Invalid volume type: Type access modification is not applicable to public volume type.");
-    while (at < type->n_projects && strcmp(type->projects[at], project) != 0)
-        at++;
+    size_t at = texts_find(type->projects, type->n_projects, project);
     if (add && at < type->n_projects)
         return rest_fail(call, 409, "Volume type access for %s / %s combination already exists.", type->id, project);
     if (!add && at == type->n_projects)
         return rest_fail(call, 404, "Volume type access not found for %s / %s combination.", type->id, project);
-    char **projects = arena_array(call->arena, char *, type->n_projects + 1);
-    if (projects == NULL)
+    if (!add)
+        type->projects[at] = type->projects[--type->n_projects];
+    else if (texts_add(call->arena, &type->projects, &type->n_projects, project))
         return -ENOMEM;
-    for (size_t i = 0; i < type->n_projects; i++)
-        projects[i] = type->projects[i];
-    type->projects = projects;
-    if (add)
-        projects[type->n_projects++] = project;
-    else
-        projects[at] = projects[--type->n_projects];
     return rest_put(call, record, &type->base);
 }
 
