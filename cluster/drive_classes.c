@@ -6,6 +6,7 @@
 
 #include "base/record.h"
 #include "cluster/cloud_private.h"
+#include "control/pages.h"
 
 #define OBJECT_RING "object-"
 
@@ -73,14 +74,10 @@ int drive_classes_write(const struct drive_classes *classes, struct error *err)
 WAITS static int bind_if_new(const struct cloud *cloud, struct arena *arena, struct error *err)
 {
     struct drive_classes classes;
-    struct control_entry *rings;
-    uint64_t revision;
-    uint32_t count;
-    bool more;
-    int rc = control_range(cloud->control, SLICE("ring/"), SLICE("ring0"), 1, arena, &rings, &count, &more,
-                           &revision);
+    bool has_rings;
+    int rc = control_peek(cloud->control, SLICE("ring/"), SLICE("ring0"), &has_rings, NULL);
 
-    if (rc || count)
+    if (rc || has_rings)
         return rc ? cloud_store_error(err, rc) : 0;
     rc = drive_classes_read(cloud, arena, &classes, err);
     if (rc || classes.record.n_bindings)

@@ -11,6 +11,7 @@
 #include "base/loops.h"
 #include "control/internal.h"
 #include "control/mirror.h"
+#include "control/pages.h"
 
 COUNTER(control_barriers, "Rounds that brought this proxy's records up to date with the control store.");
 COUNTER(control_barrier_writes, "Writes that such rounds made to move a watch on.");
@@ -57,16 +58,7 @@ static int64_t in_ms(const struct barrier *b, int64_t ms)
 
 WAITS static int read_revision(struct control *control, uint64_t *ret)
 {
-    struct control_entry *entries;
-    struct arena arena;
-    uint32_t count;
-    bool more;
-
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_range(control, SLICE(BARRIER_KEY), SLICE(BARRIER_KEY "0"), 1, &arena, &entries, &count,
-                           &more, ret);
-    arena_done(&arena);
-    return rc;
+    return control_peek(control, SLICE(BARRIER_KEY), SLICE(BARRIER_KEY "0"), NULL, ret);
 }
 
 /* --- The watch of all keys. --- */

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "base/text.h"
 #include "control/internal.h"
+#include "control/pages.h"
 
 static const char magic[4] = { 'R', 'S', 'C', 'B' };
 enum { CHANGES_WAIT_MS = 10000, HASHED_BYTES = 16 };
@@ -534,18 +535,12 @@ WAITS static int txn_record(void *ctx, const struct control_change *change)
 
 WAITS static int require_empty(struct control *control, struct error *err)
 {
-    struct arena          arena;
-    struct control_entry *entries;
-    uint32_t              count = 0;
-    uint64_t              revision;
-    bool                  more;
+    bool any;
+    int  rc = control_peek(control, SLICE_NONE, SLICE_NONE, &any, NULL);
 
-    arena_init(&arena, DUMP_ARENA);
-    int rc = control_range(control, SLICE_NONE, SLICE_NONE, 1, &arena, &entries, &count, &more, &revision);
-    arena_done(&arena);
     if (rc)
         return error_set(err, rc, "the control store cannot be read: %s", error_text(rc));
-    return count ? error_set(err, -E_CONFLICT, "the control store is not empty") : 0;
+    return any ? error_set(err, -E_CONFLICT, "the control store is not empty") : 0;
 }
 
 int dump_restore(struct control *control, const struct dump_source *source, struct error *err)

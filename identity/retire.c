@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "control/pages.h"
 #include "identity/resource.h"
 
 #define NOTES "deleted-projects/"
@@ -32,23 +33,18 @@ int retire_forget(struct identity *identity, const char *id)
 
 int retire_noted(struct identity *identity, json_t *ids)
 {
-    char from[CONTROL_KEY_MAX] = NOTES;
+    char key[CONTROL_KEY_MAX];
     struct arena arena;
+    struct control_pages pages = {identity->model.control, SLICE(NOTES), SLICE(NOTES_END), NOTES_PAGE,
+                                  .arena = &arena};
     int rc = 0;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    for (bool more = true; more && rc == 0; arena_reset(&arena)) {
-        struct control_entry *entries;
-        uint32_t count = 0;
-        uint64_t revision;
-
-        rc = control_range(identity->model.control, slice_str(from), SLICE(NOTES_END), NOTES_PAGE, &arena,
-                           &entries, &count, &more, &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++) {
-            snprintf(from, sizeof from, "%.*s", SLICE_ARG(entries[i].key));
-            json_object_set_new(ids, from + strlen(NOTES), json_true());
+    while (control_next_page(&pages, &rc)) {
+        for (uint32_t i = 0; i < pages.count; i++) {
+            snprintf(key, sizeof key, "%.*s", SLICE_ARG(pages.entries[i].key));
+            json_object_set_new(ids, key + strlen(NOTES), json_true());
         }
-        more = more && count > 1; /* The next page begins with this one's last. */
     }
     arena_done(&arena);
     return rc;

@@ -14,6 +14,7 @@
 #include "admin/health/health.h"
 #include "cluster/release.h"
 #include "cluster/ring_report.h"
+#include "control/pages.h"
 #include "proto/cluster.pb-c.h"
 
 static uint32_t list_rings(const struct cloud *cloud, struct named_ring rings[POLICIES_MAX + CLOUD_INDEX_RINGS_MAX])
@@ -106,16 +107,10 @@ static json_t *device_json(struct cloud *cloud, uint32_t place)
 /* Asks the store something, so that what is said of it is true now. */
 WAITS static json_t *control_json(struct cloud *cloud)
 {
-    struct arena          arena;
-    struct control_entry *entries;
-    uint32_t              count;
-    uint64_t              revision = 0;
-    bool                  more;
-    int64_t               began = env_now(cloud->env);
+    uint64_t revision = 0;
+    int64_t  began = env_now(cloud->env);
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_range(cloud->control, SLICE("cluster/"), SLICE("cluster0"), 1, &arena, &entries, &count, &more, &revision);
-    arena_done(&arena);
+    int rc = control_peek(cloud->control, SLICE("cluster/"), SLICE("cluster0"), NULL, &revision);
     const char *etcd = cloud->plan->etcd.members;
     json_t     *where = etcd ? json_string(etcd) : json_sprintf("node %u", cloud->plan->control_node);
     return json_pack("{s:s, s:o, s:b, s:s, s:I, s:f}", "kind", etcd ? "etcd" : "embedded", "where", where, "up", rc == 0, "why",

@@ -11,6 +11,7 @@
 #include "cluster/members/certificates.h"
 #include "cluster/members/cluster_etcd.h"
 #include "cluster/members/cluster_members.h"
+#include "control/pages.h"
 #include "proto/server.pb-c.h"
 #include "storage/node/device_erase.h"
 
@@ -32,28 +33,20 @@ static bool needs_host(const Rs__NovaServer *server, const char *host)
 /* A NULL 'host' stands for all. */
 WAITS static int count_servers(struct cloud *cloud, const char *host, struct residents *found)
 {
-    char next[CONTROL_KEY_MAX + 1];
-    struct slice from = SLICE("nova/server/");
     struct arena arena;
+    struct control_pages pages = {cloud->control, SLICE("nova/server/"), SLICE("nova/server0"), SERVERS_PAGE,
+                                  .arena = &arena};
     int rc = 0;
 
     arena_init(&arena, MEMBERS_ARENA);
-    for (bool more = true; more && rc == 0; arena_reset(&arena)) {
-        struct control_entry *entries;
-        uint32_t count;
-        uint64_t revision;
-
-        rc = control_range(cloud->control, from, SLICE("nova/server0"), SERVERS_PAGE, &arena, &entries,
-                           &count, &more, &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++) {
-            const Rs__NovaServer *server = RECORD_UNPACK(&arena, rs__nova_server, entries[i].value);
+    while (rc == 0 && control_next_page(&pages, &rc)) {
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++) {
+            const Rs__NovaServer *server = RECORD_UNPACK(&arena, rs__nova_server, pages.entries[i].value);
 
             if (!server)
                 rc = -E_CORRUPT;
             else if ((!host || needs_host(server, host)) && found->count++ == 0)
                 snprintf(found->first_id, sizeof found->first_id, "%s", server->id);
-            snprintf(next, sizeof next, "%.*s", SLICE_ARG(entries[i].key));
-            from = slice_of(next, entries[i].key.size + 1); /* With its NUL, it is the next possible key. */
         }
     }
     arena_done(&arena);

@@ -14,6 +14,7 @@
 #include "cluster/members/roster.h"
 #include "cluster/policy_fit.h"
 #include "control/large_value.h"
+#include "control/pages.h"
 #include "control/steward.h"
 
 enum { SAY_EVERY_MS = 10000, AGAIN_MS = 1000 };
@@ -289,17 +290,7 @@ static struct muster muster(const struct cloud *cloud)
 
 WAITS static int has_rings(struct cloud *cloud, bool *ret)
 {
-    struct control_entry *entries;
-    struct arena          arena;
-    uint32_t              count;
-    uint64_t              revision;
-    bool                  more;
-
-    arena_init(&arena, MEMBERS_ARENA);
-    int rc = control_range(cloud->control, SLICE("ring/"), SLICE("ring0"), 1, &arena, &entries, &count, &more, &revision);
-    arena_done(&arena);
-    *ret = rc == 0 && count > 0;
-    return rc;
+    return control_peek(cloud->control, SLICE("ring/"), SLICE("ring0"), ret, NULL);
 }
 
 /* Rings are made once, of all that is there: so not before enough is, unless another node with the control role made them. */

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "control/pages.h"
 #include "proxy/kms/private.h"
 
 enum { PAGE = 200, PAGE_ARENA_MAX = 32 * 1024 * 1024 };
@@ -40,27 +41,19 @@ WAITS static int destroy_key(struct kms *kms, const struct control_entry *entry,
 
 int kms_destroy_deleted(struct kms *kms, bool (*is_needed)(void *ctx, const Rs__KmsKey *key), void *ctx)
 {
-    char from[CONTROL_KEY_MAX] = KMS_DELETED "/";
     struct arena arena;
+    struct control_pages pages = {kms->options.control, SLICE(KMS_DELETED "/"), SLICE(KMS_DELETED "0"), PAGE,
+                                  .arena = &arena};
     int rc = 0;
 
     arena_init(&arena, PAGE_ARENA_MAX);
-    for (bool more = true; more && rc == 0; arena_reset(&arena)) {
-        struct control_entry *entries;
-        uint32_t count = 0;
-        uint64_t revision;
+    while (rc == 0 && control_next_page(&pages, &rc)) {
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++) {
+            const Rs__KmsKey *key = record_unpack(&arena, &rs__kms_key__descriptor, pages.entries[i].value);
 
-        rc = control_range(kms->options.control, slice_str(from), SLICE(KMS_DELETED "0"), PAGE, &arena,
-                           &entries, &count, &more, &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++) {
-            const Rs__KmsKey *key = record_unpack(&arena, &rs__kms_key__descriptor, entries[i].value);
-
-            /* IDs have one length, so no key comes between. */
-            snprintf(from, sizeof from, "%.*s.", SLICE_ARG(entries[i].key));
             if (key && !is_needed(ctx, key))
-                rc = destroy_key(kms, &entries[i], key, &arena);
+                rc = destroy_key(kms, &pages.entries[i], key, &arena);
         }
-        more = more && count > 0;
     }
     arena_done(&arena);
     return rc;

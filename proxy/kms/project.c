@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "control/pages.h"
 #include "proxy/kms/private.h"
 
 enum { PAGE = 200, PAGE_ARENA_MAX = 16 * 1024 * 1024, WAITING_DAYS = 30 };
@@ -32,23 +33,17 @@ WAITS static int each_key(struct kms *kms, const char *project, bool deletes, ui
     snprintf(from, sizeof from, KMS_PREFIX "%.100s/key/", project);
     snprintf(to, sizeof to, KMS_PREFIX "%.100s/key0", project);
     arena_init(&arena, PAGE_ARENA_MAX);
-    for (bool more = true; more && rc == 0; arena_reset(&arena)) {
-        struct control_entry *entries;
-        uint32_t count = 0;
-        uint64_t revision;
-
-        rc = control_range(kms->options.control, slice_str(from), slice_str(to), PAGE, &arena, &entries,
-                           &count, &more, &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++) {
-            const Rs__KmsKey *record = record_unpack(&arena, &rs__kms_key__descriptor, entries[i].value);
-            /* IDs have one length, so no key comes between. */
-            snprintf(from, sizeof from, "%.*s.", SLICE_ARG(entries[i].key));
+    struct control_pages pages = {kms->options.control, slice_str(from), slice_str(to), PAGE,
+                                  .arena = &arena};
+    while (rc == 0 && control_next_page(&pages, &rc)) {
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++) {
+            const Rs__KmsKey *record =
+                record_unpack(&arena, &rs__kms_key__descriptor, pages.entries[i].value);
             if (!record || record->state == RS__KMS_KEY__STATE__PENDING_DELETION)
                 continue;
             ++*ret_keys;
             rc = deletes ? schedule(kms, record, &arena, err) : 0;
         }
-        more = more && count > 0;
     }
     arena_done(&arena);
     return rc != 0 ? kms_trouble(err, rc < 0 ? rc : -E_UNAVAILABLE, "the project's KMS keys") : 0;

@@ -1,5 +1,6 @@
 /* proxy/kms/upkeep.c - the hourly round: keys that nobody uses are deleted and rotated, too, when it is time. */
 #include "base/log.h"
+#include "control/pages.h"
 #include "proxy/kms/private.h"
 
 enum { PAGE = 200, PAGE_ARENA_MAX = 8 * 1024 * 1024 };
@@ -22,34 +23,16 @@ WAITS static int look(struct kms *kms, const struct control_entry *entry, struct
 
 int kms_upkeep(struct kms *kms, struct error *err)
 {
-    char         from[CONTROL_KEY_MAX + 1] = KMS_PREFIX;
-    size_t       from_size = sizeof KMS_PREFIX - 1;
-    struct arena arena;
-    bool         more = true;
-    int          rc = 0;
+    struct arena         arena;
+    struct control_pages pages = { kms->options.control, SLICE(KMS_PREFIX), SLICE("kms0"), PAGE, .arena = &arena };
+    int                  rc = 0, listing_rc = 0;
 
     arena_init(&arena, PAGE_ARENA_MAX);
-    while (rc == 0 && more) {
-        struct control_entry *entries;
-        uint32_t              count = 0;
-        uint64_t              revision;
-
-        arena_reset(&arena);
-        rc = control_range(kms->options.control, slice_of(from, from_size), SLICE("kms0"), PAGE, &arena, &entries, &count,
-                           &more, &revision);
-        if (rc)
-            kms_trouble(err, rc, "the keys cannot be listed");
-        for (uint32_t i = 0; rc == 0 && i < count; i++)
-            rc = look(kms, &entries[i], &arena, err);
-        if (rc == 0 && count) {   /* The smallest key after the last one ends with a zero byte. */
-            memcpy(from, entries[count - 1].key.data, entries[count - 1].key.size);
-            from_size = entries[count - 1].key.size + 1;
-            from[from_size - 1] = 0;
-        }
-        more = more && count;
-    }
+    while (rc == 0 && control_next_page(&pages, &listing_rc))
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++)
+            rc = look(kms, &pages.entries[i], &arena, err);
     arena_done(&arena);
-    return rc;
+    return listing_rc ? kms_trouble(err, listing_rc, "the keys cannot be listed") : rc;
 }
 
 WAITS static void upkeep_task(void *arg)

@@ -14,6 +14,7 @@
 #include "admin/backup/control/reconcile.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
+#include "control/pages.h"
 #include "control/txn.h"
 #include "proto/protection.pb-c.h"
 #include "proxy/backup/target/state.h"
@@ -312,18 +313,10 @@ static bool is_routine(const struct control_change *change)
 /* Whatever happened before the watch counts as a change. */
 WAITS static int open_watch(struct cloud *cloud, struct control_watch **ret)
 {
-    struct control_entry *entries;
-    struct arena arena;
-    uint32_t count;
-    bool more;
+    uint64_t *revision = &cloud->services->control_backups->changed_revision;
+    int rc = control_peek(cloud->control, SLICE(BACKUP_TIME_KEY), SLICE(BACKUP_TIME_KEY "0"), NULL, revision);
 
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    int rc = control_range(cloud->control, SLICE(BACKUP_TIME_KEY), SLICE(BACKUP_TIME_KEY "0"), 1, &arena,
-                           &entries, &count, &more, &cloud->services->control_backups->changed_revision);
-    arena_done(&arena);
-    return rc ? rc
-              : control_watch(cloud->control, SLICE_NONE, cloud->services->control_backups->changed_revision,
-                              ret);
+    return rc ? rc : control_watch(cloud->control, SLICE_NONE, *revision, ret);
 }
 
 WAITS static int watch_changes(void *arg)

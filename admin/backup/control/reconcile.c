@@ -13,6 +13,7 @@
 #include "admin/backup/control/recent_changes.h"
 #include "admin/json_record.h"
 #include "admin/services.h"
+#include "control/pages.h"
 #include "proto/bin.pb-c.h"
 #include "proto/cinder.pb-c.h"
 #include "proto/image.pb-c.h"
@@ -77,24 +78,12 @@ static int take_record(struct pass *p, const struct control_entry *entry)
 
 WAITS static int read_records(struct pass *p)
 {
-    uint8_t next[CONTROL_KEY_MAX + 1];
-    struct slice from = SLICE_NONE;
+    struct control_pages pages = {.control = p->cloud->control, .arena = &p->arena};
     int rc = 0;
 
-    for (bool more = true; rc == 0 && more; arena_reset(&p->arena)) {
-        struct control_entry *entries;
-        uint64_t revision;
-        uint32_t count = 0;
-
-        rc = control_range(p->cloud->control, from, SLICE_NONE, 0, &p->arena, &entries, &count, &more,
-                           &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++)
-            rc = take_record(p, &entries[i]);
-        if (rc == 0 && count) {
-            *slice_put(next, entries[count - 1].key) = 0;
-            from = slice_of(next, entries[count - 1].key.size + 1);
-        }
-    }
+    while (rc == 0 && control_next_page(&pages, &rc))
+        for (uint32_t i = 0; rc == 0 && i < pages.count; i++)
+            rc = take_record(p, &pages.entries[i]);
     return rc;
 }
 

@@ -15,6 +15,7 @@
 #include "admin/proxy_call.h"
 #include "cluster/control_keys.h"
 #include "cluster/ring_file.h"
+#include "control/pages.h"
 
 #define HOLD_KEY "ring-import" /* Every member may read the keys that begin with "ring". */
 
@@ -90,29 +91,20 @@ WAITS static int require_of_all(struct cloud *cloud, const char *state, struct e
 
 WAITS static int delete_records(struct cloud *cloud)
 {
-    uint8_t next[CONTROL_KEY_MAX + 1];
-    struct slice from = SLICE_NONE;
     struct arena arena;
+    struct control_pages pages = {.control = cloud->control, .limit = BATCH_OPS, .arena = &arena};
     int rc = 0;
 
     arena_init(&arena, PROTECTION_ARENA);
-    for (bool more = true; rc == 0 && more; arena_reset(&arena)) {
+    while (rc == 0 && control_next_page(&pages, &rc)) {
         struct control_op ops[BATCH_OPS];
-        struct control_entry *entries;
-        uint32_t count = 0, deletes = 0;
-        uint64_t revision;
+        uint32_t deletes = 0;
 
-        rc = control_range(cloud->control, from, SLICE_NONE, BATCH_OPS, &arena, &entries, &count, &more,
-                           &revision);
-        for (uint32_t i = 0; rc == 0 && i < count; i++)
-            if (!control_key_is(entries[i].key, KEY_OF_LAYOUT))
-                ops[deletes++] = (struct control_op){.kind = CONTROL_DELETE, .key = entries[i].key};
-        if (rc == 0 && deletes)
+        for (uint32_t i = 0; i < pages.count; i++)
+            if (!control_key_is(pages.entries[i].key, KEY_OF_LAYOUT))
+                ops[deletes++] = (struct control_op){.kind = CONTROL_DELETE, .key = pages.entries[i].key};
+        if (deletes)
             rc = control_txn(cloud->control, NULL, 0, ops, deletes, NULL, NULL);
-        if (rc == 0 && count) {
-            *slice_put(next, entries[count - 1].key) = 0;
-            from = slice_of(next, entries[count - 1].key.size + 1);
-        }
     }
     arena_done(&arena);
     return rc;

@@ -11,6 +11,7 @@
 #include "admin/backup/recover/kinds.h"
 #include "admin/json_record.h"
 #include "admin/proxy_call.h"
+#include "control/pages.h"
 #include "control/sealed_dump.h"
 #include "proxy/backup/target/versions.h"
 
@@ -154,25 +155,18 @@ WAITS static int run_step(struct pass *p, const struct disaster_step *step)
 {
     p->step = step;
     struct protection *pr = p->cloud->services->protection;
-    char from[CONTROL_KEY_MAX + 2], to[64];
-    size_t from_size = (size_t)snprintf(from, sizeof from, DISASTER_WANTED "%s/", p->step->kind);
+    char from[64], to[64];
     struct arena arena;
     int rc = 0;
 
+    snprintf(from, sizeof from, DISASTER_WANTED "%s/", p->step->kind);
     snprintf(to, sizeof to, DISASTER_WANTED "%s0", p->step->kind);
+    struct control_pages pages = {p->cloud->control, slice_str(from), slice_str(to), PAGE, .arena = &arena};
     arena_init(&arena, PROTECTION_ARENA);
-    for (bool more = true; rc == 0 && more; arena_reset(&arena)) {
-        uint64_t revision;
-        uint32_t count = 0;
-
-        rc = control_range(p->cloud->control, slice_of(from, from_size), slice_str(to), PAGE, &arena,
-                           &p->entries, &count, &more, &revision);
-        if (rc || count == 0)
-            break;
+    while (rc == 0 && control_next_page(&pages, &rc)) {
+        p->entries = pages.entries;
         pr->progress.kind = p->step->kind;
-        task_each(p->cloud->env->sched, "recovery", count, AT_ONCE, run_one, p);
-        *slice_put((uint8_t *)from, p->entries[count - 1].key) = 0;
-        from_size = p->entries[count - 1].key.size + 1;
+        task_each(p->cloud->env->sched, "recovery", pages.count, AT_ONCE, run_one, p);
         rc = task_cancelled() ? -ECANCELED : 0;
     }
     arena_done(&arena);
