@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/text.h"
+#include "base/words.h"
 #include "identity/directory_private.h"
 
 enum { PAGE_ENTRIES = 500, UUID_CHARS = 36, CUT = 1 };
@@ -111,11 +112,6 @@ static int cannot_split(struct pager *p)
         p->search->what);
 }
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* Adds three smaller ranges. Entries tend to come in the order of their UUIDs, so the last one that came is a bound. */
 static int split(struct pager *p, const json_t *range, json_t *ranges)
 {
@@ -128,7 +124,7 @@ static int split(struct pager *p, const json_t *range, json_t *ranges)
         return error_set(p->link->err, -ENOMEM, "no memory");
     for (size_t i = 0; i < count; i++)
         sorted[i] = json_string_value(json_array_get(p->uuids, i));
-    qsort(sorted, count, sizeof *sorted, by_text);
+    qsort(sorted, count, sizeof *sorted, texts_compare);
     const char *bounds[] = {json_text_of(range, "above"), sorted[(count - 1) / 2], sorted[count - 1],
                             json_text_of(range, "to")};
     int rc = strcmp(bounds[0], bounds[1]) < 0 && strcmp(bounds[1], bounds[2]) < 0 ? 0 : cannot_split(p);

@@ -12,6 +12,7 @@
 #include "base/base64.h"
 #include "base/calendar.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "identity/private.h"
 
 enum { PARAMS_MAX = 128, SIGNED_HEADERS_MAX = 128 };
@@ -110,25 +111,13 @@ static bool is_version_4(const json_t *credentials)
     return slice_equal(text_of(json_object_get(credentials, "params"), "X-Amz-Algorithm"), SLICE("AWS4-HMAC-SHA256"));
 }
 
-/* The next piece up to 'separator'; false at the end. */
-static bool next_piece(struct slice *rest, char separator, struct slice *ret)
-{
-    if (rest->data == NULL)
-        return false;
-    const uint8_t *end = memchr(rest->data, separator, rest->size);
-    size_t         size = end ? (size_t)(end - rest->data) : rest->size;
-    *ret = slice_of(rest->data, size);
-    *rest = end ? slice_from(*rest, size + 1) : SLICE_NONE;
-    return true;
-}
-
 /* "name:value\n" of the signed headers that are there; NULL without memory. */
 static const char *canonical_headers(struct arena *arena, const json_t *headers, struct slice signed_names)
 {
     const char  *text = "";
     struct slice name;
 
-    for (int i = 0; i < SIGNED_HEADERS_MAX && text && next_piece(&signed_names, ';', &name); i++) {
+    for (int i = 0; i < SIGNED_HEADERS_MAX && text && slice_next_part(&signed_names, ';', &name); i++) {
         struct slice value = header_of(headers, name);
         if (value.data) {
             value = slice_trim(value);
@@ -200,8 +189,8 @@ int s3_signature(struct slice text, struct slice secret, char ret[AWS_SIGNATURE_
         sigv2_sign(secret, text, ret);
         return 0;
     }
-    if (!next_piece(&rest, '\n', &algorithm) || !next_piece(&rest, '\n', &date) ||
-        !next_piece(&rest, '\n', &scope_text) || !next_piece(&rest, '\n', &hash) || rest.data ||
+    if (!slice_next_part(&rest, '\n', &algorithm) || !slice_next_part(&rest, '\n', &date) ||
+        !slice_next_part(&rest, '\n', &scope_text) || !slice_next_part(&rest, '\n', &hash) || rest.data ||
         !slice_equal(algorithm, SLICE("AWS4-HMAC-SHA256")) || !sigv4_scope_parse(scope_text, &scope) || scope.access_key.data || scope.date.size == 0 ||
         (!slice_equal(scope.service, SLICE("s3")) && !slice_equal(scope.service, SLICE("iam")) &&
          !slice_equal(scope.service, SLICE("sts"))))

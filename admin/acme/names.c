@@ -1,12 +1,12 @@
 /* admin/acme/names.c - see names.h. */
 #include "admin/acme/names.h"
 
-#include <ctype.h>
 #include <stdio.h>
 
 #include "admin/acme/rules.h"
 #include "base/http/url.h"
 #include "base/json.h"
+#include "base/words.h"
 
 json_t *acme_names_of(const json_t *record)
 {
@@ -48,8 +48,7 @@ static void add_if_uncovered(json_t *uncovered, const json_t *names, const char 
     char name[ACME_NAME_MAX + sizeof "*."];
 
     snprintf(name, sizeof name, "%s%.*s", prefix, SLICE_ARG(host));
-    for (char *c = name; *c; c++)
-        *c = (char)tolower((uint8_t)*c);
+    text_lower(name);
     if (acme_is_name(name) && !json_has_text(names, name) && !wildcard_covers(names, name) &&
         !json_has_text(uncovered, name))
         json_array_append_new(uncovered, json_string(name));

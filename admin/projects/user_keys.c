@@ -6,6 +6,7 @@
 
 #include "admin/proxy_call.h"
 #include "admin/services.h"
+#include "base/words.h"
 #include "identity/maker.h"
 #include "proxy/aws/bucket_access.h"
 #include "proxy/swift/made_keys.h"
@@ -215,11 +216,6 @@ static void add_accounts(void *arg, const struct identity_project *project)
         }
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 WAITS static int visit_accounts(struct search *s, struct slice marker)
 {
     struct accounts a = {.search = s};
@@ -232,7 +228,7 @@ WAITS static int visit_accounts(struct search *s, struct slice marker)
         identity_each_project(s->cloud->services->identity, add_accounts, &a);
     if (!a.names || a.failed)
         return -ENOMEM;
-    qsort(a.names, a.count, sizeof *a.names, compare_names);
+    qsort(a.names, a.count, sizeof *a.names, texts_compare);
     for (size_t i = 0; rc == 0 && !s->marker && i < a.count; i++) {
         struct slice account = slice_str(a.names[i]);
         int order = slice_compare(account, first);

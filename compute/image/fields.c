@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "base/utf8.h"
+#include "base/words.h"
 #include "compute/image/import_tag.h"
 #include "compute/image/private.h"
 
@@ -28,11 +29,6 @@ const struct rest_object glance_image_body = { REST_TABLE(fields), .open = true 
 
 /* --- Out. --- */
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* In the order of their names, as clients compare them. */
 static json_t *stores_of(const struct glance *g, const Rs__GlanceImage *image)
 {
@@ -42,7 +38,7 @@ static json_t *stores_of(const struct glance *g, const Rs__GlanceImage *image)
 
     for (; count < image->n_copies && count < POLICIES_MAX; count++)
         names[count] = glance_store_of(g, image->copies[count]);
-    qsort(names, count, sizeof names[0], by_name);
+    qsort(names, count, sizeof names[0], texts_compare);
     for (size_t i = 0; i < count; i++)
         if (i == 0 || strcmp(names[i - 1], names[i]) != 0)
             size += (size_t)snprintf(all + size, sizeof all - size, "%s%s", i ? "," : "", names[i]);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/json.h"
+#include "base/words.h"
 #include "proxy/aws/policy_private.h"
 #include "proxy/aws/xml.h"
 
@@ -17,17 +18,6 @@ struct parser {
 static int malformed(struct parser *p, const char *why)
 {
     return error_set(p->err, S3_MALFORMED_POLICY, "%s", why);
-}
-
-static struct slice lower_dup(struct arena *arena, struct slice text)
-{
-    struct slice copy = arena_dup(arena, text);
-    uint8_t     *bytes = (uint8_t *)(uintptr_t)copy.data;
-
-    for (size_t i = 0; bytes && i < copy.size; i++)
-        if (bytes[i] >= 'A' && bytes[i] <= 'Z')
-            bytes[i] |= 32;
-    return copy;
 }
 
 /* A value that may stand alone or in a list: how many there are, and the i-th. */
@@ -79,7 +69,7 @@ static int add_variable(struct parser *p, struct slice inside, uint16_t *ret_cod
     }
     if (v.name.size == 0 || !memchr(v.name.data, ':', v.name.size))
         return malformed(p, "A policy variable is not valid.");
-    v.name = lower_dup(p->arena, v.name);
+    v.name = arena_lower(p->arena, v.name);
     if (!v.name.data)
         return -ENOMEM;
     return keep_variable(p, &v, ret_code);
@@ -514,7 +504,7 @@ static int read_condition(struct parser *p, const char *op, const char *key, con
 
     if (rc)
         return rc;
-    ret->key = lower_dup(p->arena, slice_str(key));
+    ret->key = arena_lower(p->arena, slice_str(key));
     if (!ret->key.data)
         return -ENOMEM;
     if (ret->key.size == 0 || !key_known(ret->key))

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/words.h"
 #include "proxy/iam/iam.h"
 
 static Rs__IamPolicy *new_version(struct aws_call *c, struct arena *arena, uint32_t number, const char *document)
@@ -18,11 +19,6 @@ static Rs__IamPolicy *new_version(struct aws_call *c, struct arena *arena, uint3
 }
 
 /* --- Who has them. --- */
-
-static int by_id(const void *a, const void *b)
-{
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
 
 int iam_usage_read(struct aws_call *c, struct iam_usage *u)
 {
@@ -42,8 +38,8 @@ int iam_usage_read(struct aws_call *c, struct iam_usage *u)
             if (e->boundary[0])
                 u->bounded.list[u->bounded.count++] = e->boundary;
         }
-    qsort(u->attached.list, u->attached.count, sizeof(char *), by_id);
-    qsort(u->bounded.list, u->bounded.count, sizeof(char *), by_id);
+    qsort(u->attached.list, u->attached.count, sizeof(char *), texts_compare);
+    qsort(u->bounded.list, u->bounded.count, sizeof(char *), texts_compare);
     return 0;
 }
 

@@ -1,19 +1,17 @@
 /* proxy/iam/sts_claims.c - a token's claims as condition keys: of the trust policy, and sealed into the session. */
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/json.h"
 #include "base/record.h"
+#include "base/words.h"
 #include "identity/claims.h"
 #include "proxy/iam/sts.h"
 
 /* Keys have no case, so "SUB" would add a value to "sub". */
 static bool has_lower_twin(struct arena *arena, const json_t *flat, const char *name)
 {
-    char *lower = arena_str(arena, slice_str(name));
+    char *lower = text_lower(arena_str(arena, slice_str(name)));
 
-    for (char *c = lower; c && *c; c++)
-        *c = (char)tolower((uint8_t)*c);
     return lower && strcmp(lower, name) != 0 && json_object_get(flat, lower);
 }
 

@@ -1,9 +1,9 @@
 /* Asks an S3 destination what it has; see look.h. */
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/counter.h"
 #include "base/mutant.h"
+#include "base/words.h"
 #include "proxy/aws/xml.h"
 #include "proxy/object/checksum.h"
 #include "proxy/object/manifest.h"
@@ -152,8 +152,7 @@ static bool has_other_checksum(const struct s3_copy *copy, const struct target_a
     if (meta->checksum.len == 0)
         return false;
     snprintf(name, sizeof name, "x-amz-checksum-%s", checksum_name(meta->checksum_kind));
-    for (char *at = name; *at; at++)
-        *at = (char)tolower((unsigned char)*at);
+    text_lower(name);
     const char *shown = target_answer_header(answer, name);
     bool composite =
         strchr(shown, '-') || strcmp(target_answer_header(answer, "x-amz-checksum-type"), "COMPOSITE") == 0;

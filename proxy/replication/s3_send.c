@@ -1,11 +1,11 @@
 /* One version as S3 requests; see look.h. */
-#include <ctype.h>
 #include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
 #include "base/hex.h"
+#include "base/words.h"
 #include "proxy/aws/auth.h"
 #include "proxy/aws/xml.h"
 #include "proxy/kms/objects.h"
@@ -244,9 +244,7 @@ static void add_checksums(struct sending *s, struct look_request *request, struc
         look_header(request, "content-md5", slice_of(text, base64_encode(text, md5.data, md5.size)));
     if (s->checksum == CHECKSUM_NONE || checksum.size == 0)
         return;
-    char *name = arena_printf(&s->look->arena, "x-amz-checksum-%s", checksum_name(s->checksum));
-    for (char *at = name; at && *at; at++)
-        *at = (char)tolower((unsigned char)*at);
+    char *name = text_lower(arena_printf(&s->look->arena, "x-amz-checksum-%s", checksum_name(s->checksum)));
     checksum_text(text, checksum, 0);
     look_header(request, name, slice_str(text));
 }

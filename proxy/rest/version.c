@@ -3,20 +3,8 @@
 #include <strings.h>
 
 #include "base/text.h"
+#include "base/words.h"
 #include "proxy/rest/rest.h"
-
-static struct slice next_word(struct slice *rest, const char *separators)
-{
-    size_t from = 0, size = 0;
-
-    while (from < rest->size && strchr(separators, rest->data[from]))
-        from++;
-    while (from + size < rest->size && !strchr(separators, rest->data[from + size]))
-        size++;
-    struct slice word = slice_of(rest->data + from, size);
-    *rest = slice_from(*rest, from + size);
-    return word;
-}
 
 static int choose(struct rest_call *call, struct slice text)
 {
@@ -50,11 +38,11 @@ int rest_version_read(struct rest_call *call)
         if (header.name.size != strlen("OpenStack-API-Version"))
             continue;
         while (header.value.size) {
-            struct slice one = next_word(&header.value, ",");
-            struct slice service = next_word(&one, " \t");
+            struct slice one = slice_next_word(&header.value, ",");
+            struct slice service = slice_next_word(&one, " \t");
             bool own = service.size == strlen(call->rest->api->type) && strncasecmp((const char *)service.data, call->rest->api->type, service.size) == 0;
             if (own || rest_is_word(call->rest->api->other_types, service))
-                return choose(call, next_word(&one, " \t"));
+                return choose(call, slice_next_word(&one, " \t"));
         }
     }
     struct slice old = call->rest->api->old_header ? slice_trim(http_header(call->rq, call->rest->api->old_header)) : SLICE_NONE;

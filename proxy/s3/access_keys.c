@@ -2,9 +2,9 @@
  *
  * AWS: "Policy condition keys" of the S3 user guide and of the service authorization reference. */
 #include <strings.h>
-#include <ctype.h>
 #include <stdio.h>
 
+#include "base/words.h"
 #include "proxy/kms/objects.h"
 #include "proxy/s3/access.h"
 #include "proxy/s3/docs.h"
@@ -69,9 +69,7 @@ static void add_headers(struct policy_keys *k, const struct s3_call *c)
             continue;   /* The first line takes effect, so it alone is judged. */
         if (c->op && c->op->query && strcmp(c->op->query, "tagging") == 0 && slice_is_nocase(h.name, "x-amz-tagging"))
             continue;   /* It has no effect there, and must not pass for an upload with tags. */
-        char *name = arena_printf(k->arena, "s3:%.*s", SLICE_ARG(h.name));
-        for (char *p = name; p && *p; p++)
-            *p = (char)tolower((unsigned char)*p);
+        char *name = text_lower(arena_printf(k->arena, "s3:%.*s", SLICE_ARG(h.name)));
         policy_key_add(k, slice_str(name), h.value.data ? h.value : slice_of("", 0));
     }
 }

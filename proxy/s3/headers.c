@@ -1,8 +1,8 @@
 /* proxy/s3/headers.c - what the headers of a write say about the object to come: metadata, class, tags, lock, ACL,
  * conditions. */
-#include <ctype.h>
 #include <stdio.h>
 
+#include "base/words.h"
 #include "proxy/s3/body.h"
 #include "proxy/s3/docs.h"
 #include "proxy/s3/lifecycle.h"
@@ -37,15 +37,6 @@ static int add_item(struct s3_call *c, Rs__MetaItem **items, size_t *count, stru
     return 0;
 }
 
-static struct slice lower(struct arena *arena, struct slice s)
-{
-    struct slice copy = arena_dup(arena, s);
-
-    for (size_t i = 0; copy.data && i < copy.size; i++)
-        ((uint8_t *)(uintptr_t)copy.data)[i] = (uint8_t)tolower(copy.data[i]);
-    return copy;
-}
-
 static Rs__MetaItem *item_named(Rs__MetaItem **items, size_t count, struct slice name)
 {
     for (size_t i = 0; i < count; i++)
@@ -59,7 +50,7 @@ static int add_meta(struct s3_call *c, Rs__ObjectMeta *meta, struct slice name, 
 {
     Rs__MetaItem *before;
 
-    name = lower(c->arena, name);
+    name = arena_lower(c->arena, name);
     if (!name.data)
         return -ENOMEM;
     before = item_named(meta->meta, meta->n_meta, name);

@@ -1,17 +1,16 @@
 /* proxy/s3/receive.c - see receive.h. */
-#include <ctype.h>
 #include <stdio.h>
 
 #include "base/base64.h"
+#include "base/words.h"
 #include "proxy/s3/receive.h"
 
 void checksum_header(enum checksum_kind kind, char header[40])
 {
     const char *name = checksum_name(kind);
-    int         n = snprintf(header, 40, "x-amz-checksum-%s", name ? name : "");
 
-    for (int i = 0; i < n && i < 39; i++)
-        header[i] = (char)tolower((unsigned char)header[i]);
+    snprintf(header, 40, "x-amz-checksum-%s", name ? name : "");
+    text_lower(header);
 }
 
 static int read_md5(struct s3_call *c, struct receipt *r)

@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "base/words.h"
 #include "proxy/object/checksum.h"
 
 #define CHECKSUM "x-amz-checksum-"
@@ -100,12 +101,9 @@ static bool is_unsupported(const struct http_header *header)
 
 static bool is_listed(struct slice word, const char *list)
 {
-    for (const char *at = list; *at; at += strspn(at, " ")) {
-        size_t size = strcspn(at, " ");
-        if (size == word.size && strncasecmp(at, (const char *)word.data, size) == 0)
+    for (struct slice rest = slice_str(list), one; (one = slice_next_word(&rest, " ")).size;)
+        if (slice_equal_nocase(one, word))
             return true;
-        at += size;
-    }
     return false;
 }
 

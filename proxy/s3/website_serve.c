@@ -4,12 +4,12 @@
 #include "proxy/s3/website_serve.h"
 
 #include <assert.h>
-#include <ctype.h>
 
 #include "base/http/admission.h"
 #include "base/http/failure.h"
 #include "base/http/forwarded.h"
 #include "base/http/site.h"
+#include "base/words.h"
 #include "proxy/s3/website.h"
 
 static const struct s3_operation page_operation = {.name = "GetWebsitePage",
@@ -206,8 +206,7 @@ static int find_names(struct s3_call *c, struct slice bucket)
         return -ENOMEM;
     if (!s3_host_valid(bucket))
         return s3_error(c, S3_INVALID_BUCKET_NAME);
-    for (char *letter = name; *letter; letter++)
-        *letter = (char)tolower((uint8_t)*letter);
+    text_lower(name);
     c->bucket = slice_str(name);
     if (path.size == 0 || path.data[0] != '/' || !http_valid_utf8(path) || memchr(path.data, 0, path.size))
         return s3_error(c, S3_INVALID_URI);

@@ -1,28 +1,9 @@
 /* proxy/swift/acl.c - see acl.h. */
 #include "base/http/http.h"
+#include "base/words.h"
 #include "proxy/swift/acl.h"
 
 #include <strings.h>
-
-/* The next part before 'mark'; false at the end. */
-static bool next_part(struct slice *rest, char mark, struct slice *ret_part)
-{
-    const uint8_t *at;
-
-    if (!rest->data)
-        return false;
-    at = rest->size ? memchr(rest->data, mark, rest->size) : NULL;
-    if (at) {
-        *ret_part = slice_of(rest->data, (size_t)(at - rest->data));
-        *rest = slice_from(*rest, ret_part->size + 1);
-        if (!rest->data)
-            rest->data = (const uint8_t *)"";
-    } else {
-        *ret_part = *rest;
-        *rest = SLICE_NONE;
-    }
-    return true;
-}
 
 static bool is_referrer(struct slice first)
 {
@@ -84,7 +65,7 @@ int acl_clean(struct arena *arena, struct slice header, bool write, struct slice
     *ret_why = "too long";
     if (!out)
         return -ENOMEM;
-    while (next_part(&rest, ',', &part)) {
+    while (slice_next_part(&rest, ',', &part)) {
         char *entry = NULL;
         part = http_trim(part);
         if (part.size == 0)
@@ -144,7 +125,7 @@ bool acl_referrer(struct slice acl, struct slice referer)
 
     if (host.size == 0)
         host = SLICE("unknown");
-    while (next_part(&rest, ',', &part)) {
+    while (slice_next_part(&rest, ',', &part)) {
         if (!slice_starts(part, SLICE(".r:")))
             continue;
         part = slice_from(part, 3);
@@ -162,7 +143,7 @@ bool acl_listings(struct slice acl)
 {
     struct slice rest = acl, part;
 
-    while (next_part(&rest, ',', &part))
+    while (slice_next_part(&rest, ',', &part))
         if (slice_equal(part, SLICE(".rlistings")))
             return true;
     return false;
@@ -177,7 +158,7 @@ bool acl_user(struct slice acl, const struct acl_who *who)
 {
     struct slice rest = acl, part;
 
-    while (next_part(&rest, ',', &part)) {
+    while (slice_next_part(&rest, ',', &part)) {
         const uint8_t *colon = part.size ? memchr(part.data, ':', part.size) : NULL;
 
         if (part.size == 0 || part.data[0] == '.' || (who->not_public && slice_equal(part, SLICE("*:*"))))

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 
+#include "base/words.h"
 #include "proxy/swift/tempurl.h"
 
 enum { CORS_LINES_MAX = 32 * 1024 };
@@ -16,22 +17,9 @@ struct cors {
 static const char always_exposed[] = "cache-control, content-language, content-type, expires, last-modified, "
                                      "pragma, etag, x-timestamp, x-trans-id, x-openstack-request-id";
 
-static struct slice next_word(struct slice *rest)
-{
-    size_t size = 0;
-
-    while (rest->size && (rest->data[0] == ' ' || rest->data[0] == ','))
-        *rest = slice_from(*rest, 1);
-    while (size < rest->size && rest->data[size] != ' ' && rest->data[size] != ',')
-        size++;
-    struct slice word = slice_of(rest->data, size);
-    *rest = slice_from(*rest, size);
-    return word;
-}
-
 static bool has_word(struct slice list, struct slice wanted)
 {
-    for (struct slice word; (word = next_word(&list)).size;)
+    for (struct slice word; (word = slice_next_word(&list, " ,")).size;)
         if (slice_equal(word, wanted))
             return true;
     return false;
@@ -87,7 +75,7 @@ void cors_expose(struct call *c, const char *prefix, Rs__MetaItem *const *items,
         text_lit(&text, "\r\nVary: Origin");
     text_lit(&text, "\r\nAccess-Control-Expose-Headers: ");
     text_add(&text, slice_str(always_exposed));
-    for (struct slice rest = c->cors->expose, word; (word = next_word(&rest)).size;)
+    for (struct slice rest = c->cors->expose, word; (word = slice_next_word(&rest, " ,")).size;)
         add_exposed(&text, "", word);
     for (size_t i = 0; i < count; i++) {
         struct slice name = pb_slice(items[i]->name);

@@ -8,6 +8,7 @@
 #include "base/http/http.h"
 #include "base/json.h"
 #include "base/utf8.h"
+#include "base/words.h"
 #include "compute/backup/files/file_reader_process.h"
 #include "proxy/rest/rest.h"
 
@@ -154,11 +155,6 @@ static bool mount_alone(struct machine *m, const char *filesystem)
 
 /* --- Directories and files. --- */
 
-static int by_bytes(const void *left, const void *right)
-{
-    return strcmp(*(char *const *)left, *(char *const *)right);
-}
-
 static bool read_names(struct machine *m, const char *path)
 {
     if (m->names && strcmp(m->listed, path) == 0)
@@ -169,7 +165,7 @@ static bool read_names(struct machine *m, const char *path)
         return false;
     while (m->names[m->name_count])
         m->name_count++;
-    qsort(m->names, m->name_count, sizeof *m->names, by_bytes);
+    qsort(m->names, m->name_count, sizeof *m->names, texts_compare);
     snprintf(m->listed, sizeof m->listed, "%s", path);
     return true;
 }

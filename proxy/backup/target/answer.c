@@ -1,7 +1,6 @@
 /* proxy/backup/target/answer.c - what a target's answer means. Its text is an outsider's. */
-#include <ctype.h>
-
 #include "base/mutant.h"
+#include "base/words.h"
 #include "proxy/aws/xml.h"
 #include "proxy/backup/target/private.h"
 
@@ -38,8 +37,7 @@ int target_answer_parse_head(struct slice head, struct arena *arena, struct targ
 
         if (!name || !text)
             return -ENOMEM;
-        for (char *c = name; *c; c++)
-            *c = (char)tolower((uint8_t)*c);
+        text_lower(name);
         if (name[0])
             headers[answer->header_count++] = (struct target_header){name, text};
     }

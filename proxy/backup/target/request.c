@@ -1,9 +1,9 @@
 /* proxy/backup/target/request.c - the URL and headers of a call, signed with AWS Signature Version 4. */
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/http/client.h"
 #include "base/text.h"
+#include "base/words.h"
 #include "proxy/aws/auth.h"
 #include "proxy/backup/target/private.h"
 
@@ -44,13 +44,11 @@ static bool is_header(const struct target_header *header)
 /* The first of each name counts. */
 static int add_header(struct draft *d, const char *name, const char *value)
 {
-    char *lower = arena_str(d->arena, slice_str(name));
+    char *lower = text_lower(arena_str(d->arena, slice_str(name)));
     const char *trimmed = arena_str(d->arena, slice_trim(slice_str(value)));
 
     if (!lower || !trimmed)
         return -ENOMEM;
-    for (char *c = lower; *c; c++)
-        *c = (char)tolower((uint8_t)*c);
     for (uint32_t i = 0; i < d->count; i++)
         if (strcmp(d->headers[i].name, lower) == 0)
             return 0;
