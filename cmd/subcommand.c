@@ -1,15 +1,11 @@
 /* cmd/subcommand.c - picks a subcommand, or helps to find it; see client.h. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cmd/client.h"
 
 enum { NAME_BYTES_MAX = 32, TYPOS_MAX = 2 };
-
-static size_t least_of(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Letters added, left out, changed, or swapped with the next. */
 static size_t count_typos(const char *typed, const char *name)
@@ -24,10 +20,9 @@ static size_t count_typos(const char *typed, const char *name)
                 d[i][k] = i + k;
                 continue;
             }
-            d[i][k] = least_of(least_of(d[i - 1][k], d[i][k - 1]) + 1,
-                               d[i - 1][k - 1] + (typed[i - 1] != name[k - 1]));
+            d[i][k] = MIN(MIN(d[i - 1][k], d[i][k - 1]) + 1, d[i - 1][k - 1] + (typed[i - 1] != name[k - 1]));
             if (i > 1 && k > 1 && typed[i - 1] == name[k - 2] && typed[i - 2] == name[k - 1])
-                d[i][k] = least_of(d[i][k], d[i - 2][k - 2] + 1);
+                d[i][k] = MIN(d[i][k], d[i - 2][k - 2] + 1);
         }
     }
     return d[rows][columns];
@@ -35,7 +30,7 @@ static size_t count_typos(const char *typed, const char *name)
 
 int subcommand_unknown(const char *name, const struct subcommand *table, const char *typed)
 {
-    size_t fewest = least_of(TYPOS_MAX, strlen(typed) / 2) + 1;
+    size_t fewest = MIN(TYPOS_MAX, strlen(typed) / 2) + 1;
     const char *nearest = NULL;
 
     for (const struct subcommand *sub = table; sub->name; sub++) {

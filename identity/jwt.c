@@ -25,12 +25,10 @@ static const struct algorithm {
 
 static int part(struct arena *arena, struct slice *rest, struct slice *ret)
 {
-    const uint8_t *dot = rest->size ? memchr(rest->data, '.', rest->size) : NULL;
-    struct slice   text = slice_of(rest->data, dot ? (size_t)(dot - rest->data) : rest->size);
+    struct slice   text = slice_cut(rest, '.');
     uint8_t       *bytes = arena_alloc(arena, text.size + 1);
     size_t         size;
 
-    *rest = slice_from(*rest, text.size + (dot != NULL));
     if (!bytes)
         return -ENOMEM;
     if (!text.size || base64url_decode(bytes, text.size, text, &size))

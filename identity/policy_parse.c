@@ -288,9 +288,7 @@ int policy_read_lines(struct slice file, policy_rule_fn each, void *arg, struct 
     if (trim(file).size && trim(file).data[0] == '{')
         return read_json(file, each, arg, err);
     for (uint32_t number = 1; file.size && rc == 0; number++) {
-        const uint8_t *end = memchr(file.data, '\n', file.size);
-        struct slice   line = trim(slice_of(file.data, end ? (size_t)(end - file.data) : file.size));
-        file = slice_from(file, end ? (size_t)(end - file.data) + 1 : file.size);
+        struct slice line = trim(slice_cut(&file, '\n'));
         if (line.size == 0 || line.data[0] == '#' || slice_equal(line, SLICE("---")))
             continue;
         if (!take_text(&line, ':', &name) || !take_text(&line, '\0', &text))

@@ -69,9 +69,7 @@ int growth_follow_migrations(struct cloud *cloud)
 
 static struct slice text_of(const json_t *request, const char *member)
 {
-    const char *text = json_string_value(json_object_get(request, member));
-
-    return text ? slice_str(text) : SLICE_NONE;
+    return slice_str(json_string_value(json_object_get(request, member)));
 }
 
 static json_t *json_of(struct slice text)

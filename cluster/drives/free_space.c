@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/sysmacros.h>
@@ -70,11 +71,6 @@ struct sweep {
 static int remove_fillers(struct sweep *s);
 static int discard(struct sweep *s);
 static int reserve_filler(struct sweep *s);
-
-static uint64_t min64(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 static int go_to(struct sweep *s, step_fn step)
 {
@@ -218,7 +214,7 @@ static int shorten_filler(struct sweep *s)
         return fail(s, "release");
     int rc = fstat(fd, &status);
     if (rc == 0 && (uint64_t)status.st_size > s->block_bytes)
-        rc = ftruncate(fd, status.st_size - (off_t)min64(piece, (uint64_t)status.st_size));
+        rc = ftruncate(fd, status.st_size - (off_t)MIN(piece, (uint64_t)status.st_size));
     rc = rc ? fail(s, "release") : 0;
     close(fd);
     return rc;
@@ -251,7 +247,7 @@ static int check_free_run(struct sweep *s, const struct fsmap *run)
         return give_up(s, "its file system spans several devices");
     if (s->offset >= run->fmr_length) /* The run has changed since the last step. */
         s->offset = 0;
-    size_t size = min64(run->fmr_length - s->offset, STEP_BYTES);
+    size_t size = MIN(run->fmr_length - s->offset, STEP_BYTES);
     int rc = read_device(s, run->fmr_physical + s->offset, size);
     for (size_t at = 0; rc == 0 && at < size; at += s->block_bytes)
         s->used_bytes += is_blank(s->bytes + at, s->block_bytes) ? 0 : s->block_bytes;
@@ -339,7 +335,7 @@ static int overwrite_filler(struct sweep *s)
         return finish_filler(s);
     struct fiemap_extent extent = map->fm_extents[0];
     uint64_t offset = s->offset > extent.fe_logical ? s->offset : extent.fe_logical;
-    size_t size = min64(extent.fe_logical + extent.fe_length - offset, STEP_BYTES);
+    size_t size = MIN(extent.fe_logical + extent.fe_length - offset, STEP_BYTES);
     int rc = read_device(s, extent.fe_physical + offset - extent.fe_logical, size);
     s->offset = offset + size;
     return rc ? rc : overwrite_used(s, offset, size);
@@ -349,7 +345,7 @@ static int overwrite_filler(struct sweep *s)
 static int grow_filler(struct sweep *s, uint64_t *size, uint64_t wanted)
 {
     for (uint64_t piece = wanted; *size < wanted && piece >= s->block_bytes;) {
-        uint64_t more = min64(piece, wanted - *size);
+        uint64_t more = MIN(piece, wanted - *size);
 
         if (fallocate(s->filler, 0, (off_t)*size, (off_t)more) == 0)
             *size += more;
@@ -500,7 +496,7 @@ static void run_step(void *arg)
     int rc = step(s);
 
     if (step == overwrite_filler && fstatfs(s->root, &fs) == 0)
-        s->free_bytes = min64(s->free_bytes, fs.f_bfree * s->block_bytes);
+        s->free_bytes = MIN(s->free_bytes, fs.f_bfree * s->block_bytes);
     if (rc == 0)
         return;
     s->rc = rc;
@@ -520,7 +516,7 @@ int free_space_erase(struct env *env, const char *path, struct free_space_status
             rc = task_sleep((rc ? PAUSE_MS : s.pause_ms) * NS_PER_MS);
         s.pause_ms = 0;
         if (s.total_bytes)
-            status->percent = (uint32_t)min64(100 - 100 * s.free_bytes / s.total_bytes, 99);
+            status->percent = (uint32_t)MIN(100 - 100 * s.free_bytes / s.total_bytes, 99);
     }
     close_all(&s);
     free(s.bytes);

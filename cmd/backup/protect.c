@@ -3,6 +3,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/daemon.h"
 #include "base/json.h"
 #include "cmd/client.h"
 #include "cmd/commands.h"
@@ -132,14 +133,6 @@ static bool only_failures_wait(const json_t *status)
     return true;
 }
 
-static int64_t now_ms(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
-
 static int64_t choose_pause_ms(int64_t call_ms)
 {
     int64_t pause_ms = call_ms * POLL_SHARE;
@@ -168,11 +161,11 @@ static int await_backups(struct client *c, json_t **io_status)
         nanosleep(&(struct timespec){.tv_nsec = pause_ms * 1000000L}, NULL);
         json_decref(*io_status);
         *io_status = NULL;
-        int64_t asked_ms = now_ms();
+        int64_t asked_ms = daemon_now_ms();
         int rc = client_call(c, "GET", "/protection", NULL, io_status);
         if (rc)
             return rc;
-        pause_ms = choose_pause_ms(now_ms() - asked_ms);
+        pause_ms = choose_pause_ms(daemon_now_ms() - asked_ms);
     }
     return 0;
 }

@@ -121,13 +121,8 @@ static int compile_string(struct parser *p, struct slice text, bool wild, struct
 /* "arn:aws:iam::ACCOUNT:user/NAME": account and the rest after the fifth colon. */
 static bool split_arn(struct slice arn, struct slice parts[6])
 {
-    for (int i = 0; i < 5; i++) {
-        const uint8_t *colon = arn.size ? memchr(arn.data, ':', arn.size) : NULL;
-        if (!colon)
-            return false;
-        parts[i] = slice_of(arn.data, (size_t)(colon - arn.data));
-        arn = slice_from(arn, parts[i].size + 1);
-    }
+    for (int i = 0; i < 5; i++)
+        parts[i] = slice_cut(&arn, ':');
     parts[5] = arn;
     return slice_is(parts[0], "arn") && parts[1].size && arn.size;
 }

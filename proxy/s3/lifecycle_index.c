@@ -5,6 +5,8 @@
 
 #include "proxy/s3/lifecycle_index.h"
 
+#include "base/record.h"
+
 enum { INDEX_ATTEMPTS_MAX = 20, NONCE_BYTES = 16 };
 #define INDEX_ACCOUNT SLICE(".ringstack")
 #define INDEX_CONTAINER SLICE("lifecycle")
@@ -19,11 +21,6 @@ WAITS static int index_open(struct object_service *s, bool fresh, int64_t deadli
         return rc;
     rc = container_create(s, INDEX_ACCOUNT, INDEX_CONTAINER, NULL, NULL, deadline, &created, err);
     return rc ? rc : container_open(s, INDEX_ACCOUNT, INDEX_CONTAINER, true, deadline, ret_container, err);
-}
-
-static struct slice slice_of_pb(ProtobufCBinaryData data)
-{
-    return slice_of(data.data, data.len);
 }
 
 /* --- Adding. --- */
@@ -79,7 +76,7 @@ static uint64_t field_number(const Rs__ObjectMeta *meta, const char *name, uint6
         char               text[64];
         unsigned long long first = 0, second = 0;
 
-        if (!slice_equal(slice_of_pb(meta->meta[i]->name), slice_str(name)) || meta->meta[i]->value.len >= sizeof text)
+        if (!slice_equal(pb_slice(meta->meta[i]->name), slice_str(name)) || meta->meta[i]->value.len >= sizeof text)
             continue;
         memcpy(text, meta->meta[i]->value.data, meta->meta[i]->value.len);
         text[meta->meta[i]->value.len] = 0;

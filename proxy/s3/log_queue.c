@@ -24,9 +24,7 @@ static struct slice keep(uint8_t **at, struct slice s)
 {
     uint8_t *to = *at;
 
-    if (s.size)
-        memcpy(to, s.data, s.size);
-    *at += s.size;
+    *at = slice_put(to, s);
     return slice_of(to, s.size);
 }
 

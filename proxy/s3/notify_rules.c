@@ -74,11 +74,8 @@ static int parse_target(struct arena *arena, struct slice arn, const char *servi
 {
     struct slice field[ARN_FIELDS] = {0}, rest = arn;
 
-    for (int i = 0; i < ARN_FIELDS && rest.size; i++) {
-        const uint8_t *colon = i + 1 < ARN_FIELDS ? memchr(rest.data, ':', rest.size) : NULL;
-        field[i] = slice_of(rest.data, colon ? (size_t)(colon - rest.data) : rest.size);
-        rest = slice_from(rest, field[i].size + (colon != NULL));
-    }
+    for (int i = 0; i < ARN_FIELDS && rest.size; i++)
+        field[i] = i + 1 < ARN_FIELDS ? slice_cut(&rest, ':') : rest;
     rule->minio = slice_equal(field[1], SLICE("minio"));
     struct slice name = field[rule->minio ? 4 : 5];
     if (arn.size > ARN_MAX || !slice_equal(field[0], SLICE("arn")) ||

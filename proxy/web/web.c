@@ -55,9 +55,7 @@ bool web_has_path(const struct web *web, struct slice path)
 bool web_lists(struct slice header, struct slice word)
 {
     while (header.size > 0) {
-        const uint8_t *comma = memchr(header.data, ',', header.size);
-        size_t         size = comma ? (size_t)(comma - header.data) : header.size;
-        struct slice   item = slice_of(header.data, size);
+        struct slice item = slice_cut(&header, ',');
 
         while (item.size > 0 && item.data[0] == ' ')
             item = slice_from(item, 1);
@@ -68,7 +66,6 @@ bool web_lists(struct slice header, struct slice word)
             name.size--;
         if (slice_equal(name, word))
             return !refused;
-        header = slice_from(header, comma ? size + 1 : size);
     }
     return false;
 }

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define INHERITED (UINT32_MAX - 1)   /* The value is what the base shows. */
 
@@ -101,27 +102,22 @@ uint32_t content_write(struct content *c, struct writer *writer, uint32_t first,
     return number;
 }
 
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* It was there at some time between these. */
 static void learn(struct sector *s, struct effect *e, uint32_t from, uint32_t to)
 {
     uint32_t since = from > e->begin ? from : e->begin;
 
     e->certain = true;
-    e->by = least(e->by, to);
+    e->by = MIN(e->by, to);
     for (uint32_t i = 0; i < s->count; i++) {
         struct effect *other = &s->effects[i];
 
         if (other == e)
             continue;
         if (other->by < since)                          /* Before it: else it would have hidden it. */
-            other->over = least(other->over, e->by);
+            other->over = MIN(other->over, e->by);
         else if (other->certain && other->begin > e->by)
-            e->over = least(e->over, other->by);
+            e->over = MIN(e->over, other->by);
     }
 }
 
@@ -145,14 +141,14 @@ bool content_written(struct content *c, uint32_t number, uint32_t now)
 
 void content_fence(struct content *c, struct writer *writer, uint32_t now)
 {
-    writer->fenced = least(writer->fenced, now);
+    writer->fenced = MIN(writer->fenced, now);
     for (uint32_t n = 0; n < c->write_count; n++) {
         const struct write *w = &c->writes[n];
 
         for (uint32_t i = w->first; w->writer == writer && !w->answered && !w->void_ && i < w->first + w->count; i++)
             for (uint32_t at = 0; at < c->sectors[i].count; at++)
                 if (c->sectors[i].effects[at].write == n)
-                    c->sectors[i].effects[at].by = least(c->sectors[i].effects[at].by, writer->fenced);
+                    c->sectors[i].effects[at].by = MIN(c->sectors[i].effects[at].by, writer->fenced);
     }
 }
 
@@ -178,10 +174,10 @@ static bool match(const struct content *c, uint32_t sector, uint32_t value, uint
             (e->value == INHERITED ? !still_match(c->base, sector, value, &below) : e->value != value))
             continue;
         m.only = m.count++ ? NULL : e;
-        m.from = least(m.from, e->begin > from ? e->begin : from);
+        m.from = MIN(m.from, e->begin > from ? e->begin : from);
         m.to = e->over > m.to ? e->over : m.to;
     }
-    m.to = least(m.to, to);
+    m.to = MIN(m.to, to);
     *ret = m;
     return m.count > 0;
 }
@@ -239,7 +235,7 @@ static bool narrow(struct moment *moment, const struct match *m)
 {
     if (m->from > moment->from)
         moment->from = m->from;
-    moment->to = least(moment->to, m->to);
+    moment->to = MIN(moment->to, m->to);
     return moment->from < moment->to;
 }
 

@@ -9,6 +9,7 @@
 #include <openssl/hmac.h>
 #include <stdio.h>
 
+#include "base/bytes.h"
 #include "control/mirror.h"
 
 enum { DIGIT_MAX = (1 << CLAIM_DIGIT_BITS) - 1 };
@@ -78,12 +79,6 @@ static void put_rarp(const uint8_t mac[ETH_ALEN], uint8_t *out)
     memcpy(out + sizeof ether, &arp, sizeof arp);
 }
 
-static void put_number(uint8_t *out, uint64_t number)
-{
-    number = htobe64(number);
-    memcpy(out, &number, sizeof number);
-}
-
 int claim_frame_write(const uint8_t mac[6], const struct claim_key *key, uint64_t revision,
                       uint8_t out[CLAIM_FRAME_BYTES])
 {
@@ -93,14 +88,14 @@ int claim_frame_write(const uint8_t mac[6], const struct claim_key *key, uint64_
     put_rarp(mac, out);
     if (!key)
         return ETH_ZLEN;
-    put_number(out + CLAIM_REVISION_AT, revision);
+    put_u64be(out + CLAIM_REVISION_AT, revision);
     struct gcm *gcm = gcm_new(key->bytes);
     for (uint32_t digit = 0; rc == 0 && digit < CLAIM_DIGITS; digit++) {
         struct claim_tag tag;
 
         rc = make_tag(gcm, digit, revision >> (digit * CLAIM_DIGIT_BITS), &tag);
         if (rc == 0)
-            put_number(out + tag.at, tag.value);
+            put_u64be(out + tag.at, tag.value);
     }
     gcm_free(gcm);
     return rc ? rc : CLAIM_FRAME_BYTES;

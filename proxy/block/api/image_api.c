@@ -17,9 +17,7 @@ static int add(struct rest_call *call, json_t *all, const char *name, json_t *va
 
 static json_t *number(int64_t n)
 {
-    char text[24];
-    snprintf(text, sizeof text, "%lld", (long long)n);
-    return json_string(text);
+    return json_sprintf("%lld", (long long)n);
 }
 
 /* As texts; properties that are too many or too long stay with the image. */
