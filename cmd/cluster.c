@@ -1,5 +1,4 @@
 /* cmd/cluster.c - `ringstack cluster`: forms a cluster, and shows it. */
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +8,6 @@
 #include "base/log.h"
 #include "cmd/client.h"
 #include "cmd/cluster/cluster_classes.h"
-#include "cluster/cluster.h"
 #include "cmd/cluster_form.h"
 #include "cmd/cluster/cluster_growth.h"
 #include "cmd/cluster/cluster_hosts.h"

@@ -12,7 +12,6 @@
 #include <unistd.h>
 
 #include "base/env_kernel.h"
-#include "base/log.h"
 #include "cmd/client.h"
 #include "cmd/cluster_form.h"
 #include "cmd/backup/recovery_key_file.h"

@@ -5,7 +5,6 @@
 
 #include "base/config.h"
 #include "cmd/client.h"
-#include "cmd/cluster/cluster_classes.h"
 #include "cluster/cloud_private.h"
 #include "cmd/cluster_form.h"
 #include "admin/api/cluster_join.h"

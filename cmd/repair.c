@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cmd/client.h"
-#include "cmd/cluster/cluster_classes.h"
 #include "cmd/commands.h"
 #include "cmd/disk_table.h"
 #include "cmd/repair_recover.h"

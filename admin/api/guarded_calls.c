@@ -5,7 +5,6 @@
 #include "admin/api/cluster_join.h"
 #include "admin/backup/control/control_backups.h"
 #include "admin/backup/protect/protection.h"
-#include "admin/handlers.h"
 #include "admin/proxy_call.h"
 #include "cluster/member_text.h"
 

@@ -5,7 +5,6 @@
 #include "admin/services.h"
 #include "base/json.h"
 #include "control/mirror.h"
-#include "proxy/rest/rest.h"
 
 static json_t *describe_rate(uint64_t count)
 {

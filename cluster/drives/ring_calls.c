@@ -9,7 +9,6 @@
 #include "cluster/drive_classes.h"
 #include "cluster/drives/drives.h"
 #include "cluster/ring_report.h"
-#include "control/large_txn.h"
 #include "control/large_value.h"
 #include "control/steward.h"
 #include "ring/builder.h"

@@ -1,5 +1,4 @@
 /* cluster/members/cluster_records.c - changes of the records of nodes, drives and join tokens; for the join service and for offline commands. */
-#include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +6,6 @@
 
 #include "base/hex.h"
 #include "base/record.h"
-#include "base/text.h"
 #include "cluster/cloud_private.h"
 #include "cluster/members/census.h"
 #include "cluster/members/cluster_members.h"

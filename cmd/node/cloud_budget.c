@@ -10,7 +10,6 @@
 #include "base/attention.h"
 #include "base/budget.h"
 #include "base/budget_node.h"
-#include "base/bytes.h"
 #include "base/daemon.h"
 #include "base/log.h"
 #include "base/machine.h"

@@ -3,7 +3,6 @@
 
 #include "compute/image/checksums.h"
 #include "compute/image/import.h"
-#include "compute/image/glance.h"
 #include "base/http/fetch.h"
 
 /* --- What is wanted. --- */

@@ -3,7 +3,6 @@
 #include <strings.h>
 
 #include "proxy/iam/iam.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/aws/known_keys.h"
 #include "proxy/aws/pasted.h"
 #include "proxy/aws/token.h"

@@ -1,8 +1,6 @@
 /* proxy/kms/deleted.c - see deleted.h. */
 #include "proxy/kms/deleted.h"
 
-#include <stdio.h>
-
 #include "base/log.h"
 #include "control/pages.h"
 #include "proxy/kms/private.h"

@@ -6,7 +6,6 @@
 #include <xxhash.h>
 
 #include "proxy/object/manifest.h"
-#include "proxy/object/version_id.h"
 #include "proxy/object_job/private.h"
 
 enum { USES_FIRST = 1024, USES_MAX = 4 * 1024 * 1024, SEED_OF_OBJECT = 0, SEED_OF_PREFIX = 1 };

@@ -10,7 +10,6 @@
 #include "proxy/s3/object.h"
 #include "proxy/s3/website.h"
 #include "proxy/s3/website_serve.h"
-#include "proxy/aws/compiled.h"
 #include "proxy/aws/known_keys.h"
 #include "proxy/aws/pasted.h"
 #include "proxy/aws/xml.h"

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/schedule/flow_usage.h"
-#include "identity/iam.h"
 #include "proxy/object/checksum.h"
 #include "proxy/s3/body.h"
 #include "proxy/s3/receive.h"

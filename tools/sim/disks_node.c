@@ -6,7 +6,6 @@
 
 #include "proto/blob.pb-c.h"
 #include "proxy/block/disk/map_class.h"
-#include "proxy/block/disk/usage.h"
 #include "tools/sim/disks_replace.h"
 
 enum { ASK_MS = 1000, ANSWER_MS = 2000 };

@@ -7,7 +7,6 @@
 #include "admin/backup/recover/kinds.h"
 #include "admin/backup/protect/protection_private.h"
 #include "compute/image/saving.h"
-#include "compute/server/nova.h"
 #include "proxy/block/api/backups.h"
 #include "proxy/block/disk/reclaim.h"
 

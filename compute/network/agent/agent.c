@@ -27,7 +27,6 @@
 #include "compute/network/agent/stand_in.h"
 #include "compute/network/agent/vpn.h"
 #include "compute/network/handover.h"
-#include "compute/network/host.h"
 
 COUNTER(network_rounds, "Times that the network agent compared this host with the records.");
 COUNTER(network_failures, "Rounds of the network agent in which something could not be made.");

@@ -3,7 +3,6 @@
  * A UDP flow is translated to a member when it begins, and masqueraded so that the answers come back this way. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "compute/network/agent/balancer.h"
 #include "compute/network/agent/netlink.h"

@@ -5,7 +5,6 @@
 
 #include "base/text.h"
 #include "compute/network/balancer/private.h"
-#include "compute/network/host.h"
 #include "compute/network/sealed.h"
 #include "proxy/secret/barbican.h"
 

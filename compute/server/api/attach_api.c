@@ -1,8 +1,6 @@
 /* compute/server/api/attach_api.c - volumes and interfaces that come to a server, and leave it.
  *
  * A request writes into the server's record what should be; the agent of its host does it, and then the part is attached, or gone. */
-#include "compute/server/api/create.h"
-
 #include "base/array.h"
 #include "base/text.h"
 #include "compute/server/machine.h"

@@ -2,7 +2,6 @@
  *
  * An object that outgrows one buffer is sent as a multipart upload. Finished objects are never changed, so a bucket
  * with Object Lock takes them. */
-#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "base/http/failure.h"
-#include "control/large_txn.h"
 #include "proxy/block/api/private.h"
 #include "storage/device/policy.h"
 
