@@ -28,6 +28,9 @@
 #define SENT_KEY "alerts/sent"
 
 enum { LOOK_MS = 2000, SYNC_MS = 5000, DELAY_S = 60, HEARTBEAT_S = 60, RETRY_S = 30 };
+enum {
+    FIRST_SYNC_S = 20
+}; /* So long a proxy that starts waits to read what was told. The store may be down. */
 enum { TEST_S = OPERATOR_CALL_MS / 1000 - 12 }; /* The answer must reach the command that waits for it. */
 
 /* Each destination is served by a task of its own, so that a slow one holds up no other. */
@@ -56,7 +59,8 @@ struct alerts {
     struct alert_settings *settings; /* Replaced, never changed, so a reference is safe across a wait. */
     json_t *copied;                  /* The settings as they are in ALERT_COPY_FILE. */
     struct channel *channels;
-    uint64_t changes; /* Of the channels, so far. */
+    uint64_t changes;       /* Of the channels, so far. */
+    int64_t silent_until_s; /* Nothing is sent before; 0 once the channels were read. */
     struct alert_watch watch;
     bool watching; /* The watch has the report of the last look. */
     struct courier couriers[DESTINATIONS_MAX];
@@ -244,7 +248,10 @@ WAITS static int sync_records(void *arg)
     alert_settings_unref(a->settings);
     a->settings = settings;
     keep_copy(a);
-    return has_settings(a) ? sync_sent(a) : 0;
+    rc = has_settings(a) ? sync_sent(a) : 0;
+    if (rc == 0)
+        a->silent_until_s = 0;
+    return rc;
 }
 
 WAITS static int sync_job(void *arg)
@@ -538,7 +545,8 @@ WAITS static int look_job(void *arg)
     a->watching = has_settings(a) && health_report(a->cloud, &report) == 0;
     if (a->watching)
         alert_watch_update(&a->watch, report, now_s(a), delay_of(a->settings));
-    dispatch_couriers(a);
+    if (now_s(a) >= a->silent_until_s)
+        dispatch_couriers(a);
     return 0;
 }
 
@@ -558,6 +566,7 @@ int alerts_start(struct cloud *cloud)
     if (!a->settings)
         return -ENOMEM;
     a->cloud = cloud;
+    a->silent_until_s = now_s(a) + FIRST_SYNC_S;
     a->copied = json_incref(copy);
     for (struct courier *c = a->couriers; c < a->couriers + DESTINATIONS_MAX; c++)
         c->alerts = a;

@@ -4,6 +4,8 @@
 
 #include "base/json.h"
 #include "cmd/client.h"
+#include "cmd/cluster_form.h"
+#include "cmd/backup/cluster_volume_backup.h"
 #include "cmd/commands.h"
 #include "cmd/backup/client.h"
 #include "cmd/backup/recovery_key_file.h"
@@ -16,6 +18,17 @@ static const struct recovery_kind backups = {"/backups", "backup", "backups", {C
 static const struct recovery_kind backups_of_all = {.columns = {COLUMNS, "project_id", "fail_reason"}};
 static const struct recovery_kind restore_requests = {.path = "/backups", .one = "restore"};
 static const struct recovery_kind object_rows = {.columns = {"type", "size", "modified_at", "name"}};
+
+/* After a request has failed: is the proxy of a release before 0.5, which has only recovery points?
+ * The access rules of an application credential may also name only their routes. */
+static bool lacks_backups(struct recovery_command *c)
+{
+    const char *const query[] = {"limit", "1", NULL};
+    struct error err = {0};
+
+    json_decref(api_client_call(c->api, &(struct api_request){"GET", backups.path, .query = query}, &err));
+    return strstr(err.text, "(HTTP 404)") || strstr(err.text, "(HTTP 401)") || strstr(err.text, "(HTTP 403)");
+}
 
 /* The body has each option that was given, under the option's name. NULL: a text is not UTF-8. */
 static json_t *pack_options(struct recovery_command *c)
@@ -60,6 +73,21 @@ static int create_backup(int argc, char **argv)
     return recovery_finish(&c, recovery_await(&c, &recovery_points, point, "creating"));
 }
 
+/* Takes 'fields'. */
+static json_t *send_restore(struct recovery_command *c, const char *id, json_t *fields)
+{
+    json_t *restore =
+        recovery_send(c, &restore_requests, (struct api_request){"POST", .id = id, .suffix = "/restore"},
+                      json_incref(fields));
+
+    if (restore || !lacks_backups(c)) {
+        json_decref(fields);
+        return restore;
+    }
+    json_object_set_new(fields, "recovery_point_id", json_string(id));
+    return recovery_send(c, &recovery_restores, (struct api_request){.method = "POST"}, fields);
+}
+
 static int restore_backup(int argc, char **argv)
 {
     struct recovery_command c = {0};
@@ -100,8 +128,7 @@ static int restore_backup(int argc, char **argv)
     json_t *fields = pack_options(&c);
     if (networks.count)
         json_object_set_new(fields, "networks", recovery_network_map(&networks));
-    const struct api_request request = {"POST", .id = argv[1], .suffix = "/restore"};
-    json_t *restore = fields ? recovery_send(&c, &restore_requests, request, fields) : NULL;
+    json_t *restore = fields ? send_restore(&c, argv[1], fields) : NULL;
     return recovery_finish(&c, recovery_await(&c, &recovery_restores, restore, "restoring"));
 }
 
@@ -182,7 +209,12 @@ static int list_backups(int argc, char **argv)
                                    "source",      source,           "as_of",       as_of,
                                    "project",     project,          NULL};
     json_t *rows = json_array();
-    if (recovery_fetch_all(c.api, backups.path, backups.many, filters, rows, &c.err) == 0)
+    int rc = recovery_fetch_all(c.api, backups.path, backups.many, filters, rows, &c.err);
+    if (rc && !type && !source && !as_of && !project && lacks_backups(&c)) {
+        json_array_clear(rows);
+        rc = recovery_fetch_all(c.api, recovery_points.path, recovery_points.many, filters, rows, &c.err);
+    }
+    if (rc == 0)
         return recovery_finish_list(&c, all ? &backups_of_all : &backups, rows);
     json_decref(rows);
     return recovery_finish(&c, NULL);
@@ -268,17 +300,34 @@ static int list_restores(int argc, char **argv)
                          "List the project's restores, the newest first." RECOVERY_LOGIN, argc, argv);
 }
 
+static int call_backup(const char *method, const char *name, const char *summary, int argc, char **argv)
+{
+    struct recovery_command c = {0};
+    const struct cli_option options[] = {RECOVERY_JSON(c), CLI_END};
+
+    c.command =
+        (struct cli_command){name, summary, "ID", 1, 1, strcmp(method, "GET") == 0 ? options : options + 1};
+    int status = recovery_begin(&c, argc, argv);
+    if (status >= 0)
+        return status;
+    const struct api_request request = {method, .id = argv[1]};
+    json_t *backup = recovery_send(&c, &backups, request, NULL);
+    if (backup == NULL && lacks_backups(&c))
+        backup = recovery_send(&c, &recovery_points, request, NULL);
+    return recovery_finish(&c, backup);
+}
+
 static int show_backup(int argc, char **argv)
 {
-    return recovery_by_id(&backups, "GET", "ringstack backup show",
-                          "Show what a backup holds." RECOVERY_LOGIN, argc, argv);
+    return call_backup("GET", "ringstack backup show", "Show what a backup holds." RECOVERY_LOGIN, argc,
+                       argv);
 }
 
 static int delete_backup(int argc, char **argv)
 {
-    return recovery_by_id(&backups, "DELETE", "ringstack backup delete",
-                          "Start deleting a recovery point with its backups or snapshots." RECOVERY_LOGIN,
-                          argc, argv);
+    return call_backup("DELETE", "ringstack backup delete",
+                       "Start deleting a recovery point with its backups or snapshots." RECOVERY_LOGIN, argc,
+                       argv);
 }
 
 int cmd_backup(int argc, char **argv)
@@ -297,6 +346,15 @@ int cmd_backup(int argc, char **argv)
         {"files", "list the file systems or a directory in a recovery point", recovery_list_files},
         {"download", "download a file from one", recovery_download_file},
         {"delete", "delete a recovery point", delete_backup},
+        /* Aliases, which tools/commands.py lists too. */
+        {"schedule", NULL, cmd_schedule},
+        {"target", NULL, cmd_target},
+        {"protect", NULL, cmd_protect},
+        {"volumes", NULL, cluster_run_volume_backup},
+        {"control", NULL, cluster_run_backups},
+        {"dump", NULL, cluster_run_backup},
+        {"recovery-key", NULL, cluster_run_recovery_key},
+        {"recover", NULL, cluster_run_recover},
         {0},
     };
 

@@ -17,7 +17,7 @@ from testkit.receivers import calls, mail_server, mailed, told, webhook_server
 
 OLD = older.build(older.PREVIOUS_RELEASE)
 ROLES = '--roles', 'control storage proxy'
-DELAY = '15'      # Longer than a proxy that starts takes to read what was told.
+DELAY = '3'       # Shorter than a proxy that starts may take to read what was told.
 QUIET_S = 30      # A proxy that has started sends what is due within this time.
 RECEIPT_S = 130   # Longer than libcurl waits by itself.
 report, chats = Report(), chat_server()
