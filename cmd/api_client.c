@@ -1,6 +1,7 @@
 /* See api_client.h. */
 #include "cmd/api_client.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -75,6 +76,11 @@ static int keep_answer(void *ctx, struct slice bytes, struct error *err)
     while (bytes.size) {
         ssize_t written = write(t->fd, bytes.data, bytes.size);
 
+        if (written < 0 &&
+            errno == EPIPE) { /* The loop ignores SIGPIPE, but a command in a pipe ends quietly. */
+            signal(SIGPIPE, SIG_DFL);
+            raise(SIGPIPE);
+        }
         if (written <= 0)
             return error_set(err, -EIO, "cannot write the download: %s", strerror(errno));
         bytes = slice_from(bytes, (size_t)written);
@@ -132,6 +138,7 @@ static json_t *request(struct transfer *t, const char *method, const char *url, 
         t->exchange.size = t->upload->size < 0 ? HTTP_SIZE_UNKNOWN : (uint64_t)t->upload->size;
     t->piece = malloc(PIECE_BYTES);
     int rc = t->piece ? kernel_main(&small_loop, run_transfer, t) : -ENOMEM;
+    signal(SIGPIPE, SIG_DFL);
     json_t *answer = t->answer.size ? json_loadb(t->answer.data, t->answer.size, 0, NULL) : json_null();
     free(t->piece);
     text_done(&t->answer);

@@ -215,7 +215,7 @@ static bool set_trust(struct http_session *s)
     }
     if (s->options.ca_file)
         return SET(CAINFO, s->options.ca_file);
-    return !ca_file || (SET(CAINFO, ca_file) && SET(CAPATH, NULL));
+    return !ca_file || s->options.of_command || (SET(CAINFO, ca_file) && SET(CAPATH, NULL));
 }
 
 static bool set_method(struct http_session *s, const struct http_exchange *x)

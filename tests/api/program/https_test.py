@@ -129,6 +129,11 @@ def test_default(stack):
             words = PROGRAM, 'bench', '--op', 'put', '--count', '1', '--create', '--timeout', '10', *options
             return subprocess.run(['sh', '-c', script, 'sh', *words], capture_output=True).returncode
         check((bench(':'), bench('unset AWS_CA_BUNDLE'), bench('unset AWS_CA_BUNDLE', '--insecure')) == (0, 1, 0))
+    with report.test("commands trust OS_CACERT and the system's authorities, but not SSL_CERT_FILE"):
+        def status_of_bin(prelude):
+            script = f'. {node.data}/openrc; {prelude}; exec "$0" bin status'
+            return subprocess.run(['sh', '-c', script, PROGRAM], capture_output=True).returncode
+        check((status_of_bin(':'), status_of_bin('export SSL_CERT_FILE=$OS_CACERT; unset OS_CACERT')) == (0, 1))
     with report.test('the certificate covers s3-host and its buckets'):
         node.process.stop()
         configure(node, 's3-host = s3.example.com')
