@@ -13,7 +13,7 @@
 enum {
     COMPILED_COUNT_MAX = 1024,
     COMPILED_BYTES_MAX = 64 * 1024 * 1024,      /* Of all of them. */
-    COMPILED_ONE_BYTES_MAX = XML_ARENA_BYTES    /* Of one; 1,000 lifecycle rules take 2 MiB. */
+    COMPILED_ONE_BYTES_MAX = XML_ARENA_BYTES    /* Of one; 1,000 lifecycle rules take 3 MiB. */
 };
 
 struct compiled;

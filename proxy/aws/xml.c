@@ -62,6 +62,8 @@ int xml_parse(struct arena *arena, struct slice document, const char *root, stru
     int rc = element_parse_verbatim(&scratch, document, XML_NODES_MAX, &parsed);
     if (rc == 0)
         rc = copy_elements(arena, parsed, 1, &top);
+    else
+        rc = -E_SYNTAX;   /* Also if it overflows the arena, which fits any document of S3. */
     arena_done(&scratch);
     if (rc == -ENOMEM)
         return rc;

@@ -134,13 +134,13 @@ static void parse__depth_has_a_limit(void **state)
     assert_int_equal(refusal(nested(XML_DEPTH_MAX + 1), NULL), S3_MALFORMED_XML);
 }
 
-static int parse_children(uint32_t count)
+static int parse_children(uint32_t count, const char *child)
 {
     struct text t = { .limit = XML_BYTES_MAX };
 
     xml_open(&t, "r");
     for (uint32_t i = 0; i < count; i++)
-        text_lit(&t, "<a/>");
+        text_add(&t, slice_str(child));
     xml_close(&t, "r");
     assert_false(t.failed);
     int rc = refusal(text_slice(&t), NULL);
@@ -151,8 +151,9 @@ static int parse_children(uint32_t count)
 static void parse__number_of_elements_has_a_limit(void **state)
 {
     (void)state;
-    assert_int_equal(parse_children(XML_NODES_MAX - 1), 0);
-    assert_int_equal(parse_children(XML_NODES_MAX), S3_MALFORMED_XML);
+    assert_int_equal(parse_children(XML_NODES_MAX - 1, "<a/>"), 0);
+    assert_int_equal(parse_children(XML_NODES_MAX, "<a/>"), S3_MALFORMED_XML);
+    assert_int_equal(parse_children(XML_NODES_MAX - 1, "<a b='' c='' d='' e='' f=''/>"), S3_MALFORMED_XML);
 }
 
 static int parse_text(size_t size)
