@@ -4,8 +4,6 @@
 
 #include "base/json.h"
 #include "cmd/client.h"
-#include "cmd/cluster_form.h"
-#include "cmd/backup/cluster_volume_backup.h"
 #include "cmd/commands.h"
 #include "cmd/backup/client.h"
 #include "cmd/backup/recovery_key_file.h"
@@ -19,15 +17,14 @@ static const struct recovery_kind backups_of_all = {.columns = {COLUMNS, "projec
 static const struct recovery_kind restore_requests = {.path = "/backups", .one = "restore"};
 static const struct recovery_kind object_rows = {.columns = {"type", "size", "modified_at", "name"}};
 
-/* After a request has failed: is the proxy of a release before 0.5, which has only recovery points?
- * The access rules of an application credential may also name only their routes. */
+/* After a request has failed: do the access rules of an application credential name only the routes of recovery points? */
 static bool lacks_backups(struct recovery_command *c)
 {
     const char *const query[] = {"limit", "1", NULL};
     struct error err = {0};
 
     json_decref(api_client_call(c->api, &(struct api_request){"GET", backups.path, .query = query}, &err));
-    return strstr(err.text, "(HTTP 404)") || strstr(err.text, "(HTTP 401)") || strstr(err.text, "(HTTP 403)");
+    return strstr(err.text, "(HTTP 401)") || strstr(err.text, "(HTTP 403)");
 }
 
 /* The body has each option that was given, under the option's name. NULL: a text is not UTF-8. */
@@ -346,15 +343,6 @@ int cmd_backup(int argc, char **argv)
         {"files", "list the file systems or a directory in a recovery point", recovery_list_files},
         {"download", "download a file from one", recovery_download_file},
         {"delete", "delete a recovery point", delete_backup},
-        /* Aliases, which tools/commands.py lists too. */
-        {"schedule", NULL, cmd_schedule},
-        {"target", NULL, cmd_target},
-        {"protect", NULL, cmd_protect},
-        {"volumes", NULL, cluster_run_volume_backup},
-        {"control", NULL, cluster_run_backups},
-        {"dump", NULL, cluster_run_backup},
-        {"recovery-key", NULL, cluster_run_recovery_key},
-        {"recover", NULL, cluster_run_recover},
         {0},
     };
 

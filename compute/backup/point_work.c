@@ -289,6 +289,16 @@ WAITS static int remove_parts(struct attempt *a, Rs__RecoveryPoint *point)
     return rc;
 }
 
+/* A clock that was ahead may have marked a point whose date has not come. That point stays fit for a restore. */
+WAITS static int delete_unless_kept(struct attempt *a, Rs__RecoveryPoint *point)
+{
+    if (point->erased || !point_is_kept(a->services->env, point))
+        return remove_parts(a, point);
+    point->status = "available";
+    point->stage = STAGE(DONE);
+    return attempt_commit(a, NULL, &point->base);
+}
+
 WAITS static int run_stage(struct attempt *a, Rs__RecoveryPoint *point)
 {
     switch (point->stage) {
@@ -301,8 +311,9 @@ WAITS static int run_stage(struct attempt *a, Rs__RecoveryPoint *point)
     case STAGE(SAVING):
         return await_parts(a, point);
     case STAGE(CLEANING):
-    case STAGE(DELETING):
         return remove_parts(a, point);
+    case STAGE(DELETING):
+        return delete_unless_kept(a, point);
     case STAGE(DONE):
         return is_abandoned(a->recovery, point) ? remove_parts(a, point) : 0;
     default:

@@ -4,9 +4,11 @@ import glob
 import json
 import os
 import shutil
+import subprocess
 
 from testkit.cinder import Api
-from testkit.cloud import Cloud, Report, check, until
+from testkit.cloud import PROGRAM, Cloud, Report, check, until
+from testkit.keystone import keystone
 from testkit.lab import command, on
 from testkit.nbd_client import Disk
 
@@ -94,6 +96,17 @@ def test_inspect_takes_both_names(cloud):
         check(command('inspect', new, cloud.dir, status=1) == command('inspect', old, cloud.dir, status=1), new)
 
 
+def test_backup_list_with_access_to_recovery_points_only(cloud):
+    api = Api(cloud)
+    rules = [{'service': 'compute', 'method': 'GET', 'path': '/v2.1/recovery-points'}]
+    made = keystone(cloud, 'POST', f'/users/{api.user}/application_credentials',
+                    {'application_credential': {'name': 'cron', 'access_rules': rules}}, api.token)[0]
+    env = {'OS_AUTH_URL': f'http://127.0.0.1:{cloud.base}/v3',
+           'OS_APPLICATION_CREDENTIAL_ID': made['application_credential']['id'],
+           'OS_APPLICATION_CREDENTIAL_SECRET': made['application_credential']['secret']}
+    check(json.loads(subprocess.check_output([PROGRAM, 'backup', 'list', '--json'], env=env)) == [])
+
+
 def test_inspect_a_drive_without_disks(cloud):
     check(json.loads(command('inspect', 'disks', cloud.data + '/drive1', '--json')) == {'disks': []})
     check("can't be opened" in command('inspect', 'disks', cloud.dir, status=1), 'that is no drive')
@@ -112,7 +125,7 @@ report = Report()
 with Cloud('--no-compute') as dev:
     for test in (test_rates, test_step, test_durations, test_words, test_usage_error_of_health_is_no_verdict,
                  test_what_a_newcomer_types, test_inspect_takes_both_names, test_inspect_a_drive_without_disks,
-                 test_inspect_a_drive_that_lost_its_disks):
+                 test_backup_list_with_access_to_recovery_points_only, test_inspect_a_drive_that_lost_its_disks):
         with report.test('commands: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
             test(dev)
 report.exit()
