@@ -314,7 +314,7 @@ static WAITS int finish_bulk_read(struct link *link, size_t bytes)
     return task_yield();
 }
 
-static void note_arrival(struct link *link, const struct rpc_header *header)
+static void observe_arrival(struct link *link, const struct rpc_header *header)
 {
     if (header->kind != RPC_PING)
         conn_note_flow(link->conn, flow_of_transfer(header->flow, header->head_size + header->payload_size),
@@ -393,7 +393,7 @@ static WAITS int read_frame(struct link *link)
     if (rc)
         return rc;
     size_t head_size = about.head_size, payload_size = about.payload_size;
-    note_arrival(link, &about);
+    observe_arrival(link, &about);
     memcpy(link->scratch, header, sizeof header);
     rc = read_exact(link, link->scratch + sizeof header, head_size);
     while (rc == 0 && payload_size > 0) {

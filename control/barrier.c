@@ -71,7 +71,7 @@ static struct prefix_change *find_change(struct barrier *b, struct slice prefix)
     return NULL;
 }
 
-static void note_change(struct barrier *b, struct slice key, uint64_t revision)
+static void record_change(struct barrier *b, struct slice key, uint64_t revision)
 {
     const uint8_t *slash = memchr(key.data, '/', key.size);
 
@@ -97,7 +97,7 @@ WAITS static int follow(struct barrier *b)
     int rc = control_watch(b->control, SLICE_NONE, b->seen, &watch);
 
     while (rc == 0 && (rc = control_watch_next(watch, TASK_FOREVER, &change)) == 0) {
-        note_change(b, change.entry.key, change.revision);
+        record_change(b, change.entry.key, change.revision);
         if (change.last) {
             b->seen = change.revision;
             waitq_wake_all(&b->control->progress);

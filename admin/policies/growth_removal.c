@@ -154,12 +154,12 @@ WAITS static int take_time(struct removal *r, uint64_t bytes)
     return r->cloud->stopping ? -ECANCELED : rc;
 }
 
-WAITS static int note_page(void *ctx, uint32_t blobs)
+WAITS static int pace_page(void *ctx, uint32_t blobs)
 {
     return take_time(ctx, ((uint64_t)blobs + 1) * LOOK_BYTES);
 }
 
-WAITS static int note_segment(void *ctx, uint64_t bytes, uint64_t cost)
+WAITS static int count_segment(void *ctx, uint64_t bytes, uint64_t cost)
 {
     struct removal *r = ctx;
 
@@ -172,7 +172,7 @@ WAITS static int note_segment(void *ctx, uint64_t bytes, uint64_t cost)
 
 WAITS static int move_disks(struct removal *r, json_t *disks, struct error *err)
 {
-    struct disk_relocation how = {.from = r->policy, .visited = note_segment, .ctx = r};
+    struct disk_relocation how = {.from = r->policy, .visited = count_segment, .ctx = r};
     int failure = 0;
 
     r->disks_left = (json_int_t)json_object_size(disks);
@@ -215,7 +215,7 @@ WAITS static bool run_pass(struct removal *r)
 {
     struct cloud *cloud = r->cloud;
     struct policy_use use = {
-        .page_done = note_page, .ctx = r, .disks = json_object(), .buckets = json_object()};
+        .page_done = pace_page, .ctx = r, .disks = json_object(), .buckets = json_object()};
     uint64_t epoch = ring_epoch(cloud->rings->object[r->policy->index]);
     json_int_t moved_before = r->moved_bytes;
     struct error why = {0};

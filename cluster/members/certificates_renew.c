@@ -237,7 +237,7 @@ static const char *public_name(const struct cloud_plan *plan, char host[TOKEN_AD
 }
 
 /* This node takes the cluster's public address only once its certificate has it. */
-static bool note_public_address(struct cloud *cloud)
+static bool accept_public_address(struct cloud *cloud)
 {
     struct ca_facts facts;
 
@@ -295,7 +295,7 @@ WAITS static int renew_public(struct cloud *cloud, bool knows_time, struct error
     snprintf(names, sizeof names, "%s", own);
     ask.public_name = names;
     bool has_hosts = add_s3_hosts(cloud, names);
-    if (note_public_address(cloud) && has_hosts && ca_file_facts(plan->tls_cert, own, &facts) &&
+    if (accept_public_address(cloud) && has_hosts && ca_file_facts(plan->tls_cert, own, &facts) &&
         facts.covers && !(knows_time && is_old(cloud, &facts)))
         return 0;
     int rc = obtain(cloud, &ask, plan->tls_key, plan->tls_cert, err);

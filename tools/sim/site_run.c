@@ -65,7 +65,7 @@ static bool has_open_drives(const struct site_node *node)
     return node->process && node->process->cloud.operable && !node->loop->frozen;
 }
 
-static void note_troubles(struct site_run *run)
+static void track_troubles(struct site_run *run)
 {
     int64_t now = run->site.sim.now;
 
@@ -163,7 +163,7 @@ static void watch_troubles(void *arg)
 {
     struct site_run *run = arg;
 
-    note_troubles(run);
+    track_troubles(run);
     if (run->site.ready)
         sim_after(&run->site.sim, LOOK_MS * NS_PER_MS, watch_troubles, run);
 }
@@ -221,7 +221,7 @@ static void kill_node(struct site_run *run, uint32_t id, bool power_cut)
     site_kill(&run->site, id, power_cut);
     run->kills++;
     run->changed_at = run->site.sim.now;
-    note_troubles(run);
+    track_troubles(run);
 }
 
 static void stop_if_allowed(struct site_run *run)
@@ -343,7 +343,7 @@ static void step(struct site_run *run)
     else
         restart_store(run);
     run->changed_at = run->site.sim.now;
-    note_troubles(run);
+    track_troubles(run);
     pass(run, (int64_t)rng_below(rng, rng_chance(rng, 1, 3) ? 60000 : 6000));
 }
 

@@ -426,7 +426,7 @@ const char *site_server_obstacle(const struct site *site, uint32_t server)
     return find_obstacle(site, server).what;
 }
 
-static void note_findings(struct site *site, uint32_t id)
+static void trace_findings(struct site *site, uint32_t id)
 {
     struct health_report report = ask_health(site, id);
 
@@ -462,7 +462,7 @@ void site_check_servers(struct site *site)
         if (!obstacle.what || names_server(site, i, &obstacle) || all_are_blind(site))
             continue;
         for (uint32_t node = SITE_FIRST; node <= site->shape.nodes; node++)
-            note_findings(site, node);
+            trace_findings(site, node);
         sim_fail(&site->sim, "server %u is not reachable, since %s, and health does not say so", i,
                  obstacle.what);
     }

@@ -185,7 +185,7 @@ static void run_probe(void *arg)
 }
 
 /* A probe that another one has overtaken is dropped. */
-static int note_trouble(struct change *c, const void *arg)
+static int store_trouble(struct change *c, const void *arg)
 {
     const struct probe *p = arg;
     size_t i = find_device(c->host, p->address);
@@ -205,7 +205,7 @@ WAITS static int verify(struct change *c, const Rs__NovaPciDevice *d, bool reset
     if (rc == 0 && strcmp(p.trouble.text, d->trouble) != 0) {
         if (p.trouble.code)
             log_warn("host.pci_unusable", "address=%s why=\"%s\"", d->address, p.trouble.text);
-        rc = commit(c, note_trouble, &p);
+        rc = commit(c, store_trouble, &p);
     }
     if (rc || !p.trouble.code)
         return rc;
