@@ -240,14 +240,16 @@ static bool set_once(struct http_session *s)
 
 static bool configure(struct http_session *s, CURLU *url, struct curl_slist *headers)
 {
+    (void)SET(BUFFERSIZE,
+              (long)BUFFER_BYTES); /* Refused after a failed DNS lookup, which leaves a buffer behind. */
     /* QUICK_EXIT: cleaning up does not wait for a DNS lookup that hangs. */
     return set_trust(s) && set_method(s, s->exchange) && SET(CURLU, url) && SET(PATH_AS_IS, 1L) &&
            SET(HTTPHEADER, headers) && SET(PROTOCOLS_STR, "http,https") &&
            (s->options.of_command || SET(PROXY, "")) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
            SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
-           SET(USERAGENT, "ringstack") && set_once(s) && SET(BUFFERSIZE, (long)BUFFER_BYTES) &&
-           SET(OPENSOCKETFUNCTION, open_socket) && SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) &&
-           SET(HEADERDATA, s) && SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
+           SET(USERAGENT, "ringstack") && set_once(s) && SET(OPENSOCKETFUNCTION, open_socket) &&
+           SET(OPENSOCKETDATA, s) && SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, s) &&
+           SET(WRITEFUNCTION, on_receive) && SET(WRITEDATA, s) &&
            curl_multi_add_handle(s->multi, s->easy) == CURLM_OK;
 }
 

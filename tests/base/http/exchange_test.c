@@ -108,11 +108,41 @@ static void a_command__uses_the_proxy(void **state)
     assert_true(slice_starts(slice_str(t.received), SLICE("PUT http://127.0.0.1:")));
 }
 
+/* The name has a label of 64 bytes, so its look-up fails without a query. */
+WAITS static void ask_unknown_name_twice(struct env *env, void *arg)
+{
+    const struct http_session_options options = {.allowed = http_operator_guard};
+    struct http_session *session = http_session_new(env, &options);
+    int *codes = arg;
+
+    for (int i = 0; session && i < 2; i++) {
+        struct http_exchange x = {
+            .method = "GET",
+            .url = "http://0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef.invalid/",
+            .stall = WAIT_S * NS_PER_S,
+            .deadline = INT64_MAX};
+
+        codes[i] = http_exchange(session, &x, NULL);
+    }
+    http_session_free(session);
+}
+
+static void an_unknown_name__is_unavailable_each_time(void **state)
+{
+    int codes[2] = {0};
+
+    (void)state;
+    assert_int_equal(kernel_main(NULL, ask_unknown_name_twice, codes), 0);
+    assert_int_equal(codes[0], -E_UNAVAILABLE);
+    assert_int_equal(codes[1], -E_UNAVAILABLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_body_of_unknown_size__is_sent_in_chunks_past_the_proxy),
         cmocka_unit_test(a_command__uses_the_proxy),
+        cmocka_unit_test(an_unknown_name__is_unavailable_each_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
