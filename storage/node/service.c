@@ -274,38 +274,6 @@ WAITS static int handle_pin(void *ctx, const struct rpc_request *request, struct
     return rc;
 }
 
-WAITS static int handle_stat(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
-                             struct error *err)
-{
-    const Rs__BlobStat *head = (const Rs__BlobStat *)request->message->head;
-    Rs__BlobStatReply  *answer = arena_new(&reply->arena, Rs__BlobStatReply);
-    struct blob_store  *store;
-    struct blob_stat    stat;
-    int                 rc = answer ? find(ctx, head->device, &store, err) : -ENOMEM;
-
-    if (rc == 0)
-        rc = blob_id(head->blob, 0, err);
-    if (rc == 0)
-        rc = blob_store_stat(store, head->blob.data, &stat);
-    if (rc)
-        return rc;
-    rs__blob_stat_reply__init(answer);
-    answer->fragments = arena_array(&reply->arena, Rs__BlobFragment *, POLICY_FRAGMENTS_MAX);
-    for (uint32_t i = 0; i < POLICY_FRAGMENTS_MAX && answer->fragments; i++) {
-        Rs__BlobFragment *f = stat.chunks[i] ? arena_new(&reply->arena, Rs__BlobFragment) : NULL;
-
-        if (!f)
-            continue;
-        rs__blob_fragment__init(f);
-        f->fragment = i;
-        f->chunks = stat.chunks[i];
-        f->bytes = stat.bytes[i];
-        answer->fragments[answer->n_fragments++] = f;
-    }
-    reply->head = &answer->base;
-    return 0;
-}
-
 WAITS static int handle_status(void *ctx, const struct rpc_request *request, struct rpc_message *reply,
                                struct error *err)
 {
@@ -357,8 +325,6 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     rpc_register(rpc, METHOD_BLOB_DELETE, "blob-delete", &rs__blob_delete__descriptor,
                  &rs__blob_delete_reply__descriptor, handle_delete, s);
     rpc_register(rpc, METHOD_BLOB_PIN, "blob-pin", &rs__blob_pin__descriptor, NULL, handle_pin, s);
-    rpc_register(rpc, METHOD_BLOB_STAT, "blob-stat", &rs__blob_stat__descriptor, &rs__blob_stat_reply__descriptor,
-                 handle_stat, s);
     rpc_register(rpc, METHOD_DEVICE_STATUS, "device-status", &rs__device_status__descriptor,
                  &rs__device_status_reply__descriptor, handle_status, s);
     row_service_register(rpc, s);
