@@ -22,16 +22,19 @@ int release_admit(uint32_t cluster_version, uint32_t release, const char *who, s
 {
     if (release >= release_oldest(cluster_version))
         return 0;
+    const char *or_earlier = release < RELEASE_PREVIOUS ? " or earlier" : "";
+
     if (release < RELEASE_PREVIOUS)
-        return error_set(
-            err, -E_CONFLICT,
-            "%s runs release " RELEASE_FORMAT " or earlier, which cannot work beside " RELEASE_FORMAT
-            "; stop all machines, upgrade them and start them, or upgrade through " RELEASE_FORMAT,
-            who, RELEASE_ARGS(RELEASE_PREVIOUS - 1), RELEASE_ARGS(RELEASE_OWN),
-            RELEASE_ARGS(RELEASE_PREVIOUS));
+        release = RELEASE_PREVIOUS - 1; /* A hello does not tell those releases apart. */
+    if (cluster_version >= RELEASE_OWN)
+        return error_set(err, -E_CONFLICT,
+                         "%s runs release " RELEASE_FORMAT "%s, but the cluster has reached " RELEASE_FORMAT
+                         "; install " RELEASE_FORMAT " there",
+                         who, RELEASE_ARGS(release), or_earlier, RELEASE_ARGS(cluster_version),
+                         RELEASE_ARGS(cluster_version));
     return error_set(err, -E_CONFLICT,
-                     "%s runs release " RELEASE_FORMAT ", but the cluster has reached " RELEASE_FORMAT
-                     "; install " RELEASE_FORMAT " there",
-                     who, RELEASE_ARGS(release), RELEASE_ARGS(cluster_version),
-                     RELEASE_ARGS(cluster_version));
+                     "%s runs release " RELEASE_FORMAT "%s, which cannot work beside " RELEASE_FORMAT
+                     "; stop all machines, upgrade them and start them, or upgrade through " RELEASE_FORMAT,
+                     who, RELEASE_ARGS(release), or_earlier, RELEASE_ARGS(RELEASE_OWN),
+                     RELEASE_ARGS(RELEASE_PREVIOUS));
 }

@@ -49,9 +49,9 @@ static const struct action {
         {"forbidden_calls", "keeps refusing calls of machine ", " that its roles do not allow",
          "run " RELOAD " on that machine; if the calls go on, treat it as broken into, and remove it",
          MINUTE_S, ATTENTION_GAP_S},
-    [ATTENTION_OLD_RELEASE] = {"old_release", "refuses node ", "",
-                               "upgrade the refused node; the manual's page on upgrades has the steps", 0,
-                               MINUTE_S / 2},
+    [ATTENTION_OLD_RELEASE] =
+        {"old_release", "refuses node ", "",
+         "do not leave the refused node running; stop it, and upgrade as the cause says", 0, MINUTE_S / 2},
     [ATTENTION_REFUSED_RECORD] = {"refused_record", "cannot use the control store's record ", "",
                                   "compare the releases in " RELEASES
                                   ", and upgrade that node; else run " RELOAD " there",

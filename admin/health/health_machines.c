@@ -4,6 +4,7 @@
 
 #include "admin/health/health_judging.h"
 #include "admin/services.h"
+#include "base/attention.h"
 #include "base/version.h"
 #include "cluster/cluster_clock.h"
 #include "control/cluster_time.h"
@@ -46,12 +47,34 @@ static bool is_in_maintenance(const struct judging *j, uint32_t node)
     return false;
 }
 
+enum { REFUSED_S = 30 }; /* A refused node says hello again every few seconds. */
+
+/* Has this node just refused the hello of that one, for its release? */
+static bool is_refused(uint32_t node)
+{
+    struct attention raised[ATTENTION_SUBJECTS_MAX];
+    uint64_t id;
+
+    attention_list(ATTENTION_OLD_RELEASE, raised);
+    for (const struct attention *a = raised; a < raised + ATTENTION_SUBJECTS_MAX; a++)
+        if (a->last_s && attention_now_s() - a->last_s <= REFUSED_S &&
+            slice_u64(slice_str(a->subject), &id) && id == node)
+            return true;
+    return false;
+}
+
 static void check_node(const struct judging *j, uint32_t place)
 {
     const struct cloud_node *node = &j->plan->nodes[place];
     struct node_view view = view_of(j, place);
     char fix[192];
 
+    if (!view.up && is_refused(node->id)) {
+        found(j, CHECK_NODE_DOWN, HEALTH_WARN, subject_node(node->id),
+              "neither replace that node nor recover data; follow the finding action_needed",
+              "node %u (%s) runs, but is refused for its release", node->id, node->address);
+        return;
+    }
     if (!view.up) {
         snprintf(fix, sizeof fix,
                  "run 'systemctl start ringstack' there; if it is lost for good, run 'ringstack cluster join "

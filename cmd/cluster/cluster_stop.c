@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/daemon.h"
+#include "base/release.h"
 #include "cluster/drives/stop.h"
 
 enum {
@@ -141,6 +142,28 @@ static void print_verdict_json(const struct asking *a)
     json_decref(answer);
 }
 
+/* A yes leads to a restart into this program, which nodes before the previous release would refuse. */
+static void check_releases(struct asking *a)
+{
+    json_t *status = NULL, *node;
+    struct error err;
+    char who[32];
+    size_t i;
+
+    client_call(a->client, "GET", "/cluster/status", NULL, &status);
+    json_array_foreach(json_object_get(status, "nodes"), i, node) {
+        const char *version = string_of(node, "version");
+
+        snprintf(who, sizeof who, "node %lld", number_of(node, "id"));
+        if (version[0] && release_admit(0, release_parse(version), who, &err) != 0) {
+            stop_add(a->obstacles, "causes", "%s", err.text);
+            a->verdict = STOP_NO;
+            break;
+        }
+    }
+    json_decref(status);
+}
+
 int cluster_run_ok_to_stop(int argc, char **argv)
 {
     struct stop_options o = {0};
@@ -173,6 +196,8 @@ int cluster_run_ok_to_stop(int argc, char **argv)
     struct asking a = asking_of(&c, &o);
     if (inquire(&a) != 0)
         return cli_usage(&c.command, "%s", c.err.text);
+    if (a.verdict == STOP_YES)
+        check_releases(&a);
     if (c.json)
         print_verdict_json(&a);
     else

@@ -288,6 +288,8 @@ WAITS static void hello__of_0_5_is_refused_once_the_cluster_has_reached_0_6(void
 {
     t.cluster_version = 6;
     expect_refusal(hello_first, "node 2 runs release 0.5, but the cluster has reached 0.6; install 0.6");
+    expect_refusal(hello_of_0_4,
+                   "node 2 runs release 0.4 or earlier, but the cluster has reached 0.6; install");
     t.first = greet(hello_of_0_6);
     fetch(4096);
     assert_int_equal(next_epoch(t.first), 4096);

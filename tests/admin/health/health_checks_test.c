@@ -1,5 +1,6 @@
 /* Goal: each health check fires on its cause, with the status that the manual gives, and is quiet without it.
  * Method: one cause at a time in a model of a healthy cluster, on both sides of each threshold. */
+#include "base/attention.h"
 #include "tests/lib/test.h"
 
 #include <stdio.h>
@@ -533,6 +534,9 @@ static void drive_down_and_node_down__not_for_those_that_left(struct cloud_model
     m->plan.devices[6].left = true;
     quiet(m);
     model_set_node_up(m, 4, false);
+    attention_raise(ATTENTION_OLD_RELEASE, "4", "");
+    expect(m, "node_down WARN", "is refused for its release");
+    attention_clear(ATTENTION_OLD_RELEASE, "4");
     expect(m, "node_down WARN", "--replace 4");
     m->node[4].record.left = true;
     quiet(m);

@@ -1,10 +1,13 @@
 #!/usr/bin/env tests/python
 """Goal: like options take like values, a value of release 0.2 keeps its meaning, and status text needs no glossary."""
 import glob
+import http.server
 import json
 import os
 import shutil
+import socketserver
 import subprocess
+import threading
 
 from testkit.cinder import Api
 from testkit.cloud import PROGRAM, Cloud, Report, check, until
@@ -107,6 +110,20 @@ def test_backup_list_with_access_to_recovery_points_only(cloud):
     check(json.loads(subprocess.check_output([PROGRAM, 'backup', 'list', '--json'], env=env)) == [])
 
 
+def test_ok_to_stop_beside_a_node_before_0_5(cloud):
+    class Node(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.rfile.read(int(self.headers.get('Content-Length', 0)))
+            body = json.dumps({'node': 1, 'causes': [], 'nodes': [{'id': 2, 'version': release}]}).encode()
+            self.wfile.write(b'HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s' % (len(body), body))
+
+    with socketserver.UnixStreamServer(cloud.dir + '/operator.sock', Node) as node:
+        threading.Thread(target=node.serve_forever, daemon=True).start()
+        for release, status, words in ('0.5.0', 0, 'yes'), ('0.4.0', 1, 'node 2 runs release 0.4 or earlier'):
+            check(words in command('cluster', 'ok-to-stop', '--data', cloud.dir, status=status))
+        node.shutdown()
+
+
 def test_inspect_a_drive_without_disks(cloud):
     check(json.loads(command('inspect', 'disks', cloud.data + '/drive1', '--json')) == {'disks': []})
     check("can't be opened" in command('inspect', 'disks', cloud.dir, status=1), 'that is no drive')
@@ -125,7 +142,8 @@ report = Report()
 with Cloud('--no-compute') as dev:
     for test in (test_rates, test_step, test_durations, test_words, test_usage_error_of_health_is_no_verdict,
                  test_what_a_newcomer_types, test_inspect_takes_both_names, test_inspect_a_drive_without_disks,
-                 test_backup_list_with_access_to_recovery_points_only, test_inspect_a_drive_that_lost_its_disks):
+                 test_backup_list_with_access_to_recovery_points_only, test_ok_to_stop_beside_a_node_before_0_5,
+                 test_inspect_a_drive_that_lost_its_disks):
         with report.test('commands: ' + test.__name__.removeprefix('test_').replace('_', ' ')):
             test(dev)
 report.exit()
