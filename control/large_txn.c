@@ -73,7 +73,7 @@ static int name_keys(struct work *w)
 
 static void step_begin(const struct work *w, struct step *s)
 {
-    s->compares = s->ops = 0;
+    s->compares = s->ops = s->failed = 0;
     if (w->stored.size) {
         s->compare[s->compares++] =
             (struct control_compare){.kind = CONTROL_IF_VALUE, .key = w->lock_key[0], .value = w->stored};
