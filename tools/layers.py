@@ -24,7 +24,8 @@ ORDER = '''
     compute/server/hypervisor compute/server compute/server/guest_data compute/server/console compute/server/life
     compute/server/api compute/backup compute/recycle compute/import
     admin admin/acme
-    admin/backup/control admin/backup/protect admin/backup/recover admin/policies admin/projects admin/health admin/alerts
+    admin/backup/control admin/backup/protect admin/backup/recover
+    admin/policies admin/projects admin/health admin/alerts
     admin/activity admin/history admin/top admin/api admin/node
     tools/sim cmd/node cmd
 '''.split()
