@@ -81,6 +81,8 @@ static const struct {
     { "repair-unclaimed", MUTANT_REPAIR_UNCLAIMED },
     { "piece-blind", MUTANT_PIECE_BLIND },
     { "piece-open-early", MUTANT_PIECE_OPEN_EARLY },
+    { "piece-log-ignored", MUTANT_PIECE_LOG_IGNORED },
+    { "piece-purged", MUTANT_PIECE_PURGED },
     { "cut-unasked", MUTANT_CUT_UNASKED },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },
     { "copy-undated", MUTANT_COPY_UNDATED },

@@ -42,6 +42,8 @@ enum mutant {
     MUTANT_HASH_UNDATED,           /* Replicas are compared by their values, without ballots. */
     MUTANT_PIECE_BLIND,            /* Who does not know that a shard was divided is served where its rows were. */
     MUTANT_PIECE_OPEN_EARLY,       /* Rows that move to another piece are used there before all are copied. */
+    MUTANT_PIECE_LOG_IGNORED,      /* What was written while its range was copied stays behind. */
+    MUTANT_PIECE_PURGED,           /* Tombstones are purged while their range is copied. */
     MUTANT_DEGRADED_THIN,          /* A degraded write is acknowledged though one more lost drive would lose it. */
     MUTANT_SURVEY_TRUSTS_RING,     /* Blobs with fragments missing are said to tolerate what their ring does. */
     MUTANT_LAYOUT_DRIVES_ONLY,     /* While all drives are up, any of them may stand in for a slow one. */

@@ -35,7 +35,7 @@ enum {
     GC_STRAY_AGE_MS = 60 * 60 * 1000,   /* A hidden row that changed since is not looked at: most writers are done by then. */
     GC_STRAY_PASS_MS = 60 * 60 * 1000,  /* Between two walks over a device. */
     GC_STRAY_BATCH = 16,                /* Hidden rows looked at in one tick on one device. */
-    GC_PIECE_STEP = 500,                /* Rows that move from one piece to another at a time; each is out of reach meanwhile. */
+    GC_PIECE_STEP = 500,                /* Rows that are copied to another piece at a time. */
     GC_BATCH = 256,                     /* Entries that are worked on together. */
     GC_HURRIED_BATCHES = 8,             /* Batches at once when space is short or the backlog rises. */
     GC_WIDTH = 16,                      /* Entries of a batch at once, of those that can't be done in bulk. */
@@ -52,6 +52,7 @@ extern const char *const gc_backlog_names[GC_BACKLOG_KINDS];
 struct gc_piece_limits {
     uint64_t rows;         /* 0: nothing is divided or joined now. */
     uint32_t requests_s;   /* At one replica; 0: any number. */
+    bool     grows;        /* 'rows' rises once a shard has more pieces than the drives can keep apart. */
 };
 
 struct gc_options {

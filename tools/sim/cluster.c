@@ -128,7 +128,7 @@ static struct gc_piece_limits gc_piece_limits(void *ctx)
 {
     const struct cluster_options *options = &((struct life *)ctx)->node->cluster->options;
 
-    return (struct gc_piece_limits) { options->piece_rows, options->piece_requests_s };
+    return (struct gc_piece_limits) { .rows = options->piece_rows, .requests_s = options->piece_requests_s };
 }
 
 static void gc_start(struct life *life)
