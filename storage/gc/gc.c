@@ -232,13 +232,14 @@ WAITS static bool run_job(struct gc *gc)
     case GC_PURGE: return gc_purge(gc);
     case GC_BACKLOG: return gc_backlog(gc);
     case GC_ORPHANS: return gc_orphans_and_strays(gc);
+    case GC_REPAIR:
+        task_set_job(FLOW_JOB_ROW_SYNC, FLOW_REBUILD);
+        gc_repair(gc, d);
+        return false;
     default: break;
     }
-    task_set_job(FLOW_JOB_ROW_SYNC, FLOW_REBUILD);
-    gc_repair(gc, d);
     task_set_job(FLOW_JOB_SHARDING, FLOW_BULK);
-    if (d->device->state == DEVICE_IN_SERVICE)
-        gc_pieces(gc, d);
+    gc_pieces(gc, d);
     return false;   /* The rest after a move lets listings end their page before the next range closes. */
 }
 

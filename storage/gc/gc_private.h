@@ -19,7 +19,7 @@ struct gc_reported {
 enum { GC_REST_MIN_US = 500, GC_TREND_SAMPLES = 12, GC_KEY_DEFERRED = 'w' };
 
 /* Each has a task of its own on every device, so that none holds up another. The first ones have a backlog: as in gc_backlog_names. */
-enum gc_job { GC_EXPIRY, GC_GARBAGE, GC_DEFERRED, GC_PURGE, GC_SHARDS, GC_ORPHANS, GC_BACKLOG, GC_JOBS };
+enum gc_job { GC_EXPIRY, GC_GARBAGE, GC_DEFERRED, GC_PURGE, GC_REPAIR, GC_SHARDS, GC_ORPHANS, GC_BACKLOG, GC_JOBS };
 
 /* Where the work on an index goes on (gc_queue.c). */
 struct gc_queue {
