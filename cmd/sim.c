@@ -84,6 +84,8 @@ static const struct {
     { "piece-log-ignored", MUTANT_PIECE_LOG_IGNORED },
     { "piece-purged", MUTANT_PIECE_PURGED },
     { "cut-unasked", MUTANT_CUT_UNASKED },
+    { "stale-resent", MUTANT_STALE_RESENT },
+    { "moved-is-lost", MUTANT_MOVED_IS_LOST },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },
     { "copy-undated", MUTANT_COPY_UNDATED },
     { "new-replicas-vote", MUTANT_NEW_REPLICAS_VOTE },

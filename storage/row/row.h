@@ -58,6 +58,8 @@ struct shard {
      * shard leaves this out. */
     bool               piece;
     uint8_t            root[SHARD_ID_BYTES];
+    /* Required of a writer that brings the same new blobs again after -E_STALE (storage/row/row_loss.h); else NULL. */
+    struct row_loss   *loss;
 };
 
 struct row_client;
