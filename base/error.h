@@ -29,7 +29,7 @@
     X(E_LIMIT, 400, "a limit is exceeded")                                                         \
     X(E_CONDITION, 412, "the condition does not hold")                                             \
     X(E_GONE, 404, "it was deleted")                                                               \
-    X(E_UNAVAILABLE, 503, "the operation could not be completed")                                 \
+    X(E_UNAVAILABLE, 503, "the operation could not be completed")                                  \
     X(E_DEVICE, 503, "the device is out of service")                                               \
     X(E_CLOSED, 503, "the connection is closed")                                                   \
     X(E_UNAUTHORIZED, 401, "credentials are missing or wrong")                                     \
