@@ -83,6 +83,8 @@ enum mutant {
     MUTANT_DISK_SCAN_CLONES,       /* The cleaner overlooks the clones of a deleted snapshot. */
     MUTANT_DISK_DISCARD_STUCK,     /* On full drives, a discard stays behind a write that the journals refuse. */
     MUTANT_CUT_UNASKED,            /* A writer does not ask whether an armed cut has been taken. */
+    MUTANT_SHELVE_UNCHOSEN,        /* A replica leaves a deletion out of listings as soon as it has accepted it. */
+    MUTANT_SHELVE_NEVER,           /* Listings pass over every tombstone and delete marker. */
     MUTANT_STALE_RESENT,           /* A write that only a lagging replica took is sent again under the new settings. */
     MUTANT_MOVED_IS_LOST,          /* A write that was moved with its range and then replaced counts as lost. */
     MUTANT_COUNT_
