@@ -3,11 +3,16 @@
 #include "cluster/cluster_survey.h"
 #include "cluster/drive_detect.h"
 #include "cluster/drives/drives.h"
+#include "cluster/version.h"
 #include "admin/segments_needed.h"
 #include "identity/model.h"
 #include "proxy/object/event.h"
 #include "storage/gc/gc_repair.h"
 #include "storage/row/row_move.h"
+
+enum {
+    SHARD_ROWS_FIRST = 1000000
+}; /* The limit of a container's first shards, unless 'shard-rows' is set. */
 
 static const struct ring *gc_index_ring(void *ctx, uint32_t replicas)
 {
@@ -62,13 +67,17 @@ WAITS static int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const 
     return gc_blob_named(((struct cloud_loop *)ctx)->gc, blob, owner, ret_named);
 }
 
-/* Among three nodes, each has a replica of every piece anyway. */
+/* A node of the release before would take a range that is being copied for closed. Among three nodes, each has a
+ * replica of every piece anyway, so load splits none. */
 static struct gc_piece_limits gc_piece_limits(void *ctx)
 {
     const struct cloud *cloud = ((struct cloud_loop *)ctx)->cloud;
 
+    if (!cluster_at_least(cloud, RELEASE_0_6))
+        return (struct gc_piece_limits){.rows = 0};
     return (struct gc_piece_limits){
-        .rows = cloud->plan->shard_rows,
+        .rows = cloud->plan->shard_rows ? cloud->plan->shard_rows : SHARD_ROWS_FIRST,
+        .grows = cloud->plan->shard_rows == 0,
         .requests_s = cloud->plan->node_count > 3 ? (uint32_t)cloud->plan->shard_requests : 0};
 }
 

@@ -9,7 +9,7 @@
 #include "cluster/cluster_ca.h"
 #include "cluster/member_text.h"
 #include "control/guard.h"
-#include "storage/row/row_change_log.h"
+#include "storage/row/row_transfer.h"
 
 COUNTER(node_calls_forbidden, "Calls of other nodes that their roles do not allow.");
 
@@ -20,6 +20,7 @@ static const struct {
 } callers[] = {
     {METHOD_ROW_READ, METHOD_LOST_LIST, NODE_STORAGE | NODE_PROXY},
     {METHOD_ROW_CHANGES, METHOD_ROW_CHANGES, NODE_PROXY},
+    {METHOD_ROW_EXPORT, METHOD_ROW_INSTALL, NODE_STORAGE},
     {METHOD_BLOB_WRITE, METHOD_BLOB_PIN, NODE_STORAGE | NODE_PROXY},
     {METHOD_DEVICE_STATUS, METHOD_HEALING_STATUS, NODE_MEMBER},
     {METHOD_DISK_LOG_OPEN, METHOD_DISK_LOG_DROP, NODE_PROXY},

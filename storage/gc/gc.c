@@ -240,7 +240,7 @@ WAITS static bool run_job(struct gc *gc)
     }
     task_set_job(FLOW_JOB_SHARDING, FLOW_BULK);
     gc_pieces(gc, d);
-    return false;   /* The rest after a move lets listings end their page before the next range closes. */
+    return false;
 }
 
 WAITS void gc_run(struct gc *gc)

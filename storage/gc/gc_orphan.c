@@ -281,7 +281,7 @@ WAITS static int search_heirs(struct search *s, const struct shard *shard, const
     to = row_key_after(after, prefix);
     if (!map || mutant(MUTANT_HEIRS_IN_ROOT))
         return search_heirs_at(s, shard, prefix, to);
-    if (pieces_closed(map, prefix) || (pieces_moving(map) && slice_starts(pb_slice(map->moving_from), prefix)))
+    if (pieces_in_transit(map, prefix) || (pieces_moving(map) && slice_starts(pb_slice(map->moving_from), prefix)))
         rc = -EAGAIN;
     for (uint32_t i = pieces_find(map, prefix); i < map->n_pieces && slice_compare(pb_slice(map->pieces[i]->from), to) < 0; i++) {
         memcpy(place.id, map->pieces[i]->id.data, SHARD_ID_BYTES);
@@ -314,7 +314,7 @@ WAITS static int search_kept(struct search *s, const struct shard *shard, const 
     if (cut == 0 || !row_cut_covers(s->name))
         return 0;
     kept.name = row_kept_name(bytes, cut, s->name);
-    int rc = pieces_closed(map, kept.name) ? -EAGAIN : ask_piece(&kept, shard, map);
+    int rc = pieces_in_transit(map, kept.name) ? -EAGAIN : ask_piece(&kept, shard, map);
     s->named = kept.named;
     return rc || s->named || !s->gc->o.heirs ? rc : search_heirs(s, shard, map, cut);
 }
@@ -329,7 +329,7 @@ WAITS static int ask_map(struct search *s, struct row_target *root, const Rs__Sh
     s->divided = s->differ = false;
     rc = ask_replicas(s, root);
     map = s->config.exists ? s->config.value->pieces : NULL;
-    if (rc == 0 && s->divided && (s->differ || !pieces_valid(map) || pieces_closed(map, s->name)))
+    if (rc == 0 && s->divided && (s->differ || !pieces_valid(map) || pieces_in_transit(map, s->name)))
         rc = -EAGAIN;
     if (rc == 0)
         *ret_map = map;

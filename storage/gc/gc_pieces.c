@@ -1,9 +1,10 @@
 /* storage/gc/gc_pieces.c - shards that are large or busy are divided, pieces that have shrunk are joined again: see row_pieces.h.
  *
- * The replica in a piece's first place counts its rows. Past the limit it gives half of them to a new piece on its right, a range at a
- * time, so that each row is out of reach for a moment only. Any replica begins the same when it is asked too often, and both halves have
- * their share of that. A small and quiet piece is given to its left neighbour in the same way. Every replica
- * forgets what another piece has by now. Whoever meets a range that stays closed finishes the move, as its mover may have died. */
+ * The first replica of a piece counts its rows. Past the limit it gives half of them to a new piece on its right, or none if the names
+ * ascend. Any replica begins the same when it is asked too often, and both halves have their share of that. A small and quiet piece is given to
+ * its left neighbour. Every replica forgets what another piece has by now, and ends a move whose mover has died. */
+#include <stdlib.h>
+
 #include "base/counter.h"
 #include "base/progress.h"
 #include "base/uuid.h"
@@ -14,9 +15,15 @@
 
 COUNTER(gc_pieces_split, "New pieces of shards that were too large or too busy.");
 COUNTER(gc_pieces_refused, "Times a piece was not divided since its shard has as many as it can have.");
-COUNTER(gc_pieces_joined, "Ranges of small pieces given to their neighbours.");
+COUNTER(gc_pieces_joined, "Small pieces given to their neighbours.");
 
-enum { MOVE_MS = 30000, STALE_MS = 2000 };
+enum {
+    STALE_MS = 2000,         /* Of a range that stays closed. */
+    SPREAD_MAX = 16,         /* The limit rises from so many pieces on at the latest, so that the map lasts for billions of rows. */
+    AGE_SAMPLE_ROWS = 64,    /* Whose ages tell whether names ascend. */
+    TARGET_CANDIDATES = 8,   /* Ids among which a new piece gets the best placed. */
+    JOIN_TOMBSTONES = 10000  /* A piece with more waits for their purge, or each merge would copy them again. */
+};
 
 /* A piece on this device, and all that is known of its shard. */
 struct piece {
@@ -66,27 +73,42 @@ WAITS int gc_root(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_
 
 /* --- What it holds. --- */
 
-/* Names at which a range of some rows ends or begins. */
+/* A walk from the end of a piece over so many live rows. */
 struct cut {
-    uint64_t left;                    /* Rows to go. */
-    uint8_t  inner[ROW_NAME_MAX], outer[ROW_NAME_MAX];   /* The last row of the range, and the next one after it. */
-    size_t   inner_size, outer_size;
+    uint64_t       left;                 /* Rows to go. */
+    uint64_t       walked, sample;       /* The first and the last 'sample' rows are compared by age. */
+    uint64_t       tail_oldest, cut_newest;
+    uint32_t       budget;               /* Of one scan. */
+    struct row_key last;                 /* The scan's. */
+    uint8_t        inner[ROW_NAME_MAX], outer[ROW_NAME_MAX];   /* The first row that goes, and the last one that stays. */
+    size_t         inner_size, outer_size;
 };
 
 static bool walk_cut(void *arg, struct slice key, struct slice value)
 {
-    struct cut  *cut = arg;
-    struct slice name = slice_from(key, 1 + SHARD_ID_BYTES);
+    struct cut     *cut = arg;
+    struct slice    name = slice_from(key, 1 + SHARD_ID_BYTES);
+    struct row_head head;
 
-    (void)value;
-    if (cut->left) {
-        cut->left--;
+    if (name.size > ROW_NAME_MAX)
+        return false;
+    if (row_head_decode(key, value, &head) == 0 && row_head_live(&head)) {
+        if (cut->left == 0) {
+            memcpy(cut->outer, name.data, name.size);
+            cut->outer_size = name.size;
+            return false;
+        }
+        if (cut->walked++ < cut->sample && head.accepted.time < cut->tail_oldest)
+            cut->tail_oldest = head.accepted.time;
+        if (--cut->left < cut->sample && head.accepted.time > cut->cut_newest)
+            cut->cut_newest = head.accepted.time;
         memcpy(cut->inner, name.data, name.size);
         cut->inner_size = name.size;
-        return true;
     }
-    memcpy(cut->outer, name.data, name.size);
-    cut->outer_size = name.size;
+    if (--cut->budget)
+        return true;
+    memcpy(cut->last.bytes, key.data, key.size);
+    cut->last.size = key.size;
     return false;
 }
 
@@ -100,27 +122,51 @@ static struct slice between(struct slice a, struct slice b)
     return slice_of(b.data, same + 1);
 }
 
-/* Some rows at one end of [from, to): the name that cuts them off; size 0: it has no more than these. */
-WAITS static int find_cut(const struct piece *p, struct slice from, struct slice to, uint64_t rows, bool last, struct cut *cut, struct slice *ret_name)
-{
-    struct row_key low, high;
-    struct slice   movable = SLICE("\0"), begin, end;
-    int            rc;
-
-    *cut = (struct cut) { .left = rows };
-    begin = row_key_make(&low, ROW_KEY_HEAD, p->id, slice_compare(from, movable) < 0 ? movable : from);
-    end = row_key_make(&high, ROW_KEY_HEAD, p->id, to);
-    if (to.size == 0)
-        end = row_key_after(&high, end);
-    rc = kv_scan(p->d->device->kv, begin, end, last, walk_cut, cut);
-    struct slice inner = slice_of(cut->inner, cut->inner_size), outer = slice_of(cut->outer, cut->outer_size);
-    *ret_name = outer.size == 0 ? SLICE_NONE : last ? between(outer, inner) : between(inner, outer);
-    return rc;
-}
-
 /* Of a piece that is in the map, or of a shard that is whole. */
 static struct slice begin_of(const struct piece *p) { return p->division ? pb_slice(p->division->map->pieces[p->at]->from) : SLICE_NONE; }
 static struct slice end_of(const struct piece *p) { return p->division ? pieces_end(p->division->map, p->at) : SLICE_NONE; }
+
+/* The name that cuts off the last rows of the piece. -ENOENT: it has no more than these. */
+WAITS static int find_cut(const struct piece *p, uint64_t rows, struct cut *cut, struct slice *ret_name)
+{
+    struct row_key low, high;
+    struct slice   begin = row_key_make(&low, ROW_KEY_HEAD, p->id, begin_of(p).size ? begin_of(p) : SLICE("\0"));
+    int            rc = 0;
+
+    *cut = (struct cut) { .left = rows, .sample = rows / 2 < AGE_SAMPLE_ROWS ? rows / 2 : AGE_SAMPLE_ROWS, .tail_oldest = UINT64_MAX };
+    struct slice end = row_key_make(&cut->last, ROW_KEY_HEAD, p->id, end_of(p));
+    if (end_of(p).size == 0)
+        row_key_after(&cut->last, end);
+    while (rc == 0 && cut->budget == 0) {
+        high = cut->last;
+        cut->budget = ROW_SCAN_ROWS;
+        rc = task_cancelled() ? -ECANCELED : kv_scan(p->d->device->kv, begin, slice_of(high.bytes, high.size), true, walk_cut, cut);
+    }
+    if (rc || cut->outer_size == 0 || cut->inner_size == 0)
+        return rc ? rc : -ENOENT;
+    *ret_name = between(slice_of(cut->outer, cut->outer_size), slice_of(cut->inner, cut->inner_size));
+    return 0;
+}
+
+/* Has the piece at most so many rows, tombstones included? */
+WAITS static bool holds_at_most(const struct piece *p, uint64_t rows)
+{
+    enum { PAGE_ROWS = 1000 };
+    struct row_scan scan = { .shard = p->id, .from = begin_of(p), .to = end_of(p), .tombstones = true, .limit = PAGE_ROWS, .more = true,
+                             .out = malloc(ROW_RANGE_BYTES), .out_capacity = ROW_RANGE_BYTES };
+    uint8_t         from[ROW_NAME_MAX + 1];
+    int             rc = scan.out ? 0 : -ENOMEM;
+
+    for (uint64_t seen = 0; rc == 0 && scan.more && seen <= rows; seen += PAGE_ROWS) {
+        scan.out_size = 0;
+        rc = row_store_scan(p->d->device->rows, &scan);
+        memcpy(from, scan.upto, scan.upto_size);
+        from[scan.upto_size] = 0;
+        scan.from = slice_of(from, scan.upto_size + 1);
+    }
+    free(scan.out);
+    return rc == 0 && !scan.more;
+}
 
 /* Rows that other pieces have by now. The configuration row stays. -E_BEHIND: this replica has not heard of that yet. */
 WAITS static int trim(const struct piece *p)
@@ -163,29 +209,65 @@ struct plan {
     struct pieces_move move;
     uint8_t            fresh[SHARD_ID_BYTES];
     struct cut         cut;
-    bool               join;
+    uint64_t           rows;   /* That will move, about. */
 };
 
-/* The last rows go to the right: to a new piece, or, while it has more than it shall 'keep', to the one that was new the last time. */
-WAITS static int plan_split(struct gc *gc, const struct piece *p, uint64_t keep, struct plan *plan)
+static void place_piece(const struct piece *p, const uint8_t *id, struct ring_set *ret_set)
+{
+    ring_lookup(p->root.ring, ring_partition(p->root.ring, slice_of(id, SHARD_ID_BYTES)), ret_set);
+}
+
+/* Lower is better: drives that are up, and have few of the shard's pieces. */
+static uint64_t cost_of_target(const struct gc *gc, const struct piece *p, const uint8_t *id)
+{
+    size_t          pieces = p->division ? p->division->map->n_pieces : 1;
+    struct ring_set own, other;
+    uint64_t        cost = 0;
+
+    place_piece(p, id, &own);
+    for (uint8_t i = 0; i < own.count; i++)
+        cost += gc_device_up(gc, own.device[i]) ? 0 : ROW_PIECES_MAX * RING_SET_MAX;
+    for (size_t at = 0; at < pieces; at++) {
+        place_piece(p, p->division ? p->division->map->pieces[at]->id.data : p->id, &other);
+        for (uint8_t i = 0; i < own.count; i++)
+            for (uint8_t j = 0; j < other.count; j++)
+                cost += own.device[i] == other.device[j];
+    }
+    return cost;
+}
+
+static void choose_target(const struct gc *gc, const struct piece *p, uint8_t *ret_id)
+{
+    uint64_t best = UINT64_MAX;
+
+    for (int i = 0; i < TARGET_CANDIDATES; i++) {
+        uint8_t id[SHARD_ID_BYTES];
+
+        env_random(gc->env, id, sizeof id);
+        uint64_t cost = cost_of_target(gc, p, id);
+        if (cost < best) {
+            best = cost;
+            memcpy(ret_id, id, sizeof id);
+        }
+    }
+}
+
+/* The second half goes to a new piece. If 'may_fill', and the last rows are all younger than those in the middle, only the last row goes. */
+WAITS static int plan_split(struct gc *gc, const struct piece *p, bool may_fill, struct plan *plan)
 {
     struct pieces_move *m = &plan->move;
-    uint32_t            step = gc->o.piece_step;
-    int                 rc;
 
-    m->source = p->id;
-    m->to = end_of(p);
-    m->fresh = keep == 0 || m->to.size == 0;
-    if (keep == 0)
-        keep = p->count / 2;
-    if (step > p->count - keep)
-        step = (uint32_t)(p->count - keep);
-    m->keep = p->count - step > keep ? keep : 0;
-    if (m->fresh)
-        env_random(gc->env, plan->fresh, SHARD_ID_BYTES);
-    m->target = m->fresh ? plan->fresh : p->division->map->pieces[p->at + 1]->id.data;
-    rc = find_cut(p, begin_of(p), m->to, step, true, &plan->cut, &m->from);
-    return rc ? rc : m->from.size ? 0 : -ENOENT;
+    if (p->division && p->division->map->n_pieces == ROW_PIECES_MAX)
+        return -E_LIMIT;
+    *m = (struct pieces_move) { .source = p->id, .target = plan->fresh, .to = end_of(p), .fresh = true };
+    choose_target(gc, p, plan->fresh);
+    plan->rows = p->count / 2;
+    int rc = find_cut(p, plan->rows, &plan->cut, &m->from);
+    m->full = rc == 0 && may_fill && plan->cut.sample && plan->cut.tail_oldest > plan->cut.cut_newest;
+    if (!m->full)
+        return rc;
+    plan->rows = 1;
+    return find_cut(p, plan->rows, &plan->cut, &m->from);
 }
 
 static bool is_busy(const struct gc *gc, const struct piece *p)
@@ -201,8 +283,8 @@ WAITS static int plan_relief(struct gc *gc, const struct piece *p, struct plan *
     struct slice     middle;
 
     if (verdict == ROW_CUT_GOOD)
-        return plan_split(gc, p, 0, plan);
-    if (verdict == ROW_CUT_NONE && find_cut(p, begin_of(p), end_of(p), p->count / 2, false, &plan->cut, &middle) == 0)
+        return plan_split(gc, p, false, plan);
+    if (verdict == ROW_CUT_NONE && find_cut(p, p->count / 2, &plan->cut, &middle) == 0)
         row_load_try(load, p->id, middle, env_now(gc->env));
     return -ENOENT;
 }
@@ -214,11 +296,10 @@ WAITS static int stats_of(struct gc *gc, const struct piece *p, const uint8_t *i
     return shard_stats(gc->o.rows, &place, gc_deadline(gc), ret_stats, NULL);
 }
 
-/* Together with the neighbour on the left it is far from both limits, and that one is not just giving it rows. */
+/* Together with the neighbour on the left it is far from both limits. */
 WAITS static int plan_join(struct gc *gc, const struct piece *p, struct plan *plan)
 {
     const Rs__ShardPiece *neighbour = p->division->map->pieces[p->at - 1];
-    struct pieces_move   *m = &plan->move;
     struct shard_stats    left, own;
     int                   rc = stats_of(gc, p, neighbour->id.data, &left);
 
@@ -226,38 +307,49 @@ WAITS static int plan_join(struct gc *gc, const struct piece *p, struct plan *pl
     if (rc)
         return rc;
     left.count += left.uncounted;
-    if (left.count + p->count > p->limits.rows / 2 || (neighbour->keep && left.count + p->count > neighbour->keep) ||
-        (p->limits.requests_s && (uint64_t)left.requests_s + own.requests_s > p->limits.requests_s / 4))
+    if (left.count + p->count > p->limits.rows / 2 ||
+        (p->limits.requests_s && (uint64_t)left.requests_s + own.requests_s > p->limits.requests_s / 4) ||
+        !holds_at_most(p, p->count + JOIN_TOMBSTONES))
         return -ENOENT;
-    plan->join = true;
-    *m = (struct pieces_move) { .source = p->id, .target = neighbour->id.data, .from = begin_of(p) };
-    rc = find_cut(p, m->from, end_of(p), gc->o.piece_step, false, &plan->cut, &m->to);
-    if (rc == 0 && m->to.size == 0)
-        m->to = end_of(p);
-    return rc;
+    plan->move = (struct pieces_move) { .source = p->id, .target = neighbour->id.data, .from = begin_of(p), .to = end_of(p) };
+    plan->rows = p->count;
+    return 0;
 }
 
 /* The first replica that is in service splits a piece. If two take themselves for that one, the configuration lets one move pass. */
 static bool is_first_in_service(const struct gc *gc, const struct piece *p)
 {
-    struct shard    place = p->root;
     struct ring_set set;
 
-    memcpy(place.id, p->id, SHARD_ID_BYTES);
-    ring_lookup(place.ring, shard_partition(&place), &set);
+    place_piece(p, p->id, &set);
     for (uint8_t i = 0; i < p->slot; i++)
         if (gc_device_up(gc, set.device[i]))
             return false;
     return true;
 }
 
+/* Pieces that share drives spread nothing, so past that number each further one raises the limit. */
+static uint64_t row_limit(const struct piece *p)
+{
+    uint64_t pieces = p->division ? p->division->map->n_pieces : 1, spread = 0;
+
+    if (!p->limits.grows || pieces == 1)
+        return p->limits.rows;
+    for (uint32_t id = 0; id < ring_device_end(p->root.ring); id++)
+        spread += ring_device(p->root.ring, (uint16_t)id) != NULL;
+    spread /= ring_replicas(p->root.ring);
+    spread = spread < SPREAD_MAX ? spread : SPREAD_MAX;
+    return pieces > spread ? p->limits.rows * pieces / (spread ? spread : 1) : p->limits.rows;
+}
+
 /* -ENOENT: it is well as it is, or another replica's business. */
 WAITS static int plan_any(struct gc *gc, const struct piece *p, struct plan *plan)
 {
-    uint64_t keep = p->division ? p->division->map->pieces[p->at]->keep : 0;
+    bool     full = p->division && p->division->map->pieces[p->at]->full;
+    uint64_t limit = row_limit(p), full_limit = limit + limit / 2;
 
-    if (p->count > (keep ? keep : p->limits.rows))
-        return is_first_in_service(gc, p) ? plan_split(gc, p, keep, plan) : -ENOENT;
+    if (p->count > (full ? full_limit : limit))
+        return is_first_in_service(gc, p) ? plan_split(gc, p, p->count <= full_limit, plan) : -ENOENT;
     if (is_busy(gc, p))
         return plan_relief(gc, p, plan);
     return p->slot == 0 && p->at > 0 && p->count <= p->limits.rows / 8 ? plan_join(gc, p, plan) : -ENOENT;
@@ -274,15 +366,18 @@ static void begin_sharding(const struct gc *gc, const struct piece *p)
 /* 0: something moved, and there may be more. */
 WAITS static int divide(struct gc *gc, const struct piece *p)
 {
-    struct plan plan = { .join = false };
+    struct plan plan = { .rows = 0 };
     int         rc = plan_any(gc, p, &plan);
 
-    if (rc)
-        return rc;
-    begin_sharding(gc, p);
-    rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, env_now(gc->env) + MOVE_MS * NS_PER_MS);
-    progress_end(rc == -E_LIMIT ? 0 : rc, NULL, PROGRESS_RETRY_S);
-    counter_add(gc_pieces_joined, rc == 0 && plan.join);
+    if (rc == 0) {
+        plan.move.device = p->d->device->id;
+        plan.move.step = gc->o.piece_step;
+        plan.move.stop = &p->d->device->rows->closing;
+        begin_sharding(gc, p);
+        rc = row_pieces_move(gc->o.rows, &p->root, p->config, &plan.move, TASK_FOREVER);
+        progress_end(rc == -E_LIMIT ? 0 : rc, NULL, PROGRESS_RETRY_S);
+    }
+    counter_add(gc_pieces_joined, rc == 0 && !plan.move.fresh);
     counter_add(gc_pieces_split, rc == 0 && plan.move.fresh);
     counter_add(gc_pieces_refused, rc == -E_LIMIT);
     return rc;
@@ -352,6 +447,19 @@ static bool may_change(const struct piece *p)
     return p->limits.rows && !ballot_is_zero(p->here.config) && !(p->here.config_flags & ROW_FLAG_SEALED);
 }
 
+/* A drive that looks at a move is not at work on it. A wrong clock only costs the copy. */
+WAITS static void end_stale_move(struct gc *gc, const struct piece *p)
+{
+    const Rs__ShardPieces *map = p->division->map;
+    int64_t                age_ms = (int64_t)gc_wall_ms(gc) - (int64_t)hlc_ms(p->config.time);
+    bool                   ageless = hlc_is_ahead(gc->env, p->config.time);
+    bool                   left = map->mover == p->d->device->id + 1u || age_ms > ROW_PIECES_LEASE_MS ||
+                                  (ageless && !gc_device_up(gc, (uint16_t)(map->mover - 1)));
+
+    if (left || (!map->copying && (ageless || age_ms > (p->slot + 1) * (int64_t)STALE_MS)))
+        row_pieces_reopen(gc->o.rows, p->root.ring, map, left, gc_deadline(gc));
+}
+
 /* 0: something moved. */
 WAITS static int tend_piece(struct gc *gc, struct piece *p)
 {
@@ -361,14 +469,14 @@ WAITS static int tend_piece(struct gc *gc, struct piece *p)
     p->config = p->division->ballot;
     p->at = pieces_index(map, p->id);
     memcpy(p->root.id, map->root.data, SHARD_ID_BYTES);
+    bool exports = slice_equal(pb_slice(map->moving_source), slice_of(p->id, SHARD_ID_BYTES));
+    if (!exports && shard_load(p->d->device->rows, p->id, &p->here) == 0 && ballot_compare(p->here.config, p->config) <= 0)
+        row_change_log_close(p->d->device->rows->exports, p->id);
     rc = catch_up(gc, p);
     if (p->at == 0)
         gc_cut_tend(gc, p->d->device, &p->root, p->division, p->slot);
-    if (rc == 0 && pieces_moving(map) &&
-        (hlc_ms(p->config.time) + (p->slot + 1u) * STALE_MS < gc_wall_ms(gc) || hlc_is_ahead(gc->env, p->config.time))) {
-        begin_sharding(gc, p);
-        progress_end(row_pieces_finish(gc->o.rows, &p->root, env_now(gc->env) + MOVE_MS * NS_PER_MS), NULL, PROGRESS_RETRY_S);
-    }
+    if (pieces_moving(map))
+        end_stale_move(gc, p);
     if (rc || pieces_moving(map) || p->at == map->n_pieces || measure(gc, p) || !may_change(p))
         return -ENOENT;
     return divide(gc, p);

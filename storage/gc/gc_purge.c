@@ -96,10 +96,11 @@ WAITS static bool purge_row(struct gc *gc, const struct shard *shard, struct sli
     return false;
 }
 
-/* Rows that are another piece's by now are forgotten here soon. */
+/* Rows that are another piece's by now are forgotten here soon. A tombstone in transit may still have to replace a copy of its row. */
 static bool is_here(const struct row_division *division, const struct shard *place, struct slice name)
 {
-    return !division || pieces_own(division->map, place->id, name);
+    return !division ||
+           (pieces_own(division->map, place->id, name) && (!pieces_in_transit(division->map, name) || mutant(MUTANT_PIECE_PURGED)));
 }
 
 WAITS static void purge_singly(struct gc *gc, struct gc_item *item)

@@ -64,7 +64,11 @@ WAITS static int settle_and_install(struct gc *gc, struct restoring *r, struct s
         *shard = shard_piece(shard->ring, division->map->root.data, division->ballot, r->examined.shard);
         owned = pieces_own(division->map, shard->id, name);
         placed = true;
+        /* An installed row can be neither settled nor given up until its move has ended. */
+        bool awaited = !owned && pieces_in_transit(division->map, name);
         row_division_unref(division);
+        if (awaited)
+            return -EAGAIN;
     }
     rc = row_target_init(&r->target, gc->o.rows, shard, name, NULL);
     r->target.placed = placed;

@@ -28,10 +28,25 @@ static int enter(struct storage_service *service, uint32_t id, struct device **r
     return 0;
 }
 
-static bool place_valid(const Rs__RowPlace *place)
+bool bulk_place_valid(const Rs__RowPlace *place)
 {
     return place && place->shard.len == SHARD_ID_BYTES && place->replicas > 0 &&
            place->replicas <= RING_SET_MAX;
+}
+
+int bulk_enter_place(struct storage_service *service, uint32_t id, const Rs__RowPlace *place,
+                     int64_t deadline, struct row_store **ret_store)
+{
+    struct device *device;
+    int rc = enter(service, id, &device);
+
+    if (rc)
+        return rc;
+    *ret_store = device->rows;
+    rc = row_epoch_admit(*ret_store, place->replicas, place->shard.data, place->epoch, deadline);
+    if (rc)
+        row_store_leave(*ret_store);
+    return rc;
 }
 
 static bool name_valid(ProtobufCBinaryData name)
@@ -201,7 +216,7 @@ WAITS static int on_probe(void *ctx, const struct rpc_request *request, struct r
     bool valid = head && head->n_probes > 0 && head->n_probes <= ROW_BULK_MAX;
 
     for (size_t i = 0; valid && i < head->n_probes; i++)
-        valid = place_valid(head->probes[i]->place) && name_valid(head->probes[i]->name);
+        valid = bulk_place_valid(head->probes[i]->place) && name_valid(head->probes[i]->name);
     if (!valid)
         return error_set(err, -E_LIMIT, "malformed row probe");
     int rc = enter(ctx, head->device, &device);
@@ -217,7 +232,7 @@ WAITS static int on_probe(void *ctx, const struct rpc_request *request, struct r
 
 static bool step_valid(const Rs__RowStepRequest *head)
 {
-    if (!head || !place_valid(head->place) || head->n_rows == 0 || head->n_rows > ROW_STEP_MAX)
+    if (!head || !bulk_place_valid(head->place) || head->n_rows == 0 || head->n_rows > ROW_STEP_MAX)
         return false;
     for (size_t i = 0; i < head->n_rows; i++)
         if (!name_valid(head->rows[i]->name) || head->rows[i]->time == 0)
@@ -346,18 +361,14 @@ WAITS static int on_step(void *ctx, const struct rpc_request *request, struct rp
                          struct error *err)
 {
     const Rs__RowStepRequest *head = (const Rs__RowStepRequest *)request->message->head;
-    struct device *device;
+    struct row_store *store;
 
     if (!step_valid(head))
         return error_set(err, -E_LIMIT, "malformed row step");
-    int rc = enter(ctx, head->device, &device);
+    int rc = bulk_enter_place(ctx, head->device, head->place, request->deadline, &store);
     if (rc)
         return rc;
-    struct row_store *store = device->rows;
-    rc = row_epoch_admit(store, head->place->replicas, head->place->shard.data, head->place->epoch,
-                         request->deadline);
-    if (rc == 0)
-        rc = step_all(store, head, reply);
+    rc = step_all(store, head, reply);
     row_store_leave(store);
     return rc;
 }

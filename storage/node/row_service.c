@@ -324,7 +324,7 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
     uint32_t                     replicas = q ? q->replicas : 0;
     int                          rc;
 
-    if (!q || !shard_valid(&q->shard) || replicas > RING_SET_MAX)
+    if (!q || !names_valid(&q->shard, &q->end) || replicas > RING_SET_MAX)
         return error_set(err, -E_LIMIT, "malformed shard stats");
     if (!r)
         return -E_OVERLOAD;
@@ -332,7 +332,11 @@ WAITS static int on_stats(void *ctx, const struct rpc_request *request, struct r
     rc = store_of(ctx, q->device, request, q->shard.data, &replicas, &store);
     if (rc)
         return rc;
+    if (q->end.len)
+        row_surplus_count(store, q->shard.data, pb_slice(q->end), SLICE_NONE);
     rc = shard_admit(store, q->shard.data, (struct ballot) { q->config_time, q->config_node }, q->placed, &state);
+    if (rc == 0 && q->end.len)
+        r->surplus = row_surplus_omit(store, q->shard.data, pb_slice(q->end), &state.record);
     /* A new record only needs to know the shard's ring. An only replica has no peer to tell it. */
     if (rc == -ENODEV && state.damage & SHARD_DAMAGED_RECORD && replicas == 1 &&
         (!store->view[1] || ring_held_width(store->view[1]->ring) == 1))
@@ -362,10 +366,8 @@ WAITS static int read_changes(struct row_store *store, const Rs__RowChangesReque
 {
     struct slice names;
 
-    /* Readers may have seen rows of the batch that is being written, whose names are not in the log yet. */
-    for (uint64_t commits = store->commits; store->writing && store->commits == commits;)
-        if (env_now(store->env) >= deadline || task_sleep(NS_PER_MS))
-            return -E_UNAVAILABLE;
+    if (row_store_await_logs(store, deadline))
+        return -E_UNAVAILABLE;
     int rc = row_change_log_read(store->changes, q->shard.data, (struct row_log_position) { q->log, q->since }, &names);
     if (rc || q->from < q->since || q->from - q->since > names.size)
         return -ENODATA;

@@ -391,9 +391,21 @@ static enum row_keep keep_of(const struct row_store *store, const struct batch_r
 /* A promise changes no value, and neither does the purge of a tombstone. */
 static void log_changes(const struct row_batch *batch)
 {
-    for (const struct batch_row *row = batch->dirty; row && batch->store->changes; row = row->next_dirty)
-        if (row->data_set && !(row->dropped && is_tombstone(&row->before)) && row_cut_covers(row->name))
+    for (const struct batch_row *row = batch->dirty; row; row = row->next_dirty) {
+        if (!row->data_set || (row->dropped && is_tombstone(&row->before)))
+            continue;
+        row_change_log_add(batch->store->exports, row->shard->state.id, row->name);
+        if (batch->store->changes && row_cut_covers(row->name))
             row_change_log_add(batch->store->changes, row->shard->state.id, row->name);
+    }
+}
+
+WAITS int row_store_await_logs(struct row_store *store, int64_t deadline)
+{
+    for (uint64_t commits = store->commits; store->writing && store->commits == commits;)
+        if (env_now(store->env) >= deadline || task_sleep(NS_PER_MS))
+            return -E_UNAVAILABLE;
+    return 0;
 }
 
 WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
@@ -438,6 +450,7 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
         return rc;
     store->applied = lsn;
     store->commits++;
+    row_surplus_follow(batch);
     for (uint32_t i = 0; i <= RING_SET_MAX; i++)
         if (batch->epoch[i])
             store->epoch[i] = batch->epoch[i];

@@ -61,7 +61,7 @@ WAITS static bool site_find(struct site *site, struct row_client *client, const 
     return found;
 }
 
-static Rs__RowPlace *place_of(struct rpc_message *message, const struct row_target *target)
+Rs__RowPlace *row_place_of(struct rpc_message *message, const struct row_target *target)
 {
     Rs__RowPlace *place = record_new(&message->arena, &rs__row_place__descriptor);
 
@@ -164,7 +164,7 @@ static bool fill_probes(struct rpc_message *message, const struct probe_call *ca
         list[i] = record_new(&message->arena, &rs__row_probe__descriptor);
         if (!list[i])
             return false;
-        list[i]->place = place_of(message, call->question[i]->target);
+        list[i]->place = row_place_of(message, call->question[i]->target);
         list[i]->name = row_copy_bin(message, probe->name);
         list[i]->prefix = probe->prefix;
         list[i]->blob = row_copy_bin(message, probe->blob);
@@ -323,7 +323,7 @@ static bool fill_step(struct rpc_message *message, const struct stepping *s, Rs_
             return false;
     }
     request->device = device;
-    request->place = place_of(message, s->target);
+    request->place = row_place_of(message, s->target);
     request->step = step;
     request->time = s->ballot.time;
     request->node = s->ballot.node;

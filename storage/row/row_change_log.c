@@ -86,6 +86,14 @@ int row_change_log_open(struct row_change_logs **io_logs, struct env *env, const
     return 0;
 }
 
+void row_change_log_close(struct row_change_logs *logs, const uint8_t *shard)
+{
+    struct change_log *log = find_log(logs, shard);
+
+    if (log)
+        remove_log(logs, log);
+}
+
 void row_change_logs_free(struct row_change_logs *logs)
 {
     for (size_t i = 0; logs && i < logs->count; i++)

@@ -1,4 +1,4 @@
-/* storage/row/row_change_log.h - the names of the rows that a replica has changed, for the shards that have backups.
+/* storage/row/row_change_log.h - the names of the rows that a replica has changed, for backups and for splits.
  *
  * A log is a sequence of names, each after its size as two bytes, big-endian. Positions count bytes. Logs are in memory
  * only. Each has a random ID, so a reader notices a restart. */
@@ -22,6 +22,7 @@ struct row_log_position {
 /* Starts the shard's log if it has none. '*io_logs' is NULL at first, which the other functions accept. */
 int row_change_log_open(struct row_change_logs **io_logs, struct env *env, const uint8_t *shard,
                         struct row_log_position *ret_end);
+void row_change_log_close(struct row_change_logs *logs, const uint8_t *shard);
 void row_change_logs_free(struct row_change_logs *logs);
 void row_change_log_add(struct row_change_logs *logs, const uint8_t *shard, struct slice name);
 /* Lends the log from 'since' on until the next call, and drops what is before. -ENODATA: some of it is lost. */

@@ -164,6 +164,7 @@ int row_target_init(struct row_target *target, struct row_client *client, const 
     target->asked = NULL;
     target->place = NULL;
     target->moves = target->cut = 0;
+    target->end = SLICE_NONE;
     target->unpromised = (struct ballot) { 0 };
     target->members = (struct row_members) { 0 };
     for (uint8_t i = 0; i < set.count && i < ROW_REPLICAS_MAX / 2; i++)
@@ -200,6 +201,7 @@ WAITS int row_target_renew(struct row_target *target, int64_t deadline)
     target->place = before.place;
     target->moves = before.moves;
     target->cut = before.cut;
+    target->end = before.end;
     target->unpromised = before.unpromised;
     return rc;
 }
@@ -442,16 +444,12 @@ bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t re
     return send(fan, target, replica, replica, METHOD_ROW_PREPARE, message);
 }
 
-bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t replica)
+bool row_stats_request(struct rpc_message *message, const struct row_target *target, uint8_t replica)
 {
-    struct rpc_message    *message = rpc_message_new();
-    Rs__ShardStatsRequest *q = message && target->device[replica] != RING_NONE ?
-                                   arena_new(&message->arena, Rs__ShardStatsRequest) : NULL;
+    Rs__ShardStatsRequest *q = arena_new(&message->arena, Rs__ShardStatsRequest);
 
-    if (!q) {
-        rpc_message_unref(message);
+    if (!q)
         return false;
-    }
     rs__shard_stats_request__init(q);
     q->device = target->device[replica];
     q->shard = row_copy_bin(message, slice_of(target->shard->id, SHARD_ID_BYTES));
@@ -459,8 +457,19 @@ bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t repl
     q->config_node = target->shard->config.node;
     q->replicas = target->replicas;
     q->placed = target->placed;
+    q->end = row_copy_bin(message, target->end);
     message->head = &q->base;
-    return send(fan, target, replica, replica, METHOD_SHARD_STATS, message);
+    return true;
+}
+
+bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t replica)
+{
+    struct rpc_message *message = target->device[replica] != RING_NONE ? rpc_message_new() : NULL;
+
+    if (message && row_stats_request(message, target, replica))
+        return send(fan, target, replica, replica, METHOD_SHARD_STATS, message);
+    rpc_message_unref(message);
+    return false;
 }
 
 Rs__RowRangeRequest *row_range_request(struct rpc_message *message, const struct row_target *target, uint8_t replica)

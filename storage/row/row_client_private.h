@@ -4,6 +4,7 @@
 #ifndef STORAGE_ROW_CLIENT_PRIVATE_H
 #define STORAGE_ROW_CLIENT_PRIVATE_H
 
+#include "proto/bulk.pb-c.h"
 #include "proto/row.pb-c.h"
 #include "storage/device/device.h"
 #include "storage/device/pace.h"
@@ -62,6 +63,7 @@ struct row_target {
     const struct shard *asked;                      /* Of row_target_find(): what it was asked for, ... */
     struct shard       *place;                      /* ... and where it may write what it found. */
     uint64_t            moves, cut;                 /* Of the map that it was found by; see row_cut_of(). */
+    struct slice        end;                        /* Of a piece whose sums must leave out the rows beyond it. */
     struct ballot       unpromised;                 /* Of a plain write, which no quorum has admitted beforehand. */
     uint32_t            replicas;                   /* Of the ring. */
     uint16_t            device[ROW_REPLICAS_MAX];   /* By bit; RING_NONE: unplaced. */
@@ -116,6 +118,11 @@ bool row_send_prepare(struct rpc_fan *fan, struct row_target *target, uint8_t re
 bool row_send_stats(struct rpc_fan *fan, struct row_target *target, uint8_t replica);
 /* Makes it the head of 'message', addressed to that replica; the caller adds the range. NULL: no message, no memory, or no such device. */
 Rs__RowRangeRequest *row_range_request(struct rpc_message *message, const struct row_target *target, uint8_t replica);
+/* The same of a request for sums. False: no memory. */
+bool row_stats_request(struct rpc_message *message, const struct row_target *target, uint8_t replica);
+Rs__RowPlace *row_place_of(struct rpc_message *message, const struct row_target *target);   /* NULL: no memory. */
+/* A message's payload as one run of bytes. -ENOMEM. */
+int row_payload_of(const struct rpc_message *message, struct arena *arena, struct slice *ret_bytes);
 /* Copies into the message's arena. */
 ProtobufCBinaryData row_copy_bin(struct rpc_message *message, struct slice bytes);
 

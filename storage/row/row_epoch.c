@@ -36,7 +36,7 @@ WAITS static int wait_adopted(struct row_store *store, uint32_t replicas, uint64
     if (replicas == 0 || replicas > RING_SET_MAX)
         return -E_LIMIT;
     while (!store->view[replicas] || (store->view[replicas]->epoch < epoch && !mutant(MUTANT_COPY_UNDATED))) {
-        int rc = store->closing ? -E_CLOSED : waitq_wait(&store->adopted, deadline < patience ? deadline : patience);
+        int rc = waitq_wait(&store->adopted, deadline < patience ? deadline : patience);
         if (rc)
             return rc == -ECANCELED ? rc : -ENODEV;
     }
@@ -92,25 +92,29 @@ static bool add_name(void *arg, struct slice key, struct slice value)
     return !n->failed && ++n->count < ROW_FORGET_OPS;
 }
 
-/* A batch of the shard's rows with keys in [from, to); '*ret_left': there were any. */
-WAITS static int forget_some(struct row_store *store, const uint8_t *shard, struct slice from, struct slice to, struct ballot config,
-                             bool *ret_left)
+/* The shard's rows with keys in [from, to). Each batch begins behind the last, or it would step over all that was forgotten before. */
+WAITS static int forget_range(struct row_store *store, const uint8_t *shard, struct slice from, struct slice to, struct ballot config)
 {
-    struct names   names = { .count = 0 };
-    struct row_op *ops;
-    int            rc;
+    struct names   names = { .count = ROW_FORGET_OPS };
+    struct row_key next;
+    int            rc = 0;
 
     arena_init(&names.arena, ARENA_LIMIT_DEFAULT);
-    rc = kv_scan(store->device->kv, from, to, false, add_name, &names);
-    ops = arena_array(&names.arena, struct row_op, ROW_FORGET_OPS);
-    if (rc == 0 && (names.failed || !ops))
-        rc = -ENOMEM;
-    for (uint32_t i = 0; i < names.count && rc == 0; i++)
-        ops[i] = (struct row_op) { .kind = ROW_OP_FORGET, .shard = shard, .name = names.name[i], .config = config };
-    if (rc == 0 && names.count)
+    while (rc == 0 && names.count == ROW_FORGET_OPS) {
+        arena_reset(&names.arena);
+        names.count = 0;
+        rc = store->closing ? -E_CLOSED : kv_scan(store->device->kv, from, to, false, add_name, &names);
+        struct row_op *ops = arena_array(&names.arena, struct row_op, ROW_FORGET_OPS);
+        if (rc == 0 && (names.failed || !ops))
+            rc = -ENOMEM;
+        if (rc || names.count == 0)
+            break;
+        for (uint32_t i = 0; i < names.count; i++)
+            ops[i] = (struct row_op) { .kind = ROW_OP_FORGET, .shard = shard, .name = names.name[i], .config = config };
         rc = row_store_submit_all(store, ops, names.count);
+        from = row_key_make(&next, ROW_KEY_HEAD, shard, names.name[names.count - 1]);
+    }
     arena_done(&names.arena);
-    *ret_left = names.count > 0;
     return rc;
 }
 
@@ -118,14 +122,10 @@ WAITS int row_store_trim(struct row_store *store, const uint8_t *shard, struct s
 {
     struct row_key first, last;
     struct slice   begin = row_key_make(&first, ROW_KEY_HEAD, shard, from), end = row_key_make(&last, ROW_KEY_HEAD, shard, to);
-    bool           left = true;
-    int            rc = 0;
 
     if (to.size == 0)
         end = row_key_after(&last, end);
-    while (rc == 0 && left)
-        rc = forget_some(store, shard, begin, end, config, &left);
-    return rc;
+    return forget_range(store, shard, begin, end, config);
 }
 
 enum { FORGET_ROUNDS = 16 };   /* Past them the shard's sum is wrong: it counts rows, and none is left. */
@@ -139,8 +139,7 @@ WAITS int row_store_forget(struct row_store *store, const uint8_t *shard)
     int            rc = 0;
 
     for (int round = 1; rc == 0 && left; round++) {
-        while (rc == 0 && left)
-            rc = forget_some(store, shard, first, end, (struct ballot) { 0 }, &left);
+        rc = forget_range(store, shard, first, end, (struct ballot) { 0 });
         last.repair = round >= FORGET_ROUNDS;
         if (rc == 0)
             rc = row_store_submit(store, &last);

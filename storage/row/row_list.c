@@ -45,6 +45,7 @@ struct listing {
     struct row_entry  *entries;
     uint32_t           count, kept;   /* Entries; those of the rounds before the present one. */
     bool               exhausted;     /* The arena: the page ends early. */
+    struct bound       rest_from, rest_to;   /* What is left of the whole range, in all pieces. */
     /* The present round. */
     struct rpc_fan     fan;
     struct source      source[ROW_REPLICAS_MAX];
@@ -134,7 +135,7 @@ static void ask_quorum(struct listing *l)
 }
 
 /* A range reply's payload is one buffer here, or comes in several parts from a wire. */
-static int reply_bytes(const struct rpc_message *message, struct arena *arena, struct slice *ret_bytes)
+int row_payload_of(const struct rpc_message *message, struct arena *arena, struct slice *ret_bytes)
 {
     uint8_t *all;
     size_t   at = 0;
@@ -183,7 +184,7 @@ WAITS static int on_reply(struct listing *l, const struct rpc_reply *reply)
     source->reply = (const Rs__RowRangeReply *)reply->message->head;
     if (source->reply->upto.len > ROW_NAME_MAX)
         return -E_CORRUPT;
-    rc = reply_bytes(reply->message, l->arena, &source->bytes);
+    rc = row_payload_of(reply->message, l->arena, &source->bytes);
     if (rc)
         return rc;
     l->got |= bit;
@@ -613,60 +614,90 @@ static bool behind_fold(struct listing *l, struct bound *from, struct bound *to)
     return end.size != 0;
 }
 
-WAITS static int list_pieces(struct listing *l, const struct shard *shard, const struct row_division *d)
+static bool page_full(const struct listing *l)
 {
-    struct row_client *client = l->target->client;
-    struct bound       from = l->from, to = l->to;
-    uint32_t           count = (uint32_t)d->map->n_pieces;
-    int                rc = 0;
+    return l->count > l->limit || l->exhausted;
+}
 
-    for (uint32_t i = 0; i < count && rc == 0 && l->count <= l->limit && !l->exhausted && behind_fold(l, &from, &to); i++) {
-        uint32_t     at = l->reverse ? count - 1 - i : i;
-        struct slice begin = pb_slice(d->map->pieces[at]->from), end = pieces_end(d->map, at);
-        struct slice closed = pb_slice(d->map->moving_from);
-        struct shard place;
+/* Lists [from, to) in one place, and takes off the rest what was listed. So no change of the map makes a page begin again. */
+WAITS static int list_part(struct listing *l)
+{
+    int rc = list_place(l);
 
-        bound_set(&l->from, later(bound_slice(&from), begin));
-        bound_set(&l->to, sooner(bound_slice(&to), end));
-        if (range_empty(l))
-            continue;
-        /* Rows that are being moved: the whole page waits for them, if it may need them. */
-        if (pieces_moving(d->map) && (l->to.size == 0 || slice_compare(closed, bound_slice(&l->to)) < 0) &&
-            (d->map->moving_to.len == 0 || slice_compare(bound_slice(&l->from), pb_slice(d->map->moving_to)) < 0))
-            return -EAGAIN;
-        rc = row_target_piece(l->target, client, shard, d, at, &place, NULL);
-        rc = rc ? rc : list_place(l);
-    }
+    if (rc)
+        l->count = l->kept;
+    if (l->reverse)
+        l->rest_to = rc ? l->to : l->from;
+    else
+        l->rest_from = rc ? l->from : l->to;
     return rc;
 }
 
-/* The page from its start, by what is known of the shard's pieces. */
-WAITS static int list_all(struct listing *l, struct row_client *client, const struct shard *shard, const struct row_range *range)
+/* Ends the range before rows that are closed for a move. Returns whether it had any. */
+static bool stop_at_closed(struct listing *l, const Rs__ShardPieces *map)
+{
+    struct slice from = pb_slice(map->moving_from), to = pb_slice(map->moving_to);
+
+    if (!pieces_moving(map) || map->copying || (l->to.size && slice_compare(from, bound_slice(&l->to)) >= 0) ||
+        (to.size && slice_compare(bound_slice(&l->from), to) >= 0))
+        return false;
+    if (!l->reverse)
+        bound_set(&l->to, from);
+    else if (to.size)
+        bound_set(&l->from, to);
+    else
+        l->to = l->from = (struct bound) { .size = 1 };   /* Nothing is open. */
+    return true;
+}
+
+/* -EAGAIN: the page has reached a closed range. */
+WAITS static int list_pieces(struct listing *l, const struct shard *shard, const struct row_division *d)
+{
+    struct row_client *client = l->target->client;
+    uint32_t           count = (uint32_t)d->map->n_pieces;
+
+    for (uint32_t i = 0; i < count && !page_full(l) && behind_fold(l, &l->rest_from, &l->rest_to); i++) {
+        uint32_t     at = l->reverse ? count - 1 - i : i;
+        struct shard place;
+        int          rc = 0;
+
+        bound_set(&l->from, later(bound_slice(&l->rest_from), pb_slice(d->map->pieces[at]->from)));
+        bound_set(&l->to, sooner(bound_slice(&l->rest_to), pieces_end(d->map, at)));
+        if (range_empty(l))
+            continue;
+        bool closed = stop_at_closed(l, d->map);
+        if (!range_empty(l) && (rc = row_target_piece(l->target, client, shard, d, at, &place, NULL)) == 0)
+            rc = list_part(l);
+        if (rc)
+            return rc;
+        if (closed && !page_full(l))
+            return -EAGAIN;
+    }
+    return 0;
+}
+
+/* The rest of the page, by what is known of the shard's pieces. */
+WAITS static int list_all(struct listing *l, struct row_client *client, const struct shard *shard)
 {
     struct row_division *d;
     struct row_target    wait;
     struct shard         place;
-    uint8_t              closed[ROW_NAME_MAX];
-    size_t               closed_size = 0;
     int                  rc = row_division_get(client, shard, &d);
 
-    l->count = l->kept = 0;
-    l->from.size = l->to.size = 0;
-    set_range(l, range);
     rc = rc ? rc : row_target_init(l->target, client, shard, SLICE_NONE, NULL);
-    if (rc || !d) {
+    if (rc == 0 && !d) {
         l->target->placed = shard->piece;
-        return rc ? rc : list_place(l);
+        l->from = l->rest_from;
+        l->to = l->rest_to;
+        return list_part(l);
     }
-    rc = list_pieces(l, shard, d);
-    if (rc == -EAGAIN) {
-        closed_size = d->map->moving_from.len;
-        memcpy(closed, d->map->moving_from.data, closed_size);
+    rc = rc ? rc : list_pieces(l, shard, d);
+    if (rc == -EAGAIN) {   /* Returns when the range is open. */
+        int waited = row_target_find(&wait, client, shard, pb_slice(d->map->moving_from), &place, l->deadline, NULL);
+        rc = waited ? waited : rc;
     }
     row_division_unref(d);
-    if (rc == -EAGAIN)
-        rc = row_target_find(&wait, client, shard, slice_of(closed, closed_size), &place, l->deadline, NULL);   /* Returns when it is open. */
-    return rc == 0 && closed_size ? -EAGAIN : rc;
+    return rc;
 }
 
 WAITS int row_list(struct row_client *client, const struct shard *shard, const struct row_range *range,
@@ -700,8 +731,11 @@ WAITS int row_list(struct row_client *client, const struct shard *shard, const s
     l->limit = range->limit;
     l->deadline = deadline;
     l->arena = arena;
+    set_range(l, range);
+    l->rest_from = l->from;
+    l->rest_to = l->to;
     do {
-        rc = list_all(l, client, shard, range);
+        rc = list_all(l, client, shard);
     } while ((rc == -EAGAIN && ++tries < ROW_PIECES_TRIES) || row_division_again(client, shard, rc, &tries, deadline));
     if (rc == -EAGAIN)
         rc = -E_UNAVAILABLE;

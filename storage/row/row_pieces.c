@@ -40,14 +40,19 @@ static bool within(struct slice name, struct slice from, struct slice to)
     return slice_compare(name, from) >= 0 && (to.size == 0 || slice_compare(name, to) < 0);
 }
 
-bool pieces_closed(const Rs__ShardPieces *map, struct slice name)
+bool pieces_in_transit(const Rs__ShardPieces *map, struct slice name)
 {
     return pieces_moving(map) && within(name, pb_slice(map->moving_from), pb_slice(map->moving_to));
 }
 
+bool pieces_closed(const Rs__ShardPieces *map, struct slice name)
+{
+    return !map->copying && pieces_in_transit(map, name);
+}
+
 bool pieces_own(const Rs__ShardPieces *map, const uint8_t *id, struct slice name)
 {
-    return is_id(&map->pieces[pieces_find(map, name)]->id, id) || (is_id(&map->moving_target, id) && pieces_closed(map, name));
+    return is_id(&map->pieces[pieces_find(map, name)]->id, id);
 }
 
 bool pieces_valid(const Rs__ShardPieces *map)
@@ -115,7 +120,7 @@ uint32_t pieces_index(const Rs__ShardPieces *map, const uint8_t *id)
     return i;
 }
 
-Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, const struct pieces_move *move, struct arena *arena)
+Rs__ShardPieces *pieces_begin(const Rs__ShardPieces *now, const uint8_t *root, const struct pieces_move *move, struct arena *arena)
 {
     Rs__ShardPieces *map = pieces_copy(now, root, arena);
     uint32_t         source = map ? pieces_index(map, move->source) : 0, target;
@@ -123,36 +128,50 @@ Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, c
     if (!map || source == map->n_pieces || pieces_moving(map))
         return NULL;
     map->moves++;
-    map->pieces[source]->keep = move->keep;
+    map->copying = true;
+    map->mover = move->device + 1u;
+    map->pieces[source]->full = move->full;
     map->moving_from = pb_data(move->from);
     map->moving_to = pb_data(move->to);
     map->moving_source = pb_data(slice_of(move->source, SHARD_ID_BYTES));
     map->moving_target = pb_data(slice_of(move->target, SHARD_ID_BYTES));
+    map->surplus = move->fresh ? map->moving_source : map->moving_target;
     target = pieces_index(map, move->target);
     if (target < source)
         return map;   /* Joining is what makes room. */
     return target < ROW_PIECES_MAX && rs__shard_pieces__get_packed_size(map) <= ROW_PIECES_BYTES_MAX ? map : NULL;
 }
 
-Rs__ShardPieces *pieces_abandon(const Rs__ShardPieces *now, struct arena *arena)
+static Rs__ShardPieces *pieces_settle(const Rs__ShardPieces *now, struct arena *arena)
 {
     Rs__ShardPieces *map = pieces_copy(now, NULL, arena);
 
+    if (!map)
+        return NULL;
+    map->moving_from = map->moving_to = map->moving_source = map->moving_target = (ProtobufCBinaryData) { 0 };
+    map->copying = false;
+    map->mover = 0;
+    return map;
+}
+
+Rs__ShardPieces *pieces_abandon(const Rs__ShardPieces *now, struct arena *arena)
+{
+    Rs__ShardPieces *map = pieces_settle(now, arena);
+
     if (map)
-        map->moving_from = map->moving_to = map->moving_source = map->moving_target = (ProtobufCBinaryData) { 0 };
+        map->pieces[pieces_index(map, now->moving_source.data)]->full = false;
     return map;
 }
 
 Rs__ShardPieces *pieces_open(const Rs__ShardPieces *now, struct arena *arena)
 {
-    Rs__ShardPieces *map = pieces_abandon(now, arena);
-    uint32_t         source, target;
+    Rs__ShardPieces *map = pieces_settle(now, arena);
+    uint32_t         source;
 
     if (!map)
         return NULL;
     source = pieces_index(map, now->moving_source.data);
-    target = pieces_index(map, now->moving_target.data);
-    if (target == map->n_pieces) {              /* A new one, which ends where the source did. */
+    if (pieces_index(map, now->moving_target.data) == map->n_pieces) {   /* A new one, which ends where the source did. */
         Rs__ShardPiece *fresh = map->pieces[map->n_pieces];
 
         memmove(&map->pieces[source + 2], &map->pieces[source + 1], (map->n_pieces - source - 1) * sizeof *map->pieces);
@@ -160,13 +179,10 @@ Rs__ShardPieces *pieces_open(const Rs__ShardPieces *now, struct arena *arena)
         map->n_pieces++;
         fresh->from = now->moving_from;
         fresh->id = now->moving_target;
-    } else if (target == source + 1) {
-        map->pieces[target]->from = now->moving_from;
-    } else if (slice_equal(pb_slice(now->moving_to), pieces_end(now, source))) {   /* Nothing is left of the source. */
+    } else {
         memmove(&map->pieces[source], &map->pieces[source + 1], (map->n_pieces - source - 1) * sizeof *map->pieces);
         map->n_pieces--;
-    } else {
-        map->pieces[source]->from = now->moving_to;
+        map->surplus = (ProtobufCBinaryData) { 0 };
     }
     return map;
 }
@@ -177,7 +193,7 @@ struct known {
     uint8_t              id[SHARD_ID_BYTES];   /* That was asked for: the root's, or a piece's. */
     struct row_division *division;
     int64_t              renewed_at;
-    bool                 finishing;            /* Somebody here finishes what moves. */
+    bool                 finishing;            /* Somebody here opens what is closed. */
 };
 struct row_pieces_cache {
     struct known known[CACHE_SETS][CACHE_WAYS];
@@ -392,20 +408,22 @@ int row_target_piece(struct row_target *target, struct row_client *client, const
     return rc;
 }
 
-/* Somebody moves the rows; who waits too long does it himself, lest the other one died. */
+/* Somebody moves the rows; who waits too long opens them where they are, lest the mover died. */
 WAITS static int wait_open(struct row_client *client, const struct shard *shard, int64_t since, int64_t deadline)
 {
     int64_t       now = env_now(client->env);
     struct known *known = find_known(client, shard->id);
-    struct shard  root = *shard;
     int           rc;
 
     if (now >= deadline)
         return -E_UNAVAILABLE;
     if (now >= since + ROW_PIECES_PATIENCE_MS * NS_PER_MS && !known->finishing) {
+        struct row_division *d = known->division;
+
         known->finishing = true;
-        memcpy(root.id, known->division->map->root.data, SHARD_ID_BYTES);
-        rc = row_pieces_finish(client, &root, deadline);
+        d->refs++;
+        rc = row_pieces_reopen(client, shard->ring, d->map, false, deadline);
+        row_division_unref(d);
         known = find_known(client, shard->id);
         if (known)
             known->finishing = false;

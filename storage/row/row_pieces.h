@@ -8,14 +8,14 @@
  * which it was sent. So whoever looks for a name in the wrong place is refused,
  * as after any other change of the configuration. Hidden rows are names like any other.
  *
- * Rows move from one piece to its neighbour a range at a time:
+ * A split moves the end of a piece to a new one, and a merge moves a whole piece to its left neighbour:
  *
- *   SETTLED --- a range is closed ---> MOVING --- all its rows are copied ---> SETTLED
+ *   SETTLED ---> COPYING <--- a client has waited too long --- CLOSED --- the last changes are copied ---> SETTLED
+ *                   '------------ the copy has caught up ------->'
  *
- * Both steps are conditional writes of the configuration. In between nobody
- * reads or writes the range but who copies it; there may be several who do, and
- * any client that waits too long for a range finishes the move itself. What the
- * old place still holds is forgotten by each replica when it learns of the end.
+ * Each step is a conditional write of the configuration. While the range is copied
+ * (row_transfer.h) it is open on the source. While it is closed only the mover reads it.
+ * Anybody may give a move up. Each replica forgets what another piece has when it learns of the end.
  *
  * The copies of the configuration in the other pieces only ever take what the
  * root has: nobody proposes to them. A change of anything but the pieces is
@@ -32,9 +32,9 @@ enum {
     ROW_PIECES_CACHED = 4096,              /* Shards whose pieces a client remembers; others cost a read each time. */
     ROW_PIECES_TRIES = 64,                 /* Changes of the pieces that one operation follows. */
     ROW_PIECES_POLL_MS = 5,                /* Of a range that is closed... */
-    ROW_PIECES_PATIENCE_MS = 400,          /* ...until whoever waits finishes the move. */
-    ROW_PIECES_SUMMED = 16,                /* Pieces asked for their sums at a time. */
-    ROW_PIECES_COPIERS = 16                /* Rows copied at a time. */
+    ROW_PIECES_PATIENCE_MS = 1000,         /* ...until whoever waits opens it again. */
+    ROW_PIECES_LEASE_MS = 60000,           /* A move is given up if the configuration was not written for so long. */
+    ROW_PIECES_SUMMED = 16                 /* Pieces asked for their sums at a time. */
 };
 
 /* --- The map: pure. --- */
@@ -44,24 +44,23 @@ uint32_t pieces_find(const Rs__ShardPieces *map, struct slice name);
 uint32_t pieces_index(const Rs__ShardPieces *map, const uint8_t *id);   /* n_pieces: none has that id. */
 struct slice pieces_end(const Rs__ShardPieces *map, uint32_t piece);   /* Exclusive; size 0: no end. */
 static inline bool pieces_moving(const Rs__ShardPieces *map) { return map->moving_target.len != 0; }
-static inline bool pieces_same_move(const Rs__ShardPieces *a, const Rs__ShardPieces *b)
-{
-    return pieces_moving(a) && pieces_moving(b) && a->moves == b->moves;
-}
+bool pieces_in_transit(const Rs__ShardPieces *map, struct slice name);
 bool pieces_closed(const Rs__ShardPieces *map, struct slice name);
-/* May the piece of that id hold the name: is it its own, or on its way from or to it? */
+/* A name in transit is the source's. Nobody may propose to its copy, since a new ballot would keep later installs out. */
 bool pieces_own(const Rs__ShardPieces *map, const uint8_t *id, struct slice name);
 /* Of a map that came from outside: ascending, bounded, complete. */
 bool pieces_valid(const Rs__ShardPieces *map);
-/* The map with [from, to) closed, on its way from 'source' to 'target': a neighbour, or a new piece to the right of the source, which
- * the range then ends. 'now' NULL: all is in 'root'. Borrows its arguments; NULL: no memory, or too many pieces. */
 struct pieces_move {
     const uint8_t *source, *target;
-    struct slice   from, to;
-    uint64_t       keep;                   /* Of the source, from now on. */
-    bool           fresh;                  /* Nobody ever used the target's id. */
+    struct slice   from, to;               /* 'to' is the end of the source. */
+    bool           fresh;                  /* A split: nobody ever used the target's id. Else the target is the left neighbour. */
+    bool           full;                   /* Of the source, from now on. */
+    uint16_t       device;                 /* The mover's. */
+    uint32_t       step;                   /* Rows that are copied at a time, at most ROW_COPIES_MAX. */
+    const bool    *stop;                   /* Gives the move up; may be NULL. */
 };
-Rs__ShardPieces *pieces_close(const Rs__ShardPieces *now, const uint8_t *root, const struct pieces_move *move, struct arena *arena);
+/* The map in which the range is being copied. 'now' NULL: all is in 'root'. Borrows its arguments; NULL: no memory, or too many pieces. */
+Rs__ShardPieces *pieces_begin(const Rs__ShardPieces *now, const uint8_t *root, const struct pieces_move *move, struct arena *arena);
 /* The map after the move, and with the range open where it was. NULL: no memory. */
 Rs__ShardPieces *pieces_open(const Rs__ShardPieces *now, struct arena *arena);
 Rs__ShardPieces *pieces_abandon(const Rs__ShardPieces *now, struct arena *arena);
@@ -112,15 +111,14 @@ WAITS bool row_division_again(struct row_client *client, const struct shard *sha
  * Then the same ballot may be sent again. */
 WAITS bool row_target_refresh(struct row_target *target, int64_t deadline);
 
-/* --- Moving. Done by clients, too. --- */
+/* --- Moving. --- */
 
-/* Closes a range, moves its rows, opens it. 'expect': the configuration by which it was chosen; -E_STALE: it is another one now, or is being
- * deleted, or something moves already. -EAGAIN: a replica of the target is away, or still has rows from an earlier time. -E_UNAVAILABLE: the rows
- * stay where they were. */
+/* Copies a range, closes it, and opens it on the target. 'expect': the configuration by which it was chosen; -E_STALE: it is another one now, or is
+ * being deleted, or something moves already. -EAGAIN: rows of an earlier move are not forgotten yet, or a replica of a merge's target is away.
+ * -E_LIMIT: the map is full. After an error the rows may be in either place, as the map says. */
 WAITS int row_pieces_move(struct row_client *client, const struct shard *root, struct ballot expect, const struct pieces_move *move,
                           int64_t deadline);
-/* Finishes what moves in a shard, if anything does. Copying gets half of the time: when the target is silent, the rest is for opening
- * the range where it was, and for what the caller wanted of it. */
-WAITS int row_pieces_finish(struct row_client *client, const struct shard *root, int64_t deadline);
+/* Opens the range that moves in this map on its source, unless that move has ended. The mover may close it again unless 'give_up'. */
+WAITS int row_pieces_reopen(struct row_client *client, const struct ring *ring, const Rs__ShardPieces *map, bool give_up, int64_t deadline);
 
 #endif

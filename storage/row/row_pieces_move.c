@@ -1,272 +1,285 @@
-/* storage/row/row_pieces_move.c - rows move from one piece of a shard to its neighbour: see row_pieces.h.
+/* storage/row/row_pieces_move.c - the states of a range that moves to another piece of its shard: see row_pieces.h.
  *
- * While the range is closed, its rows are read linearizably in the old place and written in the new one, each on the condition that there
- * is nothing yet. All requests carry the configuration that closed the range, so in each place a majority knows of it, and nobody can read
- * or write there by an older one. Whoever copies when another has opened the range already is refused by those who know, and where nobody
- * knows yet, nothing was written either. */
+ * Only the mover closes the range, and only the mover opens it on the target. So if the range is closed when the mover opens it, nobody has
+ * written there since the mover last closed it and read the logs. */
 #include "base/counter.h"
+#include "base/progress.h"
 #include "base/schedule/flow.h"
 #include "storage/device/mutant.h"
-#include "storage/row/row_pieces.h"
+#include "storage/row/row_transfer.h"
 
 COUNTER(row_pieces_moves, "Ranges of rows moved to another piece of their shard.");
-COUNTER(row_pieces_moved_rows, "Rows in them.");
-COUNTER(row_pieces_kept, "Ranges opened again in their old place, since the new one could not be written to.");
+COUNTER(row_pieces_kept, "Moves that were given up, so that their rows stayed where they were.");
 
-enum { COPY_PAGE = 256, FINISH_TRIES = 8 };
+enum {
+    CHANGE_TRIES = 4,        /* Of a write of the map. */
+    CLOSE_TRIES = 8,         /* Of a range that clients open again. */
+    BUSY_TRIES = 100,        /* Of a round that meets an overloaded drive, ... */
+    BUSY_PAUSE_MS = 50,      /* ... with this pause. */
+    SILENT_TRIES = 4,        /* Of a round without a quorum. */
+    CATCH_UP_ROUNDS = 1000   /* After the scan. Past them, clients write faster than the mover copies. */
+};
 
 /* --- The configuration. --- */
 
+enum step { BEGIN, COPY, CLOSE, OPEN, GIVE_UP };
+
 struct change {
-    struct ballot             expect;        /* To close. */
+    enum step                 step;
     const uint8_t            *root;
-    const struct pieces_move *move;
-    const Rs__ShardPieces    *moving;        /* To end this one, ... */
-    bool                      back;          /* ... with the rows where they were. */
+    const struct pieces_move *move;      /* BEGIN, ... */
+    struct ballot             expect;    /* ... if this is still the configuration. */
+    uint64_t                  moves;     /* Which move the other steps are of; a result of BEGIN. */
 };
 
-static int close_pieces(const struct change *c, const struct row_state *now, struct arena *arena, Rs__ShardPieces **ret, struct error *err)
-{
-    if (ballot_compare(now->ballot, c->expect) != 0 || now->value->size || (now->value->pieces && pieces_moving(now->value->pieces)))
-        return error_set(err, -E_STALE, "the shard's configuration changed");
-    *ret = pieces_close(now->value->pieces, c->root, c->move, arena);
-    return *ret ? 0 : error_set(err, -E_LIMIT, "the shard has too many pieces");
-}
-
-static int open_pieces(const struct change *c, const struct row_state *now, struct arena *arena, Rs__ShardPieces **ret, struct error *err)
+static int check_change(const struct change *c, const struct row_state *now)
 {
     const Rs__ShardPieces *map = now->value->pieces;
 
-    if (!map || !pieces_same_move(map, c->moving))
-        return error_set(err, -EEXIST, "another one has opened the range");
-    *ret = c->back ? pieces_abandon(map, arena) : pieces_open(map, arena);
-    return *ret ? 0 : error_set(err, -ENOMEM, "out of memory");
+    if (c->step == BEGIN)
+        return ballot_compare(now->ballot, c->expect) != 0 || now->value->size || (map && pieces_moving(map)) ? -E_STALE : 0;
+    if (!map || !pieces_valid(map) || !pieces_moving(map) || map->moves != c->moves)
+        return -EEXIST;
+    if (c->step == CLOSE && now->value->size)
+        return -E_GONE;
+    return c->step == OPEN && map->copying ? -EAGAIN : 0;
+}
+
+static Rs__ShardPieces *changed_map(const struct change *c, const Rs__ShardPieces *now, struct arena *arena)
+{
+    Rs__ShardPieces *map;
+
+    switch (c->step) {
+    case BEGIN: return pieces_begin(now, c->root, c->move, arena);
+    case OPEN: return pieces_open(now, arena);
+    case GIVE_UP: return pieces_abandon(now, arena);
+    default: break;
+    }
+    map = pieces_copy(now, NULL, arena);
+    if (map)
+        map->copying = c->step == COPY;
+    return map;
 }
 
 static int change_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
 {
-    const struct change *c = ctx;
-    Rs__ShardPieces     *map = NULL;
-    int                  rc;
+    struct change   *c = ctx;
+    Rs__ShardPieces *map;
+    int              rc = now->exists ? check_change(c, now) : -E_GONE;
 
-    if (!now->exists)
-        return error_set(err, -E_STALE, "the shard has no configuration");
-    rc = c->moving ? open_pieces(c, now, arena, &map, err) : close_pieces(c, now, arena, &map, err);
+    (void)err;
     if (rc)
         return rc;
+    map = changed_map(c, now->value->pieces, arena);
+    if (!map)
+        return c->step == BEGIN ? -E_LIMIT : -ENOMEM;
+    c->moves = map->moves;
     *ret_value = pieces_config(now, map, arena);
-    return *ret_value ? 0 : error_set(err, -ENOMEM, "out of memory");
+    return *ret_value ? 0 : -ENOMEM;
 }
 
-/* Pieces that have no part in the move may go on by the configuration before: it is not announced. */
-WAITS static int change(struct row_client *client, const struct shard *root, struct change *c, int64_t deadline)
+/* Pieces that have no part in the move may go on by the configuration before: it is not announced. -EEXIST: the move has ended. */
+WAITS static int change(struct row_client *client, const struct shard *root, struct change *c, int64_t deadline, struct ballot *ret_config)
 {
     struct row_target target;
+    struct row_state  after = { .exists = false };
     struct arena      arena;
-    int               rc = row_target_init(&target, client, root, SLICE_NONE, NULL);
+    struct flow       former = task_set_class(FLOW_INTERACTIVE);   /* Clients wait for a new configuration. */
+    int               rc = -E_UNSURE;
 
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = rc ? rc : row_propose(&target, change_decide, c, (struct ballot) { 0 }, deadline, &arena, NULL, NULL, NULL);
+    for (int tries = 0; (rc == -E_UNSURE || rc == -E_UNAVAILABLE) && tries < CHANGE_TRIES; tries++) {
+        rc = row_target_init(&target, client, root, SLICE_NONE, NULL);
+        rc = rc ? rc : row_propose(&target, change_decide, c, (struct ballot) { 0 }, deadline, &arena, NULL, &after, NULL);
+    }
     arena_done(&arena);
+    task_set_flow(former);
+    if (ret_config)
+        *ret_config = after.ballot;
     return rc;
 }
 
-/* --- Copying. --- */
-
-struct copying {
-    struct row_client *client;
-    struct shard       source, target;
-    struct row_page    page;
-    uint32_t           next;
-    int64_t            deadline;
-    int                rc;
-};
-
-static int put_decide(void *ctx, const struct row_state *now, struct arena *arena, Rs__RowValue **ret_value, struct error *err)
+WAITS int row_pieces_reopen(struct row_client *client, const struct ring *ring, const Rs__ShardPieces *map, bool give_up, int64_t deadline)
 {
-    (void)arena;
-    if (!ballot_is_zero(now->ballot))
-        return error_set(err, -EEXIST, "it is there");
-    *ret_value = ctx;
-    return 0;
-}
+    /* Release 0.5 names no mover, and has no state in which a moving range is open. */
+    struct change c = { .step = give_up || map->mover == 0 ? GIVE_UP : COPY, .moves = map->moves };
+    struct shard  root = { .ring = ring };
 
-/* Under a higher ballot than it had, and tombstones too: callers tell by ballots what is newer, and whether a name was used meanwhile. */
-WAITS static int copy_row(struct copying *c, struct slice name)
-{
-    Rs__RowValue      tombstone = RS__ROW_VALUE__INIT;
-    struct row_target target;
-    struct row_state  state;
-    struct arena      arena;
-    int               rc;
-
-    tombstone.tombstone = true;
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    rc = row_read(c->client, &c->source, name, ROW_FULL, c->deadline, &arena, &state, NULL);
-    rc = rc ? rc : row_target_init(&target, c->client, &c->target, name, NULL);
-    if (rc == 0 && !ballot_is_zero(state.ballot))
-        rc = row_propose(&target, put_decide, state.exists ? state.value : &tombstone, state.ballot, c->deadline, &arena, NULL, NULL, NULL);
-    arena_done(&arena);
+    memcpy(root.id, map->root.data, SHARD_ID_BYTES);
+    int rc = change(client, &root, &c, deadline, NULL);
+    counter_add(row_pieces_kept, rc == 0 && c.step == GIVE_UP);
     return rc == -EEXIST ? 0 : rc;
 }
 
-WAITS static void copy_task(void *arg)
-{
-    struct copying *c = arg;
+/* --- The mover. --- */
 
-    while (c->rc == 0 && c->next < c->page.count) {
-        int rc = copy_row(c, c->page.entries[c->next++].name);
-        c->rc = c->rc ? c->rc : rc;
-    }
+struct mover {
+    struct row_transfer transfer;
+    struct row_client  *client;
+    struct shard        root;
+    uint64_t            moves;
+    int64_t             deadline, renewed_at;
+};
+
+static int64_t step_deadline(const struct mover *m)
+{
+    int64_t soon = env_now(m->client->env) + ROW_TRANSFER_STEP_MS * NS_PER_MS;
+
+    return soon < m->deadline ? soon : m->deadline;
 }
 
-WAITS static void copy_page(struct copying *c)
+/* The target is told only when it asks for it, which shortens the time for which the range is closed. */
+WAITS static int take_step(struct mover *m, enum step step)
 {
-    c->next = 0;
-    env_parallel(c->client->env, "rows.copy", c->page.count < ROW_PIECES_COPIERS ? c->page.count : ROW_PIECES_COPIERS, copy_task, c);
-    counter_add(row_pieces_moved_rows, c->rc ? 0 : c->page.count);
-}
+    struct change c = { .step = step, .moves = m->moves };
+    struct ballot config;
+    int           rc = change(m->client, &m->root, &c, step_deadline(m), &config);
 
-WAITS static int copy_range(struct row_client *client, const struct shard *root, struct ballot config, const Rs__ShardPieces *map, int64_t deadline)
-{
-    struct copying    c = { .client = client, .deadline = deadline, .page = { .more = true } };
-    struct row_range  range = { .limit = COPY_PAGE, .uncounted = true, .with_tombstones = true };
-    struct shard_stats stats;
-    uint8_t           after[ROW_NAME_MAX];
-    struct arena      arena;
-
-    c.source = shard_piece(root->ring, root->id, config, map->moving_source.data);
-    c.target = shard_piece(root->ring, root->id, config, map->moving_target.data);
-    range.from = pb_slice(map->moving_from);
-    range.before = pb_slice(map->moving_to);
-    arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    c.rc = shard_stats(client, &c.target, deadline, &stats, NULL);   /* A range without rows is moved, too: to replicas that answer. */
-    while (c.rc == 0 && c.page.more) {
-        arena_reset(&arena);
-        c.rc = row_list(client, &c.source, &range, deadline, &arena, &c.page, NULL);
-        if (c.rc || c.page.count == 0)
-            break;
-        copy_page(&c);
-        range.after = c.page.entries[c.page.count - 1].name;
-        memcpy(after, range.after.data, range.after.size);
-        range.after.data = after;
-    }
-    arena_done(&arena);
-    return c.rc;
-}
-
-/* --- Whether there is room. --- */
-
-static void ask_range(struct rpc_fan *fan, struct row_target *t, uint8_t replica, const struct pieces_move *move)
-{
-    struct rpc_message  *message = rpc_message_new();
-    Rs__RowRangeRequest *q = row_range_request(message, t, replica);
-
-    if (q) {
-        q->config_time = t->shard->config.time;
-        q->config_node = t->shard->config.node;
-        q->from = row_copy_bin(message, move->from);
-        q->to = row_copy_bin(message, move->to);
-        q->limit = 1;
-        rpc_fan_send(fan, replica, t->node[replica], METHOD_ROW_RANGE, t->epoch, message);
-    }
-    rpc_message_unref(message);
-}
-
-/* Has a piece that held the range once, or was to get it, forgotten all of that? Every replica is asked under the present configuration, so that
- * it takes nothing under an older one any more. */
-WAITS static int look_empty(struct row_client *client, const struct shard *place, const struct pieces_move *move, int64_t deadline)
-{
-    const struct rpc_reply *reply;
-    struct row_target       target;
-    struct rpc_fan          fan;
-    uint32_t                behind = 0, empty = 0;
-    int                     rc = row_target_init(&target, client, place, SLICE_NONE, NULL);
-
-    if (rc || target.joining)
-        return rc ? rc : -EAGAIN;
-    rpc_fan_open(&fan, client->rpc, deadline);
-    for (uint8_t i = 0; i < target.members.count; i++)
-        ask_range(&fan, &target, i, move);
-    while (rpc_fan_next(&fan, deadline, &reply) == 0) {
-        const Rs__RowRangeReply *r = reply->message ? (const Rs__RowRangeReply *)reply->message->head : NULL;
-        behind |= reply->code == -E_BEHIND ? UINT32_C(1) << reply->tag : 0;
-        empty += reply->code == 0 && r && !r->more && reply->message->payload_bytes == 0;
-    }
-    rpc_fan_close(&fan);
-    for (; behind; behind &= behind - 1)
-        row_repair_config(&target, (uint8_t)__builtin_ctz(behind), deadline);
-    return empty == target.members.count ? 0 : -EAGAIN;
-}
-
-WAITS static int must_be_empty(struct row_client *client, const struct shard *place, const struct pieces_move *move, int64_t deadline)
-{
-    int rc = look_empty(client, place, move, deadline);
-
-    return rc == -EAGAIN ? look_empty(client, place, move, deadline) : rc;   /* Some may have missed the configuration. */
-}
-
-/* --- Both. --- */
-
-/* 0: nothing moves any more. -EAGAIN: the configuration changed meanwhile, or an answer was lost. */
-WAITS static int finish_once(struct row_client *client, const struct shard *root, bool last, int64_t copy_by, int64_t deadline, struct arena *arena)
-{
-    struct change    end = { .moving = NULL };
-    struct row_state config;
-    int              rc = row_read(client, root, SLICE_NONE, ROW_META, deadline, arena, &config, NULL), copied;
-
-    if (rc || !config.exists || !config.value->pieces || !pieces_valid(config.value->pieces) || !pieces_moving(config.value->pieces))
-        return rc;
-    end.moving = config.value->pieces;
-    copied = mutant(MUTANT_PIECE_OPEN_EARLY) && config.ballot.time % 4 == 0
-                 ? 0 : copy_range(client, root, config.ballot, end.moving, copy_by);
-    if (copied == -ECANCELED)
-        return copied;
-    if (copied == -E_STALE || (copied == -E_UNSURE && !last && env_now(client->env) < copy_by))
-        return -EAGAIN;
-    end.back = copied != 0;   /* Its new place can't be written to, is full, or is sealed by now. */
-    rc = change(client, root, &end, deadline);
-    if (rc == -EEXIST)
-        return 0;
     if (rc)
         return rc;
-    if (end.back)
-        counter_inc(row_pieces_kept);
-    else
-        counter_inc(row_pieces_moves);
-    return copied;
+    m->transfer.source_place.config = config;
+    m->transfer.closed = step == CLOSE;
+    m->renewed_at = env_now(m->client->env);
+    return 0;
 }
 
-WAITS int row_pieces_finish(struct row_client *client, const struct shard *asked, int64_t deadline)
+/* After -E_STALE. -EAGAIN: a client has opened the range again. */
+WAITS static int follow_config(struct mover *m, uint32_t *tries)
 {
-    struct shard root = { .ring = asked->ring };
-    struct arena arena;
-    int64_t      now = env_now(client->env), copy_by = now + (deadline - now) / 2;
-    int          rc = -EAGAIN;
+    struct row_transfer *t = &m->transfer;
+    struct row_division *d = NULL;
 
-    memcpy(root.id, asked->id, SHARD_ID_BYTES);
-    struct flow former = task_set_class(FLOW_INTERACTIVE);   /* Clients wait for the closed range. */
-    for (int tries = 1; rc == -EAGAIN && tries <= FINISH_TRIES; tries++) {
-        arena_init(&arena, ARENA_LIMIT_DEFAULT);
-        rc = finish_once(client, &root, tries == FINISH_TRIES, copy_by, deadline, &arena);
-        arena_done(&arena);
+    if (!row_division_again(m->client, &m->root, -E_STALE, tries, step_deadline(m)) || row_division_get(m->client, &m->root, &d) || !d)
+        return -E_UNAVAILABLE;
+    int rc = 0;
+    if (ballot_compare(d->ballot, t->source_place.config) >= 0) {
+        t->source_place.config = d->ballot;
+        if (!pieces_moving(d->map) || d->map->moves != m->moves)
+            rc = -EEXIST;
+        else if (t->closed && d->map->copying)
+            rc = -EAGAIN;
     }
+    t->target_place.config = t->source_place.config;
+    row_division_unref(d);
+    return rc;
+}
+
+WAITS static int copy_round(struct mover *m)
+{
+    for (uint32_t stale = 0, busy = 0, silent = 0;;) {
+        if ((m->transfer.move->stop && *m->transfer.move->stop) || env_now(m->client->env) >= m->deadline)
+            return -E_CLOSED;
+        int rc = row_transfer_round(&m->transfer, step_deadline(m));
+        if (rc == -E_STALE)
+            rc = follow_config(m, &stale);
+        else if ((rc == -E_OVERLOAD && ++busy < BUSY_TRIES) || (rc == -E_UNAVAILABLE && ++silent < SILENT_TRIES))
+            rc = task_sleep(BUSY_PAUSE_MS * NS_PER_MS);
+        else
+            return rc;
+        if (rc)
+            return rc;
+    }
+}
+
+/* Until a round leaves nothing that was written before it. */
+WAITS static int catch_up(struct mover *m)
+{
+    struct row_transfer *t = &m->transfer;
+
+    for (uint32_t late = 0; late < CATCH_UP_ROUNDS; late += t->position_size == 0) {
+        uint64_t copied = t->copied;
+        int      rc = copy_round(m);
+
+        progress_add_bytes(t->copied - copied);
+        if (rc == 0 && !t->closed && env_now(m->client->env) >= m->renewed_at + ROW_PIECES_LEASE_MS / 3 * NS_PER_MS)
+            rc = take_step(m, COPY);
+        if (rc || t->complete)
+            return rc;
+    }
+    return -E_OVERLOAD;
+}
+
+/* -EAGAIN: a client has opened the range again. */
+WAITS static int hand_over(struct mover *m)
+{
+    struct flow former = task_set_class(FLOW_INTERACTIVE);   /* Clients wait for the closed range. */
+    int         rc = take_step(m, CLOSE);
+
+    if (rc == 0 && !mutant(MUTANT_PIECE_OPEN_EARLY))
+        rc = catch_up(m);
+    rc = rc ? rc : take_step(m, OPEN);
+    m->transfer.closed = false;
     task_set_flow(former);
+    return rc;
+}
+
+/* Else the first requests would each bring the two pieces the new configuration. */
+WAITS static void announce(struct mover *m)
+{
+    struct row_transfer *t = &m->transfer;
+    struct flow          former = task_set_class(FLOW_INTERACTIVE);
+    struct shard_stats   unused;
+
+    t->target_place.config = t->source_place.config;
+    shard_stats(m->client, &t->target_place, step_deadline(m), &unused, NULL);
+    shard_stats(m->client, &t->source_place, step_deadline(m), &unused, NULL);
+    task_set_flow(former);
+}
+
+/* Sums leave out the surplus of one piece only, so the last move's must be gone. A merge's target may have had the range before: none of its
+ * replicas may hold a row of it, whose tombstone was purged since. They are asked under the configuration by which the move begins. */
+WAITS static int check_room(const struct mover *m, struct ballot expect, const struct pieces_move *move)
+{
+    struct row_division *d = NULL;
+    struct shard         place;
+    int                  rc = row_division_read(m->client, &m->root, step_deadline(m), &d);
+
+    if (rc)
+        return rc == -ENOENT ? 0 : rc;
+    uint32_t at = d->map->surplus.len == SHARD_ID_BYTES ? pieces_index(d->map, d->map->surplus.data) : (uint32_t)d->map->n_pieces;
+    if (at + 1 < d->map->n_pieces) {
+        place = shard_piece(m->root.ring, m->root.id, expect, d->map->surplus.data);
+        rc = row_transfer_check_trimmed(m->client, &place, pieces_end(d->map, at), false, step_deadline(m));
+    }
+    row_division_unref(d);
+    if (rc || move->fresh)
+        return rc;
+    place = shard_piece(m->root.ring, m->root.id, expect, move->target);
+    return row_transfer_check_trimmed(m->client, &place, move->from, true, step_deadline(m));
+}
+
+WAITS static int run_move(struct mover *m, struct ballot expect, const struct pieces_move *move)
+{
+    struct change begin = { .step = BEGIN, .root = m->root.id, .move = move, .expect = expect };
+    struct ballot config;
+    int           rc = check_room(m, expect, move);
+
+    rc = rc ? rc : change(m->client, &m->root, &begin, step_deadline(m), &config);
+    if (rc)
+        return rc;
+    m->moves = begin.moves;
+    m->renewed_at = env_now(m->client->env);
+    rc = row_transfer_init(&m->transfer, m->client, &m->root, config, move);
+    for (int tries = 1; rc == 0; tries++) {
+        rc = catch_up(m);
+        rc = rc ? rc : hand_over(m);
+        if (rc == 0) {
+            counter_inc(row_pieces_moves);
+            announce(m);
+            return 0;
+        }
+        if (rc == -EAGAIN)
+            rc = tries < CLOSE_TRIES ? 0 : -ETIMEDOUT;
+    }
+    if (take_step(m, GIVE_UP) == 0)
+        counter_inc(row_pieces_kept);
     return rc;
 }
 
 WAITS int row_pieces_move(struct row_client *client, const struct shard *root, struct ballot expect, const struct pieces_move *move, int64_t deadline)
 {
-    struct change c = { .expect = expect, .root = root->id, .move = move };
-    struct shard  place;
-    int           rc = 0;
+    struct mover m = { .client = client, .root.ring = root->ring, .deadline = deadline };
 
-    if (!move->fresh) {
-        place = shard_piece(root->ring, root->id, expect, move->target);
-        rc = must_be_empty(client, &place, move, deadline);
-    }
-    struct flow former = task_set_class(FLOW_INTERACTIVE);
-    rc = rc ? rc : change(client, root, &c, deadline);
-    task_set_flow(former);
-    return rc ? rc : row_pieces_finish(client, root, deadline);
+    memcpy(m.root.id, root->id, SHARD_ID_BYTES);
+    return run_move(&m, expect, move);
 }

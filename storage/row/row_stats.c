@@ -167,7 +167,7 @@ WAITS static int stats_place(struct row_target *target, const Rs__ShardPieces *m
     struct env *env = target->client->env;
     int         rc = stats_look(target, deadline, look);
 
-    if (rc || look->agreed || env_now(env) >= look->repair_until || !is_quiet(env, look->stats.newest) || (map && pieces_moving(map)))
+    if (rc || look->agreed || env_now(env) >= look->repair_until || !is_quiet(env, look->stats.newest) || (map && pieces_moving(map) && !map->copying))
         return rc;
     struct row_held_place *held = hold_place(target->client, target->shard->id);
     if (!held)
@@ -199,8 +199,11 @@ WAITS static void sum_task(void *arg)
         struct look        look = { .wants_agreement = s->wants_agreement, .repair_until = s->repair_until };
         struct row_target  target;
         struct shard       place;
-        int                rc = row_target_piece(&target, s->client, s->shard, s->division, s->next++, &place, NULL);
+        uint32_t           at = s->next++;
+        int                rc = row_target_piece(&target, s->client, s->shard, s->division, at, &place, NULL);
 
+        if (slice_equal(pb_slice(s->division->map->surplus), slice_of(place.id, SHARD_ID_BYTES)))
+            target.end = pieces_end(s->division->map, at);
         rc = rc ? rc : stats_place(&target, s->division->map, s->deadline, &look);
         struct shard_stats one = look.stats;
         s->agreed = s->agreed && look.agreed;
@@ -211,7 +214,6 @@ WAITS static void sum_task(void *arg)
     }
 }
 
-/* What a piece has not forgotten yet after rows moved away counts twice for that moment. */
 WAITS static int stats_all(struct row_client *client, const struct shard *shard, int64_t deadline, struct look *look)
 {
     struct summing    s = { .client = client, .shard = shard, .repair_until = look->repair_until, .deadline = deadline,

@@ -393,7 +393,7 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
                                    .expires_s = op->expires_s, .meta = op->meta, .data = op->data };
 
     op->existed = row_head_live(&row->head);
-    if (copied)   /* No register, but what the root has: the newest counts, and it is never purged. */
+    if (copied || op->install)   /* No register, but what the root has: the newest counts, and it is never purged. */
         acceptor.promised = acceptor.floor = (struct ballot) { 0 };
     switch (row_judge_accept(&acceptor, op->ballot, op->digest)) {
     case ROW_YES_AGAIN: return 0;
@@ -425,8 +425,9 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
     }
     memcpy(record.shard, op->shard, SHARD_ID_BYTES);
     row->keep = op->keep;
-    row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
-                    .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
+    if (!op->install)
+        row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
+                        .parent = op->parent, .has_parent = op->has_parent, .replaced = acceptor.accepted });
     bool stored = op->same_data && !c->batch.store->damage.first && !row->damaged && !row->data_set &&
                   row->head.data_size == op->data.size && row->head.digest.data == op->digest.data;
     int  rc = decide(c, shard, row, &record);
@@ -570,6 +571,8 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         return -ENODEV;
     if (op->kind == ROW_OP_EXAMINE || op->kind == ROW_OP_RESTORE)
         return judge_damaged(c, op, shard);
+    if (op->kind == ROW_OP_TALLY)
+        return row_surplus_step(store, op->shard, op->name);
     if (op->kind == ROW_OP_RAISE) {
         struct row_journal record = { .kind = ROW_JOURNAL_FLOOR, .ballot = op->ballot, .replicas = op->replicas };
         if (ballot_compare(shard->state.record.floor, op->ballot) >= 0)
@@ -885,6 +888,8 @@ WAITS struct row_store *row_store_close(struct row_store *store)
     kv_batch_free(store->kv_batch);
     row_cache_clear(&store->rows);
     row_change_logs_free(store->changes);
+    row_change_logs_free(store->exports);
+    free(store->tallies);
     while (store->damage.first)
         row_damage_forget(store, store->damage.first);
     for (uint32_t i = 0; i <= RING_SET_MAX; i++)

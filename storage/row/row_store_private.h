@@ -13,6 +13,7 @@
 #include "storage/row/row_record.h"
 #include "storage/row/row_rings.h"
 #include "storage/row/row_store.h"
+#include "storage/row/row_surplus.h"
 
 enum {
     ROW_QUEUE_MAX = 2048,                      /* Operations waiting on a device; more are refused: -E_OVERLOAD. */
@@ -45,7 +46,7 @@ enum row_harm { ROW_HARM_NONE, ROW_HARM_DATA, ROW_HARM_HEAD };
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP, ROW_OP_RESTORE,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE, ROW_OP_TALLY   /* This device's own. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */
@@ -62,6 +63,7 @@ struct row_op {
     struct row_view  *view;        /* ADOPT */
     struct ballot     ballot, config;
     bool              repair, keep;
+    bool              install;     /* ACCEPT of a row from another piece, to which this one's floor and promises mean nothing. */
     bool              unplaced;    /* Its sender may not know that the shard is in several places. */
     struct row_digest digest;      /* ACCEPT, from here on. */
     uint8_t           flags;
@@ -108,7 +110,9 @@ struct row_store {
     struct shard_state  cache[SHARD_CACHE_SETS][SHARD_CACHE_WAYS];
     struct row_contention contention;
     struct row_history  history;
-    struct row_change_logs *changes;
+    struct row_change_logs *changes;      /* For backups. */
+    struct row_change_logs *exports;      /* For the shards from which a range is being copied. */
+    struct row_tallies *tallies;
     struct row_damage   damage;
     uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */
@@ -122,6 +126,9 @@ void row_store_leave(struct row_store *store);
 WAITS int row_store_submit(struct row_store *store, struct row_op *op);
 /* Several at once; returns the first failure. */
 WAITS int row_store_submit_all(struct row_store *store, struct row_op *ops, uint32_t count);
+
+/* Waits until the change logs name every row that a reader may have seen. */
+WAITS int row_store_await_logs(struct row_store *store, int64_t deadline);
 
 /* --- Shards. --- */
 WAITS int shard_load(struct row_store *store, const uint8_t *id, struct shard_state *ret_state);

@@ -63,7 +63,7 @@ static void end_at_a_split_and_cover_all_pieces(struct object_cluster *f)
     static const uint8_t piece[SHARD_ID_BYTES] = {7};
     struct container *c = object_cluster_container(f, "box", VERSIONING_OFF);
     const struct pieces_move move = {
-        .source = c->shard.id, .target = piece, .from = SLICE("m"), .fresh = true};
+        .source = c->shard.id, .target = piece, .from = SLICE("m"), .fresh = true, .step = 10};
     struct slice bookmark = bookmark_of(f, c);
 
     assert_int_equal(row_pieces_move(f->rows->client, &f->rows->shard, c->shard.config, &move, f->soon), 0);

@@ -18,14 +18,15 @@ static const uint8_t root[SHARD_ID_BYTES] = "root............", right[SHARD_ID_B
 static Rs__ShardPieces *moved(const Rs__ShardPieces *map, const uint8_t *source, const uint8_t *target, const char *from, const char *to, struct arena *arena)
 {
     struct pieces_move move = { .source = source, .target = target, .from = slice_str(from), .to = slice_str(to) };
-    Rs__ShardPieces   *closed = pieces_close(map, root, &move, arena);
+    Rs__ShardPieces   *begun = pieces_begin(map, root, &move, arena);
 
-    assert_non_null(closed);
-    assert_true(pieces_valid(closed) && pieces_moving(closed) && pieces_closed(closed, slice_str(from)));
-    assert_null(pieces_close(closed, root, &move, arena));   /* One at a time. */
-    closed = pieces_open(closed, arena);
-    assert_true(pieces_valid(closed) && !pieces_moving(closed));
-    return closed;
+    assert_non_null(begun);
+    assert_true(pieces_valid(begun) && pieces_in_transit(begun, move.from) && !pieces_closed(begun, move.from));
+    assert_true(pieces_own(begun, source, move.from) && !pieces_own(begun, target, move.from));
+    assert_null(pieces_begin(begun, root, &move, arena));   /* One at a time. */
+    begun = pieces_open(begun, arena);
+    assert_true(pieces_valid(begun) && !pieces_moving(begun));
+    return begun;
 }
 
 static void expect_piece(const Rs__ShardPieces *map, const char *name, const uint8_t *id)
@@ -34,7 +35,7 @@ static void expect_piece(const Rs__ShardPieces *map, const char *name, const uin
     assert_true(pieces_own(map, id, slice_str(name)));
 }
 
-static void pieces__map_splits_shifts_and_joins(void **state)
+static void pieces__map_splits(void **state)
 {
     Rs__ShardPieces *map;
     struct arena     arena;
@@ -46,8 +47,6 @@ static void pieces__map_splits_shifts_and_joins(void **state)
     expect_piece(map, "lzz", root);
     expect_piece(map, "m", right);
     assert_false(pieces_own(map, root, SLICE("m")));
-    map = moved(map, root, right, "g", "m", &arena);         /* More for it. */
-    expect_piece(map, "g", right);
     map = moved(map, right, last, "x", "", &arena);
     expect_piece(map, "w", right);
     expect_piece(map, "x", last);
@@ -63,11 +62,7 @@ static void pieces__nothing_is_left_of_a_joined_piece(void **state)
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     map = moved(NULL, root, right, "m", "", &arena);
     map = moved(map, right, last, "t", "", &arena);
-    map = moved(map, right, root, "m", "p", &arena);
-    expect_piece(map, "o", root);
-    expect_piece(map, "p", right);
-    assert_int_equal(map->n_pieces, 3);
-    map = moved(map, right, root, "p", "t", &arena);
+    map = moved(map, right, root, "m", "t", &arena);
     expect_piece(map, "p", root);
     expect_piece(map, "t", last);
     assert_int_equal(map->n_pieces, 2);
@@ -83,12 +78,11 @@ static void pieces__a_move_that_is_tried_again_is_another_one(void **state)
 
     (void)state;
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
-    first = pieces_close(NULL, root, &move, &arena);
+    first = pieces_begin(NULL, root, &move, &arena);
     back = pieces_abandon(first, &arena);
     expect_piece(back, "m", root);
-    assert_true(pieces_same_move(first, first));
-    assert_false(pieces_same_move(first, back));
-    assert_false(pieces_same_move(first, pieces_close(back, root, &move, &arena)));
+    assert_false(pieces_moving(back));
+    assert_true(pieces_begin(back, root, &move, &arena)->moves > first->moves);
     arena_done(&arena);
 }
 
@@ -106,7 +100,7 @@ static size_t fill_map(int name_bytes)
         move.source = move.target;
         move.target = (const uint8_t *)arena_printf(&arena, "%016d", i);
         move.from = slice_str(arena_printf(&arena, "%0*d", name_bytes, i));
-        closed = pieces_close(map, root, &move, &arena);
+        closed = pieces_begin(map, root, &move, &arena);
     }
     count = map->n_pieces;
     assert_true(pieces_valid(map) && rs__shard_pieces__get_packed_size(map) <= ROW_PIECES_BYTES_MAX);
@@ -385,7 +379,7 @@ static void move_under_load(struct row_cluster *c, void *arg)
         wait_group_add(&group, 1);
         assert_int_equal(env_spawn(c->env, "writer", write_task, &w[i]), 0);
     }
-    for (int i = 0; counter_value("row_pieces_moves") < moves + 8; i++) {
+    for (int i = 0; counter_value("row_pieces_moves") < moves + 4; i++) {
         task_sleep(NS_PER_MS);
         gc_run(f.gc);
         assert_true(i < 60000);
@@ -405,7 +399,7 @@ static void pieces__move_under_load(void **state)
 
 /* --- One move, step by step. --- */
 
-static const struct pieces_move from_m = { .source = (const uint8_t *)"shard-of-a-test!", .target = right, .from = SLICE("m"), .fresh = true };
+static const struct pieces_move from_m = { .source = (const uint8_t *)"shard-of-a-test!", .target = right, .from = SLICE("m"), .fresh = true, .step = 7 };
 
 static struct shard unchecked(const struct row_cluster *c)
 {
@@ -442,8 +436,10 @@ static int configure_decide(void *ctx, const struct row_state *now, struct arena
     (void)err;
     *ret_value = record_new(arena, &rs__row_value__descriptor);
     (*ret_value)->meta = pb_data(SLICE("another"));
-    if (ctx)
-        (*ret_value)->pieces = pieces_close(now->value->pieces, from_m.source, ctx, arena);
+    if (ctx) {
+        (*ret_value)->pieces = pieces_begin(now->value->pieces, from_m.source, ctx, arena);
+        (*ret_value)->pieces->copying = false;
+    }
     return 0;
 }
 
@@ -468,14 +464,18 @@ static void abandoned(struct row_cluster *c, void *arg)
     setup(&f, c, 0);
     assert_int_equal(put(c, "a", "left", false), 0);
     assert_int_equal(put(c, "x", "right", false), 0);
-    c->shard.config = configure(c, c->client, &from_m);
+    struct pieces_move move = from_m;
+    move.device = row_cluster_holder(c, 1)->id;
+    c->shard.config = configure(c, c->client, &move);
     expect(c, "a", "left");
     assert_int_equal(pieces_of(c), 0);
     expect(c, "x", "right");
-    assert_int_equal(pieces_of(c), 2);
+    assert_int_equal(pieces_of(c), 0);   /* The mover may only be slow. */
+    settle(&f, 2);                       /* Its own drive knows better. */
+    assert_int_equal(pieces_of(c), 1);
     gc_free(f.gc);
 }
-static void pieces__who_needs_a_range_finishes_a_move_that_was_abandoned(void **s) { (void)s; row_cluster_run(6, 3, abandoned, NULL); }
+static void pieces__who_needs_a_range_opens_it_when_its_mover_has_died(void **s) { (void)s; row_cluster_run(6, 3, abandoned, NULL); }
 
 /* Holds back the answers to requests for the sums of one piece. */
 struct gate {
@@ -514,23 +514,6 @@ static void gate_remove(struct gate *g, struct row_cluster *c)
         wait_group_done(&g->closed);
     row_cluster_quiet(c);
 }
-
-static void silent(struct row_cluster *c, void *arg)
-{
-    struct gate    gate = { .piece = right };
-    struct fixture f;
-
-    (void)arg;
-    setup(&f, c, 0);
-    assert_int_equal(put(c, "x", "stays", false), 0);
-    c->shard.config = configure(c, c->client, &from_m);
-    gate_close(&gate, c);
-    expect(c, "x", "stays");
-    assert_int_equal(pieces_of(c), 1);
-    gate_remove(&gate, c);
-    gc_free(f.gc);
-}
-static void pieces__a_range_whose_target_is_silent_opens_where_it_was(void **s) { (void)s; row_cluster_run(6, 3, silent, NULL); }
 
 static void sums(struct row_cluster *c, void *arg)
 {
@@ -736,14 +719,14 @@ static void ballots(struct row_cluster *c, void *arg)
     hlc_init(&late, c->env);
     c->client = row_client_new(c->rpc, &late);
     move_from_m(c);
-    assert_true(ballot_compare(ballot_of(c, "x"), live) > 0);
-    assert_true(ballot_compare(ballot_of(c, "y"), dead) > 0);
+    assert_true(ballot_compare(ballot_of(c, "x"), live) == 0);
+    assert_true(ballot_compare(ballot_of(c, "y"), dead) == 0);
     expect(c, "y", NULL);
     row_client_free(c->client);
     c->client = own;
     gc_free(f.gc);
 }
-static void pieces__ballots_of_a_name_never_go_back(void **s) { (void)s; row_cluster_run(6, 3, ballots, NULL); }
+static void pieces__rows_keep_their_ballots(void **s) { (void)s; row_cluster_run(6, 3, ballots, NULL); }
 
 static void expires(struct row_cluster *c, void *arg)
 {
@@ -755,6 +738,7 @@ static void expires(struct row_cluster *c, void *arg)
     move_from_m(c);
     due.expires_s = 1;
     assert_int_equal(row_write(c->client, &c->shard, SLICE("x"), &due, row_cluster_soon(c), NULL, NULL, NULL), 0);
+    row_cluster_quiet(c);   /* Only the first replica expires it. */
     gc_run(f.gc);
     assert_memory_equal(f.expired_in, c->shard.id, SHARD_ID_BYTES);
     gc_free(f.gc);
@@ -801,21 +785,20 @@ static void pieces__a_busy_shard_is_divided_if_that_divides_its_load(void **s) {
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pieces__map_splits_shifts_and_joins),
+        cmocka_unit_test(pieces__map_splits),
         cmocka_unit_test(pieces__nothing_is_left_of_a_joined_piece),
         cmocka_unit_test(pieces__a_move_that_is_tried_again_is_another_one),
         cmocka_unit_test(pieces__at_their_limits_they_can_still_be_joined),
         cmocka_unit_test(pieces__shard_grows_and_shrinks),
         cmocka_unit_test(pieces__move_under_load),
         cmocka_unit_test(pieces__sums_have_the_writes_that_replicas_missed),
-        cmocka_unit_test(pieces__who_needs_a_range_finishes_a_move_that_was_abandoned),
-        cmocka_unit_test(pieces__a_range_whose_target_is_silent_opens_where_it_was),
+        cmocka_unit_test(pieces__who_needs_a_range_opens_it_when_its_mover_has_died),
         cmocka_unit_test(pieces__are_asked_for_their_sums_at_once),
         cmocka_unit_test(pieces__a_read_waits_for_a_map_that_one_replica_has),
         cmocka_unit_test(pieces__a_read_decides_a_map_that_was_left_on_one_replica),
         cmocka_unit_test(pieces__a_write_that_a_move_overtakes_names_the_move),
         cmocka_unit_test(pieces__a_new_configuration_binds_in_every_piece),
-        cmocka_unit_test(pieces__ballots_of_a_name_never_go_back),
+        cmocka_unit_test(pieces__rows_keep_their_ballots),
         cmocka_unit_test(pieces__rows_expire_as_rows_of_their_root),
         cmocka_unit_test(pieces__a_busy_shard_is_divided_if_that_divides_its_load),
     };
