@@ -217,7 +217,7 @@ static void place_piece(const struct piece *p, const uint8_t *id, struct ring_se
     ring_lookup(p->root.ring, ring_partition(p->root.ring, slice_of(id, SHARD_ID_BYTES)), ret_set);
 }
 
-/* Lower is better: drives that are up, and have few of the shard's pieces. */
+/* Lower is better: drives that are up, keep the partition, and have few of the shard's pieces. */
 static uint64_t cost_of_target(const struct gc *gc, const struct piece *p, const uint8_t *id)
 {
     size_t          pieces = p->division ? p->division->map->n_pieces : 1;
@@ -226,7 +226,7 @@ static uint64_t cost_of_target(const struct gc *gc, const struct piece *p, const
 
     place_piece(p, id, &own);
     for (uint8_t i = 0; i < own.count; i++)
-        cost += gc_device_up(gc, own.device[i]) ? 0 : ROW_PIECES_MAX * RING_SET_MAX;
+        cost += gc_device_up(gc, own.device[i]) && own.joining[i] == RING_NONE ? 0 : ROW_PIECES_MAX * RING_SET_MAX;
     for (size_t at = 0; at < pieces; at++) {
         place_piece(p, p->division ? p->division->map->pieces[at]->id.data : p->id, &other);
         for (uint8_t i = 0; i < own.count; i++)

@@ -22,10 +22,9 @@ static struct ballot config_of(const Rs__RowPlace *place)
     return (struct ballot){place->config_time, place->config_node};
 }
 
-WAITS static int admit(struct row_store *store, const Rs__RowPlace *place)
+WAITS static int admit(struct row_store *store, const Rs__RowPlace *place, struct shard_state *ret_state)
 {
-    struct shard_state state;
-    int rc = shard_admit(store, place->shard.data, config_of(place), true, &state);
+    int rc = shard_admit(store, place->shard.data, config_of(place), true, ret_state);
 
     return rc ? rc : row_epoch_left(store, place->replicas, place->shard.data, place->epoch);
 }
@@ -278,6 +277,7 @@ WAITS static int on_export(void *ctx, const struct rpc_request *call, struct rpc
 {
     const Rs__RowExportRequest *request = (const Rs__RowExportRequest *)call->message->head;
     Rs__RowExportReply *body = record_new(&reply->arena, &rs__row_export_reply__descriptor);
+    struct shard_state state = {0};
     struct row_store *store;
 
     if (!export_valid(request))
@@ -287,7 +287,7 @@ WAITS static int on_export(void *ctx, const struct rpc_request *call, struct rpc
     if (rc)
         return rc;
     struct export *e = calloc(1, sizeof *e);
-    rc = e ? admit(store, request->place) : -E_OVERLOAD;
+    rc = e ? admit(store, request->place, &state) : -E_OVERLOAD;
     if (rc == 0) {
         e->store = store;
         e->request = request;
@@ -298,9 +298,11 @@ WAITS static int on_export(void *ctx, const struct rpc_request *call, struct rpc
         arena_done(&e->arena);
     }
     /* Rows may have been forgotten while they were read. */
-    rc = rc ? rc : admit(store, request->place);
+    rc = rc ? rc : admit(store, request->place, &state);
     free(e);
     row_store_leave(store);
+    body->floor_time = state.record.floor.time;
+    body->floor_node = state.record.floor.node;
     reply->head = &body->base;
     return rc;
 }
@@ -356,6 +358,7 @@ WAITS static int on_install(void *ctx, const struct rpc_request *call, struct rp
                             struct error *err)
 {
     const Rs__RowInstallRequest *request = (const Rs__RowInstallRequest *)call->message->head;
+    struct shard_state state;
     struct row_store *store;
     struct arena arena;
 
@@ -366,9 +369,16 @@ WAITS static int on_install(void *ctx, const struct rpc_request *call, struct rp
     if (rc)
         return rc;
     arena_init(&arena, ARENA_BYTES);
-    rc = store->device->full ? -ENOSPC : admit(store, request->place);
+    rc = store->device->full ? -ENOSPC : admit(store, request->place, &state);
     if (rc == 0)
         rc = install_rows(store, request->place, call->message, &arena);
+    struct row_op raise = {.kind = ROW_OP_RAISE,
+                           .shard = request->place->shard.data,
+                           .replicas = request->place->replicas,
+                           .epoch = request->place->epoch,
+                           .ballot = {request->floor_time, request->floor_node}};
+    if (rc == 0 && ballot_compare(raise.ballot, state.record.floor) > 0)
+        rc = row_store_submit(store, &raise);
     arena_done(&arena);
     row_store_leave(store);
     return rc;

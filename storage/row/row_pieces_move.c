@@ -252,14 +252,15 @@ WAITS static int run_move(struct mover *m, struct ballot expect, const struct pi
 {
     struct change begin = { .step = BEGIN, .root = m->root.id, .move = move, .expect = expect };
     struct ballot config;
-    int           rc = check_room(m, expect, move);
+    int           rc = row_transfer_init(&m->transfer, m->client, &m->root, expect, move);
 
+    rc = rc ? rc : check_room(m, expect, move);
     rc = rc ? rc : change(m->client, &m->root, &begin, step_deadline(m), &config);
     if (rc)
         return rc;
     m->moves = begin.moves;
     m->renewed_at = env_now(m->client->env);
-    rc = row_transfer_init(&m->transfer, m->client, &m->root, config, move);
+    m->transfer.source_place.config = m->transfer.target_place.config = config;
     for (int tries = 1; rc == 0; tries++) {
         rc = catch_up(m);
         rc = rc ? rc : hand_over(m);

@@ -134,6 +134,11 @@ static int64_t patience_of(const struct row_transfer *t)
     return t->closed ? CLOSED_PATIENCE_MS : OPEN_PATIENCE_MS;
 }
 
+static bool is_logging(const struct row_transfer *t)
+{
+    return t->log[__builtin_ctz(t->members)].log != 0;
+}
+
 /* --- Exports. --- */
 
 struct round {
@@ -144,6 +149,7 @@ struct round {
     Rs__RowCopy **rows;
     size_t count;
     struct slice next; /* Of the page that all members have sent; size 0: the end of the range. */
+    struct ballot floor;
     bool incomplete;
 };
 
@@ -196,7 +202,6 @@ WAITS static int ask_members(struct round *round)
 {
     struct row_transfer *t = round->transfer;
     Rs__RowExportRequest *request = &round->request;
-    bool logging = t->log[__builtin_ctz(t->members)].log != 0;
 
     rs__row_export_request__init(request);
     request->from = pb_data(t->move->from);
@@ -204,7 +209,7 @@ WAITS static int ask_members(struct round *round)
     request->position = pb_data(slice_of(t->position, t->position_size));
     request->split = t->move->fresh;
     /* A log that has more goes before the next page, or writers could outrun the mover. */
-    int rc = logging && t->position_size && !t->behind
+    int rc = is_logging(t) && t->position_size && !t->behind
                  ? ask_for_page(round)
                  : call_replicas(&round->exports, t->members, round->exports.fan.deadline);
     if (rc)
@@ -213,6 +218,8 @@ WAITS static int ask_members(struct round *round)
     if (round->exports.busy && (!t->closed || !row_quorum(&t->source.members, answered)))
         return -E_OVERLOAD;
     if (!row_quorum(&t->source.members, answered))
+        return -E_UNAVAILABLE;
+    if (t->scattered && answered != t->members)
         return -E_UNAVAILABLE;
     t->members = answered;
     return 0;
@@ -234,6 +241,7 @@ static int take_export(struct round *round, uint8_t replica)
     for (size_t i = 0; i < copies->n_rows; i++)
         rows[round->count++] = copies->rows[i];
     round->rows = rows;
+    round->floor = ballot_max(round->floor, (struct ballot){reply->floor_time, reply->floor_node});
     if (reply->next.len && (round->next.size == 0 || slice_compare(pb_slice(reply->next), round->next) < 0))
         round->next = pb_slice(reply->next);
     return 0;
@@ -287,6 +295,7 @@ WAITS static int fence_suspects(struct round *round, int64_t deadline)
 struct payload {
     struct buf *buf;
     uint32_t size;
+    struct ballot floor;
 };
 
 static bool fill_install(const struct calls *calls, uint8_t replica, struct rpc_message *message)
@@ -298,15 +307,18 @@ static bool fill_install(const struct calls *calls, uint8_t replica, struct rpc_
         return false;
     request->device = calls->target->device[replica];
     request->place = row_place_of(message, calls->target);
+    request->floor_time = payload->floor.time;
+    request->floor_node = payload->floor.node;
     message->head = &request->base;
     return request->place &&
            (payload->size == 0 || rpc_message_add(message, payload->buf, 0, payload->size) == 0);
 }
 
 /* All replicas are awaited while they keep up, since what one misses is left to repair. */
-WAITS static int install_batch(struct row_transfer *t, Rs__RowCopy **rows, size_t count, int64_t deadline)
+WAITS static int install_batch(const struct round *round, Rs__RowCopy **rows, size_t count, int64_t deadline)
 {
-    struct payload payload;
+    struct row_transfer *t = round->transfer;
+    struct payload payload = {.floor = round->floor};
     struct calls calls = {.target = &t->target,
                           .method = METHOD_ROW_INSTALL,
                           .fill = fill_install,
@@ -335,17 +347,18 @@ WAITS static int install_rows(struct round *round, int64_t deadline)
     int rc = 0;
 
     /* The first round has no rows, and shows whether the target answers at all. */
-    if (round->count == 0 && t->log[__builtin_ctz(t->members)].log == 0)
-        return install_batch(t, NULL, 0, deadline);
+    if (round->count == 0 && (!is_logging(t) || ballot_compare(round->floor, t->floor) > 0))
+        return install_batch(round, NULL, 0, deadline);
     for (size_t at = 0; rc == 0 && at < round->count;) {
         size_t count = 0;
 
         for (size_t bytes = 0;
              at + count < round->count && count < ROW_COPIES_MAX && bytes < ROW_COPIES_BYTES;)
             bytes += row_copy_size(round->rows[at + count++]);
-        rc = install_batch(t, round->rows + at, count, deadline);
+        rc = install_batch(round, round->rows + at, count, deadline);
         at += count;
     }
+    t->scattered |= rc != 0;
     return rc;
 }
 
@@ -369,13 +382,15 @@ static void advance(const struct round *round)
         t->position_size = round->next.size;
     }
     t->complete = scanned && !t->behind && !round->incomplete;
+    t->scattered &= t->behind || (!scanned && round->request.limit == 0);
+    t->floor = round->floor;
     t->copied += round->count;
     counter_add(row_pieces_moved_rows, round->count);
 }
 
 int row_transfer_round(struct row_transfer *t, int64_t deadline)
 {
-    struct round round = {.transfer = t};
+    struct round round = {.transfer = t, .floor = t->floor};
 
     round.exports = (struct calls){.target = &t->source,
                                    .method = METHOD_ROW_EXPORT,
@@ -417,7 +432,8 @@ int row_transfer_init(struct row_transfer *t, struct row_client *client, const s
     if (rc)
         return rc;
     t->members = all_of(&t->source);
-    return row_target_init(&t->target, client, &t->target_place, SLICE_NONE, NULL);
+    rc = row_target_init(&t->target, client, &t->target_place, SLICE_NONE, NULL);
+    return rc == 0 && t->target.joining ? -EAGAIN : rc;
 }
 
 /* --- Leftovers. --- */

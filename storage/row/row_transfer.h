@@ -30,6 +30,9 @@ struct row_transfer {
     struct row_target source, target;
     uint32_t members;  /* Bits. */
     uint32_t laggards; /* Bits: replicas of the target that are not waited for. */
+    struct ballot
+        floor; /* That a quorum of the target has. It tells a writer that its row may have been purged. */
+    bool scattered; /* An install may be on a minority, and its members must send it again. */
     struct row_log_position log[ROW_REPLICAS_MAX];
     uint8_t position[ROW_NAME_MAX + 1]; /* The names before it have been scanned. */
     size_t position_size;               /* 0: all. */
@@ -39,6 +42,7 @@ struct row_transfer {
     uint64_t copied;                    /* Rows. */
 };
 
+/* -EAGAIN: the ring moves the target, and who fills a replica there may propose to its rows. */
 int row_transfer_init(struct row_transfer *transfer, struct row_client *client, const struct shard *root,
                       struct ballot config, const struct pieces_move *move);
 /* Installs the rows that have changed, and the next page. May be repeated after -E_STALE, under the places' new
