@@ -134,7 +134,7 @@ struct page {
 static bool take_data(void *arg, struct slice key, struct slice value)
 {
     struct page *page = arg;
-    struct slice name = slice_from(key, 1 + SHARD_ID_BYTES);
+    struct slice name = slice_of(key.data + 1 + SHARD_ID_BYTES, key.size - 1 - SHARD_ID_BYTES);
 
     while (page->at < page->count && slice_compare(page->entry[page->at].name, name) < 0)
         page->at++;
