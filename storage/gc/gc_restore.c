@@ -80,30 +80,60 @@ WAITS static int settle_and_install(struct gc *gc, struct restoring *r, struct s
     return rc;
 }
 
-/* Which index ring the shard is on, by whoever else has it; 0: nobody tells. */
+/* The ring that the shard's other replicas name, or 0. '*ret_all': every one of them has answered. */
+WAITS static uint32_t ask_peers(struct gc *gc, const struct shard *shard, bool *ret_all)
+{
+    const struct rpc_reply *reply;
+    struct row_target target;
+    struct rpc_fan fan;
+    uint32_t told = 0, missing = 0;
+
+    *ret_all = false;
+    if (row_target_init(&target, gc->o.rows, shard, SLICE_NONE, NULL))
+        return 0;
+    rpc_fan_open(&fan, gc->o.rpc, env_now(gc->env) + FENCE_MS * NS_PER_MS);
+    for (uint8_t i = 0; i < target.members.count; i++) {
+        if (target.device[i] == gc->device.device->id)
+            continue;
+        missing++;
+        row_send_stats(&fan, &target, i);
+    }
+    while (told == 0 && rpc_fan_next(&fan, fan.deadline, &reply) == 0) {
+        if (reply->code || !reply->message || !reply->message->head)
+            continue;
+        missing--;
+        told = ((const Rs__ShardStatsReply *)reply->message->head)->replicas;
+    }
+    rpc_fan_close(&fan);
+    *ret_all = missing == 0;
+    return told;
+}
+
+/* Which index ring the shard is on, by whoever else has it; 0: nobody tells. If all have answered and none has it,
+ * nothing was ever chosen in it, as in the target of a split that failed at once. Then any ring of this drive will do. */
 WAITS static uint32_t ask_ring(struct gc *gc, const uint8_t *id)
 {
-    uint32_t told = 0;
+    uint32_t told = 0, own = 0;
+    bool unknown = true;
 
-    /* An only replica has no peer, and would take the question for the answer. */
     for (uint32_t replicas = 1; replicas <= ROW_REPLICAS_MAX && told == 0; replicas++) {
-        const struct rpc_reply *reply;
-        struct row_target target;
         struct shard shard;
-        struct rpc_fan fan;
+        bool all = false;
 
-        if (!gc_shard(gc, id, replicas, &shard) || ring_held_width(shard.ring) == 1 ||
-            row_target_init(&target, gc->o.rows, &shard, SLICE_NONE, NULL))
+        if (!gc_shard(gc, id, replicas, &shard)) {
+            /* The drive has served a ring that the node does not know now. */
+            unknown = unknown && (replicas > RING_SET_MAX || gc->device.device->rows->epoch[replicas] == 0);
             continue;
-        target.placed = true;
-        rpc_fan_open(&fan, gc->o.rpc, env_now(gc->env) + FENCE_MS * NS_PER_MS);
-        for (uint8_t i = 0; i < target.members.count; i++)
-            row_send_stats(&fan, &target, i);
-        while (told == 0 && rpc_fan_next(&fan, fan.deadline, &reply) == 0)
-            if (reply->code == 0 && reply->message && reply->message->head)
-                told = ((const Rs__ShardStatsReply *)reply->message->head)->replicas;
-        rpc_fan_close(&fan);
+        }
+        bool here = gc_slot(&shard, gc->device.device->id) != ROW_REPLICAS_MAX;
+        /* An only replica has no peer, and would take the question for the answer. */
+        if (ring_held_width(shard.ring) > 1)
+            told = ask_peers(gc, &shard, &all);
+        unknown = unknown && (all || !here);
+        own = here ? replicas : own;
     }
+    if (told == 0 && unknown)
+        return own;
     return told <= ROW_REPLICAS_MAX ? told : 0;
 }
 

@@ -144,6 +144,23 @@ WAITS static void gc_restore__brings_back_every_kind_of_record(struct row_cluste
     expect_same_sums(c, weak, other);
 }
 
+/* As in the target of a split that only one replica has heard of. */
+WAITS static void gc_restore__rebuilds_the_record_of_a_shard_that_no_other_replica_has(struct row_cluster *c)
+{
+    struct device *weak = row_cluster_holder(c, 0), *other = row_cluster_holder(c, 1);
+
+    assert_int_equal(prepare(c, weak, "row", (struct ballot){hlc_next(&c->hlc), 1}), 0);
+    spoil(c, weak, ROW_KEY_SHARD, "");
+    expect(c, weak, "row", "abstains");
+    row_cluster_down(other);
+    restore(c, weak);
+    expect(c, weak, "row", "abstains");
+    row_cluster_up(other);
+    restore(c, weak);
+    expect(c, weak, "row", "");
+    assert_null(weak->rows->damage.first);
+}
+
 WAITS static void gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises(struct row_cluster *c)
 {
     struct device *weak = row_cluster_holder(c, 0), *holder = row_cluster_holder(c, 1);
@@ -355,6 +372,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         ROW_CASE(gc_restore__brings_back_every_kind_of_record, 3),
+        ROW_CASE(gc_restore__rebuilds_the_record_of_a_shard_that_no_other_replica_has, 3),
         ROW_CASE(gc_restore__waits_for_a_quorum_of_the_others_and_fences_lost_promises, 3),
         ROW_CASE(gc_restore__a_value_that_it_makes_readable_stays, FIVE),
         ROW_CASE(gc_restore__does_not_spread_a_failed_write_that_is_ahead, FIVE),
