@@ -37,6 +37,7 @@ enum {
     APART_LEVEL_BUFFERS = 1,                 /* The same when flushes leave most of their bytes in blob files. */
     APART_FILE_PART = 8,                     /* Of a memtable: a table of that level then. */
     DELETIONS_WINDOW = 16 * 1024,            /* A table with half of so many neighbours deleted is compacted: scans step over each. */
+    SKIPPED_RUN = 512,                       /* So many deleted keys in a row are counted against their range. */
     LEVEL0_FILES = 6,                        /* Flushed files that a compaction waits for. */
     ARENA_BYTES = 256 * 1024,                /* A memtable grows by this: idle devices stay small. */
     OPEN_FILES_MIN = 512,                    /* Of a device: 8 GiB of rows. */
@@ -94,6 +95,11 @@ static void fit_threads(int more_drives)
     pthread_mutex_unlock(&lock);
 }
 
+static bool is_incomplete(const char *text)
+{
+    return strncmp(text, "Result incomplete", 17) == 0;
+}
+
 /* RocksDB tells errors in words only; the prefixes are those of Status::ToString(). */
 int rocks_code(char *text, struct error *err)
 {
@@ -101,7 +107,7 @@ int rocks_code(char *text, struct error *err)
 
     if (!text)
         return 0;
-    if (strncmp(text, "Result incomplete", 17) == 0)
+    if (is_incomplete(text))
         code = -EAGAIN;
     else if (strncmp(text, "Corruption", 10) == 0 || strncmp(text, "Not implemented", 15) == 0)
         code = -E_CORRUPT;
@@ -263,6 +269,7 @@ static void rocks_free(struct rocks *r)
     io_queue_unref(r->queue);
     pthread_mutex_destroy(&r->repairing);
     pthread_mutex_destroy(&r->protecting);
+    pthread_mutex_destroy(&r->skipped.lock);
     free(r);
 }
 
@@ -290,6 +297,7 @@ WAITS static int rocks_open(struct env *env, const char *path, const struct kv_o
     memcpy(r->checked_kinds, o->checked_kinds, sizeof r->checked_kinds);
     pthread_mutex_init(&r->protecting, NULL);
     pthread_mutex_init(&r->repairing, NULL);
+    pthread_mutex_init(&r->skipped.lock, NULL);
     r->queue = io_queue_ref(io_queue_find(env, path));
     r->options = options_new(o);
     fit_threads(r->queue != NULL);
@@ -441,10 +449,10 @@ struct scan_job {
     char         *error;
 };
 
-static void scan_once(struct scan_job *job, rocksdb_readoptions_t *options, struct progress *progress)
+/* Destroys the iterator. */
+static void visit_all(struct scan_job *job, rocksdb_iterator_t *it, struct progress *progress)
 {
-    rocksdb_iterator_t *it = rocks_iterate(job->rocks, options, job->from, job->to, job->reverse);
-    struct slice        key, value;
+    struct slice key, value;
 
     while (rocksdb_iter_valid(it)) {
         key.data = (const uint8_t *)rocksdb_iter_key(it, &key.size);
@@ -459,6 +467,20 @@ static void scan_once(struct scan_job *job, rocksdb_readoptions_t *options, stru
     }
     rocksdb_iter_get_error(it, &job->error);
     rocksdb_iter_destroy(it);
+}
+
+/* Counting steps slows a scan down, so only one that meets a long run of deleted keys counts that run. */
+static void scan_once(struct scan_job *job, rocksdb_readoptions_t *options, struct progress *progress)
+{
+    rocksdb_readoptions_set_max_skippable_internal_keys(options, SKIPPED_RUN);
+    visit_all(job, rocks_iterate(job->rocks, options, job->from, job->to, job->reverse), progress);
+    rocksdb_readoptions_set_max_skippable_internal_keys(options, 0);
+    if (!job->error || !is_incomplete(job->error))
+        return;
+    rocksdb_free(job->error);
+    job->error = NULL;
+    progress_narrow(progress, job->reverse, &job->from, &job->to);
+    visit_all(job, rocks_iterate_past_deleted(job->rocks, options, job->from, job->to, job->reverse), progress);
 }
 
 /* Visits a damaged value as empty, if its owner can tell. Returns whether the scan goes on. */
@@ -492,25 +514,56 @@ static void scan_repairing(struct scan_job *job, const rocksdb_snapshot_t *snaps
     rocksdb_readoptions_destroy(options);
 }
 
-static void scan_work(void *arg)
-{
-    struct scan_job          *job = arg;
-    const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(job->rocks->db);
-    struct progress           progress = { .tries = 0 };
+struct view_job {
+    struct kv_view            view;
+    struct rocks             *rocks;
+    const rocksdb_snapshot_t *snapshot;
+    kv_viewer                 viewer;
+    void                     *arg;
+    int                       rc;
+};
 
+static int scan_view(struct kv_view *view, struct slice from, struct slice to, bool reverse, kv_visit visit, void *arg)
+{
+    struct view_job *whole = (struct view_job *)view;
+    struct scan_job  job = { .rocks = whole->rocks, .from = from, .to = to, .reverse = reverse, .visit = visit, .arg = arg };
+    struct progress  progress = { .tries = 0 };
+
+    if (to.size && slice_compare(from, to) >= 0)
+        return 0;
+    scan_repairing(&job, whole->snapshot, &progress);
+    return rocks_code(job.error, NULL);
+}
+
+static void view_work(void *arg)
+{
+    struct view_job *job = arg;
+
+    job->snapshot = rocksdb_create_snapshot(job->rocks->db);
     rocksdb_set_perf_level(PERF_NOTHING);   /* It would count each key and comparison in thread-local storage. */
-    scan_repairing(job, snapshot, &progress);
-    rocksdb_release_snapshot(job->rocks->db, snapshot);
+    job->rc = job->viewer(&job->view, job->arg);
+    rocksdb_release_snapshot(job->rocks->db, job->snapshot);
+}
+
+WAITS int rocks_view(struct kv *kv, kv_viewer viewer, void *arg)
+{
+    struct view_job job = { .view.scan = scan_view, .rocks = (struct rocks *)kv, .viewer = viewer, .arg = arg };
+    int             rc = rocks_work(job.rocks, view_work, &job);
+
+    return rc ? rc : job.rc;
+}
+
+static int scan_range(struct kv_view *view, void *arg)
+{
+    const struct scan_job *job = arg;
+
+    return scan_view(view, job->from, job->to, job->reverse, job->visit, job->arg);
 }
 
 WAITS static int rocks_scan(struct kv *kv, struct slice from, struct slice to, bool reverse, kv_visit visit,
                             void *arg)
 {
-    struct rocks   *r = (struct rocks *)kv;
-    struct scan_job job = { .rocks = r, .from = from, .to = to, .reverse = reverse, .visit = visit, .arg = arg };
-    int             rc = rocks_work(r, scan_work, &job);
-
-    return rc ? rc : rocks_code(job.error, NULL);
+    return rocks_view(kv, scan_range, &(struct scan_job) { .from = from, .to = to, .reverse = reverse, .visit = visit, .arg = arg });
 }
 
 struct ranges_job {

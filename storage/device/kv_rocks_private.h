@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 
 #include "base/schedule/io_queue.h"
-#include "storage/device/kv.h"
+#include "storage/device/kv_view.h"
 
 enum { APART_BYTES = 1024 }; /* Values from this size on go into blob files. */
 enum {
@@ -16,6 +16,8 @@ enum {
     PROTECT_QUICK_BYTES = 32 * 1024 * 1024,
     PROTECT_STEP_BYTES = 512 * 1024 * 1024
 };
+
+enum { BOTTOMMOST_FORCE_OPTIMIZED = 3 }; /* rocksdb::BottommostLevelCompaction */
 
 /* How well such values compress. */
 struct samples {
@@ -37,6 +39,14 @@ struct deleted_keys {
     uint64_t missing; /* The sequence number of the last write whose keys found no memory; 0: none. */
 };
 
+/* Long runs of deleted keys that scans have met since the last compaction for their sake. */
+struct skipped {
+    pthread_mutex_t lock;
+    uint64_t steps, longest;
+    uint8_t from[KV_KEY_MAX + 1], to[KV_KEY_MAX + 1]; /* Of the longest. */
+    size_t from_size, to_size;
+};
+
 struct rocks {
     struct kv kv;
     struct io_queue *queue; /* Of its drive; may be NULL. */
@@ -50,6 +60,7 @@ struct rocks {
     struct lookups lookups;
     struct samples samples;
     struct deleted_keys deleted;
+    struct skipped skipped;
     bool copied_values;      /* A step has read blob files since the index was opened. */
     bool value_damaged;      /* It failed on one, and the caller of kv_reclaim() does not know yet. */
     bool plain_blobs;        /* New blob files are not compressed. */
@@ -79,6 +90,7 @@ WAITS int rocks_work(struct rocks *r, work_fn fn, void *arg);
 /* kv_read() if 'likely', else kv_get(). */
 WAITS int rocks_look_up(struct rocks *r, const struct slice *key, uint32_t count, bool likely,
                         struct arena *arena, struct slice *ret_value);
+WAITS int rocks_view(struct kv *kv, kv_viewer viewer, void *arg);
 void rocks_sample(struct samples *samples, struct slice value);
 WAITS int rocks_reclaim(struct kv *kv, bool urgent, uint64_t free_bytes);
 WAITS void rocks_warm(struct kv *kv, uint64_t bytes);
@@ -94,6 +106,13 @@ void rocks_deleted_trim(struct rocks *r);
 int rocks_deleted_visit(const struct rocks *r, int (*visit)(void *arg, struct slice key), void *arg);
 void rocks_deleted_rewritten(struct rocks *r); /* They are in the memtable of a new 'db'. */
 void rocks_deleted_free(struct rocks *r);
+
+/* --- Deleted keys in the way of scans (kv_rocks_skipped.c). On a worker. --- */
+
+/* As rocks_iterate(), for a range that begins with many of them. */
+rocksdb_iterator_t *rocks_iterate_past_deleted(struct rocks *r, rocksdb_readoptions_t *options,
+                                               struct slice from, struct slice to, bool reverse);
+void rocks_compact_skipped(struct rocks *r, uint64_t free_bytes);
 
 /* --- Damaged tables (kv_rocks_repair.c). On a worker, except for the first. --- */
 

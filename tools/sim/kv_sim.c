@@ -37,6 +37,7 @@ struct store {
 struct kv_open_sim {
     struct kv     kv;
     struct store *store;
+    bool          visiting;   /* A scan that a visit makes sees the same, as storage/device/kv_view.c needs. */
 };
 
 static struct slice item_key(const struct item *item)
@@ -282,7 +283,8 @@ static WAITS int op_write(struct kv *kv, struct kv_batch *batch)
 
 static WAITS int op_scan(struct kv *kv, struct slice from, struct slice to, bool reverse, kv_visit visit, void *arg)
 {
-    int         rc = linger(kv, 500);
+    bool       *visiting = &((struct kv_open_sim *)kv)->visiting, nested = *visiting;
+    int         rc = nested ? 0 : linger(kv, 500);
     struct map *map = &store_of(kv)->now;
     uint32_t    first, end;
 
@@ -290,13 +292,28 @@ static WAITS int op_scan(struct kv *kv, struct slice from, struct slice to, bool
         return rc;
     first = map_place(map, from);
     end = to.size ? map_place(map, to) : map->count;
+    *visiting = true;
     for (uint32_t i = first; i < end; i++) {
         struct item *item = map->items[reverse ? end - 1 - (i - first) : i];
 
         if (!visit(arg, item_key(item), slice_of(item->bytes + item->key_size, item->value_size)))
             break;
     }
+    *visiting = nested;
     return 0;
+}
+
+/* Of one snapshot, like RocksDB's. */
+static WAITS int op_scan_ranges(struct kv *kv, const struct kv_range *range, uint32_t count, kv_visit visit)
+{
+    struct kv_open_sim *open = (struct kv_open_sim *)kv;
+    int                 rc = linger(kv, 500);
+
+    open->visiting = true;
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        rc = op_scan(kv, range[i].from, range[i].to, false, visit, range[i].arg);
+    open->visiting = false;
+    return rc;
 }
 
 static WAITS int op_flush(struct kv *kv)
@@ -320,5 +337,5 @@ static WAITS int op_flush(struct kv *kv)
 
 const struct kv_backend kv_sim = {
     .name = "sim", .open = op_open, .close = op_close, .get = op_get, .write = op_write, .scan = op_scan,
-    .flush = op_flush,
+    .flush = op_flush, .scan_ranges = op_scan_ranges,
 };

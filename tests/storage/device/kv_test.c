@@ -1,6 +1,7 @@
 /* The contract of storage/device/kv.h, on RocksDB. */
 #include "tests/lib/test.h"
 
+#include "base/counter.h"
 #include "storage/device/kv.h"
 #include "tests/lib/crash_copy.h"
 #include "tests/storage/env_posix.h"
@@ -314,6 +315,43 @@ static void reclaim_task(void *arg)
     assert_in_range(index_bytes(w), 400 * sizeof value, 500 * sizeof value);
 }
 
+static bool count_visit(void *count, struct slice key, struct slice value)
+{
+    (void)key, (void)value;
+    ++*(int *)count;
+    return true;
+}
+
+/* The first and the last key stay. */
+static void skipped_task(void *arg)
+{
+    enum { KEYS = 2000, SCANS_MAX = 200 };
+    struct world *w = arg;
+    char          key[16];
+
+    setup(w);
+    kv_close(w->kv);
+    assert_int_equal(kv_open(&kv_rocks, &w->t->env, w->path, &(struct kv_options) { .write_buffer_bytes = 512 * 1024 }, &w->kv, NULL), 0);
+    for (int i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "%04d", i);
+        assert_int_equal(kv_batch_put(w->batch, slice_str(key), SLICE("v")), 0);
+        if (i > 0 && i < KEYS - 1)
+            assert_int_equal(kv_batch_delete(w->batch, slice_str(key)), 0);
+    }
+    assert_int_equal(kv_write(w->kv, w->batch), 0);
+    int64_t before = counter_value("kv_skipped_compactions");
+    for (int scans = 0; scans < SCANS_MAX; scans++) {
+        int count = 0;
+
+        assert_int_equal(kv_scan(w->kv, SLICE("0"), SLICE("9"), scans % 2, count_visit, &count), 0);
+        assert_int_equal(count, 2);
+        assert_int_equal(kv_reclaim(w->kv, false, UINT32_MAX), 0);
+        assert_true(scans > 10 || counter_value("kv_skipped_compactions") == before);
+    }
+    assert_int_equal(counter_value("kv_skipped_compactions"), before + 1);   /* Afterwards nothing is skipped. */
+    teardown(w);
+}
+
 #define CASE(name)                     \
     static void kv__##name(void **s)   \
     {                                  \
@@ -328,6 +366,7 @@ CASE(empty)
 CASE(limits)
 CASE(damage)
 CASE(reclaim)
+CASE(skipped)
 
 int main(void)
 {
@@ -340,6 +379,7 @@ int main(void)
         cmocka_unit_test(kv__limits),
         cmocka_unit_test(kv__damage),
         cmocka_unit_test(kv__reclaim),
+        cmocka_unit_test(kv__skipped),
     };
 
     return cmocka_run_group_tests_name("kv", tests, NULL, NULL);
