@@ -18,7 +18,7 @@
 #include "storage/blob/blob_store_private.h"
 #include "storage/disk_log/disk_log.h"
 #include "storage/device/journal_format.h"
-#include "storage/row/row_record.h"
+#include "storage/row/row_heads.h"
 
 struct inspection {
     const char *what, *path, *arg1, *arg2;
@@ -360,7 +360,7 @@ WAITS static int inspect_row(struct inspection *in)
         return rc;
     arena_init(&arena, 4 * 1024 * 1024);
     k = row_key_make(&key, ROW_KEY_HEAD, shard, slice_str(in->arg2));
-    rc = kv_get(kv, k, &arena, &value);
+    rc = row_heads_get(kv, k, &arena, &value);
     if (rc == 0)
         rc = row_head_decode(k, value, &head);
     if (rc == 0) {
@@ -516,7 +516,7 @@ static bool count_key(void *arg, struct slice key, struct slice value)
     struct device_summary *s = arg;
     struct place           place;
 
-    s->rows += key.data[0] == ROW_KEY_HEAD;
+    s->rows += key.data[0] >= ROW_KEY_FIRST_SHELF && key.data[0] <= ROW_KEY_HEAD;
     s->shards += key.data[0] == ROW_KEY_SHARD;
     s->garbage += key.data[0] == ROW_KEY_GARBAGE;
     if (key.data[0] == 'b' && place_decode(value, &place) == 0) {

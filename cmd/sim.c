@@ -84,6 +84,8 @@ static const struct {
     { "piece-log-ignored", MUTANT_PIECE_LOG_IGNORED },
     { "piece-purged", MUTANT_PIECE_PURGED },
     { "cut-unasked", MUTANT_CUT_UNASKED },
+    { "shelve-unchosen", MUTANT_SHELVE_UNCHOSEN },
+    { "shelve-never", MUTANT_SHELVE_NEVER },
     { "stale-resent", MUTANT_STALE_RESENT },
     { "moved-is-lost", MUTANT_MOVED_IS_LOST },
     { "joint-read-old", MUTANT_JOINT_READ_OLD },

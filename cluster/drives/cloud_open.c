@@ -11,7 +11,9 @@
 #include "base/uuid.h"
 #include "cluster/drives/drives.h"
 #include "cluster/file_system.h"
+#include "cluster/version.h"
 #include "storage/node/watchdog.h"
+#include "storage/row/row_store.h"
 
 enum {
     START_WAIT_MS = 30000, /* For drives that are slow but answer. */
@@ -19,6 +21,11 @@ enum {
     ABSENT_RETRY_MS = 1000,
     POLL_MS = 5
 };
+
+static bool all_upgraded(void *cloud)
+{
+    return cluster_at_least(cloud, RELEASE_0_6);
+}
 
 static bool is_own(const struct cloud *cloud, uint32_t place)
 {
@@ -166,6 +173,8 @@ WAITS static int open_device(struct cloud *cloud, uint32_t place, struct arena *
         cloud->upcalls->tune_drive(&options);
     task_visit(&visit, loop->env);
     rc = device_open(loop->env, &cloud->hlc, &options, &device, err);
+    if (rc == 0)
+        row_store_gate_shelves(device->rows, all_upgraded, cloud);
     task_visit_end(&visit);
     if (rc)
         return rc;

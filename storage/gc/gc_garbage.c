@@ -234,7 +234,7 @@ WAITS static int read_promises(struct batch *b)
     if (!last)
         return ranges ? 0 : -ENOMEM;
     int rc = row_store_close_history(device->rows, last->shard, last->name, closing, &unused);
-    return rc ? rc : kv_scan_ranges(device->kv, ranges, count, note_promise);
+    return rc ? rc : row_heads_scan_ranges(device->kv, ranges, count, note_promise);
 }
 
 enum step { OWN_ROW, OWNER_ROW, HEIRS, KEPT_OWNER, KEPT_HEIRS, SHARES };

@@ -140,7 +140,7 @@ WAITS static int find_cut(const struct piece *p, uint64_t rows, struct cut *cut,
     while (rc == 0 && cut->budget == 0) {
         high = cut->last;
         cut->budget = ROW_SCAN_ROWS;
-        rc = task_cancelled() ? -ECANCELED : kv_scan(p->d->device->kv, begin, slice_of(high.bytes, high.size), true, walk_cut, cut);
+        rc = task_cancelled() ? -ECANCELED : row_heads_scan_live(p->d->device->kv, begin, slice_of(high.bytes, high.size), true, walk_cut, cut);
     }
     if (rc || cut->outer_size == 0 || cut->inner_size == 0)
         return rc ? rc : -ENOENT;
@@ -420,7 +420,7 @@ WAITS static int recount(struct gc *gc, struct piece *p)
 
         r.left = ROW_SCAN_ROWS;
         r.next.size = 0;
-        rc = kv_scan(p->d->device->kv, slice_of(from.bytes, from.size), slice_of(end.bytes, end.size), false, walk_uncounted, &r);
+        rc = row_heads_scan_live(p->d->device->kv, slice_of(from.bytes, from.size), slice_of(end.bytes, end.size), false, walk_uncounted, &r);
     }
     if (rc || gc->stopping)
         return rc ? rc : -ECANCELED;

@@ -9,6 +9,7 @@
 
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/gc/gc_shelve.h"
 #include "storage/row/row_bulk.h"
 #include "storage/row/row_pieces.h"
 
@@ -146,5 +147,7 @@ WAITS static void purge_batch(struct gc *gc, struct gc_item *items, uint32_t cou
 
 WAITS bool gc_purge(struct gc *gc)
 {
-    return gc_queue_step(gc, purge_batch);
+    bool swept = gc_shelve(gc);
+
+    return gc_queue_step(gc, purge_batch) || swept;
 }

@@ -144,7 +144,7 @@ WAITS static bool all_empty(struct kv *kv, const struct kv_range *ranges, uint32
         from = slice_compare(r->from, from) < 0 ? r->from : from;
         to = slice_compare(r->to, to) > 0 ? r->to : to;
     }
-    return kv_scan(kv, from, to, false, note_any, &any) == 0 && !any;
+    return row_heads_scan(kv, from, to, note_any, &any) == 0 && !any;
 }
 
 /* Without a wait for a newer ring, which would hold up the other probes. */
@@ -196,7 +196,7 @@ WAITS static int probe_all(struct row_store *store, const Rs__RowProbeRequest *r
     }
     if (count > 1 && request->probes[0]->prefix && all_empty(store->device->kv, ranges, count))
         count = 0;
-    int rc = kv_scan_ranges(store->device->kv, ranges, count, visit_row);
+    int rc = row_heads_scan_ranges(store->device->kv, ranges, count, visit_row);
     if (rc)
         return rc;
     /* Rows may have gone to another piece or drive during the scan. */
@@ -244,6 +244,7 @@ static bool step_valid(const Rs__RowStepRequest *head)
         return head->time != 0 && head->meta.len > 0 && head->meta.len <= ROW_META_MAX;
     case RS__ROW_STEP_REQUEST__STEP__RAISE:
     case RS__ROW_STEP_REQUEST__STEP__DROP:
+    case RS__ROW_STEP_REQUEST__STEP__SHELVE:
         return true;
     default:
         return false;
@@ -260,6 +261,10 @@ static struct row_op op_of(const Rs__RowStepRequest *head, const Rs__RowAtBallot
                         .ballot = {row->time, row->node},
                         .code = -E_OVERLOAD}; /* If it is never queued. */
 
+    if (head->step == RS__ROW_STEP_REQUEST__STEP__SHELVE) {
+        op.kind = ROW_OP_SHELVE;
+        return op;
+    }
     if (head->step == RS__ROW_STEP_REQUEST__STEP__RAISE || head->step == RS__ROW_STEP_REQUEST__STEP__DROP) {
         op.kind = head->step == RS__ROW_STEP_REQUEST__STEP__RAISE ? ROW_OP_RAISE : ROW_OP_DROP;
         return op;

@@ -273,6 +273,8 @@ WAITS static int scan_into(struct row_store *store, const Rs__RowRangeRequest *q
     scan->meta = q->meta;
     scan->uncounted = q->uncounted;
     scan->tombstones = q->tombstones;
+    scan->entries_only = q->entries_only;
+    scan->loose_max = q->loose_max;
     scan->limit = q->limit;
     scan->out = buf->data;
     scan->out_capacity = buf->capacity;

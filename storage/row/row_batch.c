@@ -10,8 +10,6 @@
 #include "storage/row/row_cut.h"
 #include "storage/row/row_store_private.h"
 
-enum { APPLIED_FORMAT = 1 };
-
 void row_batch_init(struct row_batch *batch, struct row_store *store)
 {
     *batch = (struct row_batch) { .store = store };
@@ -74,12 +72,15 @@ WAITS int row_batch_row(struct row_batch *batch, struct batch_shard *shard, stru
         row->stored = true;
     } else {
         rc = kv_get(batch->store->device->kv, k, &batch->arena, &bytes);
+        if (rc == -ENOENT)
+            rc = row_shelves_get(batch->store->device->kv, k, shard->state.shelves, &batch->arena, &bytes, &row->shelf);
         if (rc && rc != -ENOENT)
             return rc;
         row->stored = rc == 0;
         row->damaged = row->stored && row_head_decode(k, bytes, &row->head) != 0;
     }
     row->before = row->head;
+    row->shelf_before = row->shelf;
     if (row->damaged) {
         row->before.data_size = 1;   /* It may have had some. */
         row_damage_note(batch->store, shard->state.id, name);
@@ -183,6 +184,19 @@ static void note_config(struct batch_row *row)
     state->config_flags = row->head.flags | (row->head.size ? ROW_FLAG_SEALED : 0);
 }
 
+void row_batch_shelve(struct row_batch *batch, struct batch_row *row)
+{
+    enum row_shelf shelf = row_shelf_of(row->name, &row->head);
+
+    if (shelf == row->shelf)
+        return;
+    batch->store->shelving = true;   /* A replay comes before the gate. */
+    row->shelf = shelf;
+    row->shard->new_shelf = row->shard->new_shelf || !(row->shard->state.shelves >> shelf & 1);
+    row->shard->state.shelves |= (uint8_t)(1 << shelf);
+    mark_dirty(batch, row);
+}
+
 int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct batch_row *row,
                     const struct row_journal *record)
 {
@@ -228,6 +242,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
     }
     shard_record_count(&shard->state.record, &row->head, row->name, -1);
     row->data_stored = false;
+    row->shelf = ROW_SHELF_NONE;
     if (record->kind != ROW_JOURNAL_ACCEPT) {
         row->head = (struct row_head) { 0 };
         row->dropped = true;
@@ -236,7 +251,7 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
     } else {
         row->head = (struct row_head) {
             .promised = ballot_max(row->head.promised, record->ballot), .accepted = record->ballot,
-            .digest = record->digest, .flags = record->flags, .size = record->size,
+            .digest = record->digest, .flags = record->flags & (uint8_t)~ROW_JOURNAL_CHOSEN, .size = record->size,
             .expires_s = record->expires_s, .data_size = (uint32_t)record->data.size, .meta = record->meta,
         };
         row->dropped = false;
@@ -254,6 +269,8 @@ int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct b
     shard_record_count(&shard->state.record, &row->head, row->name, 1);
     note_config(row);
     mark_dirty(batch, row);
+    if (record->kind == ROW_JOURNAL_ACCEPT && record->flags & ROW_JOURNAL_CHOSEN)
+        row_batch_shelve(batch, row);
     return 0;
 }
 
@@ -341,15 +358,42 @@ static int write_row_times(struct row_batch *batch, const struct batch_row *row,
 static int write_row_head(struct row_batch *batch, const struct batch_row *row)
 {
     struct kv_batch *kv = batch->store->kv_batch;
+    struct row_key   key;
     uint8_t         *bytes;
+    int              rc = 0;
 
-    if (row->dropped)
-        return row->stored ? kv_batch_delete(kv, row->key) : 0;
+    if (row->stored && (row->dropped || row->shelf != row->shelf_before))
+        rc = kv_batch_delete(kv, row_key_on(&key, row->shelf_before, row->key));
+    if (rc || row->dropped)
+        return rc;
     bytes = arena_alloc(&batch->arena, row_head_size(&row->head));
     if (!bytes)
         return -ENOMEM;
     row_head_encode(&row->head, row->key, bytes);
-    return kv_batch_put(kv, row->key, slice_of(bytes, row_head_size(&row->head)));
+    return kv_batch_put(kv, row_key_on(&key, row->shelf, row->key), slice_of(bytes, row_head_size(&row->head)));
+}
+
+/* The bits and their complement. A damaged value stands for all shelves. */
+WAITS int row_shelves_read(struct row_store *store, struct shard_state *state, struct arena *arena)
+{
+    struct row_key key;
+    struct slice   value, k = row_key_make(&key, (enum row_key_kind)ROW_KEY_SHELVES, state->id, SLICE_NONE);
+    int            rc = store->shelving ? kv_get(store->device->kv, k, arena, &value) : -ENOENT;
+
+    if (rc == 0)
+        state->shelves = value.size == 2 && (value.data[0] ^ value.data[1]) == UINT8_MAX ? value.data[0] : UINT8_MAX;
+    return rc == -ENOENT ? 0 : rc;
+}
+
+static int write_shelves(struct kv_batch *kv, const struct batch_shard *shard)
+{
+    struct row_key key;
+    struct slice   k = row_key_make(&key, (enum row_key_kind)ROW_KEY_SHELVES, shard->state.id, SLICE_NONE);
+    uint8_t        value[2] = { shard->state.shelves, (uint8_t)~shard->state.shelves };
+
+    if (shard->gone)
+        return kv_batch_delete(kv, k);
+    return shard->new_shelf ? kv_batch_put(kv, k, slice_of(value, sizeof value)) : 0;
 }
 
 static int write_shard(struct kv_batch *kv, const struct batch_shard *shard)
@@ -408,11 +452,23 @@ WAITS int row_store_await_logs(struct row_store *store, int64_t deadline)
     return 0;
 }
 
+static void note_loose(struct row_store *store, const struct batch_row *row)
+{
+    const struct shard_state *shard = &row->shard->state;
+    bool was = row->shelf_before == ROW_SHELF_NONE && row_shelf_of(row->name, &row->before) != ROW_SHELF_NONE;
+    bool is = row->shelf == ROW_SHELF_NONE && row_shelf_of(row->name, &row->head) != ROW_SHELF_NONE;
+
+    if (was && !is)
+        row_loose_remove(&store->loose, shard->id);
+    if (is && !was)
+        row_loose_add(&store->loose, shard->id, row->name, (uint64_t)shard->record.count + shard->record.uncounted_1, env_now(store->env));
+}
+
 WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
 {
     struct row_store *store = batch->store;
     struct kv_batch  *kv = store->kv_batch;
-    uint8_t           applied[9] = { APPLIED_FORMAT }, kind = ROW_KEY_APPLIED;
+    uint8_t           applied[9] = { store->shelving ? ROW_FORMAT_SHELVES : ROW_FORMAT_PLAIN }, kind = ROW_KEY_APPLIED;
     struct row_key    key;
     int               rc = 0;
 
@@ -432,6 +488,8 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     for (struct batch_shard *shard = batch->shards; shard && rc == 0; shard = shard->next)
         if (shard->dirty)
             rc = write_shard(kv, shard);
+    for (struct batch_shard *shard = batch->shards; shard && rc == 0; shard = shard->next)
+        rc = write_shelves(kv, shard);
     for (struct batch_garbage *g = batch->garbage; g && rc == 0; g = g->next)
         rc = kv_batch_put(kv, row_key_make(&key, ROW_KEY_GARBAGE, NULL, g->blob), g->record);
     put_u64le(applied + 1, lsn);
@@ -441,6 +499,10 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
         rc = row_voted_write(batch);
     if (rc == 0)
         rc = kv_batch_put(kv, slice_of(&kind, 1), slice_of(applied, sizeof applied));
+    for (struct batch_row *row = batch->dirty; row; row = row->next_dirty) {
+        store->unshelved += row->shelf_before != ROW_SHELF_NONE && row->shelf != row->shelf_before && !row->dropped;
+        note_loose(store, row);
+    }
     store->writing = true;
     if (rc == 0)
         rc = kv_write(store->device->kv, kv);
@@ -455,7 +517,7 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
         if (batch->epoch[i])
             store->epoch[i] = batch->epoch[i];
     for (struct batch_row *row = batch->dirty; row; row = row->next_dirty)
-        if (row->dropped)
+        if (row->dropped || row->shelf != ROW_SHELF_NONE)
             row_cache_drop(&store->rows, row->key);
         else
             row_cache_update(&store->rows, row->key, &row->head, row->data_set, row->data, keep_of(store, row));

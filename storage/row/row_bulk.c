@@ -7,6 +7,7 @@
 #include "proto/bulk.pb-c.h"
 #include "storage/device/mutant.h"
 #include "storage/row/row_cut.h"
+#include "storage/row/row_notice.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_probes, "Rows and prefixes that background work read in bulk.");
@@ -474,6 +475,8 @@ WAITS void row_erase_many(struct row_client *client, const struct shard *shard, 
                site_find_erasable(&other, client, shard, rows[at].name) && same_site(&site, &other))
             s.row[s.count++] = &rows[at++];
         erase(&s, deadline);
+        for (uint32_t i = 0; i < s.count; i++)
+            row_notice_chosen(s.target, s.row[i]->name, s.ballot, &tombstone);
     }
     row_proposal_done(&tombstone);
 }

@@ -6,6 +6,7 @@
 
 #include "base/counter.h"
 #include "storage/device/mutant.h"
+#include "storage/row/row_notice.h"
 
 COUNTER(row_config_repairs, "Replicas that had missed their shard's configuration row and were given it.");
 COUNTER(row_values_damaged, "Row values from replicas that did not match their digest.");
@@ -50,6 +51,7 @@ struct row_client *row_client_free(struct row_client *client)
     if (client) {
         paces_unref(client->paces);
         row_pieces_cache_free(client->pieces);
+        row_notices_free(client->notices);
         row_queues_done(&client->turns.queues);
     }
     free(client);

@@ -42,6 +42,7 @@ struct row_client {
     struct { uint16_t device; int64_t until; } bad[ROW_BAD_SLOTS];
     struct row_held_place { uint8_t id[SHARD_ID_BYTES]; int64_t until; } held[ROW_HELD_PLACES];   /* Of row_stats.c. */
     struct row_turns turns;
+    struct row_notices *notices;   /* NULL: there was none yet. */
 };
 
 /* Who is asked for a row; lives on the operation's stack. */

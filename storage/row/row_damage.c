@@ -236,7 +236,7 @@ WAITS int row_damage_recount(struct row_batch *batch, struct batch_shard *shard)
     record->count = record->bytes = 0;
     record->hash = 0;
     record->uncounted_1 = 1;
-    int rc = kv_scan(batch->store->device->kv, from, row_key_after(&last, from), false, count_head, record);
+    int rc = row_heads_scan(batch->store->device->kv, from, row_key_after(&last, from), count_head, record);
     /* Rows of the batch may have rotted since they were loaded, so the index is asked what the scan saw. */
     for (struct batch_row *row = batch->dirty; row && rc == 0; row = row->next_dirty) {
         struct row_head stored;
@@ -244,7 +244,8 @@ WAITS int row_damage_recount(struct row_batch *batch, struct batch_shard *shard)
 
         if (row->shard != shard)
             continue;
-        rc = kv_get(batch->store->device->kv, row->key, &batch->arena, &bytes);
+        rc = kv_get(batch->store->device->kv, row_key_on(&first, row->shelf_before, row->key), &batch->arena,
+                    &bytes);
         if (rc == 0 && row_head_decode(row->key, bytes, &stored) == 0)
             shard_record_count(record, &stored, row->name, -1);
         else if (rc == 0)

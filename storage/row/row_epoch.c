@@ -103,7 +103,7 @@ WAITS static int forget_range(struct row_store *store, const uint8_t *shard, str
     while (rc == 0 && names.count == ROW_FORGET_OPS) {
         arena_reset(&names.arena);
         names.count = 0;
-        rc = store->closing ? -E_CLOSED : kv_scan(store->device->kv, from, to, false, add_name, &names);
+        rc = store->closing ? -E_CLOSED : row_heads_scan(store->device->kv, from, to, add_name, &names);
         struct row_op *ops = arena_array(&names.arena, struct row_op, ROW_FORGET_OPS);
         if (rc == 0 && (names.failed || !ops))
             rc = -ENOMEM;

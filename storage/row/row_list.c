@@ -5,7 +5,8 @@
  * them reach. What a quorum reports alike is listed. At the first difference the
  * other replicas are asked as well; a name on which still no quorum agrees is
  * read (and so repaired) by itself, a fold is looked into by a listing of its
- * own. Rounds follow until the page is full or the range ends. */
+ * own. Replicas leave out the deletions that they know to be chosen, so a name that
+ * a quorum leaves out is not listed. Rounds follow until the page is full or the range ends. */
 #include <string.h>
 
 #include "base/counter.h"
@@ -18,6 +19,8 @@ COUNTER(row_list_resolved, "Names in listings on which replicas differed, so tha
 enum {
     LIST_HEDGE_MS = 250,     /* Scans take longer than lookups. */
     REPAIRS_MAX = 6,              /* Of replicas that had missed the configuration, in one place. */
+    DIFFERENCES_MAX = 8,     /* So many names are rather read than a page is cut short by a replica that lags. */
+    FIRST_LOOSE_MAX = 32,    /* Deletions that a replica reports in a first round: the others may have shelved theirs. */
     BOUND_MAX = ROW_NAME_MAX + 1
 };
 
@@ -47,6 +50,7 @@ struct listing {
     bool               exhausted;     /* The arena: the page ends early. */
     struct bound       rest_from, rest_to;   /* What is left of the whole range, in all pieces. */
     /* The present round. */
+    bool               first_round;
     struct rpc_fan     fan;
     struct source      source[ROW_REPLICAS_MAX];
     uint32_t           asked, got, lost;
@@ -116,6 +120,8 @@ static void ask_replica(struct listing *l, uint8_t replica, bool meta)
     q->meta = meta;
     q->uncounted = l->uncounted;
     q->tombstones = l->tombstones;
+    q->entries_only = !l->tombstones;
+    q->loose_max = l->first_round ? FIRST_LOOSE_MAX : 0;
     rpc_fan_send(&l->fan, replica, t->node[replica], METHOD_ROW_RANGE, t->epoch, message);
     rpc_message_unref(message);
 }
@@ -440,6 +446,69 @@ WAITS static int take_settled(struct listing *l, const struct group *g)
     return emit(l, e, e->ballot, value);
 }
 
+static bool left_out(const struct listing *l, uint32_t members)
+{
+    return !l->tombstones && row_quorum(&l->target->members, l->got & ~members);
+}
+
+static void pass_group(struct listing *l, uint32_t members)
+{
+    for (; members; members &= members - 1)
+        l->source[__builtin_ctz(members)].has = false;
+}
+
+static void rewind_sources(struct listing *l)
+{
+    for (uint8_t i = 0; i < l->target->members.count; i++) {
+        l->source[i].at = 0;
+        l->source[i].has = false;
+    }
+}
+
+static bool sources_mostly_agree(struct listing *l)
+{
+    uint32_t     members, differences = 0;
+    struct group g;
+
+    compute_reach(l);
+    while (differences <= DIFFERENCES_MAX && next_group(l, &members) == 0 && members) {
+        group_of(l, members, &g);
+        differences += !row_quorum(&l->target->members, g.alike) && !left_out(l, members);
+        pass_group(l, members);
+    }
+    rewind_sources(l);
+    return differences <= DIFFERENCES_MAX;
+}
+
+/* The bit of a source that reaches least; 0: all reach the end. */
+static uint32_t shortest_source(struct listing *l)
+{
+    struct bound b;
+
+    compute_reach(l);
+    for (uint32_t left = l->got; left; left &= left - 1)
+        if (reach_of(l, &l->source[__builtin_ctz(left)], &b) && slice_equal(bound_slice(&b), bound_slice(&l->reach)))
+            return left & -left;
+    return 0;
+}
+
+/* A replica that has missed many deletions fills its answer with them. The round goes without it if the others can. */
+static void drop_laggards(struct listing *l)
+{
+    uint32_t kept = l->got, bit;
+
+    while (!l->tombstones && (bit = shortest_source(l)) && row_quorum(&l->target->members, l->got & ~bit)) {
+        struct bound reach = l->reach;
+
+        l->got &= ~bit;
+        if (!sources_mostly_agree(l))
+            break;
+        if (!slice_equal(bound_slice(&reach), bound_slice(&l->reach)))
+            kept = l->got;
+    }
+    l->got = kept;
+}
+
 /* Merges what was collected. -EAGAIN: replicas differ, and others could be asked first. */
 WAITS static int merge(struct listing *l)
 {
@@ -457,14 +526,15 @@ WAITS static int merge(struct listing *l)
             return -E_CORRUPT;
         if (row_quorum(&l->target->members, g.alike))
             rc = take_settled(l, &g);
+        else if (left_out(l, members))
+            rc = 0;
         else if (l->next < l->target->members.count)
             return -EAGAIN;
         else
             rc = resolve(l, &g.best);
         if (rc)
             return rc;
-        for (uint32_t left = members; left; left &= left - 1)
-            l->source[__builtin_ctz(left)].has = false;
+        pass_group(l, members);
     }
     return 0;
 }
@@ -508,12 +578,11 @@ WAITS static int round_of(struct listing *l)
             ;
         rc = collect(l);
         l->count = count;
-        for (uint8_t i = 0; i < l->target->members.count; i++) {
-            l->source[i].at = 0;
-            l->source[i].has = false;
-        }
-        if (rc == 0)
+        rewind_sources(l);
+        if (rc == 0) {
+            drop_laggards(l);
             rc = merge(l);
+        }
     }
     rpc_fan_close(&l->fan);
     return rc;
@@ -523,7 +592,7 @@ WAITS static int list_run(struct listing *l)
 {
     if (range_empty(l))
         return 0;
-    for (;;) {
+    for (l->first_round = true;; l->first_round = false) {
         int rc;
 
         l->kept = l->count;

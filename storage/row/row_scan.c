@@ -2,7 +2,8 @@
  * and comparisons.
  *
  * Every row is reported, tombstones and uncounted ones as bare ballots, since
- * the asker must see where replicas differ. With a delimiter, names that share
+ * the asker must see where replicas differ. Only a listing does without those
+ * that are known to be chosen, which are on shelves (row_heads.h). With a delimiter, names that share
  * a fold are reported as one entry: its witness is the first live row in it, its
  * digest a hash over what was looked at up to the witness; two replicas with
  * equal fold entries agree about them. Once a fold is proved live, the rest of
@@ -16,6 +17,7 @@
 #include "storage/row/row_store_private.h"
 
 COUNTER(row_scan_rows, "Rows looked at by range requests.");
+COUNTER(row_scan_listed, "Of these, the ones that listings looked at.");
 COUNTER(row_scan_seeks, "Times a range request skipped a fold by seeking.");
 
 enum { FOLD_RESERVE = ROW_NAME_MAX + 64 };
@@ -23,7 +25,7 @@ enum { FOLD_RESERVE = ROW_NAME_MAX + 64 };
 struct walk {
     struct row_scan *scan;
     int              error;
-    uint32_t         rows, live, walked;
+    uint32_t         rows, live, seeks;
     bool             full, seek;
     /* The fold that we are in. */
     uint8_t          fold[ROW_NAME_MAX];
@@ -33,6 +35,9 @@ struct walk {
     /* Position: all up to here is covered. */
     uint8_t          last[ROW_NAME_MAX];
     size_t           last_size;
+    /* The rows that a listing could have been spared, and the first and the last of their names. */
+    uint32_t         loose;
+    struct row_key   loose_first, loose_last;
 };
 
 /* 'reserve': room that must stay for the dead fold at the end of a page. */
@@ -95,12 +100,6 @@ static bool visit_folded(struct walk *w, struct slice fold, struct slice name, c
         w->fold_open = true;
         w->fold_live = false;
         w->fold_digest = (struct row_digest) { 0 };
-        w->walked = 0;
-    }
-    if (w->fold_live) {
-        covered(w, name);
-        w->seek = ++w->walked >= ROW_FOLD_WALK;
-        return !w->seek;
     }
     w->fold_digest.meta = XXH3_64bits_withSeed(&(uint64_t) { row_head_hash(head, name) }, 8, w->fold_digest.meta);
     if (entry_is(w->scan, head)) {
@@ -108,11 +107,20 @@ static bool visit_folded(struct walk *w, struct slice fold, struct slice name, c
                                          .digest = w->fold_digest, .flags = head->flags };
         if (!emit(w, &entry, FOLD_RESERVE))
             return false;
-        w->fold_live = true;
+        w->fold_live = w->seek = true;
         w->live++;
     }
     covered(w, name);
-    return true;
+    return !w->seek;
+}
+
+static void note_loose(struct walk *w, struct slice name, const struct row_head *head)
+{
+    if (!w->scan->entries_only || entry_is(w->scan, head) || row_shelf_of(name, head) == ROW_SHELF_NONE)
+        return;
+    struct row_key *end = w->loose++ ? &w->loose_last : &w->loose_first;
+    memcpy(end->bytes, name.data, name.size);
+    end->size = name.size;
 }
 
 static bool visit_row(void *arg, struct slice key, struct slice value)
@@ -132,12 +140,12 @@ static bool visit_row(void *arg, struct slice key, struct slice value)
     }
     fold = fold_of(w->scan, name);
     /* Stops before the row that is too many, so that 'last' is exact. */
-    if (w->rows >= ROW_SCAN_ROWS || (w->live >= w->scan->limit && !(fold.size && w->fold_open && w->fold_live &&
-                                                                     slice_equal(fold, slice_of(w->fold, w->fold_size))))) {
+    if (w->rows >= ROW_SCAN_ROWS || w->live >= w->scan->limit || (w->loose && w->loose == w->scan->loose_max)) {
         w->full = true;
         return false;
     }
     w->rows++;
+    note_loose(w, name, &head);
     if (fold.size)
         return visit_folded(w, fold, name, &head);
     if (!emit_dead_fold(w, FOLD_RESERVE))
@@ -161,12 +169,11 @@ static bool visit_row(void *arg, struct slice key, struct slice value)
 static void finish(struct walk *w)
 {
     struct row_scan *scan = w->scan;
-    bool             partial = w->full || w->seek;
 
-    scan->more = partial;
+    scan->more = w->full;
     scan->upto_fold = false;
     scan->upto_size = 0;
-    if (!partial)
+    if (!w->full)
         return;
     memcpy(scan->upto, w->last, w->last_size);
     scan->upto_size = w->last_size;
@@ -177,38 +184,48 @@ static void finish(struct walk *w)
     }
 }
 
+static enum row_shelf last_shelf(const struct row_scan *scan)
+{
+    if (!scan->entries_only)
+        return ROW_SHELF_LAST;
+    return scan->uncounted ? ROW_SHELF_MARKERS : ROW_SHELF_NONE;
+}
+
+static int walk_view(struct kv_view *view, void *arg)
+{
+    struct walk           *w = arg;
+    const struct row_scan *scan = w->scan;
+    struct row_key         from, to;
+    struct slice           end = row_key_make(&to, ROW_KEY_HEAD, scan->shard, scan->to);
+
+    row_key_make(&from, ROW_KEY_HEAD, scan->shard, scan->from);
+    if (scan->to.size == 0)
+        row_key_after(&to, end);
+    for (;;) {
+        w->seek = false;
+        int rc = row_heads_merge(view, last_shelf(scan), slice_of(from.bytes, from.size), slice_of(to.bytes, to.size),
+                                 scan->reverse, visit_row, w);
+        if (rc || !w->seek)
+            return rc;
+        w->seeks++;
+        row_key_make(scan->reverse ? &to : &from, ROW_KEY_HEAD, scan->shard, slice_of(w->fold, w->fold_size));
+        if (!scan->reverse)
+            row_key_after(&from, slice_of(from.bytes, from.size));
+    }
+}
+
 WAITS int row_store_scan(struct row_store *store, struct row_scan *scan)
 {
-    struct walk   *w = calloc(1, sizeof *w);
-    struct row_key from, to;
-    struct slice   shard_all;
-    int            rc;
+    struct walk *w = calloc(1, sizeof *w);
+    int          rc;
 
     if (!w)
         return -E_OVERLOAD;
     w->scan = scan;
-    row_key_make(&from, ROW_KEY_HEAD, scan->shard, scan->from);
-    if (scan->to.size) {
-        row_key_make(&to, ROW_KEY_HEAD, scan->shard, scan->to);
-    } else {
-        shard_all = row_key_make(&to, ROW_KEY_HEAD, scan->shard, SLICE_NONE);
-        row_key_after(&to, shard_all);
-    }
-    for (;;) {
-        w->seek = false;
-        rc = kv_scan(store->device->kv, slice_of(from.bytes, from.size), slice_of(to.bytes, to.size), scan->reverse,
-                     visit_row, w);
-        if (rc || w->error || w->full || !w->seek)
-            break;
-        counter_inc(row_scan_seeks);
-        row_key_make(scan->reverse ? &to : &from, ROW_KEY_HEAD, scan->shard, slice_of(w->fold, w->fold_size));
-        if (!scan->reverse)
-            row_key_after(&from, slice_of(from.bytes, from.size));
-        if (slice_compare(slice_of(from.bytes, from.size), slice_of(to.bytes, to.size)) >= 0) {
-            w->seek = false;
-            break;
-        }
-    }
+    rc = kv_view(store->device->kv, walk_view, w);
+    counter_add(row_scan_seeks, w->seeks);
+    row_loose_met(&store->loose, scan->shard, slice_of(w->loose_first.bytes, w->loose_first.size),
+                  slice_of(w->loose_last.bytes, w->loose_last.size), w->loose);
     if (rc == 0 && w->error == -ENODEV)
         row_damage_note(store, scan->shard, slice_of(w->last, w->last_size));
     if (rc == 0)
@@ -216,6 +233,7 @@ WAITS int row_store_scan(struct row_store *store, struct row_scan *scan)
     if (rc == 0 && !emit_dead_fold(w, 0))
         rc = -E_LIMIT;   /* Cannot be: room was kept. */
     counter_add(row_scan_rows, w->rows);
+    counter_add(row_scan_listed, scan->entries_only ? w->rows : 0);
     if (rc == 0)
         finish(w);
     free(w);

@@ -1,5 +1,5 @@
-/* storage/row/row_store.c - the replica of rows on one device: queue, committer,
- * reads. See row_store.h, docs/design/row-protocol.md and docs/formats/rows.md.
+/* storage/row/row_store.c - the replica of rows on one device: queue and committer.
+ * See row_store.h, docs/design/row-protocol.md and docs/formats/rows.md.
  *
  * The committer is the only task that changes the index. It takes what is
  * queued, judges it in order, makes the decided changes durable by one journal
@@ -30,8 +30,6 @@ COUNTER(row_overload, "Row operations refused because a device's queue was full.
 COUNTER(row_replayed, "Journal records applied to an index at start.");
 COUNTER(row_purged, "Tombstones dropped here.");
 
-enum { READ_TRIES = 5 };
-
 /* --- Shards. --- */
 
 static struct shard_state *cache_set(struct row_store *store, const uint8_t *id)
@@ -39,7 +37,7 @@ static struct shard_state *cache_set(struct row_store *store, const uint8_t *id)
     return store->cache[(size_t)XXH3_64bits(id, SHARD_ID_BYTES) % SHARD_CACHE_SETS];
 }
 
-static struct shard_state *cache_find(struct row_store *store, const uint8_t *id)
+struct shard_state *shard_cache_find(struct row_store *store, const uint8_t *id)
 {
     struct shard_state *set = cache_set(store, id);
 
@@ -51,7 +49,7 @@ static struct shard_state *cache_find(struct row_store *store, const uint8_t *id
 
 void shard_cache_put(struct row_store *store, const struct shard_state *state)
 {
-    struct shard_state *set = cache_set(store, state->id), *slot = cache_find(store, state->id);
+    struct shard_state *set = cache_set(store, state->id), *slot = shard_cache_find(store, state->id);
 
     for (int i = 0; i < SHARD_CACHE_WAYS && !slot; i++)
         if (!set[i].used)
@@ -90,7 +88,7 @@ WAITS static int shard_fetch(struct row_store *store, struct shard_state *state,
  * always puts the shards that it changed. */
 WAITS int shard_load(struct row_store *store, const uint8_t *id, struct shard_state *ret_state)
 {
-    const struct shard_state *cached = cache_find(store, id);
+    const struct shard_state *cached = shard_cache_find(store, id);
     struct shard_state        state = { .used = true, .record.uncounted_1 = 1 };
     uint64_t                  commits = store->commits;
     struct arena              arena;
@@ -103,6 +101,8 @@ WAITS int shard_load(struct row_store *store, const uint8_t *id, struct shard_st
     memcpy(state.id, id, SHARD_ID_BYTES);
     arena_init(&arena, ARENA_LIMIT_DEFAULT);
     rc = shard_fetch(store, &state, &arena);
+    if (rc == 0)
+        rc = row_shelves_read(store, &state, &arena);
     arena_done(&arena);
     if (rc == 0)
         rc = row_voted_read_shard(store, &state);
@@ -136,89 +136,6 @@ WAITS int shard_admit(struct row_store *store, const uint8_t *id, struct ballot 
     return rc ? rc : shard_check_config(ret_state, config, placed);
 }
 
-/* --- Reading. --- */
-
-/* False: not in memory (or not with its data). */
-static bool read_cached(struct row_store *store, struct slice key, uint32_t want, struct arena *arena,
-                        struct row_found *found)
-{
-    /* While the index changes another reader may have seen the new row there: it is the judge then. */
-    const struct cached_row *row = store->writing ? NULL : row_cache_get(&store->rows, key);
-
-    if (!row || (want == ROW_FULL && !row->has_data))
-        return false;
-    found->head = row->head;
-    if (want)
-        found->head.meta = arena_dup(arena, row->head.meta);
-    if (want == ROW_FULL && row->data.size)
-        found->data = arena_dup(arena, row->data);
-    return (!want || found->head.meta.data) && (found->data.data || want != ROW_FULL || !row->data.size);
-}
-
-WAITS static int read_once(struct row_store *store, const uint8_t *shard, struct slice name, uint32_t want,
-                           struct arena *arena, struct row_found *found)
-{
-    uint64_t       commits = store->commits;
-    struct row_key key, data_key;
-    struct slice   value[2], k = row_key_make(&key, ROW_KEY_HEAD, shard, name);
-    int            rc;
-
-    found->head = (struct row_head) { 0 };
-    found->data = SLICE_NONE;
-    if (read_cached(store, k, want, arena, found))
-        return 0;
-    found->data = SLICE_NONE;
-    struct slice keys[2] = { k, want == ROW_FULL ? row_key_make(&data_key, ROW_KEY_DATA, shard, name) : SLICE_NONE };
-    rc = kv_read(store->device->kv, keys, want == ROW_FULL ? 2 : 1, arena, value);
-    if (rc == -ENOENT && commits == store->commits && !store->writing)
-        row_cache_put(&store->rows, k, &found->head, NULL);   /* Versioned writes read first: the committer looks next. */
-    if (rc)
-        return rc == -ENOENT ? 0 : rc;
-    rc = row_head_decode(k, value[0], &found->head);
-    if (rc)
-        return rc;
-    if (want == ROW_FULL && found->head.data_size) {
-        found->data = value[1];
-        if (found->data.size != found->head.data_size ||
-            row_digest_of(SLICE_NONE, found->data).data != found->head.digest.data)
-            return -EAGAIN;
-    }
-    if (commits == store->commits && !store->writing)
-        row_cache_put(&store->rows, k, &found->head, want == ROW_FULL ? &found->data : NULL);
-    return 0;
-}
-
-WAITS int row_store_read(struct row_store *store, const uint8_t *shard, struct slice name, uint32_t want,
-                         struct ballot config, bool placed, struct arena *arena, struct row_found *ret_found)
-{
-    struct shard_state state;
-    int                rc = shard_admit(store, shard, config, placed || name.size == 0, &state);
-
-    if (rc)
-        return rc;
-    /* Head and data are two lookups: a commit may come between. Damage is what stays. */
-    for (int tries = 0; tries < READ_TRIES; tries++) {
-        rc = read_once(store, shard, name, want, arena, ret_found);
-        if (rc != -EAGAIN)
-            break;
-        rc = task_sleep(tries * NS_PER_MS);
-        if (rc)
-            return rc;
-        rc = -EAGAIN;
-    }
-    if (rc == 0 && name.size && ballot_is_zero(ret_found->head.accepted))
-        rc = shard_admit(store, shard, config, placed, &state);
-    if (mutant(MUTANT_DAMAGED_ROW_VOTES) && row_is_damage(rc) && row_damage_note(store, shard, name))
-        rc = 0;
-    if (rc == -EAGAIN || row_is_damage(rc))
-        return row_damage_note(store, shard, name);
-    if (rc)
-        return rc;
-    ret_found->highest = ballot_max(ballot_max(ret_found->head.promised, ret_found->head.accepted),
-                                    state.record.floor);
-    return 0;
-}
-
 /* --- Queueing. --- */
 
 bool row_store_enter(struct row_store *store)
@@ -234,6 +151,19 @@ void row_store_leave(struct row_store *store)
     store->users--;
     if (store->closer)
         task_unpark(store->closer);
+}
+
+void row_store_gate_shelves(struct row_store *store, bool (*allowed)(void *ctx), void *ctx)
+{
+    store->shelves_allowed = allowed;
+    store->shelves_ctx = ctx;
+}
+
+bool row_store_may_shelve(struct row_store *store)
+{
+    if (!store->shelving && store->shelves_allowed && !mutant(MUTANT_SHELVE_NEVER))
+        store->shelving = store->shelves_allowed(store->shelves_ctx);
+    return store->shelving;
 }
 
 static size_t op_bytes(const struct row_op *op)
@@ -351,7 +281,7 @@ struct commit {
     uint16_t         op_of_record[ROW_BATCH_OPS];
     uint32_t         count, records_count;
     size_t           bytes;
-    bool             recounted;
+    bool             unjournaled;   /* The batch has changes without a record. */
 };
 
 /* Decides a change: into the batch and onto the list of journal records. */
@@ -381,6 +311,16 @@ static bool has_room_for(const struct device *device, const struct row_op *op, s
     if (op->data.size)
         return !device->full;
     return !device->exhausted || (internal && op->existed && device->free_bytes >= KEPT_BYTES);
+}
+
+/* What an only replica accepts is chosen. */
+static bool shelves_at_once(struct row_store *store, const struct row_op *op)
+{
+    const struct row_view *view = store->view[1];
+    bool alone = op->replicas == 1 && (!view || (!ring_moving(view->ring) && ring_width(view->ring) == 1));
+
+    return (alone || mutant(MUTANT_SHELVE_UNCHOSEN)) &&
+           row_shelf_for(op->name, op->flags, op->meta.size, op->data.size) != ROW_SHELF_NONE && row_store_may_shelve(store);
 }
 
 static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard *shard, struct batch_row *row)
@@ -424,6 +364,8 @@ static int judge_accept(struct commit *c, struct row_op *op, struct batch_shard 
         record.data = arena_dup(&c->batch.arena, op->data);
     }
     memcpy(record.shard, op->shard, SHARD_ID_BYTES);
+    if (shelves_at_once(c->batch.store, op))
+        record.flags |= ROW_JOURNAL_CHOSEN;
     row->keep = op->keep;
     if (!op->install)
         row_history_add(&c->batch.store->history, &(struct row_history_entry) { .key = row->hash, .ballot = op->ballot,
@@ -520,6 +462,23 @@ static int judge_forget(struct commit *c, struct row_op *op, struct batch_shard 
     return decide(c, shard, row, &record);
 }
 
+/* That a ballot is chosen holds under every ring and configuration. */
+WAITS static int judge_shelve(struct commit *c, struct row_op *op, struct batch_shard *shard)
+{
+    struct batch_row *row;
+
+    if (!row_store_may_shelve(c->batch.store))
+        return 0;
+    int rc = row_batch_row(&c->batch, shard, op->name, &row);
+    if (rc)
+        return load_failed(c->batch.store, rc);
+    if (row->damaged || ballot_compare(row->head.accepted, op->ballot) != 0)
+        return 0;
+    row_batch_shelve(&c->batch, row);
+    c->unjournaled = c->unjournaled || row->dirty;
+    return 0;
+}
+
 WAITS static int judge_damaged(struct commit *c, struct row_op *op, struct batch_shard *shard)
 {
     struct row_journal record = { .kind = 0 };
@@ -528,7 +487,7 @@ WAITS static int judge_damaged(struct commit *c, struct row_op *op, struct batch
 
     if (rc)
         return load_failed(c->batch.store, rc);
-    c->recounted = c->recounted || shard->dirty;
+    c->unjournaled = c->unjournaled || shard->dirty;
     return record.kind ? decide(c, shard, row, &record) : 0;
 }
 
@@ -565,7 +524,7 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         return load_failed(store, rc);
     if (shard->state.damage & SHARD_DAMAGED_RECORD && op->replicas) {   /* The record said which ring it is on. */
         row_damage_rebuild_shard(&c->batch, shard, op->replicas);
-        c->recounted = true;
+        c->unjournaled = true;
     }
     if (shard->state.damage & SHARD_DAMAGED_RECORD && op->kind != ROW_OP_FORGET && op->kind != ROW_OP_FORGET_SHARD)
         return -ENODEV;
@@ -573,6 +532,8 @@ WAITS static int judge(struct commit *c, struct row_op *op)
         return judge_damaged(c, op, shard);
     if (op->kind == ROW_OP_TALLY)
         return row_surplus_step(store, op->shard, op->name);
+    if (op->kind == ROW_OP_SHELVE)
+        return judge_shelve(c, op, shard);
     if (op->kind == ROW_OP_RAISE) {
         struct row_journal record = { .kind = ROW_JOURNAL_FLOOR, .ballot = op->ballot, .replicas = op->replicas };
         if (ballot_compare(shard->state.record.floor, op->ballot) >= 0)
@@ -582,7 +543,7 @@ WAITS static int judge(struct commit *c, struct row_op *op)
     }
     if (op->kind == ROW_OP_RECOUNT) {   /* Not journaled: after a crash it is counted again. */
         shard->dirty = shard->dirty || shard->state.record.replicas != 0;
-        c->recounted = true;
+        c->unjournaled = true;
         shard->state.record.uncounted_1 = (uint32_t)op->size + 1;
         return 0;
     }
@@ -664,7 +625,7 @@ WAITS static void commit_batch(struct commit *c)
     int               rc;
 
     if (c->records_count == 0) {
-        rc = c->recounted ? row_batch_write(&c->batch, store->applied) : 0;
+        rc = c->unjournaled ? row_batch_write(&c->batch, store->applied) : 0;
         answer_all(c, rc ? -E_DEVICE : 0);
         if (rc)
             store_fail(store, rc, "the index could not be written");
@@ -734,7 +695,7 @@ WAITS static void committer_task(void *arg)
         c->count = c->records_count = 0;
         memset(c->adopt, 0, sizeof c->adopt);
         c->bytes = 0;
-        c->recounted = false;
+        c->unjournaled = false;
         row_batch_init(&c->batch, store);
         gather(c);
         if (store->failed)
@@ -812,11 +773,12 @@ WAITS static int read_applied(struct row_store *store, struct error *err)
     rc = kv_get(store->device->kv, slice_of(&kind, 1), &arena, &value);
     if (rc == 0 && value.size != 9)
         rc = error_set(err, -E_CORRUPT, "the index of device %u has a damaged position", store->device->id);
-    else if (rc == 0 && value.data[0] != 1)
+    else if (rc == 0 && value.data[0] != ROW_FORMAT_PLAIN && value.data[0] != ROW_FORMAT_SHELVES)
         rc = error_set(err, -E_TOO_NEW, "the index of device %u is of format %u", store->device->id, value.data[0]);
-    else if (rc == 0)
+    else if (rc == 0) {
         store->applied = get_u64le(value.data + 1);
-    else if (rc == -ENOENT)
+        store->shelving = value.data[0] == ROW_FORMAT_SHELVES;
+    } else if (rc == -ENOENT)
         rc = 0;
     else
         error_set(err, rc, "the index of device %u can't be read: %s", store->device->id, error_text(rc));

@@ -17,6 +17,8 @@ struct ballot;
  * struct device_options. */
 WAITS int row_store_open(struct device *device, const struct journal_options *journal, struct row_memory *memory,
                          struct row_store **ret_store, struct error *err);
+/* Release 0.5 cannot open a drive with shelves (storage/row/row_heads.h), so they are used only once 'allowed' says so. */
+void row_store_gate_shelves(struct row_store *store, bool (*allowed)(void *ctx), void *ctx);
 /* Stops the committer, flushes the index and trims the journal. */
 WAITS struct row_store *row_store_close(struct row_store *store);
 /* From now on the rows are served under this epoch of an index ring, and never again under an older one. Rows that were

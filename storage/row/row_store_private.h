@@ -1,5 +1,5 @@
 /* storage/row/row_store_private.h - inside of the replica: row_store.c (queue and
- * committer), row_epoch.c (rings), row_batch.c (what a batch changes),
+ * committer), row_lookup.c (reads), row_epoch.c (rings), row_batch.c (what a batch changes),
  * row_scan.c (ranges), row_service.c (RPC). */
 #ifndef STORAGE_ROW_STORE_PRIVATE_H
 #define STORAGE_ROW_STORE_PRIVATE_H
@@ -8,8 +8,10 @@
 #include "storage/row/row_cache.h"
 #include "storage/row/row_change_log.h"
 #include "storage/row/row_damage.h"
+#include "storage/row/row_heads.h"
 #include "storage/row/row_history.h"
 #include "storage/row/row_load.h"
+#include "storage/row/row_loose.h"
 #include "storage/row/row_record.h"
 #include "storage/row/row_rings.h"
 #include "storage/row/row_store.h"
@@ -23,7 +25,6 @@ enum {
     ROW_BATCH_ARENA = 64 * 1024 * 1024,        /* Bound on what judging a batch may load. */
     ROW_SCAN_ROWS = 20000,                     /* Rows one range request looks at. */
     ROW_RANGE_BYTES = 1024 * 1024,             /* Of its answer. */
-    ROW_FOLD_WALK = 16,                        /* Rows of a proved fold walked over before a seek is cheaper. */
     ROW_FORGET_OPS = 128,                      /* Rows of a shard that goes, in one batch. */
     ROW_SHARDS_PAGE = 1024,                    /* Shards that one answer lists... */
     ROW_SHARDS_LOOKED = 100000,                /* ...of so many looked at. */
@@ -40,13 +41,14 @@ struct shard_state {
     struct ballot       voted_ahead;    /* The highest vote that was ahead of the clock when it was cast. */
     uint8_t             config_flags;   /* enum row_flag */
     uint8_t             damage;         /* While there is any, the replica abstains from the whole shard. */
+    uint8_t             shelves;        /* Bit n: shelf n may have rows of it. Writers of new names look nowhere else. */
 };
 enum { SHARD_DAMAGED_RECORD = 1, SHARD_DAMAGED_CONFIG = 2 };
 enum row_harm { ROW_HARM_NONE, ROW_HARM_DATA, ROW_HARM_HEAD };
 
 enum row_op_kind {
     ROW_OP_ACCEPT, ROW_OP_PREPARE, ROW_OP_RAISE, ROW_OP_DROP, ROW_OP_RESTORE,
-    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE, ROW_OP_TALLY   /* This device's own. */
+    ROW_OP_FORGET, ROW_OP_FORGET_SHARD, ROW_OP_SHELVE, ROW_OP_ADOPT, ROW_OP_LOOK, ROW_OP_RECOUNT, ROW_OP_EXAMINE, ROW_OP_RETIRE, ROW_OP_TALLY   /* This device's own. */
 };
 
 /* A queued operation; on the stack of the handler that waits for it. */
@@ -114,6 +116,11 @@ struct row_store {
     struct row_change_logs *exports;      /* For the shards from which a range is being copied. */
     struct row_tallies *tallies;
     struct row_damage   damage;
+    bool                shelving;         /* The index is of the format that has shelves. */
+    bool              (*shelves_allowed)(void *ctx);   /* NULL: no. */
+    void               *shelves_ctx;
+    uint64_t            unshelved;        /* Bumped before a row leaves its shelf, so that lookups in turn may miss it. */
+    struct row_loose    loose;
     uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */
 };
@@ -121,6 +128,8 @@ struct row_store {
 /* Between the two the store stays open. False: it is closing. */
 bool row_store_enter(struct row_store *store);
 void row_store_leave(struct row_store *store);
+
+bool row_store_may_shelve(struct row_store *store);
 
 /* Queues and waits until it is durable (or refused); returns op->code. */
 WAITS int row_store_submit(struct row_store *store, struct row_op *op);
@@ -132,6 +141,7 @@ WAITS int row_store_await_logs(struct row_store *store, int64_t deadline);
 
 /* --- Shards. --- */
 WAITS int shard_load(struct row_store *store, const uint8_t *id, struct shard_state *ret_state);
+struct shard_state *shard_cache_find(struct row_store *store, const uint8_t *id);   /* Until the next wait; may be NULL. */
 void      shard_cache_put(struct row_store *store, const struct shard_state *state);
 /* 0, -E_STALE, -E_BEHIND, or -ENODEV for damage. 'placed': the asker knows, if the shard is in several places, that this is the one; the configuration itself
  * is always asked for so. */
@@ -166,7 +176,8 @@ struct row_scan {
     bool           reverse, meta;
     bool           uncounted;   /* Uncounted live rows are entries as well. */
     bool           tombstones;  /* What is reported as a bare ballot counts towards the limit too. */
-    uint32_t       limit;
+    bool           entries_only;   /* Shelved rows that are no entries are left out. Otherwise every row is reported. */
+    uint32_t       limit, loose_max;   /* As in RowRangeRequest. */
     /* Results. */
     uint8_t       *out;
     size_t         out_capacity, out_size;
@@ -181,6 +192,7 @@ struct batch_shard {
     struct batch_shard *next;
     struct shard_state  state;
     bool                dirty, gone;
+    bool                new_shelf;
     bool                recount;     /* Its sums have a row in them that is not known. */
 };
 struct batch_row {
@@ -191,6 +203,7 @@ struct batch_row {
     struct slice        name, key;
     struct row_head     head, before;   /* As it becomes; as the index has it. */
     struct slice        data;           /* When data_set; else the index has it. */
+    enum row_shelf      shelf, shelf_before;
     bool                data_set, dirty, stored, dropped;
     bool                damaged;        /* Its head is not known, and is empty here. */
     bool                keep;           /* Reads will ask here: cached with its data. */
@@ -201,6 +214,8 @@ struct batch_garbage {
     struct slice          blob, record;
 };
 enum { BATCH_BUCKETS = 256 };
+enum { ROW_FORMAT_PLAIN = 1, ROW_FORMAT_SHELVES = 2 };   /* Of the index, in ROW_KEY_APPLIED. */
+enum { ROW_JOURNAL_CHOSEN = 128 };                        /* Among the flags of an accept's record: shelve it. */
 struct row_batch {
     struct row_store     *store;
     struct arena          arena;
@@ -219,6 +234,9 @@ struct row_acceptor row_batch_acceptor(const struct batch_row *row);
 /* Changes, as decided: the live path and replay both come through here. Slices of 'record' are kept. */
 int row_batch_apply(struct row_batch *batch, struct batch_shard *shard, struct batch_row *row,
                     const struct row_journal *record);
+/* The row's value is chosen: moves it to its shelf, if it has one. Needs no journal record, since a loose row is as good. */
+void row_batch_shelve(struct row_batch *batch, struct batch_row *row);
+WAITS int row_shelves_read(struct row_store *store, struct shard_state *state, struct arena *arena);
 /* The row's inline bytes, from the batch or the index, verified. */
 WAITS int row_batch_data(struct row_batch *batch, const struct batch_row *row, struct arena *arena,
                          struct slice *ret_data);

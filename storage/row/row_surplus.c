@@ -94,7 +94,7 @@ int row_surplus_step(struct row_store *store, const uint8_t *shard, struct slice
     struct step step = {.sums = tally->sums};
     struct row_key last;
     struct slice to = row_key_after(&last, slice_of(tally->begin.bytes, 1 + SHARD_ID_BYTES));
-    int rc = kv_scan(store->device->kv, key_slice(&tally->next), to, false, count_row, &step);
+    int rc = row_heads_scan(store->device->kv, key_slice(&tally->next), to, count_row, &step);
     if (rc)
         return rc;
     tally->sums = step.sums;

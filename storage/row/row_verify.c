@@ -20,17 +20,19 @@ struct batch {
 
 void row_verify_begin(struct row_key *ret_cursor)
 {
-    ret_cursor->bytes[0] = ROW_KEY_HEAD;
+    ret_cursor->bytes[0] = ROW_KEY_FIRST_SHELF;
     ret_cursor->size = 1;
 }
 
 static int decode(struct slice key, struct slice value, struct row_head *ret_head)
 {
     struct shard_record record;
+    struct row_key head;
 
     *ret_head = (struct row_head){.data_size = 0};
-    return key.data[0] == ROW_KEY_SHARD ? shard_record_decode(key, value, &record)
-                                        : row_head_decode(key, value, ret_head);
+    return key.data[0] == ROW_KEY_SHARD
+               ? shard_record_decode(key, value, &record)
+               : row_head_decode(row_key_on(&head, ROW_SHELF_NONE, key), value, ret_head);
 }
 
 static void note_if_bare(struct batch *batch, struct slice key, const struct row_head *head)
@@ -144,7 +146,7 @@ WAITS static void retire_promises(struct row_store *store, struct batch *batch)
 WAITS int row_verify(struct device *device, struct row_key *cursor, struct row_verified *ret_done)
 {
     struct batch batch = {.old_ms = env_wall(device->env) / NS_PER_MS - ROW_PROMISE_KEEP_MS};
-    uint8_t end = ROW_KEY_SHARD + 1; /* Shard records follow the heads. */
+    uint8_t end = ROW_KEY_SHARD + 1; /* Shard records follow the shelves and the heads. */
 
     if (device->state != DEVICE_IN_SERVICE)
         return -E_DEVICE;

@@ -3,6 +3,7 @@
 
 #include "base/counter.h"
 #include "storage/row/row_cut.h"
+#include "storage/row/row_notice.h"
 #include "storage/row/row_pieces.h"
 
 COUNTER(row_writes, "Rows written unconditionally.");
@@ -122,6 +123,8 @@ WAITS int row_vote_collect(struct row_target *target, const struct row_proposal 
         row_vote_step(&vote, replica, row_answer_of(reply->code, reply->sent), highest, body && body->existed);
     }
     rpc_fan_close(&fan);
+    if (vote.fsm.now == ROW_VOTE_COMMITTED)
+        row_notice_chosen(target, target->name, proposal->ballot, proposal);
     if (ret_highest)
         *ret_highest = vote.highest;
     if (ret_existed)

@@ -230,6 +230,30 @@ WAITS static void index__the_shard_of_a_probe_is_readable_and_nobodys_data(struc
     assert_int_equal(shards_without_quorum(c), 1);
 }
 
+/* --- Shelves. --- */
+
+WAITS static void index__shelved_rows_are_read_and_outbid_older_writes(struct row_cluster *c)
+{
+    static const char *const samples[] = {"shelf-tombstone", "shelf-marker", "shelves", "shelf-format"};
+    struct row_op older = {.kind = ROW_OP_PREPARE, .shard = c->shard.id, .replicas = 1, .ballot = {1, 1}};
+    struct row_state row;
+    struct arena arena;
+
+    for (size_t i = 0; i < sizeof samples / sizeof *samples; i++)
+        plant(c->device[0], samples[i]);
+    row_cluster_reopen(c->device[0]);
+    arena_init(&arena, ARENA_LIMIT_DEFAULT);
+    for (int marker = 0; marker < 2; marker++) {
+        older.name = marker ? SLICE("mark") : SLICE("gone");
+        assert_int_equal(
+            row_read(c->client, &c->shard, older.name, ROW_META, row_cluster_soon(c), &arena, &row, NULL), 0);
+        assert_int_equal(row.exists, marker);
+        expect_ballot(row.ballot, MS_2026, 5, 7);
+        assert_int_equal(row_store_submit(c->device[0]->rows, &older), -E_OUTBID);
+    }
+    arena_done(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -237,6 +261,7 @@ int main(void)
         ROW_CASE(index__a_deferred_deletion_goes_to_its_drive, 3),
         ROW_CASE(index__garbage_of_a_future_ballot_ages_from_when_it_was_first_seen, 3),
         ROW_CASE(index__the_shard_of_a_probe_is_readable_and_nobodys_data, 3),
+        ROW_CASE(index__shelved_rows_are_read_and_outbid_older_writes, 1),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,7 +22,8 @@
 #include "storage/gc/gc.h"
 #include "storage/row/row_turn.h"
 #include "storage/repair/mend.h"
-#include "storage/row/row_record.h"
+#include "storage/row/row_heads.h"
+#include "storage/row/row_store.h"
 #include "storage/row/row_rings.h"
 #include "storage/repair/scrub.h"
 
@@ -155,6 +156,12 @@ static void gc_start(struct life *life)
         sim_fail(&cluster->sim, "node %u: background work does not start", life->node->id);
 }
 
+static bool always(void *ctx)
+{
+    (void)ctx;
+    return true;
+}
+
 static WAITS int mend_named(void *ctx, const uint8_t blob[BLOB_ID_BYTES], const struct blob_owner *owner, bool *ret_named)
 {
     return gc_blob_named(((struct life *)ctx)->gc, blob, owner, ret_named);
@@ -261,6 +268,7 @@ static WAITS void boot(void *arg)
 
     if (rc == 0) {
         life->device = device;
+        row_store_gate_shelves(device->rows, always, NULL);
         rc = control_start(life, &err);
     }
     if (env->dead)
@@ -576,6 +584,8 @@ WAITS static int scan_kind(struct device *device, uint8_t kind, bool (*add)(void
 {
     uint8_t end = kind + 1;
 
+    if (kind == ROW_KEY_HEAD)
+        return row_heads_scan(device->kv, slice_of(&kind, 1), slice_of(&end, 1), add, s);
     return kv_scan(device->kv, slice_of(&kind, 1), slice_of(&end, 1), false, add, s);
 }
 

@@ -30,8 +30,8 @@ static bool pick_key(void *arg, struct slice key, struct slice value)
 
 WAITS static void spoil_one(struct run *run, struct device *device)
 {
-    static const uint8_t kinds[] = {ROW_KEY_HEAD, ROW_KEY_HEAD, ROW_KEY_HEAD,
-                                    ROW_KEY_HEAD, ROW_KEY_DATA, ROW_KEY_SHARD};
+    static const uint8_t kinds[] = {ROW_KEY_HEAD,        ROW_KEY_HEAD, ROW_KEY_HEAD, ROW_KEY_HEAD,
+                                    ROW_KEY_FIRST_SHELF, ROW_KEY_DATA, ROW_KEY_SHARD};
     uint8_t first = kinds[rng_below(run_rng(run), sizeof kinds)], end = first + 1, junk[ROW_HEAD_BYTES];
     struct pick pick = {.rng = *run_rng(run)};
     struct kv_batch *batch = kv_batch_new();
@@ -95,11 +95,12 @@ static bool audit_record(void *arg, struct slice key, struct slice value)
     struct audit *audit = arg;
     struct shard_record *sum = sum_of(audit, key.data + 1), record;
     struct row_head head;
+    struct row_key bytes;
 
     if (key.data[0] == ROW_KEY_SHARD)
         audit->wrong += shard_record_decode(key, value, &record) || record.hash != sum->hash ||
                         record.count != sum->count || record.bytes != sum->bytes;
-    else if (row_head_decode(key, value, &head))
+    else if (row_head_decode(row_key_on(&bytes, ROW_SHELF_NONE, key), value, &head))
         audit->wrong++;
     else
         shard_record_count(sum, &head, slice_from(key, 1 + SHARD_ID_BYTES), 1);
@@ -109,7 +110,7 @@ static bool audit_record(void *arg, struct slice key, struct slice value)
 WAITS int rows_damage_left(struct run *run, struct life *life)
 {
     const struct device *device = run->cluster.node[run->weak].life->device;
-    uint8_t first = ROW_KEY_HEAD, end = ROW_KEY_SHARD + 1;
+    uint8_t first = ROW_KEY_FIRST_SHELF, end = ROW_KEY_SHARD + 1;
     struct audit audit = {.shards = 0};
 
     (void)life;

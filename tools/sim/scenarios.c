@@ -16,6 +16,7 @@
 #include "tools/sim/rows.h"
 #include "tools/sim/rows_cuts.h"
 #include "tools/sim/rows_damage.h"
+#include "tools/sim/rows_queue.h"
 #include "tools/sim/s3_common.h"
 #include "tools/sim/s3_migration.h"
 #include "tools/sim/s3_uploads.h"
@@ -70,6 +71,16 @@ const struct scenario scenarios[] = {
         .name = "rows-bursts-crash", .summary = "bursts of writes to one register; kills, power cuts, slow disks, partitions, clocks",
         .options = ROWS, .faults = FAULT_KILL | FAULT_POWER | FAULT_SLOW_DISK | FAULT_PARTITION | FAULT_BREAK | FAULT_CLOCK,
         .calm = 4, .keys = 1, .clients = 1, .steps = 120, .step = rows_burst_step, .verify = rows_verify,
+    },
+    {
+        .name = "rows-queue", .summary = "put, list the first page, delete, while a replica is down: a page reads few rows",
+        .options = ROWS, .faults = FAULT_KILL, .script = rows_queue_script, .keys = 1, .clients = 1, .steps = 250,
+        .step = rows_queue_step, .verify = rows_queue_verify, .free_workload = rows_queue_free,
+    },
+    {
+        .name = "rows-shelves", .summary = "registers, of which many are deleted and listed before a purge; kills, power cuts, partitions",
+        .options = { ROW_NODES(3, 3), .purge_ms = 20000 }, .faults = FAULT_KILL | FAULT_POWER | FAULT_PARTITION | FAULT_BREAK,
+        .calm = 2, .deletes = true, .keys = 24, .clients = 2, .steps = 400, .step = rows_step, .verify = rows_verify,
     },
     {
         .name = "rows-crash", .summary = "registers; kills, power cuts, blackouts, slow disks, partitions",
