@@ -12,6 +12,7 @@
 #include "storage/disk_log/disk_log.h"
 #include "storage/node/bulk_service.h"
 #include "storage/node/transfer_service.h"
+#include "storage/node/watch_service.h"
 #include "storage/row/row_store.h"
 #include "storage/row/row_turn.h"
 
@@ -331,6 +332,7 @@ int storage_service_new(struct rpc *rpc, struct hlc *hlc, struct storage_service
     row_service_register(rpc, s);
     bulk_service_register(rpc, s);
     transfer_service_register(rpc, s);
+    watch_service_register(rpc, s);
     row_coordinator_serve(&s->coordinator, rpc, hlc);
     disk_log_service_register(rpc, s);
     *ret_service = s;

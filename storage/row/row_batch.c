@@ -513,6 +513,9 @@ WAITS int row_batch_write(struct row_batch *batch, uint64_t lsn)
     store->applied = lsn;
     store->commits++;
     row_surplus_follow(batch);
+    for (const struct batch_shard *shard = batch->shards; shard; shard = shard->next)
+        if (shard->dirty)
+            store->slot_commit[shard_slot(shard->state.id)] = store->commits;
     for (uint32_t i = 0; i <= RING_SET_MAX; i++)
         if (batch->epoch[i])
             store->epoch[i] = batch->epoch[i];

@@ -16,6 +16,7 @@
 #include "storage/row/row_rings.h"
 #include "storage/row/row_store.h"
 #include "storage/row/row_surplus.h"
+#include "storage/row/shard_slot.h"
 
 enum {
     ROW_QUEUE_MAX = 2048,                      /* Operations waiting on a device; more are refused: -E_OVERLOAD. */
@@ -123,6 +124,7 @@ struct row_store {
     struct row_loose    loose;
     uint64_t            opened;   /* By the wall clock. */
     struct ballot       voted;            /* No promise, accept or floor here was higher, but for a shard's 'voted_ahead'. */
+    uint64_t            slot_commit[SHARD_SLOTS];   /* 'commits' after the last change of a shard in each slot. */
 };
 
 /* Between the two the store stays open. False: it is closing. */

@@ -9,8 +9,10 @@
 #include "proto/credentials.pb-c.h"
 #include "proto/disk.pb-c.h"
 #include "proto/row_changes.pb-c.h"
+#include "proto/shard_watch.pb-c.h"
 #include "proto/storage.pb-c.h"
 #include "storage/row/row_change_log.h"
+#include "storage/row/shard_watch.h"
 
 static void status__of_a_proxy_that_reaches_the_store(void **state)
 {
@@ -113,6 +115,23 @@ static void row_changes__request(void **state)
     rs__row_changes_request__free_unpacked(request, NULL);
 }
 
+static void shard_watch__reply(void **state)
+{
+    static const uint8_t sample[] = "\x09\x02\x01\0\0\0\0\0\0\x10\x09\x1a\x03\x07\xff\x7f\x20\x01";
+    Rs__ShardWatchReply *reply = rs__shard_watch_reply__unpack(NULL, sizeof sample - 1, sample);
+
+    (void)state;
+    assert_non_null(reply);
+    assert_compare(METHOD_SHARD_WATCH, ==, 29);
+    assert_compare(reply->opened, ==, 0x102);
+    assert_compare(reply->commits, ==, 9);
+    assert_compare(reply->n_slots, ==, 2);
+    assert_compare(reply->slots[0], ==, shard_slot((const uint8_t *)"\x00\x1f"));
+    assert_compare(reply->slots[1], ==, shard_slot((const uint8_t *)"\xff\xfc"));
+    assert_true(reply->all);
+    rs__shard_watch_reply__free_unpacked(reply, NULL);
+}
+
 static int64_t time_zero(struct env *env)
 {
     (void)env;
@@ -159,6 +178,7 @@ int main(void)
         cmocka_unit_test(blob_read__of_a_caller_that_checks_the_segment),
         cmocka_unit_test(disk_log_append__before_a_discard),
         cmocka_unit_test(row_changes__request),
+        cmocka_unit_test(shard_watch__reply),
         cmocka_unit_test(row_changes__reply),
     };
 
