@@ -505,6 +505,6 @@ WAITS void gc_pieces(struct gc *gc, struct gc_device *d)
 {
     if (!gc->o.piece_limits || !d->device->rows || !row_store_enter(d->device->rows))
         return;
-    gc_walk_shards(gc, d, &d->pieces, gc->o.repair_ms * NS_PER_MS / 4, look);
+    gc_walk_active(gc, d, gc->o.repair_ms * NS_PER_MS / 4, look);
     row_store_leave(d->device->rows);
 }

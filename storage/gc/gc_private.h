@@ -4,6 +4,7 @@
 
 #include "base/schedule/flow.h"
 #include "storage/blob/blob_delete.h"
+#include "storage/gc/gc_walk.h"
 #include "storage/gc/gc.h"
 #include "storage/row/row_client_private.h"
 
@@ -64,7 +65,7 @@ struct gc_spared {
 struct gc_device {
     struct device *device;
     struct gc_queue queue;
-    struct gc_walk repair, pieces;
+    struct gc_walk repair;
     struct gc_spared spared[GC_SPARED_SHARDS];
     uint8_t        failing[SHARD_ID_BYTES];     /* The shard whose failed repairs health hears of, ... */
     int64_t        failing_until;               /* ... up to this time. */
@@ -86,6 +87,7 @@ struct gc_device {
     int64_t        stray_at;
     struct row_key stray_next;                  /* Size 0: from the start. */
     uint32_t       stray_turn;                  /* Walks so far: which replica asks. */
+    struct gc_focus focus;
 };
 
 /* What a node said of its blobs' writers. An answer counts once it is as old as the settle time. */
@@ -179,6 +181,8 @@ void gc_backlog_withdraw(struct gc *gc);   /* From the gauges. */
  * batch, and is the first of the next. What deleted disks and containers have left does not count into a batch. */
 typedef bool gc_visit_fn(struct gc *gc, struct gc_device *d, const uint8_t *id, uint32_t replicas);
 WAITS void gc_walk_shards(struct gc *gc, struct gc_device *d, struct gc_walk *walk, int64_t rest_ns, gc_visit_fn *visit);
+/* Likewise, over the shards that a split or merge may concern (gc_walk.c). The caller has entered the drive's rows. */
+WAITS void gc_walk_active(struct gc *gc, struct gc_device *d, int64_t rest_ns, gc_visit_fn *visit);
 
 /* Has a shard with so many live rows and this newest write been without any for longer than tombstones stay? */
 bool gc_shard_is_dormant(const struct gc *gc, uint64_t rows, uint64_t newest_time);
