@@ -87,7 +87,7 @@ WAITS static int await_lock(struct job_lock *lock)
 
         if (!lock->may_run_here(lock->ctx))
             wait = LOOK_MS * NS_PER_MS;
-        else if (is_held_here(lock))
+        else if (wait <= 0 && is_held_here(lock)) /* Thousands may wait, and this looks at all that hold. */
             wait = DEFER_MS * NS_PER_MS;
         if (wait > 0) {
             if (task_sleep(wait < LOOK_MS * NS_PER_MS ? wait : LOOK_MS * NS_PER_MS))
